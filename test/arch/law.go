@@ -73,8 +73,24 @@ var dataPlane = Law{
 			{ownConfig, notTheStore},
 		},
 	},
+	"pkg/access": {
+		May:   []string{"std"},
+		Never: []Ban{{slices.Concat(project, network), "nodes and clients share it, and a decision depends only on the documents"}},
+	},
+	"internal/identity": {
+		May:   slices.Concat([]string{"std", "./pkg/access", "./internal/admin", "./internal/pki", "github.com/go-jose/go-jose/v4/..."}, goroutines),
+		Never: []Ban{{kubernetes, notKube}},
+	},
+	"internal/audit": {
+		May:   []string{"std", "./pkg/access"},
+		Never: []Ban{{ownConfig, "values never reach the audit log"}},
+	},
+	"internal/console": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "the console is a client of the public API"}},
+	},
 	"pkg/config": {
-		May: slices.Concat([]string{"std", "./pkg/config/document", "github.com/tidwall/btree"}, msgpack, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "github.com/tidwall/btree"}, msgpack, goroutines),
 		Never: []Ban{
 			{consensus, notConsensus},
 			{[]string{"net/http/..."}, "the meaning of a request belongs in internal/httpapi"},
@@ -95,7 +111,8 @@ var dataPlane = Law{
 		Never: []Ban{{consensus, "finding names is older than having a cluster"}, {kubernetes, notKube}},
 	},
 	"internal/httpapi": {
-		May: slices.Concat([]string{"std", "./pkg/config/...", "github.com/go-json-experiment/json/..."}, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/...", "./internal/identity", "./internal/audit",
+			"github.com/go-json-experiment/json/..."}, goroutines),
 		Never: []Ban{
 			{consensus, "a handler asks the store, which asks consensus"},
 			{badger, oneStorage},
@@ -125,7 +142,8 @@ var dataPlane = Law{
 	"internal/node": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/raft/transport",
 			"./pkg/raft/replica", "./pkg/config", "./internal/admin", "./internal/discovery", "./internal/httpapi",
-			"./internal/httpserver", "./internal/opsapi", "./internal/pki", "./internal/sizing", "./internal/memory"}, prometheus, goroutines),
+			"./internal/httpserver", "./internal/opsapi", "./internal/pki", "./internal/sizing", "./internal/memory",
+			"./pkg/access", "./internal/identity", "./internal/audit", "./internal/console", "./internal/tour"}, prometheus, goroutines),
 		Never: []Ban{{kubernetes, notKube}},
 	},
 	"cmd/node": {
@@ -151,11 +169,12 @@ var clientSide = Law{
 		Never: []Ban{{commands, "file formats know no command line, so that the operator can use them too"}, {consensus, remoteOnly}},
 	},
 	"pkg/client": {
-		May:   []string{"std"},
-		Never: []Ban{{project, remoteOnly}},
+		May:   []string{"std", "./pkg/access"},
+		Never: []Ban{{slices.Concat(consensus, ownConfig, []string{"./internal/..."}), remoteOnly}},
 	},
 	"cmd/conclave": {
-		May:   slices.Concat([]string{"std", "./internal/buildinfo", "./pkg/client", "./internal/textfile", "./internal/sizing", "./internal/admin", "./internal/exchange"}, yaml, commands),
+		May: slices.Concat([]string{"std", "./internal/buildinfo", "./pkg/client", "./internal/textfile", "./internal/sizing", "./internal/admin",
+			"./internal/exchange", "./pkg/access"}, yaml, commands),
 		Never: []Ban{{consensus, remoteOnly}, {badger, remoteOnly}},
 	},
 }

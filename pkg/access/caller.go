@@ -1,0 +1,70 @@
+package access
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+)
+
+const (
+	// Admin has every right. No document can name or revoke it.
+	Admin = "admin"
+	// Anonymous is a caller without credentials. Its rules apply to every caller.
+	Anonymous = "anonymous"
+)
+
+// Caller is an authenticated identity and the credential that proved it.
+type Caller struct {
+	// Name is Admin, Anonymous, "serviceaccount:NAMESPACE/NAME", "token:NAME" or "user:NAME".
+	Name string
+	// TokenID identifies the credential without revealing it.
+	TokenID string
+	// UID is the ServiceAccount's. Pod and PodUID are set for a token that is bound to a pod.
+	UID, Pod, PodUID string
+	// Issued and Expires are zero for a credential without them.
+	Issued, Expires time.Time
+}
+
+const (
+	labelPattern = `[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?`
+	namePattern  = `[A-Za-z0-9][-A-Za-z0-9._@+]{0,252}`
+)
+
+var (
+	validName    = regexp.MustCompile(`^` + namePattern + `$`)
+	validSubject = regexp.MustCompile(`^(anonymous|(token|user|group):` + namePattern +
+		`|(serviceaccounts|configsets|configexports):` + labelPattern +
+		`|serviceaccount:` + labelPattern + `/[a-z0-9][-a-z0-9.]{0,252})$`)
+)
+
+// CheckSubject returns an error unless a rule can name who.
+func CheckSubject(who string) error {
+	if who == Admin {
+		return fmt.Errorf("%q always has every right; remove it", who)
+	}
+	if !validSubject.MatchString(who) {
+		return fmt.Errorf("%.80q is not a subject; use serviceaccount:NAMESPACE/NAME, serviceaccounts:NAMESPACE, "+
+			"token:NAME, user:NAME, group:NAME, configsets:NAMESPACE, configexports:NAMESPACE or anonymous", who)
+	}
+	return nil
+}
+
+// names reports whether a subject is the caller, or all ServiceAccounts of the caller's namespace.
+func names(subject, caller string) bool {
+	if subject == caller {
+		return true
+	}
+	namespace, ok := strings.CutPrefix(subject, "serviceaccounts:")
+	return ok && namespace == accountNamespace(caller)
+}
+
+// accountNamespace returns the Kubernetes namespace of a ServiceAccount, and "" for any other caller.
+func accountNamespace(caller string) string {
+	account, ok := strings.CutPrefix(caller, "serviceaccount:")
+	if !ok {
+		return ""
+	}
+	namespace, _, _ := strings.Cut(account, "/")
+	return namespace
+}

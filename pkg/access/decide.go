@@ -1,0 +1,123 @@
+package access
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Need is one right on one key or prefix.
+type Need struct {
+	Right Right
+	// Namespace is empty for the store itself.
+	Namespace string
+	// Name is a key or, with Prefix, any start of keys. The empty name is the whole namespace.
+	Name   string
+	Prefix bool
+}
+
+// String describes the need, as in `read on prefix "db/" of namespace pay`.
+func (n Need) String() string {
+	switch {
+	case n.Namespace == "":
+		return fmt.Sprintf("%s on the store", n.Right)
+	case n.Name == "":
+		return fmt.Sprintf("%s on namespace %s", n.Right, n.Namespace)
+	case n.Prefix:
+		return fmt.Sprintf("%s on prefix %q of namespace %s", n.Right, n.Name, n.Namespace)
+	}
+	return fmt.Sprintf("%s on key %q of namespace %s", n.Right, n.Name, n.Namespace)
+}
+
+func (n Need) coveredBy(key string) bool {
+	if key == "" || strings.HasSuffix(key, "/") {
+		return strings.HasPrefix(n.Name, key)
+	}
+	return !n.Prefix && n.Name == key
+}
+
+// Decision is the answer to a need.
+type Decision struct {
+	// Allowed says whether the rules allow the need, whatever the mode.
+	Allowed bool
+	// Mode says what follows if they don't.
+	Mode Mode
+
+	namespace string
+	// rule counts from 1.
+	rule int
+}
+
+// Passes reports whether the request is served.
+func (d Decision) Passes() bool { return d.Allowed || d.Mode != Enforced }
+
+// Rule names the allowing rule, as in "/v1/access/pay rules[0]". It is empty for
+// Admin and for a need that no rule allows.
+func (d Decision) Rule() string {
+	if d.rule == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s rules[%d]", strings.TrimSuffix("/v1/access/"+d.namespace, "/"), d.rule-1)
+}
+
+// Decide judges one need of the caller named who. The right Access is enforced in every mode.
+func (p *Policy) Decide(who string, need Need) Decision {
+	decision := Decision{Mode: p.Mode(need.Namespace), Allowed: who == Admin}
+	if need.Right == Access {
+		decision.Mode = Enforced
+	}
+	if decision.Allowed {
+		return decision
+	}
+	namespaces := [...]string{need.Namespace, ""}
+	for at, rules := range p.rulesFor(need.Namespace) {
+		for i := range rules {
+			if rule := &rules[i]; slices.Contains(rule.May, need.Right) && slices.ContainsFunc(rule.Keys, need.coveredBy) && p.applies(rule, who) {
+				return Decision{Allowed: true, Mode: decision.Mode, namespace: namespaces[at], rule: i + 1}
+			}
+		}
+	}
+	return decision
+}
+
+// Grant is what one rule gives a caller.
+type Grant struct {
+	May  []Right  `json:"may"`
+	Keys []string `json:"keys"`
+}
+
+// Grants returns what the rules give who in a namespace, or in all of them for "".
+func (p *Policy) Grants(who, namespace string) []Grant {
+	if who == Admin {
+		return []Grant{{May: Rights(), Keys: []string{""}}}
+	}
+	grants := []Grant{}
+	for _, rules := range p.rulesFor(namespace) {
+		for i := range rules {
+			if p.applies(&rules[i], who) {
+				grants = append(grants, Grant{May: rules[i].May, Keys: rules[i].Keys})
+			}
+		}
+	}
+	return grants
+}
+
+// rulesFor returns the namespace's rules and the store's.
+func (p *Policy) rulesFor(namespace string) [2][]Rule {
+	if d := p.documents[namespace]; d != nil && namespace != "" {
+		return [2][]Rule{d.Rules, p.store.Rules}
+	}
+	return [2][]Rule{nil, p.store.Rules}
+}
+
+func (p *Policy) applies(rule *Rule, who string) bool {
+	for _, subject := range rule.Who {
+		if subject == Anonymous || names(subject, who) {
+			return true
+		}
+		if group, ok := strings.CutPrefix(subject, "group:"); ok && p.inGroup(group, who) {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,134 @@
+package access
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+)
+
+// Mode says what happens to a request that no rule allows. The empty mode is unset.
+type Mode string
+
+const (
+	// Open serves the request.
+	Open Mode = "open"
+	// Report serves the request and reports it.
+	Report Mode = "report"
+	// Enforced refuses the request.
+	Enforced Mode = "enforced"
+)
+
+// Stricter returns the stricter of two modes. An unset mode counts as Open.
+func Stricter(a, b Mode) Mode {
+	switch {
+	case a == Enforced || b == Enforced:
+		return Enforced
+	case a == Report || b == Report:
+		return Report
+	}
+	return Open
+}
+
+// Right is a kind of operation. No right implies another.
+type Right string
+
+// The rights. Settings and Access cover a whole namespace, or the store.
+const (
+	Read     Right = "read"
+	Write    Right = "write"
+	Rollback Right = "rollback"
+	Schemas  Right = "schemas"
+	Settings Right = "settings"
+	Access   Right = "access"
+)
+
+// Rights returns all rights.
+func Rights() []Right { return []Right{Read, Write, Rollback, Schemas, Settings, Access} }
+
+// Document is the access configuration of the store or of one namespace.
+type Document struct {
+	// Mode is the namespace's mode. In the store's document it is the default.
+	Mode Mode `json:"mode,omitempty"`
+	// MinimumMode is the floor of all modes. Store only.
+	MinimumMode Mode `json:"minimumMode,omitempty"`
+	// AuditReads adds allowed reads to the audit log.
+	AuditReads bool `json:"auditReads,omitempty"`
+	// Rules of the store's document apply to every namespace and to the store.
+	Rules []Rule `json:"rules,omitempty"`
+	// Groups maps a group's name to its members. Groups don't nest. Store only.
+	Groups map[string][]string `json:"groups,omitempty"`
+	// Tokens and Revocations are store only. [Document.Inherit] tells nil from empty.
+	Tokens      []Token      `json:"tokens,omitzero"`
+	Revocations []Revocation `json:"revocations,omitzero"`
+}
+
+// Rule gives each of Who each right of May on each of Keys.
+type Rule struct {
+	Who []string `json:"who"`
+	May []Right  `json:"may"`
+	// Keys that are empty or end in "/" are prefixes. Any other is one key.
+	Keys []string `json:"keys"`
+}
+
+// Revocation invalidates the credentials that match all of its fields. It has
+// Who and IssuedBefore, or PodUID, or all three.
+type Revocation struct {
+	Who          string    `json:"who,omitempty"`
+	IssuedBefore time.Time `json:"issuedBefore,omitzero"`
+	PodUID       string    `json:"podUID,omitempty"`
+}
+
+// Parse decodes and checks the JSON document of a namespace, or of the store if
+// namespace is empty. It refuses unknown fields.
+func Parse(namespace string, data []byte) (*Document, error) {
+	if len(data) > MaxDocumentBytes {
+		return nil, tooLarge(len(data))
+	}
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.DisallowUnknownFields()
+	var d *Document
+	if err := decoder.Decode(&d); err != nil {
+		return nil, decodeError(data, err)
+	}
+	if _, err := decoder.Token(); d == nil || !errors.Is(err, io.EOF) {
+		return nil, errors.New(`expected one JSON object, such as {"rules": []}`)
+	}
+	if err := d.Check(namespace); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+func decodeError(data []byte, err error) error {
+	const example = `{"mode": "enforced", "rules": [{"who": ["token:ci"], "may": ["read"], "keys": ["db/"]}]}`
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		return fmt.Errorf("line %d: %w", 1+bytes.Count(data[:syntax.Offset], []byte("\n")), err)
+	}
+	if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok {
+		return fmt.Errorf("%.80s can't be a JSON %.40s; a document looks like %s", cmp.Or(wrong.Field, "the document"), wrong.Value, example)
+	}
+	return fmt.Errorf("%.200s; a document looks like %s", err.Error(), example)
+}
+
+// Inherit returns d with its unset modes, tokens and revocations taken from the
+// document that it replaces, which may be nil. So a file of rules never lowers a
+// mode, removes a token or undoes a revocation.
+func (d *Document) Inherit(current *Document) *Document {
+	next := *d
+	if current == nil {
+		return &next
+	}
+	next.Mode = cmp.Or(d.Mode, current.Mode)
+	next.MinimumMode = cmp.Or(d.MinimumMode, current.MinimumMode)
+	if d.Tokens == nil {
+		next.Tokens = current.Tokens
+	}
+	if d.Revocations == nil {
+		next.Revocations = current.Revocations
+	}
+	return &next
+}

@@ -1,0 +1,80 @@
+package access
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func ruleJSON(who, may, key string) string {
+	return fmt.Sprintf(`{"rules":[{"who":[%q],"may":[%q],"keys":[%q]}]}`, who, may, key)
+}
+
+func TestParseNamesTheFault(t *testing.T) {
+	for _, c := range [][2]string{
+		{"", "a document looks like"},
+		{"null", "one JSON object"},
+		{"{}{}", "one JSON object"},
+		{"{\n\n,}", "line 3"},
+		{`{"deny":[]}`, `unknown field "deny"`},
+		{`{"rules":[{"who":"x"}]}`, "rules.who can't be a JSON string"},
+		{`{"mode":"on"}`, "use open, report or enforced"},
+		{`{"rules":[{}]}`, "rules[0]: who, may and keys"},
+		{ruleJSON("system:serviceaccount:a:b", "read", ""), "use serviceaccount:NAMESPACE/NAME"},
+		{ruleJSON("user:u\n", "read", ""), "not a subject"},
+		{ruleJSON("admin", "read", ""), "always has every right"},
+		{ruleJSON("user:u", "delete", ""), "may[0]"},
+		{ruleJSON("user:u", "read", "db/*"), "no wildcards"},
+		{ruleJSON("user:u", "read", "/"), "matches no key"},
+		{ruleJSON("user:u", "access", "db/"), "whole namespace"},
+		{ruleJSON("anonymous", "access", ""), "anonymous can't"},
+		{`{"groups":{"g":["anonymous"]}}`, "groups: g[0]"},
+		{`{"groups":{"g":["group:g"]}}`, "only valid in a rule"},
+		{`{"tokens":[{"name":"ci","sha256":"secret"}]}`, "64 lowercase"},
+		{`{"revocations":[{"who":"user:u"}]}`, "needs who and issuedBefore"},
+		{`{"rules":[{}` + strings.Repeat(",{}", MaxRules) + "]}", "the limit is 1000"},
+		{"{}" + strings.Repeat(" ", MaxDocumentBytes), "the limit is 262144"},
+	} {
+		if _, err := Parse("", []byte(c[0])); err == nil || !strings.Contains(err.Error(), c[1]) {
+			t.Errorf("%.80q: got %v, want %q", c[0], err, c[1])
+		}
+	}
+	if _, err := Parse("pay", []byte(`{"groups":{"g":[]}}`)); err == nil {
+		t.Error("a namespace defined a group")
+	}
+}
+
+func TestOmittedFieldsAreInheritedAndEmptyListsClear(t *testing.T) {
+	current := &Document{Mode: Enforced, MinimumMode: Report, Rules: []Rule{{}}, Tokens: []Token{{}}, Revocations: []Revocation{{}}}
+	for text, want := range map[string]string{
+		`{}`: "enforced report 0 1 1",
+		`{"mode":"open","tokens":[],"revocations":[]}`: "open report 0 0 0",
+	} {
+		d, err := Parse("", []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if encoded, _ := json.Marshal(d); string(encoded) != text {
+			t.Errorf("%s encodes as %s", text, encoded)
+		}
+		d = d.Inherit(current)
+		if got := fmt.Sprintf("%s %s %d %d %d", d.Mode, d.MinimumMode, len(d.Rules), len(d.Tokens), len(d.Revocations)); got != want {
+			t.Errorf("%s: got %s, want %s", text, got, want)
+		}
+	}
+}
+
+func FuzzParse(f *testing.F) {
+	f.Add(ruleJSON("user:u", "read", "db/"))
+	f.Fuzz(func(t *testing.T, text string) {
+		d, err := Parse("", []byte(text))
+		if err != nil {
+			return
+		}
+		encoded, _ := json.Marshal(d)
+		if _, err := Parse("", encoded); err != nil {
+			t.Fatalf("an accepted document is refused after encoding: %v", err)
+		}
+	})
+}

@@ -1,0 +1,127 @@
+package access
+
+import (
+	"cmp"
+	"encoding/hex"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Policy is all access documents at one revision. The zero value has none, so
+// everything is open. Nobody may change a document that a Policy holds.
+type Policy struct {
+	documents map[string]*Document
+	// store is documents[""], or empty. The fields below are derived.
+	store     Document
+	strictest Mode
+	tokens    map[[32]byte]Caller
+	members   map[membership]bool
+}
+
+// NewPolicy takes ownership of checked documents, by namespace. The store's is at "".
+func NewPolicy(documents map[string]*Document) *Policy {
+	p := &Policy{documents: documents}
+	if store := documents[""]; store != nil {
+		p.store = *store
+	}
+	p.strictest = p.store.MinimumMode
+	for _, d := range documents {
+		p.strictest = Stricter(p.strictest, d.Mode)
+	}
+	p.members = indexGroups(p.store.Groups)
+	p.tokens = make(map[[32]byte]Caller, len(p.store.Tokens))
+	for _, token := range p.store.Tokens {
+		if sum, err := hex.DecodeString(token.SHA256); err == nil && len(sum) == 32 {
+			p.tokens[[32]byte(sum)] = token.Caller()
+		}
+	}
+	return p
+}
+
+// With returns a policy in which d is the document of a namespace. Nil removes it.
+func (p *Policy) With(namespace string, d *Document) *Policy {
+	documents := make(map[string]*Document, len(p.documents)+1)
+	maps.Copy(documents, p.documents)
+	if documents[namespace] = d; d == nil {
+		delete(documents, namespace)
+	}
+	return NewPolicy(documents)
+}
+
+// Document returns the document of a namespace or, for "", of the store. It may be nil.
+func (p *Policy) Document(namespace string) *Document { return p.documents[namespace] }
+
+// Namespaces returns the sorted names of the namespaces that have a document.
+func (p *Policy) Namespaces() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.documents)), func(name string) bool { return name == "" })
+}
+
+// MinimumMode returns the floor of all modes, or "" if none was set.
+func (p *Policy) MinimumMode() Mode { return p.store.MinimumMode }
+
+// DefaultMode returns the mode of a namespace without one of its own.
+func (p *Policy) DefaultMode() Mode { return Stricter(p.store.MinimumMode, p.store.Mode) }
+
+// Mode returns the effective mode of a namespace. The store's, for "", is the
+// strictest of all, because its settings affect every namespace.
+func (p *Policy) Mode(namespace string) Mode {
+	if namespace == "" {
+		return cmp.Or(p.strictest, Open)
+	}
+	if d := p.documents[namespace]; d != nil && d.Mode != "" {
+		return Stricter(p.store.MinimumMode, d.Mode)
+	}
+	return p.DefaultMode()
+}
+
+// AuditsReads reports whether allowed reads of a namespace go to the audit log.
+func (p *Policy) AuditsReads(namespace string) bool {
+	d := p.documents[namespace]
+	return p.store.AuditReads || d != nil && d.AuditReads
+}
+
+// Token returns the holder of the store token with this SHA-256. The token may
+// be expired or revoked.
+func (p *Policy) Token(sum [32]byte) (Caller, bool) {
+	caller, ok := p.tokens[sum]
+	return caller, ok
+}
+
+// Revoked reports whether a revocation matches the caller's credential.
+func (p *Policy) Revoked(c Caller) bool {
+	for i := range p.store.Revocations {
+		r := &p.store.Revocations[i]
+		if (r.Who == "" || names(r.Who, c.Name)) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
+			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
+			return true
+		}
+	}
+	return false
+}
+
+// Groups returns the sorted names of the groups that include who.
+func (p *Policy) Groups(who string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.store.Groups)), func(group string) bool { return !p.inGroup(group, who) })
+}
+
+func (p *Policy) inGroup(group, who string) bool {
+	return p.members[membership{group, who, false}] || p.members[membership{group, accountNamespace(who), true}]
+}
+
+// membership is one entry of a group: a caller, or all ServiceAccounts of a namespace.
+type membership struct {
+	group, name string
+	allAccounts bool
+}
+
+func indexGroups(groups map[string][]string) map[membership]bool {
+	index := make(map[membership]bool)
+	for group, members := range groups {
+		for _, member := range members {
+			name, all := strings.CutPrefix(member, "serviceaccounts:")
+			index[membership{group, name, all}] = true
+		}
+	}
+	return index
+}

@@ -37,6 +37,15 @@ type ClusterMember struct {
 	// it. Only a leader knows them.
 	MatchIndex         uint64 `json:"matchIndex,omitempty"`
 	SinceContactMillis *int64 `json:"sinceContactMillis,omitempty"`
+	// Reachable says whether the member answered the last survey. It is nil without one.
+	Reachable *bool `json:"reachable,omitempty"`
+	// The remaining fields are the member's own report. Zero means unknown or no limit.
+	Version          string `json:"version,omitempty"`
+	AppliedIndex     uint64 `json:"appliedIndex,omitempty"`
+	MemoryBytes      int64  `json:"memoryBytes,omitempty"`
+	MemoryLimitBytes int64  `json:"memoryLimitBytes,omitempty"`
+	DiskBytes        int64  `json:"diskBytes,omitempty"`
+	DiskLimitBytes   int64  `json:"diskLimitBytes,omitempty"`
 }
 
 // getCluster serves /v1/cluster.

@@ -131,6 +131,9 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := h.browsers.Check(r); err != nil {
 		return errCrossOrigin.because("a web page of another origin sent the request: %v", err)
 	}
+	if h.serveConsole(w, r) {
+		return nil
+	}
 	return h.route(w, r)
 }
 

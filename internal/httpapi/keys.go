@@ -10,7 +10,7 @@ import (
 )
 
 // listParameters are the query parameters of a listing.
-var listParameters = append([]string{"prefix", "delimiter", "limit", "cursor", "values", "revision"}, readParameters...)
+var listParameters = append([]string{"prefix", "delimiter", "limit", "cursor", "values", "revision", "search"}, readParameters...)
 
 // listKeys serves /v1/keys/{namespace}, a page at a time or as one stream.
 func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) error {
@@ -30,13 +30,20 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
-	page, standing, err := h.Store.List(ctx, to.namespace, list, fresh)
+	page, standing, err := h.listPage(ctx, to, list, fresh)
 	if err != nil {
 		return err
 	}
 	w.Header()["Vary"] = varyAccept
 	writePage(newDocument(w, standing, jsonMediaType), to.namespace, &page, standing.Revision, list.Values)
 	return nil
+}
+
+func (h *Handler) listPage(ctx context.Context, to target, list config.ListOptions, fresh config.ReadOptions) (config.Page, config.Standing, error) {
+	if to.query.Get("search") != "" {
+		return h.search(ctx, to, list, fresh)
+	}
+	return h.Store.List(ctx, to.namespace, list, fresh)
 }
 
 // writePage sends a page of a listing, whose revision all pages have. The last one

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"strings"
 	"time"
 
@@ -20,6 +21,9 @@ type Options struct {
 	Cluster Cluster
 	// Settings writes the store's settings. By default they go to Store unchecked.
 	Settings Settings
+	// Console serves the paths under /console/, which it gets unchanged. It must set
+	// its own Content-Security-Policy. Default none.
+	Console http.Handler
 	// Hosts are the names by which clients may call this server, besides IP
 	// addresses and localhost, without ports. "name.*" takes in every name that
 	// begins with "name.".

@@ -38,7 +38,7 @@ type streamEnd struct {
 // the lines before it are on their way. Since its client may take its time, a stream
 // counts among the streams and not among the requests.
 func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, list config.ListOptions, fresh config.ReadOptions) error {
-	for _, name := range []string{"limit", "cursor", "delimiter"} {
+	for _, name := range []string{"limit", "cursor", "delimiter", "search"} {
 		if to.query.Has(name) {
 			return errUnsupported.because("query parameter %s is not supported with %s, which has no pages", name, streamMediaType)
 		}

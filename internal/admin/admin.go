@@ -69,9 +69,10 @@ type Status struct {
 	// state, and at the last index applied, oldest first. Members that differ at an
 	// equal index and version hold different states.
 	StateHashes []StateHash `json:"stateHashes,omitempty"`
-	// Capacity and Store are nil in the status of a release that lacks them.
+	// Capacity, Store and Access are nil in the status of a release that lacks them.
 	Capacity *Capacity `json:"capacity,omitempty"`
 	Store    *Store    `json:"store,omitempty"`
+	Access   *Access   `json:"access,omitempty"`
 }
 
 // StateHash is the hash of a node's state after applying Index, in hexadecimal

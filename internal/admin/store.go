@@ -34,6 +34,9 @@ type StoreChange struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis,omitempty"`
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	FeatureLevel     uint64 `json:"featureLevel,omitempty"`
+	// AccessMode sets minimumMode in the store's access document: open, report or
+	// enforced. It takes its own revision, so a change with it has no other field.
+	AccessMode string `json:"accessMode,omitempty"`
 }
 
 // ChangeStore applies the whole change or none of it, through any member, and

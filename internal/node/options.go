@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/discovery"
 	"github.com/conclave-dev/conclave/internal/memory"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
@@ -92,6 +93,23 @@ type Options struct {
 	// endpoints. Without any, those endpoints refuse everyone.
 	AdminTokenFile    string
 	OperatorTokenFile string
+	// BackupTokenFile and RestoreTokenFile hold tokens that open only the backup
+	// route and only the restore route. Either file may be missing.
+	BackupTokenFile  string
+	RestoreTokenFile string
+	// RestoreMember names the node that waits for a backup while its log is empty.
+	RestoreMember string
+
+	// IdentityFile holds an admin.IdentityFile. It may be missing.
+	IdentityFile string
+	// PlaintextTokens is "allowed" or "refused". Default: what IdentityFile says,
+	// or else refused if the node serves HTTPS.
+	PlaintextTokens string
+	// InitialAccessMode is the floor of all modes until the store has a minimumMode.
+	InitialAccessMode access.Mode
+	// NoConsole turns the web console off. Playground lets its tour run simulations.
+	NoConsole  bool
+	Playground bool
 
 	// ElectionTimeoutMin and ElectionTimeoutMax bound the random election
 	// timeout; HeartbeatInterval is at most half of the former. All are

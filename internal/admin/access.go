@@ -1,0 +1,54 @@
+package admin
+
+import (
+	"encoding/json"
+	"time"
+)
+
+// MaxListedNamespaces limits each list of namespaces in Access.
+const MaxListedNamespaces = 20
+
+// Access is one node's view of access control. Modes are open, report or enforced.
+type Access struct {
+	// MinimumMode is the floor in the store's document, or empty. InitialMode is the
+	// node's --initial-access-mode for as long as it stands in for that floor.
+	MinimumMode string `json:"minimumMode,omitempty"`
+	InitialMode string `json:"initialMode,omitempty"`
+	// DefaultMode is the effective mode of a namespace without its own.
+	DefaultMode string `json:"defaultMode"`
+	// OpenNamespaces and ReportNamespaces are the first namespaces that have an
+	// access document and that effective mode.
+	OpenNamespaces   []string `json:"openNamespaces,omitempty"`
+	ReportNamespaces []string `json:"reportNamespaces,omitempty"`
+	// KeyIDs are the signing keys in use, sorted.
+	KeyIDs []string `json:"keyIDs,omitempty"`
+	// IdentityError says why the identity file is unusable. The last good one stays in use.
+	IdentityError string `json:"identityError,omitempty"`
+	// UnknownKeyTime is when a token last named a key that the node lacks.
+	UnknownKeyTime time.Time `json:"unknownKeyTime,omitzero"`
+}
+
+// IdentityFile is the content of a node's --identity-file. Nodes ignore unknown fields.
+type IdentityFile struct {
+	Audience string   `json:"audience"`
+	Issuers  []Issuer `json:"issuers"`
+	// Keys are JSON Web Keys, as the API server lists them at /openid/v1/jwks.
+	Keys []json.RawMessage `json:"keys"`
+	// TokenLifetimeMaxSeconds limits exp minus iat. The default is 90000.
+	TokenLifetimeMaxSeconds int64 `json:"tokenLifetimeMaxSeconds,omitempty"`
+	// PlaintextTokens is PlaintextAllowed, PlaintextRefused or empty.
+	PlaintextTokens string `json:"plaintextTokens,omitempty"`
+}
+
+// Issuer is an accepted value of a token's iss claim.
+type Issuer struct {
+	Name string `json:"name"`
+	// Until ends the acceptance of a former issuer.
+	Until time.Time `json:"until,omitzero"`
+}
+
+// Whether enforced namespaces accept a token that another host sent without TLS.
+const (
+	PlaintextAllowed = "Allowed"
+	PlaintextRefused = "Refused"
+)

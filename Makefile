@@ -20,6 +20,8 @@ PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs wr
 # The programs that read rendered files back in tests. An installed one is left alone.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
+# The console's tools and browser.
+PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium
 
 .PHONY: help
 help: ## print this list
@@ -35,11 +37,12 @@ image: build ## the container image of the three programs, as an archive: bin/co
 	test/e2e/image.sh conclave:$(VERSION) bin/conclave.tar
 
 .PHONY: check test
-check: fmt-check vet lint arch fresh unit ## everything that is quick: about four minutes
+check: fmt-check vet lint console-lint arch fresh unit ## everything that is quick: about four minutes
 # The controller's tests mostly wait for API servers, so the other packages run beside them.
-test: fmt-check vet lint arch fresh ## everything that this machine can run; says what it skipped, and why
+test: fmt-check vet lint console-lint arch fresh ## everything that this machine can run; says what it skipped, and why
 	$(MAKE) -j2 envtest unit-long
 	$(MAKE) race
+	$(MAKE) console-test
 	$(MAKE) e2e
 
 .PHONY: fmt fmt-check vet lint arch
@@ -53,6 +56,26 @@ lint: ## golangci-lint, as .golangci.yml tells it
 	$(TOOL) golangci-lint run --allow-parallel-runners
 arch: ## the laws of imports, sizes and layout
 	go test ./test/arch
+
+NPM      := npm --prefix test/console
+JS_TOOLS := test/console/node_modules/.package-lock.json
+$(JS_TOOLS): test/console/package-lock.json
+	$(NPM) ci
+.PHONY: console-lint console-test console-bench screenshot
+ifneq ($(shell command -v npm),)
+console-lint: $(JS_TOOLS) ## ESLint and tsc on the console's JavaScript
+	$(NPM) run lint
+	$(NPM) run types
+console-test: bin/node $(JS_TOOLS) ## the console in Chromium, against real nodes
+	$(NPM) test
+else
+console-lint console-test:
+	@echo "SKIPPED: $@: needs Node.js 18.19 or later (Debian: nodejs npm)"
+endif
+console-bench: bin/node $(JS_TOOLS) ## the console's size, and its first screen at 100 and 100,000 keys
+	$(NPM) run measure
+screenshot: bin/node $(JS_TOOLS) ## docs/console.png (Debian: fonts-inter fonts-jetbrains-mono)
+	$(NPM) run screenshot
 
 # generate-into writes all generated files below the directory $(1).
 generate-into = $(TOOL) controller-gen object crd paths=./api/... output:object:dir=$(1)/api/v1 output:crd:dir=$(1)/config/crd \

@@ -72,7 +72,7 @@ func resolves(tree fs.FS, link string) bool {
 // brokenLinks follows the links in all source files of a tree.
 func brokenLinks(t *testing.T, tree fs.FS) (broken []string, followed int) {
 	t.Helper()
-	skipped := []string{".git", "bin", "data", "dist", "test/arch/links_test.go"}
+	skipped := []string{".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go"}
 	sources := []string{"", ".md", ".go", ".mod", ".sh", ".yaml", ".yml", ".json", ".tpl", ".txt"}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch skip := slices.Contains(skipped, name); {

@@ -1,28 +1,18 @@
 package opsapi
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"crypto/subtle"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
-	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/pki"
-)
-
-const (
-	// tokenBytesMin keeps out what can be guessed, tokenBytesMax and tokensMax
-	// bound what is read at each request.
-	tokenBytesMin = 16
-	tokenBytesMax = 1024
-	tokensMax     = 16
+	"github.com/conclave-dev/conclave/internal/tokenfile"
 )
 
 // A role is on whose behalf a request comes.
@@ -51,7 +41,7 @@ func (c credentials) check() error {
 		if source.file == "" {
 			continue
 		}
-		tokens, err := readTokens(source.file)
+		tokens, err := tokenfile.Read(source.file)
 		if err != nil {
 			return err
 		}
@@ -81,7 +71,7 @@ func (c credentials) holder(r *http.Request) (role, error) {
 		if source.file == "" {
 			continue
 		}
-		tokens, err := readTokens(source.file)
+		tokens, err := tokenfile.Read(source.file)
 		unreadable = errors.Join(unreadable, err)
 		for _, token := range tokens {
 			known := sha256.Sum256(token)
@@ -113,45 +103,4 @@ func certified(r *http.Request, clusterID string, now time.Time) (role, pki.Iden
 		return roleAdmin, who
 	}
 	return roleNone, pki.Identity{}
-}
-
-// readTokens reads a file of one token a line. Its errors name the file and the
-// line, never what stands there.
-func readTokens(name string) ([][]byte, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, fmt.Errorf("token file: %w", err)
-	}
-	defer file.Close()
-	const limit = tokensMax * (tokenBytesMax + 2) // each line with its ending
-	content, err := io.ReadAll(io.LimitReader(file, limit+1))
-	switch {
-	case err != nil:
-		return nil, fmt.Errorf("token file: %w", err)
-	case len(content) > limit:
-		return nil, fmt.Errorf("token file %s: it is longer than %d bytes", name, limit)
-	}
-	var tokens [][]byte
-	number := 0
-	for line := range bytes.Lines(content) {
-		number++
-		token := bytes.TrimSpace(line)
-		switch {
-		case len(token) == 0:
-			continue
-		case len(token) < tokenBytesMin || len(token) > tokenBytesMax:
-			return nil, fmt.Errorf("token file %s, line %d: a token has %d to %d bytes, this one has %d",
-				name, number, tokenBytesMin, tokenBytesMax, len(token))
-		case bytes.ContainsFunc(token, func(r rune) bool { return r <= ' ' || r > '~' }):
-			return nil, fmt.Errorf("token file %s, line %d: use only visible ASCII characters", name, number)
-		}
-		tokens = append(tokens, token)
-	}
-	switch {
-	case len(tokens) == 0:
-		return nil, fmt.Errorf("token file %s: it holds no token", name)
-	case len(tokens) > tokensMax:
-		return nil, fmt.Errorf("token file %s has %d tokens; the limit is %d", name, len(tokens), tokensMax)
-	}
-	return tokens, nil
 }

@@ -8,7 +8,8 @@
 // (RFC 5280, section 4.2.1.6):
 //
 //	conclave://CLUSTER/node/NAME   a node, to its peers
-//	conclave://CLUSTER/admin/NAME  a person, to the operations port
+//	conclave://CLUSTER/admin/NAME  an admin, to the operations and client ports
+//	conclave://CLUSTER/user/NAME   a client, to the client port
 //	conclave://CLUSTER/operator    the operator, to the operations port
 //
 // CLUSTER is the cluster's ID, so that clusters may share an authority. Other names

@@ -18,6 +18,8 @@ const (
 	RoleNode Role = "node"
 	// RoleAdmin is a person, named.
 	RoleAdmin Role = "admin"
+	// RoleUser is a named client, with the rights that access rules give it.
+	RoleUser Role = "user"
 	// RoleOperator is the operator that runs the cluster; it has no name.
 	RoleOperator Role = "operator"
 )
@@ -64,7 +66,7 @@ func parse(u *url.URL) (Identity, bool) {
 	role, name, named := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
 	id := Identity{Cluster: u.Host, Role: Role(role), Name: name}
 	switch id.Role {
-	case RoleNode, RoleAdmin:
+	case RoleNode, RoleAdmin, RoleUser:
 		if !named || !isWord(name) {
 			return Identity{}, false
 		}

@@ -1,0 +1,89 @@
+package audit
+
+import (
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+// The values of Entry.Decision.
+const (
+	Allowed     = "allowed"
+	Refused     = "refused"
+	WouldRefuse = "would-refuse"
+)
+
+// maxFieldBytes limits each field. Every valid key and name fits.
+const maxFieldBytes = 512
+
+// Entry is one decision.
+type Entry struct {
+	RequestID string `json:"requestID,omitempty"`
+	Who       string `json:"who"`
+	TokenID   string `json:"tokenID,omitempty"`
+	UID       string `json:"uid,omitempty"`
+	Pod       string `json:"pod,omitempty"`
+	PodUID    string `json:"podUID,omitempty"`
+	Right     string `json:"right,omitempty"`
+	Namespace string `json:"namespace,omitempty"`
+	Key       string `json:"key,omitempty"`
+	// Prefix is nil for a key, and empty for a whole namespace.
+	Prefix   *string `json:"prefix,omitempty"`
+	Decision string  `json:"decision"`
+	Rule     string  `json:"rule,omitempty"`
+	// Cause says why the credential was not accepted.
+	Cause   string `json:"cause,omitempty"`
+	Outcome string `json:"outcome,omitempty"`
+}
+
+// Line is one line of the output.
+type Line struct {
+	// Audit is always true. It separates these lines from the node's other log.
+	Audit bool      `json:"audit"`
+	Time  time.Time `json:"time"`
+	Node  string    `json:"node"`
+	Entry
+	// Count is the number of decisions that the line stands for.
+	Count uint64 `json:"count"`
+}
+
+// For returns an entry that describes a caller and a need.
+func For(caller access.Caller, need access.Need) Entry {
+	e := Entry{
+		Who: caller.Name, TokenID: caller.TokenID, UID: caller.UID, Pod: caller.Pod, PodUID: caller.PodUID,
+		Right: string(need.Right), Namespace: need.Namespace,
+	}
+	if need.Prefix || need.Name == "" {
+		e.Prefix = new(need.Name)
+	} else {
+		e.Key = need.Name
+	}
+	return e
+}
+
+// detached returns a copy of bounded size that shares no memory with a request.
+func (e Entry) detached() Entry {
+	clip := func(s string) string { return strings.Clone(s[:min(len(s), maxFieldBytes)]) }
+	e.RequestID, e.Who, e.Right, e.Namespace, e.Key = clip(e.RequestID), clip(e.Who), clip(e.Right), clip(e.Namespace), clip(e.Key)
+	if e.Prefix != nil {
+		e.Prefix = new(clip(*e.Prefix))
+	}
+	return e
+}
+
+// kind is equal for entries that differ only in the request ID.
+type kind struct {
+	entry    Entry
+	prefix   string
+	isPrefix bool
+}
+
+func (e Entry) kind() kind {
+	k := kind{entry: e, isPrefix: e.Prefix != nil}
+	if k.isPrefix {
+		k.prefix = *e.Prefix
+	}
+	k.entry.RequestID, k.entry.Prefix = "", nil
+	return k
+}

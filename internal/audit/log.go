@@ -1,0 +1,134 @@
+package audit
+
+import (
+	"context"
+	"encoding/json"
+	"io"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+const (
+	// linesPerSecond limits the output, summaries apart, and is the queue's length.
+	linesPerSecond = 1000
+	// reservedLines of both are only for allowed changes, so that a flood of
+	// refusals or reads can't hide one.
+	reservedLines = 200
+	// Repeats of up to maxKinds refusals are written as one count each summaryInterval.
+	maxKinds        = 2000
+	summaryInterval = time.Minute
+)
+
+// Log is an audit log. It is safe for concurrent use.
+type Log struct {
+	out     io.Writer
+	node    string
+	queue   chan *Line
+	dropped atomic.Uint64
+
+	mu sync.Mutex
+	// repeats counts the unwritten refusals of each kind since the last summary.
+	repeats map[kind]*uint64
+	// queued counts the lines of the Unix time second.
+	second int64
+	queued int
+}
+
+// New returns a log that writes to out while Run runs.
+func New(out io.Writer, node string) *Log {
+	return &Log{out: out, node: node, queue: make(chan *Line, linesPerSecond), repeats: make(map[kind]*uint64)}
+}
+
+// Record queues an entry without waiting for the output. A nil log discards it.
+func (l *Log) Record(e Entry) {
+	if l == nil {
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if count := l.repeats[e.kind()]; count != nil {
+		*count++
+		return
+	}
+	e = e.detached()
+	var unwritten uint64
+	if !l.enqueue(&e) {
+		unwritten = 1
+	}
+	switch k := e.kind(); {
+	case l.repeats[k] != nil: // Only after clipping.
+		*l.repeats[k] += unwritten
+	case e.Decision != Allowed && len(l.repeats) < maxKinds:
+		l.repeats[k] = new(unwritten)
+	default:
+		l.dropped.Add(unwritten)
+	}
+}
+
+// enqueue needs mu. It is the only sender, so the send can't block.
+func (l *Log) enqueue(e *Entry) bool {
+	now, limit := time.Now(), linesPerSecond
+	if e.Decision != Allowed || e.Right == string(access.Read) {
+		limit -= reservedLines
+	}
+	if now.Unix() != l.second {
+		l.second, l.queued = now.Unix(), 0
+	}
+	if l.queued >= limit || len(l.queue) >= limit {
+		return false
+	}
+	l.queued++
+	l.queue <- &Line{Time: now, Entry: *e, Count: 1}
+	return true
+}
+
+// Dropped counts the entries that were lost to a limit or a failed write.
+func (l *Log) Dropped() uint64 { return l.dropped.Load() }
+
+// Run writes lines until ctx ends, and then writes those that are left.
+func (l *Log) Run(ctx context.Context) {
+	ticker := time.NewTicker(summaryInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case line := <-l.queue:
+			l.write(line)
+		case <-ticker.C:
+			l.summarize()
+		case <-ctx.Done():
+			for range len(l.queue) {
+				l.write(<-l.queue)
+			}
+			l.summarize()
+			return
+		}
+	}
+}
+
+func (l *Log) summarize() {
+	l.mu.Lock()
+	repeats := l.repeats
+	l.repeats = make(map[kind]*uint64)
+	l.mu.Unlock()
+	for k, count := range repeats {
+		if k.isPrefix {
+			k.entry.Prefix = new(k.prefix)
+		}
+		if *count > 0 {
+			l.write(&Line{Time: time.Now(), Entry: k.entry, Count: *count})
+		}
+	}
+}
+
+// write makes one call per line, because other logs may share the output.
+func (l *Log) write(line *Line) {
+	line.Audit, line.Node, line.Time = true, l.node, line.Time.UTC()
+	encoder := json.NewEncoder(l.out) // An encoder would keep its first error.
+	encoder.SetEscapeHTML(false)
+	if encoder.Encode(line) != nil {
+		l.dropped.Add(line.Count)
+	}
+}

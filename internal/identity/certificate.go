@@ -1,0 +1,113 @@
+package identity
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+const (
+	// maxChain limits the certificates that a client presents.
+	maxChain = 8
+	// refusalLifetime is how long a connection keeps a refusal. The certificate may become valid.
+	refusalLifetime = time.Second
+)
+
+// verdict is the result for a connection's certificate under two sets of CAs.
+type verdict struct {
+	userCAs, adminCAs *x509.CertPool
+	caller            access.Caller
+	err               *Error
+	// until is zero for a result that time doesn't change.
+	until time.Time
+}
+
+type verdictKey struct{}
+
+// ConnContext is for http.Server.ConnContext. With it, Identify verifies a
+// certificate once per connection, and again after expiry or a change of CAs.
+func ConnContext(ctx context.Context, _ net.Conn) context.Context {
+	return context.WithValue(ctx, verdictKey{}, new(atomic.Pointer[verdict]))
+}
+
+func (a *Authenticator) certified(t *trust, r *http.Request, now time.Time) (access.Caller, *Error) {
+	kept, ok := r.Context().Value(verdictKey{}).(*atomic.Pointer[verdict])
+	if !ok {
+		return a.verifyCertificate(t, r.TLS.PeerCertificates, now)
+	}
+	v := kept.Load()
+	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || !v.until.IsZero() && !now.Before(v.until) {
+		v = &verdict{userCAs: t.userCAs, adminCAs: t.adminCAs}
+		v.caller, v.err = a.verifyCertificate(t, r.TLS.PeerCertificates, now)
+		if v.until = v.caller.Expires; v.err != nil {
+			v.until = now.Add(refusalLifetime)
+		}
+		kept.Store(v)
+	}
+	return v.caller, v.err
+}
+
+// verifyCertificate ignores a certificate that names no user or admin of this
+// cluster, such as a service mesh's.
+func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, now time.Time) (access.Caller, *Error) {
+	leaf := chain[0]
+	id, ok := pki.Holder(leaf, a.options.ClusterID, pki.RoleAdmin, pki.RoleUser)
+	switch {
+	case !ok:
+		return anonymous, nil
+	case now.Before(leaf.NotBefore):
+		return anonymous, notYetValid(leaf.NotBefore, now)
+	case !now.Before(leaf.NotAfter):
+		return anonymous, expired(leaf.NotAfter, now)
+	case len(chain) > maxChain:
+		return anonymous, fail(Malformed, "the chain has %d certificates; the limit is %d", len(chain), maxChain)
+	}
+	caller := access.Caller{Name: access.Admin, TokenID: fmt.Sprintf("certificate:%.64s:%.40s", id.Name, leaf.SerialNumber.Text(16)), Issued: leaf.NotBefore}
+	roots, flag := []*x509.CertPool{t.adminCAs}, "--ops-tls"
+	if id.Role == pki.RoleUser {
+		caller.Name, roots, flag = "user:"+id.Name, append(roots, t.userCAs), "--client-tls"
+		if access.CheckSubject(caller.Name) != nil {
+			return anonymous, fail(Malformed, "a user's name starts with a letter or digit and has at most 253 bytes; reissue the certificate")
+		}
+	}
+	a.verifications.Add(1)
+	err := errors.New("the node has no CA")
+	for _, pool := range roots {
+		if pool == nil { // Verify would use the system's CAs.
+			continue
+		}
+		if caller.Expires, err = verifyChain(chain, pool, now); err == nil {
+			return caller, nil
+		}
+	}
+	return anonymous, fail(Issuer, "the certificate of %s is not trusted: %.200s; issue it for clientAuth from a CA in ca.crt of %s", caller.Name, err, flag)
+}
+
+// verifyChain returns when the first certificate of a verified chain expires.
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) (time.Time, error) {
+	intermediates := x509.NewCertPool()
+	for _, c := range chain[1:] {
+		intermediates.AddCert(c)
+	}
+	verified, err := chain[0].Verify(x509.VerifyOptions{
+		Roots: roots, Intermediates: intermediates, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+	})
+	if err != nil {
+		return time.Time{}, err
+	}
+	end := chain[0].NotAfter
+	for _, c := range verified[0] {
+		if c.NotAfter.Before(end) {
+			end = c.NotAfter
+		}
+	}
+	return end, nil
+}

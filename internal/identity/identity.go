@@ -1,0 +1,149 @@
+package identity
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"crypto/x509"
+	"log/slog"
+	"net/http"
+	"net/netip"
+	"runtime"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+const (
+	// MaxTokenBytes limits a bearer token.
+	MaxTokenBytes = 8 << 10
+	// MaxCachedTokens is the default and the limit of Options.CachedTokens.
+	MaxCachedTokens = 20_000
+)
+
+// Options configure an Authenticator. The zero value accepts only store tokens.
+type Options struct {
+	// File holds an admin.IdentityFile. It may be missing.
+	File           string
+	AdminTokenFile string
+	// ClusterID is the cluster that certificates must name.
+	ClusterID string
+	// UserCAs may issue users' certificates. AdminCAs may issue admins' too. Either
+	// may be nil or return nil. A changed set of CAs must be a new pool.
+	UserCAs, AdminCAs func() *x509.CertPool
+	// PlaintextTokens, in either case, overrides the field of File. Without both,
+	// tokens need TLS or loopback if the node serves HTTPS.
+	PlaintextTokens string
+	HTTPS           bool
+	// CachedTokens limits the cache of verified ServiceAccount tokens.
+	CachedTokens int
+	Now          func() time.Time
+	Logger       *slog.Logger
+}
+
+// Authenticator identifies callers. It is safe for concurrent use.
+type Authenticator struct {
+	options   Options
+	trust     atomic.Pointer[trust]
+	reloading sync.Mutex
+
+	// verifying has a slot for each core. pending counts its holders and waiters.
+	verifying     chan struct{}
+	pending       atomic.Int64
+	verifications atomic.Uint64
+	unknownKey    atomic.Pointer[time.Time]
+}
+
+// New reads the files once. An unusable file is logged and is no error, so that
+// other credentials keep working.
+func New(o Options) *Authenticator {
+	o.Logger = cmp.Or(o.Logger, slog.Default())
+	o.CachedTokens = min(cmp.Or(o.CachedTokens, MaxCachedTokens), MaxCachedTokens)
+	if o.Now == nil {
+		o.Now = time.Now
+	}
+	a := &Authenticator{options: o, verifying: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	a.trust.Store(&trust{keys: new(keySet), changed: make(chan struct{})})
+	a.Reload()
+	return a
+}
+
+var anonymous = access.Caller{Name: access.Anonymous}
+
+// Identify returns the caller, who is anonymous without credentials. A token takes
+// precedence over a certificate. The credential fails from Caller.Expires on.
+//
+// Every error is an *Error and comes with the anonymous caller. Only Plaintext
+// comes with the token's holder, because the token counts outside enforced mode.
+func (a *Authenticator) Identify(r *http.Request, policy *access.Policy) (access.Caller, error) {
+	header := r.Header["Authorization"]
+	hasToken := len(header) > 0 && header[0] != ""
+	if !hasToken && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
+		return anonymous, nil
+	}
+	t, now := a.trust.Load(), a.options.Now()
+	var caller access.Caller
+	var err *Error
+	if hasToken {
+		caller, err = a.bearer(t, header[0], policy, now)
+	} else {
+		caller, err = a.certified(t, r, now)
+	}
+	switch {
+	case err != nil:
+		return anonymous, err
+	case !caller.Expires.IsZero() && !now.Before(caller.Expires):
+		return anonymous, expired(caller.Expires, now).heldBy(&caller)
+	case policy.Revoked(caller):
+		return anonymous, fail(Revoked, "this credential of %s is revoked; get a new one, or replace the pod", caller.Name).heldBy(&caller)
+	case r.TLS == nil && a.refusesPlaintext(t) && !fromLoopback(r):
+		return caller, fail(Plaintext, "the token was sent without TLS; use the HTTPS port").heldBy(&caller)
+	}
+	return caller, nil
+}
+
+// bearer looks tokens up by SHA-256, so the time taken reveals nothing about a valid one.
+func (a *Authenticator) bearer(t *trust, header string, policy *access.Policy, now time.Time) (access.Caller, *Error) {
+	scheme, token, _ := strings.Cut(header, " ")
+	token = strings.TrimSpace(token)
+	if !strings.EqualFold(scheme, "Bearer") || token == "" {
+		return anonymous, fail(Malformed, "the Authorization header has no bearer token; send Authorization: Bearer TOKEN")
+	}
+	if len(token) > MaxTokenBytes {
+		return anonymous, fail(Malformed, "the token has %d bytes and the limit is %d; check the token file", len(token), MaxTokenBytes)
+	}
+	var buffer [2 << 10]byte // A typical token is hashed without an allocation.
+	sum := sha256.Sum256(append(buffer[:0], token...))
+	if caller := t.keys.cache.get(sum); caller != nil && now.Before(caller.Expires) {
+		return *caller, nil
+	}
+	if t.admins[sum] {
+		return access.Caller{Name: access.Admin}, nil
+	}
+	// Before the store's tokens: a record there must not rename a pod's token.
+	if strings.Count(token, ".") == 2 {
+		return a.serviceAccount(t.keys, token, sum, now)
+	}
+	if caller, ok := policy.Token(sum); ok {
+		return caller, nil
+	}
+	if t.adminError != "" && !strings.HasPrefix(token, access.TokenPrefix) {
+		return anonymous, fail(NoKeys, "this node can't read its admin token file; its log names the problem")
+	}
+	return anonymous, fail(UnknownToken, "the token is unknown or was removed; create one with conclave access token create")
+}
+
+func (a *Authenticator) refusesPlaintext(t *trust) bool {
+	if setting := cmp.Or(a.options.PlaintextTokens, t.keys.file.PlaintextTokens); setting != "" {
+		return !strings.EqualFold(setting, admin.PlaintextAllowed)
+	}
+	return a.options.HTTPS
+}
+
+func fromLoopback(r *http.Request) bool {
+	remote, err := netip.ParseAddrPort(r.RemoteAddr)
+	return err == nil && remote.Addr().IsLoopback()
+}

@@ -1,0 +1,123 @@
+package identity
+
+import (
+	"cmp"
+	"encoding/hex"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+	"github.com/go-jose/go-jose/v4/jwt"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+const (
+	// leeway is how far the clocks of the node and the API server may differ.
+	leeway = time.Minute
+	// maxPending limits the verifications that run or wait.
+	maxPending = 1024
+	// maxClaimBytes limits each claim that the cache keeps.
+	maxClaimBytes = 253
+)
+
+// algorithms are those that the API server signs with.
+var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.ES384, jose.ES512}
+
+type claims struct {
+	jwt.Claims
+	Kubernetes struct {
+		Namespace string `json:"namespace"`
+		Account   object `json:"serviceaccount"`
+		Pod       object `json:"pod"`
+	} `json:"kubernetes.io"`
+}
+
+type object struct {
+	Name string `json:"name"`
+	UID  string `json:"uid"`
+}
+
+// serviceAccount verifies and caches a token. The costly signature check comes last.
+func (a *Authenticator) serviceAccount(keys *keySet, token string, sum [32]byte, now time.Time) (access.Caller, *Error) {
+	if len(keys.byID) == 0 {
+		return anonymous, fail(NoKeys, "this node has no keys for ServiceAccount tokens; "+
+			"an admin must check the RaftCluster's condition IdentityReady or the node's --identity-file")
+	}
+	defer a.pending.Add(-1)
+	if a.pending.Add(1) > maxPending {
+		return anonymous, fail(Overload, "%d new tokens are waiting for verification; retry", maxPending)
+	}
+	a.verifying <- struct{}{}
+	defer func() { <-a.verifying }()
+
+	var c claims
+	parsed, err := jwt.ParseSigned(token, algorithms)
+	if err != nil || parsed.UnsafeClaimsWithoutVerification(&c) != nil { // The library's errors can quote the token.
+		return anonymous, fail(Malformed, "the token is not a JWT signed with RS256, ES256, ES384 or ES512; send a projected ServiceAccount token")
+	}
+	caller, refusal := c.check(&keys.file, now)
+	if refusal != nil {
+		return anonymous, refusal
+	}
+	key := keys.byID[parsed.Headers[0].KeyID]
+	if key == nil {
+		a.unknownKey.Store(&now)
+		return anonymous, fail(UnknownKey, "this node lacks the signing key %.80q; retry if the key is new, or get a new token", parsed.Headers[0].KeyID)
+	}
+	a.verifications.Add(1)
+	if parsed.Claims(key) != nil {
+		return anonymous, fail(Signature, "the token's signature is invalid; check that the token is complete")
+	}
+	caller.TokenID = cmp.Or(caller.TokenID, hex.EncodeToString(sum[:6]))
+	keys.cache.put(sum, &caller, a.options.CachedTokens)
+	return caller, nil
+}
+
+// check returns the caller that the claims describe. It expires with the token or
+// with the issuer, whichever ends first.
+func (c *claims) check(f *admin.IdentityFile, now time.Time) (access.Caller, *Error) {
+	if !c.Audience.Contains(f.Audience) {
+		return anonymous, fail(Audience, "the token's audience is %.200q; request one with the audience %q", strings.Join(c.Audience, ","), f.Audience)
+	}
+	at := slices.IndexFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == c.Issuer && (i.Until.IsZero() || now.Before(i.Until)) })
+	if at < 0 {
+		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; get a new token from the Kubernetes cluster that runs this store", c.Issuer)
+	}
+	if err := c.checkTimes(f.TokenLifetimeMaxSeconds, now); err != nil {
+		return anonymous, err
+	}
+	k := &c.Kubernetes
+	caller := access.Caller{
+		Name: "serviceaccount:" + k.Namespace + "/" + k.Account.Name, TokenID: c.ID,
+		UID: k.Account.UID, Pod: k.Pod.Name, PodUID: k.Pod.UID,
+		Issued: c.IssuedAt.Time().UTC(), Expires: c.Expiry.Time().Add(leeway).UTC(),
+	}
+	if c.Subject != "system:serviceaccount:"+k.Namespace+":"+k.Account.Name || access.CheckSubject(caller.Name) != nil ||
+		max(len(c.ID), len(caller.UID), len(caller.Pod), len(caller.PodUID)) > maxClaimBytes {
+		return anonymous, fail(Malformed, "the token's claims don't describe a ServiceAccount; send a projected ServiceAccount token")
+	}
+	if until := f.Issuers[at].Until; !until.IsZero() && until.Before(caller.Expires) {
+		caller.Expires = until
+	}
+	return caller, nil
+}
+
+func (c *claims) checkTimes(maxSeconds int64, now time.Time) *Error {
+	if c.Expiry == nil || c.IssuedAt == nil || c.NotBefore == nil {
+		return fail(Malformed, "the token lacks exp, iat or nbf; send a projected ServiceAccount token")
+	}
+	// A future iat would escape revocations and the lifetime limit.
+	start := max(*c.NotBefore, *c.IssuedAt)
+	switch lifetime := int64(*c.Expiry - *c.IssuedAt); {
+	case lifetime > maxSeconds:
+		return fail(Lifetime, "the token's lifetime is %d seconds and the limit is %d; lower expirationSeconds", lifetime, maxSeconds)
+	case now.Add(leeway).Before(start.Time()):
+		return notYetValid(start.Time(), now)
+	case !now.Add(-leeway).Before(c.Expiry.Time()):
+		return expired(c.Expiry.Time(), now)
+	}
+	return nil
+}

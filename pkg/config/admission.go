@@ -10,7 +10,7 @@ import (
 // sets no limits.
 type MemoryOptions struct {
 	// MaxStateBytes bounds View.StateBytes. A write that could exceed it fails
-	// with ErrMemoryFull. Deletes and settings are never refused for it.
+	// with ErrMemoryFull. Deletes, settings and access changes are never refused for it.
 	MaxStateBytes int64
 	// MaxKeptBytes bounds View.KeptBytes. At the limit, a write with a new
 	// idempotency key fails with ErrIdempotencyFull.
@@ -22,10 +22,10 @@ type MemoryOptions struct {
 	Reserve Reserve
 }
 
-// StateBytes returns the bytes of keys, history, schemas and kept answers, as
-// their limits count them.
+// StateBytes returns the bytes of keys, history, schemas, kept answers, access
+// documents and authors, as their limits count them.
 func (v *View) StateBytes() int64 {
-	return v.LiveBytes + v.HistoryBytes + v.SchemaBytes + v.KeptBytes
+	return v.LiveBytes + v.HistoryBytes + v.SchemaBytes + v.KeptBytes + v.AccessBytes + v.AuthorBytes
 }
 
 // admission refuses writes that the member's memory can't hold.

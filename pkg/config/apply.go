@@ -10,13 +10,16 @@ const roomBytesMax = 256 << 10
 
 // execute decodes a command and carries it out.
 func (s *State) execute(index uint64, command []byte) Result {
-	fields, err := decodeCommand(command, s.room, s.maxLevel)
+	fields, err := decodeCommand(command, s.room, s.settings.FeatureLevel, s.maxLevel)
 	if errors.Is(err, ErrUnknownCommand) {
 		s.fault = fmt.Errorf("apply index %d: %w", index, err)
 		return Result{Outcome: OutcomeUnknownCommand, Revision: s.revision}
 	}
 	if err != nil {
 		return Result{Outcome: OutcomeMalformed, Revision: s.revision}
+	}
+	if s.outdated(commandKind(command[0]), fields) {
+		return Result{Outcome: OutcomeAccessRace, Revision: s.revision}
 	}
 	switch f := fields.(type) {
 	case *putFields:
@@ -41,6 +44,10 @@ func (s *State) execute(index uint64, command []byte) Result {
 		return s.firstLevel(f)
 	case *guardedFields:
 		return s.guarded(index, f)
+	case *permittedFields:
+		return s.permitted(index, f)
+	case *accessFields:
+		return s.setAccess(f)
 	default:
 		panic(fmt.Sprintf("config: a command decodes to %T, which nothing carries out", fields))
 	}

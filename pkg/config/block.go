@@ -42,6 +42,8 @@ type block struct {
 // blockRevision is what a block knows of a revision beside its changes.
 type blockRevision struct {
 	number, timeMillis, ageMillis uint64
+	// author is an ID of the authorTable.
+	author uint64
 	// bytes is the revision's weight in the limit of history.
 	bytes int64
 	// first is where its changes begin, and changes how many there are.
@@ -77,7 +79,7 @@ func newBlock(changes int) block {
 // add adds a revision that is later than all others.
 func (b *block) add(r *packedRevision) {
 	b.revisions = append(b.revisions, blockRevision{
-		number: r.number, timeMillis: r.timeMillis, ageMillis: r.ageMillis, bytes: r.bytes,
+		number: r.number, timeMillis: r.timeMillis, ageMillis: r.ageMillis, author: r.author, bytes: r.bytes,
 		first: len(b.keys), changes: len(r.changes), namespaceAt: b.name(r.namespace), reasonAt: b.name(r.reason), deletes: r.deletes,
 	})
 	for i := range r.changes {

@@ -13,8 +13,10 @@ type Cleanup struct{}
 // Encode returns a delete on condition of a revision that no store reaches, which
 // every release applies alike.
 func (Cleanup) Encode() ([]byte, error) {
-	return (&Delete{Namespace: "conclave", Key: "cleanup", If: IfRevision(math.MaxUint64)}).Encode()
+	return encodeCommand(kindDelete, &cleanupFields, 0)
 }
+
+var cleanupFields = deleteFields{Namespace: "conclave", Key: "cleanup", IfKind: conditionAtRevision, IfRevision: math.MaxUint64}
 
 // NeedsCleanup reports whether a Cleanup frees memory if the leader appends it
 // idle after the view's last entry.

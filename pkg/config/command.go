@@ -58,6 +58,8 @@ const (
 	kindAttachSchema      commandKind = 9
 	kindDetachSchema      commandKind = 10
 	kindFirstLevel        commandKind = 11
+	kindPermitted         commandKind = 12
+	kindSetAccess         commandKind = 13
 )
 
 // commandHeaderBytes is what stands before the array.
@@ -77,6 +79,8 @@ var layouts = map[commandKind][]int{
 	kindAttachSchema:      {5},
 	kindDetachSchema:      {4},
 	kindFirstLevel:        {1},
+	kindPermitted:         {5},
+	kindSetAccess:         {4},
 }
 
 // putFields is a put in the log. Append only.
@@ -156,17 +160,19 @@ func tooLarge(bytes int) error {
 }
 
 // decodeCommand returns the fields of the command that data holds, checked. The value of a put may lie in room.
-// Its error is ErrUnknownCommand or ErrMalformedCommand.
-func decodeCommand(data, room []byte, maxLevel uint64) (any, error) {
+// Its error is ErrUnknownCommand or ErrMalformedCommand. A command above the store's level is
+// unknown, as it is to the older members.
+func decodeCommand(data, room []byte, level, maxLevel uint64) (commandFields, error) {
 	if len(data) < commandHeaderBytes || len(data) > MaxCommandBytes {
 		return nil, fmt.Errorf("%w: it has %d bytes", ErrMalformedCommand, len(data))
 	}
 	kind, version := commandKind(data[0]), int(data[1])
 	versions := layouts[kind]
-	if version == 0 || version > len(versions) || kind == kindFirstLevel && maxLevel == firstFeatureLevel {
+	if version == 0 || version > len(versions) || kind == kindFirstLevel && maxLevel == firstFeatureLevel ||
+		levels[commandLayout{kind, data[1]}] > level {
 		return nil, fmt.Errorf("%w: kind %d, version %d", ErrUnknownCommand, kind, version)
 	}
-	var fields interface{ check() error }
+	var fields commandFields
 	switch kind {
 	case kindPut:
 		fields = &putFields{Value: room[:0]}
@@ -190,6 +196,10 @@ func decodeCommand(data, room []byte, maxLevel uint64) (any, error) {
 		fields = new(detachFields)
 	case kindFirstLevel:
 		fields = new(firstLevelFields)
+	case kindPermitted:
+		fields = new(permittedFields)
+	case kindSetAccess:
+		fields = new(accessFields)
 	}
 	var err error
 	if array, length := data[commandHeaderBytes:], versions[version-1]; kind == kindTxn {

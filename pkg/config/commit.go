@@ -83,9 +83,10 @@ func (s *State) commit(namespace, reason string, growth int64, writes ...write) 
 	sp.bytes += growth
 	s.keys -= sp.entries.Len()
 	revision := &packedRevision{namespace: sp.name, reason: reason, changes: make([]packedChange, len(writes))}
+	author := s.authorID()
 	for i, w := range writes {
 		c := &revision.changes[i]
-		c.key, c.made = w.next.Key, pack(w.next, i)
+		c.key, c.made = w.next.Key, pack(w.next, i, author)
 		if w.next.Deleted() {
 			c.before, _ = sp.entries.Delete(c.key)
 			s.bury(sp, c.key, c.made)
@@ -93,6 +94,7 @@ func (s *State) commit(namespace, reason string, growth int64, writes ...write) 
 		} else if c.before, _ = sp.entries.Set(c.key, c.made); c.before == nil {
 			c.before = s.unbury(sp, c.key)
 		}
+		s.authors.retainChange(c)
 		s.changes.add(sp.name, c.key)
 		revision.bytes += c.chargeBytes()
 	}

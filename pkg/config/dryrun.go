@@ -16,7 +16,7 @@ func (s *Store) TryPut(ctx context.Context, p Put) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	view, _, err := s.View(ctx, ReadOptions{})
+	view, _, err := s.allowedView(ctx)
 	if err != nil {
 		return Result{}, fmt.Errorf("dry run of put %s/%s: %w", p.Namespace, p.Key, err)
 	}
@@ -65,7 +65,7 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 	if err := fields.check(); err != nil {
 		return nil, Standing{}, Result{}, err
 	}
-	view, standing, err := s.View(ctx, ReadOptions{})
+	view, standing, err := s.allowedView(ctx)
 	if err == nil {
 		err = view.CheckRevision(r.To)
 	}

@@ -18,6 +18,8 @@ type Entry struct {
 	// TimeMillis is the wall clock of the leader that took the write, in
 	// milliseconds since 1970. It is shown, and nothing is decided by it.
 	TimeMillis uint64
+	// Author made the write. It is empty for anonymous writes and below AccessLevel.
+	Author string
 }
 
 // Deleted tells whether the entry is a tombstone, which only history holds.

@@ -48,6 +48,13 @@ var (
 	// changed as often as the write was validated. Nothing was applied; worth
 	// another try.
 	ErrSchemaRace = errors.New("schemas or values changed during validation")
+	// ErrAccessRace: the access rules changed each time the write was decided.
+	// Nothing was applied. It is an ErrOverloaded.
+	ErrAccessRace = fmt.Errorf("%w: the access rules kept changing during the write; retry", ErrOverloaded)
+	// ErrAccessFull: a namespace's access document doesn't fit. Nothing was
+	// applied. It is an ErrQuota.
+	ErrAccessFull = fmt.Errorf("%w: namespaces may have %d access documents with %d MiB of memory in all; "+
+		"shorten or remove one, or use the store's document", ErrQuota, MaxAccessDocuments, MaxAccessBytes>>20)
 	// ErrRender: entries can't be one document of the form wanted; a RenderError
 	// tells which.
 	ErrRender = document.ErrRender

@@ -128,7 +128,7 @@ const FollowSteps = followSteps
 
 // Validated puts the guard of its namespace around a command, of what a view has.
 func Validated(command []byte, v *View, never bool) []byte {
-	fields, err := decodeCommand(command, nil, FeatureLevel)
+	fields, err := decodeCommand(command, nil, FeatureLevel, FeatureLevel)
 	if err != nil {
 		panic(err)
 	}

@@ -9,7 +9,10 @@ import (
 // that adds a command, or a layout of one, that the release before it can't read
 // raises it; members of both can run together until the store's own level is
 // raised through its settings.
-const FeatureLevel = 2
+const FeatureLevel = 3
+
+// AccessLevel is the feature level that adds access documents and authors.
+const AccessLevel = 3
 
 // dialectsLevel allows schemas of drafts other than 2020-12. A member that knows only
 // level 1 can't compile them, and would refuse every write under their prefixes.
@@ -18,7 +21,10 @@ const dialectsLevel = 2
 // levels holds the feature levels of commands that came after the first, by kind
 // and version of the layout. Store proposes none before the store has reached
 // its level.
-var levels = map[commandLayout]uint64{}
+var levels = map[commandLayout]uint64{
+	{kindPermitted, 1}: AccessLevel,
+	{kindSetAccess, 1}: AccessLevel,
+}
 
 type commandLayout struct {
 	kind    commandKind
@@ -37,14 +43,12 @@ func checkLevel(command []byte, level uint64) error {
 	return nil
 }
 
-// awaitLevel is checkLevel once a new store has its first level and settings.
-func (s *Store) awaitLevel(ctx context.Context, command []byte) error {
-	if s.beforeFirstWrite != nil && s.Revision() == 0 {
-		if err := s.beforeFirstWrite(ctx); err != nil {
-			return err
-		}
+// awaitSetup returns once a new store has its first level and settings.
+func (s *Store) awaitSetup(ctx context.Context) error {
+	if v := s.state.View(); s.beforeFirstWrite == nil || v.Revision != 0 || v.fault != nil {
+		return nil
 	}
-	return checkLevel(command, s.state.View().Settings.FeatureLevel)
+	return s.beforeFirstWrite(ctx)
 }
 
 // checkDialect returns ErrFeatureLevel if the schema needs a higher level than the store's.

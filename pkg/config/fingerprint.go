@@ -34,6 +34,14 @@ func fingerprintOf(kind commandKind, fields described) (sum [sha256.Size]byte) {
 	return sum
 }
 
+// withAuthor binds a fingerprint to an author, so that no other gets the kept answer.
+func withAuthor(sum [sha256.Size]byte, author string) [sha256.Size]byte {
+	if author == "" {
+		return sum
+	}
+	return sha256.Sum256(append(sum[:], author...))
+}
+
 func (f fingerprint) number(n uint64) {
 	var b [8]byte
 	binary.BigEndian.PutUint64(b[:], n)

@@ -20,6 +20,8 @@ type Revision struct {
 	TimeMillis uint64
 	// Reason is what its writer said about it, mostly nothing.
 	Reason string
+	// Author is as in Entry.
+	Author string
 
 	namespace string
 	changes   []Reference
@@ -39,10 +41,11 @@ func (r *Revision) Changes() iter.Seq[Change] {
 // revision returns a revision with those of its changes whose keys have a prefix.
 func (v *View) revision(r pastRevision, prefix string) *Revision {
 	told := &Revision{Number: r.number, TimeMillis: r.timeMillis, Reason: r.reason(), namespace: r.namespace()}
+	told.Author = authorName(v.journal.authors, r.author)
 	sp := v.space(told.namespace)
 	for place := range r.changes {
 		if key := r.key(place); strings.HasPrefix(key, prefix) {
-			told.changes = append(told.changes, Reference{key, sp.made(&v.journal, r, place)})
+			told.changes = append(told.changes, Reference{key, sp.made(&v.journal, r, place), v.journal.authors})
 		}
 	}
 	return told
@@ -93,6 +96,8 @@ type history struct {
 func (s *State) record(r *packedRevision) {
 	r.number, r.timeMillis, r.ageMillis = s.revision, s.turn.stamp.TimeMillis, s.history.ageMillis
 	r.bytes += revisionOverheadBytes + int64(len(r.reason))
+	r.author = s.authorID()
+	s.authors.retain(r.author)
 	s.history.journal.push(r)
 	s.history.bytes += r.bytes
 	s.turn.added += r.bytes

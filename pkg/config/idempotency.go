@@ -190,13 +190,15 @@ func (f *guardedFields) check() error {
 
 // guarded carries a command out under its guard: once for each idempotency key.
 func (s *State) guarded(index uint64, f *guardedFields) Result {
-	s.turn.validated = f.Validated
+	s.turn.validated, s.turn.wrapped = f.Validated, true
 	if f.Idempotency == "" {
 		return s.execute(index, f.Command)
 	}
 	name, fingerprint := keptName{f.Namespace, f.Idempotency}, [sha256.Size]byte(f.Fingerprint)
+	signed := withAuthor(fingerprint, s.turn.author)
 	if first := s.kept.byName[name]; first != nil {
-		if first.fingerprint != fingerprint {
+		// An answer without an author may date from before the level was raised.
+		if first.fingerprint != signed && first.fingerprint != fingerprint {
 			return Result{Outcome: OutcomeIdempotencyReused, Revision: s.revision}
 		}
 		return first.result
@@ -210,7 +212,7 @@ func (s *State) guarded(index uint64, f *guardedFields) Result {
 	}
 	result := s.execute(index, f.Command)
 	if s.fault == nil && result.Outcome.answers() {
-		s.kept.add(&keptResult{index: index, ageMillis: s.history.ageMillis, name: name, fingerprint: fingerprint, result: result})
+		s.kept.add(&keptResult{index: index, ageMillis: s.history.ageMillis, name: name, fingerprint: signed, result: result})
 	}
 	return result
 }

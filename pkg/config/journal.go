@@ -21,6 +21,8 @@ type journal struct {
 	tail      block
 	tailBytes int64
 	length    int
+	// authors resolves author IDs. Only the journal of a View has it.
+	authors *authorNames
 }
 
 // freeze returns a copy that later changes leave alone. It costs the same

@@ -73,7 +73,7 @@ func (v *View) list(namespace string, o ListOptions, from string, revision uint6
 	for again := true; again; {
 		again = false
 		v.ascend(namespace, from, revision, func(key string, p packedEntry) bool {
-			more := c.visit(key, p.entry(key))
+			more := c.visit(key, p.entry(key, v.journal.authors))
 			if c.skipTo != "" {
 				from, c.skipTo, again = c.skipTo, "", true
 			}

@@ -9,10 +9,14 @@ import "encoding/binary"
 //	ModRevision | ModRevision - CreateRevision | Version | TimeMillis | place | length of MediaType | MediaType | Value
 //
 // The numbers are as binary.AppendUvarint writes them. place is that of the entry's change
-// in the revision that made it. The media type is left out where it is the default.
+// in the revision that made it, with the author's ID above its placeBits. The media type is
+// left out where it is the default.
 type packedEntry []byte
 
-func pack(e *Entry, place int) packedEntry {
+// placeBits hold any place below MaxRevisionChanges.
+const placeBits = 14
+
+func pack(e *Entry, place int, author uint64) packedEntry {
 	mediaType := e.MediaType
 	if mediaType == DefaultMediaType {
 		mediaType = ""
@@ -20,7 +24,7 @@ func pack(e *Entry, place int) packedEntry {
 	var numbers [6 * binary.MaxVarintLen64]byte
 	head := numbers[:0]
 	for _, n := range [...]uint64{
-		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, uint64(place), uint64(len(mediaType)), //nolint:gosec // lengths
+		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, author<<placeBits | uint64(place), uint64(len(mediaType)), //nolint:gosec // lengths
 	} {
 		head = binary.AppendUvarint(head, n)
 	}
@@ -30,7 +34,7 @@ func pack(e *Entry, place int) packedEntry {
 
 // unpacked is what a packed entry holds, and shares its memory.
 type unpacked struct {
-	modRevision, createRevision, version, timeMillis, place uint64
+	modRevision, createRevision, version, timeMillis, place, author uint64
 	// mediaType is empty where it is the default.
 	mediaType, value []byte
 }
@@ -42,19 +46,21 @@ func (p packedEntry) unpack() (u unpacked, ok bool) {
 	u.createRevision = u.modRevision - in.number()
 	u.version = in.number()
 	u.timeMillis = in.number()
-	u.place = in.number()
+	place := in.number()
+	u.place, u.author = place&(1<<placeBits-1), place>>placeBits
 	u.mediaType = in.bytes()
 	u.value = in.rest[:len(in.rest):len(in.rest)]
 	return u, !in.short
 }
 
 // entry returns the entry of a key, which shares the value, or nil.
-func (p packedEntry) entry(key string) *Entry {
+func (p packedEntry) entry(key string, authors *authorNames) *Entry {
 	if p == nil {
 		return nil
 	}
 	u, _ := p.unpack()
 	e := &Entry{Key: key, CreateRevision: u.createRevision, ModRevision: u.modRevision, Version: u.version, TimeMillis: u.timeMillis}
+	e.Author = authorName(authors, u.author)
 	if e.Deleted() {
 		return e
 	}
@@ -80,6 +86,12 @@ func (p packedEntry) deleted() bool {
 func (p packedEntry) place() uint64 {
 	u, _ := p.unpack()
 	return u.place
+}
+
+// author returns the ID of the entry's author, or 0 for no entry.
+func (p packedEntry) author() uint64 {
+	u, _ := p.unpack()
+	return u.author
 }
 
 // chargeBytes is Entry.chargeBytes of the entry of a key.
@@ -137,6 +149,7 @@ type packedRevision struct {
 	// ageMillis is what the history's clock showed then.
 	ageMillis uint64
 	reason    string
+	author    uint64
 	// namespace is that of all changes.
 	namespace string
 	changes   []packedChange

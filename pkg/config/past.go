@@ -47,15 +47,16 @@ func (v *View) Scan(namespace, prefix string, revision uint64) (iter.Seq[*Entry]
 	}, nil
 }
 
-// Reference refers to an entry of the store. Whoever holds many for a while needs 40
+// Reference refers to an entry of the store. Whoever holds many for a while needs 48
 // bytes for each, beside what the store has anyway.
 type Reference struct {
-	key   string
-	entry packedEntry
+	key     string
+	entry   packedEntry
+	authors *authorNames
 }
 
 // Entry returns the entry.
-func (r Reference) Entry() *Entry { return r.entry.entry(r.key) }
+func (r Reference) Entry() *Entry { return r.entry.entry(r.key, r.authors) }
 
 // Same tells whether two refer to the same entry.
 func (r Reference) Same(other Reference) bool {
@@ -69,7 +70,7 @@ func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[R
 	}
 	return func(yield func(Reference) bool) {
 		v.ascend(namespace, prefix, revision, func(key string, p packedEntry) bool {
-			return strings.HasPrefix(key, prefix) && (p == nil || yield(Reference{key, p}))
+			return strings.HasPrefix(key, prefix) && (p == nil || yield(Reference{key, p, v.journal.authors}))
 		})
 	}, nil
 }
@@ -111,7 +112,7 @@ func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 			return
 		}
 		for p := sp.last(&v.journal, key, max(upTo, v.oldest)); p != nil; p = v.journal.before(p) {
-			e := p.entry(key)
+			e := p.entry(key, v.journal.authors)
 			if e.ModRevision > upTo || e.Deleted() && e.ModRevision <= v.oldest || !yield(e) || e.ModRevision <= v.oldest {
 				return
 			}

@@ -28,6 +28,7 @@ func (s *State) Discard() {
 	s.contents = contents{
 		index: s.index, revision: s.revision, hash: s.hash, hashVersion: s.hashVersion,
 		settings: s.settings, settingsRevision: s.settingsRevision, history: history{oldest: s.revision},
+		access: s.access, frozenAccess: s.frozenAccess, // An empty policy would allow everything.
 	}
 	s.fault = errDiscarded
 	s.publish()
@@ -85,6 +86,9 @@ func (r *frameReader) contents() (*contents, error) {
 	if err := r.header(c); err != nil {
 		return nil, err
 	}
+	if err := r.sections(c); err != nil {
+		return nil, err
+	}
 	// The loop ends: every turn reads a frame, and input is finite.
 	for previous, member := "", uint64(0); ; {
 		before := r.checksum
@@ -123,7 +127,8 @@ func (r *frameReader) header(c *contents) error {
 		return err
 	}
 	if len(header.Hash) != len(c.hash) || header.Revision > maxRevision || header.Oldest > header.Revision ||
-		header.FeatureLevel < firstFeatureLevel || header.ScrubPart >= scrubParts || len(header.ScrubNamespace) > MaxNamespaceBytes || len(header.ScrubKey) > MaxKeyBytes {
+		header.FeatureLevel < firstFeatureLevel || header.ScrubPart >= scrubPartsAt(header.FeatureLevel) && header.FeatureLevel <= r.maxLevel ||
+		len(header.ScrubNamespace) > MaxNamespaceBytes || len(header.ScrubKey) > MaxKeyBytes {
 		return fmt.Errorf("%w: header of index %d, revisions %d to %d, feature level %d and a hash of %d bytes",
 			ErrBadSnapshot, header.Index, header.Oldest, header.Revision, header.FeatureLevel, len(header.Hash))
 	}

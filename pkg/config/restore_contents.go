@@ -56,6 +56,9 @@ func (r *frameReader) live(c *contents, sp *space, keys uint64) error {
 		if kind != frameEntry || key <= last || entry == nil || entry.deleted() {
 			return fmt.Errorf("%w: a frame of kind %q and key %q follows key %q", ErrBadSnapshot, kind, key, last)
 		}
+		if err := c.authors.restoreUse(entry.author()); err != nil {
+			return err
+		}
 		last = key
 		sp.entries.Load(key, entry)
 		sp.bytes += entry.chargeBytes(key)
@@ -101,6 +104,9 @@ func (r *frameReader) end(c *contents, checksum uint32, fields []byte) error {
 		return err
 	}
 	if err := r.link(c); err != nil {
+		return err
+	}
+	if err := c.authors.checkUsed(); err != nil {
 		return err
 	}
 	read := endFields{

@@ -13,7 +13,11 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 	number, timeMillis, ageMillis, reason := in.number(), in.number(), in.number(), string(in.bytes())
 	sp := c.space(string(in.bytes()))
 	changes := in.number()
-	last := uint64(0)
+	var author, last uint64
+	if len(in.rest) > 0 {
+		author = in.number()
+		in.short = in.short || author == 0
+	}
 	if n := len(r.revisions); n > 0 {
 		last = r.revisions[n-1].number
 	}
@@ -23,7 +27,7 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 			ErrBadSnapshot, number, ageMillis, changes, last, c.revision, c.history.ageMillis)
 	}
 	revision := &packedRevision{
-		number: number, timeMillis: timeMillis, ageMillis: ageMillis, reason: reason,
+		number: number, timeMillis: timeMillis, ageMillis: ageMillis, reason: reason, author: author,
 		changes: make([]packedChange, changes), bytes: revisionOverheadBytes + int64(len(reason)),
 	}
 	for place := range revision.changes {
@@ -31,9 +35,12 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 		if err := r.change(revision, place); err != nil {
 			return err
 		}
+		if err := c.authors.restoreUse(revision.changes[place].before.author()); err != nil {
+			return err
+		}
 	}
 	r.revisions = append(r.revisions, revision)
-	return nil
+	return c.authors.restoreUse(author)
 }
 
 // change reads a change of a revision. What it made is left out unless that is a
@@ -52,7 +59,7 @@ func (r *frameReader) change(revision *packedRevision, place int) error {
 	switch {
 	case kind == framePut:
 	case kind == frameDelete && before != nil && !before.deleted():
-		change.made = pack(&Entry{ModRevision: revision.number, TimeMillis: revision.timeMillis}, place)
+		change.made = pack(&Entry{ModRevision: revision.number, TimeMillis: revision.timeMillis}, place, revision.author)
 		revision.deletes = true
 	default:
 		return fmt.Errorf("%w: a frame of kind %q and key %q where a change of revision %d belongs", ErrBadSnapshot, kind, key, revision.number)
@@ -112,7 +119,7 @@ func (l *linker) link(sp *space, key string, p packedEntry) error {
 	}
 	u, _ := p.unpack()
 	at, found := l.find(u.modRevision)
-	if !found || u.place >= uint64(len(l.revisions[at].changes)) || l.revisions[at].namespace != sp.name {
+	if !found || u.place >= uint64(len(l.revisions[at].changes)) || l.revisions[at].namespace != sp.name || l.revisions[at].author != u.author {
 		return fmt.Errorf("%w: no change %d of revision %d made key %q", ErrBadSnapshot, u.place, u.modRevision, key)
 	}
 	change := &l.revisions[at].changes[u.place]

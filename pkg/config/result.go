@@ -47,8 +47,12 @@ const (
 	// OutcomeSchemaRace: the values were validated by other schemas than there are
 	// or, of a schema that was to be attached, others are there now.
 	OutcomeSchemaRace Outcome = 16
+	// OutcomeAccessRace: the access rules changed after the write was decided.
+	OutcomeAccessRace Outcome = 17
+	// OutcomeAccessFull: the namespaces' access documents would exceed their limits.
+	OutcomeAccessFull Outcome = 18
 
-	lastOutcome = OutcomeSchemaRace
+	lastOutcome = OutcomeAccessFull
 )
 
 // Result is what Apply did with one command.
@@ -104,6 +108,10 @@ func (r Result) Err() error {
 		return ErrIdempotencyReused
 	case OutcomeSchemaRace:
 		return ErrSchemaRace
+	case OutcomeAccessRace:
+		return ErrAccessRace
+	case OutcomeAccessFull:
+		return ErrAccessFull
 	case OutcomeMalformed:
 		return ErrMalformedCommand
 	case OutcomeUnknownCommand:

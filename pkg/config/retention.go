@@ -36,6 +36,7 @@ func (s *State) overdue(first pastRevision) bool {
 // drop forgets the first revision of the journal, and with it what it replaced.
 func (s *State) drop(first pastRevision) {
 	s.history.bytes -= first.bytes
+	s.authors.releaseRevision(first)
 	if first.deletes {
 		s.dropTombstones(first)
 	}

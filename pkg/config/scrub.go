@@ -36,7 +36,8 @@ const (
 	// made them.
 	scrubJournal
 	scrubKept
-	scrubParts
+	// scrubSections is the first of the sections that feature levels add.
+	scrubSections
 )
 
 // scrubCursor is the last item that the hash has taken in. All is zero at the
@@ -74,12 +75,14 @@ func (s *State) scrubSlice() {
 			b.journal()
 		case scrubKept:
 			b.kept()
+		default:
+			sections[s.scrub.part-scrubSections].scrub(&b)
 		}
 		b.flush()
 		if !b.more() {
 			return
 		}
-		if s.scrub.part++; s.scrub.part == scrubParts {
+		if s.scrub.part++; s.scrub.part == scrubPartsAt(s.settings.FeatureLevel) {
 			s.scrub = scrubCursor{} // The round is over.
 			return
 		}
@@ -159,6 +162,9 @@ func (b *scrubber) journal() {
 		} else {
 			b.numbers(r.number, r.timeMillis, r.ageMillis, uint64(r.changes)) //nolint:gosec // a length
 			b.texts(r.reason(), r.namespace())
+			if r.author != 0 {
+				b.numbers(r.author)
+			}
 		}
 		for ; done < r.changes-1; done++ {
 			if !b.took(scrubCursor{at: r.number, key: r.key(done)}, b.change(r, done)) {

@@ -280,7 +280,7 @@ func (s *Store) PutSettings(ctx context.Context, p PutSettings) (Result, error) 
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.propose(ctx, command, freesSpace)
+	result, err := s.submit(ctx, guard{}, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("put settings: %w", err)
 	}
@@ -296,7 +296,7 @@ func (s *Store) PutNamespaceSettings(ctx context.Context, p PutNamespaceSettings
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.propose(ctx, command, freesSpace)
+	result, err := s.submit(ctx, guard{namespace: p.Namespace}, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("put settings of namespace %s: %w", p.Namespace, err)
 	}

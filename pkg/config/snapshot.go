@@ -15,6 +15,7 @@ import (
 //	magic (8 bytes, the last one the version of the format)
 //	header frame
 //	settings frame
+//	the sections of the store's feature level
 //	for each member that proposed, in order of their IDs: a session frame, then a frame for each
 //		result of a transaction in order of sequences
 //	for each result that is kept for an idempotency key, in the order in which they were made: a frame
@@ -36,6 +37,9 @@ type frameKind byte
 const (
 	frameHeader    frameKind = 'H'
 	frameSettings  frameKind = 'G'
+	frameSection   frameKind = 'X'
+	frameAccess    frameKind = 'A'
+	frameAuthor    frameKind = 'U'
 	frameSession   frameKind = 'S'
 	frameTxnResult frameKind = 'T'
 	frameKept      frameKind = 'K'
@@ -127,6 +131,7 @@ type (
 // frameFieldCounts are the lengths of those arrays.
 var frameFieldCounts = map[frameKind]int{
 	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameKept: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
+	frameSection: 2, frameAccess: 3, frameAuthor: 2,
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -188,6 +193,9 @@ func (s *Snapshot) write(out *frameWriter) error {
 		Revision: s.view.SettingsRevision, QuotaBytes: set.QuotaBytes, HistoryAgeMillis: set.HistoryAgeMillis,
 		HistoryRevisions: set.HistoryRevisions, HistoryBytes: set.HistoryBytes, IdempotencyWindowMillis: set.IdempotencyWindowMillis,
 	}); err != nil {
+		return err
+	}
+	if err := s.writeSections(out); err != nil {
 		return err
 	}
 	if err := s.writeSessions(out); err != nil {
@@ -256,12 +264,16 @@ func (s *Snapshot) writeJournal(out *frameWriter) error {
 
 // appendRevision appends a revision without its changes:
 //
-//	Number | TimeMillis | AgeMillis | length of Reason | Reason | length of Namespace | Namespace | number of changes
+//	Number | TimeMillis | AgeMillis | length of Reason | Reason | length of Namespace | Namespace | number of changes | author, unless 0
 func appendRevision(out []byte, r pastRevision) []byte {
 	for _, n := range [...]uint64{r.number, r.timeMillis, r.ageMillis} {
 		out = binary.AppendUvarint(out, n)
 	}
-	return binary.AppendUvarint(appendText(appendText(out, r.reason()), r.namespace()), uint64(r.changes)) //nolint:gosec // a length
+	out = binary.AppendUvarint(appendText(appendText(out, r.reason()), r.namespace()), uint64(r.changes)) //nolint:gosec // a length
+	if r.author != 0 {
+		out = binary.AppendUvarint(out, r.author)
+	}
+	return out
 }
 
 // appendEntry appends a live entry, or what a change replaced, nil for nothing:

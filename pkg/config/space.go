@@ -32,15 +32,17 @@ func newSpace(name string) *space {
 	return &space{name: name, entries: *btree.NewMap[string, packedEntry](entriesDegree)}
 }
 
-// get returns the live entry of a key, or nil. A nil space is an empty one.
-func (s *space) get(key string) (e *Entry) {
+// get returns the live entry of a key, without its author, or nil. A nil space is an empty one.
+func (s *space) get(key string) *Entry { return s.getWithAuthor(key, nil) }
+
+func (s *space) getWithAuthor(key string, authors *authorNames) (e *Entry) {
 	if s == nil {
 		return nil
 	}
 	// Not by Get, which returns no key: one copy of it is enough.
 	s.entries.Ascend(key, func(first string, p packedEntry) bool {
 		if first == key {
-			e = p.entry(first)
+			e = p.entry(first, authors)
 		}
 		return false
 	})
@@ -50,7 +52,7 @@ func (s *space) get(key string) (e *Entry) {
 // at returns the entry that a key had at a revision within history, or nil if it was
 // absent.
 func (s *space) at(j *journal, key string, revision uint64) *Entry {
-	return s.packedAt(j, key, revision).entry(key)
+	return s.packedAt(j, key, revision).entry(key, j.authors)
 }
 
 func (s *space) packedAt(j *journal, key string, revision uint64) packedEntry {

@@ -36,6 +36,8 @@ type State struct {
 	corrections uint64
 	view        atomic.Pointer[View]
 	hub         hub
+	// accessChanged is closed and replaced when a new policy is published.
+	accessChanged atomic.Pointer[chan struct{}]
 }
 
 // contents is all that the log determines: what a snapshot holds and a restore
@@ -65,6 +67,11 @@ type contents struct {
 	kept keptResults
 	// frozen holds what of spaces was published.
 	frozen btree.Map[string, *space]
+
+	authors authorTable
+	access  accessSet
+	// frozenAccess is the published copy of access, or nil after a change.
+	frozenAccess *accessView
 }
 
 // space returns the content of a namespace, nil when it has none.
@@ -90,6 +97,9 @@ type turn struct {
 	added int64
 	// validated is what guard says of the command, 0 without one.
 	validated uint64
+	permit
+	// wrapped is true inside a guard or permit.
+	wrapped bool
 }
 
 // NewState returns the empty state, from before the first index.
@@ -140,7 +150,7 @@ func (s *State) Apply(index uint64, stamp Stamp, from Origin, command []byte) Re
 // Publish makes everything applied so far visible to readers and wakes those
 // who wait for it. Call it after each batch and before the results of its
 // commands are handed out, so that a writer can read what it wrote. Its cost
-// doesn't grow with the size of the state, nor with the number of readers.
+// doesn't grow with the number of keys, nor with the number of readers.
 func (s *State) Publish() { s.publish() }
 
 // View returns what was published last.
@@ -171,7 +181,16 @@ func (s *State) publish() {
 		spaces: s.frozen.Copy(), journal: s.history.journal.freeze(), fault: s.fault, setBacks: s.setBacks, corrections: s.corrections,
 	}
 	view.cleanupMillis = s.cleanupMillis()
+	view.journal.authors, view.AuthorBytes = s.authors.freeze(), s.authors.bytes
+	accessChanged := s.frozenAccess == nil
+	if accessChanged {
+		s.frozenAccess = s.access.freeze()
+	}
+	view.access, view.AccessRevision, view.AccessBytes = s.frozenAccess, s.access.revision, s.access.bytes
 	s.view.Store(view)
+	if accessChanged {
+		s.announceAccess()
+	}
 	s.hub.announce(&s.changes, s.revision)
 }
 

@@ -103,7 +103,7 @@ func (s *Store) Deliver() { s.state.hub.deliver() }
 // Errors: ErrInvalid, ErrTooLarge, ErrConflict, ErrQuota, ErrSchema,
 // ErrSchemaRace, ErrIdempotencyReused, ErrIdempotencyFull, ErrFeatureLevel,
 // ErrNoLeader, ErrOverloaded, ErrDiskFull, ErrMemoryFull, ErrStopping, ErrParked,
-// ErrOutcomeUnknown.
+// ErrOutcomeUnknown, ErrAccessRace, and that of Authority.Allow.
 func (s *Store) Put(ctx context.Context, p Put) (Result, error) {
 	command, g, err := p.command()
 	if err != nil {

@@ -106,7 +106,7 @@ func (v *View) valuesSince(known *View, namespace, prefix string) iter.Seq[*Entr
 	if known == nil || known.Revision < v.oldest {
 		return func(yield func(*Entry) bool) {
 			v.ascend(namespace, prefix, v.Revision, func(key string, p packedEntry) bool {
-				return strings.HasPrefix(key, prefix) && yield(p.entry(key))
+				return strings.HasPrefix(key, prefix) && yield(p.entry(key, v.journal.authors))
 			})
 		}
 	}

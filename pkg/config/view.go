@@ -39,7 +39,12 @@ type View struct {
 	KeptResults int
 	// KeptBytes is the size of those results, and SchemaBytes that of all schemas.
 	KeptBytes, SchemaBytes int64
+	// AccessRevision is the last change of any access document, 0 before the first.
+	AccessRevision uint64
+	// AccessBytes is the memory of the access documents, and AuthorBytes that of the authors' names.
+	AccessBytes, AuthorBytes int64
 
+	access  *accessView
 	spaces  *btree.Map[string, *space]
 	journal journal
 	oldest  uint64
@@ -55,7 +60,7 @@ type View struct {
 
 // Get returns the entry of a key, or nil when the key is absent.
 func (v *View) Get(namespace, key string) *Entry {
-	return v.space(namespace).get(key)
+	return v.space(namespace).getWithAuthor(key, v.journal.authors)
 }
 
 // space returns the content of a namespace, nil when it has none.

@@ -11,37 +11,47 @@ type spaceEffect bool
 
 const (
 	addsData spaceEffect = false
-	// freesSpace marks deletes and settings changes, which are the way out of a full store.
+	// freesSpace marks deletes and settings changes, which are the way out of a full store,
+	// and access changes.
 	freesSpace spaceEffect = true
 )
 
-// submit has a write proposed, under its guard. validate, nil for a write that
+// submit runs submitOnce until the access rules stay the same from the decision to Apply.
+func (s *Store) submit(
+	ctx context.Context, g guard, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
+) (Result, error) {
+	for attempt := 1; ; attempt++ {
+		result, err := s.submitOnce(ctx, g, command, effect, validate)
+		if result.Outcome != OutcomeAccessRace || attempt == accessAttempts || ctx.Err() != nil {
+			return result, err
+		}
+	}
+}
+
+// submitOnce has a write proposed, under its guard. validate, nil for a write that
 // needs none, returns what the values were validated by at a view; Apply refuses
 // the write if that is not so any more, and it is validated and proposed again.
 // So it is, once, when schemas refuse it, for the view may lag behind a change
 // that was acknowledged before the call.
-func (s *Store) submit(
+func (s *Store) submitOnce(
 	ctx context.Context, g guard, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
-	if g.idempotency != "" && s.memory.keptFull(s.state.View()) {
-		return s.repeatAnswer(ctx, g, command, effect)
+	view, p, err := s.decide(ctx, g.namespace, command)
+	if err != nil {
+		return Result{}, err
+	}
+	if g.idempotency != "" && s.memory.keptFull(view) {
+		return s.repeatAnswer(ctx, p, g, command, effect)
 	}
 	if effect == addsData {
 		growth := growthOf(command)
-		if err := s.memory.admit(s.state.View(), growth); err != nil {
+		if err := s.memory.admit(view, growth); err != nil {
 			return Result{}, err
 		}
 		defer s.memory.done(growth)
 	}
 	caughtUp := false
 	for attempt := 1; ; attempt++ {
-		view := s.state.View()
-		if view.fault != nil {
-			return Result{}, s.refusal(view)
-		}
-		if err := s.awaitLevel(ctx, command); err != nil {
-			return Result{}, err
-		}
 		var refusal error
 		if validate != nil {
 			g.validated, refusal = validate(view)
@@ -55,17 +65,16 @@ func (s *Store) submit(
 				return Result{}, err
 			}
 			caughtUp = true
+			if view, p, err = s.decide(ctx, g.namespace, command); err != nil {
+				return Result{}, err
+			}
 			continue
 		default:
 			// The write may have been carried out when other schemas held. Then it
 			// returns that result, and otherwise it can't succeed.
 			g.validated = neverValidated
 		}
-		guarded, err := g.around(command)
-		if err != nil {
-			return Result{}, err
-		}
-		result, err := s.propose(ctx, guarded, effect)
+		result, err := s.propose(ctx, p, g, command, effect)
 		if !errors.Is(err, ErrSchemaRace) {
 			return result, err
 		}
@@ -77,18 +86,17 @@ func (s *Store) submit(
 		}
 		// What refused the proposal is in the local state.
 		caughtUp = true
+		if view, p, err = s.decide(ctx, g.namespace, command); err != nil {
+			return Result{}, err
+		}
 	}
 }
 
 // repeatAnswer handles a keyed write when no new answer can be kept. A retry gets
 // its first answer. Apply refuses any other write with this guard.
-func (s *Store) repeatAnswer(ctx context.Context, g guard, command []byte, effect spaceEffect) (Result, error) {
+func (s *Store) repeatAnswer(ctx context.Context, p permit, g guard, command []byte, effect spaceEffect) (Result, error) {
 	g.validated = neverValidated
-	guarded, err := g.around(command)
-	if err != nil {
-		return Result{}, err
-	}
-	result, err := s.propose(ctx, guarded, effect)
+	result, err := s.propose(ctx, p, g, command, effect)
 	if errors.Is(err, ErrSchemaRace) {
 		return Result{}, s.memory.refuseKey()
 	}
@@ -108,11 +116,15 @@ func (s *Store) catchUp(ctx context.Context) error {
 // notApplied are the errors of a Replicator that mean: certainly not applied.
 var notApplied = []error{ErrNoLeader, ErrOverloaded, ErrStopping, ErrTooLarge, ErrDiskFull, ErrMemoryFull, ErrParked}
 
-func (s *Store) propose(ctx context.Context, command []byte, effect spaceEffect) (Result, error) {
+func (s *Store) propose(ctx context.Context, p permit, g guard, command []byte, effect spaceEffect) (Result, error) {
 	if err := s.state.Fault(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrParked, err)
 	}
-	if err := s.awaitLevel(ctx, command); err != nil {
+	command, err := g.around(command)
+	if err == nil {
+		command, err = p.around(command)
+	}
+	if err != nil {
 		return Result{}, err
 	}
 	result, err := s.replicator.Propose(ctx, command, effect == freesSpace)

@@ -1,0 +1,132 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"strings"
+	"time"
+)
+
+const (
+	// MaxTimelineLimit is the most revisions on one page of a timeline.
+	MaxTimelineLimit = 200
+	// MaxTimelineKeys is the most keys that a RevisionSummary names.
+	MaxTimelineKeys = 100
+
+	defaultTimelineLimit = 50
+	// A page ends once it has examined so many revisions and changes, or holds so
+	// many bytes of keys.
+	timelineSteps = 1 << 16
+	timelineBytes = 1 << 20
+)
+
+// TimelineOptions selects a page of a timeline.
+type TimelineOptions struct {
+	Prefix string
+	// Before excludes this revision and later ones. 0 starts at the newest.
+	Before uint64
+	// Limit is 1 to MaxTimelineLimit. 0 means 50.
+	Limit int
+}
+
+// Timeline is a page of revisions, newest first.
+type Timeline struct {
+	Revisions []RevisionSummary
+	// Next is the next page's Before, or 0 at the end. A short or empty page may have one.
+	Next uint64
+}
+
+// RevisionSummary describes a revision's changes under a prefix, without values.
+type RevisionSummary struct {
+	Number, TimeMillis uint64
+	Author, Reason     string
+	// Changes holds the first MaxTimelineKeys changes. Changed counts all.
+	Changes []ChangedKey
+	Changed int
+}
+
+// ChangedKey is a key that a revision wrote or deleted.
+type ChangedKey struct {
+	Key     string
+	Deleted bool
+}
+
+// Timeline returns the revisions in history that changed keys of a namespace
+// under a prefix. Its only error is ErrInvalid.
+func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
+	if err := cmp.Or(CheckNamespace(namespace), CheckPrefix(o.Prefix)); err != nil {
+		return Timeline{}, err
+	}
+	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
+		return Timeline{}, invalid("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
+	}
+	var page Timeline
+	limit, steps, size := cmp.Or(o.Limit, defaultTimelineLimit), 0, 0
+	for r := range v.journal.between(v.oldest, cmp.Or(o.Before, v.Revision+1)) {
+		var summary RevisionSummary
+		if steps++; r.namespace() == namespace {
+			summary = v.summarize(r, o.Prefix)
+			steps += r.changes
+		}
+		if steps > timelineSteps || summary.Changed > 0 && (len(page.Revisions) == limit || size >= timelineBytes) {
+			page.Next = r.number + 1
+			break
+		}
+		if summary.Changed > 0 {
+			page.Revisions = append(page.Revisions, summary)
+		}
+		for _, c := range summary.Changes {
+			size += len(c.Key)
+		}
+	}
+	return page, nil
+}
+
+func (v *View) summarize(r pastRevision, prefix string) RevisionSummary {
+	summary := RevisionSummary{Number: r.number, TimeMillis: r.timeMillis, Author: authorName(v.journal.authors, r.author), Reason: r.reason()}
+	for place := range r.changes {
+		if key := r.key(place); strings.HasPrefix(key, prefix) {
+			if summary.Changed++; summary.Changed <= MaxTimelineKeys {
+				summary.Changes = append(summary.Changes, ChangedKey{key, r.deleted(place)})
+			}
+		}
+	}
+	return summary
+}
+
+// between walks over the revisions between two numbers, both excluded, newest first.
+func (j *journal) between(after, before uint64) iter.Seq[pastRevision] {
+	return func(yield func(pastRevision) bool) {
+		visit := func(_ uint64, b *block) bool {
+			end, _ := b.find(before)
+			for at := end - 1; at >= 0; at-- {
+				if r := b.at(at); r.number <= after || r.number < j.begin || !yield(r) {
+					return false
+				}
+			}
+			return true
+		}
+		if j.length > 0 && visit(0, &j.tail) {
+			j.full.Descend(before, visit)
+		}
+	}
+}
+
+// RevisionAtTime returns the revision that was current at t, by the leaders'
+// clocks. If a clock went back, it stops before the first revision later than t.
+// It returns ErrPruned if history starts after t. It may scan all of history.
+func (v *View) RevisionAtTime(t time.Time) (uint64, error) {
+	found, detail := v.oldest, "history is empty"
+	for r := range v.journal.from(v.oldest + 1) {
+		if made := time.UnixMilli(int64(r.timeMillis)); made.After(t) {
+			detail = "history starts at " + made.UTC().Format(time.RFC3339Nano)
+			break
+		}
+		found = r.number
+	}
+	if found == v.oldest && found != 0 {
+		return 0, fmt.Errorf("%w: requested %s, but %s; name a revision from %d on", ErrPruned, t.UTC().Format(time.RFC3339Nano), detail, v.oldest)
+	}
+	return found, nil
+}

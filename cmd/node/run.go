@@ -20,6 +20,7 @@ type settings struct {
 	initialPeers string
 	config       string
 	memoryLimit  string
+	console      bool
 	log          logSettings
 }
 
@@ -94,6 +95,7 @@ func (s *settings) flags(c *cobra.Command) {
 	f.IntVar(&o.SnapshotEntries, "snapshot-entries", 0, "number of new log entries that triggers a snapshot (default 50000)")
 	f.DurationVar(&o.DrainPeriod, "drain-period", 0, "how long to keep serving, while reporting not ready, after a stop signal")
 	f.StringVar(&s.memoryLimit, "memory-limit", "", "memory that the node may use, such as 512MiB, or \"off\" (default: the cgroup's limit)")
+	f.BoolVar(&s.console, "console", true, "serve the web console at /console/ on the client ports")
 	s.log.flags(c)
 }
 
@@ -107,7 +109,7 @@ func (s *settings) run(c *cobra.Command) error {
 	}
 	o := &s.options
 	o.InitialState = node.InitialState(s.initialState)
-	o.Version = version
+	o.Version, o.NoConsole = version, !s.console
 	if s.initialPeers != "" {
 		peers, err := node.ParsePeers(s.initialPeers)
 		if err != nil {

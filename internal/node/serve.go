@@ -87,6 +87,7 @@ func (n *node) newClientAPI() (*httpapi.Handler, error) {
 	return httpapi.New(httpapi.Options{
 		Store: n.store, Cluster: clusterView{n}, Settings: storeSettings{n}, Hosts: hosts, Logger: n.options.Logger,
 		MaxBodyBytes: budgets.BodyBytes, MaxReplyBytes: budgets.ReplyBytes, MaxEventBytes: budgets.EventBytes,
+		Console: n.newConsole(),
 	})
 }
 

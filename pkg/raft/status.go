@@ -40,6 +40,8 @@ type Status struct {
 	Followers []FollowerStatus
 	// TimeoutTicks is the length of the present election period.
 	TimeoutTicks int
+	// ElapsedTicks is how much of that period has passed. It has no meaning on a leader.
+	ElapsedTicks int
 	// Counts are those since the start.
 	Counts Counts
 }
@@ -112,7 +114,7 @@ func (r *Raft) Status() Status {
 		Faulty:        r.faulty, Watermark: r.watermark,
 		Space: r.space, Stalled: r.stalled(), WriteTicks: r.writeTicks(),
 		Parked: r.Parked(), Disagreement: r.agreement.disagreement,
-		TimeoutTicks: r.timeoutTicks, Counts: r.counts,
+		TimeoutTicks: r.timeoutTicks, ElapsedTicks: r.electionTicks, Counts: r.counts,
 	}
 	at := r.ActiveMembership()
 	s.Membership, s.MembershipIndex = at.Membership, at.Index

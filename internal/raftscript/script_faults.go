@@ -1,12 +1,10 @@
-package rafttest
+package raftscript
 
 import (
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/cockroachdb/datadriven"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
@@ -18,6 +16,7 @@ func (c *Cluster) setDisk(name, speed string) error {
 		return err
 	}
 	n.slowDisk = speed == "slow"
+	c.emit(Event{Kind: DiskChanged, Node: name, Text: speed})
 	c.say("the disk of %s is %s", name, speed)
 	if !n.slowDisk && n.core != nil {
 		c.FinishWrites(n)
@@ -52,7 +51,7 @@ func (c *Cluster) wipe(n *node, _ []string) error {
 
 // writeLog puts a log on the disk of a node that is down. Entries of the same index
 // and term are the same on every node.
-func (c *Cluster) writeLog(d *datadriven.TestData, args []string) error {
+func (c *Cluster) writeLog(d *Step, args []string) error {
 	n, err := c.node(args[0])
 	if err != nil {
 		return err
@@ -106,7 +105,7 @@ func (c *Cluster) setPaused(n *node, paused bool) error {
 }
 
 // partition cuts every link between the given groups.
-func (c *Cluster) partition(d *datadriven.TestData) error {
+func (c *Cluster) partition(d *Step) error {
 	group := map[raft.MemberID]int{}
 	var sides []string
 	for i, a := range d.CmdArgs {
@@ -125,6 +124,7 @@ func (c *Cluster) partition(d *datadriven.TestData) error {
 			c.cut[[2]raft.MemberID{a.id, b.id}] = group[a.id] != group[b.id]
 		}
 	}
+	c.emit(Event{Kind: Partitioned, Text: strings.Join(sides, " and ")})
 	c.say("the network is cut into %s", strings.Join(sides, " and "))
 	return nil
 }
@@ -159,6 +159,7 @@ func (c *Cluster) cutLink(args []string, cut bool) error {
 
 func (c *Cluster) healAll() error {
 	clear(c.cut)
+	c.emit(Event{Kind: Healed})
 	c.say("the network is whole again")
 	return nil
 }

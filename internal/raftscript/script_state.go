@@ -1,4 +1,4 @@
-package rafttest
+package raftscript
 
 import (
 	"errors"

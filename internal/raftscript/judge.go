@@ -1,4 +1,4 @@
-package rafttest
+package raftscript
 
 import (
 	"fmt"
@@ -116,7 +116,8 @@ func (j *judge) sending(n *node, m *raft.Message) {
 }
 
 func (j *judge) vote(n *node, term raft.Term, candidate raft.MemberID) {
-	if hard := n.disk.hardState; hard.Term != term || hard.Vote != candidate {
+	// One Write can span two terms. A later term on disk rules out a second vote too.
+	if hard := n.disk.hardState; hard.Term < term || hard.Term == term && hard.Vote != candidate {
 		j.complain("%s votes in term %d, its disk holds the vote of term %d", n.name, term, hard.Term)
 	}
 	box := ballotBox{term, n.id}

@@ -1,4 +1,4 @@
-package rafttest
+package raftscript
 
 import (
 	"slices"
@@ -20,6 +20,8 @@ func (h *hold) catches(m *raft.Message) bool {
 // Deliver hands over all messages under way, and tells whether there were any.
 // Those to a paused node wait.
 func (c *Cluster) Deliver() bool {
+	c.emit(Event{Kind: RoundEnded})
+	defer c.emit(Event{Kind: Delivered})
 	batch := c.wire
 	c.wire = nil
 	moved := false
@@ -63,6 +65,7 @@ func (c *Cluster) sendAll(messages []raft.Message) {
 			fate = "  (held up)"
 		}
 		if !c.quiet[m.Kind] {
+			c.emit(Event{Kind: Sent, Node: c.nameOf(m.From), Peer: c.nameOf(m.To), Message: &m, Lost: fate == "  (lost)"})
 			c.say("%s -> %s  %s%s", c.nameOf(m.From), c.nameOf(m.To), messageText(&m), fate)
 		}
 		switch {

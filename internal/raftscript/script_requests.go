@@ -1,11 +1,9 @@
-package rafttest
+package raftscript
 
 import (
 	"fmt"
 	"strconv"
 	"strings"
-
-	"github.com/cockroachdb/datadriven"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
@@ -17,7 +15,7 @@ const operator = "the operator"
 func (c *Cluster) addSpare(name string, seed uint64) { c.addNode(name, seed).spare = true }
 
 // flood lets many clients propose at once, of commands of a given size.
-func (c *Cluster) flood(d *datadriven.TestData, args []string) error {
+func (c *Cluster) flood(d *Step, args []string) error {
 	n, err := c.node(args[0])
 	if err != nil {
 		return err

@@ -1,0 +1,67 @@
+package raftscript
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+)
+
+// Step is one command of a script.
+type Step struct {
+	Cmd     string
+	CmdArgs []Arg
+	// Input holds the lines below the command.
+	Input string
+}
+
+// Arg is one argument: key, key=value or key=(value,value).
+type Arg struct {
+	Key  string
+	Vals []string
+}
+
+// ParseStep parses a one-line command whose arguments contain no spaces.
+func ParseStep(line string) *Step {
+	name, args, _ := strings.Cut(line, " ")
+	step := &Step{Cmd: name}
+	for field := range strings.FieldsSeq(args) {
+		key, values, hasValues := strings.Cut(field, "=")
+		arg := Arg{Key: key}
+		if hasValues {
+			arg.Vals = strings.Split(strings.Trim(values, "()"), ",")
+		}
+		step.CmdArgs = append(step.CmdArgs, arg)
+	}
+	return step
+}
+
+// Runner runs the steps of one script. The zero value is ready.
+type Runner struct {
+	// Observe, if set before the first step, receives every event. It may call View.
+	Observe func(Event)
+	cluster *Cluster
+}
+
+// Run runs one step and returns its transcript. A broken safety rule is an error.
+func (r *Runner) Run(step *Step) (string, error) {
+	if step.Cmd == "cluster" {
+		c, err := newScriptCluster(step)
+		if err != nil {
+			return "", err
+		}
+		r.cluster, c.observe = c, r.Observe
+		return "ok\n", nil
+	}
+	c := r.cluster
+	if c == nil {
+		return "", errors.New("the script must begin with cluster")
+	}
+	var out strings.Builder
+	c.Out = &out
+	if err := cmp.Or(c.command(step), c.judge.verdict()); err != nil {
+		return out.String(), err
+	}
+	c.emit(Event{Kind: RoundEnded})
+	c.told = append(c.told, out.String()...)
+	return cmp.Or(out.String(), "ok\n"), nil
+}

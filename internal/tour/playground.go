@@ -1,0 +1,96 @@
+package tour
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/raftscript"
+)
+
+// maxActions bounds a session, and so its virtual time to 40 seconds.
+const maxActions = 100
+
+// opening starts every session.
+var opening = []string{"cluster A B C D E", "quiet heartbeats", "elect A"}
+
+// play replays a visitor's actions from the start. It returns the moments after
+// the first seen actions, preceded by the last moment of those.
+func play(actions []string, seen int) (scene, error) {
+	if len(actions) > maxActions {
+		return scene{}, fmt.Errorf("a session has at most %d actions; start over", maxActions)
+	}
+	r := newRecorder()
+	if err := r.runAll(opening...); err != nil {
+		return scene{}, err
+	}
+	for i, action := range actions {
+		command, err := r.commandFor(action)
+		if err == nil {
+			err = r.runAll(command, "settle")
+		}
+		if err != nil {
+			return scene{}, fmt.Errorf("action %d, %.20q: %w", i+1, action, err)
+		}
+		if i < seen {
+			r.moments = r.moments[len(r.moments)-1:]
+		}
+	}
+	return scene{Moments: r.moments}, nil
+}
+
+func (r *recorder) runAll(commands ...string) error {
+	for _, command := range commands {
+		if _, err := r.run(command); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+var errUnknownAction = errors.New("use heal, wait 100, wait 400, or one of write, crash, restart, cut, slow and fast with a member from A to E")
+
+// commandFor translates an action. Only known words reach the script runner.
+func (r *recorder) commandFor(action string) (string, error) {
+	verb, object, _ := strings.Cut(action, " ")
+	switch action {
+	case "heal":
+		return action, nil
+	case "wait 100", "wait 400":
+		return "run " + object + "ms", nil
+	}
+	if !slices.ContainsFunc(r.view.Members, func(m raftscript.MemberView) bool { return m.Name == object }) {
+		return "", errUnknownAction
+	}
+	switch verb {
+	case "write":
+		return fmt.Sprintf("propose %s client-%d SET %[2]d", object, len(r.clients)+1), nil
+	case "crash":
+		return action, nil
+	case "restart":
+		return "start " + object, nil
+	case "slow", "fast":
+		return "disk " + object + " " + verb, nil
+	case "cut":
+		return moveAcross(r.view.Members, object), nil
+	default:
+		return "", errUnknownAction
+	}
+}
+
+// moveAcross returns the command that moves a member to the other side of the partition.
+func moveAcross(members []raftscript.MemberView, name string) string {
+	var near, far []string
+	for _, m := range members {
+		if (m.Side == 0) != (m.Name == name) {
+			near = append(near, m.Name)
+		} else {
+			far = append(far, m.Name)
+		}
+	}
+	if len(near) == 0 || len(far) == 0 {
+		return "heal"
+	}
+	return "partition " + strings.Join(near, ",") + " " + strings.Join(far, ",")
+}

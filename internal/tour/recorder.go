@@ -1,0 +1,154 @@
+package tour
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/conclave-dev/conclave/internal/raftscript"
+	"github.com/conclave-dev/conclave/pkg/raft"
+)
+
+// moment is one picture of the tour.
+type moment struct {
+	raftscript.View
+	Text string `json:"text"`
+	// Actors names the members that Text is about.
+	Actors   []string `json:"actors,omitempty"`
+	Messages []flight `json:"messages,omitempty"`
+	Clients  []client `json:"clients,omitempty"`
+}
+
+// flight is a message in flight. Its ID is the same in every moment that shows it.
+type flight struct {
+	ID   int    `json:"id"`
+	From string `json:"from"`
+	To   string `json:"to"`
+	// Kind is vote, log, heartbeat or client.
+	Kind  string `json:"kind"`
+	Label string `json:"label"`
+	Lost  bool   `json:"lost,omitempty"`
+}
+
+// client is a write and its state: waiting, done, failed or unknown.
+type client struct {
+	Name    string `json:"name"`
+	Command string `json:"command"`
+	State   string `json:"state"`
+	member  string
+}
+
+// recorder runs commands and turns each round of events into moments.
+type recorder struct {
+	runner  raftscript.Runner
+	moments []moment
+	// round holds the events since view was taken.
+	round   []raftscript.Event
+	view    raftscript.View
+	flights []flight
+	sent    int
+	clients []client
+	err     error
+}
+
+func newRecorder() *recorder {
+	r := &recorder{}
+	r.runner.Observe = r.observe
+	return r
+}
+
+// run runs one command and returns its transcript.
+func (r *recorder) run(command string) (string, error) {
+	step := raftscript.ParseStep(command)
+	out, err := r.runner.Run(step)
+	if err = cmp.Or(err, r.err); err != nil {
+		return "", fmt.Errorf("%s: %w", command, err)
+	}
+	if step.Cmd == "run" {
+		r.showWait()
+	}
+	return out, nil
+}
+
+func (r *recorder) observe(e raftscript.Event) {
+	if e.Kind != raftscript.RoundEnded && e.Kind != raftscript.Delivered {
+		r.round = append(r.round, e)
+		return
+	}
+	if e.Kind == raftscript.Delivered {
+		r.flights = nil
+	}
+	if slices.ContainsFunc(r.round, timedOut) {
+		r.showWait()
+	}
+	before := r.view
+	view, err := r.runner.View()
+	r.view, r.err = view, cmp.Or(r.err, err)
+	for _, s := range narrate(r.round, before) {
+		// A client's message arrives within one moment.
+		r.flights = slices.DeleteFunc(r.flights, func(f flight) bool { return r.client(f.From) != nil || r.client(f.To) != nil })
+		for _, e := range s.events {
+			r.track(e)
+		}
+		r.show(s.String(), s.actors)
+	}
+	r.round = nil
+}
+
+func timedOut(e raftscript.Event) bool {
+	return e.Kind == raftscript.RoleChanged && e.Role == raft.PreCandidate
+}
+
+// track updates the messages and the clients.
+func (r *recorder) track(e raftscript.Event) {
+	switch e.Kind {
+	case raftscript.Sent:
+		words := describeMessage(e.Message)
+		r.send(flight{From: e.Node, To: e.Peer, Kind: words.kind, Label: words.label, Lost: e.Lost})
+	case raftscript.Asked:
+		r.clients = append(r.clients, client{Name: e.Peer, Command: e.Text, State: "waiting", member: e.Node})
+		r.send(flight{From: e.Peer, To: e.Node, Kind: "client", Label: e.Text})
+	case raftscript.Answered:
+		state, _ := describeOutcome(e.Text)
+		if c := r.client(e.Peer); c != nil {
+			c.State = state
+		}
+		r.send(flight{From: e.Node, To: e.Peer, Kind: "client", Label: state})
+	case raftscript.Crashed:
+		for i, c := range r.clients {
+			if c.member == e.Node && c.State == "waiting" {
+				r.clients[i].State = "unknown"
+			}
+		}
+	default:
+	}
+}
+
+func (r *recorder) client(name string) *client {
+	if i := slices.IndexFunc(r.clients, func(c client) bool { return c.Name == name }); i >= 0 {
+		return &r.clients[i]
+	}
+	return nil
+}
+
+func (r *recorder) send(f flight) {
+	r.sent++
+	f.ID = r.sent
+	r.flights = append(r.flights, f)
+}
+
+func (r *recorder) show(text string, actors []string) {
+	r.moments = append(r.moments, moment{
+		View: r.view, Text: text, Actors: actors, Messages: slices.Clone(r.flights), Clients: slices.Clone(r.clients),
+	})
+}
+
+// showWait adds a moment for the time that has passed since the last one.
+func (r *recorder) showWait() {
+	if len(r.moments) == 0 {
+		return
+	}
+	if passed := r.view.Millis - r.moments[len(r.moments)-1].Millis; passed > 0 {
+		r.show(describeWait(passed, r.view), nil)
+	}
+}

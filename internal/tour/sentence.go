@@ -1,0 +1,73 @@
+package tour
+
+import (
+	"cmp"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/raftscript"
+)
+
+// sentence describes the events of a round that share a template. In a template,
+// $who stands for the actors and $whom for their peers. [one|many] agrees with $who.
+type sentence struct {
+	template string
+	actors   []string
+	events   []raftscript.Event
+}
+
+// narrate groups the events of a round into sentences, causes first.
+func narrate(round []raftscript.Event, before raftscript.View) []sentence {
+	slices.SortStableFunc(round, func(a, b raftscript.Event) int { return cmp.Compare(a.Kind, b.Kind) })
+	var all []sentence
+	for _, e := range round {
+		template := describe(e, before)
+		if template == "" {
+			continue
+		}
+		i := slices.IndexFunc(all, func(s sentence) bool { return s.template == template })
+		if i < 0 {
+			i, all = len(all), append(all, sentence{template: template})
+		}
+		all[i].events = append(all[i].events, e)
+		if e.Node != "" && !slices.Contains(all[i].actors, e.Node) {
+			all[i].actors = append(all[i].actors, e.Node)
+		}
+	}
+	return all
+}
+
+var agreement = regexp.MustCompile(`\[([^|]*)\|([^\]]*)\]`)
+
+// String fills in the template.
+func (s sentence) String() string {
+	var peers, unreached []string
+	for _, e := range s.events {
+		peers = append(peers, e.Peer)
+		if e.Lost {
+			unreached = append(unreached, e.Peer)
+		}
+	}
+	form := "$1"
+	if len(s.actors) > 1 {
+		form = "$2"
+	}
+	text := strings.NewReplacer("$whom", list(peers), "$who", list(s.actors)).Replace(agreement.ReplaceAllString(s.template, form))
+	switch {
+	case len(unreached) == len(peers):
+		text += ", but nothing arrives"
+	case len(unreached) > 0:
+		text += ", but can't reach " + list(unreached)
+	}
+	return strings.ToUpper(text[:1]) + text[1:] + "."
+}
+
+// list writes distinct names as "A, B and C".
+func list(names []string) string {
+	names = slices.Compact(slices.Sorted(slices.Values(names)))
+	if last := len(names) - 1; last > 0 {
+		return strings.Join(names[:last], ", ") + " and " + names[last]
+	}
+	return strings.Join(names, "")
+}

@@ -106,6 +106,9 @@ func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
 		if steps >= followSteps {
 			return nil, false, nil
 		}
+		if r.number-f.cursor >= recoverRevisions { // The store was restored here; see Reopen.
+			return nil, false, &PrunedError{Oldest: r.number}
+		}
 		f.cursor = r.number
 		if found, whole = view.within(r, f.scope.namespace, f.scope.name); found != nil {
 			return found, whole, nil

@@ -19,7 +19,7 @@ func (v *View) CheckRevision(revision uint64) error {
 	if revision > v.Revision {
 		return futureRevision(revision, v.Revision)
 	}
-	return nil
+	return v.checkSkipped(revision)
 }
 
 // GetAt returns the entry that a key had at a revision, or nil when it was

@@ -174,6 +174,9 @@ func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
 		return Result{}, err
 	}
 	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+		if err := v.checkSkipped(r.To); err != nil {
+			return 0, err
+		}
 		return s.validate(ctx, v, r.Namespace, r.values(v))
 	})
 	if pruned := (*PrunedError)(nil); errors.As(err, &pruned) {

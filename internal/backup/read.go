@@ -1,0 +1,162 @@
+package backup
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+var (
+	// ErrDamaged marks a file that is truncated, altered or no backup at all.
+	ErrDamaged = errors.New("the backup is damaged")
+	// ErrTooNew marks a format or feature level that this program doesn't know.
+	ErrTooNew = errors.New("the backup is too new")
+)
+
+// Damaged returns an ErrDamaged with its cause and the remedy.
+func Damaged(cause string, args ...any) error {
+	return fmt.Errorf("%w: %s; use another copy or an older backup", ErrDamaged, fmt.Sprintf(cause, args...))
+}
+
+// Reader reads one backup, once: by Read, CopyTo or Load.
+type Reader struct {
+	Header Header
+
+	from io.Reader
+	sum  hash.Hash
+	// head holds the bytes before the first chunk.
+	head   []byte
+	offset int64
+	// left is the unread part of the current chunk.
+	left int
+	err  error
+}
+
+// NewReader reads the header of an uncompressed backup.
+func NewReader(from io.Reader) (*Reader, error) {
+	r := &Reader{from: from, sum: sha256.New(), head: make([]byte, preludeBytes)}
+	if err := r.fill(r.head); err != nil {
+		return nil, err
+	}
+	if !bytes.HasPrefix(r.head, []byte(magic)) {
+		return nil, Damaged("it is not a Conclave backup, which starts with %s", magic)
+	}
+	end := preludeBytes + int(binary.BigEndian.Uint16(r.head[preludeBytes-2:]))
+	r.head = append(r.head, make([]byte, end+crc32.Size-preludeBytes)...)
+	if err := r.fill(r.head[preludeBytes:]); err != nil {
+		return nil, err
+	}
+	if crc32.ChecksumIEEE(r.head[:end]) != binary.BigEndian.Uint32(r.head[end:]) {
+		return nil, Damaged("its header has a wrong checksum")
+	}
+	if found := binary.BigEndian.Uint16(r.head[len(magic):]); found != format {
+		return nil, fmt.Errorf("%w: it has format %d, and this program reads format %d; use a newer version", ErrTooNew, found, format)
+	}
+	if err := json.Unmarshal(r.head[preludeBytes:end], &r.Header); err != nil {
+		return nil, Damaged("its header is invalid: %v", err)
+	}
+	return r, nil
+}
+
+// Offset returns the number of uncompressed bytes read so far.
+func (r *Reader) Offset() int64 { return r.offset }
+
+// Read returns the store's snapshot. The data is verified only at io.EOF.
+func (r *Reader) Read(p []byte) (int, error) {
+	if r.err == nil && r.left == 0 {
+		r.err = r.nextChunk()
+	}
+	p = p[:min(len(p), r.left)]
+	if r.err == nil {
+		r.err = r.fill(p)
+	}
+	if r.err != nil {
+		return 0, r.err
+	}
+	r.left -= len(p)
+	return len(p), nil
+}
+
+// nextChunk starts the next chunk, or checks the end of the file.
+func (r *Reader) nextChunk() error {
+	var field [4]byte
+	if err := r.fill(field[:]); err != nil {
+		return err
+	}
+	length := binary.BigEndian.Uint32(field[:])
+	if length > maxChunkBytes {
+		return Damaged("the chunk at byte %d has an invalid length", r.offset)
+	}
+	if r.left = int(length); length > 0 {
+		return nil
+	}
+	want, got := r.sum.Sum(nil), make([]byte, sha256.Size)
+	if err := r.fill(got); err != nil {
+		return err
+	}
+	if !bytes.Equal(got, want) {
+		return Damaged("its SHA-256 doesn't match its content")
+	}
+	_, err := io.ReadFull(r.from, field[:1])
+	if err == nil {
+		return Damaged("data follows its end at byte %d", r.offset)
+	}
+	return err
+}
+
+func (r *Reader) fill(p []byte) error {
+	n, err := io.ReadFull(r.from, p)
+	r.sum.Write(p[:n])
+	r.offset += int64(n)
+	if err == io.EOF || err == io.ErrUnexpectedEOF { //nolint:errorlint // A wrapped one is a failure of the source.
+		return Damaged("it is truncated after %d uncompressed bytes", r.offset)
+	}
+	return err
+}
+
+// CopyTo copies the whole uncompressed backup and verifies it on the way.
+func (r *Reader) CopyTo(w io.Writer) error {
+	if _, err := w.Write(r.head); err != nil {
+		return err
+	}
+	r.from = io.TeeReader(r.from, w)
+	buffer := make([]byte, maxChunkBytes)
+	for {
+		if _, err := r.Read(buffer); err == io.EOF {
+			return nil
+		} else if err != nil {
+			return err
+		}
+	}
+}
+
+// Load reads the store into memory and checks all of it. maxLevel is the newest
+// feature level to accept.
+func (r *Reader) Load(maxLevel uint64) (*config.State, error) {
+	if r.Header.FeatureLevel > maxLevel {
+		return nil, fmt.Errorf("%w: it has feature level %d, and this program knows up to %d; use version %.40s or newer",
+			ErrTooNew, r.Header.FeatureLevel, maxLevel, r.Header.Version)
+	}
+	state := config.NewStateUpTo(maxLevel)
+	err := state.Restore(r)
+	if err == nil {
+		_, err = io.Copy(io.Discard, r)
+	}
+	switch {
+	case r.err != nil && r.err != io.EOF: //nolint:errorlint // Only the plain io.EOF is the verified end.
+		return nil, r.err
+	case err != nil:
+		return nil, Damaged("before byte %d: %v", r.offset, err)
+	case state.View().Revision != r.Header.Revision:
+		return nil, Damaged("its header names revision %d, but it holds revision %d", r.Header.Revision, state.View().Revision)
+	}
+	return state, nil
+}

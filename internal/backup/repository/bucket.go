@@ -1,0 +1,148 @@
+package repository
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+	"golang.org/x/crypto/x509roots/fallback/bundle"
+)
+
+const (
+	// partBytes is the upload buffer. S3 allows 10,000 parts, so a file may have 78 GiB.
+	partBytes  = 8 << 20
+	s3Attempts = 5
+)
+
+// S3Options say how to reach an S3 server.
+type S3Options struct {
+	// Endpoint is the server's URL. An empty Region is requested from the server.
+	Endpoint, Region string
+	// CA holds PEM certificates that replace the public roots.
+	CA                                 []byte
+	AccessKey, SecretKey, SessionToken string
+	// CloudRole uses the role of the pod or machine instead of keys.
+	CloudRole bool
+}
+
+// bucket is a storage under an S3 prefix.
+type bucket struct {
+	client *minio.Client
+	// prefix is empty or ends in a slash.
+	name, prefix string
+}
+
+func newBucket(name, prefix string, o S3Options) (*bucket, error) {
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, fmt.Errorf("bucket %q: %w; use s3://BUCKET/PREFIX", name, err)
+	}
+	endpoint, err := url.Parse(strings.TrimSuffix(o.Endpoint, "/"))
+	if err != nil || endpoint.Scheme != "http" && endpoint.Scheme != "https" || endpoint.String() != endpoint.Scheme+"://"+endpoint.Host {
+		return nil, errors.New("--s3-endpoint: expected the server's URL without a path, such as https://s3.eu-west-1.amazonaws.com")
+	}
+	keys := credentials.NewStaticV4(o.AccessKey, o.SecretKey, o.SessionToken)
+	if o.CloudRole {
+		keys = credentials.NewIAM("")
+	} else if o.AccessKey == "" || o.SecretKey == "" {
+		return nil, errors.New("S3 needs credentials: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or pass --s3-cloud-role")
+	}
+	transport, err := minio.DefaultTransport(true)
+	if err != nil {
+		return nil, err
+	}
+	if transport.TLSClientConfig.RootCAs, err = o.roots(); err != nil {
+		return nil, err
+	}
+	client, err := minio.New(endpoint.Host, &minio.Options{
+		Creds: keys, Secure: endpoint.Scheme == "https", Region: o.Region, Transport: transport, MaxRetries: s3Attempts,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("--s3-endpoint: %w", err)
+	}
+	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+		prefix += "/"
+	}
+	return &bucket{client, name, prefix}, nil
+}
+
+// roots returns the CAs to trust.
+func (o S3Options) roots() (*x509.CertPool, error) {
+	pool := x509.NewCertPool()
+	if o.CA == nil || o.CloudRole { // A role's token service has a public certificate.
+		system, _ := x509.SystemCertPool() // The bundle replaces unreadable roots.
+		pool = orBundled(system)
+	}
+	if o.CA != nil && !pool.AppendCertsFromPEM(o.CA) {
+		return nil, errors.New("--s3-ca: the file holds no PEM certificate")
+	}
+	return pool, nil
+}
+
+// orBundled returns the system's roots, or Mozilla's on a system without any, such as the image.
+func orBundled(system *x509.CertPool) *x509.CertPool {
+	pool := x509.NewCertPool()
+	if system != nil && !system.Equal(pool) {
+		return system
+	}
+	for root := range bundle.Roots() {
+		if certificate, err := x509.ParseCertificate(root.Certificate); err == nil {
+			pool.AddCertWithConstraint(certificate, root.Constraint)
+		}
+	}
+	return pool
+}
+
+func (b *bucket) locate(name string) string { return "s3://" + b.name + "/" + b.prefix + name }
+
+func (b *bucket) put(ctx context.Context, name string, content io.Reader, size int64) error {
+	// A bucket with object lock requires Content-MD5. For Google, the client uploads
+	// in one piece and can't compute it for an unknown size.
+	md5 := size >= 0 || !s3utils.IsGoogleEndpoint(*b.client.EndpointURL())
+	_, err := b.client.PutObject(ctx, b.name, b.prefix+name, content, size, minio.PutObjectOptions{PartSize: partBytes, SendContentMd5: md5})
+	return b.explain("write", name, err)
+}
+
+func (b *bucket) get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	content, info, _, err := minio.Core{Client: b.client}.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	return content, info.Size, b.explain("read", name, err)
+}
+
+func (b *bucket) list(ctx context.Context, folder string, visit func(string, int64)) error {
+	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + folder}) {
+		if object.Err != nil {
+			return b.explain("list", folder, object.Err)
+		}
+		visit(strings.TrimPrefix(object.Key, b.prefix+folder), object.Size)
+	}
+	return ctx.Err() // A canceled listing ends without an error.
+}
+
+func (b *bucket) remove(ctx context.Context, name string) error {
+	return b.explain("delete", name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+}
+
+// explain adds the place and a remedy to an error of the S3 client.
+func (b *bucket) explain(verb, name string, err error) error {
+	remedy := "check --s3-endpoint, --s3-region and the server's free space"
+	switch code := minio.ToErrorResponse(err).Code; {
+	case err == nil:
+		return nil
+	case code == "NoSuchKey":
+		return notFound(b, name)
+	case code == "NoSuchBucket":
+		remedy = "create the bucket or correct its name"
+	case code == "AccessDenied", code == "InvalidAccessKeyId", code == "SignatureDoesNotMatch", code == "ExpiredToken":
+		remedy = "check the S3 credentials and their permissions"
+	case errors.As(err, new(*tls.CertificateVerificationError)):
+		remedy = "pass the server's CA with --s3-ca"
+	}
+	return fmt.Errorf("%s %s: %w (%s)", verb, b.locate(name), err, remedy)
+}

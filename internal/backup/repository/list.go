@@ -1,0 +1,137 @@
+package repository
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io/fs"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	timeLayout   = "20060102T150405.000Z"
+	markerSuffix = ".sha256"
+)
+
+// ownName matches a backup, its marker and their temporary files.
+var ownName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^(\d{8}T\d{6}\.\d{3}Z)-(\d+)\.backup\.gz(\.age)?(\.sha256)?(\.\d+\.tmp)?$`)
+})
+
+// Entry describes a stored backup.
+type Entry struct {
+	// Name is relative to the repository.
+	Name      string    `json:"name"`
+	ClusterID string    `json:"clusterID"`
+	Time      time.Time `json:"time"`
+	Revision  uint64    `json:"revision"`
+	SizeBytes int64     `json:"sizeBytes"`
+}
+
+func isClusterID(text string) bool {
+	return len(text) == 32 && strings.Trim(text, "0123456789abcdef") == ""
+}
+
+// List returns the backups, by cluster and then oldest first.
+func (r *Repository) List(ctx context.Context) ([]Entry, error) {
+	if r.IsFile() {
+		return nil, fmt.Errorf("%s is not a folder; name a folder or an S3 prefix, or check one file with: conclave backup verify", r.Locate(r.file))
+	}
+	var clusters []string
+	err := r.storage.list(ctx, "", func(name string, _ int64) {
+		if id, isFolder := strings.CutSuffix(name, "/"); isFolder && isClusterID(id) {
+			clusters = append(clusters, id)
+		}
+	})
+	if err != nil {
+		return nil, err
+	}
+	slices.Sort(clusters)
+	all := []Entry{}
+	for _, id := range clusters {
+		backups, _, err := r.scan(ctx, id)
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, backups...)
+	}
+	return all, nil
+}
+
+// scan returns one cluster's backups, oldest first, and the leftovers of interrupted saves.
+func (r *Repository) scan(ctx context.Context, clusterID string) (backups, leftovers []Entry, err error) {
+	files := map[string]Entry{}
+	err = r.storage.list(ctx, clusterID+"/", func(name string, size int64) {
+		parts := ownName().FindStringSubmatch(name)
+		if parts == nil {
+			return
+		}
+		taken, timeErr := time.Parse(timeLayout, parts[1])
+		if revision, err := strconv.ParseUint(parts[2], 10, 64); err == nil && timeErr == nil {
+			files[name] = Entry{clusterID + "/" + name, clusterID, taken, revision, size}
+		}
+	})
+	for name, entry := range files {
+		subject, isMarker := strings.CutSuffix(name, markerSuffix)
+		if _, marked := files[name+markerSuffix]; marked {
+			backups = append(backups, entry)
+		} else if _, exists := files[subject]; !isMarker || !exists {
+			leftovers = append(leftovers, entry)
+		}
+	}
+	slices.SortFunc(backups, func(a, b Entry) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Revision, b.Revision)) })
+	return backups, leftovers, err
+}
+
+// Choose returns the name of one backup. The selector is a name, a cluster ID for
+// that cluster's newest backup, or empty if only one cluster has backups.
+func (r *Repository) Choose(ctx context.Context, selector string) (string, error) {
+	selector = strings.TrimSuffix(selector, "/")
+	var backups []Entry
+	var err error
+	switch {
+	case r.IsFile() && selector != "":
+		return "", fmt.Errorf("a backup's name needs a folder, and %s is none", r.Locate(r.file))
+	case r.IsFile():
+		return r.file, nil
+	case selector == "":
+		backups, err = r.List(ctx)
+	case isClusterID(selector):
+		backups, _, err = r.scan(ctx, selector)
+	case !fs.ValidPath(selector):
+		return "", fmt.Errorf("%q is not a backup's name; use a name from: conclave backup list", selector)
+	default:
+		return selector, nil
+	}
+	if err != nil {
+		return "", err
+	}
+	if len(backups) == 0 {
+		return "", fmt.Errorf("%w: %s holds no completed backup; use the location that backup save was given", ErrNotFound, r.Locate(selector))
+	}
+	return newest(backups)
+}
+
+// newest picks the last backup, unless the choice is ambiguous.
+func newest(backups []Entry) (string, error) {
+	var names []string
+	for i, b := range backups {
+		if i+1 == len(backups) || backups[i+1].ClusterID != b.ClusterID {
+			names = append(names, b.Name)
+		}
+	}
+	if len(names) > 1 {
+		return "", fmt.Errorf("%d clusters have backups here; name a cluster ID or a backup (--name). The newest are: %s", len(names), strings.Join(names, ", "))
+	}
+	// A cluster that was formed again with the same flags has the same ID.
+	highest := slices.MaxFunc(backups, func(a, b Entry) int { return cmp.Compare(a.Revision, b.Revision) })
+	if highest.Revision > backups[len(backups)-1].Revision {
+		return "", fmt.Errorf("the newest backup, %s, has a lower revision than %s; name the one to use (--name)", names[0], highest.Name)
+	}
+	return names[0], nil
+}

@@ -1,0 +1,85 @@
+package repository
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"hash"
+	"io"
+
+	"github.com/conclave-dev/conclave/internal/backup"
+)
+
+// File is a stored backup. If it has a marker, Read returns io.EOF only after the
+// content has matched it.
+type File struct {
+	SizeBytes int64
+	// Marked reports whether the file has a marker.
+	Marked bool
+
+	content  io.ReadCloser
+	want     string
+	sum      hash.Hash
+	done     int64
+	progress func(done, total int64)
+}
+
+// Open opens a backup by name. The caller closes it.
+func (r *Repository) Open(ctx context.Context, name string) (*File, error) {
+	marker, _, err := r.storage.get(ctx, name+markerSuffix)
+	if errors.Is(err, ErrNotFound) {
+		return r.open(ctx, name, "")
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer marker.Close()
+	want, err := io.ReadAll(io.LimitReader(marker, 2*sha256.Size))
+	if err != nil {
+		return nil, err
+	}
+	return r.open(ctx, name, string(want))
+}
+
+func (r *Repository) open(ctx context.Context, name, want string) (*File, error) {
+	content, size, err := r.storage.get(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return &File{SizeBytes: size, Marked: want != "", content: content, want: want, sum: sha256.New(), progress: r.Progress}, nil
+}
+
+// Read implements io.Reader.
+func (f *File) Read(p []byte) (int, error) {
+	n, err := f.content.Read(p)
+	f.sum.Write(p[:n])
+	if f.done += int64(n); f.progress != nil {
+		f.progress(f.done, f.SizeBytes)
+	}
+	if err == io.EOF && f.Marked && hex.EncodeToString(f.sum.Sum(nil)) != f.want {
+		return n, backup.Damaged("its %d bytes don't match the SHA-256 of what was saved", f.done)
+	}
+	return n, err
+}
+
+// Close releases the file.
+func (f *File) Close() error { return f.content.Close() }
+
+// Check reads a backup and compares it with its marker. It needs no private key.
+func (r *Repository) Check(ctx context.Context, name string) error {
+	file, err := r.Open(ctx, name)
+	if err != nil {
+		return err
+	}
+	if err := file.drain(); err != nil || file.Marked {
+		return err
+	}
+	return backup.Damaged("its %s file is missing or empty", markerSuffix)
+}
+
+func (f *File) drain() error {
+	defer f.Close()
+	_, err := io.Copy(io.Discard, f)
+	return err
+}

@@ -1,0 +1,70 @@
+package repository
+
+import (
+	"context"
+	"errors"
+	"io"
+	"os"
+	"path"
+	"path/filepath"
+	"strings"
+)
+
+// storage is a folder or a bucket prefix. Names are relative, with slashes.
+type storage interface {
+	// put stores all of content or nothing. A size of -1 is unknown.
+	put(ctx context.Context, name string, content io.Reader, size int64) error
+	// get returns ErrNotFound for a missing file.
+	get(ctx context.Context, name string) (content io.ReadCloser, size int64, err error)
+	// list visits the entries of one folder. Subfolders end in a slash.
+	list(ctx context.Context, folder string, visit func(name string, size int64)) error
+	// remove accepts a missing file.
+	remove(ctx context.Context, name string) error
+	// locate returns a name as the user would write it.
+	locate(name string) string
+}
+
+// ErrNotFound marks a missing backup.
+var ErrNotFound = errors.New("no such backup")
+
+// Repository is a place with backups, or one backup file.
+type Repository struct {
+	// Progress, unless nil, is told how far a file was read.
+	Progress func(done, total int64)
+
+	storage storage
+	// file is set if the location names one file.
+	file string
+}
+
+// IsS3 reports whether a location is in a bucket.
+func IsS3(location string) bool { return strings.HasPrefix(strings.ToLower(location), "s3://") }
+
+// New parses a location and contacts nobody. A local path is a folder if it is
+// one or ends in a slash. An S3 URL is a prefix unless it ends in .backup, .gz or .age.
+func New(location string, o S3Options) (*Repository, error) {
+	r := &Repository{}
+	switch {
+	case IsS3(location):
+		name, prefix, _ := strings.Cut(location[len("s3://"):], "/")
+		if ext := path.Ext(prefix); ext == ".backup" || ext == ".gz" || ext == ".age" {
+			prefix, r.file = path.Split(prefix)
+		}
+		var err error
+		r.storage, err = newBucket(name, prefix, o)
+		return r, err
+	case location == "", location == "-", strings.Contains(location, "://"):
+		return nil, errors.New("the location must be a file, a folder or s3://BUCKET/PREFIX")
+	}
+	if info, err := os.Stat(location); err != nil || !info.IsDir() {
+		location, r.file = filepath.Split(location)
+	}
+	r.storage = folder(filepath.Clean(location))
+	return r, nil
+}
+
+// IsFile reports whether the location names one file.
+func (r *Repository) IsFile() bool { return r.file != "" }
+
+// Locate returns the path or URL of a backup.
+func (r *Repository) Locate(name string) string { return r.storage.locate(name) }

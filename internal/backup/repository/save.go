@@ -1,0 +1,103 @@
+package repository
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/backup"
+)
+
+// cleanupTimeout bounds the removal of a failed upload.
+const cleanupTimeout = 10 * time.Second
+
+// Save stores a backup and reads it back. After an error, nothing new is listed.
+func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients backup.Recipients) (Entry, error) {
+	h := from.Header
+	if !isClusterID(h.ClusterID) {
+		return Entry{}, backup.Damaged("its cluster ID %.40q is invalid", h.ClusterID)
+	}
+	entry := Entry{Name: r.file, ClusterID: h.ClusterID, Time: h.Time, Revision: h.Revision}
+	save := r.saveFile
+	if !r.IsFile() {
+		save = r.saveMarked
+		entry.Name = fmt.Sprintf("%s/%s-%d.backup.gz", h.ClusterID, h.Time.UTC().Format(timeLayout), h.Revision)
+		if len(recipients) > 0 {
+			entry.Name += ".age"
+		}
+	}
+	packed, packer := io.Pipe()
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		packer.CloseWithError(from.Pack(packer, recipients))
+	}()
+	sum := sha256.New()
+	content := &backup.Source{From: io.TeeReader(packed, sum)}
+	err := save(ctx, entry.Name, content, func() string { return hex.EncodeToString(sum.Sum(nil)) })
+	packed.CloseWithError(err)
+	<-done
+	if content.Err != nil {
+		err = content.Err
+	}
+	entry.SizeBytes = content.Bytes
+	return entry, err
+}
+
+// saveMarked stores a backup, and then the marker that makes it count.
+func (r *Repository) saveMarked(ctx context.Context, name string, content io.Reader, sum func() string) error {
+	if err := r.storage.put(ctx, name, content, -1); err != nil {
+		return err
+	}
+	err := r.readBack(ctx, name, sum())
+	if err == nil {
+		marker := strings.NewReader(sum() + "  " + path.Base(name) + "\n")
+		err = r.storage.put(ctx, name+markerSuffix, marker, marker.Size())
+	}
+	if err != nil {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		defer cancel()
+		_ = r.delete(ctx, name) // Retention removes what stays.
+	}
+	return err
+}
+
+// saveFile stores a backup under the user's name. It never replaces a file.
+func (r *Repository) saveFile(ctx context.Context, name string, content io.Reader, sum func() string) error {
+	dir, local := r.storage.(folder)
+	if !local {
+		return fmt.Errorf("%s names an object; save to a prefix, such as %s", r.Locate(name), r.Locate(""))
+	}
+	if _, err := os.Lstat(dir.locate(name)); err == nil {
+		return fmt.Errorf("%s already exists; choose another name, or save to a folder", dir.locate(name))
+	}
+	temporary, err := dir.stage(name, content)
+	if err != nil {
+		return err
+	}
+	if err := r.readBack(ctx, temporary, sum()); err != nil {
+		return errors.Join(err, dir.remove(ctx, temporary))
+	}
+	return dir.commit(temporary, name)
+}
+
+func (r *Repository) readBack(ctx context.Context, name, sum string) error {
+	file, err := r.open(ctx, name, sum)
+	if err == nil {
+		err = file.drain()
+	}
+	if errors.Is(err, backup.ErrDamaged) {
+		return fmt.Errorf("%s differs from what was written; check the storage, then save again", r.Locate(name))
+	}
+	if err != nil {
+		return fmt.Errorf("read the backup back: %w", err)
+	}
+	return nil
+}

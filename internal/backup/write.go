@@ -1,0 +1,75 @@
+package backup
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/json"
+	"hash/crc32"
+	"io"
+	"slices"
+	"time"
+)
+
+const (
+	magic  = "CNCLBACK"
+	format = 1
+	// preludeBytes is the size of the magic, the format and the header's length.
+	preludeBytes  = len(magic) + 4
+	maxChunkBytes = 256 << 10
+)
+
+// Header describes the store in a backup. Readers ignore unknown fields.
+type Header struct {
+	ClusterID string `json:"clusterID"`
+	// Time is the node's clock at the start of the backup.
+	Time time.Time `json:"time"`
+	// The history covers OldestRevision to Revision.
+	Revision       uint64 `json:"revision"`
+	OldestRevision uint64 `json:"oldestRevision"`
+	FeatureLevel   uint64 `json:"featureLevel"`
+	Keys           int    `json:"keys"`
+	// StateBytes is what the store counts against a member's memory limit.
+	StateBytes int64 `json:"stateBytes"`
+	// Version is that of the node's program.
+	Version string `json:"version"`
+}
+
+// Write writes an uncompressed backup of a snapshot.
+func Write(w io.Writer, header Header, snapshot io.WriterTo) error {
+	fields, err := json.Marshal(header)
+	if err != nil {
+		return err
+	}
+	head := binary.BigEndian.AppendUint16([]byte(magic), format)
+	head = append(binary.BigEndian.AppendUint16(head, uint16(len(fields))), fields...)
+	head = binary.BigEndian.AppendUint32(head, crc32.ChecksumIEEE(head))
+	sum := sha256.New()
+	summed := io.MultiWriter(w, sum)
+	if _, err := summed.Write(head); err != nil {
+		return err
+	}
+	if _, err := snapshot.WriteTo(chunkWriter{summed}); err != nil {
+		return err
+	}
+	if _, err := summed.Write(make([]byte, 4)); err != nil {
+		return err
+	}
+	_, err = w.Write(sum.Sum(nil))
+	return err
+}
+
+// chunkWriter writes data as chunks, each with its length first.
+type chunkWriter struct{ to io.Writer }
+
+func (w chunkWriter) Write(p []byte) (written int, err error) {
+	for chunk := range slices.Chunk(p, maxChunkBytes) {
+		if _, err := w.to.Write(binary.BigEndian.AppendUint32(nil, uint32(len(chunk)))); err != nil {
+			return written, err
+		}
+		n, err := w.to.Write(chunk)
+		if written += n; err != nil {
+			return written, err
+		}
+	}
+	return written, nil
+}

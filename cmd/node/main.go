@@ -42,7 +42,7 @@ func main() {
 
 func command() *cobra.Command {
 	c := newRunCommand()
-	c.AddCommand(newDevCommand(), newRecoverCommand())
+	c.AddCommand(newDevCommand(), newRecoverCommand(), newRestoreCommand())
 	c.CompletionOptions.DisableDefaultCmd = true
 	return c
 }

@@ -68,6 +68,9 @@ type node struct {
 	storeSetUp chan struct{}
 	// verifying is held while the data is verified.
 	verifying sync.Mutex
+	backups   backups
+	// restore is nil unless the node started empty as the restore member.
+	restore *pendingRestore
 	// failure takes the first error that the log reports by itself.
 	failure chan error
 }
@@ -76,7 +79,7 @@ type node struct {
 // is called once all ports listen. The error is nil after a stop that was asked
 // for.
 func Run(ctx context.Context, o Options, started func(Addresses)) error {
-	if err := o.Validate(); err != nil {
+	if err := errors.Join(o.Validate(), o.validateRestore()); err != nil {
 		return fmt.Errorf("options: %w", err)
 	}
 	n := &node{
@@ -107,6 +110,7 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 		return beyondRepair(err)
 	}
 	n.boot = n.log.Boot()
+	n.restore = n.newPendingRestore()
 	if stats, err := n.log.Stats(); err == nil && n.roomForHugePages(stats.SnapshotsBytes) {
 		if err := preferHugePages(stats.SnapshotsBytes); err != nil {
 			n.options.Logger.Info("the start takes longer, for want of huge pages", "error", err)
@@ -224,7 +228,10 @@ func (n *node) handOver(serving context.Context) {
 
 // takePart finds or forms the cluster, then runs the replica.
 func (n *node) takePart(ctx context.Context) error {
-	state := n.log.State()
+	state, err := n.firstLogState(ctx)
+	if err != nil {
+		return err
+	}
 	// A faulty member may hold nothing and is no newcomer all the same.
 	if state.Last == 0 && !state.Faulty {
 		first, err := n.findCluster(ctx)
@@ -247,7 +254,7 @@ func (n *node) takePart(ctx context.Context) error {
 			},
 			State: state, Boot: n.boot, SnapshotEntries: n.options.SnapshotEntries,
 		},
-		Storage: n.log, Sender: n.peers, StateMachine: n.machine(),
+		Storage: n.log, Sender: n.peers, StateMachine: sharedMachine{n.machine(), &n.backups},
 		TickInterval: tick, Logger: n.options.Logger,
 	}))
 	if err != nil {
@@ -384,6 +391,9 @@ func (n *node) stage() admin.State {
 	running := n.replicator.replica.Load()
 	if n.ready.stopping() {
 		return admin.StateStopping
+	}
+	if running == nil && n.restore != nil {
+		return admin.StateAwaitingRestore
 	}
 	if running == nil {
 		return admin.StateInitial

@@ -126,6 +126,8 @@ func (o operations) Ready() (ready bool, reason string) {
 	switch stage := n.stage(); {
 	case stage == admin.StateStopping:
 		return false, "stopping"
+	case stage == admin.StateAwaitingRestore:
+		return false, n.restore.reason()
 	case stage == admin.StateInitial:
 		return false, n.bootstrap.missing()
 	case stage == admin.StateAwaitingAdd && n.log.State().Faulty:

@@ -96,6 +96,7 @@ func (n *node) newOperationsAPI() (http.Handler, error) {
 	return opsapi.New(opsapi.Options{
 		Node: operations{n}, Steward: operations{n}, Metrics: n.metrics.registry,
 		AdminTokenFile: n.options.AdminTokenFile, OperatorTokenFile: n.options.OperatorTokenFile,
+		Backups: operations{n}, BackupTokenFile: n.options.BackupTokenFile, RestoreTokenFile: n.options.RestoreTokenFile,
 		ClusterID: n.certificates.cluster, Log: n.options.Logger,
 	})
 }

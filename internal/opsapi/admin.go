@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"net/http"
+	"strconv"
 	"strings"
 	"time"
 
@@ -53,6 +54,12 @@ func (a *api) authorized(next http.HandlerFunc) http.HandlerFunc {
 				Code:   "unauthorized",
 				Title:  "The admin endpoints need a valid token or certificate",
 				Detail: a.unauthorizedDetail(r),
+			})
+		case onlyPath[holder] != "" && onlyPath[holder] != r.URL.Path:
+			log.Warn("admin request refused: the token is for another route", "role", holder)
+			refuse(w, admin.Problem{
+				Status: http.StatusForbidden, Code: "forbidden", Title: "The token doesn't open this route",
+				Detail: "a " + string(holder) + " token opens only " + onlyPath[holder] + "; use an admin token",
 			})
 		default:
 			log = log.With("role", holder)
@@ -117,6 +124,8 @@ func refuse(w http.ResponseWriter, problem admin.Problem) {
 // writeJSON writes the status and the value. The values are types of package
 // admin, which can always be encoded; a reader that has gone is no news.
 func writeJSON(w http.ResponseWriter, status int, value any) {
+	body, _ := json.Marshal(value)
+	w.Header().Set("Content-Length", strconv.Itoa(len(body)+1)) // A flushed reply is then complete.
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(value)
+	_, _ = w.Write(append(body, '\n'))
 }

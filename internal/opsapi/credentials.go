@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -25,7 +26,23 @@ const (
 	roleAdmin role = "admin"
 	// roleOperator: the operator that runs the cluster.
 	roleOperator role = "operator"
+	// roleBackup and roleRestore: the Jobs.
+	roleBackup  role = "backup"
+	roleRestore role = "restore"
 )
+
+// onlyPath holds the one route of each Job's role.
+var onlyPath = map[role]string{roleBackup: backupPath, roleRestore: restorePath}
+
+// tokens reads the role's token file. A Job's token exists only while it is needed.
+func (r role) tokens(file string) ([][]byte, error) {
+	if onlyPath[r] != "" {
+		if info, err := os.Stat(file); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
+			return nil, nil
+		}
+	}
+	return tokenfile.Read(file)
+}
 
 // credentials say which file holds the tokens of which role; an empty name means
 // that nobody has the role.
@@ -41,7 +58,7 @@ func (c credentials) check() error {
 		if source.file == "" {
 			continue
 		}
-		tokens, err := tokenfile.Read(source.file)
+		tokens, err := source.role.tokens(source.file)
 		if err != nil {
 			return err
 		}
@@ -71,7 +88,7 @@ func (c credentials) holder(r *http.Request) (role, error) {
 		if source.file == "" {
 			continue
 		}
-		tokens, err := tokenfile.Read(source.file)
+		tokens, err := source.role.tokens(source.file)
 		unreadable = errors.Join(unreadable, err)
 		for _, token := range tokens {
 			known := sha256.Sum256(token)

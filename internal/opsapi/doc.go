@@ -19,6 +19,8 @@
 //	POST   snapshot              write a snapshot now -> Snapshot
 //	POST   verify                read the whole log and the newest snapshot -> Verification
 //	POST   store                 change some of the store's settings: StoreChange -> Store
+//	GET    backup                stream an uncompressed backup; ?consistency=local needs no quorum
+//	POST   restore               give such a stream to a waiting empty node -> Restored
 //
 // Only the leader changes the membership and hands over; any other node answers
 // 409 not_leader with the leader's name, and forwards nothing, since a token goes

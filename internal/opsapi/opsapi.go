@@ -60,6 +60,12 @@ type Options struct {
 	// the membership.
 	AdminTokenFile    string
 	OperatorTokenFile string
+	// Backups, unless nil, serves the backup and restore routes. The tokens in
+	// BackupTokenFile and RestoreTokenFile open only that one route. Either file
+	// may be missing or empty.
+	Backups          Backups
+	BackupTokenFile  string
+	RestoreTokenFile string
 	// ClusterID is the cluster for which client certificates are credentials, as
 	// they are when the server in front asks for them and has verified them.
 	// Empty: they are none.
@@ -92,13 +98,17 @@ func (o Options) Validate() error {
 
 // credentials returns where the tokens of each role are.
 func (o Options) credentials() credentials {
-	return credentials{{roleAdmin, o.AdminTokenFile}, {roleOperator, o.OperatorTokenFile}}
+	return credentials{
+		{roleAdmin, o.AdminTokenFile}, {roleOperator, o.OperatorTokenFile},
+		{roleBackup, o.BackupTokenFile}, {roleRestore, o.RestoreTokenFile},
+	}
 }
 
 // api is the handler behind New.
 type api struct {
 	node         Node
 	steward      Steward
+	backups      Backups
 	credentials  credentials
 	clusterID    string
 	managed      bool
@@ -122,6 +132,7 @@ func New(o Options) (http.Handler, error) {
 	o.Log = cmp.Or(o.Log, slog.Default())
 	a := &api{
 		node: o.Node, steward: o.Steward, credentials: o.credentials(), clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
+		backups:      o.Backups,
 		browsers:     http.NewCrossOriginProtection(),
 		probeTimeout: o.ProbeTimeout, verbTimeout: o.VerbTimeout, verbs: make(chan struct{}, verbsMax), log: o.Log,
 	}
@@ -138,6 +149,9 @@ func New(o Options) (http.Handler, error) {
 	mux.HandleFunc("/metrics", only(readMethods, metrics.ServeHTTP))
 	mux.HandleFunc("/admin/v1/status", a.authorized(only(readMethods, a.status)))
 	a.registerVerbs(mux)
+	if a.backups != nil {
+		a.registerBackups(mux)
+	}
 	mux.HandleFunc("/admin/", a.authorized(notFound))
 	registerProfiles(mux)
 	return guarded(mux), nil
@@ -149,7 +163,9 @@ func guarded(next http.Handler) http.Handler {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Content-Security-Policy", "sandbox")
 		w.Header().Set("Cache-Control", "no-store")
-		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
+		if r.URL.Path != restorePath { // The node bounds a backup by its memory limit.
+			r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
+		}
 		next.ServeHTTP(w, r)
 	})
 }

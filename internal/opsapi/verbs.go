@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"log/slog"
 	"mime"
 	"net/http"
 	"strconv"
@@ -120,7 +119,7 @@ func (a *api) carryOut(do verb) http.HandlerFunc {
 		ctx, cancel := context.WithTimeout(r.Context(), a.verbTimeout)
 		defer cancel()
 		answer, err := do(ctx, r)
-		log := r.Context().Value(logKey{}).(*slog.Logger) //nolint:forcetypeassert // authorized has put it there
+		log := requestLog(r)
 		if err != nil {
 			log.Warn("admin request not carried out", "error", err)
 			refuse(w, problemOf(err))

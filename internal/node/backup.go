@@ -1,0 +1,165 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/raft"
+)
+
+const (
+	// backupBarrierTimeout bounds a backup's wait for a quorum.
+	backupBarrierTimeout = 5 * time.Second
+	// A backup ends after backupPressureChecks consecutive checks under memory pressure.
+	backupCheckInterval  = 100 * time.Millisecond
+	backupPressureChecks = 20
+	// A backup pauses after each piece, which leaves the CPU to clients and
+	// limits it to 32 MiB/s.
+	backupPieceBytes = 64 << 10
+	backupPause      = 2 * time.Millisecond
+)
+
+// backups coordinates a node's backups with its state machine.
+type backups struct {
+	// running is held during a backup. One at a time pins at most one old state.
+	running sync.Mutex
+	// applying is held while the state changes or is frozen.
+	applying sync.Mutex
+	// replaced counts the snapshots that have replaced the state.
+	replaced atomic.Uint64
+}
+
+// sharedMachine lets a backup freeze the state between the replica's calls.
+type sharedMachine struct {
+	machine
+	backups *backups
+}
+
+// Apply implements replica.StateMachine.
+func (m sharedMachine) Apply(entries []raft.Entry) []any {
+	m.backups.applying.Lock()
+	defer m.backups.applying.Unlock()
+	return m.machine.Apply(entries)
+}
+
+// Snapshot implements replica.StateMachine.
+func (m sharedMachine) Snapshot() func(io.Writer) error {
+	m.backups.applying.Lock()
+	defer m.backups.applying.Unlock()
+	return m.machine.Snapshot()
+}
+
+// Restore implements replica.StateMachine.
+func (m sharedMachine) Restore(r io.Reader) error {
+	m.backups.applying.Lock()
+	defer m.backups.applying.Unlock()
+	m.backups.replaced.Add(1)
+	return m.machine.Restore(r)
+}
+
+// Backup implements opsapi.Backups. It streams a frozen view and uses no disk.
+func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort func()) error {
+	if !o.backups.running.TryLock() {
+		return &admin.Problem{
+			Status: http.StatusConflict, Code: "busy", Title: "A backup is already running", Retryable: true,
+			Detail: "a node sends one backup at a time; retry later or use another node",
+		}
+	}
+	defer o.backups.running.Unlock()
+	if err := o.awaitBackupPoint(ctx, local); err != nil {
+		return err
+	}
+	o.backups.applying.Lock()
+	snapshot, replaced := o.state.Snapshot(), o.backups.replaced.Load()
+	o.backups.applying.Unlock()
+	view := snapshot.View()
+	valid := func() error {
+		if o.backups.replaced.Load() != replaced {
+			return errors.New("a snapshot from the leader replaced this member's state; retry")
+		}
+		return o.parked()
+	}
+
+	watching, stop := context.WithCancel(ctx)
+	aborted := make(chan error, 1)
+	go func() {
+		err := o.watchBackup(watching, view.Revision, valid)
+		if err != nil {
+			abort()
+		}
+		aborted <- err
+	}()
+	err := backup.Write(&pacedWriter{to: w, valid: valid}, backup.Header{
+		ClusterID: o.identity.ClusterID, Time: time.Now().UTC().Truncate(time.Millisecond), Version: o.options.Version,
+		Revision: view.Revision, OldestRevision: view.Oldest(), FeatureLevel: view.Settings.FeatureLevel,
+		Keys: view.Keys, StateBytes: view.StateBytes(),
+	}, snapshot)
+	stop()
+	return cmp.Or(<-aborted, err)
+}
+
+// awaitBackupPoint returns once the state is as fresh as a read of the same consistency needs.
+func (n *node) awaitBackupPoint(ctx context.Context, local bool) error {
+	ctx, cancel := context.WithTimeout(ctx, backupBarrierTimeout)
+	defer cancel()
+	level, remedy := config.Linear, "; use another node, or consistency local if the quorum is lost"
+	if local {
+		level, remedy = config.Local, "; use another node"
+	}
+	if _, _, err := n.store.View(ctx, config.ReadOptions{Level: level}); err != nil {
+		return &admin.Problem{
+			Status: http.StatusServiceUnavailable, Code: "not_ready", Title: "This node can't take a backup now",
+			Detail: err.Error() + remedy, Retryable: true,
+		}
+	}
+	return nil
+}
+
+// watchBackup returns why a backup must release its view, or nil when ctx ends.
+func (n *node) watchBackup(ctx context.Context, revision uint64, valid func() error) error {
+	for pressed := 0; pauseFor(ctx, backupCheckInterval); {
+		if err := valid(); err != nil {
+			return err
+		}
+		// Only later writes make the view cost memory.
+		if pressed++; !n.options.MemoryGuard.Pressure() || n.state.View().Revision == revision {
+			pressed = 0
+		}
+		if pressed == backupPressureChecks {
+			return errors.New("memory is short, and the backup holds overwritten values; read it faster or raise the memory limit")
+		}
+	}
+	return nil
+}
+
+// pacedWriter writes a backup in pieces, for as long as its state is valid.
+type pacedWriter struct {
+	to    io.Writer
+	valid func() error
+	// piece counts the bytes since the last pause.
+	piece int
+}
+
+func (w *pacedWriter) Write(p []byte) (written int, err error) {
+	for len(p) > written && err == nil {
+		if w.piece == backupPieceBytes {
+			w.piece = 0
+			time.Sleep(backupPause)
+		}
+		if err = w.valid(); err == nil {
+			var n int
+			n, err = w.to.Write(p[written:min(len(p), written+backupPieceBytes-w.piece)])
+			written, w.piece = written+n, w.piece+n
+		}
+	}
+	return written, err
+}

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/internal/backup/repository"
+)
+
+// backupTimeout is the default --timeout for transferring a backup.
+const backupTimeout = time.Hour
+
+// backups holds what the backup commands share.
+type backups struct {
+	*session
+	s3                       repository.S3Options
+	s3CA, name, identityFile string
+
+	repository *repository.Repository
+	identities backup.Identities
+	meter      *meter
+}
+
+func (s *session) backupCommand() *cobra.Command {
+	b := &backups{session: s}
+	cmd := group(&cobra.Command{
+		Use:   "backup",
+		Short: "Save, check and restore backups of the whole store",
+		Long: `Save, check and restore backups of the whole store.
+
+A LOCATION is a file, a folder or s3://BUCKET/PREFIX. End a new folder with a slash.
+S3 needs --s3-endpoint, and AWS_ACCESS_KEY_ID with AWS_SECRET_ACCESS_KEY.
+A transfer may take one hour, unless --timeout is set.`,
+		Example: "  conclave backup save backups/ --token-file token\n  conclave backup restore backups/ pay --prefix db/",
+	}, b.saveCommand(), b.listBackupsCommand(), b.verifyCommand(), b.restoreCommand(), b.bootstrapCommand())
+	flags := cmd.PersistentFlags()
+	flags.StringVar(&b.s3.Endpoint, "s3-endpoint", "", "URL of the S3 server; env CONCLAVE_S3_ENDPOINT")
+	flags.StringVar(&b.s3.Region, "s3-region", "", "region of the bucket (default: ask the server)")
+	flags.StringVar(&b.s3CA, "s3-ca", "", "PEM file with the CAs to trust for S3 (default: public CAs)")
+	flags.BoolVar(&b.s3.CloudRole, "s3-cloud-role", false, "use the AWS role of the pod or machine instead of keys")
+	return cmd
+}
+
+// sourceFlags declares the flags of a command that reads one backup.
+func (b *backups) sourceFlags(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&b.name, "name", "", "name of a listed backup, or a cluster ID (default: the newest backup)")
+	cmd.Flags().StringVar(&b.identityFile, "identity-file", "", "file with the age private key of an encrypted backup")
+}
+
+// locate checks the location and the flags, and returns the context that limits the transfer.
+func (b *backups) locate(cmd *cobra.Command, location string) (_ context.Context, end func(), err error) {
+	timeout := backupTimeout
+	if cmd.Flags().Changed("timeout") {
+		timeout = b.timeout
+	}
+	if timeout <= 0 {
+		return nil, nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10m", timeout)
+	}
+	if location = tidyPath(location); !repository.IsS3(location) {
+		b.warnIgnored(cmd, "the location doesn't start with s3://", "s3-endpoint", "s3-region", "s3-ca", "s3-cloud-role")
+	}
+	if b.s3.Endpoint, b.s3.Region = trim(b.s3.Endpoint), trim(b.s3.Region); b.s3.Endpoint == "" {
+		b.s3.Endpoint = b.env("CONCLAVE_S3_ENDPOINT")
+	}
+	b.s3.AccessKey, b.s3.SecretKey, b.s3.SessionToken = b.env("AWS_ACCESS_KEY_ID"), b.env("AWS_SECRET_ACCESS_KEY"), b.env("AWS_SESSION_TOKEN")
+	if b.s3CA != "" {
+		if b.s3.CA, err = readPEM(b.s3CA); err != nil {
+			return nil, nil, fmt.Errorf("--s3-ca: %w", err)
+		}
+	}
+	if b.identities, err = backup.ReadIdentities(tidyPath(b.identityFile)); err != nil {
+		return nil, nil, err
+	}
+	if b.repository, err = repository.New(location, b.s3); err != nil {
+		return nil, nil, err
+	}
+	b.meter = b.newMeter()
+	b.repository.Progress = func(done, total int64) { b.meter.show("reading", done, total) }
+	ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
+	return ctx, func() { cancel(); b.meter.clear() }, nil
+}
+
+// read opens the selected backup and passes it to use. The entry is filled as far
+// as it is known, even after an error.
+func (b *backups) read(ctx context.Context, use func(*backup.Reader) error) (entry repository.Entry, err error) {
+	defer b.meter.clear()
+	if entry.Name, err = b.repository.Choose(ctx, b.name); err != nil {
+		return entry, err
+	}
+	file, err := b.repository.Open(ctx, entry.Name)
+	if err != nil {
+		return entry, err
+	}
+	defer file.Close()
+	entry.SizeBytes = file.SizeBytes
+	from, err := backup.Unpack(file, b.identities)
+	if err == nil {
+		entry.ClusterID, entry.Time, entry.Revision = from.Header.ClusterID, from.Header.Time, from.Header.Revision
+		err = use(from)
+	}
+	if err != nil {
+		return entry, fmt.Errorf("%s: %w", b.repository.Locate(entry.Name), err)
+	}
+	return entry, nil
+}

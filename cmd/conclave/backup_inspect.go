@@ -1,0 +1,139 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// inspecting makes the action of a command that contacts no node.
+func (b *backups) inspecting(do func(context.Context) error) func(*cobra.Command, []string) error {
+	return func(cmd *cobra.Command, args []string) error {
+		ctx, end, err := b.locate(cmd, args[0])
+		if err != nil {
+			return err
+		}
+		defer end()
+		b.warnIgnored(cmd, "this command contacts no node; for S3, use --s3-endpoint", "endpoint")
+		b.connected = true
+		return do(ctx)
+	}
+}
+
+func (b *backups) listBackupsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "list LOCATION",
+		Short:   "List the backups in a folder or bucket",
+		Long:    "List the completed backups in a folder or bucket, by cluster and then oldest first.",
+		Example: "  conclave backup list s3://backups/prod --s3-endpoint https://s3.example.org",
+		Args:    asUsed,
+		RunE:    b.inspecting(b.listBackups),
+	}
+}
+
+func (b *backups) listBackups(ctx context.Context) error {
+	entries, err := b.repository.List(ctx)
+	if err != nil {
+		return err
+	}
+	return b.show(entries, func() error {
+		if len(entries) == 0 {
+			b.warnf("%s holds no completed backup; use the location that backup save was given", b.repository.Locate(""))
+			return nil
+		}
+		table := newTable(b.out)
+		fmt.Fprintln(table, "NAME\tTIME\tREVISION\tSIZE")
+		for _, e := range entries {
+			fmt.Fprintf(table, "%s\t%s\t%d\t%s\n", e.Name, e.Time.Format(time.RFC3339), e.Revision, roundedSize(e.SizeBytes))
+		}
+		return table.Flush()
+	})
+}
+
+func (b *backups) verifyCommand() *cobra.Command {
+	var checksumOnly bool
+	cmd := &cobra.Command{
+		Use:   "verify LOCATION",
+		Short: "Check that a backup can be restored",
+		Long: `Load a backup into memory, as a restore does, and show what it holds.
+The exit status is 3 for a missing backup and 6 for a damaged one.`,
+		Example: "  conclave backup verify cfg.backup.gz\n  conclave backup verify backups/ --checksum-only",
+		Args:    asUsed,
+		RunE: b.inspecting(func(ctx context.Context) error {
+			if checksumOnly {
+				return b.verifyChecksum(ctx)
+			}
+			return b.verifyContent(ctx)
+		}),
+	}
+	b.sourceFlags(cmd)
+	cmd.Flags().BoolVar(&checksumOnly, "checksum-only", false, "only compare a listed backup with its .sha256 file; needs no private key")
+	cmd.MarkFlagsMutuallyExclusive("checksum-only", "identity-file")
+	return cmd
+}
+
+func (b *backups) verifyChecksum(ctx context.Context) error {
+	name, err := b.repository.Choose(ctx, b.name)
+	if err != nil {
+		return err
+	}
+	if err := b.repository.Check(ctx, name); err != nil {
+		return fmt.Errorf("%s: %w", b.repository.Locate(name), err)
+	}
+	b.meter.clear()
+	return b.show(map[string]string{"name": name}, func() error {
+		_, err := fmt.Fprintln(b.out, b.repository.Locate(name), "matches its checksum")
+		return err
+	})
+}
+
+// loadedBackup is a backup in memory.
+type loadedBackup struct {
+	Name string `json:"name"`
+	backup.Header
+	// Namespaces holds the number of keys in each.
+	Namespaces map[string]int `json:"namespaces"`
+
+	view *config.View
+}
+
+func (b *backups) load(ctx context.Context) (*loadedBackup, error) {
+	loaded := &loadedBackup{Namespaces: map[string]int{}}
+	entry, err := b.read(ctx, func(from *backup.Reader) error {
+		state, err := from.Load(config.FeatureLevel)
+		if err == nil {
+			loaded.Header, loaded.view = from.Header, state.View()
+		}
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	loaded.Name = entry.Name
+	for namespace := range loaded.view.Namespaces() {
+		loaded.Namespaces[namespace.Name] = namespace.Keys
+	}
+	return loaded, nil
+}
+
+func (b *backups) verifyContent(ctx context.Context) error {
+	l, err := b.load(ctx)
+	if err != nil {
+		return err
+	}
+	return b.show(l, func() error {
+		fmt.Fprintln(b.out, b.repository.Locate(l.Name), "is intact")
+		table := newTable(b.out)
+		fmt.Fprintf(table, "cluster\t%s\ntaken\t%s\nrevisions\t%d to %d\nfeature level\t%d\nstore size\t%s\n\nNAMESPACE\tKEYS\tSCHEMAS\n",
+			l.ClusterID, l.Time.Format(time.RFC3339), l.OldestRevision, l.Revision, l.FeatureLevel, roundedSize(l.StateBytes))
+		for namespace := range l.view.Namespaces() {
+			fmt.Fprintf(table, "%s\t%d\t%d\n", namespace.Name, namespace.Keys, namespace.Schemas)
+		}
+		return table.Flush()
+	})
+}

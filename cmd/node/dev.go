@@ -137,7 +137,7 @@ func (s *devSettings) options(i int) node.Options {
 	at := func(member, port int) string { return fmt.Sprintf("127.0.0.1:%d", s.basePort+10*member+port) }
 	o := node.Options{
 		Name: devNames[i], DataDir: filepath.Join(s.dir, devNames[i]), ClusterName: "dev",
-		HTTP: at(i, 0), Peer: at(i, 1), Ops: at(i, 2), Version: version,
+		HTTP: at(i, 0), Peer: at(i, 1), Ops: at(i, 2), Version: version, Playground: true,
 	}
 	for j, name := range devNames {
 		o.InitialPeers = append(o.InitialPeers, node.Peer{Name: name, Address: at(j, 1)})
@@ -165,7 +165,10 @@ func (s *devSettings) greet(out io.Writer) {
 	if s.tls {
 		curl += " --cacert " + filepath.Join(s.certificates(devPerson), pki.FileAuthorities)
 	}
-	fmt.Fprintf(out, `Three nodes run, with their data in %[1]s. Try:
+	fmt.Fprintf(out, `Console:      %[2]s/console/
+Admin token:  %[1]s/admin-token (access commands need it)
+
+Three nodes run, with their data in %[1]s. Try:
 
   printf 'postgres://db' | %[6]s -T - %[2]s/v1/kv/pay/db/url
   %[6]s %[3]s/v1/kv/pay/db/url

@@ -81,6 +81,10 @@ func dev(t *testing.T, dir string, base int) {
 			t.Fatalf("node dev doesn't greet: %s", out)
 		}
 	}
+	want := fmt.Sprintf("Console:      https://127.0.0.1:%d/console/\nAdmin token:  %s/admin-token", base, dir)
+	if !strings.Contains(out.String(), want) {
+		t.Errorf("the greeting lacks %q:\n%s", want, out)
+	}
 	person := filepath.Join(dir, "tls", "admin")
 	pair, err := tls.LoadX509KeyPair(filepath.Join(person, "tls.crt"), filepath.Join(person, "tls.key"))
 	if err != nil {

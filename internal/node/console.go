@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/conclave-dev/conclave/internal/console"
+	"github.com/conclave-dev/conclave/internal/tour"
 )
 
 // newConsole returns the web console's handler, or nil if it is turned off.
@@ -11,5 +12,5 @@ func (n *node) newConsole() http.Handler {
 	if n.options.NoConsole {
 		return nil
 	}
-	return console.Handler(nil)
+	return console.Handler(tour.Handler(n.options.Playground))
 }

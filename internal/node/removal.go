@@ -109,6 +109,7 @@ func (n *node) presentation() wire.Bootstrap {
 	if !b.Initialized {
 		return b
 	}
+	n.describeUsage(&b)
 	b.Members = nil
 	if running := n.replicator.replica.Load(); running != nil {
 		b.Members = running.Membership().Membership.Members

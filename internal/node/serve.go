@@ -117,5 +117,6 @@ func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 			MatchIndex: m.MatchIndex, SinceContactMillis: m.SinceContactMillis,
 		})
 	}
+	c.describeMembers(view.Members)
 	return view, nil
 }

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/httpapi"
+	"github.com/conclave-dev/conclave/internal/memory"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -21,7 +23,7 @@ const (
 	surveyTimeout = 2 * time.Second
 )
 
-// report is a member's feature level and limits.
+// report is a member's feature level, limits and usage.
 type report struct {
 	// maxLevel is the newest level that its program knows.
 	maxLevel uint64
@@ -30,11 +32,17 @@ type report struct {
 	limits     sizing.Limits
 	// legacy is set if its program doesn't report limits.
 	legacy bool
+
+	version                          string
+	appliedIndex                     uint64
+	memoryUsedBytes, volumeUsedBytes int64
 }
 
 func reportOf(b *wire.Bootstrap) report {
 	return report{
 		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, legacy: b.MaxFeatureLevel == 0,
+		version: b.Version, appliedIndex: b.AppliedIndex,
+		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)), volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
 		limits: sizing.Limits{
 			MemoryBytes: int64(min(b.MemoryBytes, math.MaxInt64)), VolumeBytes: int64(min(b.VolumeBytes, math.MaxInt64)),
 		},
@@ -51,6 +59,30 @@ func (n *node) ownReport() report { return report{maxLevel: n.options.maxLevel()
 type reports struct {
 	mu     sync.Mutex
 	latest map[raft.MemberID]report
+	// answered says whether a member answered the last survey that asked it.
+	answered map[raft.MemberID]bool
+}
+
+// noteAnswers records which of the asked members were heard.
+func (r *reports) noteAnswers(asked []raft.Member, heard map[raft.MemberID]report) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.answered == nil {
+		r.answered = map[raft.MemberID]bool{}
+	}
+	for _, m := range asked {
+		_, r.answered[m.ID] = heard[m.ID]
+	}
+}
+
+// of returns a member's latest report. reachable is nil until a survey has asked it.
+func (r *reports) of(id raft.MemberID) (latest report, reachable *bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if answered, asked := r.answered[id]; asked {
+		reachable = &answered
+	}
+	return r.latest[id], reachable
 }
 
 // merge adds news, forgets former members and returns a copy of the result.
@@ -61,6 +93,7 @@ func (r *reports) merge(members []raft.Member, news map[raft.MemberID]report) ma
 	maps.Copy(merged, r.latest)
 	maps.Copy(merged, news)
 	maps.DeleteFunc(merged, func(id raft.MemberID, _ report) bool { return !lists(members, id) })
+	maps.DeleteFunc(r.answered, func(id raft.MemberID, _ bool) bool { return !lists(members, id) })
 	r.latest = merged
 	return maps.Clone(merged)
 }
@@ -74,8 +107,8 @@ func (n *node) members() []raft.Member {
 }
 
 // survey asks members for their reports and returns those that arrive in time.
-func (n *node) survey(ctx context.Context, members []raft.Member) map[raft.MemberID]report {
-	ctx, cancel := context.WithTimeout(ctx, surveyTimeout)
+func (n *node) survey(parent context.Context, members []raft.Member) map[raft.MemberID]report {
+	ctx, cancel := context.WithTimeout(parent, surveyTimeout)
 	defer cancel()
 	own := n.presentation()
 	answers := make([]wire.Bootstrap, len(members))
@@ -96,6 +129,10 @@ func (n *node) survey(ctx context.Context, members []raft.Member) map[raft.Membe
 		}
 	}
 	n.reports.merge(n.members(), heard)
+	// A caller that gives up says nothing about the members.
+	if parent.Err() == nil {
+		n.reports.noteAnswers(members, heard)
+	}
 	return heard
 }
 
@@ -106,4 +143,32 @@ func (n *node) smallest() sizing.Limits {
 		limits = limits.Min(r.limits)
 	}
 	return limits
+}
+
+// describeUsage adds the node's version and usage to its survey frame.
+func (n *node) describeUsage(b *wire.Bootstrap) {
+	size, free := n.volume()
+	b.Version, b.MemoryUsedBytes, b.VolumeUsedBytes = n.options.Version, uint64(memory.Used()), uint64(max(size-free, 0))
+	if running := n.replicator.replica.Load(); running != nil {
+		b.AppliedIndex = uint64(running.Applied())
+	}
+}
+
+// describeMembers adds each member's latest report. It waits for no peer.
+func (n *node) describeMembers(members []httpapi.ClusterMember) {
+	ids := map[string]raft.MemberID{}
+	for _, m := range n.members() {
+		ids[m.ID.String()] = m.ID
+	}
+	for i := range members {
+		m := &members[i]
+		r, reachable := n.reports.of(ids[m.MemberID])
+		if ids[m.MemberID] == n.self.ID {
+			own, yes := n.presentation(), true
+			r, reachable = reportOf(&own), &yes
+		}
+		m.Reachable, m.Version, m.AppliedIndex = reachable, r.version, r.appliedIndex
+		m.MemoryBytes, m.MemoryLimitBytes = r.memoryUsedBytes, r.limits.MemoryBytes
+		m.DiskBytes, m.DiskLimitBytes = r.volumeUsedBytes, r.limits.VolumeBytes
+	}
 }

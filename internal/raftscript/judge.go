@@ -105,7 +105,8 @@ func (j *judge) sending(n *node, m *raft.Message) {
 	switch {
 	case m.Reject:
 	case m.Kind == raft.KindAppendEntriesReply:
-		if m.LogIndex > n.disk.last() {
+		// The leader of a later term may have shortened the log within the same Write.
+		if m.LogIndex > n.disk.last() && n.disk.hardState.Term <= m.Term {
 			j.complain("%s acknowledges %d, its disk ends at %d", n.name, m.LogIndex, n.disk.last())
 		}
 	case m.Kind == raft.KindRequestVoteReply:

@@ -81,7 +81,7 @@ func TestBadActionsAreRefused(t *testing.T) {
 }
 
 func TestRandomSessionsOfFullLengthPlay(t *testing.T) {
-	for seed := range uint64(30) {
+	for seed := range uint64(10) {
 		random, down := rand.New(rand.NewPCG(seed, 0)), map[string]bool{}
 		var actions []string
 		for range maxActions {

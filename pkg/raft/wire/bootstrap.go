@@ -28,6 +28,11 @@ type Bootstrap struct {
 	// MemoryBytes and VolumeBytes are the node's limits, or 0 if unknown.
 	MemoryBytes uint64
 	VolumeBytes uint64
+	// The remaining fields are for display only. Older programs send none.
+	Version         string
+	AppliedIndex    uint64
+	MemoryUsedBytes uint64
+	VolumeUsedBytes uint64
 }
 
 // bootstrap mirrors Bootstrap. Fields are only ever added, and only at the end.
@@ -44,6 +49,11 @@ type bootstrap struct {
 	FirstFeatureLevel uint64
 	MemoryBytes       uint64
 	VolumeBytes       uint64
+
+	Version         string
+	AppliedIndex    uint64
+	MemoryUsedBytes uint64
+	VolumeUsedBytes uint64
 }
 
 // WriteBootstrap writes b.
@@ -58,6 +68,7 @@ func (w *Writer) WriteBootstrap(b *Bootstrap) error {
 
 		MaxFeatureLevel: b.MaxFeatureLevel, FirstFeatureLevel: b.FirstFeatureLevel,
 		MemoryBytes: b.MemoryBytes, VolumeBytes: b.VolumeBytes,
+		Version: b.Version, AppliedIndex: b.AppliedIndex, MemoryUsedBytes: b.MemoryUsedBytes, VolumeUsedBytes: b.VolumeUsedBytes,
 	}
 	if b.FirstMembership != nil {
 		m := newMembership(b.FirstMembership)
@@ -82,6 +93,7 @@ func (f *Frame) Bootstrap() (Bootstrap, error) {
 
 		MaxFeatureLevel: v.MaxFeatureLevel, FirstFeatureLevel: v.FirstFeatureLevel,
 		MemoryBytes: v.MemoryBytes, VolumeBytes: v.VolumeBytes,
+		Version: v.Version, AppliedIndex: v.AppliedIndex, MemoryUsedBytes: v.MemoryUsedBytes, VolumeUsedBytes: v.VolumeUsedBytes,
 	}
 	if v.FirstMembership != nil {
 		m := v.FirstMembership.raft()

@@ -42,6 +42,9 @@ func probes() (list []probe) {
 			case o.method == "PATCH":
 				q.header, q.body = []string{"Content-Type: application/merge-patch+json", `If-Match: "1"`}, "{}"
 			}
+			if strings.HasPrefix(o.Path, "/v1/access") {
+				return as(adminToken, q)
+			}
 			return q
 		}
 		with := func(header string) request {
@@ -112,6 +115,10 @@ func jsonProbes(o operation, q request) []probe {
 	}
 	limit, most := "settings body", 4<<10
 	switch o.Path {
+	case "/v1/access", "/v1/access/{namespace}":
+		return []probe{{"access document", bodied(strings.Repeat(" ", 256<<10)), bodied(strings.Repeat(" ", 256<<10+1)), 413, "too_large", ""}}
+	case "/v1/can-i":
+		limit, most = "can-i body", 272<<10
 	case "/v1/txn":
 		limit, most = "transaction body", 8<<20
 	case "/v1/batch":

@@ -76,9 +76,12 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	if err := batch.check(); err != nil {
 		return err
 	}
+	if err := to.permit.admit(r.Context(), batch.needs()); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
-	view, standing, err := h.Store.View(ctx, fresh)
+	view, standing, err := to.permit.view(ctx, fresh)
 	if err != nil {
 		return &harmlessError{fmt.Errorf("read a batch: %w", err)}
 	}

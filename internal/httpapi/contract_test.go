@@ -85,7 +85,10 @@ func (c *contract) check(t testing.TB, q request, got reply) {
 	setHeader(r, q.header)
 	input := &openapi3filter.RequestValidationInput{
 		Request: r, PathParams: names, QueryParams: where.Query(), Route: c.route(path, q.method),
-		Options: &openapi3filter.Options{IncludeResponseStatus: true, RejectWhenRequestBodyNotSpecified: true, SkipSettingDefaults: true},
+		Options: &openapi3filter.Options{
+			IncludeResponseStatus: true, RejectWhenRequestBodyNotSpecified: true, SkipSettingDefaults: true,
+			AuthenticationFunc: openapi3filter.NoopAuthenticationFunc,
+		},
 	}
 	if got.status < 400 {
 		if err := openapi3filter.ValidateRequest(context.Background(), input); err != nil {
@@ -227,7 +230,7 @@ func hasHeader(response *openapi3.Response, name string) bool {
 // undocumentedHeaders belong to HTTP itself or are told once for all replies.
 var undocumentedHeaders = []string{
 	"Content-Type", "Content-Length", "Date", "Connection", "Transfer-Encoding",
-	"X-Content-Type-Options", "Content-Security-Policy", "Cache-Control",
+	"X-Content-Type-Options", "Content-Security-Policy", "Cache-Control", "Conclave-Access",
 }
 
 // operations calls visit with each operation of the document.

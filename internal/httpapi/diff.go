@@ -82,7 +82,7 @@ func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) err
 	fresh.At = max(o.From, o.To)
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
-	view, standing, err := h.Store.View(ctx, fresh)
+	view, standing, err := to.permit.view(ctx, fresh)
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", to.namespace, o.Prefix, err)
 	}

@@ -29,8 +29,10 @@
 // # A new endpoint
 //
 // Everything served is a row of the table in route.go: methods, path, query
-// parameters, headers that change the meaning, body, handler. What the row
-// doesn't list is refused before the handler. Beside it an endpoint needs
+// parameters, headers that change the meaning, body, needs, handler. What the row
+// doesn't list is refused before the handler. The handler reads the store through
+// permit.view, or calls permit.confirm after the read. It writes with the request's
+// context, which carries the permit. Beside its row an endpoint needs
 //   - its operation in openapi.json, with every status and problem code;
 //   - a granted request in wholesome (everywhere_test.go), which then meets every
 //     failure that any operation can; and in status_test.go a success for each

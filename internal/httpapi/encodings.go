@@ -95,7 +95,7 @@ func (c *encodings) acquire(s *watchStream, revision *config.Revision, whole boo
 func estimate(revision *config.Revision) int64 {
 	weight := int64(encodingOverhead)
 	for c := range revision.Changes() {
-		weight += 200 + int64(len(c.Entry.Key)+len(c.Entry.Value)*4/3)
+		weight += 200 + int64(len(c.Entry.Key)+len(c.Entry.Author)+len(c.Entry.Value)*4/3)
 	}
 	return weight
 }

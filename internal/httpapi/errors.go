@@ -33,6 +33,9 @@ var (
 	errMalformed     = declare(kind{status: 400, code: "malformed", title: "Malformed request"})
 	errUnsupported   = declare(kind{status: 400, code: "unsupported", title: "Unsupported option"})
 	kindInvalid      = declare(kind{status: 400, code: "invalid", title: "Invalid request"})
+	errNoIdentity    = declare(kind{status: 401, code: "unauthenticated", title: "No valid credentials"})
+	errUnknownKey    = declare(kind{status: 401, code: "unknown_key", title: "The token's signing key is unknown", retryable: true})
+	errForbidden     = declare(kind{status: 403, code: "forbidden", title: "The caller lacks a right"})
 	errCrossOrigin   = declare(kind{status: 403, code: "cross_origin", title: "Cross-origin request refused"})
 	errNoEndpoint    = declare(kind{status: 404, code: "no_such_endpoint", title: "No such endpoint"})
 	kindNotFound     = declare(kind{status: 404, code: "key_not_found", title: "No such key"})
@@ -119,6 +122,8 @@ type requestError struct {
 	detail string
 	// allow is the Allow header of a 405.
 	allow string
+	// cause is the reason for a 401.
+	cause string
 }
 
 func (e *requestError) Error() string { return e.detail }
@@ -187,6 +192,8 @@ type problem struct {
 	Code      string `json:"code"`
 	Outcome   string `json:"outcome"`
 	Retryable bool   `json:"retryable"`
+	// Cause is the reason for a 401.
+	Cause string `json:"cause,omitempty"`
 	// CurrentETag is what a failed precondition met.
 	CurrentETag string `json:"currentETag,omitempty"`
 	// Errors are what is wrong with a value, or values, by a schema.
@@ -215,7 +222,7 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	k := kindOf(err)
 	p := problem{
 		Title: k.title, Status: k.status, Detail: err.Error(), Code: k.code, Outcome: "rejected",
-		Retryable: k.retryable, RequestID: h.requests.next(), Errors: violations(err),
+		Retryable: k.retryable, RequestID: h.requestID(err), Errors: violations(err),
 	}
 	harmless := (*harmlessError)(nil)
 	if k.unknown && r.Method != http.MethodGet && r.Method != http.MethodHead && !errors.As(err, &harmless) {
@@ -234,6 +241,7 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		p.CurrentETag = etag(conflict.Current, formRaw)
 	}
 	p.describeMismatch(r, err)
+	p.challenge(header, err)
 	if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
 		p.OldestRevision = pruned.Oldest
 	}
@@ -282,7 +290,11 @@ func (h *Handler) logRefusal(r *http.Request, k *kind, requestID string, err err
 	if k == kindInternal {
 		level = slog.LevelError
 	}
+	text := k.code // The text of a caller's error may quote a body, header or query.
+	if k.status >= http.StatusInternalServerError {
+		text = err.Error()
+	}
 	h.Logger.LogAttrs(r.Context(), level, "request refused",
 		slog.String("method", r.Method), slog.String("path", r.URL.Path), slog.Int("status", k.status),
-		slog.String("requestId", requestID), slog.Any("error", err))
+		slog.String("requestId", requestID), slog.String("error", text))
 }

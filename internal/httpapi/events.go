@@ -34,6 +34,7 @@ type changeBody struct {
 	CreateRevision uint64 `json:"createRevision,omitempty"`
 	Version        uint64 `json:"version,omitempty"`
 	Type           string `json:"type,omitempty"`
+	By             string `json:"by,omitempty"`
 }
 
 // operation names what made an entry.
@@ -48,7 +49,7 @@ func operation(e *config.Entry) string {
 func writeChange(w io.Writer, e *config.Entry) error {
 	head, err := json.Marshal(changeBody{
 		Op: operation(e), Key: e.Key, Revision: e.ModRevision,
-		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType,
+		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
 	})
 	if err != nil {
 		return err

@@ -36,6 +36,14 @@ func wholesome() []request {
 		{method: "GET", target: "/v1/namespaces"},
 		{method: "GET", target: "/v1/usage"},
 		{method: "GET", target: "/v1/usage/pay"},
+		{method: "GET", target: "/v1/revisions/pay"},
+		as(adminToken, getOf("/v1/access")),
+		as(adminToken, jsonPut("/v1/access", "{}")),
+		as(adminToken, getOf("/v1/access/pay")),
+		as(adminToken, jsonPut("/v1/access/pay", "{}")),
+		as(adminToken, request{method: "DELETE", target: "/v1/access/pay"}),
+		{method: "GET", target: "/v1/whoami"},
+		jsonPost("/v1/can-i", `{"right":"read","namespace":"pay"}`),
 		{method: "GET", target: "/v1/cluster"},
 		{method: "GET", target: "/openapi.json"},
 	}
@@ -79,10 +87,12 @@ func faultsEverywhere() (list []documented) {
 			broken := documented{status: 500, code: "internal"}
 			broken.options = func(_ *config.StoreOptions, o *httpapi.Options) { o.Cluster = fakeStatus{err: errBroken} }
 			add(broken, "that fails", q)
-		case q.target == "/openapi.json":
+		case q.target == "/openapi.json", q.target == "/v1/whoami", q.target == "/v1/can-i":
 		case q.method != http.MethodGet && q.target != "/v1/batch":
 			faults := writeFaults()
-			if !strings.HasPrefix(q.target, "/v1/settings") {
+			if strings.HasPrefix(q.target, "/v1/access") {
+				faults = accessWriteFaults()
+			} else if !strings.HasPrefix(q.target, "/v1/settings") {
 				faults = append(faults, keyedFaults()...)
 			}
 			for _, d := range faults {

@@ -1,6 +1,10 @@
 package httpapi
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+)
 
 // Serving returns the number of requests being served.
 func (h *Handler) Serving() int64 { return h.Load().Requests }
@@ -23,12 +27,13 @@ type Route struct {
 	Path           string
 	Query, Headers []string
 	HasBody, JSON  bool
+	Rights         []access.Right
 }
 
 // Routes returns the table of what is served.
 func Routes() (list []Route) {
 	for _, row := range routes {
-		list = append(list, Route{row.methods, row.path, row.query, row.headers, row.body != noBody, row.body == jsonBody})
+		list = append(list, Route{row.methods, row.path, row.query, row.headers, row.body != noBody, row.body == jsonBody, row.needs.rights})
 	}
 	return list
 }
@@ -71,3 +76,6 @@ func (h *Handler) EncodedBytes() int64 { return h.Load().EncodedBytes }
 
 // EncodingsMade is how many there have been.
 func (h *Handler) EncodingsMade() int64 { return h.Load().Encodings }
+
+// AddRouteWithoutNeeds builds a table from such a row.
+func AddRouteWithoutNeeds() { newResources([]route{{methods: reading, path: "/v1/new"}}) }

@@ -32,6 +32,10 @@ type Handler struct {
 	// browsers refuses what a page of another origin makes a browser send.
 	browsers http.CrossOriginProtection
 
+	floored   atomic.Pointer[flooredPolicy]
+	catchUps  catchUps
+	decisions decisionCounts
+
 	// draining is closed by Drain.
 	draining  chan struct{}
 	drainOnce sync.Once
@@ -52,7 +56,8 @@ func New(o Options) (*Handler, error) {
 	documents := semaphore.NewWeighted(int64(o.MaxDocuments))
 	ending, end := context.WithCancel(context.Background())
 	return &Handler{
-		ending: ending, end: end,
+		ending: ending, end: end, catchUps: catchUps{turn: make(chan struct{}, 1)},
+		decisions: decisionCounts{causes: map[string]uint64{}},
 		documents: documents, renders: newRenders(o.Store, documents, o.MaxRenderedBytes),
 		Options: o, hosts: newHosts(o.Hosts), requests: newRequestIDs(),
 		bodies: semaphore.NewWeighted(o.MaxBodyBytes), replies: semaphore.NewWeighted(o.MaxReplyBytes),

@@ -20,6 +20,8 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/httpapi"
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/identity"
+	"github.com/conclave-dev/conclave/internal/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -53,6 +55,13 @@ type fakeReplicator struct {
 	leaderless bool
 	// proposals counts those that came.
 	proposals int
+	// behind hides what is applied until the next barrier or proposal without it.
+	behind, hidden bool
+	// afterBarrier, unless nil, runs at the end of a read barrier.
+	afterBarrier func()
+	// barriers counts read barriers. With cutOff, none of them ends.
+	barriers int
+	cutOff   bool
 }
 
 func (f *fakeReplicator) Propose(ctx context.Context, command []byte, freesSpace bool) (config.Result, error) {
@@ -82,13 +91,27 @@ func (f *fakeReplicator) Propose(ctx context.Context, command []byte, freesSpace
 	}
 	f.index++
 	result := f.state.Apply(f.index, config.Stamp{}, config.Origin{}, command)
-	f.state.Publish()
+	if f.hidden = f.behind; !f.hidden {
+		f.state.Publish()
+	}
 	return result, f.loss
 }
 
-func (f *fakeReplicator) ReadBarrier(context.Context) error {
+func (f *fakeReplicator) ReadBarrier(ctx context.Context) error {
+	if f.afterBarrier != nil {
+		defer f.afterBarrier()
+	}
 	f.mu.Lock()
+	if f.barriers++; f.cutOff {
+		f.mu.Unlock()
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	defer f.mu.Unlock()
+	if f.hidden && f.barrier == nil {
+		f.hidden = false
+		f.state.Publish()
+	}
 	return f.barrier
 }
 
@@ -123,6 +146,7 @@ type api struct {
 	store   *config.Store
 	handler *httpapi.Handler
 	log     *bytes.Buffer
+	issuer  *identitytest.Issuer
 }
 
 // newAPI makes one; change, unless nil, changes its options first.
@@ -132,7 +156,7 @@ func newAPI(t testing.TB, change func(*config.StoreOptions, *httpapi.Options)) *
 	a := &api{t: t, fake: &fakeReplicator{state: state}, log: &bytes.Buffer{}}
 	storeOptions := config.StoreOptions{}
 	options := httpapi.Options{
-		Cluster: fakeStatus{}, Hosts: []string{"cfg.prod.svc.*"},
+		Cluster: fakeStatus{}, Hosts: []string{"cfg.prod.svc.*"}, Identity: a.newIdentity(identity.Options{}),
 		Logger: slog.New(slog.NewTextHandler(&lockedWriter{to: a.log}, &slog.HandlerOptions{Level: slog.LevelDebug})),
 	}
 	if change != nil {

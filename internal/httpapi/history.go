@@ -20,12 +20,13 @@ type historicEntry struct {
 	CreateRevision uint64 `json:"createRevision,omitempty"`
 	Version        uint64 `json:"version,omitempty"`
 	Type           string `json:"type,omitempty"`
+	By             string `json:"by,omitempty"`
 }
 
 func newHistoricEntry(view *config.View, e *config.Entry) historicEntry {
 	return historicEntry{
 		Revision: e.ModRevision, Reason: reasonAt(view, e.ModRevision), Op: operation(e), Time: time.UnixMilli(int64(e.TimeMillis)).UTC().Format(time.RFC3339Nano), //nolint:gosec // a wall clock
-		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType,
+		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
 	}
 }
 
@@ -58,7 +59,7 @@ func (h *Handler) getHistory(w http.ResponseWriter, r *http.Request, to target) 
 	cursor := to.query.Get("cursor")
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
-	view, standing, err := h.Store.View(ctx, fresh)
+	view, standing, err := to.permit.view(ctx, fresh)
 	if err != nil {
 		return fmt.Errorf("history of %s/%s: %w", to.namespace, to.name, err)
 	}

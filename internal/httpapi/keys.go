@@ -31,7 +31,7 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
 	page, standing, err := h.listPage(ctx, to, list, fresh)
-	if err != nil {
+	if err := to.permit.confirm(err); err != nil {
 		return err
 	}
 	w.Header()["Vary"] = varyAccept

@@ -10,6 +10,7 @@ import (
 
 // keyRead is a read of one key as the request wants it.
 type keyRead struct {
+	permit         *permit
 	namespace, key string
 	// meta and accept choose the representation.
 	meta   bool
@@ -41,7 +42,7 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 
 // readKeyRead understands a GET or HEAD.
 func readKeyRead(r *http.Request, to target) (*keyRead, error) {
-	read := &keyRead{namespace: to.namespace, key: to.name, accept: r.Header["Accept"]}
+	read := &keyRead{permit: to.permit, namespace: to.namespace, key: to.name, accept: r.Header["Accept"]}
 	var err error
 	if read.meta, err = flag(to.query, "meta"); err != nil {
 		return nil, err
@@ -71,13 +72,13 @@ func (h *Handler) lookUp(ctx context.Context, read *keyRead, fresh config.ReadOp
 	entry, standing, err := h.Store.Get(ctx, read.namespace, read.key, fresh)
 	// The level that was asked for is the one that the answer has: see poll.
 	standing.Level = read.fresh.Level
-	return entry, standing, err
+	return entry, standing, read.permit.confirm(err)
 }
 
 // pollOf returns the read as one that waits.
 func (h *Handler) pollOf(read *keyRead) *poll {
 	return &poll{
-		wait: read.wait, fresh: read.fresh, scope: config.WatchKey(read.namespace, read.key),
+		permit: read.permit, wait: read.wait, fresh: read.fresh, scope: config.WatchKey(read.namespace, read.key),
 		look: func(ctx context.Context, fresh config.ReadOptions) (bool, func(http.ResponseWriter) error, error) {
 			entry, standing, err := h.lookUp(ctx, read, fresh)
 			if err != nil {
@@ -117,6 +118,9 @@ func (k *keyRead) reply(w http.ResponseWriter, entry *config.Entry, standing con
 	if !changed {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
+	}
+	if entry.Author != "" {
+		header["Conclave-Author"] = []string{entry.Author}
 	}
 	k.write(w, entry, standing)
 	return nil

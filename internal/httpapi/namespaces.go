@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
+	"slices"
 
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -13,11 +15,16 @@ var namespacesParameters = append([]string{"limit", "cursor"}, readParameters...
 
 // namespacesBody is a page of namespaces. Next is the first name of the next page.
 type namespacesBody struct {
-	Namespaces []namespaceUsageBody `json:"namespaces"`
-	Next       string               `json:"next,omitempty"`
+	// Namespaces are namespaceUsageBody, or namespaceName without read on all keys.
+	Namespaces []any  `json:"namespaces"`
+	Next       string `json:"next,omitempty"`
 }
 
-// listNamespaces serves the namespaces that have keys, schemas or settings.
+type namespaceName struct {
+	Namespace string `json:"namespace"`
+}
+
+// listNamespaces serves the namespaces that have keys, schemas, settings or an access document.
 func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to target) error {
 	limit, err := readLimit(to.query)
 	if err != nil {
@@ -34,18 +41,53 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 	if err != nil {
 		return fmt.Errorf("list namespaces: %w", err)
 	}
-	page := namespacesBody{Namespaces: []namespaceUsageBody{}}
-	for n := range view.NamespacesFrom(cursor) {
-		if n.Keys == 0 && n.Schemas == 0 && n.SettingsRevision == 0 {
-			continue // Only its history is left.
+	p := to.permit
+	names := p.visibleNamespaces(view, cursor, limit+1)
+	if len(names) == 0 && cursor == "" {
+		// A missing token must not look like an empty store.
+		p.scope = anyIdentity
+		if err := p.admit(r.Context(), nil); err != nil {
+			return err
 		}
-		if len(page.Namespaces) == limit {
-			page.Next = n.Name
-			break
+	}
+	page := namespacesBody{Namespaces: []any{}}
+	if len(names) > limit {
+		names, page.Next = names[:limit], names[limit]
+	}
+	for _, name := range names {
+		var item any = namespaceName{name}
+		if p.may(access.Need{Right: access.Read, Namespace: name, Prefix: true}) {
+			item = usageOf(view.Namespace(name))
 		}
-		page.Namespaces = append(page.Namespaces, usageOf(n))
+		page.Namespaces = append(page.Namespaces, item)
 	}
 	return writeJSON(w, standing, page)
+}
+
+// visibleNamespaces returns, in order, the first count namespaces from a name on
+// that aren't enforced or in which the caller has a right.
+func (p *permit) visibleNamespaces(view *config.View, from string, count int) []string {
+	hasRight := func(name string) bool { return p.invalid == nil && len(p.policy.Grants(p.caller.Name, name)) > 0 }
+	everywhere := hasRight("")
+	var names []string
+	if everywhere || p.policy.DefaultMode() != access.Enforced {
+		for n := range view.NamespacesFrom(from) {
+			onlyHistory := n.Keys == 0 && n.Schemas == 0 && n.SettingsRevision == 0
+			if onlyHistory || p.policy.Document(n.Name) != nil {
+				continue
+			}
+			if names = append(names, n.Name); len(names) == count {
+				break
+			}
+		}
+	}
+	for _, name := range p.policy.Namespaces() {
+		if name >= from && (everywhere || p.policy.Mode(name) != access.Enforced || hasRight(name)) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names[:min(len(names), count)]
 }
 
 func usageOf(n config.Namespace) namespaceUsageBody {

@@ -9,6 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/audit"
+	"github.com/conclave-dev/conclave/internal/identity"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -21,6 +24,12 @@ type Options struct {
 	Cluster Cluster
 	// Settings writes the store's settings. By default they go to Store unchecked.
 	Settings Settings
+	// Identity authenticates callers. By default all are anonymous.
+	Identity *identity.Authenticator
+	// Audit receives access decisions; default none.
+	Audit *audit.Log
+	// InitialAccessMode is the floor of all modes until the store has a minimumMode.
+	InitialAccessMode access.Mode
 	// Console serves the paths under /console/, which it gets unchanged. It must set
 	// its own Content-Security-Policy. Default none.
 	Console http.Handler
@@ -87,6 +96,8 @@ func (o *Options) Validate() error {
 		return errors.New("no Cluster is given")
 	case o.WriteTimeout < 0 || o.ReadTimeout < 0 || o.WatchWriteTimeout < 0 || o.BookmarkInterval < 0:
 		return errors.New("a timeout is negative")
+	case o.InitialAccessMode != "" && access.Stricter(o.InitialAccessMode, access.Open) != o.InitialAccessMode:
+		return fmt.Errorf("InitialAccessMode is %q; use open, report or enforced", o.InitialAccessMode)
 	case o.MaxRequests < 0:
 		return fmt.Errorf("MaxRequests is %d and can't be negative", o.MaxRequests)
 	case o.MaxStreams < 0:

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -105,6 +106,8 @@ func TestThePageOfTheAPITellsTheLimits(t *testing.T) {
 		{"idempotency key", size(config.MaxIdempotencyKeyBytes)},
 		{"schema", size(config.MaxSchemaBytes)},
 		{"schemas per namespace", config.MaxSchemas},
+		{"access document", size(access.MaxDocumentBytes)},
+		{"can-i body", size(maxQuestionBytes)},
 		{"settings body", size(maxSettingsBytes)},
 		{"idempotency keys per namespace", config.MaxKeptResults},
 		{"keys per revision", config.MaxRevisionChanges},

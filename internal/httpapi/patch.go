@@ -18,6 +18,7 @@ const maxPatchAttempts = 8
 
 // keyPatch is a patch of one key as the request wants it.
 type keyPatch struct {
+	permit         *permit
 	namespace, key string
 	// any stands for If-Match: *; otherwise revision is that of the tag.
 	any         bool
@@ -75,7 +76,7 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 
 // readPatch understands a PATCH.
 func readPatch(r *http.Request, to target) (*keyPatch, error) {
-	p := &keyPatch{namespace: to.namespace, key: to.name}
+	p := &keyPatch{permit: to.permit, namespace: to.namespace, key: to.name}
 	var err error
 	if p.idempotency, err = readIdempotencyKey(r.Header); err != nil {
 		return nil, err
@@ -128,7 +129,7 @@ func (h *Handler) patch(ctx context.Context, p *keyPatch, change []byte) (config
 
 // patchBase returns what the patch is to be applied to, which exists.
 func (h *Handler) patchBase(ctx context.Context, p *keyPatch) (*config.Entry, error) {
-	view, _, err := h.Store.View(ctx, config.ReadOptions{})
+	view, _, err := p.permit.view(ctx, config.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}

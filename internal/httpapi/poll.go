@@ -87,13 +87,17 @@ func jittered(d time.Duration) time.Duration {
 
 // poll is a read that waits until its answer is another.
 type poll struct {
-	wait  wait
-	fresh config.ReadOptions
+	permit *permit
+	wait   wait
+	fresh  config.ReadOptions
 	// scope is where a change comes from.
 	scope config.Scope
 	// look reads as freshly as it is told to. It tells whether the client doesn't
 	// have the answer yet, and how to give it.
 	look func(context.Context, config.ReadOptions) (changed bool, reply func(http.ResponseWriter) error, err error)
+	// over ends the wait. draining is nil once it has shortened the wait.
+	over     *time.Timer
+	draining <-chan struct{}
 }
 
 // poll answers a read as soon as the client doesn't have the answer yet, or
@@ -110,9 +114,8 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, p *poll) error {
 	longest := jittered(p.wait.longest)
 	// A writer without deadlines, as in a test, doesn't cut the wait short.
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(longest + h.ReadTimeout + replyGrace))
-	over := time.NewTimer(longest)
-	defer over.Stop()
-	draining := h.draining
+	p.over, p.draining = time.NewTimer(longest), h.draining
+	defer p.over.Stop()
 	again := config.ReadOptions{Level: config.Local}
 	if p.fresh.Level == config.Bounded {
 		again = p.fresh
@@ -134,21 +137,36 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, p *poll) error {
 
 		h.leave()
 		fresh = again
-		last := false
-		select {
-		case <-watch.Changed():
-		case <-over.C:
-			last = true
-		case <-draining:
-			draining = nil
-			over.Reset(min(longest, rand.N(drainSpread)))
-		case <-r.Context().Done():
-			last = true // nobody will read the answer
-		}
+		last, err := p.sleep(r.Context(), watch)
 		h.serving.Add(1)
 		watch.Close()
+		if err != nil {
+			return err
+		}
 		if last {
 			return p.end(w, r)
+		}
+	}
+}
+
+// sleep waits for a change, for the end of the wait, or for the loss of the right.
+func (p *poll) sleep(ctx context.Context, watch *config.Watch) (last bool, err error) {
+	for {
+		if err := p.permit.renew(); err != nil {
+			return false, err
+		}
+		select {
+		case <-p.permit.trust:
+		case <-p.permit.expiry():
+		case <-watch.Changed(): // also at a change of the rules
+			return false, nil
+		case <-p.over.C:
+			return true, nil
+		case <-p.draining:
+			p.draining = nil
+			p.over.Reset(min(p.wait.longest, rand.N(drainSpread)))
+		case <-ctx.Done():
+			return true, nil // nobody will read the answer
 		}
 	}
 }

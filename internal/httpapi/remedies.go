@@ -1,12 +1,19 @@
 package httpapi
 
-import "errors"
+import (
+	"errors"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
 
 // remedies says, for each error code, what the caller can do about it.
 var remedies = map[string]string{
 	"malformed":              "Correct the part that detail names; /openapi.json has the syntax.",
 	"unsupported":            "Remove or change the parameter, header or body that detail names.",
 	"invalid":                "Correct the name or field that detail names.",
+	"unauthenticated":        "Send a valid token as Authorization: Bearer TOKEN.",
+	"unknown_key":            "Retry. A new signing key reaches the nodes within minutes.",
+	"forbidden":              "Ask an admin for a rule under /v1/access.",
 	"cross_origin":           "Send the request from the same origin, or from outside a browser.",
 	"no_such_endpoint":       "GET /openapi.json lists the endpoints.",
 	"key_not_found":          "GET /v1/keys/{namespace} lists the keys.",
@@ -48,6 +55,9 @@ var remedies = map[string]string{
 // addRemedy appends the code's remedy to the detail. It is not a field of its own,
 // because clients generated from the OpenAPI document may refuse unknown fields.
 func (p *problem) addRemedy(k *kind, err error) {
+	if p.Cause != "" && p.Cause != causeMissing {
+		return // Each cause names its own remedy.
+	}
 	switch k {
 	case errMalformed, errUnsupported, kindInvalid, errMediaType, kindLevel, kindDiskFull, kindMemoryFull:
 	// These details name a more specific remedy.
@@ -55,7 +65,7 @@ func (p *problem) addRemedy(k *kind, err error) {
 		// The cause goes only to the log.
 		p.Detail = remedies[k.code]
 	default:
-		if weak := (*weakTagError)(nil); !errors.As(err, &weak) {
+		if weak := (*weakTagError)(nil); !errors.As(err, &weak) && !errors.Is(err, config.ErrAccessFull) {
 			p.Detail += ". " + remedies[k.code]
 		}
 	}

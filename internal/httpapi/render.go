@@ -31,7 +31,8 @@ var renderParameters = append([]string{"prefix", "format", "names", "wait", "rev
 // renderRead is a read of a prefix as one document.
 type renderRead struct {
 	renderName
-	fresh config.ReadOptions
+	permit *permit
+	fresh  config.ReadOptions
 	// known are the entity tags that the client has, nil without any.
 	known *tagList
 	wait  wait
@@ -48,7 +49,7 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 	}
 	if read.wait.longest > 0 {
 		scope := config.WatchPrefix(read.namespace, read.prefix)
-		return h.poll(w, r, &poll{wait: read.wait, fresh: read.fresh, scope: scope, look: look})
+		return h.poll(w, r, &poll{permit: to.permit, wait: read.wait, fresh: read.fresh, scope: scope, look: look})
 	}
 	_, reply, err := look(r.Context(), read.fresh)
 	if err != nil {
@@ -60,7 +61,7 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 // readRender understands a request for a rendered prefix.
 func readRender(r *http.Request, to target) (*renderRead, error) {
 	query := to.query
-	read := &renderRead{renderName: renderName{namespace: to.namespace, prefix: query.Get("prefix"), format: document.JSON}}
+	read := &renderRead{permit: to.permit, renderName: renderName{namespace: to.namespace, prefix: query.Get("prefix"), format: document.JSON}}
 	if query.Has("format") {
 		read.format = config.RenderFormat(query.Get("format"))
 	}
@@ -113,7 +114,7 @@ func readNames(query url.Values, format document.Format) (keepCase bool, err err
 func (h *Handler) lookUpRender(ctx context.Context, read *renderRead, fresh config.ReadOptions) (changed bool, reply func(http.ResponseWriter) error, err error) {
 	ctx, cancel := context.WithTimeout(ctx, h.ReadTimeout)
 	defer cancel()
-	view, standing, err := h.Store.View(ctx, fresh)
+	view, standing, err := read.permit.view(ctx, fresh)
 	if err != nil {
 		return false, nil, fmt.Errorf("render %s/%s: %w", read.namespace, read.prefix, err)
 	}

@@ -99,11 +99,12 @@ type entryBody struct {
 	CreateRevision uint64 `json:"createRevision"`
 	Version        uint64 `json:"version"`
 	Type           string `json:"type"`
+	By             string `json:"by,omitempty"`
 }
 
 func newEntryBody(namespace string, e *config.Entry) entryBody {
 	return entryBody{
 		Namespace: namespace, Key: e.Key, Revision: e.ModRevision,
-		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType,
+		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
 	}
 }

@@ -58,6 +58,9 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if _, err := rollback.Encode(); err != nil {
 		return err
 	}
+	if err := to.permit.admit(r.Context(), rollbackNeeds(&rollback, dryRun)); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.WriteTimeout)
 	defer cancel()
 	if dryRun {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -22,6 +23,7 @@ type route struct {
 	// headers are those of meaningful that are understood.
 	headers []string
 	body    bodyKind
+	needs   needs
 	serve   func(*Handler, http.ResponseWriter, *http.Request, target) error
 }
 
@@ -44,6 +46,8 @@ type target struct {
 	// name is the key or prefix, where the path has one.
 	name  string
 	query url.Values
+	// permit is the way to the store's data. It is nil on a public route.
+	permit *permit
 }
 
 // reading are the methods of a read.
@@ -60,61 +64,120 @@ var (
 var routes = []route{
 	{
 		methods: reading, path: "/v1/kv/{namespace}/{key}", query: keyParameters, headers: conditions,
-		serve: (*Handler).getKey,
+		needs: on(pathKey, access.Read), serve: (*Handler).getKey,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"},
-		headers: keyed, body: valueBody, serve: (*Handler).putKey,
+		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"}, headers: keyed, body: valueBody,
+		needs: on(pathKey, access.Write), serve: (*Handler).putKey,
 	},
 	{
 		methods: []string{http.MethodPatch}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"},
-		headers: []string{"If-Match", "Idempotency-Key"}, body: valueBody, serve: (*Handler).patchKey,
+		headers: []string{"If-Match", "Idempotency-Key"}, body: valueBody,
+		// The result of a patch depends on the stored value, and so reveals it.
+		needs: on(pathKey, access.Write, access.Read), serve: (*Handler).patchKey,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/kv/{namespace}/{key}",
-		headers: keyed, serve: (*Handler).deleteKey,
+		methods: []string{http.MethodDelete}, path: "/v1/kv/{namespace}/{key}", headers: keyed,
+		needs: on(pathKey, access.Write), serve: (*Handler).deleteKey,
 	},
-	{methods: reading, path: "/v1/keys/{namespace}", query: listParameters, serve: (*Handler).listKeys},
-	{methods: []string{http.MethodPost}, path: "/v1/batch", query: batchParameters, body: jsonBody, serve: (*Handler).readBatch},
-	{methods: reading, path: "/v1/render/{namespace}", query: renderParameters, headers: conditions, serve: (*Handler).getRender},
-	{methods: reading, path: "/v1/watch/{namespace}", query: watchParameters, serve: (*Handler).watch},
-	{methods: reading, path: "/v1/history/{namespace}/{key}", query: historyParameters, serve: (*Handler).getHistory},
-	{methods: reading, path: "/v1/diff/{namespace}", query: diffParameters, serve: (*Handler).getDiff},
-	{methods: []string{http.MethodPost}, path: "/v1/txn", headers: []string{"Idempotency-Key"}, body: jsonBody, serve: (*Handler).postTxn},
+	{methods: reading, path: "/v1/keys/{namespace}", query: listParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).listKeys},
+	{
+		methods: []string{http.MethodPost}, path: "/v1/batch", query: batchParameters, body: jsonBody,
+		needs: on(inBody, access.Read), serve: (*Handler).readBatch,
+	},
+	{
+		methods: reading, path: "/v1/render/{namespace}", query: renderParameters, headers: conditions,
+		needs: on(queryPrefix, access.Read), serve: (*Handler).getRender,
+	},
+	{methods: reading, path: "/v1/watch/{namespace}", query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
+	{
+		methods: reading, path: "/v1/history/{namespace}/{key}", query: historyParameters,
+		needs: on(pathKey, access.Read), serve: (*Handler).getHistory,
+	},
+	{
+		methods: reading, path: "/v1/revisions/{namespace}", query: revisionsParameters,
+		needs: on(queryPrefix, access.Read), serve: (*Handler).listRevisions,
+	},
+	{methods: reading, path: "/v1/diff/{namespace}", query: diffParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).getDiff},
+	{
+		methods: []string{http.MethodPost}, path: "/v1/txn", headers: []string{"Idempotency-Key"}, body: jsonBody,
+		needs: on(inBody, access.Read, access.Write), serve: (*Handler).postTxn,
+	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/rollback/{namespace}", query: []string{"dry-run"},
-		headers: []string{"Idempotency-Key"}, body: jsonBody, serve: (*Handler).postRollback,
+		headers: []string{"Idempotency-Key"}, body: jsonBody,
+		needs: on(inBody, access.Rollback, access.Read), serve: (*Handler).postRollback,
 	},
-	{methods: reading, path: "/v1/schemas/{namespace}", query: readParameters, serve: (*Handler).listSchemas},
+	{
+		methods: reading, path: "/v1/schemas/{namespace}", query: readParameters,
+		needs: on(wholeNamespace, access.Schemas, access.Read), serve: (*Handler).listSchemas,
+	},
 	{
 		methods: reading, path: "/v1/schemas/{namespace}/{prefix}", query: readParameters, headers: conditions,
-		serve: (*Handler).getSchema,
+		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).getSchema,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}",
-		headers: keyed, body: jsonBody, serve: (*Handler).putSchema,
+		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}", headers: keyed, body: jsonBody,
+		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).putSchema,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/schemas/{namespace}/{prefix}",
-		headers: keyed, serve: (*Handler).deleteSchema,
+		methods: []string{http.MethodDelete}, path: "/v1/schemas/{namespace}/{prefix}", headers: keyed,
+		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).deleteSchema,
 	},
-	{methods: reading, path: "/v1/settings", query: readParameters, headers: conditions, serve: (*Handler).getSettings},
-	{methods: []string{http.MethodPut}, path: "/v1/settings", headers: conditions, body: jsonBody, serve: (*Handler).putSettings},
-	{methods: []string{http.MethodDelete}, path: "/v1/settings", headers: conditions, serve: (*Handler).deleteSettings},
+	{
+		methods: reading, path: "/v1/settings", query: readParameters, headers: conditions,
+		needs: on(wholeNamespace, access.Settings), serve: (*Handler).getSettings,
+	},
+	{
+		methods: []string{http.MethodPut}, path: "/v1/settings", headers: conditions, body: jsonBody,
+		needs: on(wholeNamespace, access.Settings), serve: (*Handler).putSettings,
+	},
+	{
+		methods: []string{http.MethodDelete}, path: "/v1/settings", headers: conditions,
+		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteSettings,
+	},
 	{
 		methods: reading, path: "/v1/settings/{namespace}", query: readParameters, headers: conditions,
-		serve: (*Handler).getNamespaceSettings,
+		needs: on(wholeNamespace, access.Settings), serve: (*Handler).getNamespaceSettings,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/settings/{namespace}", headers: conditions, body: jsonBody,
-		serve: (*Handler).putNamespaceSettings,
+		needs: on(wholeNamespace, access.Settings), serve: (*Handler).putNamespaceSettings,
 	},
-	{methods: []string{http.MethodDelete}, path: "/v1/settings/{namespace}", headers: conditions, serve: (*Handler).deleteNamespaceSettings},
-	{methods: reading, path: "/v1/namespaces", query: namespacesParameters, serve: (*Handler).listNamespaces},
-	{methods: reading, path: "/v1/usage", query: readParameters, serve: (*Handler).getUsage},
-	{methods: reading, path: "/v1/usage/{namespace}", query: readParameters, serve: (*Handler).getNamespaceUsage},
-	{methods: reading, path: "/v1/cluster", serve: (*Handler).getCluster},
-	{methods: reading, path: "/openapi.json", headers: conditions, serve: (*Handler).getDocument},
+	{
+		methods: []string{http.MethodDelete}, path: "/v1/settings/{namespace}", headers: conditions,
+		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteNamespaceSettings,
+	},
+	{methods: reading, path: "/v1/namespaces", query: namespacesParameters, needs: on(anyCaller), serve: (*Handler).listNamespaces},
+	{methods: reading, path: "/v1/usage", query: readParameters, needs: on(wholeNamespace, access.Read), serve: (*Handler).getUsage},
+	{
+		methods: reading, path: "/v1/usage/{namespace}", query: readParameters,
+		needs: on(wholeNamespace, access.Read), serve: (*Handler).getNamespaceUsage,
+	},
+	{
+		methods: reading, path: "/v1/access", query: readParameters, headers: conditions,
+		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
+	},
+	{
+		methods: []string{http.MethodPut}, path: "/v1/access", query: []string{"dry-run"}, headers: conditions, body: jsonBody,
+		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
+	},
+	{
+		methods: reading, path: "/v1/access/{namespace}", query: readParameters, headers: conditions,
+		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
+	},
+	{
+		methods: []string{http.MethodPut}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditions, body: jsonBody,
+		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
+	},
+	{
+		methods: []string{http.MethodDelete}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditions,
+		needs: on(wholeNamespace, access.Access), serve: (*Handler).deleteAccess,
+	},
+	{methods: reading, path: "/v1/whoami", query: []string{"namespace"}, needs: on(anyIdentity), serve: (*Handler).getWhoami},
+	{methods: []string{http.MethodPost}, path: "/v1/can-i", body: jsonBody, needs: on(anyIdentity), serve: (*Handler).postCanI},
+	{methods: reading, path: "/v1/cluster", needs: on(anyIdentity), serve: (*Handler).getCluster},
+	{methods: reading, path: "/openapi.json", headers: conditions, needs: on(public), serve: (*Handler).getDocument},
 }
 
 // resource is a path of the table with all its rows. A path without variables
@@ -140,6 +203,9 @@ func newResources(table []route) (list []*resource) {
 	byPath := map[string]*resource{}
 	for i := range table {
 		row := &table[i]
+		if !row.needs.declared() {
+			panic("httpapi: the route " + row.path + " declares no needs")
+		}
 		one := byPath[row.path]
 		if one == nil {
 			one = &resource{}
@@ -203,10 +269,7 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) error {
 				if to.query, err = row.check(r); err != nil {
 					return err
 				}
-				if _, conditional := r.Header["If-Match"]; conditional {
-					return h.serveIfMatch(row, w, r, to)
-				}
-				return row.serve(h, w, r, to)
+				return h.guard(row, w, r, to)
 			}
 		}
 		return methodNotAllowed(r, one.methods...)

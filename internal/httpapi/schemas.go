@@ -34,7 +34,7 @@ func (h *Handler) viewFor(r *http.Request, to target) (*config.View, config.Stan
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
-	return h.Store.View(ctx, fresh)
+	return to.permit.view(ctx, fresh)
 }
 
 // listSchemas serves GET of /v1/schemas/{namespace}.

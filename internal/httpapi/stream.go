@@ -48,7 +48,7 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
-	view, standing, err := h.Store.View(ctx, fresh)
+	view, standing, err := to.permit.view(ctx, fresh)
 	if err != nil {
 		return fmt.Errorf("stream %s/%s: %w", to.namespace, list.Prefix, err)
 	}
@@ -74,7 +74,7 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	count := 0
 	for entry := range entries {
 		count++
-		if err := lines.entry(to.namespace, entry, list.Values); err != nil {
+		if to.permit.renew() != nil || lines.entry(to.namespace, entry, list.Values) != nil {
 			lines.cut()
 		}
 	}

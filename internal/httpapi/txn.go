@@ -129,7 +129,7 @@ type txnResult struct {
 }
 
 // postTxn serves /v1/txn.
-func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, _ target) error {
+func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) error {
 	idempotency, err := readIdempotencyKey(r.Header)
 	if err != nil {
 		return err
@@ -151,6 +151,13 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, _ target) erro
 		return err
 	}
 	txn.Idempotency = idempotency
+	needs, err := txnNeeds(&txn)
+	if err != nil {
+		return err
+	}
+	if err := to.permit.admit(r.Context(), needs); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.WriteTimeout)
 	defer cancel()
 	result, entries, err := h.Store.Txn(ctx, txn)

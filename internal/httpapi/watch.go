@@ -106,7 +106,7 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, to target) error
 		return err
 	}
 	q.fresh.Timeout = h.ReadTimeout
-	view, standing, err := h.Store.View(r.Context(), q.fresh)
+	view, standing, err := to.permit.view(r.Context(), q.fresh)
 	if err != nil {
 		return fmt.Errorf("watch %s/%s: %w", q.namespace, q.prefix, err)
 	}
@@ -123,7 +123,8 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, to target) error
 	}
 	setStanding(w.Header(), standing)
 	setStream(w.Header(), q.lines)
-	s := &watchStream{handler: h, request: &q, follower: follower}
+	_ = to.permit.record(nil) // It returns its argument.
+	s := &watchStream{handler: h, permit: to.permit.detach(), request: &q, follower: follower}
 	if !q.initial {
 		view = nil // which must not be kept in memory
 	}
@@ -172,6 +173,7 @@ func setStream(header http.Header, lines bool) {
 // watchStream is one client's watch.
 type watchStream struct {
 	handler  *Handler
+	permit   *permit
 	request  *watchRequest
 	follower *config.Follower
 	out      *eventWriter
@@ -182,7 +184,7 @@ type watchStream struct {
 func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 	s.out.hint(reconnectLeast + rand.N(reconnectSpread))
 	if initial != nil {
-		if err := s.sendState(initial); err != nil {
+		if ended, err := s.sendState(initial); ended || err != nil {
 			return err
 		}
 	} else if !s.request.resumes {
@@ -195,11 +197,11 @@ func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 }
 
 // sendState sends what is under the prefix in one view, and then its revision.
-func (s *watchStream) sendState(view *config.View) error {
+func (s *watchStream) sendState(view *config.View) (ended bool, err error) {
 	s.out.until = time.Now().Add(maxStream)
 	entries, err := view.Scan(s.request.namespace, s.request.prefix, view.Revision)
 	if err != nil {
-		return err
+		return false, err
 	}
 	size := 0
 	for entry := range entries {
@@ -208,12 +210,15 @@ func (s *watchStream) sendState(view *config.View) error {
 			size = 0
 		}
 		if size == 0 {
+			if err := s.permit.renew(); err != nil {
+				return true, s.bye(s.permit.byeReason(err))
+			}
 			s.out.beginChanges(0)
 		}
 		s.out.change(entry, size > 0)
 		size += len(entry.Value) + len(entry.Key) + 1
 		if s.out.err != nil {
-			return s.out.err
+			return false, s.out.err
 		}
 	}
 	if size > 0 {
@@ -221,7 +226,7 @@ func (s *watchStream) sendState(view *config.View) error {
 	}
 	s.out.progress("sync", view.Revision)
 	s.out.until = time.Time{}
-	return s.out.err
+	return false, s.out.err
 }
 
 // follow sends what the follower tells.
@@ -232,12 +237,20 @@ func (s *watchStream) follow(ctx context.Context) error {
 	tick := time.NewTimer(interval/2 + rand.N(interval/2+1))
 	defer tick.Stop()
 	var over <-chan time.Time
+	var expiry <-chan time.Time
+	var expires time.Time
 	for {
 		if ended, err := s.sendRevisions(); ended || err != nil {
 			return err
 		}
+		if end := s.permit.caller.Expires; expiry == nil || !end.Equal(expires) {
+			expiry, expires = s.permit.expiry(), end
+		}
 		select {
-		case <-s.follower.Changed():
+		case <-s.permit.trust:
+		case <-expiry:
+			expiry = nil
+		case <-s.follower.Changed(): // also at a change of the rules
 		case <-tick.C:
 			tick.Reset(interval/2 + rand.N(interval/2+1))
 			if ended, err := s.bookmark(ctx); ended || err != nil {
@@ -257,10 +270,14 @@ func (s *watchStream) follow(ctx context.Context) error {
 }
 
 // sendRevisions sends what is new, up to a burst. ended tells that the stream is
-// over, because history no longer has what comes next.
+// over, because history no longer has what comes next or the caller lost its right.
 func (s *watchStream) sendRevisions() (ended bool, err error) {
 	for sent := 0; sent < watchBurst; sent++ {
 		revision, whole, err := s.follower.Next()
+		// After Next, so that the rules are at least as new as the revision.
+		if err := s.permit.renew(); err != nil {
+			return true, s.bye(s.permit.byeReason(err))
+		}
 		if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
 			s.out.resync(pruned.Oldest, s.request.resyncID)
 			return true, s.out.flush()

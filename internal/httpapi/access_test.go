@@ -1,0 +1,110 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+func TestAccessDocumentsAreReplacedUnderTheirRevision(t *testing.T) {
+	a := guarded(t, access.Access)
+	const path, body = "/v1/access/new", `{"mode":"report"}`
+	a.app(jsonPut(path+"?dry-run=1", body)).wantHeader(t, map[string]string{"Conclave-Dry-Run": "1"})
+	absent := a.app(getOf(path))
+	absent.want(t, 200, "{}")
+	create := jsonPut(path, body, "If-Match: "+absent.header.Get("ETag"))
+	a.app(create).want(t, 201, "")
+	a.app(create).wantProblem(t, 412, "revision_mismatch")
+	a.app(jsonPut(path, `{"auditReads":true}`)).want(t, 200, "")
+	a.app(deleteOf(path+"?dry-run=1")).want(t, 204, "")
+	a.app(getOf(path)).want(t, 200, `{"mode":"report","auditReads":true}`)
+	a.app(deleteOf(path)).want(t, 204, "")
+	a.app(getOf(path)).want(t, 200, "{}")
+}
+
+func TestAdminCannotBeLockedOutAndOwnsTheMinimumMode(t *testing.T) {
+	a := guarded(t, access.Access)
+	minimum := jsonPut("/v1/access", `{"minimumMode":"enforced"}`)
+	a.app(minimum).wantProblem(t, 403, "forbidden")
+	a.do(as(adminToken, minimum)).want(t, 200, "")
+	a.app(getOf("/v1/access")).wantProblem(t, 403, "forbidden") // The token stays; its rule is gone.
+	a.do(as(adminToken, jsonPut("/v1/access", `{"tokens":[],"groups":{"ops":[]}}`))).want(t, 200, "")
+	a.app(getOf("/v1/access")).wantProblem(t, 401, "unauthenticated")
+	a.do(as(adminToken, getOf("/v1/access"))).wantText(t, `"mode":"enforced","minimumMode":"enforced","groups":{"ops":[]}}`)
+}
+
+func TestWhoamiAndCanIExplainTheRules(t *testing.T) {
+	a := guarded(t)
+	base := a.serve()
+	a.unseen(func() { a.grant("db/", access.Read) })
+	send(t, base, as(appToken, getOf("/v1/whoami?namespace=pay"))).wantText(t,
+		`"who":"token:app"`, `"expires"`, `"mode":"enforced","grants":[{"may":["read"],"keys":["db/"]}]`)
+	const draft = `"policy":{"rules":[{"who":["user:ci"],"may":["read"],"keys":[""]}]}`
+	for _, c := range []struct{ token, fields, want string }{
+		{appToken, `"key":"db/url"`, `"allowed":true,"who":"token:app","mode":"enforced","rule":"/v1/access/pay rules[0]"`},
+		{appToken, `"prefix":"db"`, `lacks read on prefix \"db\"`},
+		{appToken, draft, `"status":403`},
+		{adminToken, `"as":"user:ci"`, `"allowed":false`},
+		{adminToken, `"as":"user:ci",` + draft, `"allowed":true`},
+	} {
+		send(t, base, as(c.token, jsonPost("/v1/can-i", `{"right":"read","namespace":"pay",`+c.fields+"}"))).wantText(t, c.want)
+	}
+}
+
+func TestNamespacesAreThoseThatTheCallerCanUse(t *testing.T) {
+	a := guarded(t)
+	base := a.serve()
+	a.do(as(adminToken, jsonPut("/v1/kv/private/a", "1"))).want(t, 201, "")
+	a.grant("db/", access.Read)
+	a.setAccess("protected", access.Document{Mode: access.Enforced})
+	a.setAccess("public", access.Document{Mode: access.Open})
+	const public = `{"namespaces":[{"namespace":"public","keys":0,"bytes":0,"schemas":0}]}`
+	send(t, base, as(appToken, getOf("/v1/namespaces?limit=1"))).want(t, 200, `{"namespaces":[{"namespace":"pay"}],"next":"public"}`)
+	a.app(getOf("/v1/namespaces?cursor=public")).want(t, 200, public)
+	a.do(getOf("/v1/namespaces")).want(t, 200, public)
+	if got := a.do(as(adminToken, getOf("/v1/namespaces"))).body; strings.Count(got, `"keys"`) != 4 {
+		t.Errorf("admin sees %s", got)
+	}
+}
+
+func TestRepliesNameTheAuthor(t *testing.T) {
+	a := guarded(t, access.Read, access.Write)
+	base := a.serve()
+	a.app(jsonPut("/v1/kv/pay/a", "2")).want(t, 200, "")
+	for _, route := range []string{"kv/pay/a?meta=1", "keys/pay", "history/pay/a", "revisions/pay", "diff/pay?from=1"} {
+		got := send(t, base, as(appToken, getOf("/v1/"+route)))
+		if got.wantText(t, `"by":"token:app"`); strings.Count(got.body, `"by"`) != 1 {
+			t.Errorf("the anonymous write has an author: %s", got.body)
+		}
+	}
+}
+
+func TestRevisionsShowOnlyThePrefix(t *testing.T) {
+	a := newAPI(t, nil)
+	base := a.serve()
+	values := map[string]string{"other": "1"}
+	for i := range 101 {
+		values[fmt.Sprint("db/", i)] = "1"
+	}
+	a.together(values)
+	a.together(map[string]string{"db/0": "", "other": "2"})
+	a.put("other", "3")
+	send(t, base, getOf("/v1/revisions/pay?prefix=db/&limit=1")).wantText(t, `"changes":[{"key":"db/0","deleted":true}],"changed":1}],"next":2}`)
+	last := send(t, base, getOf("/v1/revisions/pay?prefix=db/&before=2"))
+	if last.wantText(t, `"changed":101}]}`); strings.Count(last.body, `"key":"db/`) != 100 {
+		t.Errorf("want 100 keys: %s", last.body)
+	}
+}
+
+func TestAPutOfRulesNeverUndoesAConcurrentRevocation(t *testing.T) {
+	a := guarded(t, access.Read)
+	// The revocation commits after the PUT has read the document.
+	a.fake.afterBarrier = func() {
+		a.fake.afterBarrier = nil
+		a.unseen(func() { losses()[3].apply(a) })
+	}
+	a.do(as(adminToken, jsonPut("/v1/access", `{"auditReads":true}`))).want(t, 200, "")
+	a.do(as(adminToken, getOf("/v1/access"))).wantText(t, `"auditReads":true`, `"revocations":[{"who":"token:app"`)
+}

@@ -1,0 +1,101 @@
+package httpapi
+
+import (
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// needs is what a row of the route table requires of its caller.
+type needs struct {
+	scope  scope
+	rights []access.Right
+}
+
+// scope says where a request names the keys that its rights must cover.
+type scope uint8
+
+const (
+	// public routes need nothing.
+	public scope = iota + 1
+	// anyCaller routes accept anonymous, and check only credentials that are sent.
+	anyCaller
+	// anyIdentity routes need valid credentials under the store's default mode.
+	anyIdentity
+	pathKey
+	pathPrefix
+	queryPrefix
+	// wholeNamespace is the path's namespace, or the store if the path has none.
+	wholeNamespace
+	// inBody routes pass their needs to permit.admit. Until then the permit refuses everything.
+	inBody
+)
+
+func on(s scope, rights ...access.Right) needs { return needs{s, rights} }
+
+// declared reports whether a row has a scope, and rights if the scope has keys.
+func (n needs) declared() bool { return n.scope != 0 && (n.scope >= pathKey) == (len(n.rights) > 0) }
+
+// appendTo adds the needs that a request's path and query name.
+func (n needs) appendTo(list []access.Need, to target) ([]access.Need, error) {
+	name := to.name
+	if n.scope == queryPrefix {
+		name = to.query.Get("prefix")
+		if err := config.CheckPrefix(name); err != nil {
+			return nil, err
+		}
+	}
+	for _, right := range n.rights {
+		list = append(list, access.Need{Right: right, Namespace: to.namespace, Name: name, Prefix: n.scope != pathKey})
+	}
+	return list, nil
+}
+
+// need is a right on the item, which must have passed its check.
+func (i *batchItem) need(right access.Right) access.Need {
+	if i.Key != nil {
+		return access.Need{Right: right, Namespace: i.Namespace, Name: *i.Key}
+	}
+	return access.Need{Right: right, Namespace: i.Namespace, Name: *i.Prefix, Prefix: true}
+}
+
+func (b *batchBody) needs() (list []access.Need) {
+	for i := range b.Items {
+		list = append(list, b.Items[i].need(access.Read))
+	}
+	return list
+}
+
+// txnNeeds covers the conditions and both branches, whichever will run.
+func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
+	for _, condition := range txn.If {
+		list = append(list, access.Need{Right: access.Read, Namespace: txn.Namespace, Name: condition.Key})
+	}
+	for _, o := range slices.Concat(txn.Then, txn.Else) {
+		right := access.Write
+		if o.Kind == config.OperationGet {
+			right = access.Read
+		}
+		list = append(list, access.Need{Right: right, Namespace: txn.Namespace, Name: o.Key})
+	}
+	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
+	if len(list) == 0 || len(list) > config.MaxTxnOperations || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
+		// Unchecked names must not reach the audit log. Encode names the fault.
+		_, err = txn.Encode()
+	}
+	if len(list) == 0 {
+		list = append(list, access.Need{Right: access.Write, Namespace: txn.Namespace, Prefix: true})
+	}
+	return list, err
+}
+
+// rollbackNeeds adds read for a dry run, which shows values, and for the condition
+// From, which tells whether keys with a given start have changed.
+func rollbackNeeds(r *config.Rollback, dryRun bool) []access.Need {
+	list := []access.Need{{Right: access.Rollback, Namespace: r.Namespace, Name: r.Prefix, Prefix: true}}
+	if dryRun || r.From != 0 {
+		list = append(list, access.Need{Right: access.Read, Namespace: r.Namespace, Name: r.Prefix, Prefix: true})
+	}
+	return list
+}

@@ -1,0 +1,76 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+var revisionsParameters = append([]string{"prefix", "before", "limit"}, readParameters...)
+
+type revisionBody struct {
+	Revision uint64       `json:"revision"`
+	Time     string       `json:"time"`
+	By       string       `json:"by,omitempty"`
+	Reason   string       `json:"reason,omitempty"`
+	Changes  []changedKey `json:"changes"`
+	Changed  int          `json:"changed"`
+}
+
+type changedKey struct {
+	Key     string `json:"key"`
+	Deleted bool   `json:"deleted,omitempty"`
+}
+
+// listRevisions serves /v1/revisions/{namespace}.
+func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to target) error {
+	limit, err := readLimit(to.query)
+	if err != nil {
+		return err
+	}
+	if limit < 0 || limit > config.MaxListLimit {
+		return errBadLimit(limit)
+	}
+	o := config.TimelineOptions{Prefix: to.query.Get("prefix"), Limit: min(limit, config.MaxTimelineLimit)}
+	if to.query.Has("before") {
+		if o.Before, err = readCursor("before", to.query.Get("before")); err != nil {
+			return err
+		}
+	}
+	view, standing, err := h.viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("list the revisions of %s/%s: %w", to.namespace, o.Prefix, err)
+	}
+	page, err := view.Timeline(to.namespace, o)
+	if err != nil {
+		return err
+	}
+	d := newDocument(w, standing, jsonMediaType)
+	d.text(`{"revisions":[`)
+	for i := range page.Revisions {
+		if i > 0 {
+			d.text(",")
+		}
+		d.value(newRevisionBody(&page.Revisions[i]))
+	}
+	d.text("]")
+	if page.Next != 0 {
+		d.revision("next", page.Next)
+	}
+	d.text("}")
+	d.end()
+	return nil
+}
+
+func newRevisionBody(r *config.RevisionSummary) revisionBody {
+	body := revisionBody{
+		Revision: r.Number, By: r.Author, Reason: r.Reason, Changed: r.Changed,
+		Time: time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano), //nolint:gosec // a wall clock
+	}
+	for _, change := range r.Changes {
+		body.Changes = append(body.Changes, changedKey(change))
+	}
+	return body
+}

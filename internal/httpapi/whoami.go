@@ -1,0 +1,144 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/conclave-dev/conclave/internal/identity"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxQuestionBytes is room for a draft document and the other fields.
+const maxQuestionBytes = access.MaxDocumentBytes + 16<<10
+
+type whoamiBody struct {
+	Who     string         `json:"who"`
+	Groups  []string       `json:"groups"`
+	Expires time.Time      `json:"expires,omitzero"`
+	Pod     string         `json:"pod,omitempty"`
+	TokenID string         `json:"tokenID,omitempty"`
+	Mode    access.Mode    `json:"mode"`
+	Grants  []access.Grant `json:"grants"`
+}
+
+// getWhoami serves /v1/whoami.
+func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) error {
+	p, namespace := to.permit, to.query.Get("namespace")
+	if namespace != "" {
+		if err := config.CheckNamespace(namespace); err != nil {
+			return err
+		}
+	}
+	standing, err := p.admitQuestion(r.Context(), namespace, nil)
+	if err != nil {
+		return err
+	}
+	who := p.caller.Name
+	return writeJSON(w, standing, whoamiBody{
+		Who: who, Groups: append([]string{}, p.policy.Groups(who)...), Expires: p.caller.Expires.UTC(), Pod: p.caller.Pod,
+		TokenID: p.caller.TokenID, Mode: p.policy.Mode(namespace), Grants: p.policy.Grants(who, namespace),
+	})
+}
+
+// admitQuestion admits a question about access under the newest rules that this
+// member can get. It refuses invalid credentials in every mode, so that callers can
+// test them before the rules are enforced.
+func (p *permit) admitQuestion(ctx context.Context, namespace string, needs []access.Need) (config.Standing, error) {
+	p.catchUp(ctx)
+	if err := p.admit(ctx, needs); err != nil {
+		return config.Standing{}, err
+	}
+	_, standing, err := p.view(ctx, config.ReadOptions{Level: config.Local})
+	if err == nil && p.invalid != nil && (p.cause() != identity.Plaintext || p.policy.Mode(namespace) == access.Enforced) {
+		p.verdict = denied
+		p.header.Del("Conclave-Access")
+		err = p.refusal()
+	}
+	return standing, err
+}
+
+// question is the body of /v1/can-i.
+type question struct {
+	Right     access.Right   `json:"right"`
+	Namespace string         `json:"namespace"`
+	Key       *string        `json:"key"`
+	Prefix    *string        `json:"prefix"`
+	As        string         `json:"as"`
+	Policy    jsontext.Value `json:"policy"`
+}
+
+type answerBody struct {
+	Allowed bool        `json:"allowed"`
+	Who     string      `json:"who"`
+	Mode    access.Mode `json:"mode"`
+	Rule    string      `json:"rule,omitempty"`
+	Detail  string      `json:"detail"`
+}
+
+// need checks the question. Without a key or prefix it is about the whole namespace,
+// and without a namespace about the store.
+func (q *question) need() (access.Need, error) {
+	if err := access.CheckRight(q.Right); err != nil {
+		return access.Need{}, errMalformed.because("the body: right: %v", err)
+	}
+	if q.As != "" && q.As != access.Admin {
+		if err := access.CheckSubject(q.As); err != nil {
+			return access.Need{}, errMalformed.because("the body: as: %v", err)
+		}
+	}
+	item := batchItem{Namespace: q.Namespace, Key: q.Key, Prefix: q.Prefix}
+	if q.Key == nil {
+		if item.Prefix = cmp.Or(q.Prefix, new(string)); q.Namespace == "" && *item.Prefix == "" {
+			return item.need(q.Right), nil
+		}
+	}
+	return item.need(q.Right), item.check()
+}
+
+// postCanI serves /v1/can-i.
+func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) error {
+	p := to.permit
+	p.changes = false
+	var q question
+	if err := h.readJSON(r, maxQuestionBytes, &q); err != nil {
+		return err
+	}
+	need, err := q.need()
+	if err != nil {
+		return err
+	}
+	var needs []access.Need
+	if q.As != "" || q.Policy != nil {
+		needs = append(needs, access.Need{Right: access.Access, Namespace: q.Namespace, Prefix: true})
+	}
+	standing, err := p.admitQuestion(r.Context(), q.Namespace, needs)
+	if err != nil {
+		return err
+	}
+	policy := p.policy
+	if q.Policy != nil {
+		draft, err := parseAccess(q.Namespace, q.Policy)
+		if err != nil {
+			return fmt.Errorf("policy: %w", err)
+		}
+		policy = policy.With(q.Namespace, draft.Inherit(policy.Document(q.Namespace)))
+	}
+	return writeJSON(w, standing, explain(policy, cmp.Or(q.As, p.caller.Name), need))
+}
+
+func explain(policy *access.Policy, who string, need access.Need) answerBody {
+	d := policy.Decide(who, need)
+	answer := answerBody{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
+	if !d.Allowed {
+		if answer.Detail = describeLack(policy, who, need); d.Passes() {
+			answer.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
+		}
+	}
+	return answer
+}

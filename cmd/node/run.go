@@ -4,7 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"os/signal"
 	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -84,10 +86,10 @@ func (s *settings) flags(c *cobra.Command) {
 	f.StringVar(&o.Peer, "peer", "", "address for the other nodes (default \":8401\")")
 	f.StringVar(&o.Ops, "ops", "", "address for health, metrics and administration (default \":8402\")")
 	f.StringVar(&o.PeerTLS, "peer-tls", "", "directory with tls.crt, tls.key and ca.crt: TLS with the other nodes")
-	f.StringVar(&o.ClientTLS, "client-tls", "", "directory with tls.crt and tls.key: TLS for clients, at --https")
+	f.StringVar(&o.ClientTLS, "client-tls", "", "directory with tls.crt, tls.key and, for users' certificates, ca.crt: TLS for clients, at --https")
 	f.StringVar(&o.OpsTLS, "ops-tls", "", "directory with tls.crt, tls.key and, for client certificates, ca.crt: TLS on the operations port")
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "host names that clients may use, besides IP addresses and localhost; \"name.*\" matches any suffix")
-	f.StringVar(&o.AdminTokenFile, "admin-token-file", "", "file with the admins' bearer tokens for /admin")
+	f.StringVar(&o.AdminTokenFile, "admin-token-file", "", "file with the admins' bearer tokens, for /admin and the client ports")
 	f.StringVar(&o.OperatorTokenFile, "operator-token-file", "", "file with the operator's bearer tokens for /admin")
 	f.StringVar(&o.BackupTokenFile, "backup-token-file", "", "file with bearer tokens that can only take backups")
 	f.StringVar(&o.RestoreTokenFile, "restore-token-file", "", "file with bearer tokens that can only send a backup to --restore-member")
@@ -98,6 +100,9 @@ func (s *settings) flags(c *cobra.Command) {
 	f.IntVar(&o.SnapshotEntries, "snapshot-entries", 0, "number of new log entries that triggers a snapshot (default 50000)")
 	f.DurationVar(&o.DrainPeriod, "drain-period", 0, "how long to keep serving, while reporting not ready, after a stop signal")
 	f.StringVar(&s.memoryLimit, "memory-limit", "", "memory that the node may use, such as 512MiB, or \"off\" (default: the cgroup's limit)")
+	f.StringVar(&o.IdentityFile, "identity-file", "", "JSON file with the audience, issuers and keys of ServiceAccount tokens")
+	f.StringVar(&o.PlaintextTokens, "plaintext-tokens", "", "tokens sent without TLS in enforced mode: allowed or refused (default: refused with --client-tls)")
+	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "", "minimum access mode until the store has one: open, report or enforced")
 	f.BoolVar(&s.console, "console", true, "serve the web console at /console/ on the client ports")
 	s.log.flags(c)
 }
@@ -135,7 +140,8 @@ func (s *settings) run(c *cobra.Command) error {
 		return err
 	}
 	o.MemoryGuard = memory.NewGuard(sizing.BudgetsFor(o.MemoryLimit).RuntimeBytes)
-	o.Logger = logger.With("node", o.Name)
+	o.Logger, o.Audit = logger.With("node", o.Name), c.OutOrStdout()
+	signal.Ignore(syscall.SIGPIPE) // A closed audit pipe must not stop the node.
 	for _, name := range leftOut {
 		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.config)
 	}

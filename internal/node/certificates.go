@@ -100,6 +100,14 @@ func (c *certificates) securePeers(o *transport.Options) {
 	}
 }
 
+// clientTLS returns the configuration of the HTTPS port, or nil without TLS.
+func (c *certificates) clientTLS() *tls.Config {
+	if c.client.Store == nil {
+		return nil
+	}
+	return c.client.RequestingConfig(c.ops.Store)
+}
+
 // serverTLS returns the configuration of an HTTP server, nil without TLS.
 func (c certificate) serverTLS(clients tls.ClientAuthType) *tls.Config {
 	if c.Store == nil {

@@ -113,6 +113,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.collectCapacity(ch, view)
 	m.node.certificates.collect(ch)
 	m.node.collectHTTP(ch)
+	m.node.collectAccess(ch, view.Access())
 	running := m.node.replicator.replica.Load()
 	if running == nil {
 		return

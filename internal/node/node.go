@@ -17,9 +17,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/audit"
 	"github.com/conclave-dev/conclave/internal/discovery"
 	"github.com/conclave-dev/conclave/internal/httpapi"
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/identity"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
@@ -52,6 +54,8 @@ type node struct {
 	store      *config.Store
 	clients    *httpapi.Handler
 	operators  http.Handler
+	callers    *identity.Authenticator
+	audit      *audit.Log
 	// certificates are those of the ports that speak TLS.
 	certificates certificates
 	// clientConnections and opsConnections bound those to the two ports.
@@ -138,6 +142,7 @@ func (n *node) prepare() (*ports, error) {
 	if n.store, err = config.NewStore(n.state, &n.replicator, options); err != nil {
 		return nil, err
 	}
+	n.prepareCallers()
 	if n.clients, err = n.newClientAPI(); err != nil {
 		return nil, err
 	}
@@ -156,6 +161,7 @@ func (n *node) run(ctx context.Context, ports *ports) error {
 		return err
 	}
 	defer n.peers.Close()
+	defer n.startAudit(ctx)()
 
 	// What serves outlives ctx by the drain period, and ends with serving. What the requests that are
 	// under way then need ends with alive, when serve has returned.
@@ -170,6 +176,7 @@ func (n *node) run(ctx context.Context, ports *ports) error {
 	g.Go(func() error { n.options.MemoryGuard.Run(alive, &clientLoad{node: n}); return nil })
 	g.Go(func() error { n.keepOpen(alive); return nil })
 	g.Go(func() error { n.certificates.watch(alive); return nil })
+	g.Go(func() error { n.callers.Run(alive); return nil })
 	g.Go(func() error {
 		select {
 		case err := <-n.failure:

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"slices"
@@ -107,6 +108,8 @@ type Options struct {
 	PlaintextTokens string
 	// InitialAccessMode is the floor of all modes until the store has a minimumMode.
 	InitialAccessMode access.Mode
+	// Audit receives the audit log. Nil discards it.
+	Audit io.Writer
 	// NoConsole turns the web console off. Playground lets its tour run simulations.
 	NoConsole  bool
 	Playground bool
@@ -195,6 +198,7 @@ func (o Options) Validate() error {
 	demand(o.InitialState == InitialNew || o.InitialState == InitialExisting,
 		"initial-state: %q is neither %q nor %q", o.InitialState, InitialNew, InitialExisting)
 	demand(o.Address == "" || isPeerAddress(o.Address), "address: %q is not host:port", o.Address)
+	errs = append(errs, o.validateAccess()...)
 	errs = append(errs, o.validatePeers()...)
 	errs = append(errs, o.validateListeners()...)
 	errs = append(errs, o.validateRecovery()...)

@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/httpapi"
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/identity"
 	"github.com/conclave-dev/conclave/internal/opsapi"
 )
 
@@ -38,7 +39,7 @@ func (n *node) serve(ctx context.Context, ports *ports) error {
 	}
 	clients := n.metrics.measured(n.clients)
 	serve(ports.http, n.clientConnections, clients, nil)
-	serve(ports.https, n.clientConnections, clients, n.certificates.client.serverTLS(tls.NoClientCert))
+	serve(ports.https, n.clientConnections, clients, n.certificates.clientTLS())
 	serve(ports.ops, n.opsConnections, n.operators, n.certificates.ops.serverTLS(tls.VerifyClientCertIfGiven))
 	err := g.Wait()
 	n.clients.End(ending)
@@ -51,7 +52,9 @@ func (n *node) serveListener(
 	ctx, ending context.Context, l net.Listener, bounds *httpserver.Connections, h http.Handler, secured *tls.Config,
 ) error {
 	server := httpserver.New(h, n.options.Logger)
-	server.TLSConfig = secured
+	if secured != nil {
+		server.TLSConfig, server.ConnContext = secured, identity.ConnContext
+	}
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	failed := make(chan error, 1)
@@ -87,7 +90,7 @@ func (n *node) newClientAPI() (*httpapi.Handler, error) {
 	return httpapi.New(httpapi.Options{
 		Store: n.store, Cluster: clusterView{n}, Settings: storeSettings{n}, Hosts: hosts, Logger: n.options.Logger,
 		MaxBodyBytes: budgets.BodyBytes, MaxReplyBytes: budgets.ReplyBytes, MaxEventBytes: budgets.EventBytes,
-		Console: n.newConsole(),
+		Console: n.newConsole(), Identity: n.callers, Audit: n.audit, InitialAccessMode: n.options.InitialAccessMode,
 	})
 }
 

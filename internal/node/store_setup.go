@@ -33,6 +33,7 @@ func (n *node) maintainSettings(ctx context.Context) {
 	close(n.storeSetUp)
 	for logged := ""; ; {
 		if n.stage() == admin.StateRunning {
+			n.storeInitialFloor(ctx)
 			n.growStore(ctx)
 		}
 		if warning := (storeSettings{n}).Warning(); warning != logged && n.ready.caughtUp.Load() {
@@ -120,7 +121,7 @@ func (n *node) resize(ctx context.Context, view *config.View, sizes sizing.Store
 	}
 	put := &config.PutSettings{Settings: view.Settings, If: config.IfRevision(view.SettingsRevision)}
 	put.QuotaBytes, put.HistoryBytes, put.FeatureLevel = sizes.QuotaBytes, sizes.HistoryBytes, 0
-	applied, err := n.proposeOwn(ctx, put)
+	applied, err := n.proposeOwn(ctx, exempt{put, view})
 	if applied {
 		n.options.Logger.Info("fitted the store to its smallest member",
 			"quota", sizing.MiB(sizes.QuotaBytes), "history", sizing.MiB(sizes.HistoryBytes))
@@ -130,6 +131,20 @@ func (n *node) resize(ctx context.Context, view *config.View, sizes sizing.Store
 
 // ownCommand is a conditional command that the node proposes for itself.
 type ownCommand interface{ Encode() ([]byte, error) }
+
+// exempt marks a command as one that no access rule applies to.
+type exempt struct {
+	command ownCommand
+	view    *config.View
+}
+
+func (e exempt) Encode() ([]byte, error) {
+	command, err := e.command.Encode()
+	if err != nil {
+		return nil, err
+	}
+	return e.view.Exempt(command)
+}
 
 // proposeOwn proposes a command even if space is low or the store isn't set up.
 // A failed condition is no error.

@@ -16,7 +16,7 @@ type Options struct {
 	// Dir is the directory with the files.
 	Dir string
 	// Authorities tells whether the file of authorities has to be there. One that was
-	// there has to stay, unless nobody is checked by it: AuthoritiesUnused.
+	// there has to stay, unless the handshake checks nobody by it: AuthoritiesUnused.
 	Authorities, AuthoritiesUnused bool
 	// Usages are what the certificate has to allow, among those for servers and
 	// for clients.

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
@@ -30,6 +31,8 @@ type Cache struct {
 	// changed is closed when entries change next; ready when they are first told.
 	changed, ready chan struct{}
 	told           sync.Once
+	// refusal is set before ready is closed, if Run was refused before it got the state.
+	refusal error
 }
 
 // NewCache returns a cache, which is empty until Run feeds it.
@@ -43,6 +46,9 @@ func (c *Client) NewCache(namespace, prefix string) *Cache {
 func (k *Cache) Run(ctx context.Context) error {
 	for event, err := range k.client.Watch(ctx, k.namespace, k.options) {
 		if err != nil {
+			if errors.Is(err, CodeForbidden) || errors.Is(err, CodeUnauthenticated) {
+				k.told.Do(func() { k.refusal = err; close(k.ready) })
+			}
 			return err
 		}
 		k.take(event)
@@ -89,11 +95,12 @@ func (k *Cache) take(event *Event) {
 	}
 }
 
-// Ready waits until the cache was told the state once, or ctx ends.
+// Ready waits until the cache was told the state once, or ctx ends. If access is denied
+// before that, it returns Run's error.
 func (k *Cache) Ready(ctx context.Context) error {
 	select {
 	case <-k.ready:
-		return nil
+		return k.refusal
 	case <-ctx.Done():
 		return ctx.Err()
 	}

@@ -15,8 +15,8 @@ const (
 
 // Change is what a revision did to a key.
 type Change struct {
-	// Deleted tells that the key was deleted; Entry then has only its name and the
-	// revision.
+	// Deleted tells that the key was deleted; Entry then has only its name, the
+	// revision and the author.
 	Deleted bool
 	// Entry is what the key became.
 	Entry Entry
@@ -41,11 +41,12 @@ type sentChange struct {
 	Type           string  `json:"type,omitempty"`
 	Text           *string `json:"text,omitempty"`
 	Base64         []byte  `json:"base64,omitempty"`
+	Author         string  `json:"by,omitempty"`
 }
 
 // sendChange makes the form of a change.
 func sendChange(op string, e Entry) sentChange {
-	sent := sentChange{Op: op, Key: e.Key, Revision: e.Revision, CreateRevision: e.CreateRevision, Version: e.Version, Type: e.Type}
+	sent := sentChange{Op: op, Key: e.Key, Revision: e.Revision, CreateRevision: e.CreateRevision, Version: e.Version, Type: e.Type, Author: e.Author}
 	sent.Text, sent.Base64 = sendValue(e.Value)
 	return sent
 }
@@ -53,7 +54,7 @@ func sendChange(op string, e Entry) sentChange {
 // entry is what the change says of the key.
 func (s *sentChange) entry() (Entry, error) {
 	value, err := receiveValue(s.Text, s.Base64)
-	return Entry{"", s.Key, s.Revision, s.CreateRevision, s.Version, s.Type, value}, err
+	return Entry{"", s.Key, s.Revision, s.CreateRevision, s.Version, s.Type, value, s.Author}, err
 }
 
 // MarshalJSON writes the form of the API.

@@ -56,6 +56,16 @@ type Options struct {
 	// OnRetry, if not nil, is told each failure that isn't final, and the pause
 	// before the call is sent again. It must not block.
 	OnRetry func(failure *Error, pause time.Duration)
+	// Token, TokenFile or TokenFunc gives the bearer token; set at most one. The client
+	// sends it only to Endpoints, and follows no redirect.
+	Token string
+	// TokenFile has the token on its first line, like a projected ServiceAccount token.
+	// The client reads it again after a minute and after a 401. If that fails, the
+	// previous token stays in use.
+	TokenFile string
+	// TokenFunc is called for the first request, then whenever TokenFile would be read.
+	// Calls never overlap. Each call but the first has 5 s.
+	TokenFunc func(context.Context) (string, error)
 }
 
 // Validate reports the first option that can't be used.
@@ -70,6 +80,9 @@ func (o Options) Validate() error {
 	}
 	if o.HTTPClient != nil && o.TLS != (TLSFiles{}) {
 		return errors.New("client: set HTTPClient or TLS, not both; TLSFiles.Secure adds TLS to your own transport")
+	}
+	if o.Token != "" && o.TokenFile != "" || o.TokenFunc != nil && o.Token+o.TokenFile != "" {
+		return errors.New("client: set only one of Token, TokenFile and TokenFunc")
 	}
 	if o.Attempts < 0 || o.PauseMax < 0 || o.AttemptTimeout < 0 {
 		return fmt.Errorf("client: attempts %d, longest pause %v, attempt timeout %v: none may be negative",
@@ -96,10 +109,11 @@ type Client struct {
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
 	pings     pings
+	tokens    tokenSource
 }
 
 // New returns a Client, or the error of Options.Validate or of the files of
-// Options.TLS. It contacts nobody yet.
+// Options.TLS and Options.TokenFile. It contacts nobody yet.
 func New(o Options) (*Client, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -112,6 +126,9 @@ func New(o Options) (*Client, error) {
 	o.PauseMax = cmp.Or(o.PauseMax, 5*time.Second)
 	o.AttemptTimeout = cmp.Or(o.AttemptTimeout, 15*time.Second)
 	c := &Client{options: o}
+	if err := c.tokens.init(o); err != nil {
+		return nil, fmt.Errorf("client: token: %w", err)
+	}
 	if o.HTTPClient != nil {
 		c.http = *o.HTTPClient
 	} else {
@@ -148,7 +165,7 @@ type call struct {
 	// reached it: waiting would make it another one than was meant.
 	mustExist bool
 	// reconnects is set for a watch that has reached a node before. It retries when
-	// a proxy answers with a page of its own.
+	// a proxy answers with a page of its own, and while it waits for a new token.
 	reconnects bool
 }
 
@@ -227,9 +244,8 @@ func (c *Client) ask(ctx context.Context, endpoint string, call call, receiving 
 	return &reply{response.StatusCode, response.Header, body}, nil
 }
 
-// open sends a call to one endpoint and returns the answer of a success, whose
-// body is still to be read and closed.
-func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Response, error) {
+// send makes one request of open.
+func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
 	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
 	if failure.Err = ctx.Err(); failure.Err != nil {
 		return nil, failure
@@ -247,6 +263,9 @@ func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Re
 	for name, values := range call.header {
 		request.Header[name] = values
 	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
 	response, err := c.http.Do(request)
 	if err != nil {
 		if trace.wanted.Load() == 0 || trace.got.Load() > 0 { // without a connection, nobody got the request
@@ -263,6 +282,9 @@ func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Re
 	failure.Status, failure.Outcome, failure.Err = response.StatusCode, outcomeUnread(call), err
 	if err == nil {
 		failure.read(response.Header, body)
+	}
+	if call.reconnects && c.tokens.mayRecover(failure.Cause) {
+		failure.Retryable = true
 	}
 	if call.writes() && call.repeatable() && trace.got.Load() > 1 {
 		// net/http resends a request with Idempotency-Key when a reused connection

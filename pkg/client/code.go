@@ -62,4 +62,10 @@ const (
 	// CodeTooMany: there are as many, such as schemas, as there may be.
 	CodeTooMany Code = "too_many"
 	CodeQuota   Code = "quota_exceeded"
+	// CodeUnauthenticated: the credentials are missing or invalid; see Error.Cause.
+	CodeUnauthenticated Code = "unauthenticated"
+	// CodeUnknownKey: the node doesn't have the token's signing key yet. The client retries.
+	CodeUnknownKey Code = "unknown_key"
+	// CodeForbidden: no rule gives the caller the right.
+	CodeForbidden Code = "forbidden"
 )

@@ -26,6 +26,8 @@ type Entry struct {
 	Type string
 	// Value is nil in a listing without values.
 	Value []byte
+	// Author wrote this revision. It is empty for an anonymous write and below feature level 3.
+	Author string
 }
 
 // sentEntry is the form in which the API sends an entry: a value is text when it
@@ -39,11 +41,12 @@ type sentEntry struct {
 	Type           string  `json:"type,omitempty"`
 	Text           *string `json:"text,omitempty"`
 	Base64         []byte  `json:"base64,omitempty"`
+	Author         string  `json:"by,omitempty"`
 }
 
 // MarshalJSON writes the form of the API.
 func (e Entry) MarshalJSON() ([]byte, error) {
-	sent := sentEntry{e.Namespace, e.Key, e.Revision, e.CreateRevision, e.Version, e.Type, nil, nil}
+	sent := sentEntry{e.Namespace, e.Key, e.Revision, e.CreateRevision, e.Version, e.Type, nil, nil, e.Author}
 	sent.Text, sent.Base64 = sendValue(e.Value)
 	return json.Marshal(sent)
 }
@@ -54,7 +57,7 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &sent); err != nil {
 		return err
 	}
-	*e = Entry{sent.Namespace, sent.Key, sent.Revision, sent.CreateRevision, sent.Version, sent.Type, nil}
+	*e = Entry{sent.Namespace, sent.Key, sent.Revision, sent.CreateRevision, sent.Version, sent.Type, nil, sent.Author}
 	var err error
 	e.Value, err = receiveValue(sent.Text, sent.Base64)
 	return err

@@ -65,6 +65,8 @@ type Error struct {
 	RequestID string
 	// Err is what prevented an answer, such as the context's error.
 	Err error
+	// Cause says why a node refused the credentials, such as "missing", "expired" or "revoked".
+	Cause string
 }
 
 // Violation is a place in a value that doesn't satisfy a schema.
@@ -144,6 +146,7 @@ func (e *Error) read(header http.Header, body []byte) {
 	}
 	var problem struct {
 		Title, Detail, RequestID, CurrentETag string
+		Cause                                 string
 		Code                                  Code
 		OldestRevision                        uint64
 		Outcome                               Outcome
@@ -156,6 +159,7 @@ func (e *Error) read(header http.Header, body []byte) {
 	}
 	e.Code, e.Title, e.Detail, e.RequestID = problem.Code, problem.Title, problem.Detail, problem.RequestID
 	e.Retryable, e.OldestRevision, e.Violations = problem.Retryable, problem.OldestRevision, problem.Errors
+	e.Cause = problem.Cause
 	e.CurrentRevision, _ = readETag(problem.CurrentETag) // the tag of an absent key is no revision
 	if problem.Outcome == Rejected {
 		e.Outcome = Rejected

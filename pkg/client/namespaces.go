@@ -20,13 +20,21 @@ func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsag
 			return nil, err
 		}
 		var page struct {
-			Namespaces []NamespaceUsage `json:"namespaces"`
-			Next       string           `json:"next"`
+			Namespaces []struct {
+				NamespaceUsage
+				Keys *int `json:"keys"`
+			} `json:"namespaces"`
+			Next string `json:"next"`
 		}
 		if err := reply.readAs(list, o, &page); err != nil {
 			return nil, err
 		}
-		all = append(all, page.Namespaces...)
+		for _, n := range page.Namespaces {
+			if n.UsageHidden = n.Keys == nil; !n.UsageHidden {
+				n.NamespaceUsage.Keys = *n.Keys
+			}
+			all = append(all, n.NamespaceUsage)
+		}
 		switch page.Next {
 		case "":
 			return all, nil

@@ -28,6 +28,8 @@ type NamespaceUsage struct {
 	QuotaBytes int64 `json:"quotaBytes,omitempty"`
 	// Schemas are how many are attached to its prefixes.
 	Schemas int `json:"schemas"`
+	// UsageHidden is set by Namespaces if the caller can't read all keys. The counts are then 0.
+	UsageHidden bool `json:"usageHidden,omitempty"`
 }
 
 // Usage tells what the store holds.

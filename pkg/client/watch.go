@@ -63,6 +63,9 @@ type Event struct {
 // context's, a refusal that stays one, or CodePruned when history no longer has what
 // follows and the watch isn't Initial.
 //
+// A watch that loses its right ends with CodeForbidden. One whose token expires resumes
+// as soon as Options.TokenFile or Options.TokenFunc has a new one.
+//
 // While the caller handles an event, no other is read; the node remembers nothing
 // for it but goes on writing to the connection, and drops a reader that doesn't read
 // for long. So nothing is lost, but EventResync becomes more likely.
@@ -230,6 +233,13 @@ func (w *watch) handle(event *sent, lines *stream) (over bool, err error) {
 		w.resumes, w.cursor, w.partial = false, 0, true
 		return true, nil
 	case "bye":
+		switch body.Reason {
+		case "forbidden":
+			return true, &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Status: http.StatusForbidden, Code: CodeForbidden,
+				Outcome: Rejected, Title: "The right to watch was withdrawn"}
+		case "expired":
+			w.client.tokens.expire()
+		}
 		w.reconnect = max(time.Duration(body.ReconnectAfterMs)*time.Millisecond, time.Millisecond)
 		return true, nil
 	}

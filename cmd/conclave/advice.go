@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/kubectl"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -23,6 +24,7 @@ const (
 	exitChanged  = 4
 	exitUnknown  = 5
 	exitDamaged  = 6
+	exitDenied   = 7
 )
 
 // exitStatus returns the status for the error of a command that asked a cluster.
@@ -49,6 +51,8 @@ func exitStatus(err error) int {
 		return exitChanged
 	case errors.As(err, &failure) && failure.Outcome == client.Unknown:
 		return exitUnknown
+	case denied(err), errors.Is(err, kubectl.ErrForbidden):
+		return exitDenied
 	}
 	return exitFailure
 }
@@ -72,6 +76,10 @@ func (s *session) advice(called *cobra.Command, err error) string {
 func (s *session) failureAdvice(called *cobra.Command, failure *client.Error) string {
 	changed, key := errors.Is(failure, client.ErrChanged), called.Flag("idempotency-key")
 	switch {
+	case denied(failure) && failure.Outcome == client.Rejected:
+		return s.deniedAdvice(failure)
+	case changed && isAccessCommand(called):
+		return "The document has changed. Check it with {conclave} access get [NAMESPACE], then repeat your change."
 	case changed && called.Name() == "edit":
 		return "The key changed while you edited it. Run edit again, and copy your changes from the saved file."
 	case changed && (failure.CurrentRevision == 0 || called.Flag("if-match") == nil):
@@ -86,6 +94,8 @@ func (s *session) failureAdvice(called *cobra.Command, failure *client.Error) st
 		return s.settleAdvice(key.Changed && key.Value.String() != s.generatedKey)
 	case failure.Status == 0 && errors.As(failure, new(*tls.CertificateVerificationError)):
 		return checkCA
+	case failure.Status == 0 && s.kube.tunnel != nil:
+		return s.kube.advice()
 	case failure.Status == 0 && errors.Is(failure, context.DeadlineExceeded):
 		return fmt.Sprintf("No response from %s within %v. Wait longer with --timeout, or choose another node with --endpoint.", s.where(), s.timeout)
 	case failure.Status == 0:
@@ -130,6 +140,8 @@ func readFirst(called *cobra.Command) string {
 	switch called.Parent().Name() {
 	case "settings":
 		read = "settings get [NAMESPACE]"
+	case "access", "token":
+		read = "access get [NAMESPACE]"
 	case "schema":
 		read = "schema list NAMESPACE"
 	}
@@ -189,6 +201,8 @@ func (s *session) membersAdvice(err error) string {
 		return checkMembers
 	case errors.As(err, new(*tls.CertificateVerificationError)):
 		return checkCA
+	case s.kube.tunnel != nil:
+		return s.kube.advice()
 	case errors.Is(err, context.DeadlineExceeded):
 		return fmt.Sprintf("No response within %v. Wait longer with --timeout, or choose other nodes with --ops.", s.timeout)
 	default:

@@ -78,11 +78,14 @@ func (s *session) keysUnder(cmd *cobra.Command, namespace, begun string) (offere
 
 // briefly has a cluster asked, within the time that a person waits for a completion.
 func (s *session) briefly(cmd *cobra.Command, ask func(context.Context, *client.Client)) {
+	if s.called = cmd; s.kubeRequested() || s.logIn() != nil {
+		return // kubectl is too slow for a completion, and may prompt for a login
+	}
 	transport, err := s.transport()
 	if err != nil {
 		return
 	}
-	c, err := client.New(client.Options{Endpoints: s.endpoints, HTTPClient: &http.Client{Transport: transport},
+	c, err := s.login.newClient(client.Options{Endpoints: s.endpoints, HTTPClient: &http.Client{Transport: transport},
 		AttemptTimeout: completionTime / time.Duration(max(1, len(s.endpoints))), Attempts: len(s.endpoints)})
 	if err != nil {
 		return

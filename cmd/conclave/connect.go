@@ -27,13 +27,19 @@ func (s *session) open() (*client.Client, error) {
 	if s.timeout <= 0 {
 		return nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10s", s.timeout)
 	}
+	if err := s.reachCluster("endpoint", "CONCLAVE_ENDPOINT", s.endpoints); err != nil {
+		return nil, err
+	}
+	if err := s.logIn(); err != nil {
+		return nil, err
+	}
 	transport, err := s.transport()
 	if err != nil {
 		return nil, err
 	}
 	told := false
 	patience := cmp.Or(s.patience, fmt.Sprintf("retrying for %v", s.timeout))
-	c, err := client.New(client.Options{
+	c, err := s.login.newClient(client.Options{
 		Endpoints: s.endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: pauseMax,
 		OnRetry: func(failure *client.Error, _ time.Duration) {
 			if s.dropKey != nil && noRoomForKey(failure) {
@@ -41,7 +47,7 @@ func (s *session) open() (*client.Client, error) {
 				return
 			}
 			if !told {
-				fmt.Fprintf(s.err, "%s: %v; %s\n", s.spokenName(), failure, patience)
+				fmt.Fprintf(s.err, "%s: %v; %s\n", s.spokenName(), withoutHTTPRemedy(failure.Error(), failure), patience)
 			}
 			told = true
 		},
@@ -57,7 +63,10 @@ func (s *session) open() (*client.Client, error) {
 func (s *session) transport() (*http.Transport, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
 	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
-	if err := s.tls.SecureWith(transport, readPEM); err != nil {
+	if s.kube.tunnel != nil {
+		transport.Proxy, transport.DialContext = nil, s.kube.tunnel.DialContext
+	}
+	if err := s.tls.SecureWith(transport, s.kube.readPEM); err != nil {
 		return nil, fmt.Errorf("--ca, --cert, --cert-key: %w", err)
 	}
 	return transport, nil

@@ -61,7 +61,7 @@ transaction deletes up to 128 keys, and fails if one of them changed after the l
 func (s *session) suggestPrefix(w writing, namespace, key string, err error) error {
 	name, isPrefix := strings.CutSuffix(key, "/")
 	if errors.Is(err, client.ErrNotFound) {
-		isPrefix, _ = hasKeys(w.ctx, w.Client, namespace, name+"/", client.ReadOptions{})
+		isPrefix, _ = s.hasKeys(w.ctx, w.Client, namespace, name+"/", client.ReadOptions{})
 	}
 	if err == nil || !isPrefix {
 		return err

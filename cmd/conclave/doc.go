@@ -20,11 +20,12 @@
 //	4  a condition did not hold: the key or the membership has changed
 //	5  it isn't known whether a change was made
 //	6  data on a disk is damaged, or members hold different states
+//	7  a client port or Kubernetes denied access, or can-i answered no
 //
 // With --output json or yaml, what is shown to people comes in the form that
 // programs read. What each command does stands in its help, conclave help COMMAND.
 //
 // It speaks HTTP, through pkg/client as any other program may, and through
 // internal/admin with the operations ports, and never touches a node's files.
-// Called kubectl-conclave, it is a plugin: `kubectl conclave get`.
+// Called kubectl-conclave, or with --cluster, it reaches a RaftCluster through kubectl.
 package main

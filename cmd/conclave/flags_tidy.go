@@ -15,6 +15,7 @@ import (
 var stringFlagCleaners = map[string]func(string) string{
 	"format": tidyWord, "consistency": tidyWord, "names": tidyWord,
 	"type": trim, "token": trim, "node": trim, "name": trim,
+	"cluster": trim, "namespace": trim, "context": trim, "service-account": trim, "as": trim, "pod-uid": tidyWord,
 }
 
 // tidyFlags makes the flags of cmd and its subcommands accept stray white space, such as
@@ -85,6 +86,7 @@ func (s *session) warnIgnored(cmd *cobra.Command, reason string, names ...string
 
 // checkCommonFlags warns about shared flags that have no effect on cmd.
 func (s *session) checkCommonFlags(cmd *cobra.Command, _ []string) {
+	s.called = cmd
 	switch {
 	case cmd.Name() == "help", cmd.HasParent() && cmd.Parent().Name() == "completion":
 		s.warnIgnored(cmd, "this command prints fixed text", "endpoint", "ca", "cert", "cert-key", "timeout", "output")
@@ -92,6 +94,7 @@ func (s *session) checkCommonFlags(cmd *cobra.Command, _ []string) {
 		s.warnIgnored(cmd, "version contacts no node; use status", "endpoint", "ca", "cert", "cert-key", "timeout")
 	case cmd.Flag("ops") != nil:
 		s.warnIgnored(cmd, "members commands use --ops", "endpoint")
+		s.warnIgnored(cmd, "operations ports need the admin token", "client-token-file")
 	default:
 		s.warnUnusedTLS(cmd, s.endpoints)
 	}
@@ -104,7 +107,7 @@ func (s *session) checkCommonFlags(cmd *cobra.Command, _ []string) {
 }
 
 func (s *session) warnUnusedTLS(cmd *cobra.Command, urls []string) {
-	if !slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }) {
+	if !s.kubeRequested() && !slices.ContainsFunc(urls, func(url string) bool { return strings.HasPrefix(strings.ToLower(url), "https:") }) {
 		s.warnIgnored(cmd, "no URL starts with https://", "ca", "cert", "cert-key")
 	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -14,12 +15,13 @@ import (
 func (s *session) historyCommand() *cobra.Command {
 	var options client.ReadOptions
 	var count int
+	var authors authorColumn
 	cmd := &cobra.Command{
 		Use:   "history NAMESPACE KEY",
 		Short: "Show the versions of a key, newest first",
 		Long: `Show the retained versions of a key, newest first: revision, operation, time, media type,
 size and rollback reason. Times come from the leader's clock. --output json or yaml
-includes the values.`,
+includes the values and authors.`,
 		Example:           "  conclave history pay db/url --count 5",
 		Args:              asUsed,
 		ValidArgsFunction: s.completeKey,
@@ -34,7 +36,7 @@ includes the values.`,
 			defer cancel()
 			table := newTable(s.out)
 			if s.output == outputText {
-				fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\tREASON") // an error stays until Flush
+				fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\t"+authors.cell("AUTHOR", "\t")+"REASON") // an error stays until Flush
 			}
 			shown := 0
 			for version, err := range c.History(ctx, args[0], args[1], options) {
@@ -47,8 +49,8 @@ includes the values.`,
 					if !version.Deleted {
 						mediaType, size = e.Type, fmt.Sprint(len(e.Value))
 					}
-					_, err := fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s\n",
-						e.Revision, operation(*version), clockTime(version.Time), mediaType, size, cmp.Or(version.Reason, "-"))
+					_, err := fmt.Fprintf(table, "%d\t%s\t%s\t%s\t%s\t%s%s\n",
+						e.Revision, operation(*version), clockTime(version.Time), mediaType, size, authors.cell(e.Author, "\t"), cmp.Or(version.Reason, "-"))
 					return err
 				})
 				if err != nil {
@@ -62,6 +64,7 @@ includes the values.`,
 		},
 	}
 	cmd.Flags().IntVar(&count, "count", 0, "maximum number of versions; 0 for all")
+	s.authorsFlag(cmd, &authors)
 	readFlags(cmd, &options)
 	return cmd
 }
@@ -72,4 +75,29 @@ func clockTime(t time.Time) string {
 		return "-"
 	}
 	return t.UTC().Format("2006-01-02 15:04:05Z")
+}
+
+// authorColumn says whether text output has a column of authors.
+type authorColumn bool
+
+// authorsFlag leaves the column out of piped output, where scripts count columns.
+func (s *session) authorsFlag(cmd *cobra.Command, column *authorColumn) {
+	cmd.Flags().BoolVar((*bool)(column), "authors", false, "show who made each change (default: only on a terminal)")
+	*column = authorColumn(isTerminal(s.out))
+}
+
+func (shown authorColumn) cell(author, separator string) string {
+	if !shown {
+		return ""
+	}
+	return cmp.Or(author, "-") + separator
+}
+
+func isTerminal(stream any) bool {
+	file, ok := stream.(*os.File)
+	if !ok {
+		return false
+	}
+	info, err := file.Stat()
+	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }

@@ -184,7 +184,7 @@ func (i *importer) warnIfJoined(ctx context.Context) {
 	if i.prefix == "" || strings.HasSuffix(i.prefix, "/") || len(i.source.Items) == 0 {
 		return
 	}
-	if found, _ := hasKeys(ctx, i.client, i.namespace, i.prefix+"/", client.ReadOptions{}); found {
+	if found, _ := i.hasKeys(ctx, i.client, i.namespace, i.prefix+"/", client.ReadOptions{}); found {
 		i.warnf("prefix %q makes keys such as %q; did you mean %q?", i.prefix, i.prefix+i.source.Items[0].Key, i.prefix+"/")
 	}
 }

@@ -94,7 +94,7 @@ func readToken(name string) (string, error) {
 				Cause: "a token has no spaces and only ASCII characters; put it alone on the first line"}
 		}
 	}
-	return "", fmt.Errorf("%s holds no token; put the admin token on its first line", name)
+	return "", fmt.Errorf("%s holds no token; put the token on its first line", name)
 }
 
 func isToken(text string) bool {

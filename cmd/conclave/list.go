@@ -90,6 +90,8 @@ func (s *session) listNamespaces(cmd *cobra.Command, o client.ListOptions, names
 			err = s.encode(n)
 		case names:
 			_, err = fmt.Fprintln(s.out, n.Namespace)
+		case n.UsageHidden:
+			_, err = fmt.Fprintf(table, "%s\t-\t-\t-\n", n.Namespace)
 		default:
 			_, err = fmt.Fprintf(table, "%s\t%d\t%d\t%s\n", n.Namespace, n.Keys, n.Schemas, share(n.Bytes, n.QuotaBytes))
 		}

@@ -76,6 +76,9 @@ func (c *council) prepare(cmd *cobra.Command) (context.Context, context.CancelFu
 	if len(c.ops) == 0 {
 		c.ops = []string{defaultOps}
 	}
+	if err := c.reachOps(); err != nil {
+		return nil, nil, err
+	}
 	for _, url := range c.ops {
 		if err := (&admin.Client{BaseURL: url}).Check(); err != nil {
 			return nil, nil, fmt.Errorf("--ops %s: %w", url, err)

@@ -27,6 +27,9 @@ func (s *session) patient(ctx context.Context) (*http.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	if s.kube.tunnel != nil {
+		return &http.Client{Transport: transport}, nil
+	}
 	dialer := &net.Dialer{}
 	var told sync.Once
 	transport.DialContext = func(dialing context.Context, network, address string) (net.Conn, error) {

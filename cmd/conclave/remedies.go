@@ -1,6 +1,12 @@
 package main
 
-import "github.com/conclave-dev/conclave/pkg/client"
+import (
+	"errors"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
 
 // Remedies that several codes share. In all remedies, {conclave} stands for the program's
 // name and {command} for the command that failed.
@@ -82,4 +88,15 @@ var memberRemedies = map[string]string{
 	"not_caught_up":           waitLonger,
 	"change_pending":          waitLonger,
 	"busy":                    "Wait for the running verification, then repeat: {command}",
+}
+
+// withoutHTTPRemedy removes the node's remedy from the message of err, because advice
+// gives the same remedy in terms of the command line.
+func withoutHTTPRemedy(message string, err error) string {
+	if failure, ok := errors.AsType[*client.Error](err); ok {
+		if text := remedy.ByCode[string(failure.Code)]; text != "" {
+			return strings.NewReplacer(". "+text, "", ": "+text, "").Replace(message)
+		}
+	}
+	return message
 }

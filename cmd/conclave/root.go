@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"strings"
 	"time"
@@ -39,6 +40,10 @@ type session struct {
 	dropKey      func()
 	// repeatFlags are the flags that make a second run send the same request as that write.
 	repeatFlags string
+	// called is the running command.
+	called *cobra.Command
+	login  login
+	kube   kubeTarget
 }
 
 // run carries out one command line and returns the exit status.
@@ -50,6 +55,7 @@ func (p program) run(ctx context.Context, args []string) int {
 		endpoints: splitList(cmp.Or(raw("CONCLAVE_ENDPOINT"), defaultEndpoint)),
 		tls:       client.TLSFiles{CA: p.env("CONCLAVE_CA"), Certificate: p.env("CONCLAVE_CERT"), Key: p.env("CONCLAVE_CERT_KEY")},
 	}
+	defer s.kube.close()
 	root := s.command()
 	root.SetArgs(args)
 	root.SetIn(p.in)
@@ -59,7 +65,10 @@ func (p program) run(ctx context.Context, args []string) int {
 	if err == nil {
 		return exitOK
 	}
-	fmt.Fprintf(p.err, "%s: %v\n", s.spokenName(), explainExclusion(err))
+	if errors.Is(err, errAnswerNo) {
+		return exitDenied
+	}
+	fmt.Fprintf(p.err, "%s: %v\n", s.spokenName(), withoutHTTPRemedy(explainExclusion(err), err))
 	if !s.connected {
 		fmt.Fprintf(p.err, "For usage, run: %s --help\n", called.CommandPath())
 		return exitUsage
@@ -73,7 +82,7 @@ func (p program) run(ctx context.Context, args []string) int {
 // spokenName is how a person calls the program.
 func (s *session) spokenName() string {
 	if plugin, ok := strings.CutPrefix(s.name, "kubectl-"); ok {
-		return "kubectl " + plugin
+		return "kubectl " + strings.TrimSuffix(plugin, ".exe")
 	}
 	return "conclave"
 }
@@ -87,7 +96,7 @@ func (s *session) command() *cobra.Command {
 
 Results go to standard output; warnings and errors go to standard error.
 Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
-4 condition failed, 5 outcome of a write unknown, 6 damaged data.`,
+4 condition failed, 5 outcome of a write unknown, 6 damaged data, 7 access denied.`,
 		Example:          "  conclave put pay db/url --value postgres://db\n  conclave get pay db/url",
 		Version:          version,
 		PersistentPreRun: s.checkCommonFlags,
@@ -102,8 +111,11 @@ Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
 	flags.StringVar(&s.tls.Key, "cert-key", s.tls.Key, "PEM file with the private key for --cert; env CONCLAVE_CERT_KEY")
 	flags.DurationVar(&s.timeout, "timeout", 10*time.Second, "timeout for the whole command; members commands default to 1m")
 	flags.VarP(&s.output, "output", "o", "output format: text, json or yaml")
+	s.login.addFlags(flags)
+	s.kube.addFlags(flags)
 	complete(root, "output", completeOutput)
 	complete(root, "endpoint", cobra.NoFileCompletions)
+	root.AddCommand(s.whoamiCommand(), s.canICommand(), s.accessCommand(), s.consoleCommand())
 	root.AddCommand(s.getCommand(), s.putCommand(), s.patchCommand(), s.editCommand(), s.deleteCommand(), s.txnCommand(), s.listCommand(),
 		s.watchCommand(), s.historyCommand(), s.diffCommand(), s.rollbackCommand(), s.renderCommand(), s.exportCommand(), s.importCommand(),
 		s.schemaCommand(), s.settingsCommand(), s.usageCommand(), s.statusCommand(), s.membersCommand(), s.versionCommand())

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -39,8 +40,10 @@ a fixed overhead per key and per namespace.`,
 			if err != nil {
 				return err
 			}
-			if settings, err := c.Settings(ctx, options); err == nil {
-				s.warnOfSettings(settings)
+			if s.mayProbe(ctx, c, access.Need{Right: access.Settings}) {
+				if settings, err := c.Settings(ctx, options); err == nil {
+					s.warnOfSettings(settings)
+				}
 			}
 			return s.show(usage, func() error {
 				return s.showSettings("keys", usage.Keys, "bytes", share(usage.Bytes, usage.QuotaBytes),

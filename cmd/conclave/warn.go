@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -50,7 +51,7 @@ func (s *session) warnPrefix(ctx context.Context, c *client.Client, namespace, p
 
 // warnIfEmpty warns if a prefix matches no key.
 func (s *session) warnIfEmpty(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) {
-	switch found, err := hasKeys(ctx, c, namespace, prefix, o); {
+	switch found, err := s.hasKeys(ctx, c, namespace, prefix, o); {
 	case found || err != nil:
 	case prefix == "":
 		s.warnf("namespace %q has no keys; list the namespaces with: %s list", namespace, s.spokenName())
@@ -64,15 +65,28 @@ func (s *session) warnIfCut(ctx context.Context, c *client.Client, namespace, pr
 	if prefix == "" || strings.HasSuffix(prefix, "/") {
 		return
 	}
-	if found, _ := hasKeys(ctx, c, namespace, prefix+"/", o); found {
+	if found, _ := s.hasKeys(ctx, c, namespace, prefix+"/", o); found {
 		s.warnf("prefix %q would also match a key such as %q; did you mean %q?", prefix, prefix+"-old", prefix+"/")
 	}
 }
 
-func hasKeys(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) (bool, error) {
+func (s *session) hasKeys(ctx context.Context, c *client.Client, namespace, prefix string, o client.ReadOptions) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
+	if !s.mayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: prefix, Prefix: true}) {
+		return false, client.CodeForbidden
+	}
 	o.Standing = nil // the caller's describes its own read
 	page, err := c.List(ctx, namespace, client.ListOptions{ReadOptions: o, Prefix: prefix, Limit: 1})
 	return err == nil && len(page.Entries) > 0, err
+}
+
+// mayProbe reports whether to make a read that only serves a warning. Without the right,
+// the read would reach the audit log, and access suggest would propose a rule for it.
+func (s *session) mayProbe(ctx context.Context, c *client.Client, need access.Need) bool {
+	if s.login.token == "" && s.tls.Certificate == "" {
+		return true
+	}
+	answer, err := c.CanI(ctx, need, client.CanIOptions{})
+	return err != nil || answer.Allowed || answer.Mode == access.Open
 }

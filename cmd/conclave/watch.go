@@ -13,11 +13,12 @@ import (
 func (s *session) watchCommand() *cobra.Command {
 	var options client.WatchOptions
 	var count int
+	var authors authorColumn
 	cmd := &cobra.Command{
 		Use:   "watch NAMESPACE",
 		Short: "Print changes as they happen",
 		Long: `Print one line per change: the revision, put or delete, and the key. --output json or
-yaml prints one event per revision, including the values.
+yaml prints one event per revision, including the values and authors.
 
 The watch starts now, or after the revision in --from. --initial first prints the current
 keys, followed by "sync". After "resync", discard the earlier output: all keys follow again.
@@ -53,7 +54,7 @@ events, or if the next revision was pruned from history. --timeout doesn't apply
 				if event.Kind == client.EventBookmark {
 					continue
 				}
-				if err := s.show(shownEvent{event.Kind, event.Revision, event.Changes}, func() error { return s.showEvent(event) }); err != nil {
+				if err := s.show(shownEvent{event.Kind, event.Revision, event.Changes}, func() error { return s.showEvent(event, authors) }); err != nil {
 					return err
 				}
 				if told++; told == count {
@@ -69,6 +70,7 @@ events, or if the next revision was pruned from history. --timeout doesn't apply
 	flags.BoolVar(&options.Initial, "initial", false, "print the current keys first")
 	flags.IntVar(&count, "count", 0, "exit after this many events; 0 for no limit")
 	complete(cmd, "prefix", s.completePrefix)
+	s.authorsFlag(cmd, &authors)
 	readFlags(cmd, &options.ReadOptions)
 	return cmd
 }
@@ -94,13 +96,14 @@ type shownEvent struct {
 }
 
 // showEvent prints an event for people.
-func (s *session) showEvent(event *client.Event) error {
+func (s *session) showEvent(event *client.Event, authors authorColumn) error {
 	if event.Kind != client.EventChange {
 		_, err := fmt.Fprintf(s.out, "%d %s\n", event.Revision, event.Kind)
 		return err
 	}
 	for _, change := range event.Changes {
-		if _, err := fmt.Fprintf(s.out, "%d %s %s\n", change.Entry.Revision, operation(change), change.Entry.Key); err != nil {
+		e := change.Entry
+		if _, err := fmt.Fprintf(s.out, "%d %s %s%s\n", e.Revision, operation(change), authors.cell(e.Author, " "), e.Key); err != nil {
 			return err
 		}
 	}

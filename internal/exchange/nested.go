@@ -15,12 +15,7 @@ import (
 // readNested splits a JSON or YAML object into one key per leaf. It uses the nodes'
 // decoder and its limits, so rendering the keys gives the document back.
 func (s *Source) readNested(text []byte, name string) error {
-	mediaType, _ := TypeByExtension(name)
-	if textfile.SyntaxOf(mediaType) == textfile.Other {
-		if mediaType = yamlType; jsonStart.Match(bytes.TrimSpace(text)) {
-			mediaType = jsonType
-		}
-	}
+	mediaType := documentType(text, name)
 	root, err := document.Decode(text, mediaType)
 	if err != nil {
 		return nestedError(text, name, mediaType, err)

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// expiredTokenRetention is how long a token's holder gets "expired" instead of "unknown token".
+const expiredTokenRetention = 7 * 24 * time.Hour
+
+func (s *session) tokenCommand() *cobra.Command {
+	return group(&cobra.Command{
+		Use:     "token",
+		Short:   "Manage tokens for people and programs outside Kubernetes",
+		Example: "  conclave access token create ci > token",
+	}, s.tokenCreateCommand(), s.tokenListCommand(), s.tokenRemoveCommand())
+}
+
+// shownToken describes a store token. Only create has the secret.
+type shownToken struct {
+	Name    string    `json:"name"`
+	ID      string    `json:"id"`
+	State   string    `json:"state"`
+	Issued  time.Time `json:"issued"`
+	Expires time.Time `json:"expires"`
+	Secret  string    `json:"token,omitempty"`
+}
+
+func describeToken(t access.Token, policy *access.Policy, now time.Time) shownToken {
+	shown := shownToken{Name: t.Name, ID: t.ID(), State: "valid", Issued: t.Issued, Expires: t.Expires}
+	if policy.Revoked(t.Caller()) {
+		shown.State = "revoked"
+	} else if !now.Before(t.Expires) {
+		shown.State = "expired"
+	}
+	return shown
+}
+
+func tokenName(arg string) string { return strings.TrimPrefix(trim(arg), "token:") }
+
+func (s *session) tokenCreateCommand() *cobra.Command {
+	var lifetime time.Duration
+	cmd := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a token and print it once",
+		Long: `Create a token for the identity token:NAME, and print it alone on standard output. The
+store keeps only its hash. To rotate a token, create another with the same name, then
+remove the old one by its ID.
+
+This command also drops tokens that expired over 7 days ago, or all expired ones at the limit of 1,000.`,
+		Example:           "  (umask 077; conclave access token create ci --for 720h > token)",
+		Args:              accessArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := tokenName(args[0])
+			if access.CheckSubject("token:"+name) != nil {
+				return fmt.Errorf("NAME %.80q: expected up to 253 letters, digits and -._@+, starting with a letter or digit", name)
+			}
+			if lifetime < time.Second {
+				return fmt.Errorf("--for %v: expected at least 1s, such as 720h", lifetime)
+			}
+			ctx, cancel, c, err := s.connect(cmd)
+			if err != nil {
+				return err
+			}
+			defer cancel()
+			var token shownToken
+			if _, err := updateAccess(ctx, c, "", func(d *access.Document, now time.Time) (err error) {
+				token, err = addToken(d, name, now, lifetime)
+				return err
+			}); err != nil {
+				return err
+			}
+			return s.show(token, func() error {
+				fmt.Fprintf(s.err, "Created token:%s with ID %s. It expires at %s and is shown only once.\n", name, token.ID, clockTime(token.Expires))
+				_, err := fmt.Fprintln(s.out, token.Secret)
+				return err
+			})
+		},
+	}
+	cmd.Flags().DurationVar(&lifetime, "for", 90*24*time.Hour, "lifetime of the token, by the cluster's clock")
+	return cmd
+}
+
+func addToken(d *access.Document, name string, now time.Time, lifetime time.Duration) (shownToken, error) {
+	secret, record := access.NewToken(name, now, now.Add(lifetime))
+	token := describeToken(record, new(access.Policy).With("", d), now)
+	if token.State == "revoked" {
+		return token, fmt.Errorf("a revocation of token:%s reaches into the future; choose another name, or remove it with access edit", name)
+	}
+	cutoff := now.Add(-expiredTokenRetention)
+	if len(d.Tokens) >= access.MaxTokens {
+		cutoff = now
+	}
+	d.Tokens = append(slices.DeleteFunc(d.Tokens, func(t access.Token) bool { return t.Expires.Before(cutoff) }), record)
+	token.Secret = secret
+	return token, nil
+}
+
+func (s *session) tokenListCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:               "list",
+		Short:             "List the tokens, without their secrets",
+		Example:           "  conclave access token list",
+		Args:              asUsed,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx, cancel, c, err := s.connect(cmd)
+			if err != nil {
+				return err
+			}
+			defer cancel()
+			state, err := c.Access(ctx, "", client.ReadOptions{})
+			if err != nil {
+				return err
+			}
+			policy, table := new(access.Policy).With("", &state.Document), newTable(s.out)
+			if s.output == outputText {
+				fmt.Fprintln(table, "NAME\tID\tSTATE\tISSUED\tEXPIRES") // an error stays until Flush
+			}
+			for _, record := range state.Document.Tokens {
+				t := describeToken(record, policy, state.Time)
+				if err := s.show(t, func() error {
+					_, err := fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\n", t.Name, t.ID, t.State, clockTime(t.Issued), clockTime(t.Expires))
+					return err
+				}); err != nil {
+					return err
+				}
+			}
+			return table.Flush()
+		},
+	}
+}
+
+func (s *session) tokenRemoveCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:               "remove NAME|ID",
+		Short:             "Remove all tokens with a name, or one token by its ID",
+		Example:           "  conclave access token remove ci",
+		Args:              accessArgs,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			name := tokenName(args[0])
+			if looksLikeToken.MatchString(name) {
+				return errors.New("expected a name or ID, not the token itself; whoami shows a token's ID")
+			}
+			matches := func(t access.Token) bool { return t.Name == name || t.ID() == name }
+			return s.writing(cmd, func(w writing) (uint64, error) {
+				return updateAccess(w.ctx, w.Client, "", func(d *access.Document, _ time.Time) error {
+					if !slices.ContainsFunc(d.Tokens, matches) {
+						return s.noSuchToken(name)
+					}
+					d.Tokens = slices.DeleteFunc(d.Tokens, matches)
+					return nil
+				})
+			})
+		},
+	}
+}
+
+func (s *session) noSuchToken(name string) error {
+	return fmt.Errorf("token %q %w; list the tokens with: %s access token list", name, client.ErrNotFound, s.spokenName())
+}

@@ -1,0 +1,168 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"html"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/localproxy"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	// consoleTokenLifetime is long, because the page can't renew a ServiceAccount token.
+	consoleTokenLifetime = 8 * time.Hour
+	// loginPageLifetime is how long a browser has to read the file with the token.
+	loginPageLifetime = time.Minute
+)
+
+func (s *session) consoleCommand() *cobra.Command {
+	var printOnly bool
+	var port uint16
+	cmd := &cobra.Command{
+		Use:   "console",
+		Short: "Open the web console in a browser",
+		Long: `Open the web console in the browser from BROWSER, or the default one, logged in with your
+token. The command runs a proxy on 127.0.0.1 until you interrupt it. The proxy verifies
+TLS and fails over between members. It adds no credentials.
+
+--print-url prints the address, including the token, and opens no browser. For a single
+--endpoint without --ca or --port, it prints the node's own address and exits.`,
+		Example:           "  conclave console\n  conclave console --cluster cfg -n shop --print-url",
+		Args:              asUsed,
+		ValidArgsFunction: cobra.NoFileCompletions,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if s.tls.Certificate != "" {
+				s.warnf("the console doesn't use the client certificate; log in with a token")
+			}
+			s.tls.Certificate, s.tls.Key, s.kube.tokenLifetime = "", "", consoleTokenLifetime
+			ctx, cancel, c, err := s.connect(cmd)
+			if err != nil {
+				return err
+			}
+			_, err = c.WhoAmI(ctx, "")
+			cancel()
+			if pageAsks := s.login.token == "" && errors.Is(err, client.CodeUnauthenticated); err != nil && !pageAsks {
+				return err
+			}
+			if printOnly && len(s.endpoints) == 1 && s.kube.tunnel == nil && s.tls.CA == "" && port == 0 {
+				return s.showURL(s.consoleURL(s.endpoints[0]))
+			}
+			return s.serveConsole(cmd.Context(), port, printOnly)
+		},
+	}
+	cmd.Flags().BoolVar(&printOnly, "print-url", false, "print the address instead of opening a browser")
+	cmd.Flags().Uint16Var(&port, "port", 0, "local port of the proxy (default: a free one)")
+	return cmd
+}
+
+// consoleURL puts the token in the fragment, which browsers send to no server.
+func (s *session) consoleURL(base string) string {
+	address := strings.TrimSuffix(base, "/") + "/console/"
+	if s.login.token != "" {
+		address += "#token=" + url.QueryEscape(s.login.token)
+	}
+	return address
+}
+
+func (s *session) showURL(address string) error {
+	return s.show(map[string]string{"url": address}, func() error {
+		_, err := fmt.Fprintln(s.out, address)
+		return err
+	})
+}
+
+// serveConsole runs the proxy until ctx ends.
+func (s *session) serveConsole(ctx context.Context, port uint16, printOnly bool) error {
+	transport, err := s.transport()
+	if err != nil {
+		return err
+	}
+	defer transport.CloseIdleConnections()
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: int(port)})
+	if err != nil {
+		return fmt.Errorf("%w; choose another --port", err)
+	}
+	defer listener.Close()
+	server := &http.Server{
+		Handler:           localproxy.New(listener.Addr().(*net.TCPAddr).Port, s.endpoints, transport),
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
+	}
+	defer server.Close()
+	ended, browser := make(chan error, 1), make(chan error, 1)
+	go func() { ended <- server.Serve(listener) }()
+	base := "http://" + listener.Addr().String()
+	fmt.Fprintf(s.err, "Serving the console at %s/console/ until you press Ctrl-C.\n", base)
+	if printOnly {
+		if err := s.showURL(s.consoleURL(base)); err != nil {
+			return err
+		}
+	} else {
+		page, remove, err := s.loginPage(s.consoleURL(base))
+		if err != nil {
+			return err
+		}
+		defer remove()
+		defer time.AfterFunc(loginPageLifetime, remove).Stop()
+		fmt.Fprintln(s.err, "If the browser doesn't show it, run this command with --print-url.")
+		go func() { browser <- s.browserCommand(page).Run() }()
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-ended:
+			return err
+		case err := <-browser:
+			if err != nil {
+				s.warnf("start the browser: %v; set BROWSER to use another", err)
+			}
+		}
+	}
+}
+
+// loginPage returns what the browser should open. Other users can see a process's
+// arguments, so an address with a token goes into a private file that redirects to it.
+func (s *session) loginPage(address string) (page string, remove func(), err error) {
+	if s.login.token == "" {
+		return address, func() {}, nil
+	}
+	dir, err := os.MkdirTemp("", "conclave-console-")
+	if err != nil {
+		return "", nil, err
+	}
+	page, remove = filepath.Join(dir, "login.html"), func() { _ = os.RemoveAll(dir) }
+	text := `<!doctype html><title>Conclave</title><meta http-equiv="refresh" content="0;url=` + html.EscapeString(address) + `">`
+	if err = os.WriteFile(page, []byte(text), 0o600); err != nil {
+		remove()
+	}
+	return page, remove, err
+}
+
+func (s *session) browserCommand(page string) *exec.Cmd {
+	words := []string{s.env("BROWSER")}
+	if _, err := exec.LookPath(words[0]); err != nil { // a command with arguments, not a path with spaces
+		words = strings.Fields(words[0])
+	}
+	switch {
+	case len(words) > 0:
+		return exec.Command(words[0], append(words[1:], page)...)
+	case runtime.GOOS == "darwin":
+		return exec.Command("open", page)
+	case runtime.GOOS == "windows":
+		return exec.Command("rundll32", "url.dll,FileProtocolHandler", page)
+	}
+	return exec.Command("xdg-open", page)
+}

@@ -1,0 +1,99 @@
+package kubectl
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os/exec"
+	"regexp"
+	"runtime"
+	"strings"
+	"time"
+)
+
+const (
+	// commandTimeout leaves time for a login in a browser.
+	commandTimeout = 3 * time.Minute
+	// tailBytes is how much of kubectl's messages is kept.
+	tailBytes = 4 << 10
+)
+
+// ErrForbidden means that the user lacks a Kubernetes right. The wrapping error names it.
+var ErrForbidden = errors.New("missing Kubernetes right")
+
+// Config says how to run kubectl. Empty fields take kubectl's defaults.
+type Config struct {
+	Kubeconfig, Context, Namespace string
+	// Stdin and Stderr serve the prompts of a credential plugin during Find.
+	Stdin  io.Reader
+	Stderr io.Writer
+}
+
+// run runs kubectl until it exits or ctx ends.
+func (c Config) run(ctx context.Context, stdout io.Writer, args ...string) error {
+	var flags []string
+	for _, flag := range [][2]string{{"kubeconfig", c.Kubeconfig}, {"context", c.Context}, {"namespace", c.Namespace}} {
+		if flag[1] != "" {
+			flags = append(flags, "--"+flag[0]+"="+flag[1])
+		}
+	}
+	var messages tail
+	cmd := exec.CommandContext(ctx, "kubectl", append(flags, args...)...)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, stdout, io.MultiWriter(&messages, cmp.Or(c.Stderr, io.Discard))
+	cmd.WaitDelay = time.Second // a credential plugin's browser may inherit the pipes
+
+	// Linux ties the child's life to the thread that starts it.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	tieToParent(cmd)
+	switch err := cmd.Run(); {
+	case err == nil, errors.Is(err, exec.ErrWaitDelay):
+		return nil
+	case errors.Is(err, exec.ErrNotFound):
+		return errors.New("kubectl is not in PATH; install it, or pass --endpoint")
+	case ctx.Err() != nil:
+		return fmt.Errorf("kubectl %s: %w", args[0], context.Cause(ctx))
+	default:
+		return explain(args[0], cmp.Or(strings.TrimSpace(messages.text), err.Error()))
+	}
+}
+
+func (c Config) output(ctx context.Context, args ...string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
+	defer cancel()
+	var out bytes.Buffer
+	err := c.run(ctx, &out, args...)
+	return out.Bytes(), err
+}
+
+var forbidden = regexp.MustCompile(`(?:( "[^"]+") is )?forbidden: User ("[^"]*") cannot (\w+) resource "([^"]+)".* in the namespace "([^"]+)"`)
+
+// explain turns kubectl's messages into an error.
+func explain(verb, messages string) error {
+	if m := forbidden.FindStringSubmatch(messages); m != nil {
+		return fmt.Errorf("%w: user %s needs a Role with %s on %s%s in namespace %s", ErrForbidden, m[2], m[3], m[4], m[1], m[5])
+	}
+	last := messages[strings.LastIndexByte(messages, '\n')+1:]
+	if strings.Contains(last, "(Forbidden)") {
+		return fmt.Errorf("%w: %s", ErrForbidden, last)
+	}
+	return fmt.Errorf("kubectl %s: %s", verb, last)
+}
+
+// tail keeps the end of a stream, and passes it to changed after each write.
+type tail struct {
+	text    string
+	changed func(text string)
+}
+
+func (t *tail) Write(p []byte) (int, error) {
+	t.text += string(p)
+	t.text = t.text[max(0, len(t.text)-tailBytes):]
+	if t.changed != nil {
+		t.changed(t.text)
+	}
+	return len(p), nil
+}

@@ -1,0 +1,193 @@
+package kubectl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+)
+
+const (
+	opsPort = "8402"
+	// forwardTimeout bounds the start of one kubectl port-forward.
+	forwardTimeout = 30 * time.Second
+	// nextPodDelay is how long Connect waits for one pod before it also tries the next.
+	nextPodDelay = 2 * time.Second
+	// restartDelay is the pause after a port-forward has ended.
+	restartDelay = time.Second
+)
+
+// Tunnel dials members by their in-cluster names, so TLS verifies each member. It runs
+// at most one kubectl port-forward per pod, started on demand and again after a failure.
+type Tunnel struct {
+	cluster            *Cluster
+	pods               []string
+	scheme, clientPort string
+	ctx                context.Context
+	stop               context.CancelFunc
+	running            sync.WaitGroup
+
+	mu       sync.Mutex
+	forwards map[string]*forward
+}
+
+// forward is one run of kubectl port-forward.
+type forward struct {
+	// local maps the pod's ports to loopback addresses, once listening is closed.
+	local     map[string]string
+	listening chan struct{}
+	// err and endTime are set once ended is closed.
+	err     error
+	endTime time.Time
+	ended   chan struct{}
+}
+
+// Connect returns a tunnel once a member is reachable. It lasts until ctx ends or Close.
+func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
+	t := &Tunnel{cluster: c, pods: c.pods(), scheme: "http", clientPort: "8400", forwards: map[string]*forward{}}
+	if c.TLS {
+		t.scheme, t.clientPort = "https", "8443"
+	}
+	t.ctx, t.stop = context.WithCancel(ctx)
+	type result struct {
+		at  int
+		err error
+	}
+	results := make(chan result, len(t.pods))
+	var failure error
+	for started, failed := 0, 0; failed < len(t.pods); {
+		if at := started; at < len(t.pods) {
+			f := t.forward(t.pods[at])
+			t.running.Go(func() { results <- result{at, f.await(t.ctx)} })
+			started++
+		}
+		select {
+		case <-time.After(nextPodDelay):
+		case r := <-results:
+			if r.err == nil {
+				t.pods = slices.Concat(t.pods[r.at:], t.pods[:r.at])
+				return t, nil
+			}
+			failure, failed = cmp.Or(failure, r.err), failed+1
+		}
+	}
+	t.Close()
+	return nil, fmt.Errorf("reach the pods of RaftCluster %s/%s: %w", c.Namespace, c.Name, failure)
+}
+
+// Close ends all port-forwards and waits for them.
+func (t *Tunnel) Close() {
+	t.mu.Lock()
+	t.stop()
+	t.mu.Unlock()
+	t.running.Wait()
+}
+
+// Endpoints returns the URLs of the client ports, starting with a reachable one.
+func (t *Tunnel) Endpoints() []string { return t.urls(t.clientPort) }
+
+// Ops returns the URLs of the operations ports.
+func (t *Tunnel) Ops() []string { return t.urls(opsPort) }
+
+func (t *Tunnel) urls(port string) (urls []string) {
+	for _, pod := range t.pods {
+		urls = append(urls, fmt.Sprintf("%s://%s.%s-peers.%s.svc:%s", t.scheme, pod, t.cluster.Name, t.cluster.Namespace, port))
+	}
+	return urls
+}
+
+// DialContext connects to the host and port of one of Endpoints or Ops.
+func (t *Tunnel) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
+	if !slices.Contains(append(t.Endpoints(), t.Ops()...), t.scheme+"://"+address) {
+		return nil, fmt.Errorf("%s is not a member of RaftCluster %s", address, t.cluster.Name)
+	}
+	pod, _, _ := strings.Cut(address, ".")
+	_, port, _ := strings.Cut(address, ":")
+	f := t.forward(pod)
+	if err := f.await(ctx); err != nil {
+		return nil, &net.OpError{Op: "dial", Net: network, Err: err}
+	}
+	return new(net.Dialer).DialContext(ctx, network, f.local[port])
+}
+
+// forward returns the pod's port-forward, and starts one if needed.
+func (t *Tunnel) forward(pod string) *forward {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if f := t.forwards[pod]; f != nil && (!closed(f.ended) || time.Since(f.endTime) < restartDelay) {
+		return f
+	}
+	f := &forward{local: map[string]string{}, listening: make(chan struct{}), ended: make(chan struct{})}
+	if f.err = t.ctx.Err(); f.err != nil {
+		close(f.ended)
+		return f
+	}
+	t.forwards[pod] = f
+	t.running.Go(func() {
+		f.err = cmp.Or(t.run(pod, f), errors.New("kubectl port-forward has ended"))
+		f.endTime = time.Now()
+		close(f.ended)
+	})
+	return f
+}
+
+var (
+	forwarding = regexp.MustCompile(`Forwarding from (127\.0\.0\.1:\d+) -> (\d+)\r?\n`)
+	// Some versions of kubectl keep listening after the pod or its node is gone.
+	podGone = regexp.MustCompile(`error creating \w+ stream|failed to find sandbox|network namespace for sandbox`)
+)
+
+func (t *Tunnel) run(pod string, f *forward) error {
+	ctx, stop := context.WithCancelCause(t.ctx)
+	defer stop(nil)
+	slow := time.AfterFunc(forwardTimeout, func() { stop(fmt.Errorf("no connection to pod %s within %v", pod, forwardTimeout)) })
+	defer slow.Stop()
+	config := t.cluster.config
+	config.Stderr = &tail{changed: func(text string) {
+		if podGone.MatchString(text) {
+			stop(fmt.Errorf("lost the connection to pod %s", pod))
+		}
+	}}
+	stdout := &tail{changed: func(text string) {
+		if closed(f.listening) {
+			return
+		}
+		for _, match := range forwarding.FindAllStringSubmatch(text, -1) {
+			f.local[match[2]] = match[1]
+		}
+		if f.local[t.clientPort] != "" && f.local[opsPort] != "" {
+			slow.Stop()
+			close(f.listening)
+		}
+	}}
+	return config.run(ctx, stdout, "port-forward", "--address=127.0.0.1", "pod/"+pod, ":"+t.clientPort, ":"+opsPort)
+}
+
+// await returns nil once kubectl listens, unless it has ended since.
+func (f *forward) await(ctx context.Context) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-f.listening:
+	case <-f.ended:
+	}
+	if closed(f.ended) {
+		return f.err
+	}
+	return nil
+}
+
+func closed(c <-chan struct{}) bool {
+	select {
+	case <-c:
+		return true
+	default:
+		return false
+	}
+}

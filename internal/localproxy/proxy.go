@@ -1,0 +1,108 @@
+package localproxy
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"log"
+	"net/http"
+	"net/http/httptrace"
+	"net/http/httputil"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	// bodyBytesMax exceeds every request that a node accepts.
+	bodyBytesMax = 32 << 20
+	// readPatience is how long a member may take to begin the reply to a read.
+	readPatience = 15 * time.Second
+	// A member counts as failed if the browser gave up on it after slowReply.
+	slowReply = 2 * time.Second
+)
+
+// New returns the handler for a listener on 127.0.0.1:port. endpoints are one or more
+// URLs of scheme, host and port. The transport must have no client certificate.
+func New(port int, endpoints []string, transport http.RoundTripper) http.Handler {
+	proxy := &httputil.ReverseProxy{
+		Rewrite:       func(r *httputil.ProxyRequest) { r.Out.Header.Del("Cookie") }, // of other servers on loopback
+		Transport:     &failover{endpoints: endpoints, transport: transport},
+		FlushInterval: -1,
+		ErrorLog:      log.New(io.Discard, "", 0), // the page reports a broken stream
+		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
+			status := http.StatusBadGateway
+			if errors.As(err, new(*http.MaxBytesError)) {
+				status = http.StatusRequestEntityTooLarge
+			}
+			http.Error(w, "conclave console: "+err.Error(), status)
+		},
+	}
+	suffix := ":" + strconv.Itoa(port)
+	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if host := strings.TrimSuffix(r.Host, suffix); host != "127.0.0.1" && host != "localhost" {
+			http.Error(w, "Unknown host. Open http://127.0.0.1"+suffix+"/console/", http.StatusMisdirectedRequest)
+			return
+		}
+		proxy.ServeHTTP(w, r)
+	}), bodyBytesMax)
+}
+
+// failover sends each request to the member that answered last, then to the others.
+type failover struct {
+	endpoints []string
+	transport http.RoundTripper
+	preferred atomic.Int64
+}
+
+// RoundTrip implements http.RoundTripper.
+func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
+	var body []byte
+	if r.Body != nil {
+		defer r.Body.Close()
+		if body, err = io.ReadAll(r.Body); err != nil {
+			return nil, err
+		}
+	}
+	count := int64(len(f.endpoints))
+	for at, left := f.preferred.Load(), count-1; ; at, left = (at+1)%count, left-1 {
+		began := time.Now()
+		response, repeatable, err := f.send(r, f.endpoints[at], body)
+		abandoned := r.Context().Err() != nil
+		if err == nil && response.StatusCode != http.StatusServiceUnavailable || abandoned && time.Since(began) < slowReply {
+			return response, err
+		}
+		f.preferred.CompareAndSwap(at, (at+1)%count)
+		if left == 0 || abandoned || !repeatable {
+			return response, err
+		}
+		if err == nil {
+			response.Body.Close()
+		}
+	}
+}
+
+// send asks one member, and reports whether another may be asked too.
+func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.Response, repeatable bool, _ error) {
+	ctx, cancel := context.WithCancel(r.Context())
+	context.AfterFunc(r.Context(), cancel) // the reply's body outlives this call
+	reads := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if reads && !r.URL.Query().Has("wait") {
+		defer time.AfterFunc(readPatience, cancel).Stop()
+	}
+	var connected atomic.Bool
+	out := r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { connected.Store(true) }}))
+	endpoint = strings.TrimSuffix(endpoint, "/")
+	out.URL.Scheme, out.URL.Host, _ = strings.Cut(endpoint, "://")
+	out.Host = out.URL.Host
+	if r.Header.Get("Origin") == "http://"+r.Host {
+		out.Header.Set("Origin", endpoint)
+	}
+	if r.Body != nil {
+		out.Body = io.NopCloser(bytes.NewReader(body))
+	}
+	response, err := f.transport.RoundTrip(out)
+	return response, reads || !connected.Load(), err
+}

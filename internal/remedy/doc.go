@@ -1,0 +1,8 @@
+// Package remedy holds the advice that ends the error details of the client API.
+//
+// It promises one text for each error code.
+//
+// It never imports another package.
+//
+// internal/httpapi appends the text. cmd/conclave replaces it with advice about its own flags.
+package remedy

@@ -2,7 +2,7 @@
 # dist.sh PART... writes parts of a release into the directory DIST. `make dist`
 # runs all of them.
 #
-#   archives   node and conclave for each of PLATFORMS; conclave alone for Windows
+#   archives   node, conclave and kubectl-conclave for each of PLATFORMS; no node for Windows
 #   chart      the packaged chart, with IMAGE as its default image; needs HELM
 #   image      the image of the programs in bin; needs Linux and buildah
 #   checksums  SHA256SUMS of everything in DIST
@@ -23,6 +23,8 @@ archives() {
 			GOOS=$os GOARCH=$arch go build -trimpath -ldflags "-s -w -X main.version=$VERSION" -o "$work/$program$suffix" "./cmd/$program"
 			set -- "$@" "--add-file=$work/$program$suffix"
 		done
+		cp "$work/conclave$suffix" "$work/kubectl-conclave$suffix"
+		set -- "$@" "--add-file=$work/kubectl-conclave$suffix"
 		# git writes both formats, with the commit's time and without local owners.
 		name=conclave-$VERSION-$os-$arch
 		git -c tar.umask=022 archive --prefix="$name/" "$@" --output "$DIST/$name.$format" HEAD \

@@ -36,7 +36,7 @@ type auditLog struct {
 	refusals  map[refusal]bool
 	// others are the other namespaces with refusals.
 	others map[string]bool
-	// lines counts audit lines, and lost those that were damaged or dropped.
+	// lines counts audit lines, and lost those that were damaged.
 	lines, lost int
 }
 
@@ -93,7 +93,6 @@ func (l *auditLog) add(line []byte) {
 		Who, Namespace, Key, Decision, Cause string
 		Prefix                               *string
 		Right                                access.Right
-		Dropped                              int
 	}
 	if json.Unmarshal(line[start:], &e) != nil {
 		l.lost++
@@ -102,7 +101,7 @@ func (l *auditLog) add(line []byte) {
 	if !e.Audit {
 		return
 	}
-	l.lines, l.lost = l.lines+1, l.lost+e.Dropped
+	l.lines++
 	need := access.Need{Right: e.Right, Namespace: e.Namespace, Name: e.Key}
 	if e.Key == "" && e.Prefix != nil {
 		need.Name, need.Prefix = *e.Prefix, true

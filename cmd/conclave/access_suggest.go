@@ -23,7 +23,8 @@ func (s *session) suggestCommand() *cobra.Command {
 		Short: "Propose rules from the audit log of mode report",
 		Long: `Read the logs of all members from files or standard input. Print the namespace's rules,
 plus rules for exactly the keys and prefixes that mode report has logged. Nothing is stored.
-Review the result: the log shows what callers did, not what they should do.
+Review the result: the log shows what callers did, not what they should do. It is
+incomplete if conclave_audit_dropped_total has risen.
 
 These get a warning and no rule: anonymous callers, invalid credentials, requests that
 were refused, and rights on the whole store.`,
@@ -67,7 +68,7 @@ func (s *session) readAudit(namespace string, files []string) (*auditLog, error)
 		return nil, errors.New("the input has no audit lines; set mode report, then pass the members' standard output (kubectl logs --tail=-1)")
 	}
 	if log.lost > 0 {
-		s.warnf("rules may be missing, because audit lines were damaged or dropped: %d", log.lost)
+		s.warnf("rules may be missing, because audit lines were damaged: %d", log.lost)
 	}
 	if others := slices.Sorted(maps.Keys(log.others)); len(others) > 0 {
 		s.warnf("the log also has refusals in other namespaces: %.63q", others[:min(len(others), skippedShownMax)])

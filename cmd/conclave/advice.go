@@ -11,6 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/internal/backup/repository"
 	"github.com/conclave-dev/conclave/internal/kubectl"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -37,7 +39,9 @@ func exitStatus(err error) int {
 	switch {
 	case errors.Is(err, errStrict):
 		return exitUsage
-	case errors.As(err, &differ), errors.As(err, &problem) && problem.Code == "damaged":
+	case errors.Is(err, repository.ErrNotFound):
+		return exitNotFound
+	case errors.Is(err, backup.ErrDamaged), errors.As(err, &differ), errors.As(err, &problem) && problem.Code == "damaged":
 		return exitDamaged
 	case errors.As(err, &unknown), problem != nil && problem.Outcome == admin.OutcomeUnknown:
 		return exitUnknown

@@ -1,0 +1,36 @@
+// Fetches the tour's recordings. The node runs Raft; the page only draws the result.
+
+/**
+ * @typedef {{index: number, term: number, command?: string, saved?: boolean, committed?: boolean}} Entry
+ * @typedef {{name: string, role: string, term: number, vote?: string, value?: string, side: number,
+ *   slowDisk?: boolean, timeoutMillis: number, leftMillis: number, log: Entry[]}} Member
+ * @typedef {{id: number, from: string, to: string, kind: string, label: string, lost?: boolean}} Message
+ * @typedef {{name: string, command: string, state: string}} Client
+ * @typedef {{text: string, millis: number, members: Member[], actors?: string[], messages?: Message[],
+ *   clients?: Client[], quietHeartbeats?: boolean}} Moment
+ * @typedef {{summary?: string, start: number, moments: Moment[]}} Scene
+ * @typedef {{chapters: {part: string, title: string}[], playground: boolean, maxActions: number}} Contents
+ */
+
+const TIMEOUT_MILLIS = 30_000;
+
+/** @param {string} path */
+async function get(path) {
+  const reply = await fetch(`tour-api/${path}`, { signal: AbortSignal.timeout(TIMEOUT_MILLIS) }).catch(() => {
+    throw new Error("The node doesn't answer. Check that it is running, then try again.");
+  });
+  if (!reply.ok) throw new Error(await reply.text());
+  return reply.json();
+}
+
+/** @returns {Promise<Contents>} */
+export const getContents = () => get('scenes');
+
+/** @param {number} number @returns {Promise<Scene>} */
+export const getScene = (number) => get(`scenes/${number}`);
+
+/**
+ * Returns the last moment of the actions in `past`, followed by the moments of those in `next`.
+ * @param {string[]} past @param {string[]} next @returns {Promise<Scene>}
+ */
+export const getPlay = (past, next) => get(`play?seen=${past.length}&${new URLSearchParams([...past, ...next].map((action) => ['do', action]))}`);

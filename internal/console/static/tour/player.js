@@ -1,0 +1,117 @@
+// Plays a list of moments: the picture, its sentence and the controls.
+import { fill, h, svg } from '../lib/dom.js';
+import { legend, logTable } from './logs.js';
+import { createStage, drawStage } from './stage.js';
+
+/** @import {Moment} from './data.js' */
+
+const MOVE_MILLIS = 1000, READ_MILLIS_PER_CHARACTER = 25;
+const ICONS = { Back: 'M10 3 5 8l5 5', Step: 'm6 3 5 5-5 5', Play: 'M4.5 3v10l8-5z', Pause: 'M5.5 3v10m5-10v10', Replay: 'M3 8a5 5 0 1 0 2-4L3 6m0-3.5V6h3.5' };
+const lessMotion = matchMedia('(prefers-reduced-motion: reduce)');
+
+/** @param {keyof typeof ICONS} name */
+const label = (name) => [svg('svg', { class: 'icon', viewBox: '0 0 16 16', 'aria-hidden': 'true' }, svg('path', { d: ICONS[name] })), name];
+
+export class Player {
+  /** @type {Moment[]} */
+  #moments = [];
+  /** @type {Moment | undefined} */
+  #drawn;
+  #index = 0;
+  #start = 0;
+  #playing = false;
+  #frame = 0;
+
+  #stage = createStage();
+  #logs = h('div');
+  #clock = h('p', { class: 'tour-clock muted small' });
+  #sentence = h('p', { class: 'tour-sentence', 'aria-live': 'polite' });
+  #count = h('span', { class: 'tour-count muted small' });
+  #back = h('button', { title: 'Left arrow', onclick: () => this.step(-1) }, label('Back'));
+  #forward = h('button', { title: 'Right arrow', onclick: () => this.step(1) }, label('Step').reverse());
+  #toggle = h('button', { class: 'primary tour-toggle', title: 'Space', onclick: () => this.toggle() });
+  #slider = h('input', { type: 'range', min: 0, 'aria-label': 'Moment', oninput: (event) => this.step(event.target.valueAsNumber - this.#index) });
+  #speed = h('select', { 'aria-label': 'Speed' }, [.5, 1, 2, 4].map((value) => h('option', { value, selected: value === 1 }, `${value}×`)));
+
+  element = h('section', { class: 'card tour-player', 'aria-label': 'Player' },
+    this.#stage, this.#sentence,
+    h('div', { class: 'row tour-controls' }, this.#back, this.#toggle, this.#forward, this.#slider, this.#count, this.#speed),
+    h('div', { class: 'tour-side' }, this.#clock, this.#logs, legend()));
+
+  /** Shows moments[start], and plays unless the visitor prefers less motion. @param {Moment[]} moments @param {number} start */
+  load(moments, start) {
+    this.#moments = moments;
+    this.#start = start;
+    this.#playing = !lessMotion.matches;
+    this.#go(start, false);
+  }
+
+  /** Appends moments and plays them. With less motion, it shows their result. @param {Moment[]} moments */
+  append(moments) {
+    const first = this.#moments.length;
+    this.#moments = [...this.#moments, ...moments];
+    this.#playing = !lessMotion.matches;
+    this.#go(this.#playing ? first : this.#last, true);
+  }
+
+  /** Pauses and moves by a number of moments. @param {number} distance */
+  step(distance) {
+    this.#playing = false;
+    this.#go(this.#index + distance, distance === 1 && this.#index < this.#last);
+  }
+
+  toggle() {
+    if (this.#playing) return this.step(0);
+    this.#playing = true;
+    if (this.#index === this.#last) this.#go(this.#start, false);
+    else this.#go(this.#index + 1, true);
+  }
+
+  stop() {
+    cancelAnimationFrame(this.#frame);
+  }
+
+  get #last() {
+    return this.#moments.length - 1;
+  }
+
+  /** @param {number} index @param {boolean} animate */
+  #go(index, animate) {
+    this.stop();
+    this.#index = Math.min(Math.max(index, 0), this.#last);
+    this.#playing &&= this.#index < this.#last;
+    this.#updateControls();
+    const moving = animate && !lessMotion.matches;
+    const duration = MOVE_MILLIS + READ_MILLIS_PER_CHARACTER * this.#moments[this.#index].text.length;
+    const began = performance.now();
+    let progress = 0;
+    const frame = () => {
+      const elapsed = (performance.now() - began) * Number(this.#speed.value);
+      if (progress < 1) this.#draw(progress = moving ? Math.min(elapsed / MOVE_MILLIS, 1) : 1);
+      if (this.#playing && elapsed >= duration) this.#go(this.#index + 1, true);
+      else if (this.#playing || progress < 1) this.#frame = requestAnimationFrame(frame);
+    };
+    frame();
+  }
+
+  /** @param {number} progress */
+  #draw(progress) {
+    const moment = drawStage(this.#stage, this.#moments, this.#index, progress);
+    if (moment === this.#drawn) return;
+    this.#drawn = moment;
+    fill(this.#logs, logTable(moment));
+    fill(this.#clock, h('strong', {}, `${moment.millis.toLocaleString('en')} ms`), ' simulated', moment.quietHeartbeats && ' · heartbeats not drawn');
+  }
+
+  #updateControls() {
+    const ended = this.#index === this.#last;
+    fill(this.#sentence, this.#moments[this.#index].text);
+    fill(this.#count, `${this.#index + 1} / ${this.#last + 1}`);
+    fill(this.#toggle, label(this.#playing ? 'Pause' : ended ? 'Replay' : 'Play'));
+    this.element.toggleAttribute('data-ended', ended);
+    this.#toggle.classList.toggle('primary', !ended);
+    this.#back.setAttribute('aria-disabled', String(this.#index === 0));
+    this.#forward.setAttribute('aria-disabled', String(ended));
+    Object.assign(this.#slider, { max: this.#last, value: this.#index });
+  }
+}

@@ -1,0 +1,114 @@
+// The tour in a real browser, against real nodes.
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { checkAccessible, launch, open } from './harness/browser.js';
+import { startCluster, startDev, until } from './harness/cluster.js';
+
+const browser = await launch();
+const dev = await startDev();
+after(() => Promise.all([browser.close(), dev.stop()]));
+
+const api = async (path) => (await dev.request('GET', `/console/tour-api/${path}`)).json();
+const button = (page, name) => page.getByRole('button', { name, exact: true });
+const heading = (page, name) => page.getByRole('heading', { name, level: 1, exact: true }).waitFor();
+const sentence = (page) => page.locator('.tour-sentence').textContent();
+
+/** Runs in the page. Steps through a scene and reads each picture. */
+function readMoments() {
+  const all = (selector, root = document) => [...root.querySelectorAll(selector)];
+  const slider = document.querySelector('[type=range]');
+  return Array.from({ length: Number(slider.max) + 1 }, (_, index) => {
+    slider.value = index;
+    slider.dispatchEvent(new Event('input'));
+    return {
+      text: document.querySelector('.tour-sentence').textContent,
+      borders: all('.tour-body').map((body) => getComputedStyle(body)).map(({ stroke, strokeDasharray }) => {
+        if (stroke === 'rgba(0, 0, 0, 0)') return 'none';
+        return strokeDasharray === 'none' ? 'solid' : 'dashed';
+      }),
+      timeouts: all('.tour-timeout').map((ring) => parseFloat(ring.getAttribute('stroke-dasharray')).toFixed(4)),
+      messages: all('.tour-message').map((message) => [message.textContent, message.dataset.kind === 'lost']),
+      logs: all('.tour-logs tbody tr').map((row) => all('[data-state]', row).map((entry) => [entry.firstChild.textContent, entry.dataset.state])),
+      split: all('.tour-wall').length > 0,
+      clients: all('.tour-client').length,
+    };
+  });
+}
+
+test('the tour draws every moment of all 25 scenes as the node recorded it', async (t) => {
+  const { chapters } = await api('scenes');
+  assert.equal(chapters.length, 25);
+  const page = await open(t, browser, `${dev.url}/console/#/tour`);
+  for (const [i, { title }] of chapters.entries()) {
+    await heading(page, title);
+    assert.ok(page.url().endsWith(`#/tour/${i + 1}`));
+    const { moments } = await api(`scenes/${i + 1}`);
+    assert.deepEqual(await page.evaluate(readMoments), moments.map(({ text, members, messages = [], clients = [] }) => ({
+      text,
+      borders: members.map(({ role }) => ({ Leader: 'solid', Candidate: 'dashed', PreCandidate: 'dashed' })[role] ?? 'none'),
+      timeouts: members.filter((m) => m.timeoutMillis).map((m) => (m.leftMillis / m.timeoutMillis).toFixed(4)),
+      messages: messages.map(({ label, lost }) => [label, Boolean(lost)]),
+      logs: members.map(({ log }) => log.map((entry) => [entry.command ?? 'no-op', entry.committed ? 'committed' : 'uncommitted'])),
+      split: members.some(({ side }) => side),
+      clients: clients.length,
+    })), title);
+    await page.keyboard.press('Shift+ArrowRight');
+  }
+});
+
+test('a link opens a scene, which waits under reduced motion and follows the keyboard', async (t) => {
+  const page = await open(t, browser, `${dev.url}/console/#/tour/25`);
+  await button(page, 'Play').waitFor();
+  const first = await sentence(page);
+  await checkAccessible(page);
+  await page.keyboard.press('ArrowRight');
+  assert.equal(await sentence(page), 'The network heals.');
+  await page.keyboard.press('ArrowLeft');
+  assert.equal(await sentence(page), first);
+  await page.keyboard.press('Space');
+  await button(page, 'Pause').press('Enter');
+  await button(page, 'Play').waitFor();
+  await page.getByRole('link', { name: 'A split vote' }).press('Enter');
+  await heading(page, 'A split vote');
+});
+
+test('a scene plays to its end by itself', async (t) => {
+  const page = await open(t, browser, `${dev.url}/console/#/tour/4`, { reducedMotion: 'no-preference' });
+  await page.getByLabel('Speed').selectOption('4');
+  await button(page, 'Replay').waitFor();
+  assert.equal(await sentence(page), 'A sends entry 3 (SET 5) to B and C.');
+});
+
+test('under node dev, a visitor cuts, writes, heals, crashes, slows and restarts', async (t) => {
+  const page = await open(t, browser, `${dev.url}/console/#/tour/26`);
+  const act = async (member, action, values) => {
+    await page.getByRole('radio', { name: member }).check();
+    await button(page, action).click();
+    await until(`${action} ${member} gives ${values}`, async () => await button(page, 'Start over').isEnabled()
+      && (await page.locator('.tour-value').allTextContents()).join('') === values);
+  };
+  await act('A', 'Write', '11111');
+  await act('A', 'Cut off', '11111');
+  await act('B', 'Write', '12222');
+  await act('A', 'Heal', '22222');
+  await act('A', 'Crash', '–2222');
+  await act('E', 'Slow disk', '–2222');
+  await page.getByText('· slow disk').waitFor();
+  await checkAccessible(page);
+  await act('A', 'Restart', '22222');
+  await act('A', 'Start over', '–––––');
+});
+
+test('any other node serves the scenes only, and the tour says when it is gone', async (t) => {
+  const cluster = await startCluster();
+  t.after(() => cluster.stop());
+  assert.equal((await fetch(`${cluster.url}/console/tour-api/play`)).status, 404);
+  const page = await open(t, browser, `${cluster.url}/console/#/tour/26`, { failedRequests: /ERR_/ });
+  await page.getByText('The playground runs on your own computer only').waitFor();
+  await cluster.members[0].kill();
+  await button(page, 'Previous').click();
+  await page.locator('.tour').getByText("The node doesn't answer").waitFor();
+  await cluster.members[0].start();
+  await button(page, 'Try again').click();
+  await button(page, 'Play').waitFor();
+});

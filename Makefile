@@ -28,9 +28,11 @@ help: ## print this list
 	@awk -F ':.*## ' '/^[a-z0-9.-]+:.*## / { printf "  make %-15s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build run image
-build: bin/node bin/operator bin/conclave ## build the three programs into bin/
+build: bin/node bin/operator bin/conclave bin/kubectl-conclave ## build the three programs into bin/
 bin/node bin/operator bin/conclave: bin/%: FORCE
 	go build -ldflags '-s -w -X main.version=$(VERSION)' -o $@ ./cmd/$*
+bin/kubectl-conclave: bin/conclave
+	ln -sf conclave $@
 run: bin/node ## a cluster of three nodes on this machine, in the foreground, data in data/
 	bin/node dev --dir data
 image: build ## the container image of the three programs, as an archive: bin/conclave.tar

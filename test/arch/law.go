@@ -78,7 +78,8 @@ var dataPlane = Law{
 		Never: []Ban{{slices.Concat(project, network), "nodes and clients share it, and a decision depends only on the documents"}},
 	},
 	"internal/identity": {
-		May:   slices.Concat([]string{"std", "./pkg/access", "./internal/admin", "./internal/pki", "github.com/go-jose/go-jose/v4/..."}, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/access", "./internal/admin", "./internal/pki", "github.com/go-jose/go-jose/v4/...",
+			"./internal/tokenfile"}, goroutines),
 		Never: []Ban{{kubernetes, notKube}},
 	},
 	"internal/audit": {
@@ -112,7 +113,7 @@ var dataPlane = Law{
 	},
 	"internal/httpapi": {
 		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/...", "./internal/identity", "./internal/audit",
-			"github.com/go-json-experiment/json/..."}, goroutines),
+			"github.com/go-json-experiment/json/...", "./internal/remedy"}, goroutines),
 		Never: []Ban{
 			{consensus, "a handler asks the store, which asks consensus"},
 			{badger, oneStorage},
@@ -120,7 +121,7 @@ var dataPlane = Law{
 		},
 	},
 	"internal/opsapi": {
-		May:   slices.Concat([]string{"std", "./internal/admin", "./internal/pki"}, prometheus, goroutines),
+		May:   slices.Concat([]string{"std", "./internal/admin", "./internal/pki", "./internal/tokenfile"}, prometheus, goroutines),
 		Never: []Ban{{badger, oneStorage}, {kubernetes, notKube}},
 	},
 	"internal/pki": {
@@ -139,15 +140,33 @@ var dataPlane = Law{
 		May:   []string{"fmt", "strings"},
 		Never: []Ban{{project, "nodes and the operator compute sizes alike, and share no other code for it"}},
 	},
+	"internal/backup": {
+		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip"},
+		Never: []Ban{{slices.Concat(consensus, network), "it is a file format that nodes and the command line share"}},
+	},
+	"internal/tokenfile": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "both ports read token files alike"}},
+	},
+	"internal/raftscript": {
+		May:   []string{"std", "./pkg/raft"},
+		Never: []Ban{{[]string{"testing", "net/..."}, "the node links it for the tour, and it simulates its network"}},
+	},
+	"internal/tour": {
+		May:   []string{"std", "./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
+		Never: []Ban{{slices.Concat(ownConfig, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"}},
+	},
 	"internal/node": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/raft/transport",
 			"./pkg/raft/replica", "./pkg/config", "./internal/admin", "./internal/discovery", "./internal/httpapi",
 			"./internal/httpserver", "./internal/opsapi", "./internal/pki", "./internal/sizing", "./internal/memory",
-			"./pkg/access", "./internal/identity", "./internal/audit", "./internal/console", "./internal/tour"}, prometheus, goroutines),
+			"./pkg/access", "./internal/identity", "./internal/audit", "./internal/console", "./internal/tour",
+			"./internal/backup"}, prometheus, goroutines),
 		Never: []Ban{{kubernetes, notKube}},
 	},
 	"cmd/node": {
-		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/memory", "./internal/sizing", "./internal/textfile"},
+		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/memory", "./internal/sizing", "./internal/textfile",
+			"./internal/backup"},
 			commands, yaml, goroutines), // dev runs three nodes
 		Never: []Ban{{kubernetes, notKube}},
 	},
@@ -172,9 +191,26 @@ var clientSide = Law{
 		May:   []string{"std", "./pkg/access"},
 		Never: []Ban{{slices.Concat(consensus, ownConfig, []string{"./internal/..."}), remoteOnly}},
 	},
+	"internal/backup/repository": {
+		May:   []string{"std", "./internal/backup", "github.com/minio/minio-go/v7/...", "golang.org/x/crypto/x509roots/..."},
+		Never: []Ban{{consensus, remoteOnly}},
+	},
+	"internal/kubectl": {
+		May:   []string{"std"},
+		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}},
+	},
+	"internal/localproxy": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "it forwards requests and holds no credential"}},
+	},
+	"internal/remedy": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "nodes and the command line share these texts"}},
+	},
 	"cmd/conclave": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./pkg/client", "./internal/textfile", "./internal/sizing", "./internal/admin",
-			"./internal/exchange", "./pkg/access"}, yaml, commands),
+			"./internal/exchange", "./pkg/access",
+			"./internal/backup/...", "./internal/kubectl", "./internal/localproxy", "./internal/remedy", "./pkg/config", "golang.org/x/term"}, yaml, commands),
 		Never: []Ban{{consensus, remoteOnly}, {badger, remoteOnly}},
 	},
 }
@@ -230,7 +266,7 @@ var controlPlane = Law{
 var proof = Law{
 	"pkg/raft/rafttest": {
 		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/wire",
-			"github.com/cockroachdb/datadriven"}, goroutines),
+			"github.com/cockroachdb/datadriven", "./internal/raftscript"}, goroutines),
 		Never: []Ban{{network, oneTransport}, {badger, oneStorage}, {ownConfig, notTheStore}},
 	},
 	"internal/controller/fixture": {
@@ -265,6 +301,14 @@ var proof = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "the release is built from its own source"}},
 	},
+	"test/s3": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "it only builds and starts an S3 server"}},
+	},
+	"internal/identity/identitytest": {
+		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},
+		Never: []Ban{{[]string{"./internal/identity"}, "the tests of that package import it"}},
+	},
 	"test/dist": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it runs the programs as users get them"}},
@@ -275,7 +319,7 @@ var proof = Law{
 	},
 }
 
-// ThisReach is what three packages must not reach at any distance. The standard
+// ThisReach is what these packages must not reach at any distance. The standard
 // library's fmt itself needs sync, time and os, so those are left to the direct
 // imports.
 var ThisReach = []Reach{
@@ -284,7 +328,8 @@ var ThisReach = []Reach{
 		{project, "the algorithm stands alone; the others import it"},
 		{slices.Concat(network, []string{"context", "log/..."}), "the algorithm does no IO and waits for nothing"},
 	}},
-	{"cmd/node", []Ban{{kubernetes, notKube}}},
+	{"cmd/node", []Ban{{kubernetes, notKube}, {[]string{"github.com/minio/..."}, "members never hold a bucket's keys"}}},
+	{"cmd/conclave", []Ban{{badger, remoteOnly}, {consensus, remoteOnly}}},
 	{"cmd/operator", []Ban{{badger, remoteOnly}, {consensus, remoteOnly}}},
 }
 

@@ -42,10 +42,7 @@ func probes() (list []probe) {
 			case o.method == "PATCH":
 				q.header, q.body = []string{"Content-Type: application/merge-patch+json", `If-Match: "1"`}, "{}"
 			}
-			if strings.HasPrefix(o.Path, "/v1/access") {
-				return as(adminToken, q)
-			}
-			return q
+			return as(adminToken, q)
 		}
 		with := func(header string) request {
 			q := path("pay", "a")

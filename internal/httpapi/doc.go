@@ -4,7 +4,7 @@
 //
 // What it promises
 //   - A path is percent-decoded once, by net/http, and what was checked is what
-//     is carried out. Nothing is cleaned up and nothing redirected: "//" and ".."
+//     is carried out. No API path is cleaned up or redirected: "//" and ".."
 //     in a key are refused. "%2F" is a slash like any other.
 //   - What isn't offered is refused with 400 and named: an unknown query
 //     parameter, a consistency level, or a header that would change the meaning

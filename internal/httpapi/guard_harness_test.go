@@ -73,7 +73,10 @@ func (a *api) setAccess(namespace string, d access.Document) {
 // unseen commits one write that the member sees only after its next barrier or proposal.
 func (a *api) unseen(write func()) {
 	a.fake.set(func(f *fakeReplicator) { f.behind = true })
-	write()
+	before := a.store.Revision()
+	if write(); a.store.Revision() != before {
+		a.t.Fatal("the member saw the write")
+	}
 	a.fake.set(func(f *fakeReplicator) { f.behind = false })
 }
 

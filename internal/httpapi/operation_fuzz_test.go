@@ -45,7 +45,7 @@ func (o operation) aim(namespace, name string) string {
 // leaves nothing behind.
 func FuzzOperation(f *testing.F) {
 	operations := allOperations()
-	for _, d := range slices.Concat(successes(), refusals(), schemaAnswers(), settingsAnswers(), watchRefusals()) {
+	for _, d := range slices.Concat(successes(), refusals(), schemaAnswers(), settingsAnswers(), watchRefusals(), accessAnswers()) {
 		where, err := url.Parse(d.target)
 		if err != nil {
 			continue

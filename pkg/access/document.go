@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 )
 
@@ -97,10 +98,24 @@ func Parse(namespace string, data []byte) (*Document, error) {
 	if _, err := decoder.Token(); d == nil || !errors.Is(err, io.EOF) {
 		return nil, errors.New(`expected one JSON object, such as {"rules": []}`)
 	}
-	if err := d.Check(namespace); err != nil {
+	if err := cmp.Or(checkNullKeys(data), d.Check(namespace)); err != nil {
 		return nil, err
 	}
 	return d, nil
+}
+
+// checkNullKeys refuses null among a rule's keys. It decodes as "", which covers all keys.
+func checkNullKeys(data []byte) error {
+	var d struct{ Rules []struct{ Keys []*string } }
+	if err := json.Unmarshal(data, &d); err != nil {
+		return decodeError(data, err)
+	}
+	for i, rule := range d.Rules {
+		if at := slices.Index(rule.Keys, nil); at >= 0 {
+			return fmt.Errorf(`rules[%d]: keys[%d] is null or blank; remove it, or write "" for all keys`, i, at)
+		}
+	}
+	return nil
 }
 
 func decodeError(data []byte, err error) error {

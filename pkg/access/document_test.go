@@ -19,6 +19,7 @@ func TestParseNamesTheFault(t *testing.T) {
 		{"{\n\n,}", "line 3"},
 		{`{"deny":[]}`, `unknown field "deny"`},
 		{`{"rules":[{"who":"x"}]}`, "rules.who can't be a JSON string"},
+		{`{"rules":[{"who":["user:u"],"may":["read"],"keys":["a",null]}]}`, "rules[0]: keys[1] is null"},
 		{`{"mode":"on"}`, "use open, report or enforced"},
 		{`{"rules":[{}]}`, "rules[0]: who, may and keys"},
 		{ruleJSON("system:serviceaccount:a:b", "read", ""), "use serviceaccount:NAMESPACE/NAME"},

@@ -1,12 +1,12 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"regexp"
+	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -145,16 +145,6 @@ func denied(err error) bool {
 	return errors.Is(err, client.CodeUnauthenticated) || errors.Is(err, client.CodeUnknownKey) || errors.Is(err, client.CodeForbidden)
 }
 
-// causeRemedies covers the causes of a 401 that a new token alone doesn't fix.
-var causeRemedies = map[string]string{
-	"missing":       "Pass your token with --client-token-file or CONCLAVE_CLIENT_TOKEN, or the admin token with --token-file.",
-	"audience":      "Create the token for this cluster: kubectl create token NAME --audience CLUSTER.NAMESPACE.svc",
-	"lifetime":      "Create the token with a shorter --duration, or raise spec.access.tokenLifetimeMaxSeconds.",
-	"not_yet_valid": "Synchronize the clocks of the nodes and the token's issuer.",
-	"plaintext":     "Use the HTTPS port in --endpoint, with the cluster's CA in --ca.",
-	"no_keys":       "Check the RaftCluster's IdentityReady condition, or the node's --identity-file.",
-}
-
 // deniedAdvice is advice for a 401 or 403.
 func (s *session) deniedAdvice(failure *client.Error) string {
 	switch {
@@ -166,7 +156,8 @@ func (s *session) deniedAdvice(failure *client.Error) string {
 		return fmt.Sprintf("Pass --service-account or --client-token-file. The admin token is unavailable: %v", s.kube.secretErr)
 	case failure.Cause == "missing" && s.hasTokenVariable("CONCLAVE_ADMIN_TOKEN"):
 		return "Add --admin to use the admin token from the environment, or pass --client-token-file."
+	case failure.Cause != "missing" && strings.Contains(failure.Detail, "; "):
+		return "" // the detail ends with the remedy for its cause
 	}
-	return cmp.Or(causeRemedies[failure.Cause],
-		"Pass a valid token of this cluster with --client-token-file. An admin can create one with: {conclave} access token create NAME")
+	return "Pass a valid token with --client-token-file or CONCLAVE_CLIENT_TOKEN, or the admin token with --token-file."
 }

@@ -117,6 +117,9 @@ prefix. Omit KEY to ask about the whole namespace, and NAMESPACE to ask about th
 			}
 			return cmp.Or(s.show(answer, func() error {
 				_, err := fmt.Fprintln(s.out, word)
+				if answer.Rule != "" {
+					answer.Detail += ", by " + answer.Rule
+				}
 				fmt.Fprintln(s.err, answer.Detail)
 				return err
 			}), status)

@@ -48,6 +48,9 @@ func TestTheArchiveRunsACluster(t *testing.T) {
 	}
 	run(t, dir, "tar", "-xzf", name+".tar.gz")
 	writeAndRead(t, filepath.Join(dir, name), "v9.8.7")
+	if got := run(t, filepath.Join(dir, name), "./kubectl-conclave", "--help"); !strings.Contains(got, "kubectl conclave [command]") {
+		t.Errorf("the plugin prints %s", got)
+	}
 }
 
 func TestGoInstallFromACloneRunsACluster(t *testing.T) {

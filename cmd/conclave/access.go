@@ -147,16 +147,6 @@ func parseAccess(namespace string, in input) (*access.Document, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", in.name, err)
 	}
-	// A blank YAML list item is null, which would decode as "" and cover every key.
-	var raw struct{ Rules []struct{ Keys []*string } }
-	if err := json.Unmarshal(text, &raw); err != nil {
-		return nil, err
-	}
-	for i, rule := range raw.Rules {
-		if slices.Contains(rule.Keys, nil) {
-			return nil, fmt.Errorf(`%s: rules[%d]: keys has a blank entry; remove it, or write "" for all keys`, in.name, i)
-		}
-	}
 	return d, nil
 }
 

@@ -90,7 +90,7 @@ func TestAccessDocuments(t *testing.T) {
 		"":             "expected one JSON or YAML object",
 		"{\"a\":1,\n}": "standard input",
 		"rule: []":     `unknown field "rule"`,
-		"rules:\n- who: [token:a]\n  may: [read]\n  keys:\n  -\n": "blank entry",
+		"rules:\n- who: [token:a]\n  may: [read]\n  keys:\n  -\n": "null",
 	} {
 		g.want("access set pay -", in, exitUsage, says)
 	}

@@ -94,7 +94,7 @@ var memberRemedies = map[string]string{
 // gives the same remedy in terms of the command line.
 func withoutHTTPRemedy(message string, err error) string {
 	if failure, ok := errors.AsType[*client.Error](err); ok {
-		cause, _, _ := strings.Cut(failure.Detail, "; delete keys") // of disk_full and memory_full
+		cause, _, _ := strings.Cut(failure.Detail, "; delete keys") // of disk_full
 		message = strings.Replace(message, failure.Detail, cause, 1)
 		if text := remedy.ByCode[string(failure.Code)]; text != "" {
 			return strings.NewReplacer(". "+text, "", ": "+text, "").Replace(message)

@@ -74,7 +74,9 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 				t.pods = slices.Concat(t.pods[r.at:], t.pods[:r.at])
 				return t, nil
 			}
-			failure, failed = cmp.Or(failure, r.err), failed+1
+			if failed++; failure == nil || errors.Is(r.err, ErrForbidden) {
+				failure = r.err
+			}
 		}
 	}
 	t.Close()

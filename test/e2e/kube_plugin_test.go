@@ -17,7 +17,7 @@ import (
 
 var pluginRows = []row{{name: "use kubectl conclave", needs: aCluster, tell: (*story).usePlugin}}
 
-// pluginUsers has the Role that docs/access.md describes, and two users.
+// pluginUsers has one user with the least rights that the plugin needs, and one with none.
 const pluginUsers = `
 apiVersion: v1
 kind: List

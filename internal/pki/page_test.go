@@ -39,7 +39,7 @@ func TestTheCertificatesOfThePageAreThoseThatNodesWant(t *testing.T) {
 	stores := map[string]*Store{}
 	for dir, id := range map[string]Identity{
 		"a": {string(cluster), RoleNode, "a"}, "b": {string(cluster), RoleNode, "b"}, "c": {string(cluster), RoleNode, "c"},
-		"ann": {string(cluster), RoleAdmin, "ann"},
+		"ann": {string(cluster), RoleAdmin, "ann"}, "deploy": {string(cluster), RoleUser, "deploy"},
 	} {
 		if stores[dir], err = Open(Options{Dir: filepath.Join(shell.Dir, dir), Authorities: true, Check: CheckNames(id)}); err != nil {
 			t.Fatal(err)

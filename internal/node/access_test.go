@@ -1,0 +1,122 @@
+package node
+
+import (
+	"crypto/tls"
+	"net/http"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+func (c *trio) alsoAlter(more func(i int, o *Options)) {
+	before := c.alter
+	c.alter = func(i int, o *Options) { before(i, o); more(i, o) }
+}
+
+func TestInitialAccessModeAppliesAtAnyLevelAndIsStoredOnce(t *testing.T) {
+	c, issuer := newMixedTrio(t), identitytest.New(t)
+	c.alsoAlter(func(_ int, o *Options) { o.InitialAccessMode, o.IdentityFile = access.Enforced, issuer.File })
+	c.levels[2] = 2
+	c.formed()
+	c.call(0, http.MethodPut, "/v1/kv/test/a", "1", http.StatusUnauthorized)
+	if a := c.status(0).Access; a.MinimumMode != "" || a.InitialMode != "enforced" || a.DefaultMode != "enforced" || !slices.Equal(a.KeyIDs, []string{issuer.KeyID}) {
+		t.Errorf("status %+v", a)
+	}
+	for want, change := range map[string]admin.StoreChange{
+		"raise it to 3":    {AccessMode: "open"},
+		"use open, report": {AccessMode: "Open"},
+		"separate request": {AccessMode: "open", HistoryRevisions: 5},
+	} {
+		if _, err := c.changeStore(0, change); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%+v: %v, want %q", change, err, want)
+		}
+	}
+	c.restart(2, 0, 0)
+	c.set(2, admin.StoreChange{FeatureLevel: config.AccessLevel})
+	c.awaitStatus(0, "the floor is stored", func(s *admin.Status) bool { return s.Access.MinimumMode == "enforced" })
+
+	c.set(1, admin.StoreChange{AccessMode: "report"})
+	before, _ := c.call(0, http.MethodPut, "/v1/kv/test/a", "1", http.StatusCreated)
+	c.restart(0, 0, 0)
+	c.set(1, admin.StoreChange{AccessMode: "report"})
+	after, _ := c.call(0, http.MethodGet, "/v1/kv/test/a", "", http.StatusOK)
+	if before.Get("Conclave-Revision") != after.Get("Conclave-Revision") {
+		t.Errorf("a restart or an unchanged mode took a revision: %v, then %v", before, after)
+	}
+	c.await(0, 2, "/metrics", http.StatusOK, `conclave_access_default_mode{mode="report"} 1`)
+}
+
+func TestGuardedStoreStillGrowsWithItsMembers(t *testing.T) {
+	c := newMixedTrio(t)
+	c.memory[0] = 256 << 20
+	c.formed()
+	small := c.set(0, admin.StoreChange{AccessMode: "enforced"})
+	c.restart(0, 0, 0)
+	c.awaitStatus(0, "the quota grows", func(s *admin.Status) bool { return s.Store.QuotaBytes > small.QuotaBytes })
+}
+
+func TestClientCertificatesOverTLS(t *testing.T) {
+	c := newMixedTrio(t)
+	k, ops, foreign := newKeyring(c.trio), newAuthority(t), newAuthority(t)
+	opsDir := t.TempDir()
+	k.put(opsDir, k.request(), ops)
+	c.alsoAlter(func(i int, o *Options) {
+		if i == 0 {
+			o.HTTP, o.HTTPS, o.OpsTLS = Off, c.at(0, 0), opsDir
+		}
+	})
+	for i := range 3 {
+		c.start(i)
+	}
+	c.await(1, 2, "/readyz", http.StatusOK, "")
+	holder := func(role pki.Role, ca *pki.Authority) *http.Client {
+		return k.caller(new(k.request(pki.Identity{Cluster: k.cluster, Role: role, Name: "ci"})), ca, k.authority, ops)
+	}
+	mesh := k.caller(new(k.request()), foreign, k.authority)
+	insisting := mesh.Transport.(*http.Transport).TLSClientConfig
+	insisting.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return &insisting.Certificates[0], nil }
+	for client, want := range map[*http.Client]string{
+		holder(pki.RoleUser, k.authority):  `"user:ci"`,
+		holder(pki.RoleAdmin, ops):         `"admin"`,
+		holder(pki.RoleAdmin, k.authority): "is not trusted",
+		k.caller(nil, k.authority):         `"anonymous"`,
+		mesh:                               `"anonymous"`,
+	} {
+		code, body := http.StatusServiceUnavailable, ""
+		for attempt := 0; code == http.StatusServiceUnavailable && attempt < 1000 && pauseFor(t.Context(), tick); attempt++ {
+			code, body = answer(t, client, http.MethodGet, "https://"+c.at(0, 0)+"/v1/whoami", "")
+		}
+		if !strings.Contains(body, want) {
+			t.Errorf("whoami = %d %s, want %s", code, body, want)
+		}
+	}
+	if code, body := answer(t, holder(pki.RoleUser, ops), http.MethodGet, "https://"+c.at(0, 2)+"/admin/v1/status", ""); code != http.StatusUnauthorized {
+		t.Errorf("a user at /admin: %d %s", code, body)
+	}
+}
+
+func TestConsoleCanBeTurnedOff(t *testing.T) {
+	c := newMixedTrio(t)
+	c.alsoAlter(func(i int, o *Options) { o.NoConsole = i == 1 })
+	c.formed()
+	c.await(0, 0, "/console/", http.StatusOK, "<html")
+	c.await(1, 0, "/console/", http.StatusNotFound, "")
+}
+
+func TestBadAccessOptionsNameTheRemedy(t *testing.T) {
+	for want, o := range map[string]Options{
+		"use open, report or enforced": {InitialAccessMode: "strict"},
+		"set admin-token-file":         {InitialAccessMode: access.Enforced},
+		"use allowed or refused":       {PlaintextTokens: "true"},
+	} {
+		if err := o.Validate(); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("Validate = %v, want %q", err, want)
+		}
+	}
+}

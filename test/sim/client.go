@@ -44,6 +44,7 @@ type operation struct {
 	// answer or waits no longer.
 	asked, ended bool
 	command      []byte
+	decided      decision
 	// floor is what was committed when the operation began: whoever is told
 	// anything must be told at least that.
 	floor  raft.Index
@@ -97,7 +98,7 @@ func (c *client) do(n *node, r *request) {
 	c.done = append(c.done, op)
 	if r.Kind != history.Get {
 		var err error
-		op.command, err = r.encode(&w.options)
+		op.command, err = op.encode()
 		n.must(err)
 		w.oracle.commands[&op.command[0]] = op
 	}
@@ -211,6 +212,9 @@ func (op *operation) written(a replica.Answer) {
 	if op.appliedAt <= op.floor {
 		w.fail("client %d is told by %v that its write is entry %d; when it asked, %d was committed", op.client.number, op.node, a.Index, op.floor)
 	}
+	if op.lostRace() {
+		w.count(AccessRaces)
+	}
 	op.describe(&op.record, result)
 	op.finish(op.record.Outcome, "")
 }
@@ -269,7 +273,7 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 func (op *operation) learn() {
 	known, o := op.client.known, &op.record
 	switch {
-	case o.Outcome != history.Done && o.Outcome != history.Absent:
+	case o.Outcome != history.Done && o.Outcome != history.Absent, o.Kind == kindAccess:
 	case o.Kind == history.Delete:
 		known[o.Key] = sight{}
 	case o.Kind != history.Txn:

@@ -75,6 +75,7 @@ const (
 	StatesTampered
 	Parkings
 	Adoptions
+	AccessRaces
 	counters
 )
 
@@ -89,7 +90,7 @@ var counterNames = [counters]string{
 	"changes of membership done", "refused", "unknown", "transfers done", "wipes",
 	"crashes", "restarts", "pauses", "isolations", "splits", "bridges", "one-way cuts", "slow links",
 	"disk stalls", "slow disks", "slow state machines", "tick bursts", "clock changes", "disks that forgot", "full disks", "members whole again",
-	"attempts to tamper", "states tampered with", "members parked", "adopted snapshots",
+	"attempts to tamper", "states tampered with", "members parked", "adopted snapshots", "writes decided by replaced rules",
 }
 
 // String is the counter's name.

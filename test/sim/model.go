@@ -23,16 +23,22 @@ type model struct {
 	kept map[string]*request
 	// configured is the revision of the settings.
 	configured uint64
+	// documents holds the revisions of the access documents.
+	documents map[string]uint64
+	// author made the current request.
+	author string
 }
 
 // change is what a revision made of a key. Version 0 stands for no such key.
 type change struct {
 	key                       string
-	value                     string
+	value, author             string
 	revision, create, version uint64
 }
 
-func newModel() model { return model{keys: map[string][]change{}, kept: map[string]*request{}} }
+func newModel() model {
+	return model{keys: map[string][]change{}, kept: map[string]*request{}, documents: map[string]uint64{}}
+}
 
 // at returns what a key was at a revision.
 func (m *model) at(key string, revision uint64) change {
@@ -67,8 +73,9 @@ func (m *model) put(key, value string) change {
 func (m *model) commit(changes ...change) {
 	m.revision++
 	m.revisions = append(m.revisions, changes)
-	for _, c := range changes {
-		m.keys[c.key] = append(m.keys[c.key], c)
+	for i, c := range changes {
+		changes[i].author = m.author
+		m.keys[c.key] = append(m.keys[c.key], changes[i])
 	}
 }
 
@@ -97,6 +104,8 @@ func (m *model) execute(r *request) config.Result {
 	now := m.found(r.Key)
 	result := config.Result{Outcome: config.OutcomeApplied, Revision: m.revision + 1, Changes: 1, Current: now.revision}
 	switch {
+	case r.Kind == kindAccess:
+		return m.setAccess(r)
 	case r.Kind == kindSettings:
 		m.commit()
 		result.Changes, result.Current, m.configured = 0, m.configured, m.revision
@@ -171,7 +180,7 @@ func (m *model) next(prefix string, after, last uint64) (revision uint64, change
 
 // is tells whether an entry is what a change made.
 func (c *change) is(e *config.Entry) bool {
-	return e.Key == c.key && e.ModRevision == c.revision && e.CreateRevision == c.create && e.Version == c.version && string(e.Value) == c.value
+	return e.Key == c.key && e.ModRevision == c.revision && e.CreateRevision == c.create && e.Version == c.version && string(e.Value) == c.value && e.Author == c.author
 }
 
 // sameResult compares what two members, or a member and the model, say of a command.

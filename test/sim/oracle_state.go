@@ -31,11 +31,11 @@ func (o *oracle) applied(n *node, e *raft.Entry, result config.Result) {
 		o.w.fail("%v applies entry %s, which no client sent", n, at(e.Index, e.Term))
 	case op.appliedAt != 0 && op.appliedAt != e.Index:
 		o.repeated(op, e, result)
-	case op.ended && op.record.Outcome == history.Rejected:
+	case op.ended && op.record.Outcome == history.Rejected && !op.lostRace():
 		o.w.fail("client %d was told %q, and yet its command is applied at %d", op.client.number, op.record.Error, e.Index)
 	}
 	if op.appliedAt == 0 {
-		if want := o.model.apply(op.request); !sameResult(want, result) {
+		if want := o.model.applyDecided(op.request, op.decided); !sameResult(want, result) {
 			o.w.fail("client %d asked: %v; %v applies it at %d with %s, and the model with %s",
 				op.client.number, op.request, n, e.Index, resultText(result), resultText(want))
 		}

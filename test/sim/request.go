@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"context"
 	"fmt"
 	"strings"
 
@@ -55,6 +56,8 @@ func (c *client) draw() *request {
 	}
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: c.key()}}
 	switch {
+	case o.AccessChanges > 0 && w.chance(o.AccessChanges):
+		return c.drawAccess()
 	case w.chance(o.Reads):
 		r.Kind = history.Get
 		return r
@@ -140,27 +143,33 @@ func (c *client) again() *request {
 	}
 }
 
-// encode returns the command of a write.
-func (r *request) encode(o *Options) ([]byte, error) {
+// write passes the request to a store.
+func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err error) {
 	switch r.Kind {
 	case kindSettings:
 		command := config.PutSettings{Settings: config.Settings{HistoryRevisions: o.HistoryRevisions, HistoryAgeMillis: 1}}
-		return command.Encode()
+		if o.AccessChanges > 0 {
+			command.FeatureLevel = config.AccessLevel
+		}
+		_, err = s.PutSettings(ctx, command)
+	case kindAccess:
+		_, err = s.SetAccess(ctx, r.setAccess())
 	case history.Txn:
 		command := config.Txn{Namespace: namespace, Idempotency: r.idempotency, Then: operations(r.Txn.Then), Else: operations(r.Txn.Else)}
 		for _, c := range r.Txn.If {
 			command.If = append(command.If, config.Condition{Key: c.Key, Is: config.IfRevision(c.Revision)})
 		}
-		return command.Encode()
+		_, _, err = s.Txn(ctx, command)
 	case history.Delete:
-		command := config.Delete{Namespace: namespace, Key: r.Key, Idempotency: r.idempotency}
-		return command.Encode()
+		_, err = s.Delete(ctx, config.Delete{Namespace: namespace, Key: r.Key, Idempotency: r.idempotency})
+	default:
+		command := config.Put{Namespace: namespace, Key: r.Key, Value: []byte(r.Value), Idempotency: r.idempotency}
+		if r.Kind == history.Swap {
+			command.If = config.IfRevision(r.Demand)
+		}
+		_, err = s.Put(ctx, command)
 	}
-	command := config.Put{Namespace: namespace, Key: r.Key, Value: []byte(r.Value), Idempotency: r.idempotency}
-	if r.Kind == history.Swap {
-		command.If = config.IfRevision(r.Demand)
-	}
-	return command.Encode()
+	return err
 }
 
 var operationKinds = map[history.Kind]config.OperationKind{
@@ -185,13 +194,13 @@ func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	applied := first
 	for _, op := range r.attempts {
 		told := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
-		if told && op.record.Outcome == misused || r.Kind == kindSettings {
+		if told && op.record.Outcome == misused || r.Kind == kindSettings || r.Kind == kindAccess {
 			return o, false
 		}
 		if told && (!ok || op.record.End < o.End) {
 			o, ok = op.record, true
 		}
-		if op.appliedAt != 0 && (applied.appliedAt == 0 || op.appliedAt < applied.appliedAt) {
+		if op.appliedAt != 0 && !op.lostRace() && (applied.appliedAt == 0 || applied.lostRace() || op.appliedAt < applied.appliedAt) {
 			applied = op
 		}
 	}

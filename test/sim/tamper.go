@@ -70,7 +70,8 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	if e.Kind != raft.EntryCommand {
 		return nil
 	}
-	if !n.tampering {
+	// A member that missed the level raise would stop with a fault, which is not simulated.
+	if !n.tampering || n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel {
 		return e.Data
 	}
 	n.tampering, n.tampered = false, true
@@ -79,6 +80,8 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	n.w.sequence++
 	command := config.Put{Namespace: namespace, Key: "k1", Value: fmt.Appendf(nil, "wrong %d", n.w.sequence)}
 	data, err := command.Encode()
+	n.must(err)
+	data, err = n.machine.View().Exempt(data)
 	n.must(err)
 	return data
 }

@@ -29,6 +29,8 @@
 //   - Every live value satisfied the schemas of its key's prefixes when it was
 //     written or when they were attached. Values are validated where they are
 //     proposed; Apply only sees to it that the schemas are still the same.
+//   - After an access change, no write takes effect that the replaced rules decided.
+//     The proposer decides (Authority); Apply only compares revisions.
 //   - Waiting readers cost Apply nothing that grows with their number. A Follower
 //     sees every revision in its scope, in order, once and whole; it holds a cursor
 //     and no queue, so a slow one holds up nobody.
@@ -47,7 +49,9 @@
 // A write passes through store.go, write.go, the log, apply.go and commit.go.
 //
 //	store, replicator            Store, its write methods, its link to the log
-//	write                        the write path: admit, validate, propose, retry
+//	write                        the write path: decide, admit, validate, propose, retry
+//	authority, permit            deciding a write; the decision in the log
+//	access*, authors             access documents; the table of authors
 //	admission, dryrun            memory checks before a write; writes without effect
 //	validate, schemacache        checking values against attached schemas
 //	documents                    the link to package document
@@ -64,9 +68,11 @@
 //	once                         deduplication of proposals
 //	idempotency, fingerprint     deduplication of client retries
 //	history, journal, block      past revisions
+//	timeline                     revisions by namespace and by time
 //	retention, cleanup           pruning
 //	scrub                        detecting corrupted memory
 //	snapshot, *_snapshot         writing snapshots
+//	sections                     snapshot and scrub parts that feature levels add
 //	restore*, recover            reading snapshots
 //	errors                       errors, and whether the write was applied
 package config

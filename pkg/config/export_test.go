@@ -63,6 +63,8 @@ func DemandLevel(t interface{ Cleanup(func()) }, level uint64) {
 
 // Counters are what a state counts as it goes on.
 type Counters struct {
+	AccessBytes, AuthorBytes                        int64
+	AuthorUses                                      []uint64
 	Keys, Configured, KeptResults                   int
 	Bytes, SchemaBytes, HistoryBytes, KeptBytes     int64
 	NamespaceKeys, NamespaceResults, NamespaceOlder map[string]int
@@ -80,6 +82,10 @@ func CountersOf(s *State) Counters {
 		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] = sp.entries.Len(), sp.deleted.Len(), sp.bytes
 		return true
 	})
+	c.AccessBytes, c.AuthorBytes = s.access.bytes, s.authors.bytes
+	for _, a := range s.authors.names.Values() {
+		c.AuthorUses = append(c.AuthorUses, a.uses)
+	}
 	return c
 }
 
@@ -167,4 +173,36 @@ func Validated(command []byte, v *View, never bool) []byte {
 		panic(err)
 	}
 	return command
+}
+
+// Permitted gives a command the permit of an author, decided at a view. With a
+// nil view the command is exempt.
+func Permitted(command []byte, author string, v *View) []byte {
+	fields, err := decodeCommand(command, nil, FeatureLevel, FeatureLevel)
+	if err != nil {
+		panic(err)
+	}
+	if f, ok := fields.(*permittedFields); ok {
+		return Permitted(f.Command, author, v)
+	}
+	p := permit{author: author, exempt: v == nil}
+	if namespace, _ := fields.ruledBy(); v != nil {
+		p.basis = v.access.basis(commandKind(command[0]), namespace)
+	}
+	if command, err = p.around(command); err != nil {
+		panic(err)
+	}
+	return command
+}
+
+// DamageAccess changes the last access document.
+func DamageAccess(s *State) {
+	_, d, _ := s.access.documents.Max()
+	d.encoded = "\x01" + d.encoded[1:]
+}
+
+// DamageAuthor changes the last author's name.
+func DamageAuthor(s *State) {
+	_, a, _ := s.authors.names.Max()
+	a.name = "x" + a.name[1:]
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -39,6 +40,13 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 		"cleanup":            encode(t, config.Cleanup{}),
 		"snapshot":           snapshot(t, l.state),
 	}
+	level3 := accessLog(t)
+	level3.apply(&config.SetAccess{Namespace: "n", Document: &access.Document{Mode: access.Enforced}})
+	written["permitted"] = config.Permitted(command, "admin", level3.state.View())
+	written["set access"] = config.Permitted(encode(t, &config.SetAccess{Document: fullDocument()}), "", l.state.View())
+	level3.state.Apply(3, config.Stamp{}, config.Origin{}, written["permitted"])
+	frames := payloads(snapshot(t, level3.state))
+	written["level 3 payloads"] = bytes.Join(frames[2:len(frames)-1], nil)
 	page := examples(t)
 	for name, data := range written {
 		if !bytes.Equal(page[name], data) {

@@ -69,7 +69,7 @@ func FuzzRestore(f *testing.F) {
 // FuzzRestoreFrames lets arbitrary payloads past the checksums: data is cut
 // into frames, each with its length in front.
 func FuzzRestoreFrames(f *testing.F) {
-	for _, l := range []*log{newLog(f), filled(f), sessions(f), keptOnes(f), schemas(f)} {
+	for _, l := range []*log{newLog(f), filled(f), sessions(f), keptOnes(f), schemas(f), withAccess(f)} {
 		f.Add(unframe(snapshot(f, l.state)))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) { checkRestore(t, reframe(data)) })

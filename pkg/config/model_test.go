@@ -27,6 +27,15 @@ type model struct {
 	age uint64
 	// outcomes counts what came of the commands.
 	outcomes map[config.Outcome]int
+	// author makes the current command.
+	author string
+}
+
+func (m *model) signed(command []byte) []byte {
+	if m.author == "" || command == nil {
+		return command
+	}
+	return config.Permitted(command, m.author, nil)
 }
 
 // modelMap maps "namespace/key" to what is live.
@@ -36,6 +45,7 @@ type modelEntry struct {
 	value, mediaType           string
 	created, modified, version uint64
 	time                       uint64
+	author                     string
 }
 
 // modelRevision is a revision: the map after it, what it changed and when.
@@ -45,6 +55,7 @@ type modelRevision struct {
 	time    uint64
 	reason  string
 	age     uint64
+	author  string
 }
 
 // charge is what the model's keys count against the quota.
@@ -79,6 +90,7 @@ func (m *model) commit(time uint64, reason string, changes ...modelChange) confi
 			continue
 		}
 		e := *c.next
+		e.author = m.author
 		e.created, e.modified, e.version, e.time = m.revision+1, m.revision+1, 1, time
 		if was, exists := old[c.path]; exists {
 			e.created, e.version = was.created, was.version+1
@@ -90,7 +102,7 @@ func (m *model) commit(time uint64, reason string, changes ...modelChange) confi
 		return config.OutcomeQuota
 	}
 	m.revision++
-	m.past[m.revision] = modelRevision{m.keys, changed, time, reason, m.age}
+	m.past[m.revision] = modelRevision{m.keys, changed, time, reason, m.age, m.author}
 	return config.OutcomeApplied
 }
 
@@ -154,7 +166,7 @@ func (m *model) step(t *testing.T, random *rand.Rand, l *log) turn {
 		want = m.apply(path, &modelEntry{value: value, mediaType: "text/plain"}, one.stamp.TimeMillis, holds)
 	}
 	m.outcomes[want]++
-	if got := l.state.Apply(l.index, one.stamp, config.Origin{}, one.command); got.Outcome != want || got.Revision != m.revision {
+	if got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command)); got.Outcome != want || got.Revision != m.revision {
 		t.Fatalf("index %d: %+v, want outcome %d at revision %d", l.index, got, want, m.revision)
 	}
 	return one
@@ -163,7 +175,7 @@ func (m *model) step(t *testing.T, random *rand.Rand, l *log) turn {
 // recover applies a recovery, before which history must end.
 func (m *model) recover(t *testing.T, l *log, one turn) turn {
 	one.command = encode(t, &config.Recover{TimeMicros: 1})
-	m.revision = l.state.Apply(l.index, one.stamp, config.Origin{}, one.command).Revision
+	m.revision = l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command)).Revision
 	clear(m.past)
 	m.past[m.revision] = modelRevision{keys: m.keys, age: m.age}
 	return one
@@ -185,7 +197,7 @@ func (m *model) compare(t *testing.T, v *config.View) {
 }
 
 func plain(e *config.Entry) modelEntry {
-	return modelEntry{string(e.Value), e.MediaType, e.CreateRevision, e.ModRevision, e.Version, e.TimeMillis}
+	return modelEntry{string(e.Value), e.MediaType, e.CreateRevision, e.ModRevision, e.Version, e.TimeMillis, e.Author}
 }
 
 // forget drops what the view has pruned from the model, once it has seen that the
@@ -247,6 +259,7 @@ func (m *model) comparePast(t *testing.T, random *rand.Rand, v *config.View) {
 		t.Fatalf("at revision %d: %+v, want %+v", at, found, want)
 	}
 	m.compareRevisions(t, v, at)
+	m.compareTimeline(t, v)
 	m.compareHistory(t, v, fmt.Sprintf("n%d", random.IntN(3)), fmt.Sprintf("k%d/%d", random.IntN(3), random.IntN(8)))
 }
 
@@ -265,11 +278,11 @@ func (m *model) compareRevisions(t *testing.T, v *config.View, after uint64) {
 		for _, c := range changesOf(r) {
 			path := c.Namespace + "/" + c.Entry.Key
 			changed = append(changed, path)
-			if e, exists := want.keys[path]; exists == c.Entry.Deleted() || exists && e != plain(c.Entry) {
+			if e, exists := want.keys[path]; exists == c.Entry.Deleted() || exists && e != plain(c.Entry) || c.Entry.Author != want.author {
 				t.Fatalf("revision %d made of %s %+v, want %+v", number, path, c.Entry, e)
 			}
 		}
-		if r.Number != number || r.TimeMillis != want.time || r.Reason != want.reason || !slices.Equal(changed, want.changed) {
+		if r.Number != number || r.TimeMillis != want.time || r.Reason != want.reason || r.Author != want.author || !slices.Equal(changed, want.changed) {
 			t.Fatalf("revision %d is %+v, want %+v", number, r, want)
 		}
 	}
@@ -320,9 +333,14 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 	l := &log{t: t, state: newModelState()}
 	m := &model{keys: modelMap{}, quota: modelQuota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}}
 	again := newModelState()
-	for range *steps {
+	for step := range *steps {
+		if step >= *steps/2 { // The second half has authors.
+			config.SetLevel(l.state, config.AccessLevel)
+			config.SetLevel(again, config.AccessLevel)
+			m.author = strings.Repeat("a", random.IntN(3)*random.IntN(200))
+		}
 		one := m.step(t, random, l)
-		again.Apply(l.index, one.stamp, config.Origin{}, slices.Clone(one.command))
+		again.Apply(l.index, one.stamp, config.Origin{}, slices.Clone(m.signed(one.command)))
 		if random.IntN(20) != 0 {
 			continue
 		}

@@ -81,7 +81,7 @@ func (m *model) txn(t *testing.T, random *rand.Rand, l *log, one turn) turn {
 	if failed < 0 || len(txn.Else) > 0 {
 		want = m.commit(one.stamp.TimeMillis, "", changes...)
 	}
-	got := l.state.Apply(l.index, one.stamp, config.Origin{}, one.command)
+	got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command))
 	if got.Outcome != want || got.Revision != m.revision || want == config.OutcomeApplied && int(got.Changes) != len(changes) {
 		t.Fatalf("index %d: %+v, want outcome %d at revision %d with %d changes", l.index, got, want, m.revision, len(changes))
 	}
@@ -118,7 +118,7 @@ func (m *model) rollback(t *testing.T, random *rand.Rand, l *log, one turn) turn
 	one.command = encode(t, &r)
 	before := m.revision
 	target, known := m.past[r.To]
-	got := l.state.Apply(l.index, one.stamp, config.Origin{}, one.command)
+	got := l.state.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command))
 	if got.Outcome == config.OutcomePruned {
 		if r.To >= got.Current || known && r.To+modelRevisions/2 > before {
 			t.Fatalf("index %d: %+v of revision %d at revision %d", l.index, got, r.To, before)

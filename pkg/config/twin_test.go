@@ -101,8 +101,26 @@ func (d *draw) origin() config.Origin {
 // TestARestoredMemberGoesOnLikeTheOthers whatever the log holds, wherever in it the
 // snapshot was made: one of two members is restored from the other now and then.
 func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
+	runTwins(t, 1)
+	if seen := runTwins(t, config.AccessLevel); seen[config.OutcomeAccessRace] < *steps/3000 {
+		t.Errorf("outcomes %v: the test should see some access races", seen)
+	}
+}
+
+// permitted gives a command an author, and sometimes replaces it by an access change.
+func (d *draw) permitted(t *testing.T, command []byte, v *config.View) []byte {
+	if d.IntN(15) == 0 {
+		changes := []*config.SetAccess{grant("", "user:a"), grant(d.namespace(), "user:b"), {Namespace: d.namespace(), If: d.precondition()}}
+		command = encode(t, changes[d.IntN(3)])
+	}
+	return config.Permitted(command, strings.Repeat("a", d.IntN(2)*d.IntN(200)), v)
+}
+
+func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
 	d := &draw{Rand: rand.New(rand.NewPCG(1, 2))}
 	one, other := config.NewState(), config.NewState()
+	config.SetLevel(one, level)
+	config.SetLevel(other, level)
 	seen := map[config.Outcome]int{}
 	for index := range uint64(*steps / 3) {
 		var command []byte
@@ -110,6 +128,9 @@ func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 			command = encode(t, d.command(one.View()))
 			if d.IntN(3) != 0 {
 				command = config.Validated(command, one.View(), d.IntN(20) == 0)
+			}
+			if level >= config.AccessLevel {
+				command = d.permitted(t, command, one.View())
 			}
 		}
 		stamp := config.Stamp{TimeMillis: d.Uint64N(1000), ElapsedMillis: d.Uint64N(2000)}
@@ -139,6 +160,7 @@ func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 			t.Errorf("outcomes %v: the test should see some of each", seen)
 		}
 	}
+	return seen
 }
 
 // compareTwins holds two states to each other and restores the second, or another

@@ -21,8 +21,11 @@ func (s *Store) submit(
 	ctx context.Context, g guard, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
 	for attempt := 1; ; attempt++ {
+		level := s.state.View().Settings.FeatureLevel
 		result, err := s.submitOnce(ctx, g, command, effect, validate)
-		if result.Outcome != OutcomeAccessRace || attempt == accessAttempts || ctx.Err() != nil {
+		// A member that lagged behind AccessLevel sent no author, so the kept answer may be the caller's own.
+		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel && s.state.View().Settings.FeatureLevel >= AccessLevel
+		if result.Outcome != OutcomeAccessRace && !lagged || attempt == accessAttempts || ctx.Err() != nil {
 			return result, err
 		}
 	}

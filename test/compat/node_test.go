@@ -132,7 +132,7 @@ func (n *node) send(base string, r request) answer {
 	body, err := io.ReadAll(reply.Body)
 	check(n.t, err)
 	a := answer{Status: reply.StatusCode, Header: headers{}}
-	for _, name := range []string{"Allow", "Conclave-Revision", "Content-Type", "ETag"} {
+	for _, name := range []string{"Allow", "Conclave-Author", "Conclave-Revision", "Content-Type", "ETag"} {
 		if value := reply.Header.Get(name); value != "" {
 			a.Header[name] = value
 		}

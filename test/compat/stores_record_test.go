@@ -70,7 +70,8 @@ func (n *node) fill(shape storeShape) []request {
 	}
 	probes = append(probes, n.writeStory("late")...)
 	count(storiesAt, hashIndex)
-	return append(probes, gets("/v1/settings", "/v1/usage", "/v1/kv/filler/count?revision=2", "/v1/history/filler/count?limit=1000")...)
+	probes = append(probes, withToken(adminToken, gets("/v1/settings", "/v1/usage")...)...)
+	return append(probes, gets("/v1/kv/filler/count?revision=2", "/v1/history/filler/count?limit=1000")...)
 }
 
 // writeStory makes every kind of write in a namespace and returns the requests that show them.
@@ -111,7 +112,8 @@ func (n *node) writeStory(namespace string) (probes []request) {
 	write(200, "PATCH", at("kv", "/listen/http"), headers{"Content-Type": "application/merge-patch+json", "If-Match": "*"}, `{"port":8080,"old":null}`)
 	write(422, "PUT", at("kv", "/listen/https"), nil, `{"port":80800}`)
 
-	if !*fromRelease { // feature level 2
+	if !*fromRelease { // feature levels 2 and 3
+		probes = append(probes, n.writeAccessStory(namespace+"-enforced")...)
 		write(201, "PUT", at("schemas", "/draft7/"), nil, `{"$schema":"http://json-schema.org/draft-07/schema#","items":[{"type":"integer"}]}`)
 		write(201, "PUT", at("kv", "/draft7/good"), keyed("draft7"), `[1,"x"]`)
 		write(422, "PUT", at("kv", "/draft7/bad"), nil, `["x"]`)

@@ -1,17 +1,85 @@
 // Starts the console and shows the view that the address names.
-import { byID, fill, h } from './lib/dom.js';
+import { byID, fill, h, refill } from './lib/dom.js';
+import { on } from './lib/events.js';
+import { Problem, setToken } from './lib/http.js';
+import { currentRoute } from './lib/route.js';
+import { identify, session } from './lib/session.js';
+import { emptyState, linkButton, loading, problemNotice } from './ui/parts.js';
+import { signInPrompt } from './ui/signin.js';
+import { clusterView } from './views/cluster.js';
+import { namespacesView } from './views/namespaces.js';
+import { focusContent, markSection, startShell } from './views/shell.js';
+import { inWorkspace, workspace } from './views/workspace.js';
+/** @import {Caller} from './lib/rights.js' */
+/** @import {Route} from './lib/route.js' */
 
-let unmount = () => {};
+/** A page stays mounted for as long as its id is the same. @type {{id: string, life: AbortController, show?: (route: Route) => void}} */
+let page = { id: '', life: new AbortController() };
 
-async function show() {
-  const [, view, chapter] = location.hash.split('/');
-  const page = h('div', { class: 'page' });
-  unmount();
-  fill(byID('main'), page);
-  if (view !== 'tour') return;
-  const tour = await import(`./${view}/tour.js`);
-  unmount = tour.mount(page, { chapter: Number(chapter) || undefined });
+/** Moves a token from the address into the tab's storage. */
+function takeToken() {
+  const token = new URLSearchParams(location.hash.slice(1)).get('token');
+  if (!location.hash.startsWith('#token=')) return;
+  history.replaceState(null, '', '#/');
+  setToken(token?.replaceAll(' ', '+') ?? '');
 }
 
-addEventListener('hashchange', show);
-show();
+/** @param {Route} route */
+const namespaceOf = (route) => (inWorkspace(route) ? route.namespace : '');
+
+function navigate() {
+  takeToken();
+  const route = currentRoute();
+  if (namespaceOf(route) !== session.namespace) identify(namespaceOf(route));
+  if (route.view === 'tour') page.id = '';
+  render();
+  scrollTo(0, 0);
+  if (!document.activeElement?.closest('main')) focusContent();
+}
+
+function render() {
+  const route = currentRoute();
+  const { caller, namespace, problem } = session;
+  if (namespaceOf(route) !== namespace) return; // A hashchange event follows.
+  const section = markSection(route.view);
+  document.title = `${namespace ? `${namespace}/${route.path}` : section} · Conclave`;
+  const id = route.view === 'tour' ? 'tour' : JSON.stringify([namespace, !namespace && route.view, caller ?? problem?.status]);
+  if (id !== page.id) {
+    page.life.abort();
+    page = { id, life: new AbortController() };
+    const { signal } = page.life;
+    if (namespace && caller) page.show = workspace(byID('main'), namespace, caller, signal);
+    else refill(byID('main'), h('div', { class: 'page' }, storeView(route, caller, signal)));
+  }
+  page.show?.(route);
+}
+
+/** @param {Route} route @param {Caller | undefined} caller @param {AbortSignal} signal */
+function storeView(route, caller, signal) {
+  if (route.view === 'tour') return tourView(Number(route.namespace) || undefined, signal);
+  if (!caller) return session.problem?.status === 401 ? signInPrompt() : loading();
+  if (route.view === '') return namespacesView(caller, signal);
+  if (route.view === 'cluster') return clusterView(caller, signal);
+  return emptyState('search', 'No such page', 'Check the address, or start from the list of namespaces.', linkButton('Namespaces', '#/'));
+}
+
+/** @param {number | undefined} chapter @param {AbortSignal} signal */
+function tourView(chapter, signal) {
+  const element = h('div', {}, loading());
+  import('./tour/tour.js').then(({ mount }) => {
+    if (!signal.aborted) signal.addEventListener('abort', mount(fill(element), { chapter }));
+  }).catch((error) => fill(element, problemNotice(Problem.from(error))));
+  return element;
+}
+
+function restart() {
+  identify(namespaceOf(currentRoute()));
+  render();
+}
+
+takeToken();
+startShell();
+on('session', render);
+on('token', restart);
+addEventListener('hashchange', navigate);
+restart();

@@ -1,0 +1,91 @@
+// Compares and merges texts by line.
+
+/** Indexes of two lines shown side by side; -1 is no line. @typedef {{left: number, right: number, same: boolean}} Row */
+
+/** Beyond this many added and removed lines, the differing middle is paired by position. */
+const MAX_EDITS = 1000;
+
+/** Splits text into lines that keep their endings. @param {string} text @returns {string[]} */
+export const splitLines = (text) => text.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g) ?? [];
+
+/** Counts the equal items at the start and at the end. @param {string[]} a @param {string[]} b */
+export function commonEnds(a, b) {
+  const most = Math.min(a.length, b.length);
+  let head = 0;
+  let tail = 0;
+  while (head < most && a[head] === b[head]) head++;
+  while (head + tail < most && a[a.length - 1 - tail] === b[b.length - 1 - tail]) tail++;
+  return { head, tail };
+}
+
+/** Returns rows that hold every line of a and b once, in order. @param {string[]} a @param {string[]} b */
+export function align(a, b) {
+  /** @type {Row[]} */
+  const rows = [];
+  let x = 0;
+  let y = 0;
+  /** @param {number} toX @param {number} toY */
+  function advance(toX, toY) {
+    while (x < toX || y < toY) {
+      const left = x < toX ? x++ : -1;
+      const right = y < toY ? y++ : -1;
+      rows.push({ left, right, same: a[left] === b[right] });
+    }
+  }
+  const { head, tail } = commonEnds(a, b);
+  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail))) advance(head + run.x, head + run.y);
+  advance(a.length - tail, b.length - tail);
+  advance(a.length, b.length);
+  return rows;
+}
+
+/** @typedef {{x: number, y: number, previous?: Run}} Run */
+
+/** Finds where the runs of equal lines start, by Myers's algorithm. @param {string[]} a @param {string[]} b */
+function commonRuns(a, b) {
+  /** The furthest path on each diagonal x - y. @type {Map<number, {x: number, run?: Run}>} */
+  const paths = new Map();
+  for (let edits = 0; edits <= MAX_EDITS; edits++) {
+    for (let k = -edits; k <= edits; k += 2) {
+      const above = paths.get(k + 1) ?? { x: 0 };
+      const left = paths.get(k - 1);
+      let { x, run } = left && left.x >= above.x ? { x: left.x + 1, run: left.run } : above;
+      if (x < a.length && a[x] === b[x - k]) run = { x, y: x - k, previous: run };
+      while (x < a.length && a[x] === b[x - k]) x++;
+      paths.set(k, { x, run });
+      if (x < a.length || x - k < b.length) continue;
+      const runs = [];
+      for (; run; run = run.previous) runs.unshift(run);
+      return runs;
+    }
+  }
+  return [];
+}
+
+/** Returns the ranges of base that other replaces. @param {string[]} base @param {string[]} other */
+function hunks(base, other) {
+  /** @type {{start: number, end: number, text: string}[]} */
+  const found = [];
+  let at = 0;
+  for (const { left, right, same } of align(base, other)) {
+    if (!same && found.at(-1)?.end !== at) found.push({ start: at, end: at, text: '' });
+    if (left >= 0) at++;
+    if (same) continue;
+    const hunk = found[found.length - 1];
+    hunk.end = at;
+    hunk.text += other[right] ?? '';
+  }
+  return found;
+}
+
+/**
+ * Applies two edits of one text. Returns undefined if they change the same or adjacent lines.
+ * @param {string} base @param {string} mine @param {string} theirs
+ */
+export function merge(base, mine, theirs) {
+  const lines = splitLines(base);
+  const all = [mine, theirs].flatMap((text) => hunks(lines, splitLines(text))).sort((p, q) => p.start - q.start);
+  if (all.some((hunk, i) => i > 0 && hunk.start <= all[i - 1].end)) return undefined;
+  const changed = all.map((hunk, i) => lines.slice(all[i - 1]?.end ?? 0, hunk.start).join('') + hunk.text);
+  return changed.join('') + lines.slice(all.at(-1)?.end ?? 0).join('');
+}

@@ -1,0 +1,60 @@
+// Notifications within the tab, and the loop that keeps a view current.
+
+/**
+ * change: stored data may differ. session: a heartbeat ended. token: the user signed in or out.
+ * @typedef {'change' | 'session' | 'token' | 'drafts'} Topic
+ */
+
+const bus = new EventTarget();
+const RETRY_MS = 1500;
+const MIN_PAUSE_MS = 250;
+
+/** @param {Topic} topic */
+export function emit(topic) {
+  bus.dispatchEvent(new Event(topic));
+}
+
+/** @param {Topic} topic @param {() => unknown} listener @param {AbortSignal} [signal] */
+export function on(topic, listener, signal) {
+  bus.addEventListener(topic, listener, { signal });
+}
+
+/** @param {number} ms */
+export function sleep(ms) {
+  return new Promise((resolve) => setTimeout(resolve, ms));
+}
+
+/** Returns a controller that also aborts with parent. @param {AbortSignal} parent */
+export function childOf(parent) {
+  const child = new AbortController();
+  if (parent.aborted) child.abort();
+  parent.addEventListener('abort', () => child.abort(), { signal: child.signal });
+  return child;
+}
+
+/**
+ * Runs task now and after each notification, never concurrently. The pause between runs
+ * grows with their duration, which limits the load on a busy store.
+ * @param {AbortSignal} signal
+ * @param {() => Promise<boolean>} task returns false to be retried
+ * @param {Topic} [topic]
+ */
+export function keepFresh(signal, task, topic = 'change') {
+  let running = false;
+  let stale = false;
+  async function run() {
+    stale = true;
+    if (running) return;
+    running = true;
+    while (stale && !signal.aborted) {
+      stale = false;
+      const start = performance.now();
+      const settled = await task();
+      stale ||= !settled;
+      await sleep(settled ? Math.max(MIN_PAUSE_MS, 2 * (performance.now() - start)) : RETRY_MS);
+    }
+    running = false;
+  }
+  on(topic, run, signal);
+  run();
+}

@@ -1,0 +1,60 @@
+// Emits "change" when stored data changes.
+//
+// A browser opens at most six HTTP/1.1 connections to a host, across all tabs. So only visible
+// tabs that hold one of two locks watch. The others compare the revisions of their heartbeats.
+import { childOf, emit, sleep } from './events.js';
+import { stream } from './http.js';
+import { session } from './session.js';
+
+const LOCKS = ['conclave.watch.1', 'conclave.watch.2'];
+const PAUSE_MS = 1000;
+/** The node sends a bookmark every 10 s. */
+const SILENCE_MS = 25_000;
+
+/** @typedef {{namespace: string, prefix: string}} Target */
+
+/** @param {AbortSignal} signal @param {Target} [target] what to watch, if one prefix covers the view */
+export async function follow(signal, target) {
+  let seen = session.revision;
+  while (!signal.aborted) {
+    if (session.revision !== seen) emit('change');
+    seen = session.revision;
+    if (target && !document.hidden && !session.problem) await withLock(() => watch(target, seen, signal));
+    await sleep(PAUSE_MS);
+  }
+}
+
+/** Runs task if a lock is free. @param {() => Promise<void>} task */
+async function withLock(task) {
+  // Locks exist on HTTPS and localhost only.
+  for (const name of navigator.locks ? LOCKS : []) {
+    // The heartbeat reports failures and covers the time until the next watch.
+    const ran = await navigator.locks.request(name, { ifAvailable: true }, (lock) => lock && task().then(() => true)).catch(() => true);
+    if (ran) return;
+  }
+}
+
+/** @param {Target} target @param {number} from @param {AbortSignal} parent */
+async function watch({ namespace, prefix }, from, parent) {
+  const controller = childOf(parent);
+  const { signal } = controller;
+  const stop = () => controller.abort();
+  document.addEventListener('visibilitychange', stop, { signal });
+  let silence = setTimeout(stop, SILENCE_MS);
+  try {
+    const reply = await stream(`watch/${namespace}`, { query: { prefix, from }, headers: { Accept: 'application/x-ndjson' }, signal });
+    const reader = /** @type {ReadableStream} */ (reply.body).pipeThrough(new TextDecoderStream()).getReader();
+    let partial = '';
+    for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {
+      clearTimeout(silence);
+      silence = setTimeout(stop, SILENCE_MS);
+      const lines = chunk.value.split('\n');
+      lines[0] = partial + lines[0];
+      partial = lines.pop() ?? '';
+      if (lines.some((line) => JSON.parse(line).event === 'change')) emit('change');
+    }
+  } finally {
+    clearTimeout(silence);
+    stop();
+  }
+}

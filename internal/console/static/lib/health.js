@@ -1,0 +1,42 @@
+// Turns a node's view of the cluster into findings, the worst first.
+
+/**
+ * @typedef {{name: string, role: string, reachable?: boolean, version?: string, appliedIndex?: number,
+ *   memoryBytes?: number, memoryLimitBytes?: number, diskBytes?: number, diskLimitBytes?: number}} Member
+ * @typedef {{clusterID: string, name: string, ready: boolean, notReadyReason?: string, leader: string, term: number,
+ *   revision: number, commitIndex: number, members: Member[]}} Cluster
+ * @typedef {{tone: 'ok' | 'warn' | 'danger', title: string, advice: string, command?: string}} Finding
+ */
+
+export const NEARLY_FULL = 0.85;
+
+/** @param {Cluster} cluster @returns {Finding[]} */
+export function diagnose({ name, ready, notReadyReason, leader, members }) {
+  const voters = members.filter(({ role }) => role === 'Voter');
+  const majority = Math.floor(voters.length / 2) + 1;
+  const quorum = `Writes need ${majority} of ${voters.length} voters.`;
+  /** @type {Finding[]} */
+  const findings = [];
+  if (!leader) findings.push({ tone: 'danger', title: 'No leader', advice: `${quorum} Start the stopped members, and check the network between them.` });
+  else if (!ready) findings.push({ tone: 'warn', title: `${name} is not ready`, advice: notReadyReason ?? 'Check its log.', command: 'conclave status' });
+  for (const member of members) {
+    if (member.reachable === false) {
+      findings.push({ tone: 'warn', title: `${member.name} is unreachable`, advice: `${quorum} Check this member's process and network.`, command: 'conclave status' });
+    }
+    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) findings.push(shortage(member, 'memory', 'Raise its memory limit'));
+    if (nearlyFull(member.diskBytes, member.diskLimitBytes)) findings.push(shortage(member, 'disk space', 'Enlarge its volume'));
+  }
+  if (findings.length > 0) return findings;
+  if (members.some(({ reachable }) => reachable === undefined)) {
+    return [{ tone: 'ok', title: 'The cluster has a leader', advice: `${quorum} This node has no report from some members.` }];
+  }
+  const spare = voters.length - majority;
+  return [{ tone: 'ok', title: 'The cluster is healthy', advice: spare ? `${quorum} It keeps working if ${spare} of them ${spare > 1 ? 'fail' : 'fails'}.` : 'It needs three voters to survive a failure.' }];
+}
+
+const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL * limit;
+
+/** @param {Member} member @param {string} resource @param {string} remedy @returns {Finding} */
+function shortage({ name }, resource, remedy) {
+  return { tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`, command: 'conclave settings set --help' };
+}

@@ -1,0 +1,97 @@
+// Sends requests to the node that served the page, with the tab's token.
+import { emit } from './events.js';
+import { recall, remember } from './storage.js';
+
+/**
+ * @typedef {object} Options
+ * @property {string} [method]
+ * @property {Record<string, string | number | undefined>} [query] empty parameters are omitted
+ * @property {Record<string, string>} [headers]
+ * @property {BodyInit} [body]
+ * @property {AbortSignal} [signal]
+ */
+
+const TIMEOUT_MS = 30_000;
+
+/** @type {string} */
+export let token = recall('token') ?? '';
+
+/** @param {string} value empty to sign out */
+export function setToken(value) {
+  remember('token', token = value);
+  emit('token');
+}
+
+/** A failed request. Status 0 means that the node gave no complete reply. */
+export class Problem extends Error {
+  /**
+   * @param {{status: number, title: string, detail: string, code?: string, cause?: string, outcome?: string,
+   *   retryable?: boolean, errors?: {pointer: string, message: string}[]}} body
+   */
+  constructor(body) {
+    super(body.detail, { cause: body.cause });
+    this.status = body.status;
+    this.title = body.title;
+    this.code = body.code;
+    this.outcome = body.outcome;
+    this.retryable = body.retryable ?? false;
+    this.violations = body.errors ?? [];
+  }
+
+  /** @param {unknown} error */
+  static from(error) {
+    return error instanceof Problem ? error : new Problem({ status: 0, title: 'The console failed', detail: `${error}. Reload the page.` });
+  }
+}
+
+/** @returns {never} */
+function noReply() {
+  throw new Problem({
+    status: 0, title: 'No reply from the node', outcome: 'unknown', retryable: true,
+    detail: `Check your connection to ${location.host}.`,
+  });
+}
+
+/** Returns a successful reply with its body unread. It has no timeout. @param {string} path @param {Options} options */
+export async function stream(path, { query = {}, ...options }) {
+  const url = new URL(`../v1/${path}`, location.href);
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== undefined && value !== '') url.searchParams.set(name, String(value));
+  }
+  const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...options.headers };
+  for (const [name, value] of Object.entries(headers)) {
+    if (/[^\t -~]/.test(value)) {
+      throw new Problem({ status: name === 'Authorization' ? 401 : 400, title: `Invalid ${name}`, detail: 'Use printable ASCII characters only.' });
+    }
+  }
+  const reply = await fetch(url, { ...options, headers, cache: 'no-store', redirect: 'error' }).catch(noReply);
+  if (reply.headers.get('Content-Type') === 'application/problem+json') throw new Problem(await reply.json().catch(noReply));
+  // Anything else without this header is a proxy's error or login page.
+  return reply.ok && reply.headers.has('Conclave-Revision') ? reply : noReply();
+}
+
+/**
+ * Returns a reply's JSON body and what its headers say about the store.
+ * @param {string} path @param {Options} [options]
+ * @returns {Promise<{body: any, revision: number, hasLeader: boolean}>}
+ */
+export async function request(path, options = {}) {
+  const signal = AbortSignal.any([AbortSignal.timeout(TIMEOUT_MS), ...(options.signal ? [options.signal] : [])]);
+  const reply = await stream(path, { ...options, signal });
+  const text = await reply.text().catch(noReply);
+  return {
+    body: text && JSON.parse(text),
+    revision: Number(reply.headers.get('Conclave-Revision')),
+    hasLeader: reply.headers.get('Conclave-Leader') !== 'unknown',
+  };
+}
+
+/** @param {string} path @param {Options['query']} [query] @param {AbortSignal} [signal] */
+export async function get(path, query, signal) {
+  return (await request(path, { query, signal })).body;
+}
+
+/** @param {string} path @param {object} body @param {Options['query']} [query] */
+export async function post(path, body, query) {
+  return (await request(path, { method: 'POST', query, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).body;
+}

@@ -1,0 +1,27 @@
+// Decides what the page offers. The node decides what it allows.
+import { isPrefix } from './route.js';
+
+/** @typedef {{who: string, groups?: string[], expires?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller */
+
+/** @param {string} scope @param {string} path */
+const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope) : path === scope);
+
+/**
+ * Returns the disjoint keys and prefixes under prefix on which the caller has a right.
+ * @param {Caller} caller @param {string} right @param {string} [prefix]
+ */
+export function scopes(caller, right, prefix = '') {
+  if (may(caller, right, prefix)) return [prefix];
+  const all = [...new Set(granted(caller, right))].filter((scope) => scope.startsWith(prefix));
+  return all.filter((scope) => !all.some((other) => other !== scope && covers(other, scope))).sort();
+}
+
+/** @param {Caller} caller @param {string} right @param {string} path */
+export function may(caller, right, path) {
+  return caller.mode !== 'enforced' || granted(caller, right).some((scope) => covers(scope, path));
+}
+
+/** @param {Caller} caller @param {string} right */
+function granted(caller, right) {
+  return caller.grants.filter((grant) => grant.may.includes(right)).flatMap((grant) => grant.keys);
+}

@@ -1,0 +1,54 @@
+// A heartbeat that tracks the caller's rights, the connection and the store's revision.
+import { emit, sleep } from './events.js';
+import { Problem, request, token } from './http.js';
+/** @import {Caller} from './rights.js' */
+
+const HEARTBEAT_MS = 2000;
+const TIMEOUT_MS = 8000;
+
+/**
+ * An enforcing store doesn't tell anonymous callers their rights, but may let them read.
+ * @type {Caller}
+ */
+const VISITOR = { who: 'anonymous', mode: 'enforced', grants: [{ may: ['read'], keys: [''] }] };
+
+export const session = {
+  /** The namespace that `caller` describes, or '' for the store. */
+  namespace: '',
+  /** The last known identity. It outlasts a failure, so that open views stay. @type {Caller | undefined} */
+  caller: undefined,
+  /** Why the last heartbeat failed. @type {Problem | undefined} */
+  problem: undefined,
+  hasLeader: true,
+  revision: 0,
+};
+
+let pending = new AbortController();
+
+/** Restarts the heartbeat for another namespace or token. @param {string} namespace */
+export async function identify(namespace) {
+  pending.abort();
+  const { signal } = pending = new AbortController();
+  Object.assign(session, { namespace, caller: undefined, problem: undefined });
+  while (!signal.aborted) {
+    if (!document.hidden || !session.caller) await beat(signal);
+    // Repeating refused credentials would only fill the audit log.
+    if (session.problem?.status === 401 && !session.problem.retryable) return;
+    await sleep(HEARTBEAT_MS);
+  }
+}
+
+/** @param {AbortSignal} signal */
+async function beat(signal) {
+  const reply = await request('whoami', {
+    query: { namespace: session.namespace }, signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
+  }).catch(Problem.from);
+  if (signal.aborted) return;
+  if (reply instanceof Problem) {
+    session.problem = reply;
+    if (reply.status === 401 && !token) session.caller = VISITOR;
+  } else {
+    Object.assign(session, { caller: reply.body, problem: undefined, hasLeader: reply.hasLeader, revision: reply.revision });
+  }
+  emit('session');
+}

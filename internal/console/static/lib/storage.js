@@ -1,0 +1,20 @@
+// The tab's session storage. It may be disabled or full, so callers keep their own copy.
+
+/** @param {string} name @returns {any} */
+export function recall(name) {
+  try {
+    return JSON.parse(sessionStorage.getItem(`conclave.${name}`) ?? 'null');
+  } catch {
+    return null;
+  }
+}
+
+/** Returns whether the value will survive a reload. @param {string} name @param {unknown} value */
+export function remember(name, value) {
+  try {
+    sessionStorage.setItem(`conclave.${name}`, JSON.stringify(value));
+    return true;
+  } catch {
+    return false;
+  }
+}

@@ -1,0 +1,90 @@
+// Reads and writes keys. Revisions stay below 2^53, so numbers hold them exactly.
+import { Problem, get, post, request } from './http.js';
+import { encodePath, isPrefix } from './route.js';
+import { bytesOf } from './value.js';
+/** @import {Value} from './value.js' */
+
+/** @typedef {Value & {key: string, revision: number, version?: number, by?: string}} Entry */
+/** @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version */
+/** @typedef {{key: string, before?: Value | null, after?: Value | null}} Change */
+
+/** @param {string} namespace @param {string} key */
+function keyPath(namespace, key) {
+  // The browser would resolve dot segments and send the request to another key or route.
+  if (key.split('/').some((segment) => ['', '.', '..'].includes(segment))) {
+    throw new Problem({ status: 400, title: 'Invalid key', detail: 'A segment can\'t be empty, "." or "..". Use a key such as db/url.' });
+  }
+  return `${namespace}/${encodePath(key)}`;
+}
+
+/** @param {string} namespace @param {string} key @param {string} [revision] @returns {Promise<Entry | null>} */
+export async function readKey(namespace, key, revision) {
+  return (await post('batch', { items: [{ namespace, key }] }, { revision })).results[0].entry;
+}
+
+/**
+ * Writes a key if it is still at `revision`, where 0 means absent. Returns the new revision.
+ * @param {string} namespace @param {string} key @param {Value} value @param {number} revision
+ * @param {{dryRun?: boolean, signal?: AbortSignal}} [options]
+ */
+export async function writeKey(namespace, key, value, revision, { dryRun, signal } = {}) {
+  const headers = { 'Content-Type': value.type, ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }) };
+  const query = dryRun ? { 'dry-run': 1 } : {};
+  return (await request(`kv/${keyPath(namespace, key)}`, { method: 'PUT', headers, query, body: bytesOf(value), signal })).revision;
+}
+
+/** Deletes a key if it is still at `revision`. @param {string} namespace @param {string} key @param {number} revision */
+export async function deleteKey(namespace, key, revision) {
+  await request(`kv/${keyPath(namespace, key)}`, { method: 'DELETE', headers: { 'If-Match': `"${revision}"` } });
+}
+
+/**
+ * Returns a key's versions up to a revision, newest first.
+ * @param {string} namespace @param {string} key @param {number} limit @param {string | number} [upTo]
+ * @returns {Promise<{entries: Version[], next?: string}>}
+ */
+export async function readHistory(namespace, key, limit, upTo) {
+  try {
+    return await get(`history/${keyPath(namespace, key)}`, { limit, cursor: upTo });
+  } catch (error) {
+    if (Problem.from(error).code === 'key_not_found') return { entries: [] };
+    throw error;
+  }
+}
+
+/** Returns null for a deletion. @param {Version | undefined} version */
+export const valueOf = (version) => (version?.op === 'put' ? version : null);
+
+/**
+ * Lists one page of the keys in several scopes, with their values.
+ * @param {{namespace: string, scopes: string[], search: string, signal: AbortSignal}} listing
+ * @param {{scope: number, cursor?: string}} [position]
+ * @returns {Promise<{items: Entry[], next?: object}>}
+ */
+export async function listKeys({ namespace, scopes, search, signal }, { scope, cursor } = { scope: 0 }) {
+  const path = scopes[scope];
+  const nextScope = scope + 1 < scopes.length ? { scope: scope + 1 } : undefined;
+  if (isPrefix(path)) {
+    const page = await get(`keys/${namespace}`, { prefix: path, search, cursor, values: 1 }, signal);
+    return { items: page.entries, next: page.next ? { scope, cursor: page.next } : nextScope };
+  }
+  const entry = await readKey(namespace, path);
+  const found = entry && [entry.key, entry.text].some((text) => text?.toLowerCase().includes(search.toLowerCase()));
+  return { items: found ? [entry] : [], next: nextScope };
+}
+
+/**
+ * Returns a key's value at a revision, or now.
+ * @param {string} namespace @param {string} key @param {string} revision @returns {Promise<Value | null>}
+ */
+export async function valueAt(namespace, key, revision) {
+  if (revision === '0') return null;
+  try {
+    return await readKey(namespace, key, revision);
+  } catch (error) {
+    // A key's oldest version outlives the revision that wrote it.
+    const [version] = Problem.from(error).code === 'pruned' ? (await readHistory(namespace, key, 1, revision)).entries : [];
+    if (version) return valueOf(version);
+    throw error;
+  }
+}

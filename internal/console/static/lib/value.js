@@ -1,0 +1,57 @@
+// A value's bytes, and their way through a text area. Values are never parsed and written back.
+import { align, splitLines } from './diff.js';
+
+/** A value has `text` if it is UTF-8, and `base64` otherwise. @typedef {{type: string, text?: string, base64?: string}} Value */
+
+export const BOM = '\uFEFF';
+
+/** @param {Value} value */
+export function bytesOf({ text, base64 }) {
+  return base64 ? Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0)) : new TextEncoder().encode(text);
+}
+
+/** @param {Value | null | undefined} a @param {Value | null | undefined} b */
+export const sameValue = (a, b) => a?.type === b?.type && a?.text === b?.text && a?.base64 === b?.base64;
+
+/** Bytes in another encoding can be valid UTF-8 by chance, so NUL and the charset count too. @param {Value} value */
+export function isText({ text, type }) {
+  const charset = /;\s*charset="?([^";\s]+)/i.exec(type)?.[1] ?? 'utf-8';
+  return text !== undefined && !text.includes('\0') && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charset);
+}
+
+/** Returns text as a text area holds it. @param {string} text */
+export const toEditor = (text) => text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');
+
+/** @param {string} line */
+export const endingOf = (line) => /\r?\n$|\r$/.exec(line.slice(-2))?.[0] ?? '';
+
+/** @param {string} line */
+export const withoutEnding = (line) => line.slice(0, line.length - endingOf(line).length);
+
+/**
+ * Undoes toEditor. Kept and changed lines get their original ending, and a new line that of its predecessor.
+ * @param {string} edited @param {string} original
+ */
+export function fromEditor(edited, original) {
+  const bom = original.startsWith(BOM) ? BOM : '';
+  if (!original.includes('\r')) return bom + edited;
+  const endings = splitLines(original).map(endingOf);
+  const lines = splitLines(edited);
+  let previous = '';
+  for (const { left, right } of align(splitLines(toEditor(original)), lines)) {
+    if (right < 0) continue;
+    let ending = endings[left] || previous || endings[0];
+    // CR followed by LF would join two line breaks into one.
+    if (previous === '\r' && ending === '\n' && lines[right] === '\n') ending = '\r\n';
+    lines[right] = lines[right].replace('\n', ending);
+    previous = ending;
+  }
+  return bom + lines.join('');
+}
+
+/** Names what a reader can't see in a text. @param {string} text */
+export function traitsOf(text) {
+  const endings = new Set(text.match(/\r\n?|\n/g));
+  const ending = endings.size > 1 ? 'mixed line endings' : (endings.has('\r\n') && 'CRLF') || (endings.has('\r') && 'CR');
+  return [...(text.startsWith(BOM) ? ['BOM'] : []), ...(ending ? [ending] : [])];
+}

@@ -1,0 +1,23 @@
+import { h } from '../lib/dom.js';
+import { folderOf } from '../lib/route.js';
+import { bytesOf, isText } from '../lib/value.js';
+import { icon } from './icons.js';
+import { button, toast } from './parts.js';
+/** @import {Value} from '../lib/value.js' */
+
+const DOWNLOAD_MS = 10_000;
+
+/** Buttons that copy and download a value. @param {Value & {key: string}} value */
+export function copyButtons(value) {
+  const copy = () => navigator.clipboard.writeText(value.text ?? '')
+    .then(() => toast('Copied'), () => toast('The browser refused to copy. Use Download.'));
+  function download() {
+    // With its stored media type, the blob could open as a page of this origin.
+    const href = URL.createObjectURL(new Blob([bytesOf(value)], { type: 'application/octet-stream' }));
+    h('a', { href, download: value.key.slice(folderOf(value.key).length) }).click();
+    setTimeout(() => URL.revokeObjectURL(href), DOWNLOAD_MS);
+  }
+  return h('div', { class: 'row' },
+    isText(value) && isSecureContext && button([icon('copy'), 'Copy'], copy, 'quiet'),
+    button([icon('download'), 'Download'], download, 'quiet'));
+}

@@ -1,0 +1,44 @@
+import { fill, h } from '../lib/dom.js';
+import { Problem } from '../lib/http.js';
+import { button, problemNotice } from './parts.js';
+/** @import {Child} from '../lib/dom.js' */
+
+/**
+ * Opens a modal form. It closes when the action succeeds, and shows the error otherwise.
+ * @param {string} title @param {Child} content
+ * @param {{label: string, danger?: boolean, run: () => unknown}} [action]
+ */
+export function openDialog(title, content, action) {
+  const failure = h('div', { role: 'alert' });
+  const confirm = h('button', { class: action?.danger ? 'primary danger' : 'primary' }, action?.label);
+  const close = () => dialog.close();
+
+  /** @param {SubmitEvent} event */
+  async function onsubmit(event) {
+    event.preventDefault();
+    if (confirm.ariaDisabled) return;
+    confirm.ariaDisabled = 'true';
+    try {
+      await action?.run();
+      close();
+    } catch (error) {
+      const problem = Problem.from(error);
+      if (problem.status === 412) problem.message = 'Another write came first, so this request changed nothing. Cancel and review the current state.';
+      fill(failure, problemNotice(problem, problem.outcome === 'unknown' && h('p', {}, 'The request may have been applied. It is safe to repeat.')));
+    }
+    confirm.ariaDisabled = null;
+  }
+
+  function onclose() {
+    removeEventListener('hashchange', close);
+    dialog.remove();
+  }
+
+  const dialog = h('dialog', { 'aria-label': title, onclose },
+    h('form', { class: 'stack', onsubmit }, h('h2', {}, title), content, failure,
+      h('div', { class: 'row end' }, button(action ? 'Cancel' : 'Close', close), action && confirm)));
+  addEventListener('hashchange', close);
+  document.body.append(dialog);
+  dialog.showModal();
+  return dialog;
+}

@@ -1,0 +1,119 @@
+// A list that loads pages on demand and stays current. Unchanged rows keep their element, focus and state.
+import { fill, h } from '../lib/dom.js';
+import { childOf, keepFresh } from '../lib/events.js';
+import { count } from '../lib/format.js';
+import { attempt } from './live.js';
+import { button, loading } from './parts.js';
+/** @import {Child} from '../lib/dom.js' */
+
+const MAX_ROWS = 2000;
+/** Short pages are followed until they give this many rows. */
+const MIN_ROWS = 20;
+
+/**
+ * @template T
+ * @typedef {object} Source
+ * @property {string} style the list's class
+ * @property {(cursor: any) => Promise<{items: T[], next?: unknown}>} load
+ * @property {(item: T) => string | number} id differs when the row must be drawn again
+ * @property {(item: T, signal: AbortSignal) => HTMLLIElement} row the signal ends with the row
+ * @property {Child} empty
+ */
+
+/** @template T */
+class List {
+  /** @type {Map<string | number, {element: HTMLElement, life: AbortController}>} */
+  rows = new Map();
+  /** @type {unknown} */
+  next;
+  loaded = false;
+  wanted = MIN_ROWS;
+  queue = Promise.resolve(true);
+  status = h('div', { role: 'status' }, loading());
+  end = h('div');
+  more = button('Show more', () => this.enqueue(() => this.extend()), 'quiet more');
+  observer = new IntersectionObserver((seen) => seen.at(-1)?.isIntersecting && this.more.click(), { rootMargin: '400px' });
+
+  /** @param {AbortSignal} signal @param {Source<T>} source */
+  constructor(signal, source) {
+    this.signal = signal;
+    this.source = source;
+    this.list = h('ul', { class: source.style });
+    this.more.hidden = true;
+    signal.addEventListener('abort', () => this.observer.disconnect());
+    keepFresh(signal, () => this.enqueue(() => this.refresh()));
+  }
+
+  /** @param {() => Promise<void>} task */
+  enqueue(task) {
+    return this.queue = this.queue.then(() => attempt(this.status, task));
+  }
+
+  /** @param {unknown} cursor @param {number} wanted */
+  async read(cursor, wanted) {
+    const items = [];
+    do {
+      const page = await this.source.load(cursor);
+      items.push(...page.items);
+      cursor = page.next;
+    } while (cursor && items.length < wanted && !this.signal.aborted);
+    this.next = cursor;
+    return items;
+  }
+
+  async extend() {
+    if (this.more.hidden) return;
+    for (const item of await this.read(this.next, MIN_ROWS)) this.list.append(this.rowFor(item, false));
+    this.wanted = this.rows.size;
+    this.showEnd();
+  }
+
+  async refresh() {
+    const items = await this.read(undefined, this.wanted);
+    const ids = new Set(items.map(this.source.id));
+    const focused = this.list.querySelector('a:focus')?.getAttribute('href');
+    for (const [id, { element, life }] of this.rows) {
+      if (ids.has(id)) continue;
+      life.abort();
+      element.remove();
+      this.rows.delete(id);
+    }
+    let place = this.list.firstChild;
+    for (const item of items) {
+      const element = this.rowFor(item, this.loaded);
+      if (element === place) place = element.nextSibling;
+      else this.list.insertBefore(element, place);
+    }
+    if (focused) [...this.list.querySelectorAll('a')].find((a) => a.getAttribute('href') === focused)?.focus({ preventScroll: true });
+    this.loaded = true;
+    this.showEnd();
+  }
+
+  /** @param {T} item @param {boolean} fresh highlights a new row */
+  rowFor(item, fresh) {
+    const id = this.source.id(item);
+    const known = this.rows.get(id);
+    if (known) return known.element;
+    const life = childOf(this.signal);
+    const element = this.source.row(item, life.signal);
+    element.classList.toggle('fresh', fresh);
+    this.rows.set(id, { element, life });
+    return element;
+  }
+
+  showEnd() {
+    const full = Boolean(this.next) && this.rows.size >= MAX_ROWS;
+    this.more.hidden = !this.next || full;
+    fill(this.end, this.rows.size === 0 && this.source.empty,
+      full && h('p', { class: 'padded muted' }, `The list ends after ${count(this.rows.size, 'row')}. Search, or open a narrower prefix.`));
+    // Observing anew reports a button that is still in view.
+    this.observer.disconnect();
+    if (!this.signal.aborted) this.observer.observe(this.more);
+  }
+}
+
+/** @template T @param {AbortSignal} signal @param {Source<T>} source */
+export function pagedList(signal, source) {
+  const { status, list, more, end } = new List(signal, source);
+  return h('div', { class: 'paged' }, status, list, more, end);
+}

@@ -1,0 +1,43 @@
+// Regions that load their data and stay current. After a failure they keep what they showed.
+import { fill, h, refill } from '../lib/dom.js';
+import { emit, keepFresh } from '../lib/events.js';
+import { Problem } from '../lib/http.js';
+import { button, loading, problemNotice } from './parts.js';
+import { signInPrompt } from './signin.js';
+/** @import {Child} from '../lib/dom.js' */
+/** @import {Topic} from '../lib/events.js' */
+
+/**
+ * Runs task, and shows its failure in status. Returns false if a retry may help.
+ * @param {HTMLElement} status @param {() => Promise<unknown>} task
+ */
+export async function attempt(status, task) {
+  try {
+    await task();
+    fill(status);
+    return true;
+  } catch (error) {
+    const problem = Problem.from(error);
+    const advice = problem.retryable ? h('p', {}, 'Retrying…') : button('Retry', () => emit('change'));
+    refill(status, problem.status === 401 ? signInPrompt() : problemNotice(problem, advice));
+    return !problem.retryable;
+  }
+}
+
+/**
+ * Renders what load returns, and again when that differs.
+ * @template T
+ * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render @param {Topic} [topic]
+ */
+export function live(signal, load, render, topic) {
+  const status = h('div', { role: 'status' }, loading());
+  const content = h('div', { class: 'stack' });
+  let shown = '';
+  keepFresh(signal, () => attempt(status, async () => {
+    const data = await load();
+    const current = JSON.stringify(data);
+    if (current !== shown && !signal.aborted) refill(content, render(data));
+    shown = current;
+  }), topic);
+  return h('div', { class: 'stack' }, status, content);
+}

@@ -1,0 +1,75 @@
+// Small elements that several views use.
+import { byID, fill, h } from '../lib/dom.js';
+import { dateTime, size } from '../lib/format.js';
+import { NEARLY_FULL } from '../lib/health.js';
+import { icon } from './icons.js';
+/** @import {Child} from '../lib/dom.js' */
+/** @import {Problem} from '../lib/http.js' */
+/** @import {IconName} from './icons.js' */
+
+const TOAST_MS = 5000;
+
+/** @param {Child} label @param {() => unknown} onclick @param {string} [style] */
+export const button = (label, onclick, style) => h('button', { type: 'button', class: style, onclick }, label);
+
+/** @param {Child} label @param {string} href @param {string} [style] */
+export const linkButton = (label, href, style = '') => h('a', { class: `button ${style}`, href }, label);
+
+/** @param {Child} label @param {string} [tone] */
+export const badge = (label, tone = '') => h('span', { class: `badge ${tone}` }, label);
+
+/** @param {string} label @param {HTMLElement} input */
+export const field = (label, input) => h('label', { class: 'field' }, h('span', {}, label), input);
+
+/** Isolates stored text, so that right-to-left characters can't reorder its surroundings. @param {Child} text */
+export const isolated = (text) => h('bdi', {}, text);
+
+/** @param {string} time */
+export const timestamp = (time) => h('time', { datetime: time, title: time }, dateTime(time));
+
+/** @param {string} text */
+export const command = (text) => h('pre', { class: 'command' }, text);
+
+export const loading = () => h('p', { class: 'loading' }, 'Loading…');
+
+/** @param {string} tone @param {string} title @param {...Child} content */
+export const notice = (tone, title, ...content) => h('div', { class: `notice ${tone}` }, h('strong', {}, title), ...content);
+
+/** @param {IconName} symbol @param {string} title @param {Child} text @param {...Child} actions */
+export const emptyState = (symbol, title, text, ...actions) => h('div', { class: 'empty' }, icon(symbol), h('h2', {}, title), h('p', {}, text), ...actions);
+
+/** @param {string} right */
+export const needs = (right) => badge([icon('lock'), `Changes need the ${right} right`]);
+
+/** @param {string} right */
+export const noAccess = (right) => emptyState('lock', 'No access', `This needs the ${right} right. Ask an admin of the namespace, or sign in with another token.`);
+
+/** @param {[string, Child][]} pairs those without a value are omitted */
+export function facts(pairs) {
+  const present = pairs.filter(([, value]) => value || value === 0);
+  return h('dl', { class: 'facts' }, present.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
+}
+
+/** @param {string} label @param {number} bytes @param {number} [limit] */
+export function meter(label, bytes, limit) {
+  const share = limit ? Math.min(bytes / limit, 1) : 0;
+  const bar = h('div', { hidden: !share });
+  bar.style.width = `${100 * share}%`;
+  return h('div', { class: 'stack tight' },
+    h('p', { class: 'row spread small' }, h('span', { class: 'muted' }, label),
+      h('span', {}, size(bytes), h('span', { class: 'muted' }, limit ? ` of ${size(limit)}` : ', no limit'))),
+    h('div', { class: share >= NEARLY_FULL ? 'meter full' : 'meter' }, bar));
+}
+
+/** @param {Problem} problem @param {...Child} advice */
+export function problemNotice({ retryable, title, message, violations }, ...advice) {
+  const list = violations.map((violation) => h('li', {}, h('code', {}, violation.pointer || 'The value'), ` ${violation.message}`));
+  return notice(retryable ? 'warn' : 'danger', title, list.length ? h('ul', {}, list) : h('p', {}, message), ...advice);
+}
+
+/** @param {string} text */
+export function toast(text) {
+  const message = h('p', {}, text);
+  fill(byID('toast'), message);
+  setTimeout(() => message.remove(), TOAST_MS);
+}

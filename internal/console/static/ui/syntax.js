@@ -1,0 +1,37 @@
+// Colours one line at a time. The parts always add up to the line, so a wrong guess changes only a colour.
+import { h } from '../lib/dom.js';
+
+const MAX_LINE = 2000;
+const QUOTED = String.raw`"(?:[^"\\]|\\.)*"`;
+const LITERAL = String.raw`(?:-?\d[\d.eE+-]*|true|false|null)`;
+
+/** Each group's name is a CSS class. */
+const GRAMMARS = {
+  json: RegExp(String.raw`(?<name>${QUOTED}(?=\s*:))|(?<string>${QUOTED})|(?<literal>${LITERAL})`, 'g'),
+  yaml: RegExp(String.raw`(?<comment>(?<!\S)#.*)|(?<name>(?<![^\s{])[\w./-]+(?=:(?:\s|$)))` +
+    String.raw`|(?<string>${QUOTED}|'[^']*')|(?<literal>(?<=[\s[])${LITERAL}(?=\s*(?:$|[#,\]}])))`, 'g'),
+  properties: RegExp(String.raw`(?<comment>^\s*[#;].*)|(?<name>^\s*[\w.-]+(?=\s*=)|^\[.*\])|(?<string>${QUOTED})|(?<literal>(?<== ?)${LITERAL}$)`, 'g'),
+};
+
+/** @param {string} type a media type */
+export const isJSON = (type) => /[/+]json\s*(;|$)/i.test(type);
+
+/** @param {string} type */
+function grammarOf(type) {
+  if (isJSON(type)) return GRAMMARS.json;
+  if (/yaml/i.test(type)) return GRAMMARS.yaml;
+  return /properties|toml/i.test(type) ? GRAMMARS.properties : undefined;
+}
+
+/** @param {string} line @param {string} type */
+export function highlight(line, type) {
+  const grammar = grammarOf(type);
+  if (!grammar || line.length > MAX_LINE) return [line];
+  const parts = [];
+  let at = 0;
+  for (const { 0: text, index, groups = {} } of line.matchAll(grammar)) {
+    parts.push(line.slice(at, index), h('span', { class: `syntax-${Object.keys(groups).find((name) => groups[name])}` }, text));
+    at = index + text.length;
+  }
+  return [...parts, line.slice(at)];
+}

@@ -1,0 +1,35 @@
+// Shows an edit beside the write that came first. No choice here writes to the store.
+import { merge } from '../lib/diff.js';
+import { h } from '../lib/dom.js';
+import { isText } from '../lib/value.js';
+import { changeCard } from '../ui/change.js';
+import { button, isolated, notice } from '../ui/parts.js';
+/** @import {Draft} from '../lib/drafts.js' */
+/** @import {Entry} from '../lib/store.js' */
+
+/** @param {Draft} mine @param {Entry | null} theirs @param {(draft: Draft) => void} resolve @param {() => void} discard */
+export function conflictPanel(mine, theirs, resolve, discard) {
+  const { key, base } = mine;
+  const both = merged(mine, theirs);
+  const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision} by `, isolated(theirs.by ?? 'anonymous'));
+  return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
+    notice('warn', `Not saved: someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
+      h('p', {}, both
+        ? 'You changed different lines. Merge both changes, review the result and save.'
+        : 'Copy what you need from their change into the editor. Then keep your version and save.'),
+      h('div', { class: 'row' },
+        both && button('Merge both', () => resolve(both), 'primary'),
+        button('Keep my version', () => resolve({ ...mine, base: theirs })),
+        button('Discard my edit', discard))),
+    h('div', { class: 'pair' },
+      changeCard({ key, before: base, after: theirs }, [h('strong', {}, 'Their change'), source]),
+      changeCard({ key, before: base, after: mine }, h('strong', {}, 'Your change'))));
+}
+
+/** @param {Draft} mine @param {Entry | null} theirs @returns {Draft | undefined} */
+function merged(mine, theirs) {
+  const { base } = mine;
+  if (!base || !theirs || !isText(theirs) || theirs.type !== base.type) return undefined;
+  const text = merge(base.text ?? '', mine.text, theirs.text ?? '');
+  return text === undefined ? undefined : { ...mine, text, base: theirs };
+}

@@ -1,0 +1,72 @@
+// Previews a restore, then applies exactly what the preview showed.
+import { h } from '../lib/dom.js';
+import { emit } from '../lib/events.js';
+import { count } from '../lib/format.js';
+import { Problem, post } from '../lib/http.js';
+import { may } from '../lib/rights.js';
+import { folderOf, isPrefix, link } from '../lib/route.js';
+import { readKey, valueAt, writeKey } from '../lib/store.js';
+import { sameValue } from '../lib/value.js';
+import { changeCard } from '../ui/change.js';
+import { openDialog } from '../ui/dialog.js';
+import { field, problemNotice, toast } from '../ui/parts.js';
+/** @import {Change} from '../lib/store.js' */
+/** @import {Context} from './workspace.js' */
+
+/**
+ * `all` is the address of the full comparison, if `changes` is only its first page.
+ * @typedef {{changes: Change[], all?: string, takesReason: boolean, apply: (reason: string) => Promise<unknown>}} Plan
+ */
+
+/** @param {Context} context */
+const mayRollBack = ({ caller, path }) => ['rollback', 'read'].every((right) => may(caller, right, folderOf(path)));
+
+/** @param {Context} context */
+export const mayRestore = (context) => mayRollBack(context) || (!isPrefix(context.path) && may(context.caller, 'write', context.path));
+
+/** @param {Context} context @param {number} to @returns {Promise<Plan>} */
+async function planRollback({ namespace, path: prefix }, to) {
+  const { from, changes, next } = await post(`rollback/${namespace}`, { to, prefix }, { 'dry-run': 1 });
+  return {
+    changes, takesReason: true, all: next && link('compare', namespace, prefix, { from, to: String(to) }),
+    apply: (reason) => post(`rollback/${namespace}`, { from, to, prefix, reason }),
+  };
+}
+
+/**
+ * A rollback records a reason, but takes a prefix: for db/url it would also restore db/url2.
+ * If it would change another key, or fails, the plan is a plain write.
+ * @param {Context} context @param {number} to @returns {Promise<Plan>}
+ */
+async function planKey(context, to) {
+  const { namespace, path: key } = context;
+  const rollback = mayRollBack(context) && await planRollback(context, to).catch(() => undefined);
+  if (rollback && !rollback.all && rollback.changes.every((change) => change.key === key)) return rollback;
+  const [before, after] = await Promise.all([readKey(namespace, key), valueAt(namespace, key, String(to))]);
+  const write = async (/** @type {boolean} */ dryRun) => after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
+  await write(true);
+  return { changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false) };
+}
+
+/** @param {Context} context @param {number} to */
+export async function confirmRestore(context, to) {
+  const title = `Restore revision ${to}`;
+  const plan = await (isPrefix(context.path) ? planRollback : planKey)(context, to).catch(Problem.from);
+  if (context.signal.aborted || document.querySelector('dialog[open]')) return undefined;
+  if (plan instanceof Problem) return openDialog(title, problemNotice(plan));
+  if (plan.changes.length === 0) return openDialog(title, h('p', {}, 'Nothing to restore: the current values are the same.'));
+  const reason = h('input', { required: true, placeholder: 'Shown in the history' });
+  return openDialog(title, [
+    h('p', { class: 'muted' }, `This changes ${plan.all ? 'more than ' : ''}${count(plan.changes.length, 'key')} in one new revision, and keeps the history.`),
+    plan.takesReason && field('Reason', reason),
+    ...plan.changes.map((change) => changeCard(change)),
+    plan.all && h('a', { href: plan.all }, 'See all changes'),
+  ], {
+    label: 'Restore',
+    async run() {
+      await plan.apply(reason.value);
+      emit('change');
+      toast(`Restored revision ${to}`);
+    },
+  });
+}

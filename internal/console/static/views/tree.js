@@ -1,0 +1,88 @@
+// The key tree. A folder loads when it opens. The tree is one tab stop; arrow keys move within it.
+import { fill, h } from '../lib/dom.js';
+import { childOf } from '../lib/events.js';
+import { get } from '../lib/http.js';
+import { isPrefix, link } from '../lib/route.js';
+import { icon } from '../ui/icons.js';
+import { pagedList } from '../ui/list.js';
+import { isolated } from '../ui/parts.js';
+
+/** @param {string} namespace @param {string[]} readable the caller's scopes @param {AbortSignal} signal */
+export function keyTree(namespace, readable, signal) {
+  const selection = new EventTarget();
+  let selected = '';
+
+  /** @param {string} prefix @param {AbortSignal} life @returns {HTMLElement} */
+  function children(prefix, life) {
+    return pagedList(life, {
+      style: 'branch',
+      async load(cursor) {
+        if (prefix === '' && readable[0] !== '') return { items: readable };
+        /** @type {{prefixes: string[], entries: {key: string}[], next?: string}} */
+        const page = await get(`keys/${namespace}`, { prefix, delimiter: '/', cursor }, life);
+        return { items: [...page.prefixes, ...page.entries.map(({ key }) => key)], next: page.next };
+      },
+      id: (path) => path,
+      row: (path, rowLife) => node(path, path.slice(prefix.length).replace(/\/$/, ''), rowLife),
+      empty: h('p', { class: 'padded muted small' }, 'No keys'),
+    });
+  }
+
+  /** @param {string} path @param {string} name @param {AbortSignal} life */
+  function node(path, name, life) {
+    const anchor = h('a', { href: link('keys', namespace, path), tabindex: -1, title: name }, icon(isPrefix(path) ? 'chevron' : 'file'), isolated(name));
+    const branch = h('div');
+    const setOpen = isPrefix(path) ? disclose(anchor, branch, life, (open) => children(path, open)) : undefined;
+    function update() {
+      anchor.ariaCurrent = selected === path ? 'page' : null;
+      if (selected.startsWith(path)) setOpen?.(true);
+    }
+    selection.addEventListener('select', update, { signal: life });
+    update();
+    return h('li', {}, anchor, branch);
+  }
+
+  const root = h('a', { href: link('keys', namespace), class: 'root' }, icon('layers'), isolated(namespace), h('kbd', { 'aria-hidden': 'true' }, '↑↓←→'));
+  const element = h('nav', { 'class': 'tree', 'aria-label': 'Key tree; use the arrow keys' }, root, children('', signal));
+  element.addEventListener('keydown', (event) => {
+    const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
+    if (!step) return;
+    event.preventDefault();
+    const anchors = [...element.querySelectorAll('a')];
+    anchors[anchors.findIndex((anchor) => anchor === event.target) + step]?.focus();
+  });
+
+  /** @param {string} path */
+  function select(path) {
+    selected = path;
+    root.ariaCurrent = path === '' ? 'page' : null;
+    selection.dispatchEvent(new Event('select'));
+  }
+
+  return { element, select };
+}
+
+/**
+ * Lets a folder's link open and close its branch.
+ * @param {HTMLElement} anchor @param {HTMLElement} branch @param {AbortSignal} life @param {(open: AbortSignal) => HTMLElement} load
+ */
+function disclose(anchor, branch, life, load) {
+  /** @type {AbortController | undefined} */
+  let opened;
+  /** @param {boolean} open */
+  function setOpen(open) {
+    anchor.ariaExpanded = String(open);
+    if (open === Boolean(opened)) return;
+    opened?.abort();
+    opened = open ? childOf(life) : undefined;
+    fill(branch, opened && load(opened.signal));
+  }
+  anchor.addEventListener('click', (event) => {
+    if (!anchor.ariaCurrent && !(event.target instanceof SVGElement)) return;
+    event.preventDefault();
+    setOpen(!opened);
+  });
+  anchor.addEventListener('keydown', ({ key }) => ['ArrowLeft', 'ArrowRight'].includes(key) && setOpen(key === 'ArrowRight'));
+  setOpen(false);
+  return setOpen;
+}

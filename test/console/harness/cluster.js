@@ -1,5 +1,5 @@
 // Runs real node processes on loopback.
-import { spawn } from 'node:child_process';
+import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
@@ -82,6 +82,17 @@ class Cluster {
     });
     if (!reply.ok) throw new Error(`${method} ${path}: ${await reply.text()}`);
     return reply;
+  }
+
+  /** Restarts a one-member cluster through `node recover`, which makes the revision jump. */
+  async recover() {
+    const [member] = this.members;
+    const data = join(this.directory, member.name);
+    const id = ['--cluster-id', randomBytes(16).toString('hex')];
+    await member.kill();
+    execFileSync(program, ['recover', '--data-dir', data, '--confirm', data, '--accept-data-loss', ...id], { stdio: 'pipe' });
+    member.flags.push(...id);
+    await member.start();
   }
 
   async stop() {

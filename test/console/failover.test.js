@@ -1,0 +1,40 @@
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { checkAccessible, launch, open } from './harness/browser.js';
+import { startCluster, until } from './harness/cluster.js';
+import { entry, put } from './harness/data.js';
+import { click, editor, go, newTab, save, see } from './harness/page.js';
+
+const browser = await launch();
+const cluster = await startCluster(3, ['--election-timeout-min', '1s', '--election-timeout-max', '2s']);
+after(() => Promise.all([browser.close(), cluster.stop()]));
+
+test('open pages outlive the leader, the quorum and their own node', async (t) => {
+  await put(cluster, 'app/key', 'stored');
+  const name = await until('a leader', async () => (await (await cluster.request('GET', '/v1/cluster')).json()).leader);
+  const leader = cluster.members.find((member) => member.name === name);
+  const [follower, third] = cluster.members.filter((member) => member !== leader);
+  const options = { failedRequests: /net::ERR_|50[34]/ };
+  const editing = await open(t, browser, `${leader.url}/console/#/edit/app/key`, options);
+  const health = await open(t, browser, `${follower.url}/console/#/cluster`, options);
+  const reading = await newTab(health);
+  await go(reading, '#/keys/app/');
+  await Promise.all([see(health, 'The cluster is healthy'), see(reading, 'stored'), editor(editing).fill('unsaved')]);
+
+  await leader.kill();
+  await cluster.request('PUT', '/v1/kv/app/missed', { body: '"under the new leader"', member: third });
+  await Promise.all([see(reading, 'under the new leader'), see(health, `${name} is unreachable`), see(health.locator('.member'), 'Leader')]);
+  await see(editing, 'Reconnecting');
+  await click(editing, 'Save');
+  await see(editing, 'This tab keeps your edit');
+
+  await third.kill();
+  await Promise.all([see(reading, 'The cluster has no leader'), see(health, 'Start the stopped members')]);
+  await checkAccessible(health);
+
+  await Promise.all([leader.start(), third.start()]);
+  await Promise.all([see(health, 'The cluster is healthy'), see(editing.locator('.tree'), 'missed')]);
+  await save(editing);
+  await see(reading, 'unsaved');
+  assert.equal((await entry(cluster, 'app/key')).version, 2);
+});

@@ -1,0 +1,70 @@
+// The modules that need no browser.
+import assert from 'node:assert/strict';
+import { test } from 'node:test';
+import { align, merge } from '../../internal/console/static/lib/diff.js';
+import { diagnose } from '../../internal/console/static/lib/health.js';
+import { may, scopes } from '../../internal/console/static/lib/rights.js';
+import { fromEditor, isText, toEditor } from '../../internal/console/static/lib/value.js';
+
+function allStrings(alphabet, length) {
+  return length === 0 ? [''] : ['', ...allStrings(alphabet, length - 1).flatMap((rest) => [...alphabet].map((first) => first + rest))];
+}
+
+function longestCommon(a, b) {
+  if (!a || !b) return 0;
+  return a[0] === b[0] ? 1 + longestCommon(a.slice(1), b.slice(1)) : Math.max(longestCommon(a.slice(1), b), longestCommon(a, b.slice(1)));
+}
+
+test('a diff is complete and minimal', () => {
+  const texts = allStrings('abc', 4);
+  for (const a of texts) {
+    for (const b of texts) {
+      const rows = align([...a], [...b]);
+      assert.equal(rows.map(({ left }) => a[left]).join(''), a);
+      assert.equal(rows.map(({ right }) => b[right]).join(''), b);
+      assert.equal(rows.filter(({ same }) => same).length, longestCommon(a, b), `${a} to ${b}`);
+    }
+  }
+});
+
+test('a diff beyond the edit limit pairs lines by position', () => {
+  const lines = (name) => Array.from({ length: 3000 }, (_, i) => name + i);
+  assert.deepEqual(align(lines('a'), lines('b')), lines('').map((_, i) => ({ left: i, right: i, same: false })));
+});
+
+test('the editor returns untouched text unchanged, and edited text as typed', () => {
+  const edits = allStrings('a\n', 4);
+  for (const original of allStrings('a\r\n\uFEFF', 5)) {
+    assert.equal(fromEditor(toEditor(original), original), original);
+    for (const edit of edits) assert.equal(toEditor(fromEditor(edit, original)), edit);
+  }
+  assert.equal(fromEditor('new\na\nB\nc\nd\n', 'a\r\nb\nc\r'), 'new\r\na\r\nB\nc\rd\r');
+});
+
+test('text in another encoding is not editable', () => {
+  assert.ok(isText({ type: 'text/plain; charset="UTF-8"', text: '' }));
+  assert.ok(!isText({ type: 'text/plain', text: 'a\0' }));
+  assert.ok(!isText({ type: 'text/plain; charset=shift_jis', text: 'a' }));
+});
+
+test('a merge keeps both edits or refuses', () => {
+  const base = 'a\nb\nc\nd';
+  assert.equal(merge(base, 'x\ny\nb\nc\nd', 'a\nb\nd'), 'x\ny\nb\nd');
+  assert.equal(merge(base, 'a\nb\nc\nd\ne', `z\n${base}`), 'z\na\nb\nc\nd\ne');
+  assert.equal(merge(base, 'x\nb\nc\nd', 'y\nb\nc\nd'), undefined);
+  assert.equal(merge(base, `x\n${base}`, `y\n${base}`), undefined);
+  assert.equal(merge(base, '', 'a\nB\nc\nd'), undefined);
+});
+
+test('a grant on a key is not a grant on a prefix', () => {
+  const caller = { mode: 'enforced', grants: [{ may: ['read'], keys: ['db/', 'db/x/', 'db/url', 'app/a', 'app/a'] }] };
+  assert.deepEqual(scopes(caller, 'read'), ['app/a', 'db/']);
+  assert.deepEqual(scopes(caller, 'read', 'db/y/'), ['db/y/']);
+  assert.deepEqual(['app/a', 'app/ab', 'app/a/', 'db'].map((path) => may(caller, 'read', path)), [true, false, false, false]);
+  assert.ok(may({ mode: 'report', grants: [] }, 'write', ''));
+});
+
+test('the diagnosis names members near a limit', () => {
+  const members = [{ name: 'a', memoryBytes: 90, memoryLimitBytes: 100 }, { name: 'b', memoryBytes: 90, diskBytes: 85, diskLimitBytes: 100 }];
+  assert.deepEqual(diagnose({ ready: true, leader: 'a', members }).map(({ title }) => title), ['a is short of memory', 'b is short of disk space']);
+});

@@ -1,0 +1,144 @@
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { checkAccessible, launch, open } from './harness/browser.js';
+import { startCluster, until } from './harness/cluster.js';
+import { entry, put, send } from './harness/data.js';
+import { click, control, editor, go, newTab, see } from './harness/page.js';
+import { writeSample } from './harness/sample.js';
+
+const browser = await launch();
+const cluster = await startCluster();
+after(() => Promise.all([browser.close(), cluster.stop()]));
+const visit = (t, hash, options) => open(t, browser, `${cluster.url}/console/${hash}`, options);
+
+test('each view shows its data and passes axe-core', async (t) => {
+  const page = await open(t, browser, cluster.url);
+  await see(page, 'The store is empty');
+  await checkAccessible(page);
+  await writeSample(cluster);
+  for (const [hash, text] of [
+    ['#/', '1,000 keys'], ['#/keys/payments/', 'postgres://db'], ['#/keys/payments/checkout/gateway.yaml', 'token:on-call'],
+    ['#/compare/payments/flags/?from=1', 'percent'], ['#/cluster', 'Memory'], ['#/history/payments/', 'Refunds time out'],
+  ]) {
+    await go(page, hash);
+    await see(page, text);
+    await checkAccessible(page);
+  }
+  await page.locator('summary').first().click();
+  await see(page.locator('ins mark'), '1500');
+
+  await go(page, '#/keys/search/');
+  await until('scrolling loads all keys', async () => {
+    await page.evaluate(() => scrollTo(0, document.body.scrollHeight));
+    return await page.locator('a.key-row').count() === 1000;
+  });
+  await page.locator('[type=search]').fill('INDEX": 987');
+  await page.locator('mark').waitFor();
+  assert.deepEqual(await page.locator('a.key-row > :first-child').allTextContents(), ['shards/0987']);
+  await go(page, '#/keys/search/%ff');
+  await see(page, 'No such page');
+});
+
+test('markup in keys, values, reasons and authors stays text', async (t) => {
+  const markup = (name) => `<img src=x onerror=alert(1)><b>${name}`;
+  const key = `${markup('key')} ?#%2e&שלום`.padEnd(508, 'w');
+  assert.equal(Buffer.byteLength(key), 512);
+  const to = await put(cluster, `markup/${key}`, markup('value'), 'text/html');
+  await put(cluster, `markup/${key}`, JSON.stringify(markup('json')), 'application/json');
+  await send(cluster, 'POST', '/v1/rollback/markup', { to, reason: markup('reason') });
+  const page = await visit(t, '#/keys/markup/');
+  // Nodes refuse identities with markup, so the author is put into their replies.
+  await page.route(/v1\/(batch|history|revisions)/, async (route) => {
+    const response = await route.fetch();
+    await route.fulfill({ response, body: (await response.text()).replaceAll('"by":"admin"', `"by":"${markup('author')}"`) });
+  });
+  async function seeAsText(...names) {
+    for (const name of names) await see(page.locator('#content'), markup(name));
+    assert.equal(await page.locator('main img, main b').count(), 0);
+  }
+  await seeAsText('key', 'value');
+  await page.locator('a.key-row').click();
+  await seeAsText('reason', 'author', 'key', 'value', 'json');
+  await checkAccessible(page);
+  await go(page, '#/history/markup/');
+  await page.locator('summary').first().click();
+  await seeAsText('reason', 'author', 'key', 'value', 'json');
+  await page.unrouteAll({ behavior: 'wait' });
+});
+
+test('a restore applies its preview, and no more', async (t) => {
+  await put(cluster, 'restore/db/url', 'one');
+  await put(cluster, 'restore/db/url', 'two');
+  await put(cluster, 'restore/db/url2', 'sibling');
+  const page = await visit(t, '#/history/restore/db/url', { failedRequests: /412/ });
+  await page.getByText('Version 1').click();
+  await click(page, 'Restore this revision');
+  await click(page, 'Restore');
+  await see(page, 'Version 3');
+  assert.equal((await entry(cluster, 'restore/db/url')).text, 'one');
+  assert.equal((await entry(cluster, 'restore/db/url2')).text, 'sibling');
+
+  await go(page, '#/history/restore/db/');
+  await page.locator('summary').last().click();
+  await click(page, 'Restore this revision');
+  await page.getByLabel('Reason').fill('stale');
+  await checkAccessible(page);
+  await put(cluster, 'restore/db/late', 'after the preview');
+  await click(page, 'Restore');
+  await see(page, 'Another write came first');
+  await click(page, 'Cancel');
+  await click(page, 'Restore this revision');
+  await see(page, 'This changes 2 keys');
+  await page.getByLabel('Reason').fill('clean up');
+  await click(page, 'Restore');
+  await see(page.locator('summary'), 'clean up');
+  await assert.rejects(entry(cluster, 'restore/db/late'), /key_not_found/);
+});
+
+test('seven tabs stay live on six connections', async (t) => {
+  const tabs = [await visit(t, '#/keys/tabs/')];
+  while (tabs.length < 7) tabs.push(await newTab(tabs[0]));
+  for (const tab of tabs) await see(tab, 'No keys here');
+  await put(cluster, 'tabs/news', 'arrived');
+  for (const tab of tabs) await Promise.all([see(tab, 'arrived'), see(tab.locator('.tree'), 'news')]);
+});
+
+test('the keyboard alone creates, finds, edits, deletes and restores a key', async (t) => {
+  const page = await visit(t, '#/');
+  const { keyboard } = page;
+  async function activate(target, key = 'Enter') {
+    await until(`Tab reaches ${target}`, async () => await target.evaluate((element) => element === document.activeElement) || keyboard.press('Tab'));
+    await keyboard.press(key);
+  }
+  await activate(control(page, 'New namespace'));
+  await keyboard.type('typed\n');
+  await editor(page).waitFor();
+  await keyboard.type('app/mode');
+  await activate(editor(page), 'a');
+  await keyboard.press('Control+Enter');
+  await activate(control(page, 'Edit'));
+  await activate(editor(page), 'b');
+  await keyboard.press('Control+s');
+  await until('the write', async () => (await entry(cluster, 'typed/app/mode')).text === 'ba');
+  await keyboard.press('Tab');
+  await activate(page.locator('.tree .root'), '/');
+  await keyboard.type('ba');
+  await see(page.locator('mark'), 'ba');
+  await activate(page.locator('.tree .root'), 'ArrowDown');
+  await keyboard.press('ArrowLeft');
+  assert.equal(await page.locator('.tree a').count(), 2);
+  await keyboard.press('ArrowRight');
+  await see(page.locator('.tree'), 'mode');
+  await keyboard.press('ArrowDown');
+  await keyboard.press('Enter');
+  await activate(control(page, 'Delete'));
+  await activate(control(page, 'Delete key'));
+  await see(page, 'No such key');
+  await activate(control(page, 'History'));
+  await activate(page.locator('summary').last());
+  await activate(control(page, 'Restore this revision'));
+  await page.getByLabel('Reason').waitFor();
+  await keyboard.type('undo\n');
+  await see(page, 'Restored revision');
+  assert.equal((await entry(cluster, 'typed/app/mode')).text, 'a');
+});

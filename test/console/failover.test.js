@@ -17,9 +17,11 @@ test('open pages outlive the leader, the quorum and their own node', async (t) =
   const options = { failedRequests: /net::ERR_|50[34]/ };
   const editing = await open(t, browser, `${leader.url}/console/#/edit/app/key`, options);
   const health = await open(t, browser, `${follower.url}/console/#/cluster`, options);
+  // The verdict also depends on this machine's free disk space, so the test counts followers.
+  const complete = () => health.getByText('Follower').nth(1).waitFor();
   const reading = await newTab(health);
   await go(reading, '#/keys/app/');
-  await Promise.all([see(health, 'The cluster is healthy'), see(reading, 'stored'), editor(editing).fill('unsaved')]);
+  await Promise.all([complete(), see(reading, 'stored'), editor(editing).fill('unsaved')]);
 
   await leader.kill();
   await cluster.request('PUT', '/v1/kv/app/missed', { body: '"under the new leader"', member: third });
@@ -33,7 +35,7 @@ test('open pages outlive the leader, the quorum and their own node', async (t) =
   await checkAccessible(health);
 
   await Promise.all([leader.start(), third.start()]);
-  await Promise.all([see(health, 'The cluster is healthy'), see(editing.locator('.tree'), 'missed')]);
+  await Promise.all([complete(), see(editing.locator('.tree'), 'missed')]);
   await save(editing);
   await see(reading, 'unsaved');
   assert.equal((await entry(cluster, 'app/key')).version, 2);

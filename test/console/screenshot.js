@@ -8,7 +8,7 @@ import { writeSample } from './harness/sample.js';
 const browser = await launch();
 const cluster = await startCluster();
 try {
-  const page = await browser.newPage({ viewport: { width: 1240, height: 760 }, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce' });
+  const page = await browser.newPage({ viewport: { width: 1240, height: 790 }, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce' });
   await page.goto(`${cluster.url}/console/#token=${await writeSample(cluster)}`);
   for (const [path, text] of [['db/', 'pool.json'], ['flags/', 'wallets'], ['checkout/gateway.yaml', 'limits.json']]) {
     await go(page, `#/keys/payments/${path}`);

@@ -97,6 +97,9 @@ test('a restore applies its preview, and no more', async (t) => {
 
 test('seven tabs stay live on six connections', async (t) => {
   const tabs = [await visit(t, '#/keys/tabs/')];
+  await until('a watch', () => tabs[0].evaluate(async () => (await navigator.locks.query()).held.length === 1));
+  // Without heartbeats, only its watch can update the first tab.
+  await tabs[0].route(/whoami/, () => {});
   while (tabs.length < 7) tabs.push(await newTab(tabs[0]));
   for (const tab of tabs) await see(tab, 'No keys here');
   await put(cluster, 'tabs/news', 'arrived');

@@ -4,7 +4,7 @@ import { createToken, put, putMany, send } from './data.js';
 const JSON_TYPE = 'application/json';
 const YAML = 'application/yaml';
 
-const gateway = (timeout, attempts) => `# Card payments. Services reload this without a restart.
+const gateway = (timeout, attempts) => `# Services reload this without a restart.
 endpoint: "https://cards.example.com/v2"
 currencies: ["EUR", "USD", "GBP"]
 timeoutMillis: ${timeout}

@@ -51,6 +51,16 @@ export function refill(element, ...children) {
   if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
 }
 
+/**
+ * Makes a tree equal to another by replacing only the nodes that differ, which keeps selected text. Kept nodes keep their listeners.
+ * @param {ChildNode} current @param {ChildNode} next
+ */
+export function patch(current, next) {
+  const alike = current.cloneNode().isEqualNode(next.cloneNode()) && current.childNodes.length === next.childNodes.length;
+  if (alike) [...next.childNodes].forEach((child, i) => patch(current.childNodes[i], child));
+  else current.replaceWith(next);
+}
+
 /** Returns an element of index.html. @param {string} id */
 export function byID(id) {
   return /** @type {HTMLElement} */ (document.getElementById(id));

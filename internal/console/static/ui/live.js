@@ -5,7 +5,6 @@ import { Problem } from '../lib/http.js';
 import { button, loading, problemNotice } from './parts.js';
 import { signInPrompt } from './signin.js';
 /** @import {Child} from '../lib/dom.js' */
-/** @import {Topic} from '../lib/events.js' */
 
 /**
  * Runs task, and shows its failure in status. Returns false if a retry may help.
@@ -27,9 +26,9 @@ export async function attempt(status, task) {
 /**
  * Renders what load returns, and again when that differs.
  * @template T
- * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render @param {Topic} [topic]
+ * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render
  */
-export function live(signal, load, render, topic) {
+export function live(signal, load, render) {
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'stack' });
   let shown = '';
@@ -38,6 +37,6 @@ export function live(signal, load, render, topic) {
     const current = JSON.stringify(data);
     if (current !== shown && !signal.aborted) refill(content, render(data));
     shown = current;
-  }), topic);
+  }));
   return h('div', { class: 'stack' }, status, content);
 }

@@ -1,10 +1,11 @@
 // The cluster's health and members, as the serving node sees them.
-import { h } from '../lib/dom.js';
+import { h, patch } from '../lib/dom.js';
+import { keepFresh } from '../lib/events.js';
 import { diagnose } from '../lib/health.js';
 import { get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
-import { live } from '../ui/live.js';
-import { badge, command, facts, isolated, linkButton, meter, notice } from '../ui/parts.js';
+import { attempt } from '../ui/live.js';
+import { badge, command, facts, isolated, linkButton, loading, meter, notice } from '../ui/parts.js';
 /** @import {Cluster, Member} from '../lib/health.js' */
 /** @import {Caller} from '../lib/rights.js' */
 
@@ -18,11 +19,20 @@ export function clusterView(caller, signal) {
     // A node that can't serve reads must still show its members.
     may(caller, 'read', '') ? get('usage', { consistency: 'local' }, signal).catch(() => undefined) : undefined,
   ]);
-  return live(signal, load, ([cluster, usage]) => [
+  const status = h('div', { role: 'status' }, loading());
+  const element = h('div', { class: 'stack' }, status, h('div'));
+  keepFresh(signal, () => attempt(status, async () => patch(element.children[1], overview(...await load()))), 'session');
+  return element;
+}
+
+/** @param {Cluster} cluster @param {{bytes: number, quotaBytes: number, historyBytes: number, historyQuotaBytes: number}} [usage] */
+function overview(cluster, usage) {
+  return h('div', { class: 'stack' },
     h('div', { class: 'row spread intro' },
       h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by ', isolated(cluster.name), '.')),
       linkButton('See this state in the tour', `#/tour/${chapterOf(cluster)}`)),
-    ...diagnose(cluster).map((finding) => notice(finding.tone, finding.title, h('p', {}, finding.advice), finding.command && command(finding.command))),
+    h('div', { class: 'stack tight' }, diagnose(cluster).map((finding) =>
+      notice(finding.tone, finding.title, h('p', {}, finding.advice), finding.command && command(finding.command)))),
     h('div', { class: 'card padded figures' }, facts([
       ['Leader', cluster.leader || 'none'], ['Term', cluster.term], ['Revision', cluster.revision], ['Commit index', cluster.commitIndex],
       ['Cluster ID', h('code', {}, cluster.clusterID)],
@@ -31,7 +41,7 @@ export function clusterView(caller, signal) {
     h('div', { class: 'cards' }, cluster.members.toSorted((a, b) => a.name.localeCompare(b.name)).map((member) => memberCard(member, cluster))),
     usage && h('h2', { class: 'section' }, 'Store'),
     usage && h('div', { class: 'card padded pair' }, meter('Keys and values', usage.bytes, usage.quotaBytes), meter('History', usage.historyBytes, usage.historyQuotaBytes)),
-  ], 'session');
+  );
 }
 
 /** @param {Cluster} cluster */

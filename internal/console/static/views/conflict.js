@@ -11,7 +11,7 @@ import { button, isolated, notice } from '../ui/parts.js';
 export function conflictPanel(mine, theirs, resolve, discard) {
   const { key, base } = mine;
   const both = merged(mine, theirs);
-  const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision} by `, isolated(theirs.by ?? 'anonymous'));
+  const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision}`, theirs.by && [' by ', isolated(theirs.by)]);
   return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
     notice('warn', `Not saved: someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
       h('p', {}, both

@@ -57,11 +57,10 @@ class Editor {
     this.address = link('edit', namespace, path);
     this.element = h('form', { id: 'edit', class: 'stack', oninput: () => this.changed(), onsubmit: (event) => this.submit(event, true) },
       this.conflict,
-      h('div', { class: 'row fields' }, field('Key', this.key), field('Media type', this.type)),
+      h('div', { class: 'row fields' }, isPrefix(path) && field('Key', this.key), field('Media type', this.type)),
       h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))),
       this.code.element, this.unstored, this.verdict,
-      h('p', { class: 'muted small' }, h('kbd', {}, 'Ctrl/⌘ S'), ' saves and continues. ', h('kbd', {}, 'Ctrl/⌘ Enter'), ' saves and closes.'));
-    this.key.readOnly = !isPrefix(path);
+      h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' saves and continues. ', h('kbd', {}, 'Ctrl/⌘ Enter'), ' saves and closes.'));
     fill(actions, button('Cancel', () => this.cancel()), this.saveButton);
     addEventListener('keydown', (event) => {
       const shortcut = (event.ctrlKey || event.metaKey) && ['s', 'Enter'].includes(event.key);

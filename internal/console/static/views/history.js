@@ -60,7 +60,7 @@ function row(context, { revision, time, by, reason, version, changes: [first], c
           version ? h('strong', {}, `Version ${version}`) : h('strong', { class: 'mono' }, isolated(first.key)),
           first.deleted && badge('deleted', 'danger'), changed > 1 && badge(`and ${changed - 1} more`),
           reason && h('q', {}, isolated(reason))),
-        h('span', { class: 'muted small' }, isolated(by || 'anonymous'), ' · ', timestamp(time))),
+        h('span', { class: 'muted small' }, timestamp(time), by && [' · ', isolated(by)])),
       badge(`revision ${revision}`)),
     body);
   let opened = childOf(signal);

@@ -52,7 +52,7 @@ function card({ namespace, keys, bytes = 0, quotaBytes, schemas, sharedQuota }) 
 
 function welcome() {
   return emptyState('layers', 'The store is empty', 'The first key creates its namespace. Write one here, or from a shell and watch it appear.',
-    command(`curl -X PUT -H 'Content-Type: text/plain' -d hello \\\n  ${new URL('../v1/kv/demo/greeting', location.href)}`),
+    command(`curl -X PUT -H 'Content-Type: text/plain' -d hello ${new URL('../v1/kv/demo/greeting', location.href)}`),
     h('div', { class: 'row' }, button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour')));
 }
 

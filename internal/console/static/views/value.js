@@ -31,7 +31,7 @@ export function valueView(context) {
     return [
       facts([
         ['Revision', entry.revision], ['Version', entry.version], ['Written', latest && timestamp(latest.time)],
-        ['Author', isolated(entry.by ?? 'anonymous')], ['Reason', latest?.reason && isolated(latest.reason)],
+        ['Author', entry.by && isolated(entry.by)], ['Reason', latest?.reason && isolated(latest.reason)],
       ]),
       valueCard(entry),
       valueOf(previous) && changeCard({ key, before: previous, after: entry },

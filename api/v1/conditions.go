@@ -34,6 +34,15 @@ const (
 	// ConditionCapacityAtRisk is True while the store is near a limit or could outgrow
 	// a member. It is a warning and has no effect on Ready.
 	ConditionCapacityAtRisk = "CapacityAtRisk"
+	// ConditionAccessGuarded is True while every store namespace enforces its access
+	// rules. It has no effect on Ready.
+	ConditionAccessGuarded = "AccessGuarded"
+	// ConditionIdentityReady is True while members have the current keys to verify
+	// ServiceAccount tokens. It appears with spec.access and has no effect on Ready.
+	ConditionIdentityReady = "IdentityReady"
+	// ConditionBackupsCurrent is True while backups succeed on schedule. It exists
+	// only with spec.backup and has no effect on Ready.
+	ConditionBackupsCurrent = "BackupsCurrent"
 	// ConditionReconciling is True while the operator has something to do or
 	// waits for something that it has done.
 	ConditionReconciling = "Reconciling"
@@ -57,6 +66,10 @@ const (
 	ReasonLeaderHasQuorum = "LeaderHasQuorum"
 	// ReasonBootstrapping: the cluster is new and no leader of it has been seen yet.
 	ReasonBootstrapping = "Bootstrapping"
+	// ReasonRestoring: the first member waits for its backup.
+	ReasonRestoring = "Restoring"
+	// ReasonRestoreFailed: the backup could not be restored. Stalled repeats it.
+	ReasonRestoreFailed = "RestoreFailed"
 	// ReasonNoLeader: members answer, none of them knows a leader, and those that
 	// don't answer are too few to have one.
 	ReasonNoLeader = "NoLeader"
@@ -234,6 +247,58 @@ const (
 	ReasonSettingsTooLarge = "SettingsTooLarge"
 	// ReasonCapacityUnknown: no member reports its capacity.
 	ReasonCapacityUnknown = "CapacityUnknown"
+)
+
+// Reasons of AccessGuarded.
+const (
+	// ReasonAccessEnforced: every namespace enforces its rules.
+	ReasonAccessEnforced = "AccessEnforced"
+	// ReasonAccessOpen: a namespace, or the default, is open.
+	ReasonAccessOpen = "AccessOpen"
+	// ReasonAccessReported: the weakest mode is report.
+	ReasonAccessReported = "AccessReported"
+	// ReasonAccessPending: the operator has yet to set spec.access.mode.
+	ReasonAccessPending = "AccessPending"
+	// ReasonAccessRefused: the leader refuses spec.access.mode.
+	ReasonAccessRefused = "AccessRefused"
+	// ReasonFeatureLevelTooLow: spec.access.mode needs a higher feature level.
+	ReasonFeatureLevelTooLow = "FeatureLevelTooLow"
+	// ReasonAccessUnsupported: the leader's version has no access control.
+	ReasonAccessUnsupported = "AccessUnsupported"
+	// ReasonAccessUnknown: there is no leader to ask.
+	ReasonAccessUnknown = "AccessUnknown"
+)
+
+// Reasons of IdentityReady.
+const (
+	// ReasonKeysCurrent: every running member has the current signing keys.
+	ReasonKeysCurrent = "KeysCurrent"
+	// ReasonKeysPending: a member has not loaded the current keys.
+	ReasonKeysPending = "KeysPending"
+	// ReasonKeysUnavailable: the operator can't read or store the keys.
+	ReasonKeysUnavailable = "KeysUnavailable"
+	// ReasonAudienceUnsafe: spec.access.audience is the API server's audience.
+	ReasonAudienceUnsafe = "AudienceUnsafe"
+	// ReasonIdentityUnsupported: a member's version verifies no tokens.
+	ReasonIdentityUnsupported = "IdentityUnsupported"
+	// ReasonIdentityUnknown: no running member answers.
+	ReasonIdentityUnknown = "IdentityUnknown"
+)
+
+// Reasons of BackupsCurrent.
+const (
+	// ReasonBackupSucceeded: the last backup succeeded and is recent.
+	ReasonBackupSucceeded = "BackupSucceeded"
+	// ReasonBackupPending: the CronJob waits for the members.
+	ReasonBackupPending = "BackupPending"
+	// ReasonNoBackupYet: the CronJob has yet to take its first backup.
+	ReasonNoBackupYet = "NoBackupYet"
+	// ReasonBackupNotScheduled: the operator can't set up a working CronJob.
+	ReasonBackupNotScheduled = "BackupNotScheduled"
+	// ReasonBackupFailed: a Job after the last good backup failed or can't start.
+	ReasonBackupFailed = "BackupFailed"
+	// ReasonBackupOverdue: two scheduled times passed without a good backup.
+	ReasonBackupOverdue = "BackupOverdue"
 )
 
 // Reasons of Reconciling.

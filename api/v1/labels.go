@@ -2,6 +2,7 @@ package v1
 
 // LabelCluster is the label that every object of a cluster carries, with the
 // RaftCluster's name. It is the selector of the StatefulSet and the Services.
+// Jobs and their pods have the value NAME.backup or NAME.restore.
 const LabelCluster = "conclave.dev/cluster"
 
 const (
@@ -30,6 +31,17 @@ const (
 	// encrypt, is the mode in which they do. What it says there counts, and not the
 	// spec: one member can't change alone.
 	AnnotationTLS = "conclave.dev/tls"
+	// AnnotationIdentity is "true" on the ConfigMap and the StatefulSet once members
+	// verify ServiceAccount tokens. On a pod it is a version of the signing keys.
+	AnnotationIdentity = "conclave.dev/identity"
+	// AnnotationInitialAccessMode is the nodes' initial access mode, on the ConfigMap
+	// and the StatefulSet of a cluster that was created with spec.access.mode.
+	AnnotationInitialAccessMode = "conclave.dev/initial-access-mode"
+	// AnnotationRestore is "pending" or "done" on the ConfigMap and the StatefulSet
+	// of a cluster that starts from a backup.
+	AnnotationRestore = "conclave.dev/restore"
+	// AnnotationGeneration, on the restore Job, is the RaftCluster's generation.
+	AnnotationGeneration = "conclave.dev/generation"
 	// AnnotationConfigHash, on the pod template, is a hash of the settings that
 	// a node reads only at its start, so that a change restarts the pods.
 	AnnotationConfigHash = "conclave.dev/config-hash"

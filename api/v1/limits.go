@@ -33,6 +33,14 @@ func oneOf[T interface{ ~string | ~int32 }](path *field.Path, value T, allowed .
 	return field.ErrorList{field.NotSupported(path, value, names)}
 }
 
+// oneOfIfSet is oneOf for an optional field.
+func oneOfIfSet[T ~string](path *field.Path, value *T, allowed ...T) field.ErrorList {
+	if value == nil {
+		return nil
+	}
+	return oneOf(path, *value, allowed...)
+}
+
 // within wants a number from least to most, in steps.
 func within[T interface{ ~int32 | ~int64 }](path *field.Path, value, least, most, step T) field.ErrorList {
 	switch {

@@ -111,6 +111,19 @@ type RaftClusterSpec struct {
 	// +kubebuilder:default={}
 	Client ClientSpec `json:"client,omitzero"`
 
+	// access makes members accept ServiceAccount tokens, and sets the minimum access
+	// mode. Adding it, even as {}, restarts the pods one by one. Later changes don't.
+	// +optional
+	Access *AccessSpec `json:"access,omitempty"`
+
+	// backup schedules backups. Adding or removing it restarts the pods one by one.
+	// +optional
+	Backup *BackupSpec `json:"backup,omitempty"`
+
+	// bootstrap selects a new cluster's initial data.
+	// +optional
+	Bootstrap BootstrapSpec `json:"bootstrap,omitzero"`
+
 	// tls configures encryption and certificates.
 	// +optional
 	// +kubebuilder:default={}

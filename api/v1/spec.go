@@ -239,6 +239,11 @@ type ClientSpec struct {
 	// +kubebuilder:default=Enabled
 	Plaintext PlaintextMode `json:"plaintext,omitempty"`
 
+	// console controls the web console at /console/. It defaults to Enabled. A change
+	// restarts the pods one by one.
+	// +optional
+	Console *ConsoleMode `json:"console,omitempty"`
+
 	// hosts lists extra host names that clients use, such as an ingress name.
 	// Members know their Service and pod names, and refuse unknown ones. A final
 	// label `*` matches any suffix. A change restarts the pods one by one.
@@ -264,6 +269,17 @@ const (
 	PlaintextEnabled PlaintextMode = "Enabled"
 	// PlaintextDisabled serves only HTTPS.
 	PlaintextDisabled PlaintextMode = "Disabled"
+)
+
+// ConsoleMode controls the web console.
+// +kubebuilder:validation:Enum=Enabled;Disabled
+type ConsoleMode string
+
+const (
+	// ConsoleEnabled serves the console on the client ports.
+	ConsoleEnabled ConsoleMode = "Enabled"
+	// ConsoleDisabled serves only the API.
+	ConsoleDisabled ConsoleMode = "Disabled"
 )
 
 // TLSSpec configures encryption and certificates.

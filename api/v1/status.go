@@ -5,7 +5,7 @@ import (
 )
 
 // RaftClusterStatus is the state that the operator last observed. The operator
-// can rebuild every field except operation and recovery.
+// can rebuild every field except operation, recovery, backup and restore.
 type RaftClusterStatus struct {
 	// observedGeneration is the generation of the spec that this status describes.
 	// +optional
@@ -80,13 +80,22 @@ type RaftClusterStatus struct {
 	// +optional
 	Recovery *RecoveryStatus `json:"recovery,omitempty"`
 
+	// backup describes the last verified backup. It is empty until the first one.
+	// +optional
+	Backup *BackupStatus `json:"backup,omitempty"`
+
+	// restore describes the backup that the cluster was created from. It is empty
+	// until the restore Job reports it.
+	// +optional
+	Restore *BackupStatus `json:"restore,omitempty"`
+
 	// conditions report the cluster's health. Ready is the summary, Available means
 	// that the cluster has a quorum, and Stalled needs an admin.
 	// docs/troubleshooting.md explains each reason.
 	// +optional
 	// +listType=map
 	// +listMapKey=type
-	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:MaxItems=32
 	Conditions []metav1.Condition `json:"conditions,omitempty"`
 }
 

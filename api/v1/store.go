@@ -24,8 +24,8 @@ type StoreSpec struct {
 
 	// featureLevel raises the store to this level once every member supports it.
 	// The level never falls: a lower value has no effect. After a raise, releases
-	// that lack the level can no longer run the store. The newest level is 2, which
-	// adds JSON Schema drafts 4, 6, 7 and 2019-09.
+	// that lack the level can no longer run the store. Level 2 adds JSON Schema
+	// drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535

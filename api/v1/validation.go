@@ -38,6 +38,9 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		c.Spec.Client.validate(spec.Child("client")),
 		oneOf(spec.Child("tls", "mode"), c.Spec.TLS.Mode, TLSOperator, TLSDisabled),
 		c.Spec.validateAccess(spec.Child("client", "plaintext")),
+		c.Spec.Access.validate(spec.Child("access")),
+		c.Spec.Backup.validate(spec.Child("backup")),
+		c.Spec.Bootstrap.Restore.validate(spec.Child("bootstrap", "restore")),
 		c.Spec.Pod.validate(spec.Child("pod")),
 		c.Spec.NetworkPolicy.validate(spec.Child("networkPolicy")),
 	)
@@ -150,6 +153,7 @@ func (c *ClientSpec) validate(path *field.Path) field.ErrorList {
 	}
 	return slices.Concat(errs,
 		oneOf(path.Child("plaintext"), c.Plaintext, PlaintextEnabled, PlaintextDisabled),
+		oneOfIfSet(path.Child("console"), c.Console, ConsoleEnabled, ConsoleDisabled),
 		oneOf(service.Child("type"), c.Service.Type, corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer),
 		noMore(service.Child("annotations"), len(c.Service.Annotations), 32),
 		ownPrefixes(service.Child("annotations"), c.Service.Annotations, "conclave.dev/"),

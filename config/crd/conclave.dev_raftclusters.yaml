@@ -77,10 +77,246 @@ spec:
             default: {}
             description: spec is the desired state.
             properties:
+              access:
+                description: |-
+                  access makes members accept ServiceAccount tokens, and sets the minimum access
+                  mode. Adding it, even as {}, restarts the pods one by one. Later changes don't.
+                properties:
+                  audience:
+                    description: |-
+                      audience is the audience that a ServiceAccount token must name. It defaults
+                      to NAME.NAMESPACE.svc. Use a different audience for each cluster, and never
+                      the API server's.
+                    maxLength: 253
+                    pattern: ^\S*$
+                    type: string
+                  mode:
+                    description: |-
+                      mode is the minimum mode of every store namespace. It needs feature level 3,
+                      which a new store has. Removing the field keeps the current minimum.
+                    enum:
+                    - Open
+                    - Report
+                    - Enforced
+                    type: string
+                  plaintextTokens:
+                    description: |-
+                      plaintextTokens controls whether enforced namespaces accept tokens on port
+                      8400. It defaults to Refused with TLS, and to Allowed without.
+                    enum:
+                    - Refused
+                    - Allowed
+                    type: string
+                  tokenLifetimeMaxSeconds:
+                    description: |-
+                      tokenLifetimeMaxSeconds is the longest accepted lifetime of a ServiceAccount
+                      token. It defaults to 90000, which is 25 hours.
+                    format: int64
+                    maximum: 31536000
+                    minimum: 600
+                    type: integer
+                  withdrawnKeysDroppedTime:
+                    description: |-
+                      withdrawnKeysDroppedTime drops the signing keys that the API server no longer
+                      lists, without the usual 10-minute delay. Each new value applies once, at
+                      that time.
+                    format: date-time
+                    type: string
+                type: object
+              backup:
+                description: backup schedules backups. Adding or removing it restarts
+                  the pods one by one.
+                properties:
+                  keepDays:
+                    description: |-
+                      keepDays is the age at which this cluster's backups are deleted. The newest
+                      three always stay. It defaults to 30, and 0 keeps all backups.
+                    format: int64
+                    maximum: 36500
+                    minimum: 0
+                    type: integer
+                  recipients:
+                    description: |-
+                      recipients are the age public keys that backups are encrypted to. Without
+                      any, backups are not encrypted.
+                    items:
+                      maxLength: 2048
+                      pattern: ^age1[a-z0-9]+$
+                      type: string
+                    maxItems: 16
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  schedule:
+                    description: schedule is a CronJob schedule in UTC, such as "17
+                      3 * * *" or "@hourly".
+                    maxLength: 128
+                    pattern: ^(@[a-z]+|@every \S+|\S+( +\S+){4})$
+                    type: string
+                  to:
+                    description: to is where backups go. Each cluster ID gets its
+                      own folder there.
+                    properties:
+                      claimName:
+                        description: |-
+                          claimName names a PersistentVolumeClaim that you created in the same
+                          namespace. It outlives the RaftCluster.
+                        maxLength: 253
+                        type: string
+                      s3:
+                        description: s3 is a bucket on an S3-compatible server.
+                        properties:
+                          bucket:
+                            description: bucket names an existing bucket.
+                            maxLength: 63
+                            pattern: ^[A-Za-z0-9][-._A-Za-z0-9]*$
+                            type: string
+                          caConfigMapName:
+                            description: caConfigMapName names a ConfigMap whose key
+                              ca.crt holds the server's private CA.
+                            maxLength: 253
+                            type: string
+                          endpoint:
+                            description: endpoint is the server's URL, without a path.
+                            maxLength: 512
+                            pattern: ^https?://[^\s/@?#]+/?$
+                            type: string
+                          prefix:
+                            description: prefix is the folder in the bucket.
+                            maxLength: 512
+                            type: string
+                          region:
+                            description: region is the bucket's region.
+                            maxLength: 63
+                            type: string
+                          secretName:
+                            description: |-
+                              secretName names a Secret with the keys AWS_ACCESS_KEY_ID,
+                              AWS_SECRET_ACCESS_KEY and, optionally, AWS_SESSION_TOKEN.
+                            maxLength: 253
+                            type: string
+                          serviceAccountName:
+                            description: |-
+                              serviceAccountName names the Job's ServiceAccount. Without secretName, the
+                              Job uses the role that the cloud gives to this account.
+                            maxLength: 253
+                            type: string
+                        required:
+                        - bucket
+                        - endpoint
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set secretName or serviceAccountName
+                          rule: has(self.secretName) && size(self.secretName) > 0
+                            || has(self.serviceAccountName) && size(self.serviceAccountName)
+                            > 0
+                    type: object
+                    x-kubernetes-validations:
+                    - message: set exactly one of s3 and claimName
+                      rule: has(self.s3) != (has(self.claimName) && size(self.claimName)
+                        > 0)
+                required:
+                - schedule
+                - to
+                type: object
+              bootstrap:
+                description: bootstrap selects a new cluster's initial data.
+                properties:
+                  restore:
+                    description: |-
+                      restore creates the cluster from a backup. If that fails, the cluster stays
+                      unavailable. The operator ignores the field if the cluster or its volumes
+                      already exist.
+                    properties:
+                      from:
+                        description: from is the original cluster's spec.backup.to.
+                        properties:
+                          claimName:
+                            description: |-
+                              claimName names a PersistentVolumeClaim that you created in the same
+                              namespace. It outlives the RaftCluster.
+                            maxLength: 253
+                            type: string
+                          s3:
+                            description: s3 is a bucket on an S3-compatible server.
+                            properties:
+                              bucket:
+                                description: bucket names an existing bucket.
+                                maxLength: 63
+                                pattern: ^[A-Za-z0-9][-._A-Za-z0-9]*$
+                                type: string
+                              caConfigMapName:
+                                description: caConfigMapName names a ConfigMap whose
+                                  key ca.crt holds the server's private CA.
+                                maxLength: 253
+                                type: string
+                              endpoint:
+                                description: endpoint is the server's URL, without
+                                  a path.
+                                maxLength: 512
+                                pattern: ^https?://[^\s/@?#]+/?$
+                                type: string
+                              prefix:
+                                description: prefix is the folder in the bucket.
+                                maxLength: 512
+                                type: string
+                              region:
+                                description: region is the bucket's region.
+                                maxLength: 63
+                                type: string
+                              secretName:
+                                description: |-
+                                  secretName names a Secret with the keys AWS_ACCESS_KEY_ID,
+                                  AWS_SECRET_ACCESS_KEY and, optionally, AWS_SESSION_TOKEN.
+                                maxLength: 253
+                                type: string
+                              serviceAccountName:
+                                description: |-
+                                  serviceAccountName names the Job's ServiceAccount. Without secretName, the
+                                  Job uses the role that the cloud gives to this account.
+                                maxLength: 253
+                                type: string
+                            required:
+                            - bucket
+                            - endpoint
+                            type: object
+                            x-kubernetes-validations:
+                            - message: set secretName or serviceAccountName
+                              rule: has(self.secretName) && size(self.secretName)
+                                > 0 || has(self.serviceAccountName) && size(self.serviceAccountName)
+                                > 0
+                        type: object
+                        x-kubernetes-validations:
+                        - message: set exactly one of s3 and claimName
+                          rule: has(self.s3) != (has(self.claimName) && size(self.claimName)
+                            > 0)
+                      identitySecretName:
+                        description: |-
+                          identitySecretName names a Secret whose key "identity" holds the age private
+                          key of an encrypted backup.
+                        maxLength: 253
+                        type: string
+                      name:
+                        description: |-
+                          name is a backup's name, or a cluster ID for that cluster's newest backup.
+                          You can omit it if the location holds the backups of only one cluster.
+                        maxLength: 256
+                        type: string
+                    required:
+                    - from
+                    type: object
+                type: object
               client:
                 default: {}
                 description: client configures client access.
                 properties:
+                  console:
+                    description: |-
+                      console controls the web console at /console/. It defaults to Enabled. A change
+                      restarts the pods one by one.
+                    enum:
+                    - Enabled
+                    - Disabled
+                    type: string
                   hosts:
                     description: |-
                       hosts lists extra host names that clients use, such as an ingress name.
@@ -1905,8 +2141,8 @@ spec:
                     description: |-
                       featureLevel raises the store to this level once every member supports it.
                       The level never falls: a lower value has no effect. After a raise, releases
-                      that lack the level can no longer run the store. The newest level is 2, which
-                      adds JSON Schema drafts 4, 6, 7 and 2019-09.
+                      that lack the level can no longer run the store. Level 2 adds JSON Schema
+                      drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors.
                     format: int64
                     maximum: 65535
                     minimum: 1
@@ -2036,6 +2272,32 @@ spec:
               status is the state that the operator last observed. Until its first update,
               observedGeneration is -1, which Flux and Helm read as "in progress".
             properties:
+              backup:
+                description: backup describes the last verified backup. It is empty
+                  until the first one.
+                properties:
+                  name:
+                    description: name is the backup's path in its location, for spec.bootstrap.restore.name.
+                    maxLength: 256
+                    type: string
+                  revision:
+                    description: revision is the store's revision in the backup.
+                    format: int64
+                    type: integer
+                  sizeBytes:
+                    description: sizeBytes is the size of the stored file.
+                    format: int64
+                    type: integer
+                  time:
+                    description: time is when the backup was taken.
+                    format: date-time
+                    type: string
+                  warning:
+                    description: warning is the Job's warning, such as an old backup
+                      that it could not delete.
+                    maxLength: 1024
+                    type: string
+                type: object
               clusterID:
                 description: |-
                   clusterID identifies the cluster with 32 hexadecimal digits. The copies on
@@ -2101,7 +2363,7 @@ spec:
                   - status
                   - type
                   type: object
-                maxItems: 16
+                maxItems: 32
                 type: array
                 x-kubernetes-list-map-keys:
                 - type
@@ -2279,6 +2541,33 @@ spec:
                 description: replicas is the number of pods that the StatefulSet runs.
                 format: int32
                 type: integer
+              restore:
+                description: |-
+                  restore describes the backup that the cluster was created from. It is empty
+                  until the restore Job reports it.
+                properties:
+                  name:
+                    description: name is the backup's path in its location, for spec.bootstrap.restore.name.
+                    maxLength: 256
+                    type: string
+                  revision:
+                    description: revision is the store's revision in the backup.
+                    format: int64
+                    type: integer
+                  sizeBytes:
+                    description: sizeBytes is the size of the stored file.
+                    format: int64
+                    type: integer
+                  time:
+                    description: time is when the backup was taken.
+                    format: date-time
+                    type: string
+                  warning:
+                    description: warning is the Job's warning, such as an old backup
+                      that it could not delete.
+                    maxLength: 1024
+                    type: string
+                type: object
               selector:
                 description: selector matches the members' pods.
                 maxLength: 256

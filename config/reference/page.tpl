@@ -33,7 +33,8 @@ Start at [spec](#raftclusterspec) or [status](#raftclusterstatus). [Operations](
 {{- end -}}
 
 {{- define "type" -}}
-{{ if and .EnumValues (not (hasPrefix "Operation" .Name)) }}string{{ else }}{{ markdownRenderType . }}{{ end }}
+{{ $enum := or .EnumValues (and .UnderlyingType .UnderlyingType.EnumValues) -}}
+{{ if and $enum (not (hasPrefix "Operation" .Name)) }}string{{ else }}{{ markdownRenderType . }}{{ end }}
 {{- end -}}
 
 {{- /* A Go comment on one line, without the name that it starts with. */ -}}

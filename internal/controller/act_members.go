@@ -77,14 +77,18 @@ func (r *Reconciler) transferLeadership(ctx context.Context, o *plan.Observed, s
 func (r *Reconciler) changeStore(ctx context.Context, o *plan.Observed, step plan.ChangeStore) error {
 	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		err := r.Members.ChangeStore(ctx, baseURL, access, step.StoreChange)
-		o.StoreFailure = plan.StoreFailure{}
+		failure, failures := &o.StoreFailure, &r.memory.storeFailures
+		if step.AccessMode != "" {
+			failure, failures = &o.AccessFailure, &r.memory.accessFailures
+		}
+		*failure = plan.StoreFailure{}
 		if err != nil {
-			o.StoreFailure = plan.StoreFailure{Change: step.StoreChange, At: o.Now}
+			*failure = plan.StoreFailure{Change: step.StoreChange, At: o.Now}
 		}
 		if problem := (*admin.Problem)(nil); errors.As(err, &problem) && problem.Outcome != admin.OutcomeUnknown {
-			o.StoreFailure.Refusal = problem.Error()
+			failure.Refusal = problem.Error()
 		}
-		r.memory.storeFailures.note(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, o.StoreFailure)
+		failures.note(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, *failure)
 		return err
 	})
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -13,6 +14,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -50,6 +52,7 @@ type Reconciler struct {
 	Now func() time.Time
 
 	memory memory
+	keys   keySource
 }
 
 // Options tune the controller. The zero value works.
@@ -75,6 +78,11 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if options.Concurrency <= 0 {
 		options.Concurrency = defaultConcurrency
 	}
+	api, err := discovery.NewDiscoveryClientForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
+	if err != nil {
+		return fmt.Errorf("make the client for signing keys: %w", err)
+	}
+	r.keys.api = api.RESTClient()
 	byLabel := handler.EnqueueRequestsFromMapFunc(clusterOf)
 	return ctrl.NewControllerManagedBy(mgr).
 		For(&v1.RaftCluster{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
@@ -96,7 +104,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 
 // clusterOf names the RaftCluster that a pod or claim belongs to.
 func clusterOf(_ context.Context, object client.Object) []reconcile.Request {
-	name := object.GetLabels()[v1.LabelCluster]
+	name, _, _ := strings.Cut(object.GetLabels()[v1.LabelCluster], ".") // A Job's pod has a suffix.
 	if name == "" {
 		return nil
 	}
@@ -172,10 +180,13 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 		r.memory.leaders.note(request.NamespacedName, observed.Now)
 	}
 	guarded := r.guardEvictions(ctx, observed, next)
+	delivered := r.deliverKeys(ctx, observed, next)
+	scheduled := r.changeJob(ctx, observed, plan.BackupChange(observed, next), &observed.Backups)
+	restoring := r.changeJob(ctx, observed, plan.RestoreChange(observed, next), &observed.Restore)
 	actErr := r.act(ctx, observed, next)
 	r.reportStep(ctx, observed, next, actErr)
 	next, actErr = r.handleRefusal(observed, next, actErr)
-	if guarded {
+	if guarded || delivered || scheduled || restoring {
 		next.RequeueAfter = min(next.RequeueAfter, plan.RequeueInProgress)
 	}
 	return result(next, errors.Join(actErr, r.report(ctx, observed, next)))

@@ -10,6 +10,8 @@
 //	report   status.go patches the status if it changed, and records events
 //
 // A new kind of step needs its type in plan/steps.go and a case in take, in act.go.
+// The budget's guard, the signing keys (issuer.go) and the Jobs (jobs.go) change
+// beside the step, so that none of them blocks it or waits for it.
 //
 // The controller never stops more pods than the quorum can spare, changes two
 // voters at once, or removes a voter that the quorum needs. It never deletes a

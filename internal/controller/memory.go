@@ -21,6 +21,7 @@ type memory struct {
 	applyResults      notes[plan.ApplyResult]      // by the object's UID
 	refusedServices   notes[plan.RefusedService]   // by the RaftCluster's UID
 	storeFailures     notes[plan.StoreFailure]     // by the RaftCluster's UID
+	accessFailures    notes[plan.StoreFailure]     // by the RaftCluster's UID
 }
 
 // recall adds what is remembered about the observed objects to the observation.
@@ -32,6 +33,7 @@ func (m *memory) recall(o *plan.Observed) {
 	o.ApplyResults = m.applyResults.among(key, uids(o.Owned))
 	o.RefusedService = m.refusedServices.among(key, itself)[uid]
 	o.StoreFailure = m.storeFailures.among(key, itself)[uid]
+	o.AccessFailure = m.accessFailures.among(key, itself)[uid]
 }
 
 // forget drops a deleted cluster.
@@ -41,6 +43,7 @@ func (m *memory) forget(cluster types.NamespacedName) {
 	m.applyResults.forget(cluster)
 	m.refusedServices.forget(cluster)
 	m.storeFailures.forget(cluster)
+	m.accessFailures.forget(cluster)
 }
 
 // notes hold one value for each object of each cluster, by the object's UID.

@@ -16,7 +16,10 @@ import (
 
 // measuredConditions are those that somebody may have to be woken for. Each is a line
 // of every scrape for every cluster, so the parts of Ready are left to the status.
-var measuredConditions = []string{v1.ConditionReady, v1.ConditionAvailable, v1.ConditionVolumesReady, v1.ConditionStalled, v1.ConditionCapacityAtRisk}
+var measuredConditions = []string{
+	v1.ConditionReady, v1.ConditionAvailable, v1.ConditionVolumesReady, v1.ConditionStalled, v1.ConditionCapacityAtRisk,
+	v1.ConditionIdentityReady, v1.ConditionBackupsCurrent,
+}
 
 // conditionValues are what the metric says of a status.
 var conditionValues = map[metav1.ConditionStatus]float64{metav1.ConditionTrue: 1, metav1.ConditionFalse: 0, metav1.ConditionUnknown: -1}
@@ -24,6 +27,21 @@ var conditionValues = map[metav1.ConditionStatus]float64{metav1.ConditionTrue: 1
 var conditionMetric = prometheus.NewDesc("conclave_raftcluster_condition",
 	"A condition of a RaftCluster: 1 while it is True, 0 while it is False, -1 while it is Unknown.",
 	[]string{"namespace", "name", "condition"}, nil)
+
+var (
+	backupTimeMetric = prometheus.NewDesc("conclave_raftcluster_backup_timestamp_seconds",
+		"When the last verified backup of a RaftCluster was taken.", []string{"namespace", "name"}, nil)
+	backupSizeMetric = prometheus.NewDesc("conclave_raftcluster_backup_size_bytes",
+		"The size of the last verified backup of a RaftCluster.", []string{"namespace", "name"}, nil)
+)
+
+// isMeasured includes AccessGuarded only where False contradicts the spec.
+func isMeasured(cluster *v1.RaftCluster, condition string) bool {
+	if access := cluster.Spec.Access; condition == v1.ConditionAccessGuarded {
+		return access != nil && access.Mode != nil && *access.Mode == v1.AccessEnforced
+	}
+	return slices.Contains(measuredConditions, condition)
+}
 
 // collectTimeout bounds the reading of the cache, which is there or not.
 const collectTimeout = 5 * time.Second
@@ -45,6 +63,8 @@ func RegisterMetrics(mgr ctrl.Manager) error {
 // Describe implements prometheus.Collector.
 func (c conditionCollector) Describe(descriptions chan<- *prometheus.Desc) {
 	descriptions <- conditionMetric
+	descriptions <- backupTimeMetric
+	descriptions <- backupSizeMetric
 }
 
 // Collect implements prometheus.Collector.
@@ -62,8 +82,12 @@ func (c conditionCollector) Collect(found chan<- prometheus.Metric) {
 	}
 	for i := range clusters.Items {
 		cluster := &clusters.Items[i]
+		if backup := cluster.Status.Backup; backup != nil && backup.Name != "" {
+			found <- prometheus.MustNewConstMetric(backupTimeMetric, prometheus.GaugeValue, float64(backup.Time.Unix()), cluster.Namespace, cluster.Name)
+			found <- prometheus.MustNewConstMetric(backupSizeMetric, prometheus.GaugeValue, float64(backup.SizeBytes), cluster.Namespace, cluster.Name)
+		}
 		for _, condition := range cluster.Status.Conditions {
-			if slices.Contains(measuredConditions, condition.Type) {
+			if isMeasured(cluster, condition.Type) {
 				found <- prometheus.MustNewConstMetric(conditionMetric, prometheus.GaugeValue, conditionValues[condition.Status],
 					cluster.Namespace, cluster.Name, condition.Type)
 			}

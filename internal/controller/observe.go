@@ -118,9 +118,18 @@ func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedNam
 	if err := r.observeClaims(ctx, reader, observed); err != nil {
 		return nil, err
 	}
+	if err := r.observeIdentitySecret(ctx, observed); err != nil {
+		return nil, err
+	}
+	if err := r.observeJobs(ctx, observed); err != nil {
+		return nil, err
+	}
 	r.observeWarnings(ctx, observed)
 	r.memory.recall(observed)
 	observed.Reports = r.askMembers(ctx, observed, access)
+	if observed.UsesIdentity() {
+		observed.Issuer.KeySetRead = r.keys.current(ctx, observed)
+	}
 	return observed, nil
 }
 

@@ -30,7 +30,16 @@ storage: {size: 1Gi, storageClassName: fast, retention: {whenDeleted: Retain, wh
 store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100}, featureLevel: 1}
 raft: {electionTimeoutMinMilliseconds: 500, electionTimeoutMaxMilliseconds: 1000, heartbeatIntervalMilliseconds: 100, snapshotThresholdEntries: 50000}
 tls: {mode: Operator, certificatesRenewedTime: "2026-03-01T12:00:00Z", authorityReplacedTime: "2026-03-01T12:00:00Z"}
-client: {plaintext: Enabled, hosts: [a.test], service: {type: NodePort, annotations: {a: b}}}
+access: {mode: Report, audience: a, tokenLifetimeMaxSeconds: 3600, plaintextTokens: Allowed, withdrawnKeysDroppedTime: "2026-03-01T12:00:00Z"}
+backup:
+  schedule: "17 3 * * *"
+  keepDays: 30
+  recipients: [age1abc]
+  to: &location
+    claimName: ""
+    s3: {endpoint: "https://s3.test", bucket: b, prefix: p, region: r, secretName: s, serviceAccountName: "", caConfigMapName: c}
+bootstrap: {restore: {from: *location, name: a, identitySecretName: a}}
+client: {plaintext: Enabled, console: Disabled, hosts: [a.test], service: {type: NodePort, annotations: {a: b}}}
 networkPolicy:
   mode: Managed
   clientFrom: [{podSelector: {}, namespaceSelector: {}}, {ipBlock: {cidr: 10.0.0.0/8, except: [10.1.0.0/16]}}]
@@ -56,6 +65,8 @@ var handedOn = []string{"affinity", "topologySpreadConstraints", "tolerations", 
 // itself, changes of completeSpec that it judges, by the rule's message. Further
 // keys are changes for other reasons.
 var rulesInCEL = map[string]map[string][]any{
+	"set exactly one of s3 and claimName":                         {"backup.to": {map[string]any{}, map[string]any{"claimName": "a"}}, "bootstrap.restore.from.claimName": {"a"}},
+	"set secretName or serviceAccountName":                        {"backup.to.s3.secretName": {""}, "backup.to.s3": {map[string]any{"endpoint": "http://a:1", "bucket": "b", "serviceAccountName": "a"}}},
 	"must be from 1Mi to 64Gi":                                    {"store.quota": {"0", "1023Ki", "1Mi", 1048576, "64Gi", "65Gi", "100E"}, "store.history.size": {"-1Gi", "1M", "1.5Mi", "65Gi"}},
 	"size must be above zero":                                     {"storage.size": {"0", "-1Gi", "1m"}},
 	"annotations under conclave.dev/ belong to the operator":      {"client.service.annotations": {map[string]any{"conclave.dev/x": "y"}}, "pod.annotations": {map[string]any{"conclave.dev/x": "y"}}},

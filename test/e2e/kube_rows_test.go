@@ -57,6 +57,7 @@ var rows = slices.Concat(
 			must: "all members read new ones while they run; no write fails",
 		},
 	},
+	pluginRows,
 	failureRows,
 	recoveryRows,
 	rolloutRows,

@@ -43,6 +43,13 @@
 - apiGroups: [""]
   resources: [secrets]
   verbs: [get, create, patch]
+# Only spec.backup and spec.bootstrap.restore need these two.
+- apiGroups: [batch]
+  resources: [cronjobs]
+  verbs: [get, create, patch, delete]
+- apiGroups: [batch]
+  resources: [jobs]
+  verbs: [get, list, create, patch, delete]
 # Events are written, and listed where a volume claim or a pod waits: they tell why.
 - apiGroups: [events.k8s.io]
   resources: [events]

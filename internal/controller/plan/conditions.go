@@ -63,13 +63,20 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		keep(reconcilingCondition(plan)),
 		stalled,
 		pausedCondition(o),
+		keep(accessGuarded(o, plan)),
+	}
+	if o.UsesIdentity() {
+		conditions = append(conditions, keep(identityReady(o, plan)))
+	}
+	if o.Cluster.Spec.Backup != nil {
+		conditions = append(conditions, backupsCurrent(o, plan))
 	}
 	if summary := &conditions[0]; summary.Status == metav1.ConditionTrue {
 		summary.Message += remainingWarnings(conditions[1:])
 	}
 	for i := range conditions {
 		conditions[i].ObservedGeneration = o.Cluster.Generation
-		conditions[i].Message = strings.ToValidUTF8(conditions[i].Message[:min(len(conditions[i].Message), messageBytesMax)], "")
+		conditions[i].Message = shorten(conditions[i].Message, messageBytesMax)
 	}
 	return conditions
 }
@@ -131,7 +138,9 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	running := slices.ContainsFunc(sortedNames(o.Pods), func(name string) bool { return ContainerRuns(o.Pods[name]) })
 	switch v := plan.view; {
 	case v.leader != nil:
-		return told(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum", v.leader.Name)
+		return told(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s", v.leader.Name, ignoredRestore(o))
+	case restorePhase(o, plan.identity) == resources.RestorePending:
+		return withStatus(v1.ConditionAvailable, restoreVerdict(o, plan), metav1.ConditionFalse)
 	case !plan.identity.bootstrapped:
 		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", missingForFirst(o, plan.identity.members), refusal(o))
 	case !running:
@@ -251,7 +260,7 @@ func memberTrouble(o *Observed, name string) verdict {
 
 // knownStates are the stages of a member's life that this operator has heard of.
 var knownStates = []admin.State{
-	admin.StateInitial, admin.StateAwaitingAdd, admin.StateRunning, admin.StateRemoved, admin.StateStopping,
+	admin.StateInitial, admin.StateAwaitingAdd, admin.StateAwaitingRestore, admin.StateRunning, admin.StateRemoved, admin.StateStopping,
 }
 
 func volumesReady(o *Observed, id identity) verdict {

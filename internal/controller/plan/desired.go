@@ -203,7 +203,7 @@ func covers(have, want any) bool {
 
 func missingSecrets(o *Observed) []string {
 	var names []string
-	for _, name := range TokenSecrets(o.Cluster.Name) {
+	for _, name := range append(TokenSecrets(o.Cluster.Name), o.JobSecrets()...) {
 		if o.Owned[OwnedKey(&corev1.Secret{}, name)] == nil {
 			names = append(names, name)
 		}
@@ -215,7 +215,7 @@ func missingSecrets(o *Observed) []string {
 // A stamp says that the volume may hold acknowledged writes, so there is none
 // before the first leader.
 func unstampedClaims(o *Observed, in resources.Input) []string {
-	if in.InitialState != resources.StateExisting || in.Recovery != (resources.Recovery{}) {
+	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending || in.Recovery != (resources.Recovery{}) {
 		return nil // a recovery stamps what it has recovered, and deletes the rest
 	}
 	var names []string

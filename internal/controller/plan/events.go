@@ -38,6 +38,9 @@ var goodStatus = map[string]metav1.ConditionStatus{
 	v1.ConditionTLSReady:         metav1.ConditionTrue,
 	v1.ConditionMembershipStable: metav1.ConditionTrue,
 	v1.ConditionStoreConfigured:  metav1.ConditionTrue,
+	v1.ConditionAccessGuarded:    metav1.ConditionTrue,
+	v1.ConditionIdentityReady:    metav1.ConditionTrue,
+	v1.ConditionBackupsCurrent:   metav1.ConditionTrue,
 	v1.ConditionCapacityAtRisk:   metav1.ConditionFalse,
 	v1.ConditionStalled:          metav1.ConditionFalse,
 }
@@ -70,6 +73,15 @@ var alarming = map[string]bool{
 	v1.ReasonMemoryNearlyFull:    true,
 	v1.ReasonQuotaNearlyUsed:     true,
 	v1.ReasonSettingsTooLarge:    true,
+
+	v1.ReasonAccessRefused:      true,
+	v1.ReasonAccessUnsupported:  true,
+	v1.ReasonFeatureLevelTooLow: true,
+	v1.ReasonKeysUnavailable:    true,
+	v1.ReasonAudienceUnsafe:     true,
+	v1.ReasonBackupNotScheduled: true,
+	v1.ReasonBackupFailed:       true,
+	v1.ReasonBackupOverdue:      true,
 }
 
 // Event is a Kubernetes event about the RaftCluster. Related may be nil.

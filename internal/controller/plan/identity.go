@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -57,6 +58,9 @@ func checkOwners(o *Observed) *obstacle {
 		object := o.Owned[key]
 		if _, policy := object.(*networkingv1.NetworkPolicy); policy && o.Cluster.Spec.NetworkPolicy.Mode == v1.NetworkPolicyDisabled {
 			continue // whoever wants none of ours may well have one of this name
+		}
+		if _, cron := object.(*batchv1.CronJob); cron {
+			continue // BackupsCurrent reports a conflict
 		}
 		switch controller := metav1.GetControllerOf(object); {
 		case controller != nil && controller.UID == o.Cluster.UID && object.GetDeletionTimestamp() == nil:
@@ -125,6 +129,9 @@ func identify(o *Observed) (identity, *obstacle) {
 	if members, ok := recordedMembers(o); ok {
 		id.members = members
 	}
+	if o.AwaitsRestore() {
+		id.members = 1
+	}
 	return id, nil
 }
 
@@ -171,12 +178,22 @@ func holders(o *Observed) []Object {
 	return objects
 }
 
+// recorded returns an annotation of the first holder that has it.
+func recorded(o *Observed, annotation string) (value string) {
+	for _, object := range holders(o) {
+		value = cmp.Or(value, object.GetAnnotations()[annotation])
+	}
+	return value
+}
+
 // wasBootstrapped tells whether any trace is left of the cluster having had a
 // leader. Claims are stamped only after that, and the status has no members
 // before it.
 func wasBootstrapped(o *Observed) bool {
 	for _, object := range holders(o) {
-		if object.GetAnnotations()[v1.AnnotationBootstrapped] == "true" {
+		// A pending restore has the annotation too, so that an older operator forms no empty cluster.
+		notes := object.GetAnnotations()
+		if notes[v1.AnnotationBootstrapped] == "true" && notes[v1.AnnotationRestore] != string(resources.RestorePending) {
 			return true
 		}
 	}

@@ -53,6 +53,11 @@ type Observed struct {
 	RefusedService RefusedService
 	// StoreFailure is the last failed change of the store's settings.
 	StoreFailure StoreFailure
+	// AccessFailure is the last failed change of the minimum access mode.
+	AccessFailure StoreFailure
+	// Issuer is set if UsesIdentity, Backups if UsesBackups, and Restore if FromBackup.
+	Issuer           Issuer
+	Backups, Restore Jobs
 	// Reports are the answers of the members whose pods run, by pod name.
 	Reports map[string]Report
 	// LeaderSeenLately is set while a leader with a quorum was seen a moment ago.

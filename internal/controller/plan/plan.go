@@ -49,7 +49,7 @@ type Plan struct {
 	view     view
 	move     move
 	rollout  rollout
-	// input is what the objects are made from.
+	// input is what the objects are made from. It is zero if the plan is paused or blocked.
 	input resources.Input
 	// refused is why the Service for clients isn't as wanted, empty if it is.
 	refused string
@@ -134,10 +134,14 @@ func inputOf(o *Observed, plan Plan, defaultImage string) resources.Input {
 		Authorities:   o.Certificates.Bundle(),
 		Recovery:      recoveryOf(o.Cluster),
 		ClaimTemplate: o.claimTemplate(),
+
+		Identity:          o.UsesIdentity(),
+		InitialAccessMode: initialAccessMode(o, plan.identity),
+		Restore:           restorePhase(o, plan.identity),
 	}
 	// The first leader seen ends the time in which an empty volume may form a
-	// cluster.
-	if plan.identity.bootstrapped {
+	// cluster. During a restore it never may.
+	if plan.identity.bootstrapped || in.Restore != "" {
 		in.InitialState = resources.StateExisting
 	}
 	return in
@@ -191,7 +195,7 @@ func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
 	if stays, ok := rejoining(o, plan.view); ok {
 		return plan.do(stays, verdictf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", stays.Name))
 	}
-	return decideOnMembers(o, plan, in).expand(o).tie(o).configureStore(o)
+	return decideOnMembers(o, plan, in).expand(o).tie(o).configureStore(o).configureAccess(o)
 }
 
 // decideOnMembers goes on once the objects are as wanted. A pod that is outdated
@@ -228,6 +232,8 @@ func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	switch ready := membersReady(o, plan.identity); {
 	case plan.rollout.Reason == v1.ReasonNotObserved:
 		return plan.wait(verdict{v1.ReasonWaitingForStatefulSet, plan.rollout.Message}, RequeueInProgress)
+	case in.Restore == resources.RestorePending:
+		return plan.awaitRestore(o)
 	case plan.view.leader == nil && in.InitialState == resources.StateInitial:
 		forming := verdictf(v1.ReasonWaitingForLeader, "waiting for the members to form the cluster")
 		if wanted := o.Cluster.Spec.Replicas; wanted != in.Members { // they count on each other by now
@@ -262,7 +268,7 @@ func (p Plan) Resized(step Resize) *appsv1.StatefulSet {
 // RefusedByLeader returns the plan to report after the leader refused its step.
 func (p Plan) RefusedByLeader(err error) Plan {
 	if _, ofStore := p.Step.(ChangeStore); ofStore {
-		return p // StoreConfigured reports it
+		return p // StoreConfigured or AccessGuarded reports it
 	}
 	return p.wait(verdictf(p.Why.Reason, "%s: %v", p.Why.Message, err), RequeueInProgress)
 }

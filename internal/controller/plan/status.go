@@ -37,6 +37,13 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	status.Members = plan.view.members(o)
 	status.CurrentVersion, status.TargetVersion = currentVersion(status.Members), targetVersion(o, plan.identity)
 	status.Store = storeStatus(o, plan)
+	status.Backup, status.Restore = backupStatus(o), restoreStatus(o, plan)
+	if cluster.Spec.Backup == nil {
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionBackupsCurrent)
+	}
+	if !o.UsesIdentity() {
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionIdentityReady)
+	}
 	status.Voters, status.Learners = 0, 0
 	for _, member := range status.Members {
 		if member.Role == v1.MemberVoter {

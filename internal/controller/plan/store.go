@@ -154,6 +154,9 @@ func storeConfigured(o *Observed, plan Plan) metav1.Condition {
 
 // describeStoreChange uses the field names of spec.store.
 func describeStoreChange(change admin.StoreChange) string {
+	if change.AccessMode != "" {
+		return "the minimum access mode to " + change.AccessMode
+	}
 	var parts []string
 	add := func(field string, value any) {
 		if text := fmt.Sprint(value); text != "0" {

@@ -55,6 +55,13 @@ type nodeConfig struct {
 	LogFormat         string       `json:"log-format"`
 	RecoverFrom       string       `json:"recover-from,omitempty"`
 	RecoverMember     string       `json:"recover-member,omitempty"`
+	IdentityFile      string       `json:"identity-file,omitempty"`
+	InitialAccessMode string       `json:"initial-access-mode,omitempty"`
+	Console           *bool        `json:"console,omitempty"`
+	BackupTokenFile   string       `json:"backup-token-file,omitempty"`
+	RestoreTokenFile  string       `json:"restore-token-file,omitempty"`
+	RestoreMember     string       `json:"restore-member,omitempty"`
+	OptionalSettings  []string     `json:"optional-settings,omitempty"`
 }
 
 // ConfigMap holds the nodes' configuration file, and with it the cluster's ID
@@ -100,11 +107,34 @@ func nodeConfigFile(in Input) string {
 	if !in.Plaintext() {
 		config.HTTP = "off"
 	}
+	config.addFeatures(in)
 	file, err := yaml.Marshal(config)
 	if err != nil {
 		panic(fmt.Sprintf("resources: a struct of strings and numbers can't be written as YAML: %v", err))
 	}
 	return string(file)
+}
+
+// addFeatures adds the settings that older nodes don't know. The initial access mode
+// and the restore are never optional: an older node must fail rather than serve an
+// open or empty store.
+func (c *nodeConfig) addFeatures(in Input) {
+	c.InitialAccessMode = in.InitialAccessMode
+	if in.Restore == RestorePending {
+		c.RestoreMember, c.RestoreTokenFile = PodName(in.Cluster.Name, 0), configDir+"/"+Restore.tokenPath()
+	}
+	if in.Identity {
+		c.IdentityFile = configDir + "/" + IdentityFileKey
+		c.OptionalSettings = append(c.OptionalSettings, "identity-file")
+	}
+	if in.Cluster.Spec.Backup != nil {
+		c.BackupTokenFile = configDir + "/" + Backup.tokenPath()
+		c.OptionalSettings = append(c.OptionalSettings, "backup-token-file")
+	}
+	if consoleDisabled(in) {
+		c.Console = new(bool)
+		c.OptionalSettings = append(c.OptionalSettings, "console")
+	}
 }
 
 const (
@@ -156,6 +186,9 @@ func configHash(in Input) string {
 	settings := []any{in.ClusterID, in.Cluster.Spec.Raft, extraHosts}
 	if in.Secured { // the template of one that isn't stays as it was before there was a choice
 		settings = append(settings, in.Plaintext())
+	}
+	if consoleDisabled(in) {
+		settings = append(settings, "no console")
 	}
 	restartSettings, err := json.Marshal(settings)
 	if err != nil {

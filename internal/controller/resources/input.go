@@ -28,6 +28,15 @@ const (
 	StateExisting InitialState = "existing"
 )
 
+// RestorePhase is the progress of a cluster that starts from a backup.
+type RestorePhase string
+
+// A restore is done once the cluster has had a leader.
+const (
+	RestorePending RestorePhase = "pending"
+	RestoreDone    RestorePhase = "done"
+)
+
 // Input is all that the objects of a cluster depend on.
 type Input struct {
 	// Cluster is the resource, valid and with its defaults filled in.
@@ -57,6 +66,12 @@ type Input struct {
 	// Authorities are the certificates of those that clients of a secured cluster
 	// have to trust, as PEM; none while there are none.
 	Authorities []byte
+	// Identity is set when members verify ServiceAccount tokens.
+	Identity bool
+	// InitialAccessMode is the nodes' floor until the store has one, or empty.
+	InitialAccessMode string
+	// Restore is empty unless the cluster starts, or started, from a backup.
+	Restore RestorePhase
 }
 
 // Plaintext tells whether clients are served over HTTP.

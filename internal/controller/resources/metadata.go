@@ -80,6 +80,15 @@ func identityAnnotations(in Input) map[string]string {
 	if in.Secured {
 		annotations[v1.AnnotationTLS] = string(v1.TLSOperator)
 	}
+	if in.Identity {
+		annotations[v1.AnnotationIdentity] = "true"
+	}
+	if in.InitialAccessMode != "" {
+		annotations[v1.AnnotationInitialAccessMode] = in.InitialAccessMode
+	}
+	if in.Restore != "" {
+		annotations[v1.AnnotationRestore] = string(in.Restore)
+	}
 	return annotations
 }
 

@@ -11,7 +11,7 @@ import (
 )
 
 // NetworkPolicy lets in, on the port of the peers, the cluster's own pods; on that
-// of operations the operator and who watches over it; on that of clients the pods
+// of operations the operator, its Jobs and who watches over it; on that of clients the pods
 // of the namespace and who else is named. What members send isn't restricted.
 // Probes aren't either: a node always reaches the pods on it. It is nil where the
 // resource wants none.
@@ -56,7 +56,11 @@ func operationsPeers(in Input) []networkingv1.NetworkPolicyPeer {
 		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: in.Operator.Namespace}},
 		PodSelector:       &metav1.LabelSelector{MatchLabels: in.Operator.Labels},
 	}
-	return append([]networkingv1.NetworkPolicyPeer{operator}, networkPeers(in.Cluster.Spec.NetworkPolicy.MonitoringFrom)...)
+	peers := []networkingv1.NetworkPolicyPeer{operator}
+	for _, kind := range in.JobKinds() {
+		peers = append(peers, networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{MatchLabels: kind.Selector(in.Cluster.Name)}})
+	}
+	return append(peers, networkPeers(in.Cluster.Spec.NetworkPolicy.MonitoringFrom)...)
 }
 
 func ingress(from []networkingv1.NetworkPolicyPeer, ports ...int32) networkingv1.NetworkPolicyIngressRule {

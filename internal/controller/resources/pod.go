@@ -97,19 +97,23 @@ func nodeContainer(in Input) corev1.Container {
 		StartupProbe: probe(in, "/livez", 1, 5, 300),
 		// Killing a node that only waits for its disk makes things worse: a
 		// minute.
-		LivenessProbe:  probe(in, "/livez", 10, 5, 6),
-		ReadinessProbe: probe(in, "/readyz", 2, 2, 3),
-		SecurityContext: &corev1.SecurityContext{
-			AllowPrivilegeEscalation: ptr.To(false),
-			ReadOnlyRootFilesystem:   ptr.To(true),
-			Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
-		},
+		LivenessProbe:   probe(in, "/livez", 10, 5, 6),
+		ReadinessProbe:  probe(in, "/readyz", 2, 2, 3),
+		SecurityContext: containerSecurity(),
 		// A node that ends says why last, and the pod's status then has it.
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		VolumeMounts: []corev1.VolumeMount{
 			{Name: claimTemplateName, MountPath: dataDir},
 			{Name: "config", MountPath: configDir, ReadOnly: true},
 		},
+	}
+}
+
+func containerSecurity() *corev1.SecurityContext {
+	return &corev1.SecurityContext{
+		AllowPrivilegeEscalation: ptr.To(false),
+		ReadOnlyRootFilesystem:   ptr.To(true),
+		Capabilities:             &corev1.Capabilities{Drop: []corev1.Capability{"ALL"}},
 	}
 }
 
@@ -170,27 +174,47 @@ func probe(in Input, path string, periodSeconds, timeoutSeconds, failures int32)
 	}
 }
 
-// configVolume puts the configuration file, both tokens and all members'
+// configVolume puts the configuration file, the tokens and all members'
 // certificates into one directory. A volume inside another read-only one couldn't be mounted.
 func configVolume(in Input) corev1.Volume {
 	name := in.Cluster.Name
-	token := func(secret, path string) corev1.VolumeProjection {
-		return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
-			LocalObjectReference: corev1.LocalObjectReference{Name: secret},
-			Items:                []corev1.KeyToPath{{Key: TokenKey, Path: path}},
-		}}
-	}
 	sources := []corev1.VolumeProjection{
-		{ConfigMap: &corev1.ConfigMapProjection{
-			LocalObjectReference: corev1.LocalObjectReference{Name: ConfigMapName(name)},
-			Items:                []corev1.KeyToPath{{Key: configKey, Path: configKey}},
-		}},
-		token(AdminSecretName(name), adminTokenPath),
-		token(OperatorSecretName(name), operatorTokenPath),
+		configMapFile(ConfigMapName(name), configKey, configKey),
+		secretFile(AdminSecretName(name), TokenKey, adminTokenPath),
+		secretFile(OperatorSecretName(name), TokenKey, operatorTokenPath),
 	}
 	if in.Secured {
 		sources = append(sources, certificatesProjection(in))
 	}
+	optional := func(file corev1.VolumeProjection) { // A member can start without it.
+		file.Secret.Optional = ptr.To(true)
+		sources = append(sources, file)
+	}
+	if in.Identity {
+		optional(secretFile(IdentitySecretName(name), IdentityFileKey, IdentityFileKey))
+	}
+	if in.Cluster.Spec.Backup != nil {
+		optional(secretFile(Backup.SecretName(name), TokenKey, Backup.tokenPath()))
+	}
+	if in.Restore != "" { // Removing it after the restore would restart the only member.
+		optional(secretFile(Restore.SecretName(name), TokenKey, Restore.tokenPath()))
+	}
+	return filesVolume(sources)
+}
+
+func secretFile(name, key, path string) corev1.VolumeProjection {
+	return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
+		LocalObjectReference: corev1.LocalObjectReference{Name: name}, Items: []corev1.KeyToPath{{Key: key, Path: path}},
+	}}
+}
+
+func configMapFile(name, key, path string) corev1.VolumeProjection {
+	return corev1.VolumeProjection{ConfigMap: &corev1.ConfigMapProjection{
+		LocalObjectReference: corev1.LocalObjectReference{Name: name}, Items: []corev1.KeyToPath{{Key: key, Path: path}},
+	}}
+}
+
+func filesVolume(sources []corev1.VolumeProjection) corev1.Volume {
 	return corev1.Volume{
 		Name: "config",
 		VolumeSource: corev1.VolumeSource{Projected: &corev1.ProjectedVolumeSource{

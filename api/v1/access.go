@@ -1,0 +1,79 @@
+package v1
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
+
+// AccessSpec configures access control. The rules are in the store; see docs/access.md.
+type AccessSpec struct {
+	// mode is the minimum mode of every store namespace. It needs feature level 3,
+	// which a new store has. Removing the field keeps the current minimum.
+	// +optional
+	Mode *AccessMode `json:"mode,omitempty"`
+
+	// audience is the audience that a ServiceAccount token must name. It defaults
+	// to NAME.NAMESPACE.svc. Use a different audience for each cluster, and never
+	// the API server's.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^\S*$`
+	Audience string `json:"audience,omitempty"`
+
+	// tokenLifetimeMaxSeconds is the longest accepted lifetime of a ServiceAccount
+	// token. It defaults to 90000, which is 25 hours.
+	// +optional
+	// +kubebuilder:validation:Minimum=600
+	// +kubebuilder:validation:Maximum=31536000
+	TokenLifetimeMaxSeconds *int64 `json:"tokenLifetimeMaxSeconds,omitempty"`
+
+	// plaintextTokens controls whether enforced namespaces accept tokens on port
+	// 8400. It defaults to Refused with TLS, and to Allowed without.
+	// +optional
+	PlaintextTokens *PlaintextTokenPolicy `json:"plaintextTokens,omitempty"`
+
+	// withdrawnKeysDroppedTime drops the signing keys that the API server no longer
+	// lists, without the usual 10-minute delay. Each new value applies once, at
+	// that time.
+	// +optional
+	WithdrawnKeysDroppedTime *metav1.Time `json:"withdrawnKeysDroppedTime,omitempty"`
+}
+
+// AccessMode selects what happens to a request that no rule allows.
+// +kubebuilder:validation:Enum=Open;Report;Enforced
+type AccessMode string
+
+const (
+	// AccessOpen serves the request.
+	AccessOpen AccessMode = "Open"
+	// AccessReport serves the request and records it in the audit log.
+	AccessReport AccessMode = "Report"
+	// AccessEnforced refuses the request.
+	AccessEnforced AccessMode = "Enforced"
+)
+
+// PlaintextTokenPolicy controls tokens that arrive without TLS.
+// +kubebuilder:validation:Enum=Refused;Allowed
+type PlaintextTokenPolicy string
+
+const (
+	// PlaintextTokensRefused accepts them only from loopback.
+	PlaintextTokensRefused PlaintextTokenPolicy = "Refused"
+	// PlaintextTokensAllowed accepts them, for example behind a service mesh.
+	PlaintextTokensAllowed PlaintextTokenPolicy = "Allowed"
+)
+
+func (a *AccessSpec) validate(path *field.Path) field.ErrorList {
+	if a == nil {
+		return nil
+	}
+	return slices.Concat(
+		oneOfIfSet(path.Child("mode"), a.Mode, AccessOpen, AccessReport, AccessEnforced),
+		noLonger(path.Child("audience"), a.Audience, 253),
+		matches(path.Child("audience"), a.Audience, noWhiteSpace, "must not contain white space"),
+		withinIfSet(path.Child("tokenLifetimeMaxSeconds"), a.TokenLifetimeMaxSeconds, 600, 31536000),
+		oneOfIfSet(path.Child("plaintextTokens"), a.PlaintextTokens, PlaintextTokensRefused, PlaintextTokensAllowed),
+	)
+}

@@ -1,0 +1,100 @@
+# A cluster with enforced access rules and nightly backups, and an application that
+# reads with its ServiceAccount token. Set your S3 endpoint and bucket below, then:
+#
+#   kubectl create namespace shop
+#   kubectl -n shop create secret generic cfg-s3 \
+#     --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
+#   kubectl apply -f production.yaml
+#   kubectl -n shop wait --for=condition=Ready --timeout=3m raftcluster/cfg
+#
+# Only the admin has access at first. Add a rule and a value:
+#
+#   echo '{"rules": [{"who": ["serviceaccount:shop/checkout"], "may": ["read"], "keys": ["db/"]}]}' |
+#     kubectl conclave -n shop access set pay -
+#   kubectl conclave -n shop put pay db/url --value postgres://db
+#   kubectl -n shop logs checkout
+apiVersion: conclave.dev/v1
+kind: RaftCluster
+metadata:
+  name: cfg
+  namespace: shop
+spec:
+  replicas: 3
+  storage:
+    size: 1Gi
+  pod:
+    resources:
+      requests:
+        cpu: 250m
+        memory: 512Mi
+      limits:
+        memory: 512Mi
+  client:
+    plaintext: Disabled
+  access:
+    mode: Enforced
+  backup:
+    schedule: "17 3 * * *" # UTC
+    keepDays: 30
+    to: &backups
+      s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}
+    # To encrypt backups, list public keys from age-keygen:
+    # recipients: [age1...]
+  # After a total loss, add this line to start from the newest backup:
+  # bootstrap: {restore: {from: *backups}}
+---
+apiVersion: v1
+kind: ServiceAccount
+metadata:
+  name: checkout
+  namespace: shop
+automountServiceAccountToken: false
+---
+apiVersion: v1
+kind: Pod
+metadata:
+  name: checkout
+  namespace: shop
+spec:
+  serviceAccountName: checkout
+  terminationGracePeriodSeconds: 1
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 65532
+    seccompProfile:
+      type: RuntimeDefault
+  containers:
+  - name: checkout
+    image: curlimages/curl:8.17.0
+    command:
+    - sh
+    - -c
+    - |
+      D=/var/run/secrets/conclave
+      while sleep 2; do
+        # The kubelet renews the token, so read the file for each request.
+        curl -sS -m 5 -w '\n' --cacert $D/ca.crt -H "Authorization: Bearer $(cat $D/token)" https://cfg.shop.svc:8443/v1/kv/pay/db/url
+      done
+    resources:
+      requests:
+        cpu: 50m
+        memory: 16Mi
+      limits:
+        memory: 64Mi
+    securityContext:
+      allowPrivilegeEscalation: false
+      readOnlyRootFilesystem: true
+      capabilities:
+        drop: ["ALL"]
+    volumeMounts:
+    - name: conclave
+      mountPath: /var/run/secrets/conclave
+      readOnly: true
+  volumes:
+  - name: conclave
+    projected:
+      sources:
+      # The audience is NAME.NAMESPACE.svc of the RaftCluster. A one-day token
+      # outlasts an API server outage of about 4.8 hours.
+      - serviceAccountToken: {audience: cfg.shop.svc, expirationSeconds: 86400, path: token}
+      - configMap: {name: cfg-ca}

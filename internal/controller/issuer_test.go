@@ -1,0 +1,164 @@
+package controller
+
+import (
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"encoding/pem"
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	authenticationv1 "k8s.io/api/authentication/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/client-go/discovery"
+	"k8s.io/client-go/rest"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/identity"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+// tokenPath is the way of signing keys from a real API server, through the operator
+// and its Secret, to a node's authenticator.
+type tokenPath struct {
+	*fakeCluster
+	file string
+	node *identity.Authenticator
+	// ahead is how far the operator's clock is ahead.
+	ahead time.Duration
+}
+
+// sync runs one pass of a restarted operator and mounts its Secret.
+func (p *tokenPath) sync() {
+	p.t.Helper()
+	eventually(p.t, func() string {
+		r := p.reconciler()
+		r.Now = func() time.Time { return time.Now().Add(p.ahead) }
+		r.keys.api = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
+		if _, err := r.Reconcile(p.t.Context(), ctrl.Request{NamespacedName: client.ObjectKey{Namespace: p.namespace, Name: p.name}}); err != nil {
+			return err.Error()
+		}
+		return r.keys.last.ReadError
+	})
+	secret := &corev1.Secret{}
+	p.must(p.get(secret, "cfg-issuer"))
+	p.must(os.WriteFile(p.file, secret.Data["identity.json"], 0o600))
+	p.node.Reload()
+}
+
+func (p *tokenPath) token(spec authenticationv1.TokenRequestSpec) string {
+	p.t.Helper()
+	request := &authenticationv1.TokenRequest{Spec: spec}
+	p.must(p.admin.SubResource("token").Create(p.t.Context(), named(&corev1.ServiceAccount{}, p.resource(), "app"), request))
+	return request.Status.Token
+}
+
+// expect checks why a token is refused. An empty cause means that it is accepted.
+func (p *tokenPath) expect(what, token string, want identity.Cause) {
+	p.t.Helper()
+	request := httptest.NewRequestWithContext(p.t.Context(), http.MethodGet, "https://cfg/", nil)
+	request.Header.Set("Authorization", "Bearer "+token)
+	caller, err := p.node.Identify(request, new(access.Policy))
+	refusal, _ := errors.AsType[*identity.Error](err)
+	if refusal == nil && (want != "" || caller.Name != "serviceaccount:"+p.namespace+"/app") || refusal != nil && refusal.Cause != want {
+		p.t.Errorf("%s: %+v, %v; want cause %q", what, caller, err, want)
+	}
+}
+
+// restart starts the API server again with a new ECDSA signing key. It also accepts the key files in keep.
+func (p *tokenPath) restart(issuer string, keep ...string) {
+	p.t.Helper()
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	p.must(err)
+	der, err := x509.MarshalECPrivateKey(key)
+	p.must(err)
+	file := filepath.Join(p.t.TempDir(), "sa.key")
+	p.must(os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600))
+	server := p.env.ControlPlane.GetAPIServer()
+	p.must(server.Stop())
+	server.Args, server.CertDir = nil, p.t.TempDir()
+	server.Configure().Set("service-account-issuer", issuer).Set("service-account-signing-key-file", file).
+		Set("service-account-key-file", append(keep, file)...)
+	p.must(server.Start())
+	p.env.Config.CAData = server.CA
+	p.admin, err = client.New(p.env.Config, client.Options{Scheme: p.scheme})
+	p.must(err)
+}
+
+func TestTokensOfARealAPIServer(t *testing.T) {
+	e := privateAPIServer(t)
+	p := &tokenPath{fakeCluster: e.create(t, "default", v1.RaftClusterSpec{Access: &v1.AccessSpec{}}), file: filepath.Join(t.TempDir(), "identity.json")}
+	p.node = identity.New(identity.Options{File: p.file})
+	pod := &corev1.Pod{Spec: corev1.PodSpec{ServiceAccountName: "app", Containers: []corev1.Container{{Name: "app", Image: "app"}}}}
+	p.must(e.admin.Create(t.Context(), named(&corev1.ServiceAccount{}, p.resource(), "app")))
+	p.must(e.admin.Create(t.Context(), named(pod, p.resource(), "app")))
+	type spec = authenticationv1.TokenRequestSpec
+	ours, year := []string{"cfg.default.svc"}, int64(365*24*3600)
+	first := p.token(spec{Audiences: ours, BoundObjectRef: &authenticationv1.BoundObjectReference{Kind: "Pod", APIVersion: "v1", Name: "app"}})
+	p.expect("before the first pass", first, identity.NoKeys)
+	p.sync()
+	p.must(e.admin.Delete(t.Context(), pod, client.GracePeriodSeconds(0)))
+	p.expect("RSA, of a deleted pod", first, "")
+	p.expect("another cluster's audience", p.token(spec{Audiences: []string{"cfg.other.svc"}}), identity.Audience)
+	p.expect("the API server's audience", p.token(spec{}), identity.Audience)
+	p.expect("a year's lifetime", p.token(spec{Audiences: ours, ExpirationSeconds: &year}), identity.Lifetime)
+
+	oldKey, err := os.ReadFile(filepath.Join(e.env.ControlPlane.GetAPIServer().CertDir, "sa-signer.crt"))
+	p.must(err)
+	p.must(os.WriteFile(p.file+".crt", oldKey, 0o600))
+	p.restart("https://renamed.test", p.file+".crt")
+	second := p.token(spec{Audiences: ours})
+	p.sync()
+	p.ahead += time.Hour
+	p.sync()
+	p.expect("ECDSA, of the new issuer", second, "")
+	p.expect("the earlier issuer, with an overlapping key", first, "")
+
+	p.restart("https://renamed.test")
+	third, unused := p.token(spec{Audiences: ours}), p.token(spec{Audiences: ours})
+	p.expect("a key that the operator hasn't read", third, identity.UnknownKey)
+	p.sync()
+	p.expect("a key without overlap", third, "")
+	p.expect("a key that was just withdrawn", second, "")
+	p.ahead += 10 * time.Minute
+	p.sync()
+	p.expect("a key withdrawn 10 minutes ago", second, identity.UnknownKey)
+
+	p.must(e.env.ControlPlane.GetAPIServer().Stop())
+	p.expect("with the API server stopped", unused, "")
+}
+
+func TestClustersShareOneKeySetReadAndABadReplyKeepsTheLast(t *testing.T) {
+	replies := make(chan string, 2)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		select {
+		case reply := <-replies:
+			_, _ = w.Write([]byte(reply))
+		default:
+			w.WriteHeader(http.StatusForbidden)
+		}
+	}))
+	defer server.Close()
+	source := keySource{api: discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: server.URL}).RESTClient()}
+	now := time.Now()
+	for i, keys := range []string{`{"keys":[{"kid":"a","use":"sig"}]}`, `{"keys":[]}`, `{"keys":[{"kid":"b","use":"enc"}]}`, "<html>"} {
+		replies <- `{"issuer":"https://a.test"}`
+		replies <- keys
+		now = now.Add(time.Minute)
+		for range 3 {
+			got := source.current(t.Context(), &plan.Observed{Cluster: &v1.RaftCluster{}, Now: now})
+			if got.Keys["a"] == nil || len(got.Keys) != 1 || (got.ReadError == "") != (i == 0) {
+				t.Fatalf("after %s: %+v", keys, got)
+			}
+		}
+	}
+}

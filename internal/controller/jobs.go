@@ -1,0 +1,100 @@
+package controller
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	eventsv1 "k8s.io/api/events/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+// observeJobs reads CronJobs and Jobs live, and only for clusters that use them. A
+// watch would keep an operator without these rights from starting. A failed read
+// goes into the status and doesn't end the pass.
+func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
+	for _, name := range o.JobSecrets() {
+		if _, err := r.observeSecret(ctx, o, name); err != nil {
+			return err
+		}
+	}
+	if o.UsesBackups() {
+		o.Backups.Error = lastingError(cmp.Or(r.observeCronJob(ctx, o), r.observeJobPods(ctx, o, resources.Backup, &o.Backups)))
+	}
+	if o.FromBackup() {
+		o.Restore.Error = lastingError(cmp.Or(r.observeRestoreJob(ctx, o), r.observeJobPods(ctx, o, resources.Restore, &o.Restore)))
+	}
+	return nil
+}
+
+func (r *Reconciler) observeCronJob(ctx context.Context, o *plan.Observed) error {
+	cron := named(&batchv1.CronJob{}, o.Cluster, resources.Backup.Name(o.Cluster.Name))
+	if err := r.Live.Get(ctx, client.ObjectKeyFromObject(cron), cron); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	o.Owned[plan.OwnedKey(cron, cron.Name)] = cron
+	var list batchv1.JobList
+	err := r.Live.List(ctx, &list, client.InNamespace(cron.Namespace), client.MatchingLabels(resources.Backup.Selector(o.Cluster.Name)))
+	slices.SortFunc(list.Items, func(a, b batchv1.Job) int { return oldestFirst(&a.ObjectMeta, &b.ObjectMeta) })
+	o.Backups.Jobs = list.Items
+	return err
+}
+
+func (r *Reconciler) observeRestoreJob(ctx context.Context, o *plan.Observed) error {
+	if !o.AwaitsRestore() {
+		return nil
+	}
+	job := named(&batchv1.Job{}, o.Cluster, resources.Restore.Name(o.Cluster.Name))
+	if err := r.Live.Get(ctx, client.ObjectKeyFromObject(job), job); err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	o.Restore.Jobs = []batchv1.Job{*job}
+	return nil
+}
+
+func (r *Reconciler) observeJobPods(ctx context.Context, o *plan.Observed, kind resources.JobKind, jobs *plan.Jobs) error {
+	var list corev1.PodList
+	if err := r.Client.List(ctx, &list, client.InNamespace(o.Cluster.Namespace), client.MatchingLabels(kind.Selector(o.Cluster.Name))); err != nil {
+		return err
+	}
+	slices.SortFunc(list.Items, func(a, b corev1.Pod) int { return oldestFirst(&a.ObjectMeta, &b.ObjectMeta) })
+	jobs.Pods = list.Items
+	if stuck := jobs.Stuck(o); stuck != nil {
+		ctx, cancel := context.WithTimeout(ctx, eventsTimeout)
+		defer cancel()
+		events, _ := r.eventsAbout(ctx, stuck) // Without them, the Job's deadline reports the failure.
+		jobs.Warnings = map[string]string{stuck.GetName(): lastTrouble(events, func(eventsv1.Event) bool { return true })}
+	}
+	return nil
+}
+
+func oldestFirst(a, b *metav1.ObjectMeta) int {
+	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.Name, b.Name))
+}
+
+// changeJob reports whether it made a change. It notes a failure in jobs.
+func (r *Reconciler) changeJob(ctx context.Context, o *plan.Observed, change plan.JobChange, jobs *plan.Jobs) bool {
+	var err error
+	switch {
+	case change.Apply != nil:
+		err = r.apply(ctx, o, change.Apply, o.Owned[plan.OwnedKey(change.Apply, change.Apply.GetName())])
+	case change.Delete != nil: // By default, a deleted Job's pods keep running.
+		err = r.Client.Delete(ctx, change.Delete, client.Preconditions{UID: ptr.To(change.Delete.GetUID())},
+			client.PropagationPolicy(metav1.DeletePropagationBackground))
+	default:
+		return false
+	}
+	if err == nil {
+		ctrl.LoggerFrom(ctx).Info("Changed a Job", "object", plan.Describe(cmp.Or(change.Apply, change.Delete)), "deleted", change.Delete != nil)
+	}
+	jobs.Error = lastingError(err)
+	return jobs.Error == ""
+}

@@ -1,0 +1,132 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
+)
+
+// accessLevel is the feature level that adds access documents.
+const accessLevel = 3
+
+// Access modes as nodes spell them.
+const (
+	modeOpen   = "open"
+	modeReport = "report"
+)
+
+func accessSpec(o *Observed) v1.AccessSpec { return ptr.Deref(o.Cluster.Spec.Access, v1.AccessSpec{}) }
+
+// wantedMode returns spec.access.mode as nodes spell it, or "".
+func wantedMode(o *Observed) string {
+	return strings.ToLower(string(ptr.Deref(accessSpec(o).Mode, "")))
+}
+
+// initialAccessMode is the floor that nodes apply until the store has one. Only a
+// RaftCluster created with a mode gets it: in a running cluster it would lock
+// clients out before the store can hold rules.
+func initialAccessMode(o *Observed, id identity) string {
+	mode := wantedMode(o)
+	if running := id.bootstrapped && len(holders(o))+len(o.Cluster.Status.Members) > 0; running {
+		before := recorded(o, v1.AnnotationInitialAccessMode)
+		if before == "" {
+			return ""
+		}
+		mode = cmp.Or(mode, before)
+	}
+	if mode == modeOpen {
+		return ""
+	}
+	return mode
+}
+
+// planAccess returns the step that spec.access.mode needs now, if any, and the
+// verdict of AccessGuarded.
+func planAccess(o *Observed, plan Plan) (Step, verdict) {
+	leader, mode := plan.view.leader, wantedMode(o)
+	raises := mode != "" && mode != modeOpen
+	switch {
+	case leader == nil:
+		return nil, verdictf(v1.ReasonAccessUnknown, "no leader reports the access modes")
+	case (leader.Access == nil || leader.Store == nil) && raises:
+		return nil, verdictf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image", leader.Version)
+	case leader.Access == nil || leader.Store == nil:
+		return nil, describeModes(o, &admin.Access{DefaultMode: modeOpen})
+	}
+	if mode == "" || mode == cmp.Or(leader.Access.MinimumMode, leader.Access.InitialMode, modeOpen) {
+		why := describeModes(o, leader.Access)
+		if raises && leader.Store.FeatureLevel < accessLevel {
+			why.Message += ". To store rules, set spec.store.featureLevel to 3"
+		}
+		return nil, why
+	}
+	lacksKeys := func(status *admin.Status) bool { return status.Access == nil || len(status.Access.KeyIDs) == 0 }
+	switch {
+	case leader.Store.FeatureLevel < accessLevel:
+		return nil, verdictf(v1.ReasonFeatureLevelTooLow, "spec.access.mode has no effect at feature level %d. Set spec.store.featureLevel to %d; older releases then can't run the store",
+			leader.Store.FeatureLevel, accessLevel)
+	case raises && !plan.rollout.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys):
+		return nil, verdictf(v1.ReasonAccessPending, "spec.access.mode waits for the rollout that gives every member the signing keys")
+	}
+	change := admin.StoreChange{AccessMode: mode}
+	why := verdictf(v1.ReasonAccessPending, "setting the minimum access mode to %s", mode)
+	if failure := o.AccessFailure; failure.Change == change {
+		if failure.Refusal != "" {
+			why = verdictf(v1.ReasonAccessRefused, "the leader refuses to set the minimum access mode to %s: %s", mode, failure.Refusal)
+		}
+		if o.Now.Sub(failure.At) < storeRetryAfter {
+			return nil, why
+		}
+	}
+	return ChangeStore{leader.Name, change}, why
+}
+
+// describeModes reports the weakest mode in the store.
+func describeModes(o *Observed, access *admin.Access) verdict {
+	const remedy = "See docs/access.md, then set spec.access.mode to Enforced"
+	switch {
+	case access.DefaultMode == modeOpen:
+		return verdictf(v1.ReasonAccessOpen, "namespaces are open by default: every client can read and write them. %s", remedy)
+	case len(access.OpenNamespaces) > 0:
+		return verdictf(v1.ReasonAccessOpen, "open namespaces include %s. %s", strings.Join(access.OpenNamespaces, ", "), remedy)
+	case access.DefaultMode == modeReport:
+		return verdictf(v1.ReasonAccessReported, "the default mode is report, which refuses no request. %s", remedy)
+	case len(access.ReportNamespaces) > 0:
+		return verdictf(v1.ReasonAccessReported, "namespaces in report mode include %s. %s", strings.Join(access.ReportNamespaces, ", "), remedy)
+	case !o.UsesIdentity():
+		return verdictf(v1.ReasonAccessEnforced, "all namespaces enforce their rules. Set spec.access to accept ServiceAccount tokens")
+	}
+	return verdictf(v1.ReasonAccessEnforced, "all namespaces enforce their rules")
+}
+
+// configureAccess adds spec.access.mode to a plan that has no other step.
+func (p Plan) configureAccess(o *Observed) Plan {
+	if p.Step != nil {
+		return p
+	}
+	if step, _ := planAccess(o, p); step != nil {
+		p.Step, p.RequeueAfter = step, RequeueAfterStep
+		if p.Settled {
+			p.Settled, p.Why = false, step.traits(o).why
+		}
+	}
+	return p
+}
+
+func accessGuarded(o *Observed, plan Plan) metav1.Condition {
+	_, why := planAccess(o, plan)
+	guarded := condition(v1.ConditionAccessGuarded, why, v1.ReasonAccessEnforced)
+	switch {
+	case why.Reason == v1.ReasonAccessUnknown:
+		guarded.Status = metav1.ConditionUnknown
+	case why.Reason == v1.ReasonAccessPending && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
+		return held(guarded, why.Reason)
+	}
+	return guarded
+}

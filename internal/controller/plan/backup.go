@@ -1,0 +1,114 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+// backupGrace is the time that a scheduled backup has before it counts as missed.
+const backupGrace = 5 * time.Minute
+
+// UsesBackups reports whether the cluster has or needs a CronJob. Other clusters
+// need no rights on CronJobs and Jobs.
+func (o *Observed) UsesBackups() bool {
+	return o.Cluster.Spec.Backup != nil || o.Cluster.Status.Backup != nil
+}
+
+// cronJob returns the cluster's CronJob, or whether somebody else's has its name.
+func (o *Observed) cronJob() (own *batchv1.CronJob, foreign bool) {
+	job, _ := o.Owned[OwnedKey(&batchv1.CronJob{}, resources.Backup.Name(o.Cluster.Name))].(*batchv1.CronJob)
+	if job != nil && !metav1.IsControlledBy(job, o.Cluster) && !isOrphan(o.Cluster, job) {
+		return nil, true
+	}
+	return job, false
+}
+
+// BackupChange returns the change that the CronJob needs.
+func BackupChange(o *Observed, plan Plan) JobChange {
+	live, foreign := o.cronJob()
+	switch leader := plan.view.leader; {
+	case plan.input.Cluster == nil || foreign || o.Backups.Error != "":
+		return JobChange{}
+	case o.Cluster.Spec.Backup == nil && live != nil:
+		return JobChange{Delete: live}
+	case o.Cluster.Spec.Backup == nil:
+		return JobChange{}
+	// Members must know the token first. And only status.backup makes a later pass
+	// look for the CronJob after spec.backup is removed.
+	case live == nil && (leader == nil || leader.Access == nil || !plan.rollout.done || o.Cluster.Status.Backup == nil):
+		return JobChange{}
+	}
+	if changed := changedObjects(o, []Object{resources.BackupCronJob(plan.input)}); len(changed) > 0 {
+		return JobChange{Apply: changed[0]}
+	}
+	return JobChange{}
+}
+
+// backupStatus keeps the last good backup after its pod is gone.
+func backupStatus(o *Observed) *v1.BackupStatus {
+	if live, _ := o.cronJob(); o.Cluster.Spec.Backup == nil && live == nil && o.Backups.Error == "" {
+		return nil
+	}
+	return o.Backups.newest(o, o.Cluster.Status.Backup)
+}
+
+func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
+	why := backupObstacle(o, plan)
+	if why.Reason == "" {
+		why = backupVerdict(o)
+	}
+	if why.Reason == v1.ReasonNoBackupYet {
+		return withStatus(v1.ConditionBackupsCurrent, why, metav1.ConditionUnknown)
+	}
+	return condition(v1.ConditionBackupsCurrent, why, v1.ReasonBackupSucceeded)
+}
+
+// backupObstacle says why no CronJob takes the backups that the spec asks for.
+func backupObstacle(o *Observed, plan Plan) verdict {
+	live, foreign := o.cronJob()
+	name, schedule := resources.Backup.Name(o.Cluster.Name), o.Cluster.Spec.Backup.Schedule
+	switch leader := plan.view.leader; {
+	case o.Backups.Error != "":
+		return verdictf(v1.ReasonBackupNotScheduled, "the operator can't maintain CronJob %s: %s", name, o.Backups.Error)
+	case foreign:
+		return verdictf(v1.ReasonBackupNotScheduled, "CronJob %s doesn't belong to this RaftCluster. Delete or rename it", name)
+	case nextRun(schedule, o.Now).IsZero():
+		return verdictf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"", schedule)
+	case leader != nil && leader.Access == nil && plan.rollout.done: // Backups and access control share a release.
+		return verdictf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image", leader.Version)
+	case live == nil:
+		return verdictf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)
+	}
+	return verdict{}
+}
+
+// backupVerdict judges the runs of an existing CronJob.
+func backupVerdict(o *Observed) verdict {
+	live, _ := o.cronJob()
+	last, schedule := backupStatus(o), o.Cluster.Spec.Backup.Schedule
+	since := last.Time
+	if since.IsZero() {
+		since = live.CreationTimestamp
+	}
+	for _, job := range slices.Backward(o.Backups.Jobs) {
+		if why := o.Backups.failure(&job); why != "" && !job.CreationTimestamp.Before(&since) {
+			return verdict{v1.ReasonBackupFailed, why}
+		}
+	}
+	stamp := since.UTC().Format(time.RFC3339)
+	switch second := nextRun(schedule, nextRun(schedule, since.Time)); {
+	case o.Now.After(second.Add(backupGrace)):
+		return verdictf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`", stamp, live.Name)
+	case last.Name == "":
+		return verdictf(v1.ReasonNoBackupYet, "no backup has run yet. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
+	case last.Warning != "":
+		return verdictf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s", stamp, last.Warning)
+	}
+	return verdictf(v1.ReasonBackupSucceeded, "the last backup was taken at %s", stamp)
+}

@@ -1,0 +1,178 @@
+package plan
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+const (
+	// The operator reads the key set this often, and never more often than the minimum.
+	keySetInterval    = time.Minute
+	keySetIntervalMin = 10 * time.Second
+
+	defaultTokenLifetimeSeconds = 90000
+)
+
+// Issuer is what a pass knows about ServiceAccount tokens.
+type Issuer struct {
+	KeySetRead
+	// Secret is the cluster's own identity Secret, or nil.
+	Secret *corev1.Secret
+	// WriteError says why this pass could not update the Secret.
+	WriteError string
+}
+
+// KeySetRead is the last good key set, and the time and error of the last attempt.
+type KeySetRead struct {
+	KeySet
+	Tried     time.Time
+	ReadError string
+}
+
+// UsesIdentity reports whether members verify ServiceAccount tokens. They continue
+// after spec.access is removed, because the store still enforces its rules.
+func (o *Observed) UsesIdentity() bool {
+	return o.Cluster.Spec.Access != nil || recorded(o, v1.AnnotationIdentity) != ""
+}
+
+// KeySetDue reports whether a cluster needs a newer read than the last one.
+func KeySetDue(o *Observed, last KeySetRead) bool {
+	age := o.Now.Sub(last.Tried)
+	if age < keySetIntervalMin {
+		return false
+	}
+	for _, report := range o.Reports {
+		if status := report.Status; status != nil && status.Access != nil && status.Access.UnknownKeyTime.After(last.Tried) {
+			return true
+		}
+	}
+	return age >= keySetInterval || last.ReadError != "" || !dueDrop(o, readKeyring(o.Issuer.Secret)).IsZero()
+}
+
+// dueDrop returns spec.access.withdrawnKeysDroppedTime if it has come and is not done.
+func dueDrop(o *Observed, ring keyring) time.Time {
+	if at := accessSpec(o).WithdrawnKeysDroppedTime; at != nil && !at.After(o.Now) && !ring.Dropped.Equal(at.Time) {
+		return at.UTC()
+	}
+	return time.Time{}
+}
+
+func tokenLifetimeSeconds(o *Observed) int64 {
+	return ptr.Deref(accessSpec(o).TokenLifetimeMaxSeconds, defaultTokenLifetimeSeconds)
+}
+
+func audience(o *Observed) string {
+	return cmp.Or(accessSpec(o).Audience, defaultAudience(o))
+}
+
+func defaultAudience(o *Observed) string { return o.Cluster.Name + "." + o.Cluster.Namespace + ".svc" }
+
+func wantedKeyring(o *Observed) keyring {
+	ring, set := readKeyring(o.Issuer.Secret), o.Issuer.KeySet
+	if len(set.Keys) == 0 {
+		return ring
+	}
+	grace := withdrawnKeyGrace
+	// An older key set may still list the key that the admin wants gone.
+	if at := dueDrop(o, ring); !at.IsZero() && !set.At.Before(at) && o.Now.Sub(set.At) < keySetIntervalMin {
+		grace, ring.Dropped = 0, at
+	}
+	return ring.follow(set, grace, time.Duration(tokenLifetimeSeconds(o))*time.Second)
+}
+
+// isIssuer reports whether the audience is an issuer's name. The API server uses
+// that as its own audience by default.
+func (r keyring) isIssuer(audience string) bool {
+	return slices.ContainsFunc(r.issuers, func(issuer admin.Issuer) bool { return issuer.Name == audience })
+}
+
+// IdentityUpdate returns the identity Secret if it needs a write. Otherwise it
+// returns the pods whose member lacks the Secret's keys, and a new value for their
+// AnnotationIdentity: a kubelet refreshes a changed pod's volumes at once.
+func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, version string) {
+	ring, live := wantedKeyring(o), o.Issuer.Secret
+	foreign := live == nil && o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
+	if !o.UsesIdentity() || foreign || len(ring.keys) == 0 ||
+		o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused || len(o.Cluster.Validate()) > 0 {
+		return nil, nil, ""
+	}
+	file := admin.IdentityFile{
+		Audience: audience(o), Issuers: ring.issuers, TokenLifetimeMaxSeconds: tokenLifetimeSeconds(o),
+		PlaintextTokens: string(ptr.Deref(accessSpec(o).PlaintextTokens, "")),
+	}
+	if ring.isIssuer(file.Audience) {
+		file.Audience = defaultAudience(o)
+	}
+	for _, id := range sortedNames(ring.keys) {
+		file.Keys = append(file.Keys, ring.keys[id])
+	}
+	secret = resources.IdentitySecret(resources.Input{Cluster: o.Cluster}, mustMarshal(file), mustMarshal(ring))
+	setAppliedHash(secret)
+	if live == nil || !IsUpToDate(secret, live) && !o.isOutcome(secret, live) {
+		return secret, nil, ""
+	}
+	version = AppliedHash(secret)
+	for _, member := range runningMembers(o, plan) {
+		pod := o.Pods[member.Name]
+		if pod != nil && member.Access != nil && !ring.isHeldBy(member.Access) && pod.Annotations[v1.AnnotationIdentity] != version {
+			stalePods = append(stalePods, pod.Name)
+		}
+	}
+	return nil, stalePods, version
+}
+
+func mustMarshal(value any) []byte {
+	text, err := json.Marshal(value)
+	if err != nil {
+		panic(fmt.Sprintf("plan: %T can't be written as JSON: %v", value, err))
+	}
+	return text
+}
+
+func identityReady(o *Observed, plan Plan) metav1.Condition {
+	why := identityVerdict(o, plan)
+	ready := condition(v1.ConditionIdentityReady, why, v1.ReasonKeysCurrent)
+	switch {
+	case why.Reason == v1.ReasonIdentityUnknown:
+		ready.Status = metav1.ConditionUnknown
+	case why.Reason == v1.ReasonKeysPending && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
+		return held(ready, why.Reason)
+	}
+	return ready
+}
+
+func identityVerdict(o *Observed, plan Plan) verdict {
+	ring, members, secret := wantedKeyring(o), runningMembers(o, plan), resources.IdentitySecretName(o.Cluster.Name)
+	switch {
+	case o.Issuer.ReadError != "":
+		return verdictf(v1.ReasonKeysUnavailable, "the operator can't read the signing keys, so members keep those they have: %s", o.Issuer.ReadError)
+	case o.Issuer.WriteError != "":
+		return verdictf(v1.ReasonKeysUnavailable, "the operator can't write Secret %s: %s", secret, o.Issuer.WriteError)
+	case ring.isIssuer(audience(o)):
+		return verdictf(v1.ReasonAudienceUnsafe, "spec.access.audience is the API server's audience, so members use %s. Change or remove the field", defaultAudience(o))
+	case len(members) == 0:
+		return verdictf(v1.ReasonIdentityUnknown, "no running member reports its signing keys")
+	}
+	for _, member := range members {
+		switch {
+		case member.Access == nil:
+			return verdictf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image", member.Name, member.Version)
+		case member.Access.IdentityError != "":
+			return verdictf(v1.ReasonKeysPending, "%s can't use Secret %s: %s", member.Name, secret, member.Access.IdentityError)
+		case !ring.isHeldBy(member.Access):
+			return verdictf(v1.ReasonKeysPending, "%s hasn't loaded the current signing keys from Secret %s", member.Name, secret)
+		}
+	}
+	return verdictf(v1.ReasonKeysCurrent, "members accept tokens of issuer %s for audience %s; signing keys: %d", o.Issuer.Issuer, audience(o), len(ring.keys))
+}

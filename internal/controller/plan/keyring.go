@@ -1,0 +1,108 @@
+package plan
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+const (
+	// withdrawnKeyGrace covers API servers that restart one by one and list different keys.
+	withdrawnKeyGrace = 10 * time.Minute
+	// The limits of a node's identity file.
+	keysMax    = 64
+	issuersMax = 16
+)
+
+// KeySet is the API server's token issuer and signing keys, by key ID, at one time.
+type KeySet struct {
+	Issuer string
+	Keys   map[string]json.RawMessage
+	At     time.Time
+}
+
+// NewKeySet checks what the API server published.
+func NewKeySet(issuer string, keys []json.RawMessage, at time.Time) (KeySet, error) {
+	set := KeySet{Issuer: issuer, Keys: keysByID(keys), At: at}
+	if issuer == "" || len(set.Keys) == 0 || len(set.Keys) > keysMax {
+		return KeySet{}, fmt.Errorf("the API server lists issuer %q and %d signing keys; want an issuer and 1 to %d keys", issuer, len(set.Keys), keysMax)
+	}
+	return set, nil
+}
+
+func keysByID(keys []json.RawMessage) map[string]json.RawMessage {
+	byID := map[string]json.RawMessage{}
+	for _, raw := range keys {
+		var key struct{ Kid, Use string }
+		if json.Unmarshal(raw, &key) == nil && key.Kid != "" && key.Use == "sig" {
+			byID[key.Kid] = raw
+		}
+	}
+	return byID
+}
+
+// keyring is what a cluster trusts. It lives in the identity Secret, so it survives
+// an operator restart. The exported fields are the Secret's state.
+type keyring struct {
+	issuers []admin.Issuer
+	keys    map[string]json.RawMessage
+	// Withdrawn is when each key was first missing from the key set.
+	Withdrawn map[string]time.Time `json:"withdrawn,omitempty"`
+	// Dropped is the last spec.access.withdrawnKeysDroppedTime that was carried out.
+	Dropped time.Time `json:"dropped,omitzero"`
+}
+
+// readKeyring treats a missing or damaged Secret as empty. The next key set repairs it.
+func readKeyring(secret *corev1.Secret) keyring {
+	var ring keyring
+	var file admin.IdentityFile
+	if secret == nil || json.Unmarshal(secret.Data[resources.IdentityFileKey], &file) != nil {
+		return ring
+	}
+	if json.Unmarshal(secret.Data[resources.IdentityStateKey], &ring) != nil {
+		ring = keyring{}
+	}
+	ring.issuers, ring.keys = file.Issuers, keysByID(file.Keys)
+	return ring
+}
+
+// follow returns the keyring after a key set. It measures time by the set, so
+// nothing expires while reads fail.
+func (r keyring) follow(set KeySet, keyGrace, issuerGrace time.Duration) keyring {
+	at := set.At.UTC().Truncate(time.Second)
+	next := keyring{
+		issuers: []admin.Issuer{{Name: set.Issuer}}, keys: map[string]json.RawMessage{},
+		Withdrawn: map[string]time.Time{}, Dropped: r.Dropped,
+	}
+	for _, issuer := range r.issuers {
+		if issuer.Until.IsZero() {
+			issuer.Until = at.Add(issuerGrace)
+		}
+		if issuer.Name != set.Issuer && issuer.Until.After(at) && len(next.issuers) < issuersMax {
+			next.issuers = append(next.issuers, issuer)
+		}
+	}
+	maps.Copy(next.keys, set.Keys)
+	for _, id := range sortedNames(r.keys) {
+		since, known := r.Withdrawn[id]
+		if !known || since.After(at) {
+			since = at
+		}
+		if set.Keys[id] == nil && at.Sub(since) < keyGrace && len(next.keys) < keysMax {
+			next.keys[id], next.Withdrawn[id] = r.keys[id], since
+		}
+	}
+	return next
+}
+
+// isHeldBy reports whether a member uses exactly these keys.
+func (r keyring) isHeldBy(member *admin.Access) bool {
+	return slices.Equal(member.KeyIDs, sortedNames(r.keys))
+}

@@ -1,0 +1,109 @@
+package plan
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+// A restore starts one member that may not form a cluster. A Job sends it the
+// backup. Once that member leads, the cluster exists and scales out as usual. The
+// Job's outcome decides nothing, because its last reply may be lost.
+
+// FromBackup reports whether the cluster starts, or started, from a backup. The spec
+// counts only before the first object exists, so a later edit can't make it start empty.
+func (o *Observed) FromBackup() bool {
+	if recorded(o, v1.AnnotationRestore) != "" || o.Cluster.Status.Restore != nil {
+		return true
+	}
+	return o.Cluster.Spec.Bootstrap.Restore != nil && len(holders(o)) == 0 && !wasBootstrapped(o)
+}
+
+// AwaitsRestore reports whether a restore has yet to be recorded as done.
+func (o *Observed) AwaitsRestore() bool { return o.FromBackup() && !wasBootstrapped(o) }
+
+func restorePhase(o *Observed, id identity) resources.RestorePhase {
+	switch {
+	case !o.FromBackup():
+		return ""
+	case id.bootstrapped:
+		return resources.RestoreDone
+	}
+	return resources.RestorePending
+}
+
+// RestoreChange returns the change that the restore Job needs. A Job's template is
+// immutable, so a changed spec replaces the Job.
+func RestoreChange(o *Observed, plan Plan) JobChange {
+	if plan.input.Restore != resources.RestorePending || o.Restore.Error != "" {
+		return JobChange{}
+	}
+	var wanted Object
+	if o.Cluster.Spec.Bootstrap.Restore != nil {
+		wanted = resources.RestoreJob(plan.input)
+		setAppliedHash(wanted)
+	}
+	if len(o.Restore.Jobs) > 0 {
+		live := &o.Restore.Jobs[0]
+		if metav1.IsControlledBy(live, o.Cluster) && (wanted == nil || AppliedHash(live) != AppliedHash(wanted)) {
+			return JobChange{Delete: live}
+		}
+		return JobChange{}
+	}
+	member := o.Reports[resources.PodName(o.Cluster.Name, 0)].Status
+	if plan.Step != nil || !plan.rollout.done || member == nil || member.State != admin.StateAwaitingRestore {
+		return JobChange{}
+	}
+	return JobChange{Apply: wanted}
+}
+
+// restoreVerdict describes a pending restore.
+func restoreVerdict(o *Observed, plan Plan) verdict {
+	member, name := resources.PodName(o.Cluster.Name, 0), resources.Restore.Name(o.Cluster.Name)
+	switch trouble := memberTrouble(o, member); {
+	case o.Cluster.Spec.Bootstrap.Restore == nil:
+		return verdictf(v1.ReasonRestoreFailed, "spec.bootstrap.restore was removed before the restore finished. Set it again, "+
+			"or delete the RaftCluster and claim %s to start empty", resources.ClaimName(o.Cluster.Name, 0))
+	case o.Restore.Error != "":
+		return verdictf(v1.ReasonRestoreFailed, "the operator can't maintain Job %s: %s", name, o.Restore.Error)
+	case alarming[trouble.Reason]:
+		return verdictf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s", member, trouble.Message)
+	case len(o.Restore.Jobs) == 0 || RestoreChange(o, plan).Delete != nil:
+		return verdictf(v1.ReasonRestoring, "the operator starts Job %s once %s waits for the backup", name, member)
+	}
+	job := &o.Restore.Jobs[0]
+	if !metav1.IsControlledBy(job, o.Cluster) {
+		return verdictf(v1.ReasonRestoreFailed, "Job %s doesn't belong to this RaftCluster. Delete it", name)
+	}
+	if why := o.Restore.failure(job); why != "" {
+		return verdictf(v1.ReasonRestoreFailed, "%s. To retry now, correct the spec or delete the Job", why)
+	}
+	return verdictf(v1.ReasonRestoring, "Job %s is sending the backup to %s", name, member)
+}
+
+// awaitRestore is the plan while the first member has no backup.
+func (p Plan) awaitRestore(o *Observed) Plan {
+	why := restoreVerdict(o, p)
+	if why.Reason == v1.ReasonRestoreFailed {
+		return p.stall(why).wait(why, RequeueDegraded)
+	}
+	return p.wait(why, RequeueStarting)
+}
+
+// restoreStatus is set from the first pass that acts on the restore.
+func restoreStatus(o *Observed, plan Plan) *v1.BackupStatus {
+	if plan.input.Restore == "" {
+		return o.Cluster.Status.Restore.DeepCopy()
+	}
+	return o.Restore.newest(o, o.Cluster.Status.Restore)
+}
+
+// ignoredRestore ends the message of Available if the data is not from the spec's backup.
+func ignoredRestore(o *Observed) string {
+	if o.Cluster.Spec.Bootstrap.Restore == nil || o.FromBackup() {
+		return ""
+	}
+	return "; spec.bootstrap.restore is ignored because the cluster or its volumes already existed"
+}

@@ -1,0 +1,92 @@
+apiVersion: v1
+data:
+  node.yaml: |
+    admin-token-file: /etc/conclave/admin/token
+    backup-token-file: /etc/conclave/backup/token
+    client-tls: /etc/conclave/tls/{name}
+    cluster-id: 3f0c3f0c3f0c3f0c3f0c3f0c3f0c3f0c
+    console: false
+    data-dir: /var/lib/conclave
+    discovery-service: cfg-peers.prod.svc
+    drain-period: 5000ms
+    election-timeout-max: 1000ms
+    election-timeout-min: 500ms
+    heartbeat-interval: 100ms
+    hosts:
+    - cfg
+    - cfg.prod
+    - cfg.prod.svc
+    - cfg.prod.svc.*
+    - cfg-0.cfg-peers
+    - cfg-0.cfg-peers.prod
+    - cfg-0.cfg-peers.prod.svc
+    - cfg-0.cfg-peers.prod.svc.*
+    - cfg-1.cfg-peers
+    - cfg-1.cfg-peers.prod
+    - cfg-1.cfg-peers.prod.svc
+    - cfg-1.cfg-peers.prod.svc.*
+    - cfg-2.cfg-peers
+    - cfg-2.cfg-peers.prod
+    - cfg-2.cfg-peers.prod.svc
+    - cfg-2.cfg-peers.prod.svc.*
+    - cfg-3.cfg-peers
+    - cfg-3.cfg-peers.prod
+    - cfg-3.cfg-peers.prod.svc
+    - cfg-3.cfg-peers.prod.svc.*
+    - cfg-4.cfg-peers
+    - cfg-4.cfg-peers.prod
+    - cfg-4.cfg-peers.prod.svc
+    - cfg-4.cfg-peers.prod.svc.*
+    - cfg-5.cfg-peers
+    - cfg-5.cfg-peers.prod
+    - cfg-5.cfg-peers.prod.svc
+    - cfg-5.cfg-peers.prod.svc.*
+    - cfg-6.cfg-peers
+    - cfg-6.cfg-peers.prod
+    - cfg-6.cfg-peers.prod.svc
+    - cfg-6.cfg-peers.prod.svc.*
+    http: "off"
+    https: :8443
+    identity-file: /etc/conclave/identity.json
+    initial-access-mode: enforced
+    initial-members: 1
+    initial-state: existing
+    log-format: json
+    operator-token-file: /etc/conclave/operator/token
+    ops: :8402
+    ops-tls: /etc/conclave/tls/{name}
+    optional-settings:
+    - identity-file
+    - backup-token-file
+    - console
+    peer: :8401
+    peer-tls: /etc/conclave/tls/{name}
+    restore-member: cfg-0
+    restore-token-file: /etc/conclave/restore/token
+    snapshot-entries: 50000
+kind: ConfigMap
+metadata:
+  annotations:
+    conclave.dev/bootstrapped: "true"
+    conclave.dev/cluster-id: 3f0c3f0c3f0c3f0c3f0c3f0c3f0c3f0c
+    conclave.dev/identity: "true"
+    conclave.dev/initial-access-mode: enforced
+    conclave.dev/members: "1"
+    conclave.dev/restore: pending
+    conclave.dev/tls: Operator
+  labels:
+    app.kubernetes.io/component: node
+    app.kubernetes.io/instance: cfg
+    app.kubernetes.io/managed-by: conclave-operator
+    app.kubernetes.io/name: conclave
+    app.kubernetes.io/part-of: conclave
+    conclave.dev/cluster: cfg
+  name: cfg-config
+  namespace: prod
+  ownerReferences:
+  - apiVersion: conclave.dev/v1
+    blockOwnerDeletion: true
+    controller: true
+    kind: RaftCluster
+    name: cfg
+    uid: 6f1e2d3c-0000-4000-8000-00000000cf60

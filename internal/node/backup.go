@@ -20,8 +20,9 @@ const (
 	// backupBarrierTimeout bounds a backup's wait for a quorum.
 	backupBarrierTimeout = 5 * time.Second
 	// A backup ends after backupPressureChecks consecutive checks under memory pressure.
+	// That outlasts a snapshot's peak, and comes before lastingPressure closes clients.
 	backupCheckInterval  = 100 * time.Millisecond
-	backupPressureChecks = 20
+	backupPressureChecks = 40
 	// A backup pauses after each piece, which leaves the CPU to clients and
 	// limits it to 32 MiB/s.
 	backupPieceBytes = 64 << 10

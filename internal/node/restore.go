@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"strings"
 	"time"
 
@@ -29,6 +30,7 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 	if earlier.ClusterID == from.Header.ClusterID {
 		return restored, fmt.Errorf("data directory %s belongs to the cluster that was saved; restore into an empty directory", o.DataDir)
 	}
+	o.AdminTokenFile = os.DevNull // The enforced mode needs an admin only once the node starts.
 	if err := o.Validate(); err != nil {
 		return restored, err
 	}

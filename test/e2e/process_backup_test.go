@@ -129,6 +129,9 @@ func (c *cluster) requireResync(n *node, cursor uint64) {
 }
 
 func TestBackupWithoutAQuorumNeedsLocalConsistency(t *testing.T) {
+	if testing.Short() {
+		t.Skip("waits for a timeout; runs without -short")
+	}
 	c := startCluster(t, 2, tokenFile(t)...)
 	cli := newBackupCLI(c).on(c.nodes[0])
 	revision := c.awaitPut(c.nodes[0], "k", "v")

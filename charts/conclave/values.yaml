@@ -58,6 +58,33 @@ metrics:
     enabled: false
     annotations: {}
 
+# podMonitors and alerts need the Prometheus Operator's CRDs.
+monitoring:
+  # Labels by which your Prometheus selects PodMonitors and PrometheusRules,
+  # such as release: kube-prometheus-stack.
+  labels: {}
+  podMonitors:
+    # Scrape the operator (if metrics.enabled) and the clusters below.
+    enabled: false
+    # Each RaftCluster has its own CA, so it needs its own PodMonitor. Also allow
+    # Prometheus in its spec.networkPolicy.monitoringFrom.
+    #   - name: cfg
+    #     namespace: prod  # must exist
+    #     tls: false       # only if spec.tls.mode is Disabled
+    #     tlsConfig: {}    # replaces the default, which trusts the ConfigMap cfg-ca
+    clusters: []
+  alerts:
+    # Install the alerts as a PrometheusRule.
+    enabled: false
+  dashboard:
+    # Install the Grafana dashboard as a ConfigMap for Grafana's sidecar.
+    enabled: false
+    # Defaults to the release's namespace.
+    namespace: ""
+    # Added to the label grafana_dashboard: "1", which they may override.
+    labels: {}
+    annotations: {}
+
 # The operator's resources. The default limit fits about 1,000 clusters.
 resources:
   requests:

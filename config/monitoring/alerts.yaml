@@ -180,3 +180,44 @@ spec:
       annotations:
         summary: "The Conclave operator keeps failing to reconcile"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#operator-alerts
+    - alert: ConclaveBackupsNotCurrent
+      expr: 'conclave_raftcluster_condition{condition="BackupsCurrent"} == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has no current backup"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#backups-are-not-current
+    - alert: ConclaveIdentityNotReady
+      expr: 'conclave_raftcluster_condition{condition="IdentityReady"} == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} lacks current keys to verify ServiceAccount tokens"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#signing-keys-are-not-current
+    - alert: ConclaveAccessNotEnforced
+      expr: 'conclave_raftcluster_condition{condition="AccessGuarded"} == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} should enforce access rules, but doesn't"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#access-is-not-enforced
+    - alert: ConclaveIdentityFileFailing
+      expr: 'conclave_identity_file_failing == 1'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} can't load its identity file"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_identity_file_failing
+    - alert: ConclaveTokensUnverifiable
+      expr: 'rate(conclave_authentication_failures_total{cause=~"unknown_key|no_keys|not_yet_valid|overload"}[5m]) > 0'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} can't verify tokens: {{ $labels.cause }}"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_authentication_failures_total
+    - alert: ConclaveAuditLinesDropped
+      expr: 'increase(conclave_audit_dropped_total[10m]) > 0'
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} drops audit log lines"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_audit_dropped_total

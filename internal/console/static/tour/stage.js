@@ -59,9 +59,9 @@ export function drawStage(stage, moments, index, progress) {
     return drawMessage(message, seat(message.from), seat(message.to), travelled(message), lane);
   });
   const left = (/** @type {Member} */ member) => member.leftMillis / member.timeoutMillis || 0;
-  fill(stage, drawWalls(shown), messages.map(({ trail }) => trail), messages.map(({ packet }) => packet),
+  fill(stage, drawWalls(shown), messages.map(({ trail }) => trail),
     shown.members.map((member, i) => drawMember(member, seat(member.name), mix(left(before.members[i]), left(member), t), shown)),
-    visibleClients(shown).map((client) => drawClient(client, seat(client.name))));
+    visibleClients(shown).map((client) => drawClient(client, seat(client.name))), messages.map(({ packet }) => packet));
   stage.setAttribute('aria-label', shown.members.map((member) => `${member.name}: ${roleName(member)}, term ${member.term}`).join('. '));
   return shown;
 }

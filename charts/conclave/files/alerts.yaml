@@ -1,0 +1,223 @@
+# Alerts for the Prometheus Operator; docs/troubleshooting.md has the runbooks. For a
+# plain Prometheus, use the contents of spec as a rule file. The rules need one job
+# per cluster, as in monitors.yaml.
+apiVersion: monitoring.coreos.com/v1
+kind: PrometheusRule
+metadata:
+  name: conclave
+  namespace: conclave-system
+spec:
+  groups:
+  - name: conclave
+    rules:
+    - alert: ConclaveUnavailable
+      expr: 'conclave_raftcluster_condition{condition="Available"} == 0'
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} can't accept writes"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raftcluster_condition
+    - alert: ConclaveNotReady
+      expr: 'conclave_raftcluster_condition{condition="Ready"} < 1'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} is not ready"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raftcluster_condition
+    - alert: ConclaveVolumesNotReady
+      expr: 'conclave_raftcluster_condition{condition="VolumesReady"} == 0'
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has missing or undersized volumes"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raftcluster_condition
+    - alert: ConclaveStalled
+      expr: 'conclave_raftcluster_condition{condition="Stalled"} == 1'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The operator needs an admin's help with RaftCluster {{ $labels.namespace }}/{{ $labels.name }}"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raftcluster_condition
+    - alert: ConclaveCapacityAtRisk
+      expr: 'conclave_raftcluster_condition{condition="CapacityAtRisk"} == 1'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} may run out of quota, memory or disk"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raftcluster_condition
+    - alert: ConclaveSettingsTooLarge
+      expr: 'conclave_settings_fit == 0'
+      for: 30m
+      labels: {severity: warning}
+      annotations:
+        summary: "Quota and history don't fit the memory or volume of {{ $labels.pod }}"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_settings_fit
+    - alert: ConclaveStateNearLimit
+      expr: 'conclave_state_bytes / (conclave_state_limit_bytes > 0) > 0.9'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The store on {{ $labels.pod }} is near its memory limit"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_state_bytes
+    - alert: ConclaveMemoryRefusals
+      expr: 'increase(conclave_memory_refusals_total[5m]) > 0'
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $labels.pod }} refuses requests for lack of memory"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_memory_refusals_total
+    - alert: ConclaveMemoryHigh
+      expr: 'conclave_memory_used_bytes / (conclave_memory_limit_bytes > 0) > 0.8'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} is short of memory"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_memory_used_bytes
+    - alert: ConclaveNodeNotReady
+      expr: 'conclave_ready == 0'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} is not ready to serve clients"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_ready
+    - alert: ConclaveNoLeader
+      expr: 'max by (namespace, job) (conclave_raft_has_leader) == 0'
+      for: 30s
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $labels.job }} has no leader and can't accept writes"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_has_leader
+    - alert: ConclaveLeaderChanges
+      expr: 'increase(conclave_raft_leader_changes_total[15m]) > 4'
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} saw more than 4 leader changes in 15 minutes"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_leader_changes_total
+    - alert: ConclaveLogLost
+      expr: 'conclave_raft_faulty == 1'
+      labels: {severity: warning}
+      annotations:
+        summary: "The disk of {{ $labels.pod }} has lost acknowledged log entries"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_faulty
+    - alert: ConclaveParked
+      expr: 'conclave_raft_parked == 1'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} is parked and serves no clients"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_parked
+    - alert: ConclaveStatesDiffer
+      expr: 'conclave_raft_disagreement_index > 0'
+      for: 15m
+      labels: {severity: critical}
+      annotations:
+        summary: "{{ $labels.pod }} reports that the members' state hashes differ"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_disagreement_index
+    - alert: ConclaveDiskLow
+      expr: 'conclave_raft_disk_low == 1'
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} is low on disk space"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_disk_low
+    - alert: ConclaveDiskFull
+      expr: 'conclave_raft_disk_full == 1'
+      labels: {severity: critical}
+      annotations:
+        summary: "The disk of {{ $labels.pod }} is full"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_disk_full
+    - alert: ConclaveDiskStalled
+      expr: 'conclave_raft_disk_stalled == 1'
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: "The disk of {{ $labels.pod }} is stalled"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_disk_stalled
+    - alert: ConclaveDiskSlow
+      expr: 'histogram_quantile(0.99, rate(conclave_log_sync_seconds_bucket[5m])) > 0.1'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "The p99 disk sync latency of {{ $labels.pod }} is above 100 ms"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_log_sync_seconds
+    - alert: ConclaveRequestsSlow
+      expr: 'histogram_quantile(0.99, sum by (namespace, job, le) (rate(conclave_http_request_seconds_bucket{route!~".*_wait|watch"}[5m]))) > 0.5'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "The p99 request latency of {{ $labels.job }} is above 500 ms"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_http_request_seconds
+    - alert: ConclaveMemberLags
+      expr: 'conclave_raft_follower_lag_entries > 10000'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.peer }} is more than 10,000 entries behind the leader"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_follower_lag_entries
+    - alert: ConclaveCertificateExpires
+      expr: 'conclave_certificate_expiry_seconds - time() < 7 * 86400'
+      labels: {severity: warning}
+      annotations:
+        summary: "A certificate of {{ $labels.pod }} expires within a week"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_certificate_expiry_seconds
+    - alert: ConclaveCertificateFailing
+      expr: 'conclave_certificate_failing == 1'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} can't load its new certificate"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_certificate_failing
+    - alert: ConclaveOperatorAway
+      expr: 'absent(leader_election_master_status{name="conclave-operator"} == 1)'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "No Conclave operator is active, so lost members aren't replaced"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#operator-alerts
+    - alert: ConclaveOperatorFails
+      expr: 'increase(controller_runtime_reconcile_errors_total{controller="raftcluster"}[5m]) > 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "The Conclave operator keeps failing to reconcile"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#operator-alerts
+    - alert: ConclaveBackupsNotCurrent
+      expr: 'conclave_raftcluster_condition{condition="BackupsCurrent"} == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has no current backup"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#backups-are-not-current
+    - alert: ConclaveIdentityNotReady
+      expr: 'conclave_raftcluster_condition{condition="IdentityReady"} == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} lacks current keys to verify ServiceAccount tokens"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#signing-keys-are-not-current
+    - alert: ConclaveAccessNotEnforced
+      expr: 'conclave_raftcluster_condition{condition="AccessGuarded"} == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} should enforce access rules, but doesn't"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#access-is-not-enforced
+    - alert: ConclaveIdentityFileFailing
+      expr: 'conclave_identity_file_failing == 1'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} can't load its identity file"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_identity_file_failing
+    - alert: ConclaveTokensUnverifiable
+      expr: 'rate(conclave_authentication_failures_total{cause=~"unknown_key|no_keys|not_yet_valid|overload"}[5m]) > 0'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} can't verify tokens: {{ $labels.cause }}"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_authentication_failures_total
+    - alert: ConclaveAuditLinesDropped
+      expr: 'increase(conclave_audit_dropped_total[10m]) > 0'
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} drops audit log lines"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_audit_dropped_total

@@ -1,0 +1,96 @@
+package promql
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// query is an expression and the text, a legend or a summary, that shows its labels.
+type query struct {
+	Expr string `json:"expr"`
+	Text string `json:"legendFormat"`
+}
+
+// metrics holds the values of each label of each metric.
+type metrics map[string]map[string][]string
+
+var (
+	// A PodMonitor adds targetLabels. The values of trafficLabels appear with the requests.
+	targetLabels  = []string{"namespace", "job", "pod", "instance"}
+	trafficLabels = []string{"route", "method", "status"}
+
+	matcher  = regexp.MustCompile(`(\w+) *(?:=|!=|=~|!~) *"([^"]*)"`)
+	grouping = regexp.MustCompile(`\bby *\(([^)]*)\)`)
+	// noMetric matches ranges, function calls and operators.
+	noMetric = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
+	selector = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
+	shown    = regexp.MustCompile(`\{\{ *(?:\$labels\.)?(\w+) *\}\}`)
+)
+
+func parseScrape(scrape string) metrics {
+	all := metrics{}
+	for line := range strings.Lines(scrape) {
+		series := selector.FindStringSubmatch(line)
+		if series == nil || line[0] == '#' {
+			continue
+		}
+		if all[series[1]] == nil {
+			all[series[1]] = map[string][]string{}
+		}
+		for _, label := range matcher.FindAllStringSubmatch(series[2], -1) {
+			all[series[1]][label[1]] = append(all[series[1]][label[1]], label[2])
+		}
+	}
+	return all
+}
+
+func (m metrics) check(q query) error {
+	var grouped, used []string
+	for _, by := range grouping.FindAllStringSubmatch(q.Expr, -1) {
+		grouped = append(grouped, strings.Fields(strings.ReplaceAll(by[1], ",", " "))...)
+	}
+	for _, label := range shown.FindAllStringSubmatch(q.Text, -1) {
+		if len(grouped) > 0 && !slices.Contains(grouped, label[1]) {
+			return fmt.Errorf("the aggregation drops label %s", label[1])
+		}
+		used = append(used, label[1])
+	}
+	selectors := selector.FindAllStringSubmatch(noMetric.ReplaceAllString(grouping.ReplaceAllString(q.Expr, ""), " "), -1)
+	if len(selectors) == 0 {
+		return errors.New("found no metric")
+	}
+	for _, s := range selectors {
+		if err := m.checkSelector(s[1], s[2], slices.Concat(grouped, used)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (m metrics) checkSelector(name, matchers string, used []string) error {
+	labels, exported := m[name]
+	if !exported {
+		return fmt.Errorf("%s is not exported", name)
+	}
+	for _, match := range matcher.FindAllStringSubmatch(matchers, -1) {
+		label := match[1]
+		used = append(used, label)
+		if slices.Contains(targetLabels, label) || slices.Contains(trafficLabels, label) {
+			continue
+		}
+		for value := range strings.SplitSeq(match[2], "|") {
+			if !slices.Contains(labels[label], value) {
+				return fmt.Errorf("%s has no series with %s=%q", name, label, value)
+			}
+		}
+	}
+	for _, label := range used {
+		if labels[label] == nil && !slices.Contains(targetLabels, label) {
+			return fmt.Errorf("%s has no label %s", name, label)
+		}
+	}
+	return nil
+}

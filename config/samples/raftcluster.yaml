@@ -7,6 +7,7 @@ metadata:
   name: cfg
 spec:
   replicas: 3
+  access: {} # identifies pods by their tokens but stays open; production.yaml enforces rules
   storage:
     size: 1Gi
   pod:

@@ -82,9 +82,11 @@ screenshot: bin/node $(JS_TOOLS) ## docs/console.png (Debian: fonts-inter fonts-
 # generate-into writes all generated files below the directory $(1).
 generate-into = $(TOOL) controller-gen object crd paths=./api/... output:object:dir=$(1)/api/v1 output:crd:dir=$(1)/config/crd \
 	&& mkdir -p $(1)/charts/conclave/files $(1)/docs && cp $(1)/config/crd/conclave.dev_raftclusters.yaml $(1)/charts/conclave/files/crd.yaml \
+	&& cp config/monitoring/*.yaml config/monitoring/grafana/dashboard.json $(1)/charts/conclave/files \
 	&& $(TOOL) crd-ref-docs --log-level=ERROR --source-path=api/v1 --config=config/reference.yaml --max-depth=20 --renderer=markdown \
 		--templates-dir=config/reference --output-path=$(1)/docs/raftcluster.md
 GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftclusters.yaml charts/conclave/files/crd.yaml docs/raftcluster.md
+GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashboard.json)
 
 .PHONY: generate fresh
 generate: ## write the generated files anew

@@ -274,7 +274,8 @@ var proof = Law{
 		Never: []Ban{{[]string{"./internal/controller/..."}, "the tests of those packages import it"}},
 	},
 	"test/sim": {
-		May:   slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/rafttest", "./pkg/config", "./test/e2e/history"}, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/raft", "./pkg/raft/replica", "./pkg/raft/rafttest", "./pkg/config", "./test/e2e/history",
+			"./pkg/access"}, goroutines),
 		Never: []Ban{{network, "a simulated cluster meets nothing that isn't simulated"}, {badger, "a simulated cluster meets nothing that isn't simulated"}},
 	},
 	"test/sim/mutants": {
@@ -308,6 +309,10 @@ var proof = Law{
 	"internal/identity/identitytest": {
 		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},
 		Never: []Ban{{[]string{"./internal/identity"}, "the tests of that package import it"}},
+	},
+	"test/promql": {
+		May:   []string{"std", "sigs.k8s.io/yaml"},
+		Never: []Ban{{project, "it reads queries, and the tests of node and operator import it"}},
 	},
 	"test/dist": {
 		May:   []string{"std"},

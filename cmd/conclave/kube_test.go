@@ -23,7 +23,7 @@ case "$*" in
 *conclave.dev*) echo "{\"items\":[$item]}" ;;
 *current-context) echo prod ;;
 *secret/cfg-admin*) echo "$SECRET" ;;
-*"=web create token --audience=cfg.shop.svc --duration=10m0s -- app") cat app ;;
+*"=web create token --audience=cfg.shop.svc --duration=10m0s app") cat app ;;
 *--context=prod*pod/cfg-1*)
   echo $$ >> pids
   printf 'Forwarding from %s -> %s\n' "$NODE" 8400 "$NODE" 8402
@@ -51,6 +51,7 @@ func TestClusterThroughKubectl(t *testing.T) {
 		{"get pay k --cluster cfg", "secret", exitDenied, "Pass --service-account"},
 		{"members list --cluster cfg", "secret", exitDenied, `user "u" needs a Role with get on things "x" in namespace shop`},
 		{"status --cluster cfg", "port-forward", exitDenied, "needs a Role"},
+		{"whoami --service-account /app", "none", exitFailure, "not a ServiceAccount"},
 		{"status -n empty", "none", exitFailure, "no RaftCluster"},
 		{"status -n crowded", "none", exitFailure, "choose one with --cluster"},
 		{"status --cluster cfg --endpoint " + g.server.URL, "none", exitUsage, "not both"},
@@ -68,6 +69,7 @@ func TestClusterThroughKubectl(t *testing.T) {
 		}
 		return pids
 	}
+	started := strings.Count(g.load("pids"), "\n")
 	next, stop := g.start("console --print-url --cluster cfg")
 	proxy, _, _ := strings.Cut(next(), "/console/")
 	if pids := forwards(); len(pids) != 1 || syscall.Kill(pids[0], syscall.SIGTERM) != nil {
@@ -76,7 +78,7 @@ func TestClusterThroughKubectl(t *testing.T) {
 	g.eventually("a new port-forward", func() bool {
 		g.server.CloseClientConnections()
 		g.want("whoami --timeout 1m --endpoint "+proxy+asApp, "", 0, "token:app")
-		return strings.Count(g.load("pids"), "\n") == 7
+		return strings.Count(g.load("pids"), "\n") == started+2
 	})
 	stop()
 	if pids, calls := forwards(), g.load("calls"); len(pids) > 0 || strings.Contains(calls, guardedAdminToken) {

@@ -152,6 +152,8 @@ func (s *session) deniedAdvice(failure *client.Error) string {
 		return "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
 	case failure.Code == client.CodeUnknownKey:
 		return "A new signing key reaches the nodes within minutes. Wait longer with --timeout, or check that the token is from this Kubernetes cluster."
+	case failure.Cause == "no_keys" && s.kube.account != "":
+		return "ServiceAccount tokens need spec.access in the RaftCluster. An empty one is enough: access: {}"
 	case s.kube.secretErr != nil:
 		return fmt.Sprintf("Pass --service-account or --client-token-file. The admin token is unavailable: %v", s.kube.secretErr)
 	case failure.Cause == "missing" && s.hasTokenVariable("CONCLAVE_ADMIN_TOKEN"):

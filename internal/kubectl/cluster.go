@@ -137,6 +137,9 @@ func (c *Cluster) AccountToken(ctx context.Context, account string, lifetime tim
 	if namespace, name, ok := strings.Cut(account, "/"); ok {
 		config.Namespace, account = namespace, name
 	}
+	if config.Namespace == "" || account == "" || account[0] == '-' {
+		return "", fmt.Errorf("%q is not a ServiceAccount; use NAME or NAMESPACE/NAME", config.Namespace+"/"+account)
+	}
 	if spec.TokenLifetimeMaxSeconds > 0 {
 		lifetime = min(lifetime, time.Duration(spec.TokenLifetimeMaxSeconds)*time.Second)
 	}
@@ -145,6 +148,6 @@ func (c *Cluster) AccountToken(ctx context.Context, account string, lifetime tim
 		// Whoever runs the members could use such a token against Kubernetes.
 		return "", fmt.Errorf("the cluster's audience %q may be the API server's; change spec.access.audience, or pass --client-token-file", audience)
 	}
-	out, err := config.output(ctx, "create", "token", "--audience="+audience, "--duration="+lifetime.String(), "--", account)
+	out, err := config.output(ctx, "create", "token", "--audience="+audience, "--duration="+lifetime.String(), account)
 	return strings.TrimSpace(string(out)), err
 }

@@ -76,6 +76,7 @@ func explain(verb, messages string) error {
 	if m := forbidden.FindStringSubmatch(messages); m != nil {
 		return fmt.Errorf("%w: user %s needs a Role with %s on %s%s in namespace %s", ErrForbidden, m[2], m[3], m[4], m[1], m[5])
 	}
+	messages, _, _ = strings.Cut(messages, "\nSee 'kubectl ")
 	last := messages[strings.LastIndexByte(messages, '\n')+1:]
 	if strings.Contains(last, "(Forbidden)") {
 		return fmt.Errorf("%w: %s", ErrForbidden, last)

@@ -1,13 +1,10 @@
 package identity
 
 import (
-	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
-	"sync/atomic"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/pki"
@@ -30,27 +27,19 @@ type verdict struct {
 	until time.Time
 }
 
-type verdictKey struct{}
-
-// ConnContext is for http.Server.ConnContext. With it, Identify verifies a
-// certificate once per connection, and again after expiry or a change of CAs.
-func ConnContext(ctx context.Context, _ net.Conn) context.Context {
-	return context.WithValue(ctx, verdictKey{}, new(atomic.Pointer[verdict]))
-}
-
 func (a *Authenticator) certified(t *trust, r *http.Request, now time.Time) (access.Caller, *Error) {
-	kept, ok := r.Context().Value(verdictKey{}).(*atomic.Pointer[verdict])
-	if !ok {
+	c := connectionOf(r)
+	if c == nil {
 		return a.verifyCertificate(t, r.TLS.PeerCertificates, now)
 	}
-	v := kept.Load()
+	v := c.certificate.Load()
 	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || !v.until.IsZero() && !now.Before(v.until) {
 		v = &verdict{userCAs: t.userCAs, adminCAs: t.adminCAs}
 		v.caller, v.err = a.verifyCertificate(t, r.TLS.PeerCertificates, now)
 		if v.until = v.caller.Expires; v.err != nil {
 			v.until = now.Add(refusalLifetime)
 		}
-		kept.Store(v)
+		c.certificate.Store(v)
 	}
 	return v.caller, v.err
 }

@@ -2,7 +2,6 @@ package identity
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"crypto/x509"
 	"log/slog"
 	"net/http"
@@ -88,7 +87,7 @@ func (a *Authenticator) Identify(r *http.Request, policy *access.Policy) (access
 	var caller access.Caller
 	var err *Error
 	if hasToken {
-		caller, err = a.bearer(t, header[0], policy, now)
+		caller, err = a.bearer(t, connectionOf(r), header[0], policy, now)
 	} else {
 		caller, err = a.certified(t, r, now)
 	}
@@ -106,7 +105,7 @@ func (a *Authenticator) Identify(r *http.Request, policy *access.Policy) (access
 }
 
 // bearer looks tokens up by SHA-256, so the time taken reveals nothing about a valid one.
-func (a *Authenticator) bearer(t *trust, header string, policy *access.Policy, now time.Time) (access.Caller, *Error) {
+func (a *Authenticator) bearer(t *trust, c *connection, header string, policy *access.Policy, now time.Time) (access.Caller, *Error) {
 	scheme, token, _ := strings.Cut(header, " ")
 	token = strings.TrimSpace(token)
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
@@ -115,8 +114,7 @@ func (a *Authenticator) bearer(t *trust, header string, policy *access.Policy, n
 	if len(token) > MaxTokenBytes {
 		return anonymous, fail(Malformed, "the token has %d bytes and the limit is %d; check the token file", len(token), MaxTokenBytes)
 	}
-	var buffer [2 << 10]byte // A typical token is hashed without an allocation.
-	sum := sha256.Sum256(append(buffer[:0], token...))
+	sum := c.hash(header, token)
 	if caller := t.keys.cache.get(sum); caller != nil && now.Before(caller.Expires) {
 		return *caller, nil
 	}

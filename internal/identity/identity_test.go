@@ -1,6 +1,7 @@
 package identity
 
 import (
+	"context"
 	"crypto/tls"
 	"errors"
 	"log/slog"
@@ -59,7 +60,8 @@ func (f *fixture) publish(edit func(*admin.IdentityFile)) {
 }
 
 func bearing(token string) *http.Request {
-	return &http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}, RemoteAddr: "192.0.2.1:4000"}
+	r := &http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}, RemoteAddr: "192.0.2.1:4000"}
+	return r.WithContext(ConnContext(context.Background(), nil))
 }
 
 func (f *fixture) accepts(r *http.Request, name string) access.Caller {
@@ -95,6 +97,15 @@ func TestOnlyACredentialGivesAnIdentity(t *testing.T) {
 		f.refuses(&http.Request{Header: http.Header{"Authorization": {header}}}, Malformed)
 	}
 	f.accepts(&http.Request{Header: http.Header{"Authorization": {"bearer  " + adminToken}}}, access.Admin)
+}
+
+func TestCallersOnOneConnectionStayApart(t *testing.T) {
+	f, r := newFixture(t), bearing(adminToken)
+	f.accepts(r, access.Admin)
+	f.refuses(bearing(adminToken+"0").WithContext(r.Context()), UnknownToken)
+	f.accepts(bearing(f.issuer.Token(account)).WithContext(r.Context()), checkout)
+	f.accepts(new(http.Request).WithContext(r.Context()), access.Anonymous)
+	f.accepts(r, access.Admin)
 }
 
 func TestThereIsNoDefaultCredential(t *testing.T) {

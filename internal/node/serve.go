@@ -52,9 +52,7 @@ func (n *node) serveListener(
 	ctx, ending context.Context, l net.Listener, bounds *httpserver.Connections, h http.Handler, secured *tls.Config,
 ) error {
 	server := httpserver.New(h, n.options.Logger)
-	if secured != nil {
-		server.TLSConfig, server.ConnContext = secured, identity.ConnContext
-	}
+	server.TLSConfig, server.ConnContext = secured, identity.ConnContext
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	failed := make(chan error, 1)

@@ -1,0 +1,57 @@
+package identity
+
+import (
+	"context"
+	"crypto/sha256"
+	"hash/maphash"
+	"net"
+	"net/http"
+	"sync/atomic"
+)
+
+// maxKeptHeaderBytes limits the memory that a connection's last token holds.
+const maxKeptHeaderBytes = 2 << 10
+
+// connection holds the work that the requests of one connection share.
+type connection struct {
+	certificate atomic.Pointer[verdict]
+	lastToken   atomic.Pointer[hashedToken]
+}
+
+type hashedToken struct {
+	// tag is compared before token. Callers may share a proxy's connection, and the
+	// time of a string comparison would reveal a common prefix.
+	tag   uint64
+	token string
+	sum   [32]byte
+}
+
+var tagSeed = maphash.MakeSeed()
+
+type connectionKey struct{}
+
+// ConnContext is for http.Server.ConnContext. With it, Identify hashes a repeated
+// token once per connection. It verifies a certificate once, and again after expiry
+// or a change of CAs.
+func ConnContext(ctx context.Context, _ net.Conn) context.Context {
+	return context.WithValue(ctx, connectionKey{}, new(connection))
+}
+
+// connectionOf returns nil without ConnContext.
+func connectionOf(r *http.Request) *connection {
+	c, _ := r.Context().Value(connectionKey{}).(*connection)
+	return c
+}
+
+// hash returns the SHA-256 of the token in a header.
+func (c *connection) hash(header, token string) [32]byte {
+	if c == nil || len(header) > maxKeptHeaderBytes {
+		return sha256.Sum256([]byte(token))
+	}
+	tag, last := maphash.String(tagSeed, token), c.lastToken.Load()
+	if last == nil || last.tag != tag || last.token != token {
+		last = &hashedToken{tag, token, sha256.Sum256([]byte(token))}
+		c.lastToken.Store(last)
+	}
+	return last.sum
+}

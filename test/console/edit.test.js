@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';
 import { checkAccessible, launch, open } from './harness/browser.js';
-import { startCluster } from './harness/cluster.js';
+import { startCluster, until } from './harness/cluster.js';
 import { entry, put, send } from './harness/data.js';
 import { click, control, editor, go, newTab, replaceText, save, see } from './harness/page.js';
 
@@ -115,4 +115,23 @@ test('the large revisions of a recovered store stay exact', async (t) => {
   await page.locator('summary').getByText(`revision ${revision}`).click();
   await see(page.locator('del'), 'before');
   await checkAccessible(page);
+});
+
+test('the latest change spans two pages of history', async (t) => {
+  for (const byte of [0xfe, 0xff]) await put(cluster, 'bytes/big', Buffer.alloc(1.5 * 2 ** 20, byte));
+  await see(await visit(t, '#/keys/bytes/big'), '1.5 MiB → 1.5 MiB');
+});
+
+test('the oldest version stays readable after pruning', async (t) => {
+  await put(cluster, 'pruned/key', 'gone');
+  const revision = await put(cluster, 'pruned/key', 'a\n\nb');
+  await send(cluster, 'PUT', '/v1/settings', { historyRevisions: 2, historyAgeMillis: 1 });
+  await until('pruning', async () => {
+    await put(cluster, 'pruned/other', '');
+    return (await (await cluster.request('GET', '/v1/usage')).json()).oldestRevision > revision;
+  });
+  const page = await visit(t, '#/history/pruned/key');
+  await page.getByText('Version 2').click();
+  await page.locator('.code').selectText();
+  assert.equal(await page.evaluate(() => String(getSelection()).trimEnd()), 'a\n\nb');
 });

@@ -52,6 +52,16 @@ export async function readHistory(namespace, key, limit, upTo) {
   }
 }
 
+/**
+ * Returns the version that a revision wrote and its predecessor, as far as the history has them.
+ * @param {string} namespace @param {string} key @param {number} revision @returns {Promise<(Version | undefined)[]>}
+ */
+export async function readChange(namespace, key, revision) {
+  const { entries, next } = await readHistory(namespace, key, 2, revision);
+  // Two large values don't fit one page.
+  return entries.length < 2 && next ? [...entries, ...(await readHistory(namespace, key, 1, next)).entries] : entries;
+}
+
 /** Returns null for a deletion. @param {Version | undefined} version */
 export const valueOf = (version) => (version?.op === 'put' ? version : null);
 

@@ -10,7 +10,7 @@ import { badge, command, facts, isolated, linkButton, loading, meter, notice } f
 /** @import {Caller} from '../lib/rights.js' */
 
 /** The tour's chapters that show each state. */
-const CHAPTERS = { healthy: 1, election: 2, partition: 3 };
+const CHAPTERS = { healthy: 13, election: 15, partition: 20 };
 
 /** @param {Caller} caller @param {AbortSignal} signal */
 export function clusterView(caller, signal) {

@@ -4,12 +4,15 @@ import { childOf } from '../lib/events.js';
 import { get } from '../lib/http.js';
 import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
-import { readHistory } from '../lib/store.js';
+import { readChange, readHistory, valueOf } from '../lib/store.js';
+import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
+import { live } from '../ui/live.js';
 import { badge, button, emptyState, isolated, linkButton, needs, noAccess, timestamp } from '../ui/parts.js';
 import { changesBetween } from './compare.js';
 import { confirmRestore, mayRestore } from './restore.js';
+import { valueCard } from './value.js';
 /** @import {Context} from './workspace.js' */
 
 /**
@@ -72,8 +75,19 @@ function row(context, { revision, time, by, reason, version, changes: [first], c
       h('div', { class: 'row' },
         restorable && button([icon('undo'), 'Restore this revision'], () => confirmRestore(context, revision)),
         linkButton('Compare with current', link('compare', namespace, path, { from: String(revision) }))),
-      changesBetween({ ...context, signal: opened.signal }, String(revision - 1), String(revision)),
+      changesOf({ ...context, signal: opened.signal }, revision),
     ]);
   });
   return h('li', {}, details);
+}
+
+/** @param {Context} context @param {number} revision */
+function changesOf(context, revision) {
+  const { namespace, path: key, signal } = context;
+  if (isPrefix(key)) return changesBetween(context, String(revision - 1), String(revision));
+  return live(signal, () => readChange(namespace, key, revision), ([version, previous]) => {
+    const after = valueOf(version);
+    if (previous || after?.version === 1) return changeCard({ key, before: valueOf(previous), after });
+    return [h('p', { class: 'muted' }, 'The store has pruned the earlier versions.'), after && valueCard({ ...after, key })];
+  });
 }

@@ -5,7 +5,7 @@ import { emit } from '../lib/events.js';
 import { size } from '../lib/format.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
-import { deleteKey, readHistory, readKey, valueOf } from '../lib/store.js';
+import { deleteKey, readChange, readKey } from '../lib/store.js';
 import { bytesOf, isText, traitsOf } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { codeBlock } from '../ui/code.js';
@@ -23,7 +23,7 @@ export function valueView(context) {
   if (!may(caller, 'read', key)) return noAccess('read');
   async function load() {
     const entry = await readKey(namespace, key);
-    return { entry, versions: entry ? (await readHistory(namespace, key, 2, entry.revision)).entries : [] };
+    return { entry, versions: entry ? await readChange(namespace, key, entry.revision) : [] };
   }
   return live(signal, load, ({ entry, versions: [latest, previous] }) => {
     refill(actions, may(caller, 'write', key) ? writeActions(context, entry) : needs('write'));
@@ -34,7 +34,7 @@ export function valueView(context) {
         ['Author', entry.by && isolated(entry.by)], ['Reason', latest?.reason && isolated(latest.reason)],
       ]),
       valueCard(entry),
-      valueOf(previous) && changeCard({ key, before: previous, after: entry },
+      previous?.op === 'put' && changeCard({ key, before: previous, after: entry },
         [h('strong', {}, 'Latest change'), h('span', { class: 'muted small' }, ` · revision ${previous.revision} → ${entry.revision}`)]),
     ];
   });

@@ -47,6 +47,12 @@ bin/kube image --user 65532:65532 conclave-writer:e2e bin/writer=/writer
 CGO_ENABLED=0 go build -trimpath -ldflags '-s -w -X main.version=99.0.0' -o bin/next/node ./cmd/node
 bin/kube image --user 65532:65532 conclave-next:e2e bin/next/node=/node bin/conclave=/conclave
 export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
+# The production sample's application needs curl and a shell: this machine's, with their libraries.
+programs=$(for name in sh curl cat sleep; do command -v $name; done)
+libraries=$(for file in $programs; do ldd "$file"; done | grep -o '/[^ ]*' | sort -u)
+bin/kube image conclave-curl:e2e $programs $(for file in $libraries; do echo "$file=$file"; done)
+# The S3 server's first build needs the network, which the test lacks.
+go -C test/s3/server mod download
 # The test installs the chart as a release packages it.
 rm -rf bin/chart
 DIST=bin/chart VERSION=e2e IMAGE=conclave:e2e HELM=$(bin/kube env KUBEBUILDER_ASSETS)/helm tools/dist.sh chart

@@ -71,6 +71,7 @@ var rows = slices.Concat(
 		{name: "delete the cluster and take its volumes up again", needs: aCluster, tell: (*story).deleteAndAdopt},
 		{name: "delete the cluster with its volumes", needs: aCluster, tell: (*story).deleteWithVolumes},
 	},
+	productionRows,
 	limitRows,
 	[]row{
 		{name: "uninstall the chart and keep the type", needs: anOperator, tell: (*story).uninstallChart},

@@ -91,6 +91,9 @@ func (i image) check() error {
 	if len(i.files) == 0 {
 		return fmt.Errorf("image %s: no files", i.name)
 	}
+	if slices.ContainsFunc(i.files, func(file imageFile) bool { return strings.HasPrefix(path.Base(file.to), "ld-") }) {
+		return nil // The image has a dynamic linker.
+	}
 	for _, file := range i.files {
 		if err := checkStatic(file.from); err != nil {
 			return err

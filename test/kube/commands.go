@@ -43,6 +43,7 @@ func newRootCommand() *cobra.Command {
 		pairCommand(&name, "join A B", "Let two nodes reach each other again", node.join),
 		clusterCommand(&name, "stop-api", "End the API server at once", (*cluster).stopAPI),
 		clusterCommand(&name, "start-api", "Start the API server again and return when it answers", (*cluster).startAPI),
+		clusterCommand(&name, "new-signing-key", "Sign tokens with a new key from the next start-api on", (*cluster).newSigningKey),
 		launchCommand(), superviseCommand(&name),
 	)
 	return root

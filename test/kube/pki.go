@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -64,6 +65,30 @@ func (c *cluster) makeKeys() error {
 		}
 	}
 	return os.WriteFile(c.kubeconfig(), kubeconfig(c.name, caPEM, token), 0o600)
+}
+
+// newSigningKey replaces the key that signs ServiceAccount tokens. Earlier keys stay valid.
+func (c *cluster) newSigningKey(context.Context) error {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return err
+	}
+	private, err := encodeKey(key)
+	if err != nil {
+		return err
+	}
+	accepted, err := os.ReadFile(c.path("pki", "sa.pub"))
+	if err != nil {
+		return err
+	}
+	public, err := x509.MarshalPKIXPublicKey(key.Public())
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(c.path("pki", "sa.pub"), append(accepted, encodePEM("PUBLIC KEY", public)...), 0o600); err != nil {
+		return err
+	}
+	return os.WriteFile(c.path("pki", "sa.key"), private, 0o600)
 }
 
 // newAuthority makes the certificate that all others are checked against.

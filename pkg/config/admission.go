@@ -22,7 +22,7 @@ type MemoryOptions struct {
 	Reserve Reserve
 }
 
-// StateBytes returns the bytes of keys, history, schemas, kept answers, access
+// StateBytes returns the bytes of keys, releases, history, schemas, kept answers, access
 // documents and authors, as their limits count them.
 func (v *View) StateBytes() int64 {
 	return v.LiveBytes + v.HistoryBytes + v.SchemaBytes + v.KeptBytes + v.AccessBytes + v.AuthorBytes
@@ -44,10 +44,16 @@ const writeOverheadBytes = entryOverheadBytes + changeOverheadBytes + revisionOv
 
 // growthOf estimates how much a command adds to the state.
 func growthOf(command []byte) int64 {
-	if commandKind(command[0]) == kindRollback {
+	switch kind := commandKind(command[0]); {
+	case kind == kindRollback, kind == kindReleaseRollback:
 		return MaxRevisionBytes
+	case kind == kindMakeRelease:
+		return MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes + int64(len(command)) + writeOverheadBytes
+	case kind == kindTxn && command[1] == largeTxnLayout:
+		return int64(len(command)) + MaxLargeTxnOperations*writeOverheadBytes
+	default:
+		return int64(len(command)) + writeOverheadBytes
 	}
-	return int64(len(command)) + writeOverheadBytes
 }
 
 // admit checks that the state has room for growth beside other admitted writes.

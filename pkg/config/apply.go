@@ -48,6 +48,12 @@ func (s *State) execute(index uint64, command []byte) Result {
 		return s.permitted(index, f)
 	case *accessFields:
 		return s.setAccess(f)
+	case *makeReleaseFields:
+		return s.makeRelease(f)
+	case *deleteReleaseFields:
+		return s.deleteRelease(f)
+	case *releaseRollbackFields:
+		return s.rollbackToRelease(f)
 	default:
 		panic(fmt.Sprintf("config: a command decodes to %T, which nothing carries out", fields))
 	}

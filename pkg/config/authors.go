@@ -21,7 +21,7 @@ type authorNames = btree.Map[uint64, *author]
 
 type author struct {
 	name string
-	// uses counts the live entries, replaced entries and revisions with this
+	// uses counts the live, replaced and released entries and the revisions with this
 	// author. Only the goroutine that calls Apply may access it.
 	uses uint64
 }

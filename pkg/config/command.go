@@ -60,6 +60,9 @@ const (
 	kindFirstLevel        commandKind = 11
 	kindPermitted         commandKind = 12
 	kindSetAccess         commandKind = 13
+	kindMakeRelease       commandKind = 14
+	kindDeleteRelease     commandKind = 15
+	kindReleaseRollback   commandKind = 16
 )
 
 // commandHeaderBytes is what stands before the array.
@@ -71,7 +74,7 @@ var layouts = map[commandKind][]int{
 	kindPut:               {6},
 	kindDelete:            {4},
 	kindRecover:           {1},
-	kindTxn:               {4},
+	kindTxn:               {4, 4},
 	kindRollback:          {4, 5},
 	kindSettings:          {8},
 	kindNamespaceSettings: {4},
@@ -81,6 +84,9 @@ var layouts = map[commandKind][]int{
 	kindFirstLevel:        {1},
 	kindPermitted:         {5},
 	kindSetAccess:         {4},
+	kindMakeRelease:       {4},
+	kindDeleteRelease:     {3},
+	kindReleaseRollback:   {6},
 }
 
 // putFields is a put in the log. Append only.
@@ -200,10 +206,16 @@ func decodeCommand(data, room []byte, level, maxLevel uint64) (commandFields, er
 		fields = new(permittedFields)
 	case kindSetAccess:
 		fields = new(accessFields)
+	case kindMakeRelease:
+		fields = new(makeReleaseFields)
+	case kindDeleteRelease:
+		fields = new(deleteReleaseFields)
+	case kindReleaseRollback:
+		fields = new(releaseRollbackFields)
 	}
 	var err error
 	if array, length := data[commandHeaderBytes:], versions[version-1]; kind == kindTxn {
-		err = fields.(*txnFields).decode(array, length)
+		err = fields.(*txnFields).decode(array, length, levels[commandLayout{kind, data[1]}])
 	} else {
 		err = decodeFields(array, length, fields)
 	}

@@ -55,6 +55,11 @@ type ReadOptions struct {
 	// finds. It may be any that the answering View reaches from: otherwise the
 	// read fails with ErrPruned or ErrFutureRevision.
 	At uint64
+	// Release names a release to read instead. At must then be 0 or the release's
+	// revision. Errors: ErrNoRelease, and ErrInvalid for what is outside its prefix.
+	Release string
+	// ReleaseNamespace is the namespace of Release. Only Store.View needs it.
+	ReleaseNamespace string
 }
 
 // limit gives a read no more time than its Timeout.

@@ -1,11 +1,16 @@
 package config
 
+import "iter"
+
 // DiffOptions says what two revisions are compared in.
 type DiffOptions struct {
 	// Prefix is what the keys begin with.
 	Prefix string
 	// From and To are revisions that the view can be read at, in any order.
 	From, To uint64
+	// FromRelease and ToRelease name a release for that side. Its revision must then
+	// be 0 or the release's.
+	FromRelease, ToRelease string
 	// Limit is the number of differences on a page, 1 to MaxListLimit; 0 means
 	// DefaultListLimit. A page also ends before its values exceed MaxValueBytes
 	// together, but holds at least one.
@@ -25,30 +30,40 @@ type Difference struct {
 // DiffPage is a part of the differences, in byte order of the keys. It may be
 // empty and yet have a next one.
 type DiffPage struct {
+	// From and To are the revisions of the two sides.
+	From, To    uint64
 	Differences []Difference
 	// Next is the last key that was compared, empty at the end.
 	Next string
 }
 
-// Diff compares a namespace at two revisions. Its errors are ErrInvalid and
+// Diff compares a namespace at two revisions. Its errors are ErrInvalid, ErrNoRelease and
 // those of CheckRevision.
 func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 	if err := o.check(namespace); err != nil {
 		return DiffPage{}, err
 	}
-	for _, revision := range []uint64{o.From, o.To} {
-		if err := v.CheckRevision(revision); err != nil {
-			return DiffPage{}, err
-		}
+	left, from, err := v.side(namespace, o.Prefix, o.FromRelease, o.From)
+	if err != nil {
+		return DiffPage{}, err
+	}
+	right, to, err := v.side(namespace, o.Prefix, o.ToRelease, o.To)
+	if err != nil {
+		return DiffPage{}, err
 	}
 	if o.Limit == 0 {
 		o.Limit = DefaultListLimit
 	}
-	var page DiffPage
+	page := DiffPage{From: from, To: to}
 	size, same, last := 0, 0, o.After
-	sp := v.space(namespace)
-	for key := range sp.mayDiffer(&v.journal, o.Prefix, after(o.After), min(o.From, o.To), max(o.From, o.To)) {
-		d := Difference{Key: key, Before: sp.at(&v.journal, key, o.From), After: sp.at(&v.journal, key, o.To)}
+	var keys iter.Seq[string]
+	if o.FromRelease == "" && o.ToRelease == "" {
+		keys = left.mayDiffer(&v.journal, o.Prefix, after(o.After), min(from, to), max(from, to))
+	} else {
+		keys = unionOfKeys(o.Prefix, after(o.After), &left.entries, &left.deleted, &right.entries, &right.deleted)
+	}
+	for key := range keys {
+		d := Difference{Key: key, Before: left.at(&v.journal, key, from), After: right.at(&v.journal, key, to)}
 		if sameContent(d.Before, d.After) {
 			same++
 		} else {

@@ -62,15 +62,15 @@ func (v *View) tryPut(f *putFields) Result {
 // ErrOutcomeUnknown and ErrDiskFull, and ErrNotCaughtUp.
 func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, Result, error) {
 	fields := r.fields()
-	if err := fields.check(); err != nil {
+	if err := r.Check(); err != nil {
 		return nil, Standing{}, Result{}, err
 	}
 	view, standing, err := s.allowedView(ctx)
 	if err == nil {
-		err = view.CheckRevision(r.To)
+		_, _, err = view.side(r.Namespace, r.Prefix, r.ToRelease, r.To)
 	}
-	if err == nil {
-		err = view.CheckRevision(max(r.From, r.To))
+	if err == nil && r.From != 0 {
+		err = view.CheckRevision(r.From)
 	}
 	if err == nil {
 		_, err = s.validate(ctx, view, r.Namespace, r.values(view))
@@ -80,24 +80,24 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 	}
 	var result Result
 	if err == nil {
-		result = view.tryRollback(&fields)
+		result = view.tryRollback(&fields, findRelease(view.Releases(r.Namespace), r.ToRelease))
 		err = result.Err()
 	}
 	if err != nil {
-		return nil, Standing{}, result, fmt.Errorf("dry run of rollback of %s/%s to %d: %w", r.Namespace, r.Prefix, r.To, err)
+		return nil, Standing{}, result, fmt.Errorf("dry run of rollback of %s/%s to %s: %w", r.Namespace, r.Prefix, r.target(), err)
 	}
 	return view, standing, result, nil
 }
 
 // tryRollback is State.rollback without its effect, to a revision that the view
 // can be read at.
-func (v *View) tryRollback(f *rollbackFields) Result {
+func (v *View) tryRollback(f *rollbackFields, release *Release) Result {
 	result := Result{Revision: v.Revision}
 	sp := v.space(f.Namespace)
 	if result.Outcome, result.Current = sp.asSeen(f, &v.journal, v.Revision); result.Outcome != OutcomeApplied {
 		return result
 	}
-	writes, ok := sp.backTo(f, &v.journal, v.Revision, func(now, then *Entry) *Entry {
+	writes, ok := sp.backTo(f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return &Entry{Key: now.Key}
 		}

@@ -9,7 +9,10 @@ import (
 // that adds a command, or a layout of one, that the release before it can't read
 // raises it; members of both can run together until the store's own level is
 // raised through its settings.
-const FeatureLevel = 3
+const FeatureLevel = 4
+
+// ReleaseLevel is the feature level that adds releases and large transactions.
+const ReleaseLevel = 4
 
 // AccessLevel is the feature level that adds access documents and authors.
 const AccessLevel = 3
@@ -24,6 +27,11 @@ const dialectsLevel = 2
 var levels = map[commandLayout]uint64{
 	{kindPermitted, 1}: AccessLevel,
 	{kindSetAccess, 1}: AccessLevel,
+
+	{kindTxn, largeTxnLayout}: ReleaseLevel,
+	{kindMakeRelease, 1}:      ReleaseLevel,
+	{kindDeleteRelease, 1}:    ReleaseLevel,
+	{kindReleaseRollback, 1}:  ReleaseLevel,
 }
 
 type commandLayout struct {

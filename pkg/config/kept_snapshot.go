@@ -65,7 +65,7 @@ func (r *frameReader) kept(c *contents, fields []byte) error {
 	copy(k.fingerprint[:], f.Fingerprint)
 	if f.Txn != nil {
 		var err error
-		if k.result.Txn, err = decodeTxnResult(f.Txn); err != nil {
+		if k.result.Txn, err = decodeTxnResult(f.Txn, c.settings.FeatureLevel); err != nil {
 			return err
 		}
 	}

@@ -3,6 +3,7 @@ package config
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // sessionResultBytes is one result in a snapshot: its sequence, verdict and the
@@ -57,13 +58,14 @@ func (o Outcome) kept() bool {
 }
 
 // encode appends whether the transaction succeeded and which condition failed,
-// of a byte each, and then the numbers of each operation, eight bytes each.
+// in two bytes, and then the numbers of each operation, eight bytes each. The high
+// bits of the condition are above the flag in the first byte.
 func (t *TxnResult) encode(out []byte) []byte {
 	succeeded := byte(0)
 	if t.Succeeded {
 		succeeded = 1
 	}
-	out = append(out, succeeded, byte(t.Failed))
+	out = append(out, succeeded|byte(t.Failed>>8)<<1, byte(t.Failed))
 	for _, o := range t.Operations {
 		for _, n := range [3]uint64{o.Revision, o.CreateRevision, o.Version} {
 			out = binary.BigEndian.AppendUint64(out, n)
@@ -73,13 +75,16 @@ func (t *TxnResult) encode(out []byte) []byte {
 }
 
 // decodeTxnResult reads what encode wrote, and accepts nothing else.
-func decodeTxnResult(data []byte) (*TxnResult, error) {
+func decodeTxnResult(data []byte, level uint64) (*TxnResult, error) {
 	const head, each = 2, 24
-	if len(data) < head || (len(data)-head)%each != 0 || len(data) > head+each*MaxTxnOperations ||
-		data[0] > 1 || data[1] >= MaxTxnOperations || data[0] == 1 && data[1] != 0 {
+	if len(data) < head || (len(data)-head)%each != 0 || len(data) > head+each*TxnLimit(level) {
 		return nil, fmt.Errorf("%w: a transaction's result of %d bytes", ErrBadSnapshot, len(data))
 	}
-	t := &TxnResult{Succeeded: data[0] == 1, Failed: int(data[1])}
+	t := &TxnResult{Succeeded: data[0]&1 == 1, Failed: int(data[0]>>1)<<8 | int(data[1])}
+	if t.Failed >= TxnLimit(level) || t.Succeeded && t.Failed != 0 {
+		return nil, fmt.Errorf("%w: a transaction's result names condition %d", ErrBadSnapshot, t.Failed)
+	}
+	t.Operations = slices.Grow(t.Operations, len(data)/each) // Spare capacity would not be charged.
 	for data = data[head:]; len(data) > 0; data = data[each:] {
 		t.Operations = append(t.Operations, OperationResult{
 			binary.BigEndian.Uint64(data), binary.BigEndian.Uint64(data[8:]), binary.BigEndian.Uint64(data[16:]),
@@ -89,7 +94,7 @@ func decodeTxnResult(data []byte) (*TxnResult, error) {
 }
 
 // txnResults reads the results of a session's transactions.
-func (r *frameReader) txnResults(o *session, count uint64) error {
+func (r *frameReader) txnResults(o *session, count, level uint64) error {
 	last := o.answered
 	for range count {
 		var f txnResultFields
@@ -100,7 +105,7 @@ func (r *frameReader) txnResults(o *session, count uint64) error {
 			return fmt.Errorf("%w: a transaction's result of sequence %d after %d", ErrBadSnapshot, f.Sequence, last)
 		}
 		last = f.Sequence
-		txn, err := decodeTxnResult(f.Result)
+		txn, err := decodeTxnResult(f.Result, level)
 		if err != nil {
 			return err
 		}

@@ -25,6 +25,9 @@ func (v *View) CheckRevision(revision uint64) error {
 // GetAt returns the entry that a key had at a revision, or nil when it was
 // absent. Its errors are those of CheckRevision.
 func (v *View) GetAt(namespace, key string, revision uint64) (*Entry, error) {
+	if err := v.pinned.checkKey(namespace, key); err != nil {
+		return nil, err
+	}
 	if err := v.CheckRevision(revision); err != nil {
 		return nil, err
 	}
@@ -65,6 +68,9 @@ func (r Reference) Same(other Reference) bool {
 
 // References is Scan for who doesn't want the entries themselves yet.
 func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[Reference], error) {
+	if err := v.pinned.checkPrefix(namespace, prefix); err != nil {
+		return nil, err
+	}
 	if err := v.CheckRevision(revision); err != nil {
 		return nil, err
 	}

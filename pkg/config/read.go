@@ -19,7 +19,11 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 	if err := CheckKey(key); err != nil {
 		return nil, Standing{}, err
 	}
+	o.ReleaseNamespace = namespace
 	view, standing, err := s.View(ctx, o)
+	if err == nil {
+		err = view.pinned.checkKey(namespace, key)
+	}
 	if err != nil {
 		return nil, Standing{}, fmt.Errorf("get %s/%s: %w", namespace, key, err)
 	}
@@ -68,6 +72,13 @@ func (s *Store) page(ctx context.Context, namespace string, list ListOptions, fr
 		}
 	}
 	if err == nil {
+		o.ReleaseNamespace = namespace
+		view, err = view.forRead(o)
+	}
+	if err == nil {
+		err = view.pinned.checkPrefix(namespace, list.Prefix)
+	}
+	if err == nil {
 		standing, err = asOf(view, standing, o.At)
 	}
 	if err != nil {
@@ -91,9 +102,12 @@ func (s *Store) Standing() Standing {
 
 // View returns a view that is as fresh as o demands and, if o says At, can be
 // read there. The standing is that of an answer from it, at its revision or at
-// o.At. Its errors are those of Get.
+// o.At. With o.Release it is the view of View.AtRelease. Its errors are those of Get.
 func (s *Store) View(ctx context.Context, o ReadOptions) (*View, Standing, error) {
 	view, standing, err := s.newest(ctx, o)
+	if err == nil {
+		view, err = view.forRead(o)
+	}
 	if err != nil {
 		return nil, Standing{}, err
 	}
@@ -133,6 +147,9 @@ func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, err
 		err = s.joinBarrier(ctx, o.Timeout)
 	case Session:
 		err = s.awaitRevision(ctx, o.MinRevision)
+		if err == nil {
+			err = s.awaitReplay(ctx)
+		}
 	case Bounded:
 		err = s.awaitFreshness(ctx, o.MaxStaleness)
 	case Local:
@@ -154,6 +171,18 @@ func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, err
 		return nil, Standing{}, fmt.Errorf("%w: a snapshot replaced the state during the read", ErrParked)
 	}
 	return view, standing, nil
+}
+
+// awaitReplay passes a read barrier on a member that isn't ready. Such a member may
+// still replay its log, and so hold access rules that were withdrawn long ago.
+func (s *Store) awaitReplay(ctx context.Context) error {
+	if s.ready == nil {
+		return nil
+	}
+	if err := s.ready(); err != nil && !s.catchUpBriefly(ctx) {
+		return err
+	}
+	return nil
 }
 
 // Refresh brings the local state up to what was acknowledged anywhere before the

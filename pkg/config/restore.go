@@ -71,6 +71,8 @@ type frameReader struct {
 	payload []byte
 	// revisions are those of the journal, oldest first, until link puts them there.
 	revisions []*packedRevision
+	// unclaimed holds the releases of namespaces that were not read yet.
+	unclaimed map[string][]*Release
 }
 
 // contents reads the whole snapshot.
@@ -179,7 +181,7 @@ func (r *frameReader) session(c *contents, previous uint64, fields []byte) (uint
 	if err := one.decodeResults(f.Results); err != nil {
 		return 0, fmt.Errorf("session of member %016x: %w", f.Member, err)
 	}
-	if err := r.txnResults(one, f.Txns); err != nil {
+	if err := r.txnResults(one, f.Txns, c.settings.FeatureLevel); err != nil {
 		return 0, fmt.Errorf("session of member %016x: %w", f.Member, err)
 	}
 	c.sessions[f.Member] = one

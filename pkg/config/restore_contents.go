@@ -35,6 +35,7 @@ func (r *frameReader) space(c *contents, previous string, fields []byte) (string
 	if err := r.live(c, sp, announced.Keys); err != nil {
 		return "", err
 	}
+	r.claimReleases(sp)
 	c.spaces.Load(sp.name, sp)
 	c.keys += sp.entries.Len()
 	c.bytes += sp.bytes
@@ -43,13 +44,25 @@ func (r *frameReader) space(c *contents, previous string, fields []byte) (string
 
 // live reads the live entries of a namespace.
 func (r *frameReader) live(c *contents, sp *space, keys uint64) error {
+	if keys > 0 {
+		sp.bytes += namespaceOverheadBytes
+	}
+	return r.entries(c, keys, c.revision, func(key string, entry packedEntry) error {
+		sp.entries.Load(key, entry)
+		sp.bytes += entry.chargeBytes(key)
+		return nil
+	})
+}
+
+// entries reads sorted entries that were live at a revision.
+func (r *frameReader) entries(c *contents, keys, revision uint64, add func(string, packedEntry) error) error {
 	last := ""
 	for range keys {
 		kind, fields, err := r.frame()
 		if err != nil {
 			return err
 		}
-		key, entry, err := readEntry(fields, c.revision)
+		key, entry, err := readEntry(fields, revision)
 		if err != nil {
 			return err
 		}
@@ -60,11 +73,9 @@ func (r *frameReader) live(c *contents, sp *space, keys uint64) error {
 			return err
 		}
 		last = key
-		sp.entries.Load(key, entry)
-		sp.bytes += entry.chargeBytes(key)
-	}
-	if keys > 0 {
-		sp.bytes += namespaceOverheadBytes
+		if err := add(key, entry); err != nil {
+			return err
+		}
 	}
 	return nil
 }
@@ -108,6 +119,9 @@ func (r *frameReader) end(c *contents, checksum uint32, fields []byte) error {
 	}
 	if err := c.authors.checkUsed(); err != nil {
 		return err
+	}
+	if len(r.unclaimed) > 0 {
+		return fmt.Errorf("%w: %d namespaces with releases are missing", ErrBadSnapshot, len(r.unclaimed))
 	}
 	read := endFields{
 		Sessions: uint64(len(c.sessions)), Kept: uint64(c.kept.byIndex.Len()), Namespaces: uint64(c.spaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,

@@ -51,8 +51,12 @@ const (
 	OutcomeAccessRace Outcome = 17
 	// OutcomeAccessFull: the namespaces' access documents would exceed their limits.
 	OutcomeAccessFull Outcome = 18
+	// OutcomeNoRelease: the namespace has no such release.
+	OutcomeNoRelease Outcome = 19
+	// OutcomeReleaseExists: the name of the release is taken.
+	OutcomeReleaseExists Outcome = 20
 
-	lastOutcome = OutcomeAccessFull
+	lastOutcome = OutcomeReleaseExists
 )
 
 // Result is what Apply did with one command.
@@ -67,7 +71,7 @@ type Result struct {
 	// 0 when the key was absent. After a transaction that was refused it is that of
 	// the key of the first condition that failed, after a rollback that of the first
 	// key that had changed, and with OutcomePruned the oldest revision that can be
-	// read at.
+	// read at. After an applied rollback to a release it is the release's revision.
 	Current uint64
 	// CreateRevision and Version are the written entry's, after a put.
 	CreateRevision uint64
@@ -112,6 +116,10 @@ func (r Result) Err() error {
 		return ErrAccessRace
 	case OutcomeAccessFull:
 		return ErrAccessFull
+	case OutcomeNoRelease:
+		return ErrNoRelease
+	case OutcomeReleaseExists:
+		return ErrReleaseExists
 	case OutcomeMalformed:
 		return ErrMalformedCommand
 	case OutcomeUnknownCommand:

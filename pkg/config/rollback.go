@@ -18,6 +18,8 @@ type Rollback struct {
 	Prefix string
 	// To is the revision to go back to; history must still reach it.
 	To uint64
+	// ToRelease replaces To with a release, which must cover Prefix.
+	ToRelease string
 	// From is the revision that the difference was looked at, not before To: when a
 	// key under the prefix reads differently since, nothing is changed, and it is
 	// ErrConflict. With 0 the keys are taken back from whatever they are.
@@ -48,6 +50,9 @@ type rollbackFields struct {
 func (r *Rollback) Encode() ([]byte, error) { return encodeGuarded(r.command()) }
 
 func (r *Rollback) command() ([]byte, guard, error) {
+	if r.ToRelease != "" {
+		return nil, guard{}, invalid("release", "a rollback to a release depends on the state; use Store.Rollback")
+	}
 	fields := r.fields()
 	if err := fields.check(); err != nil {
 		return nil, guard{}, err
@@ -91,11 +96,17 @@ func (s *State) rollback(f *rollbackFields) Result {
 		result.Outcome = OutcomeFutureRevision
 		return result
 	}
+	return s.writeBack(f, nil)
+}
+
+// writeBack restores the keys from a release, or from f.To if that is nil.
+func (s *State) writeBack(f *rollbackFields, release *Release) Result {
+	result := Result{Revision: s.revision}
 	sp := s.space(f.Namespace)
 	if result.Outcome, result.Current = sp.asSeen(f, &s.history.journal, s.revision); result.Outcome != OutcomeApplied {
 		return result
 	}
-	writes, ok := sp.backTo(f, &s.history.journal, s.revision, func(now, then *Entry) *Entry {
+	writes, ok := sp.backTo(f, release, &s.history.journal, s.revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return s.tombstone(now)
 		}
@@ -133,13 +144,23 @@ func (s *space) asSeen(f *rollbackFields, j *journal, revision uint64) (is Outco
 // backTo returns the writes that take the keys of a rollback back, each with what
 // next makes of the live entry and the one to put back, nil for none; and not ok
 // when they are more than one revision takes.
-func (s *space) backTo(f *rollbackFields, j *journal, revision uint64, next func(now, then *Entry) *Entry) (writes []write, ok bool) {
+func (s *space) backTo(
+	f *rollbackFields, release *Release, j *journal, revision uint64, next func(now, then *Entry) *Entry,
+) (writes []write, ok bool) {
+	var keys iter.Seq[string]
+	source, to := s, f.To
+	if release == nil {
+		keys = s.mayDiffer(j, f.Prefix, f.Prefix, to, revision)
+	} else {
+		source, to = release.content, release.Revision
+		keys = unionOfKeys(f.Prefix, "", &s.entries, &source.entries)
+	}
 	steps, size := 0, int64(0)
-	for key := range s.mayDiffer(j, f.Prefix, f.Prefix, f.To, revision) {
+	for key := range keys {
 		if steps++; steps > maxChangeSteps {
 			return nil, false
 		}
-		now, then := s.get(key), s.at(j, key, f.To)
+		now, then := s.get(key), source.at(j, key, to)
 		if sameContent(now, then) {
 			continue
 		}

@@ -16,6 +16,7 @@ type section struct {
 var sections = []section{
 	{AccessLevel, (*Snapshot).writeAccess, (*frameReader).access, (*scrubber).accessDocuments},
 	{AccessLevel, (*Snapshot).writeAuthors, (*frameReader).authors, (*scrubber).authorNames},
+	{ReleaseLevel, (*Snapshot).writeReleases, (*frameReader).releases, (*scrubber).releases},
 }
 
 // sectionFields is the frame that starts a section.

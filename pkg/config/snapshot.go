@@ -40,6 +40,7 @@ const (
 	frameSection   frameKind = 'X'
 	frameAccess    frameKind = 'A'
 	frameAuthor    frameKind = 'U'
+	frameRelease   frameKind = 'L'
 	frameSession   frameKind = 'S'
 	frameTxnResult frameKind = 'T'
 	frameKept      frameKind = 'K'
@@ -131,7 +132,7 @@ type (
 // frameFieldCounts are the lengths of those arrays.
 var frameFieldCounts = map[frameKind]int{
 	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameKept: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
-	frameSection: 2, frameAccess: 3, frameAuthor: 2,
+	frameSection: 2, frameAccess: 3, frameAuthor: 2, frameRelease: 8,
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -11,7 +11,7 @@ type space struct {
 	// deleted holds the tombstones of the keys that were deleted within history.
 	// It stands apart so that nobody who reads what is live ever walks over it.
 	deleted btree.Map[string, packedEntry]
-	// bytes is what the live entries count, the namespace's own overhead included.
+	// bytes is what the live entries and releases count, the namespace's own overhead included.
 	bytes int64
 	// settings are the namespace's own, and settingsRevision the revision that
 	// last changed them, 0 while there are none.
@@ -22,6 +22,8 @@ type space struct {
 	// it, 0 while it is empty.
 	schemas        []*AttachedSchema
 	schemaRevision uint64
+	// releases is ordered by creation. A change replaces the list.
+	releases []*Release
 }
 
 // entriesDegree is that of the tree of entries. A put copies a node at each level, so
@@ -111,10 +113,10 @@ func (s *space) made(j *journal, r pastRevision, place int) packedEntry {
 	return p
 }
 
-// empty tells whether the space holds nothing, live or older, no settings and no
-// schemas.
+// empty tells whether the space holds nothing, live or older, no settings, no
+// schemas and no releases.
 func (s *space) empty() bool {
-	return s.entries.Len() == 0 && s.deleted.Len() == 0 && s.settingsRevision == 0 && len(s.schemas) == 0
+	return s.entries.Len() == 0 && s.deleted.Len() == 0 && s.settingsRevision == 0 && len(s.schemas) == 0 && len(s.releases) == 0
 }
 
 // open returns the content of a namespace, made if it has none, to be changed.
@@ -140,7 +142,7 @@ func (s *State) release(sp *space) {
 func (s *space) freeze() *space {
 	frozen := &space{
 		name: s.name, entries: *s.entries.Copy(), bytes: s.bytes, settings: s.settings, settingsRevision: s.settingsRevision,
-		schemas: s.schemas, schemaRevision: s.schemaRevision,
+		schemas: s.schemas, schemaRevision: s.schemaRevision, releases: s.releases,
 	}
 	if s.deleted.Len() > 0 {
 		frozen.deleted = *s.deleted.Copy()

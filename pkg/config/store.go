@@ -137,11 +137,14 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 // that a condition failed and there is no Else. What it may put is validated in both
 // branches. The other errors are those of Put.
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
-	command, g, err := t.command()
+	command, g, err := t.command(FeatureLevel)
 	if err != nil {
 		return Result{}, nil, err
 	}
 	result, err := s.submit(ctx, g, command, spaceEffect(t.freesSpace()), s.validation(ctx, t.Namespace, t.values()))
+	if command[1] == largeTxnLayout && errors.Is(err, ErrFeatureLevel) {
+		_, err = t.Encode() // It names the lower limit, as an ErrInvalid like any other.
+	}
 	if err != nil {
 		return result, nil, fmt.Errorf("transaction in %s: %w", t.Namespace, err)
 	}
@@ -169,6 +172,9 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 // ErrTooLarge that too much would change at once, or has changed since r.From. What
 // it puts back is validated by the schemas of now. The other errors are those of Put.
 func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
+	if r.ToRelease != "" {
+		return s.rollbackToRelease(ctx, r)
+	}
 	command, g, err := r.command()
 	if err != nil {
 		return Result{}, err

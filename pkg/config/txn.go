@@ -8,7 +8,7 @@ import (
 )
 
 // MaxTxnOperations is how many operations a transaction has at most, in Then and
-// Else together, and how many conditions.
+// Else together, and how many conditions, below ReleaseLevel. See TxnLimit.
 const MaxTxnOperations = 128
 
 // Txn is a flat transaction in one namespace: what Then or Else says happens as
@@ -93,10 +93,11 @@ type operationFields struct {
 }
 
 // Encode checks the transaction and returns it as a command. It returns an
-// InvalidError or ErrTooLarge when it can never succeed.
-func (t *Txn) Encode() ([]byte, error) { return encodeGuarded(t.command()) }
+// InvalidError or ErrTooLarge when it can never succeed. The command is valid at
+// every feature level, so MaxTxnOperations applies.
+func (t *Txn) Encode() ([]byte, error) { return t.EncodeAt(firstFeatureLevel) }
 
-func (t *Txn) command() ([]byte, guard, error) {
+func (t *Txn) command(level uint64) ([]byte, guard, error) {
 	fields := txnFields{Namespace: t.Namespace}
 	for _, c := range t.If {
 		fields.If = append(fields.If, conditionFields{Key: c.Key, Kind: c.Is.kind, Number: c.Is.number})
@@ -115,6 +116,9 @@ func (t *Txn) command() ([]byte, guard, error) {
 			variable += len(f.Key) + len(f.Value) + len(f.MediaType)
 		}
 	}
+	if err := fields.checkSize(level); err != nil {
+		return nil, guard{}, err
+	}
 	if err := fields.check(); err != nil {
 		return nil, guard{}, err
 	}
@@ -130,7 +134,11 @@ func (t *Txn) command() ([]byte, guard, error) {
 		}
 	}
 	command, err := encodeCommand(kindTxn, &fields, variable+len(fields.If)*64+(len(fields.Then)+len(fields.Else))*16)
-	return command, newGuard(t.Namespace, t.Idempotency, kindTxn, &fields), err
+	if err != nil {
+		return nil, guard{}, err
+	}
+	command[1] = fields.layout()
+	return command, newGuard(t.Namespace, t.Idempotency, kindTxn, &fields), nil
 }
 
 // freesSpace tells whether the transaction can add no bytes.
@@ -140,8 +148,8 @@ func (t *Txn) freesSpace() bool {
 }
 
 // decode reads a transaction, an array of so many elements, part by part: the
-// codec has no limit for the arrays within.
-func (f *txnFields) decode(data []byte, fields int) error {
+// codec has no limit for the arrays within. level is that of the command's layout.
+func (f *txnFields) decode(data []byte, fields int, level uint64) error {
 	if err := checkArray(data, fields); err != nil {
 		return fmt.Errorf("decode %T: %w", f, err)
 	}
@@ -149,30 +157,24 @@ func (f *txnFields) decode(data []byte, fields int) error {
 	if err != nil {
 		return err
 	}
-	if f.If, rest, err = decodeList[conditionFields](rest, MaxTxnOperations, 3); err != nil {
+	if f.If, rest, err = decodeList[conditionFields](rest, TxnLimit(level), 3); err != nil {
 		return err
 	}
-	if f.Then, rest, err = decodeList[operationFields](rest, MaxTxnOperations, 4); err != nil {
+	if f.Then, rest, err = decodeList[operationFields](rest, TxnLimit(level), 4); err != nil {
 		return err
 	}
-	if f.Else, rest, err = decodeList[operationFields](rest, MaxTxnOperations, 4); err != nil {
+	if f.Else, rest, err = decodeList[operationFields](rest, TxnLimit(level), 4); err != nil {
 		return err
 	}
 	if len(rest) != 0 {
 		return fmt.Errorf("decode %T: %d bytes follow it", f, len(rest))
 	}
-	return nil
+	return f.checkSize(level)
 }
 
 func (f *txnFields) check() error {
 	if err := CheckNamespace(f.Namespace); err != nil {
 		return err
-	}
-	if n := len(f.Then) + len(f.Else); n == 0 || n > MaxTxnOperations {
-		return invalid("transaction", "it has %d operations and must have 1 to %d", n, MaxTxnOperations)
-	}
-	if len(f.If) > MaxTxnOperations {
-		return invalid("transaction", "it has %d conditions; the limit is %d", len(f.If), MaxTxnOperations)
 	}
 	for _, c := range f.If {
 		if err := CheckKey(c.Key); err != nil {

@@ -202,6 +202,9 @@ func (t *Txn) values() iter.Seq[*Entry] {
 // values are the entries that a rollback may put back: what was changed up to the
 // view. Of other keys the present value is the one to put back, which is good.
 func (r *Rollback) values(v *View) iter.Seq[*Entry] {
+	if r.ToRelease != "" {
+		return findRelease(v.Releases(r.Namespace), r.ToRelease).valuesToRestore(v, r.Prefix)
+	}
 	return func(yield func(*Entry) bool) {
 		if v.CheckRevision(r.To) != nil {
 			return // The state says so, or repeats what it said.

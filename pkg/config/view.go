@@ -24,7 +24,7 @@ type View struct {
 	// nothing.
 	Hash        Hash
 	HashVersion uint32
-	// LiveBytes is what all keys and values are charged against the quota.
+	// LiveBytes is what all keys, values and releases are charged against the quota.
 	LiveBytes int64
 	// Keys is the number of live keys.
 	Keys int
@@ -48,6 +48,8 @@ type View struct {
 	spaces  *btree.Map[string, *space]
 	journal journal
 	oldest  uint64
+	// pinned is the release of a view from AtRelease.
+	pinned *Release
 	// cleanupMillis is the idle time after which a Cleanup frees memory.
 	cleanupMillis uint64
 	// fault is why the state stands still, nil while it doesn't.
@@ -72,7 +74,7 @@ func (v *View) space(namespace string) *space {
 // Namespace tells what a namespace has.
 type Namespace struct {
 	Name string
-	// Keys is the number of live keys, and Bytes what they are charged against
+	// Keys is the number of live keys, and Bytes what they and the releases are charged against
 	// the quotas.
 	Keys  int
 	Bytes int64

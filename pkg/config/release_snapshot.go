@@ -1,0 +1,115 @@
+package config
+
+import (
+	"fmt"
+	"math"
+	"strings"
+)
+
+// releaseFrameFields is the frame of a release. Its entries follow.
+type releaseFrameFields struct {
+	Namespace, Name, Prefix              string
+	Revision, CreateRevision, TimeMillis uint64
+	Author                               string
+	Keys                                 uint64
+}
+
+func (s *Snapshot) writeReleases(out *frameWriter) error {
+	var all []*Release
+	for _, sp := range s.view.spaces.Scan {
+		all = append(all, sp.releases...)
+	}
+	if err := out.frame(frameSection, &sectionFields{Frames: uint64(len(all))}); err != nil {
+		return err
+	}
+	for _, r := range all {
+		fields := releaseFrameFields{r.content.name, r.Name, r.Prefix, r.Revision, r.CreateRevision, r.TimeMillis, r.Author, uint64(r.Keys())}
+		if err := out.frame(frameRelease, &fields); err != nil {
+			return err
+		}
+		for key, p := range r.content.entries.Scan {
+			if err := out.payload(appendEntry(out.begin(frameEntry), key, p)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// releases reads the section. Each namespace claims its releases later.
+func (r *frameReader) releases(c *contents, section sectionFields) error {
+	if section.Revision != 0 {
+		return fmt.Errorf("%w: the releases have revision %d instead of 0", ErrBadSnapshot, section.Revision)
+	}
+	r.unclaimed = map[string][]*Release{}
+	var last releaseFrameFields
+	for range section.Frames {
+		var f releaseFrameFields
+		if err := r.expect(frameRelease, &f); err != nil {
+			return err
+		}
+		if err := checkRelease(f.Namespace, f.Name, f.Prefix); err != nil {
+			return fmt.Errorf("%w: %w", ErrBadSnapshot, err)
+		}
+		others := r.unclaimed[f.Namespace]
+		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision
+		if !ordered || f.Revision >= f.CreateRevision || f.CreateRevision > c.revision || f.Keys == 0 ||
+			len(f.Author) > MaxAuthorBytes || len(others) == MaxReleases || findRelease(others, f.Name) != nil {
+			return fmt.Errorf("%w: release %s of %s, made at revision %d of %d, is out of order or over the limits",
+				ErrBadSnapshot, f.Name, f.Namespace, f.CreateRevision, c.revision)
+		}
+		release := &Release{f.Name, f.Prefix, f.Revision, f.CreateRevision, f.TimeMillis, f.Author, newSpace(f.Namespace)}
+		if err := r.releaseEntries(c, release, f.Keys); err != nil {
+			return fmt.Errorf("release %s of %s: %w", f.Name, f.Namespace, err)
+		}
+		r.unclaimed[f.Namespace], last = append(others, release), f
+	}
+	return nil
+}
+
+func (r *frameReader) releaseEntries(c *contents, release *Release, keys uint64) error {
+	return r.entries(c, keys, release.Revision, func(key string, entry packedEntry) error {
+		if !strings.HasPrefix(key, release.Prefix) || !release.add(key, entry) {
+			return fmt.Errorf("%w: key %q is outside the prefix or over the limits", ErrBadSnapshot, key)
+		}
+		return nil
+	})
+}
+
+func (r *frameReader) claimReleases(sp *space) {
+	sp.releases = r.unclaimed[sp.name]
+	delete(r.unclaimed, sp.name)
+	for _, release := range sp.releases {
+		sp.bytes += release.Bytes()
+	}
+}
+
+// releases hashes the releases. The cursor's at is the CreateRevision of the
+// release that holds its key, or the highest number after a whole namespace.
+func (b *scrubber) releases() {
+	from := b.scrub
+	b.spaces.Ascend(from.namespace, func(name string, sp *space) bool {
+		for _, r := range sp.releases {
+			switch {
+			case name != from.namespace || r.CreateRevision > from.at:
+				b.numbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
+				b.texts(name, r.Name, r.Prefix, r.Author)
+				b.releaseEntries(r, "")
+			case r.CreateRevision == from.at:
+				b.releaseEntries(r, after(from.key))
+			}
+			if !b.more() {
+				return false
+			}
+		}
+		return b.took(scrubCursor{namespace: name, at: math.MaxUint64}, 0)
+	})
+}
+
+func (b *scrubber) releaseEntries(r *Release, from string) {
+	r.content.entries.Ascend(from, func(key string, p packedEntry) bool {
+		b.texts(key)
+		b.bytes(p)
+		return b.took(scrubCursor{namespace: r.content.name, key: key, at: r.CreateRevision}, len(p))
+	})
+}

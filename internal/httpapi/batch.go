@@ -56,7 +56,7 @@ func (b *batchBody) check() error {
 }
 
 // batchParameters are the query parameters of a batch.
-var batchParameters = append([]string{"revision"}, readParameters...)
+var batchParameters = append([]string{"revision", "release"}, readParameters...)
 
 // readBatch serves /v1/batch: {"revision":N,"results":[...]} with a result for
 // each item in order, {"entry":...} for a key, null when it is absent, and
@@ -66,7 +66,7 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	if fresh.At, err = readRevision(to.query); err != nil {
+	if _, err = readAsOf(to, &fresh); err != nil {
 		return err
 	}
 	var batch batchBody
@@ -81,6 +81,7 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
+	fresh.ReleaseNamespace = batch.Items[0].Namespace
 	view, standing, err := to.permit.view(ctx, fresh)
 	if err != nil {
 		return &harmlessError{fmt.Errorf("read a batch: %w", err)}

@@ -20,6 +20,8 @@ type ClusterStatus struct {
 	Term   uint64 `json:"term"`
 	// Revision is filled in by this package: the store's, at this member.
 	Revision uint64 `json:"revision"`
+	// FeatureLevel is filled in by this package too.
+	FeatureLevel uint64 `json:"featureLevel"`
 	// CommitIndex and AppliedIndex are positions in the member's log.
 	CommitIndex  uint64          `json:"commitIndex"`
 	AppliedIndex uint64          `json:"appliedIndex"`
@@ -58,6 +60,6 @@ func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, _ target) e
 		status.Members = []ClusterMember{}
 	}
 	standing := h.Store.Standing()
-	status.Revision = standing.Revision
+	status.Revision, status.FeatureLevel = standing.Revision, h.Store.Current().Settings.FeatureLevel
 	return writeJSON(w, standing, status)
 }

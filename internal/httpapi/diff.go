@@ -36,7 +36,7 @@ func newDifferenceHead(view *config.View, namespace string, d config.Difference,
 }
 
 // diffParameters are the query parameters of a difference.
-var diffParameters = append([]string{"from", "to", "prefix", "limit", "cursor"}, readParameters...)
+var diffParameters = append([]string{"from", "to", "from-release", "to-release", "prefix", "limit", "cursor"}, readParameters...)
 
 // readDiff understands the query. A To of 0 stands for the newest revision.
 func readDiff(to target) (o config.DiffOptions, err error) {
@@ -45,11 +45,18 @@ func readDiff(to target) (o config.DiffOptions, err error) {
 	if err := config.CheckPrefix(o.Prefix); err != nil {
 		return o, err
 	}
-	if !query.Has("from") {
-		return o, errMalformed.because("from is missing: give the revision to compare with")
-	}
-	if o.From, err = readCursor("from", query.Get("from")); err != nil {
+	if o.FromRelease, err = readRelease(query, "from-release", "from"); err != nil {
 		return o, err
+	}
+	if o.ToRelease, err = readRelease(query, "to-release", "to"); err != nil {
+		return o, err
+	}
+	if query.Has("from") {
+		if o.From, err = readCursor("from", query.Get("from")); err != nil {
+			return o, err
+		}
+	} else if o.FromRelease == "" {
+		return o, errMalformed.because("from is missing: give the revision to compare with, or from-release")
 	}
 	if query.Has("to") {
 		if o.To, err = readCursor("to", query.Get("to")); err != nil {
@@ -79,14 +86,16 @@ func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) err
 		return err
 	}
 	// The later of both must be here; View says so if it can't be.
-	fresh.At = max(o.From, o.To)
+	if o.FromRelease == "" && o.ToRelease == "" {
+		fresh.At = max(o.From, o.To)
+	}
 	ctx, cancel := context.WithTimeout(r.Context(), h.ReadTimeout)
 	defer cancel()
 	view, standing, err := to.permit.view(ctx, fresh)
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", to.namespace, o.Prefix, err)
 	}
-	if o.To == 0 {
+	if o.To == 0 && o.ToRelease == "" {
 		o.To = view.Revision
 	}
 	standing.Revision = view.Revision
@@ -99,6 +108,7 @@ func writeDiff(w http.ResponseWriter, view *config.View, standing config.Standin
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", namespace, o.Prefix, err)
 	}
+	o.From, o.To = page.From, page.To
 	d := newDocument(w, standing, jsonMediaType)
 	d.text(`{"namespace":`)
 	d.value(namespace)
@@ -149,9 +159,9 @@ func readDiffCursor(cursor string, o *config.DiffOptions) error {
 	if fromErr != nil || toErr != nil || config.CheckKey(parts[2]) != nil {
 		return errBadCursor("not a cursor of this store; pass next from the previous page unchanged")
 	}
-	if from != o.From || o.To != 0 && to != o.To || !strings.HasPrefix(parts[2], o.Prefix) {
+	if o.FromRelease == "" && from != o.From || o.To != 0 && to != o.To || !strings.HasPrefix(parts[2], o.Prefix) {
 		return errBadCursor(fmt.Sprintf("it belongs to another diff, from %d to %d", from, to))
 	}
-	o.To, o.After = to, parts[2]
+	o.From, o.To, o.After = from, to, parts[2]
 	return nil
 }

@@ -41,10 +41,12 @@ var (
 	kindNotFound     = declare(kind{status: 404, code: "key_not_found", title: "No such key"})
 	errNoSchema      = declare(kind{status: 404, code: "schema_not_found", title: "No such schema"})
 	errNoSettings    = declare(kind{status: 404, code: "settings_not_found", title: "The namespace has no settings"})
+	kindNoRelease    = declare(kind{status: 404, code: "no_release", title: "No such release"})
 	errMethod        = declare(kind{status: 405, code: "method_not_allowed", title: "Method not allowed"})
 	kindRender       = declare(kind{status: 409, code: "render_conflict", title: "The keys can't be rendered in this format"})
 	errNotPatchable  = declare(kind{status: 409, code: "not_patchable", title: "The value is not patchable JSON"})
 	kindLevel        = declare(kind{status: 409, code: "feature_level", title: "Not allowed at this feature level"})
+	kindReleaseTaken = declare(kind{status: 409, code: "release_exists", title: "The release exists"})
 	kindPruned       = declare(kind{status: 410, code: "pruned", title: "The revision is pruned"})
 	kindConflict     = declare(kind{status: 412, code: "revision_mismatch", title: "Changed since your read"})
 	kindTooLarge     = declare(kind{status: 413, code: "too_large", title: "The value or body is too large"})
@@ -72,7 +74,7 @@ var (
 	kindNotCaughtUp = declare(kind{status: 504, code: "not_caught_up", title: "This member did not catch up in time", retryable: true})
 	kindDiskFull    = declare(kind{status: 507, code: "disk_full", title: "The disk is full"})
 	kindMemoryFull  = declare(kind{status: 507, code: "memory_full", title: "The memory limit is reached"})
-	kindTooMany     = declare(kind{status: 507, code: "too_many", title: "Too many schemas or namespace settings"})
+	kindTooMany     = declare(kind{status: 507, code: "too_many", title: "Too many schemas, releases or namespace settings"})
 	kindQuota       = declare(kind{status: 507, code: "quota_exceeded", title: "Quota exceeded"})
 )
 
@@ -98,6 +100,8 @@ var kinds = []struct {
 	{config.ErrInvalid, kindInvalid},
 	{config.ErrTooLarge, kindTooLarge},
 	{config.ErrNotFound, kindNotFound},
+	{config.ErrNoRelease, kindNoRelease},
+	{config.ErrReleaseExists, kindReleaseTaken},
 	{config.ErrConflict, kindConflict},
 	{config.ErrRender, kindRender},
 	{config.ErrPruned, kindPruned},

@@ -23,6 +23,10 @@ func wholesome() []request {
 		jsonPost("/v1/rollback/pay", `{"to":0}`),
 		jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"}]}`),
 		{method: "GET", target: "/v1/render/pay"},
+		getOf("/v1/releases/pay"),
+		getOf("/v1/releases/pay/v1"),
+		jsonPut("/v1/releases/pay/v2", "{}"),
+		deleteOf("/v1/releases/pay/v1"),
 		{method: "GET", target: "/v1/schemas/pay"},
 		{method: "GET", target: "/v1/schemas/pay/"},
 		jsonPut("/v1/schemas/pay/", "{}"),
@@ -94,6 +98,9 @@ func faultsEverywhere() (list []documented) {
 				faults = accessWriteFaults()
 			} else if !strings.HasPrefix(q.target, "/v1/settings") {
 				faults = append(faults, keyedFaults()...)
+			}
+			if strings.HasPrefix(q.target, "/v1/releases") {
+				faults = afterRelease(faults)
 			}
 			for _, d := range faults {
 				add(d, d.name, q)

@@ -26,7 +26,7 @@ func specifiedRights(method, path string) []access.Right {
 		return []access.Right{access.Right(resource)}
 	case resource == "schemas" || resource == "rollback":
 		return []access.Right{access.Right(resource), access.Read}
-	case resource == "txn" || method == "PATCH":
+	case resource == "txn" || method == "PATCH" || resource == "releases" && (method == "PUT" || method == "DELETE"):
 		return []access.Right{access.Write, access.Read}
 	case method == "PUT" || method == "DELETE":
 		return []access.Right{access.Write}
@@ -67,6 +67,7 @@ func filled(t *testing.T, mode access.Mode, rights ...access.Right) *api {
 	a.do(jsonPut("/v1/kv/pay/a", "{}")).want(t, 201, "")
 	a.do(jsonPut("/v1/schemas/pay/x/", "{}")).want(t, 201, "")
 	a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`)).want(t, 201, "")
+	withRelease(a)
 	a.protect(mode, rights...)
 	a.handler.Drain()
 	return a

@@ -19,7 +19,7 @@ const (
 	// maxJSONDepth bounds the nesting of objects and arrays in a request.
 	maxJSONDepth = 16
 	// maxJSONItems bounds the items of an array, of which no request takes more than
-	// 256. The decoder makes tens of bytes of each, however short it is.
+	// 1000. The decoder makes tens of bytes of each, however short it is.
 	maxJSONItems = 1024
 )
 

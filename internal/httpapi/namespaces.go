@@ -72,7 +72,7 @@ func (p *permit) visibleNamespaces(view *config.View, from string, count int) []
 	var names []string
 	if everywhere || p.policy.DefaultMode() != access.Enforced {
 		for n := range view.NamespacesFrom(from) {
-			onlyHistory := n.Keys == 0 && n.Schemas == 0 && n.SettingsRevision == 0
+			onlyHistory := n.Bytes == 0 && n.Schemas == 0 && n.SettingsRevision == 0
 			if onlyHistory || p.policy.Document(n.Name) != nil {
 				continue
 			}

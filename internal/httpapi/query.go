@@ -67,6 +67,37 @@ func readRevision(query url.Values) (uint64, error) {
 	return revision, nil
 }
 
+// readRelease reads a parameter that names a release in place of the parameter revision.
+func readRelease(query url.Values, release, revision string) (string, error) {
+	if !query.Has(release) {
+		return "", nil
+	}
+	if query.Has(revision) {
+		return "", errMalformed.because("use %s or %s, not both", revision, release)
+	}
+	return query.Get(release), config.CheckReleaseName(query.Get(release))
+}
+
+// readAsOf reads the parameters revision and release. It reports whether there is
+// one, so that the answer can't change.
+func readAsOf(to target, o *config.ReadOptions) (fixed bool, err error) {
+	if o.At, err = readRevision(to.query); err != nil {
+		return false, err
+	}
+	o.ReleaseNamespace = to.namespace
+	if o.Release, err = readRelease(to.query, "release", "revision"); err != nil {
+		return false, err
+	}
+	switch {
+	case !to.query.Has("wait"):
+	case o.At != 0:
+		err = errMalformed.because("use wait or revision, not both: a past revision never changes")
+	case o.Release != "":
+		err = errMalformed.because("use wait or release, not both: a release never changes")
+	}
+	return o.At != 0 || o.Release != "", err
+}
+
 // readParameters are the query parameters that readOptions understands.
 var readParameters = []string{"consistency", "min-revision", "max-staleness"}
 

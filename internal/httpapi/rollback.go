@@ -13,10 +13,27 @@ const maxRollbackBytes = 16 << 10
 
 // rollbackBody is the body of a rollback.
 type rollbackBody struct {
-	From   *uint64 `json:"from"`
-	To     *uint64 `json:"to"`
-	Prefix string  `json:"prefix"`
-	Reason string  `json:"reason"`
+	From      *uint64 `json:"from"`
+	To        *uint64 `json:"to"`
+	ToRelease *string `json:"toRelease"`
+	Prefix    string  `json:"prefix"`
+	Reason    string  `json:"reason"`
+}
+
+// setTarget sets the revision or release to go back to. An empty release name must
+// not become revision 0, which deletes every key.
+func (b *rollbackBody) setTarget(rollback *config.Rollback) error {
+	if b.To == nil && b.ToRelease == nil {
+		return errMalformed.because("the body: to is missing; give the revision to roll back to, or toRelease")
+	}
+	if b.To != nil {
+		rollback.To = *b.To
+	}
+	if b.ToRelease == nil {
+		return nil
+	}
+	rollback.ToRelease = *b.ToRelease
+	return config.CheckReleaseName(rollback.ToRelease)
 }
 
 // rollbackReply tells what a rollback did.
@@ -44,18 +61,16 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if err := h.readJSON(r, maxRollbackBytes, &body); err != nil {
 		return err
 	}
-	if body.To == nil {
-		return errMalformed.because("the body: to is missing; give the revision to roll back to")
-	}
-	rollback := config.Rollback{
-		Namespace: to.namespace, Prefix: body.Prefix, To: *body.To, Reason: body.Reason, Idempotency: idempotency,
+	rollback := config.Rollback{Namespace: to.namespace, Prefix: body.Prefix, Reason: body.Reason, Idempotency: idempotency}
+	if err := body.setTarget(&rollback); err != nil {
+		return err
 	}
 	if body.From != nil {
 		if rollback.From = *body.From; rollback.From == 0 {
 			return errMalformed.because("the body: from is 0; give the from of a dry run, or omit it")
 		}
 	}
-	if _, err := rollback.Encode(); err != nil {
+	if err := rollback.Check(); err != nil {
 		return err
 	}
 	if err := to.permit.admit(r.Context(), rollbackNeeds(&rollback, dryRun)); err != nil {
@@ -70,6 +85,9 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if err != nil {
 		return refused(result, err)
 	}
+	if rollback.ToRelease != "" {
+		rollback.To = result.Current
+	}
 	return writeJSON(w, written(result), rollbackReply{To: rollback.To, Revision: result.Revision, Changed: result.Changes})
 }
 
@@ -80,7 +98,7 @@ func (h *Handler) tryRollback(ctx context.Context, w http.ResponseWriter, rollba
 	if err != nil {
 		return &harmlessError{err}
 	}
-	o := config.DiffOptions{Prefix: rollback.Prefix, From: view.Revision, To: rollback.To}
+	o := config.DiffOptions{Prefix: rollback.Prefix, From: view.Revision, To: rollback.To, ToRelease: rollback.ToRelease}
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
 	if err := writeDiff(w, view, standing, rollback.Namespace, o); err != nil {
 		return &harmlessError{err}

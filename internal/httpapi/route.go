@@ -109,6 +109,22 @@ var routes = []route{
 		needs: on(inBody, access.Rollback, access.Read), serve: (*Handler).postRollback,
 	},
 	{
+		methods: reading, path: "/v1/releases/{namespace}", query: releaseParameters,
+		needs: on(queryPrefix, access.Read), serve: (*Handler).listReleases,
+	},
+	{
+		methods: reading, path: "/v1/releases/{namespace}/{name}", query: releaseParameters,
+		needs: on(queryPrefix, access.Read), serve: (*Handler).getRelease,
+	},
+	{
+		methods: []string{http.MethodPut}, path: "/v1/releases/{namespace}/{name}", headers: []string{"Idempotency-Key"}, body: jsonBody,
+		needs: on(inBody, access.Write, access.Read), serve: (*Handler).putRelease,
+	},
+	{
+		methods: []string{http.MethodDelete}, path: "/v1/releases/{namespace}/{name}", query: []string{"prefix"}, headers: []string{"Idempotency-Key"},
+		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteRelease,
+	},
+	{
 		methods: reading, path: "/v1/schemas/{namespace}", query: readParameters,
 		needs: on(wholeNamespace, access.Schemas, access.Read), serve: (*Handler).listSchemas,
 	},
@@ -249,6 +265,9 @@ func (o *resource) match(path string) (to target, ok bool, err error) {
 	}
 	if len(o.names) > 1 && o.names[1] == "key" {
 		return to, true, config.CheckKey(to.name)
+	}
+	if len(o.names) > 1 && o.names[1] == "name" {
+		return to, true, config.CheckReleaseName(to.name)
 	}
 	return to, true, config.CheckPrefix(to.name)
 }

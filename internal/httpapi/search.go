@@ -30,7 +30,7 @@ func (h *Handler) search(ctx context.Context, to target, list config.ListOptions
 	}
 	list.Values, list.Limit = true, config.MaxListLimit
 	page, standing, err := h.Store.List(ctx, to.namespace, list, fresh)
-	same := config.ReadOptions{Level: config.Session, MinRevision: standing.Revision, At: standing.Revision}
+	same := config.ReadOptions{Level: config.Session, MinRevision: standing.Revision, At: standing.Revision, Release: fresh.Release}
 	for pages := 1; err == nil; pages++ {
 		matches := slices.DeleteFunc(slices.Clone(page.Entries), misses)
 		if len(matches) > limit {

@@ -13,6 +13,8 @@ var ByCode = map[string]string{
 	"key_not_found":          "GET /v1/keys/{namespace} lists the keys.",
 	"schema_not_found":       "GET /v1/schemas/{namespace} lists the schemas.",
 	"settings_not_found":     "GET /v1/settings shows the store's settings, which apply.",
+	"no_release":             "GET /v1/releases/{namespace} lists the releases.",
+	"release_exists":         "GET /v1/releases/{namespace}/{name} describes the existing one.",
 	"method_not_allowed":     "Use a method from the Allow header.",
 	"render_conflict":        "Fix or rename the keys, or change prefix or format.",
 	"not_patchable":          "Replace the value with PUT and Content-Type: application/json.",
@@ -42,6 +44,6 @@ var ByCode = map[string]string{
 	"not_caught_up":          "Retry at another member, or read with consistency=local.",
 	"disk_full":              "Lower historyBytes in /v1/settings and delete keys, or enlarge the volumes.",
 	"memory_full":            "Lower historyBytes in /v1/settings and delete keys, or raise the members' memory limit.",
-	"too_many":               "DELETE unused ones under /v1/schemas or /v1/settings.",
-	"quota_exceeded":         "Delete keys, or raise quotaBytes in /v1/settings or /v1/settings/{namespace}.",
+	"too_many":               "DELETE unused ones under /v1/schemas, /v1/releases or /v1/settings.",
+	"quota_exceeded":         "Delete keys or releases, or raise quotaBytes in /v1/settings or /v1/settings/{namespace}.",
 }

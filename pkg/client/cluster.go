@@ -25,6 +25,16 @@ type Cluster struct {
 	CommitIndex  uint64   `json:"commitIndex"`
 	AppliedIndex uint64   `json:"appliedIndex"`
 	Members      []Member `json:"members"`
+	// FeatureLevel is the store's level at this node. Older nodes leave it 0.
+	FeatureLevel uint64 `json:"featureLevel,omitempty"`
+}
+
+// TxnLimit returns how many operations, and how many conditions, a transaction may have.
+func (c *Cluster) TxnLimit() int {
+	if c.FeatureLevel >= 4 {
+		return 1000
+	}
+	return 128
 }
 
 // Member is one node's place in the cluster.

@@ -68,4 +68,9 @@ const (
 	CodeUnknownKey Code = "unknown_key"
 	// CodeForbidden: no rule gives the caller the right.
 	CodeForbidden Code = "forbidden"
+	// CodeNoRelease: the namespace has no such release. It is not an ErrNotFound, so
+	// that nobody takes it for an absent key.
+	CodeNoRelease Code = "no_release"
+	// CodeReleaseExists: the name of the release is taken.
+	CodeReleaseExists Code = "release_exists"
 )

@@ -52,6 +52,8 @@ type DiffOptions struct {
 	Prefix string
 	// From and To are the two revisions; To 0 is the newest.
 	From, To uint64
+	// FromRelease and ToRelease replace From and To.
+	FromRelease, ToRelease string
 }
 
 // Diff compares the keys of a namespace at two revisions, in byte order. It ends
@@ -67,13 +69,17 @@ func (c *Client) Diff(ctx context.Context, namespace string, o DiffOptions) iter
 			Changes []Difference
 			Next    string
 		}
-		diff := call{method: http.MethodGet, path: "/v1/diff/" + escapeSegment(namespace),
-			query: url.Values{"from": {strconv.FormatUint(o.From, 10)}}}
+		diff := call{method: http.MethodGet, path: "/v1/diff/" + escapeSegment(namespace), query: url.Values{}}
+		if o.From != 0 || o.FromRelease == "" {
+			diff.query.Set("from", strconv.FormatUint(o.From, 10))
+		}
 		if o.To != 0 {
 			diff.query.Set("to", strconv.FormatUint(o.To, 10))
 		}
-		if o.Prefix != "" {
-			diff.query.Set("prefix", o.Prefix)
+		for name, value := range map[string]string{"prefix": o.Prefix, "from-release": o.FromRelease, "to-release": o.ToRelease} {
+			if value != "" {
+				diff.query.Set(name, value)
+			}
 		}
 		o.set(diff.query)
 		pages(ctx, c, diff, o.ReadOptions, yield, func(p *page) ([]Difference, string) { return p.Changes, p.Next })

@@ -36,6 +36,9 @@ type ReadOptions struct {
 	// Revision, if not 0, is what the answer is to be as of instead of the newest;
 	// CodePruned when that can't be read any more.
 	Revision uint64
+	// Release names a release to read instead of a revision. An unknown name gives
+	// CodeNoRelease, and a key or prefix outside the release gives CodeInvalid.
+	Release string
 	// Standing, if not nil, is where to put what the answer is worth.
 	Standing *Standing
 }
@@ -73,6 +76,9 @@ func (o ReadOptions) set(query url.Values) {
 	}
 	if o.Revision != 0 {
 		query.Set("revision", strconv.FormatUint(o.Revision, 10))
+	}
+	if o.Release != "" {
+		query.Set("release", o.Release)
 	}
 	if o.MaxStaleness != 0 {
 		query.Set("max-staleness", o.MaxStaleness.String())

@@ -16,6 +16,8 @@ type Rollback struct {
 	From uint64 `json:"from,omitempty"`
 	// To is the revision.
 	To uint64 `json:"to"`
+	// ToRelease replaces To with a release, which must cover Prefix.
+	ToRelease string `json:"toRelease,omitempty"`
 	// Prefix is what the keys begin with that go back; empty for the whole namespace.
 	Prefix string `json:"prefix,omitempty"`
 	// Reason is kept with the revision that this makes.

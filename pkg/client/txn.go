@@ -10,7 +10,7 @@ import (
 )
 
 // Txn is a transaction in one namespace: what Then or Else says happens as one
-// revision, or not at all. It has up to 128 operations and as many conditions, and no
+// revision, or not at all. It has up to Cluster.TxnLimit operations and as many conditions, and no
 // key in two operations.
 type Txn struct {
 	Namespace string `json:"namespace"`

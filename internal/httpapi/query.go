@@ -37,7 +37,7 @@ func readQuery(r *http.Request, allowed ...string) (url.Values, error) {
 			}
 			return nil, errUnsupported.because("query parameter %.80q is not supported on this %s; supported: %s", name, r.Method, offered)
 		}
-		if len(values) > 1 {
+		if len(values) > 1 && name != "overlay" {
 			return nil, errMalformed.because("query parameter %s is given %d times", name, len(values))
 		}
 	}

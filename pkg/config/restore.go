@@ -49,6 +49,7 @@ func (s *State) restore(r io.Reader, wrong bool) error {
 	if wrong {
 		s.corrections++
 	}
+	s.restores++
 	s.contents = *restored
 	s.fault = nil
 	clear(s.touched)

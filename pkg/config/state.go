@@ -32,6 +32,8 @@ type State struct {
 	fault   error
 	// setBacks counts the restores that led to an earlier index.
 	setBacks uint64
+	// restores counts the snapshots that replaced the state.
+	restores uint64
 	// corrections counts those in the place of a wrong state.
 	corrections uint64
 	view        atomic.Pointer[View]
@@ -180,6 +182,7 @@ func (s *State) publish() {
 		KeptBytes: s.kept.bytes, SchemaBytes: s.schemaBytes,
 		spaces: s.frozen.Copy(), journal: s.history.journal.freeze(), fault: s.fault, setBacks: s.setBacks, corrections: s.corrections,
 	}
+	view.restores = s.restores
 	view.cleanupMillis = s.cleanupMillis()
 	view.journal.authors, view.AuthorBytes = s.authors.freeze(), s.authors.bytes
 	accessChanged := s.frozenAccess == nil

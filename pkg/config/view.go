@@ -56,6 +56,8 @@ type View struct {
 	fault error
 	// setBacks is how often the state was replaced by an earlier one.
 	setBacks uint64
+	// restores counts the snapshots that replaced the state.
+	restores uint64
 	// corrections is how often the state took the place of a wrong one.
 	corrections uint64
 }

@@ -68,6 +68,9 @@ func probes() (list []probe) {
 				add("key or prefix", 400, code, "", func(i int) request { return path("pay", n(i)) }, 512)
 			}
 		}
+		if strings.Contains(o.Path, "{name}") {
+			add("release name", 400, "invalid_release", "", func(i int) request { return path("pay", n(i)) }, 128)
+		}
 		for _, parameter := range o.Query {
 			switch parameter {
 			case "prefix":
@@ -114,6 +117,8 @@ func jsonProbes(o operation, q request) []probe {
 	switch o.Path {
 	case "/v1/access", "/v1/access/{namespace}":
 		return []probe{{"access document", bodied(strings.Repeat(" ", 256<<10)), bodied(strings.Repeat(" ", 256<<10+1)), 413, "too_large", ""}}
+	case "/v1/releases/{namespace}/{name}":
+		limit = "release body"
 	case "/v1/can-i":
 		limit, most = "can-i body", 272<<10
 	case "/v1/txn":
@@ -159,10 +164,10 @@ func bodyProbes() (list []probe) {
 	add("batch items", 400, "malformed", func(i int) request {
 		return jsonPost("/v1/batch", `{"items":[`+each(i, func(int) string { return `{"namespace":"pay","key":"a"}` })+`]}`)
 	}, 256)
-	add("operations or conditions per transaction", 400, "invalid_transaction", func(i int) request {
+	add("the same below feature level 4", 400, "invalid_transaction", func(i int) request {
 		return txnPost(`"then":[` + each(i, func(k int) string { return fmt.Sprintf(`{"op":"get","key":"k%d"}`, k) }) + `]`)
 	}, 128)
-	add("operations or conditions per transaction", 400, "invalid_transaction", func(i int) request {
+	add("the same below feature level 4", 400, "invalid_transaction", func(i int) request {
 		return txnPost(`"if":[` + each(i, func(k int) string { return fmt.Sprintf(`{"key":"k%d","exists":false}`, k) }) + `],"then":[{"op":"get","key":"a"}]`)
 	}, 128)
 	return list
@@ -171,6 +176,9 @@ func bodyProbes() (list []probe) {
 // shownElsewhere are the limits that it takes more than a request to meet, with the
 // tests that do, here or in pkg/config.
 var shownElsewhere = map[string]string{
+	"operations or conditions per transaction": "TestTheTransactionLimitFollowsTheLevel",
+
+	"releases per namespace":                  "TestReleasesStopAtTheirLimits",
 	"schemas per namespace":                   "TestLimitsOfWhatIsThereAreMetExactly",
 	"idempotency keys per namespace":          "TestANamespaceWithTooManyKeptResultsRefusesMore",
 	"keys per revision":                       "TestLimitsOfWhatIsThereAreMetExactly",

@@ -4,8 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
+	"strconv"
+	"strings"
 )
 
 // Format is how a prefix is written as one document.
@@ -45,6 +48,20 @@ type RenderOptions struct {
 	Format Format
 	// Names applies to FormatEnv, FormatDotenv and FormatEnvFile; default NamesUpper.
 	Names Names
+	// Overlays are up to 8 prefixes that are merged over Prefix by JSON merge patch.
+	Overlays Overlays
+}
+
+// Overlays is a list of prefixes. Unlike a slice, it keeps RenderOptions comparable.
+type Overlays struct{ query string }
+
+// Overlay returns a list of prefixes. Later ones win.
+func Overlay(prefixes ...string) Overlays { return Overlays{url.Values{"overlay": prefixes}.Encode()} }
+
+// Prefixes returns the arguments of Overlay.
+func (o Overlays) Prefixes() []string {
+	query, _ := url.ParseQuery(o.query) // Overlay encoded it.
+	return query["overlay"]
 }
 
 // Document is a prefix as one document.
@@ -54,13 +71,60 @@ type Document struct {
 	// ETag is its strong entity tag, which changes whenever the bytes do.
 	ETag  string
 	Bytes []byte
+	// Revision is the revision at which all layers were read.
+	Revision uint64
+	// Keys is the number of keys in each layer, the base first. It is nil from a node
+	// that predates overlays.
+	Keys []int
 }
 
 // Render returns all keys under a prefix as one document, as of one revision;
 // CodeRenderConflict when they can't be one.
 func (c *Client) Render(ctx context.Context, namespace string, o RenderOptions) (*Document, error) {
+	render, err := o.call(namespace)
+	if err != nil {
+		return nil, err
+	}
+	reply, err := c.do(ctx, render)
+	if err != nil {
+		return nil, err
+	}
+	return o.document(render, reply)
+}
+
+// FieldSource says which key set or deleted a field of a document.
+type FieldSource struct {
+	// Field is a JSON pointer, or the name of a variable or property.
+	Field string `json:"field"`
+	Key   string `json:"key"`
+	// Revision and By are those of the key's last write.
+	Revision uint64 `json:"revision"`
+	By       string `json:"by,omitempty"`
+	Deleted  bool   `json:"deleted,omitempty"`
+}
+
+// Explain returns the source of each field of the document that Render returns.
+func (c *Client) Explain(ctx context.Context, namespace string, o RenderOptions) ([]FieldSource, error) {
+	explain, err := o.call(namespace)
+	if err != nil {
+		return nil, err
+	}
+	explain.query.Set("explain", "true")
+	reply, err := c.do(ctx, explain)
+	if err != nil {
+		return nil, err
+	}
+	if err := o.stand(reply.header); err != nil {
+		return nil, reply.unreadable(explain, err)
+	}
+	var body struct{ Fields []FieldSource }
+	err = reply.decode(explain, &body)
+	return body.Fields, err
+}
+
+func (o RenderOptions) call(namespace string) (call, error) {
 	if namespace == "" {
-		return nil, errors.New("client: a namespace is needed")
+		return call{}, errors.New("client: a namespace is needed")
 	}
 	render := call{method: http.MethodGet, path: "/v1/render/" + escapeSegment(namespace), query: url.Values{}}
 	if o.Prefix != "" {
@@ -72,13 +136,28 @@ func (c *Client) Render(ctx context.Context, namespace string, o RenderOptions) 
 	if o.Names != "" && o.Names != NamesUpper { // Older members refuse the parameter.
 		render.query.Set("names", string(o.Names))
 	}
-	o.set(render.query)
-	reply, err := c.do(ctx, render)
-	if err != nil {
-		return nil, err
+	for _, prefix := range o.Overlays.Prefixes() {
+		render.query.Add("overlay", prefix)
 	}
-	if err := cmp.Or(checkOrigin(reply.header), o.stand(reply.header)); err != nil {
+	o.set(render.query)
+	return render, nil
+}
+
+func (o RenderOptions) document(render call, reply *reply) (*Document, error) {
+	revision, err := readRevision(reply.header)
+	if err := cmp.Or(err, o.stand(reply.header)); err != nil {
 		return nil, reply.unreadable(render, err)
 	}
-	return &Document{Type: reply.header.Get("Content-Type"), ETag: strongETag(reply.header.Get("ETag")), Bytes: reply.body}, nil
+	d := &Document{Type: reply.header.Get("Content-Type"), ETag: documentETag(reply.header.Get("ETag")), Bytes: reply.body, Revision: revision}
+	for count := range strings.FieldsSeq(strings.ReplaceAll(reply.header.Get("Conclave-Keys"), ",", " ")) {
+		keys, err := strconv.Atoi(count)
+		if err != nil {
+			return nil, reply.unreadable(render, fmt.Errorf("header Conclave-Keys: %w", err))
+		}
+		d.Keys = append(d.Keys, keys)
+	}
+	return d, nil
 }
+
+// documentETag removes what compression by a node or a proxy adds to a tag.
+func documentETag(tag string) string { return strings.Replace(strongETag(tag), `-gzip"`, `"`, 1) }

@@ -18,6 +18,11 @@ var lineFormats = map[Format]func(name, value string) (string, error){
 
 // renderLines returns one assignment per part, sorted by name.
 func (w *Workspace) renderLines(parts []namedPart, o RenderOptions) (document []byte, err error) {
+	if o.Format != Env { // A shell gets the stored bytes.
+		if err := w.convertParts(parts); err != nil {
+			return nil, err
+		}
+	}
 	err = w.run(linesBytes(parts, o.Format), func() error {
 		if err := renameParts(parts, o); err != nil {
 			return err
@@ -40,20 +45,29 @@ func (w *Workspace) renderLines(parts []namedPart, o RenderOptions) (document []
 
 // renameParts gives the parts their names in the format and sorts them by name.
 func renameParts(parts []namedPart, o RenderOptions) error {
-	noun, rename := "variable", func(name string) string { return variableName(name, o.KeepCase) }
-	if o.Format == Properties {
-		noun, rename = "property", strings.NewReplacer("/", ".").Replace
-	}
+	noun, rename := o.naming()
 	for i := range parts {
 		parts[i].name = rename(parts[i].name)
 	}
-	slices.SortFunc(parts, func(a, b namedPart) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.Key, b.Key)) })
+	sortByName(parts)
 	for i := 1; i < len(parts); i++ {
 		if a, b := parts[i-1], parts[i]; a.name == b.name {
 			return &RenderError{[]string{a.Key, b.Key}, "are both the " + noun + " " + a.name}
 		}
 	}
 	return nil
+}
+
+// naming returns what the format calls an assignment, and how it names one.
+func (o RenderOptions) naming() (noun string, rename func(string) string) {
+	if o.Format == Properties {
+		return "property", strings.NewReplacer("/", ".").Replace
+	}
+	return "variable", func(name string) string { return variableName(name, o.KeepCase) }
+}
+
+func sortByName(parts []namedPart) {
+	slices.SortFunc(parts, func(a, b namedPart) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.Key, b.Key)) })
 }
 
 func assignment(part namedPart, format Format) (string, error) {

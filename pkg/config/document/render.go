@@ -33,6 +33,9 @@ func (f Format) HasVariables() bool { return f == Env || f == Dotenv || f == Env
 type Part struct {
 	Key, MediaType string
 	Value          []byte
+	// Revision and Author appear only in an explanation.
+	Revision uint64
+	Author   string
 }
 
 // RenderOptions configures Render.
@@ -42,6 +45,11 @@ type RenderOptions struct {
 	Format Format
 	// KeepCase keeps the letter case of variable names, which are otherwise upper case.
 	KeepCase bool
+	// Overlays are applied in order. JSON and YAML apply each one's document as a merge
+	// patch (RFC 7396). The other formats render the result of Merge.
+	Overlays []Layer
+	// Explain returns JSON with the key, revision and author of each field instead.
+	Explain bool
 }
 
 // MaxRenderBytes is the size of the largest document that Render makes, and of
@@ -93,27 +101,38 @@ func (w *Workspace) Render(entries []Part, o RenderOptions) (document []byte, er
 	if format != JSON && format != YAML && lineFormats[format] == nil {
 		return nil, invalid("format", "%q is unknown; use json, yaml, env, dotenv, env-file or properties", clip(string(format)))
 	}
-	var named []namedPart
-	if err := w.run(int64(len(entries))*itemBytes, func() (err error) {
-		named, err = cutPrefix(entries, o.Prefix)
-		return err
-	}); err != nil {
-		return nil, err
-	}
-	if format != Env { // A shell gets the stored bytes.
-		for i, part := range named {
-			if named[i].Value, err = w.toUTF8(part.Value, part.MediaType); err != nil {
-				return nil, err
-			}
-		}
-	}
-	if lineFormats[format] != nil {
-		return w.renderLines(named, o)
-	}
-	root, err := w.nest(named)
+	layers, err := w.nameLayers(append([]Layer{{o.Prefix, entries}}, o.Overlays...))
 	if err != nil {
 		return nil, err
 	}
+	if lineFormats[format] == nil {
+		return w.renderTree(layers, o)
+	}
+	if len(layers) == 1 && !o.Explain {
+		return w.renderLines(layers[0], o)
+	}
+	merged, err := w.mergeKeys(layers)
+	if err != nil {
+		return nil, err
+	}
+	if document, err = w.renderLines(merged.parts(), o); err != nil || !o.Explain {
+		return document, err
+	}
+	return w.explain(merged.fields(o))
+}
+
+// convertParts converts text values to UTF-8.
+func (w *Workspace) convertParts(parts []namedPart) (err error) {
+	for i, part := range parts {
+		if parts[i].Value, err = w.toUTF8(part.Value, part.MediaType); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// encode is encodeRendered within the workspace.
+func (w *Workspace) encode(root any, format Format) (document []byte, err error) {
 	var size extent
 	if size.add(root); size.textBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
@@ -167,10 +186,9 @@ type namedPart struct {
 	name string
 }
 
-// cutPrefix returns the entries sorted by key.
-func cutPrefix(entries []Part, prefix string) ([]namedPart, error) {
+// cutPrefix returns the entries sorted by key. It adds their size to total.
+func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 	named := make([]namedPart, 0, len(entries))
-	total := 0
 	for _, e := range entries {
 		name, ok := strings.CutPrefix(e.Key, prefix)
 		if !ok {
@@ -179,7 +197,7 @@ func cutPrefix(entries []Part, prefix string) ([]namedPart, error) {
 		if name = strings.TrimPrefix(name, "/"); name == "" {
 			return nil, &RenderError{[]string{e.Key}, "equals the prefix, which leaves no name"}
 		}
-		if total += len(e.Value); total > MaxRenderBytes {
+		if *total += len(e.Value); *total > MaxRenderBytes {
 			return nil, errRenderTooLarge
 		}
 		named = append(named, namedPart{e, name})
@@ -188,13 +206,12 @@ func cutPrefix(entries []Part, prefix string) ([]namedPart, error) {
 	return named, nil
 }
 
-// nest returns the object that the entries are.
-func (w *Workspace) nest(entries []namedPart) (map[string]any, error) {
+// nest returns the object that the entries are. It adds their nodes to nodes.
+func (w *Workspace) nest(entries []namedPart, nodes *int) (map[string]any, error) {
 	root := map[string]any{}
 	// owners holds the key of each object and value, by name.
 	owners := map[string]string{}
 	parents := map[string]bool{}
-	nodes := 0
 	for _, e := range entries {
 		var value any
 		of := syntaxOf(e.MediaType)
@@ -205,7 +222,7 @@ func (w *Workspace) nest(entries []namedPart) (map[string]any, error) {
 		}); err != nil {
 			return nil, err
 		}
-		if nodes += countNodes(value); nodes > maxRenderNodes {
+		if *nodes += countNodes(value); *nodes > maxRenderNodes {
 			return nil, errRenderTooLarge
 		}
 		object := root
@@ -229,12 +246,16 @@ func (w *Workspace) nest(entries []namedPart) (map[string]any, error) {
 			if parents[e.name] {
 				return nil, bothLeafAndParent(e.Key, owner)
 			}
-			return nil, &RenderError{[]string{owner, e.Key}, "have the same name without the prefix"}
+			return nil, sameName(owner, e.Key)
 		}
 		owners[e.name] = e.Key
 		object[e.name[strings.LastIndexByte(e.name, '/')+1:]] = value
 	}
 	return root, nil
+}
+
+func sameName(a, b string) error {
+	return &RenderError{[]string{a, b}, "have the same name without the prefix"}
 }
 
 func bothLeafAndParent(leaf, below string) error {

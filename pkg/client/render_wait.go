@@ -1,0 +1,70 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+// renderWait is the length of one long poll. Proxies commonly allow 60 s of silence.
+const renderWait = 30 * time.Second
+
+// WaitRender returns the document as soon as its ETag differs from etag, and at once
+// for an empty etag. It waits until ctx ends, and moves to another endpoint when one
+// fails. It returns an error when Render would.
+//
+// It reads a release again every 30 s, because its name can be deleted and reused.
+func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptions, etag string) (*Document, error) {
+	poll, err := o.call(namespace)
+	if err != nil || etag == "" {
+		return c.Render(ctx, namespace, o)
+	}
+	etag = documentETag(etag)
+	poll.header = http.Header{"If-None-Match": {etag}}
+	interval := renderWait
+	if !poll.query.Has("revision") && !poll.query.Has("release") {
+		poll.query.Set("wait", renderWait.String())
+		interval = time.Second // in case a proxy answers without waiting
+	}
+	for failures := 0; ; {
+		next := time.Now().Add(interval)
+		document, err := c.pollRender(ctx, poll, o)
+		if errors.Is(err, errNotModified) || err == nil {
+			failures = 0
+		} else {
+			if document, err = c.Render(ctx, namespace, o); err != nil {
+				return nil, err
+			}
+			next = time.Now().Add(c.pause(failures, 0))
+			failures++
+		}
+		if document != nil && document.ETag != etag {
+			return document, nil
+		}
+		if !sleep(ctx, time.Until(next)) {
+			return nil, &Error{Op: poll.describe(), Outcome: Rejected, Err: ctx.Err()}
+		}
+	}
+}
+
+var errNotModified = errors.New("not modified")
+
+// pollRender asks only the preferred endpoint: failover would take the wait for a
+// failure and send copies.
+func (c *Client) pollRender(ctx context.Context, poll call, o RenderOptions) (*Document, error) {
+	ctx, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
+	defer cancel()
+	endpoint := c.options.Endpoints[c.preferred.Load()]
+	reply, err := c.ask(ctx, endpoint, poll, new(atomic.Bool))
+	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusNotModified {
+		return nil, errNotModified
+	} else if ok && failure.Retryable && !errors.Is(err, context.Canceled) {
+		c.avoid(endpoint)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return o.document(poll, reply)
+}

@@ -1,0 +1,105 @@
+package document
+
+import (
+	"bytes"
+	"slices"
+)
+
+// MaxOverlays is the number of layers that may follow the base.
+const MaxOverlays = 8
+
+// Layer is the keys under one prefix.
+type Layer struct {
+	// Prefix is removed from every key.
+	Prefix string
+	Parts  []Part
+}
+
+// nameLayers removes the prefixes, and checks the limits for all layers together.
+func (w *Workspace) nameLayers(layers []Layer) ([][]namedPart, error) {
+	if len(layers) > 1+MaxOverlays {
+		return nil, invalid("overlay", "there are %d overlays; the limit is %d", len(layers)-1, MaxOverlays)
+	}
+	named, total := make([][]namedPart, len(layers)), 0
+	for i, layer := range layers {
+		if err := w.run(int64(len(layer.Parts))*itemBytes, func() (err error) {
+			named[i], err = cutPrefix(layer.Parts, layer.Prefix, &total)
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			named[i] = slices.DeleteFunc(named[i], isBlankYAML)
+		}
+	}
+	return named, nil
+}
+
+// isBlankYAML reports whether a value has only comments and document markers. It
+// decodes to null, but commenting out an overlay must not delete the base's value.
+func isBlankYAML(part namedPart) bool {
+	if !IsYAML(part.MediaType) {
+		return false
+	}
+	text := part.Value
+	if from, encoded := encodingOf(text, part.MediaType); from != nil {
+		text, _ = convert(from, encoded) // Invalid bytes stay content.
+	}
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		if bytes.HasPrefix(line, []byte("---")) || bytes.HasPrefix(line, []byte("...")) {
+			line = line[3:]
+		}
+		if line = bytes.TrimLeft(line, " \t"); len(line) > 0 && line[0] != '#' {
+			return false
+		}
+	}
+	return true
+}
+
+// renderTree nests each layer and applies the overlays to the base as merge patches.
+func (w *Workspace) renderTree(layers [][]namedPart, o RenderOptions) ([]byte, error) {
+	var root any
+	var origins []origin
+	nodes := 0
+	for i, parts := range layers {
+		if err := w.convertParts(parts); err != nil {
+			return nil, err
+		}
+		tree, err := w.nest(parts, &nodes)
+		if err != nil {
+			return nil, err
+		}
+		if o.Explain {
+			origins = append(origins, rootOrigin(tree, parts))
+		}
+		if i == 0 {
+			root = tree
+		} else if root, err = w.patch(root, tree); err != nil {
+			return nil, err
+		}
+	}
+	if o.Explain {
+		return w.explain(treeFields(root, origins))
+	}
+	return w.encode(root, o.Format)
+}
+
+// patch is mergePatch within the workspace. It may copy each object of change.
+func (w *Workspace) patch(target, change any) (merged any, err error) {
+	err = w.run(copyBytes(change), func() error {
+		merged = mergePatch(target, change)
+		return nil
+	})
+	return merged, err
+}
+
+func copyBytes(change any) (size int64) {
+	object, ok := change.(map[string]any)
+	if !ok {
+		return 0
+	}
+	for _, member := range object {
+		size += itemBytes + copyBytes(member)
+	}
+	return size + objectBytes
+}

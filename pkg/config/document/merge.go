@@ -1,0 +1,224 @@
+package document
+
+import (
+	"bytes"
+	"iter"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Merge merges layers key by key, the base first. The result is sorted, and its
+// keys have no prefix. Its errors are those of Render.
+//
+// A JSON or YAML object in an overlay is a merge patch for the value with the same
+// name, which keeps its syntax. A null deletes the name and all names under it. Any
+// other value replaces the earlier one. A value that no patch changes keeps its bytes.
+func (w *Workspace) Merge(layers []Layer) ([]Part, error) {
+	named, err := w.nameLayers(layers)
+	if err != nil {
+		return nil, err
+	}
+	merged, err := w.mergeKeys(named)
+	if err != nil {
+		return nil, err
+	}
+	parts := make([]Part, 0, len(merged.values))
+	for _, part := range merged.parts() {
+		part.Key = part.name
+		parts = append(parts, part.Part)
+	}
+	return parts, nil
+}
+
+// keyMerge is the state of a merge by key.
+type keyMerge struct {
+	workspace *Workspace
+	values    map[string]*mergedValue
+	// deleted holds the null that removed each name.
+	deleted map[string]*Part
+	// nodes and encodedBytes count all layers against the limits.
+	nodes, encodedBytes int
+}
+
+type mergedValue struct {
+	namedPart
+	// sources are the keys that made the value, earliest first.
+	sources []*Part
+	// layers has a bit for each layer that has the name.
+	layers uint
+}
+
+func (w *Workspace) mergeKeys(layers [][]namedPart) (*keyMerge, error) {
+	m := &keyMerge{workspace: w, values: map[string]*mergedValue{}, deleted: map[string]*Part{}}
+	for layer, parts := range layers {
+		if err := m.addLayer(layer, parts); err != nil {
+			return nil, err
+		}
+	}
+	return m, m.checkShapes()
+}
+
+func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
+	sortByName(parts) // A null comes before the names under it.
+	earlier := slices.Sorted(maps.Keys(m.values))
+	for i := range parts {
+		part := &parts[i]
+		if i > 0 && parts[i-1].name == part.name {
+			return sameName(parts[i-1].Key, part.Key)
+		}
+		var change any = opaque{}
+		var err error
+		if layer > 0 {
+			change, err = m.decode(part.Part)
+		}
+		switch {
+		case err != nil:
+			return err
+		case change == nil:
+			m.remove(part, earlier)
+		default:
+			if err := m.set(layer, part, change); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// opaque stands for a value that is not decoded.
+type opaque struct{}
+
+func (m *keyMerge) decode(part Part) (value any, err error) {
+	of := syntaxOf(part.MediaType)
+	if of == syntaxOther {
+		return opaque{}, nil
+	}
+	if part.Value, err = m.workspace.toUTF8(part.Value, part.MediaType); err != nil {
+		return nil, err
+	}
+	err = m.workspace.run(decodeBytes(part.Value, of), func() error {
+		value, err = embed(part, of)
+		return err
+	})
+	if m.nodes += countNodes(value); m.nodes > maxRenderNodes {
+		return nil, errRenderTooLarge
+	}
+	return value, err
+}
+
+// remove deletes the name of a null, and the sorted names that are under it.
+func (m *keyMerge) remove(null *namedPart, names []string) {
+	first, _ := slices.BinarySearch(names, null.name+"/")
+	end, _ := slices.BinarySearch(names, null.name+string('/'+1))
+	for _, name := range append([]string{null.name}, names[first:end]...) {
+		if m.values[name] != nil {
+			delete(m.values, name)
+			m.deleted[name] = &null.Part
+		}
+	}
+}
+
+func (m *keyMerge) set(layer int, part *namedPart, change any) error {
+	next := &mergedValue{namedPart: *part, sources: []*Part{&part.Part}, layers: 1 << layer}
+	old := m.values[part.name]
+	if old != nil {
+		next.layers |= old.layers
+	}
+	if isObject(change) {
+		if err := m.applyPatch(old, next, change); err != nil {
+			return err
+		}
+	}
+	return m.workspace.run(objectBytes, func() error {
+		m.values[part.name] = next
+		delete(m.deleted, part.name)
+		return nil
+	})
+}
+
+// applyPatch gives next the value of old, which may be nil, with change applied.
+func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
+	var target any
+	if old != nil {
+		if target, err = m.decode(old.Part); err != nil {
+			return err
+		}
+	}
+	if old != nil && isObject(target) {
+		next.MediaType, next.sources = old.MediaType, slices.Concat(old.sources, next.sources)
+	} else if !hasNull(change) {
+		return nil
+	}
+	if target, err = m.workspace.patch(target, change); err != nil {
+		return err
+	}
+	next.MediaType, _, _ = strings.Cut(next.MediaType, ";") // The result is UTF-8.
+	if IsYAML(next.MediaType) {
+		next.Value, err = m.workspace.encode(target, YAML)
+	} else {
+		next.Value, err = m.workspace.encode(target, JSON)
+		next.Value = bytes.TrimSuffix(next.Value, []byte("\n"))
+	}
+	if m.encodedBytes += len(next.Value); m.encodedBytes > MaxRenderBytes {
+		return errRenderTooLarge
+	}
+	return err
+}
+
+// checkShapes refuses an object whose fields another layer stores as keys. Both
+// would be rendered, and the later one would override nothing.
+func (m *keyMerge) checkShapes() error {
+	checked := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(m.values)) {
+		for folder := range folders(name) {
+			parent, child := m.values[folder], m.values[name]
+			if parent == nil || parent.layers&child.layers != 0 || checked[folder] {
+				continue
+			}
+			checked[folder] = true
+			if value, err := m.decode(parent.Part); err != nil {
+				return err
+			} else if isObject(value) {
+				return &RenderError{[]string{parent.Key, child.Key}, "are an object and its field in different layers, which only json and yaml can merge"}
+			}
+		}
+	}
+	return nil
+}
+
+func (m *keyMerge) parts() []namedPart {
+	parts := make([]namedPart, 0, len(m.values))
+	for _, value := range m.values {
+		parts = append(parts, value.namedPart)
+	}
+	sortByName(parts)
+	return parts
+}
+
+// folders yields "a" and "a/b" for "a/b/c".
+func folders(name string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for end := range len(name) {
+			if name[end] == '/' && !yield(name[:end]) {
+				return
+			}
+		}
+	}
+}
+
+func isObject(value any) bool {
+	_, ok := value.(map[string]any)
+	return ok
+}
+
+// hasNull reports whether a merge patch deletes anything.
+func hasNull(change any) bool {
+	object, _ := change.(map[string]any)
+	for _, member := range object {
+		if member == nil || hasNull(member) {
+			return true
+		}
+	}
+	return false
+}

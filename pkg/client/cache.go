@@ -33,6 +33,8 @@ type Cache struct {
 	told           sync.Once
 	// refusal is set before ready is closed, if Run was refused before it got the state.
 	refusal error
+	// restored is set while the entries come from a Copy.
+	restored bool
 }
 
 // NewCache returns a cache, which is empty until Run feeds it.
@@ -64,7 +66,14 @@ func (k *Cache) take(event *Event) {
 	case EventResync:
 		k.coming = map[string]*Entry{}
 		return
+	case EventBookmark:
+		if k.restored {
+			return
+		}
 	case EventSync:
+		if k.restored {
+			k.revision, k.restored = 0, false
+		}
 		if k.coming != nil {
 			k.entries, k.coming = k.coming, nil
 		}

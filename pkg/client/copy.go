@@ -1,0 +1,139 @@
+package client
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"time"
+)
+
+// CopyBytesMax limits an encoded Copy.
+const CopyBytesMax = 64 << 20
+
+const copyMagic = "conclave-copy 1 "
+
+// CopySource identifies what a Copy holds.
+type CopySource struct {
+	Namespace string   `json:"namespace"`
+	Prefix    string   `json:"prefix"`
+	Overlays  []string `json:"overlays,omitempty"`
+	Release   string   `json:"release,omitempty"`
+	Format    Format   `json:"format"`
+	Names     Names    `json:"names"`
+}
+
+// Source returns the source of a document that is rendered with these options.
+func (o RenderOptions) Source(namespace string) CopySource {
+	return CopySource{namespace, o.Prefix, o.Overlays.Prefixes(), o.Release, cmp.Or(o.Format, FormatJSON), cmp.Or(o.Names, NamesUpper)}
+}
+
+// String names all fields. Two sources are the same if their strings are equal.
+func (s CopySource) String() string {
+	return fmt.Sprintf("namespace %q, prefix %q, overlays %q, release %q, format %q, names %q",
+		s.Namespace, s.Prefix, s.Overlays, s.Release, s.Format, s.Names)
+}
+
+// Copy is a saved document. A program can start from it while the store is unavailable.
+type Copy struct {
+	Source CopySource `json:"source"`
+	// ClusterID may be empty. A copy stays valid when a restore changes the cluster's ID.
+	ClusterID string `json:"clusterID,omitempty"`
+	// Revision and Time say when the document was read.
+	Revision uint64    `json:"revision"`
+	Time     time.Time `json:"time"`
+	// Keys is Document.Keys.
+	Keys     []int  `json:"keys,omitempty"`
+	Document []byte `json:"-"`
+}
+
+// NewCopy returns a copy of a document that was read just now.
+func NewCopy(source CopySource, clusterID string, d *Document) *Copy {
+	return &Copy{source, clusterID, d.Revision, time.Now().UTC(), d.Keys, d.Bytes}
+}
+
+// CheckSource returns an error if the copy was made from another source.
+func (c *Copy) CheckSource(want CopySource) error {
+	if c.Source.String() != want.String() {
+		return fmt.Errorf("the copy is for %v; expected %v", c.Source, want)
+	}
+	return nil
+}
+
+// Encode returns a line with the SHA-256 of all that follows, a line of JSON with the
+// metadata, and the unchanged document.
+func (c *Copy) Encode() ([]byte, error) {
+	header, err := json.Marshal(c)
+	if err != nil {
+		return nil, fmt.Errorf("encode the copy: %w", err)
+	}
+	body := slices.Concat(header, []byte("\n"), c.Document)
+	data := append([]byte(checksumLine(body)+"\n"), body...)
+	if len(data) > CopyBytesMax {
+		return nil, fmt.Errorf("the copy has %d bytes; the limit is %d", len(data), CopyBytesMax)
+	}
+	return data, nil
+}
+
+func checksumLine(body []byte) string {
+	return fmt.Sprintf("%ssha256:%x", copyMagic, sha256.Sum256(body))
+}
+
+// DecodeCopy verifies and decodes the result of Encode. Document shares memory with data.
+func DecodeCopy(data []byte) (*Copy, error) {
+	line, body, _ := bytes.Cut(data, []byte("\n"))
+	switch {
+	case len(data) > CopyBytesMax:
+		return nil, fmt.Errorf("the copy is larger than the limit of %d bytes", CopyBytesMax)
+	case !bytes.HasPrefix(line, []byte(copyMagic)):
+		return nil, fmt.Errorf("not a copy: expected a first line that starts with %q", copyMagic)
+	case string(line) != checksumLine(body):
+		return nil, errors.New("the copy is damaged: its checksum doesn't match")
+	}
+	header, document, _ := bytes.Cut(body, []byte("\n"))
+	c := &Copy{Document: document}
+	if err := json.Unmarshal(header, c); err != nil {
+		return nil, fmt.Errorf("line 2 of the copy: %w", err)
+	}
+	return c, nil
+}
+
+// ReadCopy reads and verifies the copy in a file.
+func ReadCopy(name string) (*Copy, error) {
+	file, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close()
+	data, err := io.ReadAll(io.LimitReader(file, CopyBytesMax+1))
+	if err != nil {
+		return nil, err
+	}
+	return DecodeCopy(data)
+}
+
+// WriteFile replaces a file atomically, with mode 0600. It stages the data in
+// name+".new", so each file must have a single writer.
+func (c *Copy) WriteFile(name string) error {
+	data, err := c.Encode()
+	if err != nil {
+		return err
+	}
+	staged := name + ".new"
+	_ = os.Remove(staged) // A crash may have left it. OpenFile reports any other problem.
+	file, err := os.OpenFile(staged, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.Remove(staged) }()
+	_, err = file.Write(data)
+	if err := cmp.Or(err, file.Sync(), file.Close()); err != nil {
+		return err
+	}
+	return os.Rename(staged, name)
+}

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -87,7 +88,7 @@ func (p *permit) author() string {
 	if p.caller.Name == access.Anonymous {
 		return ""
 	}
-	return p.caller.Name
+	return cmp.Or(p.caller.Resource, p.caller.Name)
 }
 
 // flooredPolicy is a stored policy with InitialAccessMode applied.

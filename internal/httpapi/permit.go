@@ -57,6 +57,10 @@ func (p *permit) identify(policy *access.Policy) {
 		p.trust = authenticator.Changed()
 		p.caller, p.invalid = authenticator.Identify(p.request, policy)
 	}
+	if _, asserts := p.request.Header[access.AssertionHeader]; asserts && (p.invalid != nil || p.handler.Identity == nil) {
+		// The operator passes the NetworkPolicy, so an open namespace must not serve it as anonymous.
+		p.caller.Confined = true
+	}
 }
 
 // outdated reports whether the credential must be verified again.
@@ -90,6 +94,9 @@ func (p *permit) decide() {
 // verdictOf adds the credentials to the rules' decision. Invalid credentials never
 // get the rights of anonymous, or the mistake would go unnoticed.
 func (p *permit) verdictOf(d access.Decision) verdict {
+	if p.caller.Confined {
+		d.Mode = access.Enforced
+	}
 	switch {
 	case d.Mode == access.Open:
 		return unguarded
@@ -186,6 +193,9 @@ func (p *permit) detach() *permit {
 	own.request = &http.Request{TLS: p.request.TLS, RemoteAddr: p.request.RemoteAddr}
 	if lines := p.request.Header["Authorization"]; lines != nil {
 		own.request.Header = http.Header{"Authorization": lines}
+		if assertion := p.request.Header[access.AssertionHeader]; assertion != nil {
+			own.request.Header[access.AssertionHeader] = assertion
+		}
 	} else if tls := p.request.TLS; tls != nil && len(tls.PeerCertificates) > 0 {
 		// The context caches the verification of the certificate.
 		own.request = own.request.WithContext(context.WithoutCancel(p.request.Context()))

@@ -28,6 +28,8 @@ type Options struct {
 	// File holds an admin.IdentityFile. It may be missing.
 	File           string
 	AdminTokenFile string
+	// OperatorTokenFile holds tokens that count only with access.AssertionHeader.
+	OperatorTokenFile string
 	// ClusterID is the cluster that certificates must name.
 	ClusterID string
 	// UserCAs may issue users' certificates. AdminCAs may issue admins' too. Either
@@ -80,15 +82,19 @@ var anonymous = access.Caller{Name: access.Anonymous}
 func (a *Authenticator) Identify(r *http.Request, policy *access.Policy) (access.Caller, error) {
 	header := r.Header["Authorization"]
 	hasToken := len(header) > 0 && header[0] != ""
-	if !hasToken && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
+	_, asserts := r.Header[access.AssertionHeader]
+	if !hasToken && !asserts && (r.TLS == nil || len(r.TLS.PeerCertificates) == 0) {
 		return anonymous, nil
 	}
 	t, now := a.trust.Load(), a.options.Now()
 	var caller access.Caller
 	var err *Error
-	if hasToken {
+	switch {
+	case asserts:
+		caller, err = t.asserted(r.Header)
+	case hasToken:
 		caller, err = a.bearer(t, connectionOf(r), header[0], policy, now)
-	} else {
+	default:
 		caller, err = a.certified(t, r, now)
 	}
 	switch {

@@ -16,7 +16,7 @@ const reloadInterval = time.Second
 // trust is one reading of the node's files. Only the cache in keys changes.
 type trust struct {
 	keys                  *keySet
-	admins                map[[32]byte]bool
+	admins, operators     map[[32]byte]bool
 	keysError, adminError string
 	userCAs, adminCAs     *x509.CertPool
 	// changed is closed when another reading replaces this one.
@@ -37,7 +37,7 @@ func (a *Authenticator) Run(ctx context.Context) {
 	}
 }
 
-// Changed returns a channel that closes at the next change of keys, admin tokens
+// Changed returns a channel that closes at the next change of keys, token files
 // or CAs. A long request must then call Identify again.
 func (a *Authenticator) Changed() <-chan struct{} { return a.trust.Load().changed }
 
@@ -57,11 +57,12 @@ func (a *Authenticator) Reload() {
 		o.Logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID), "skipped", len(keys.file.Keys)-len(keys.byID))
 	}
 	var err error
-	if next.admins, err = readAdmins(o.AdminTokenFile); err != nil {
+	if next.admins, err = readTokens(o.AdminTokenFile); err != nil {
 		if next.adminError = err.Error(); next.adminError != old.adminError {
 			o.Logger.Error("admin tokens are refused until their file is fixed", "error", err)
 		}
 	}
+	next.operators, _ = readTokens(o.OperatorTokenFile) // The operations port reports an unusable file.
 	if !next.equal(old) {
 		a.trust.Store(next)
 		close(old.changed)
@@ -70,7 +71,7 @@ func (a *Authenticator) Reload() {
 
 func (t *trust) equal(u *trust) bool {
 	return t.keys == u.keys && t.keysError == u.keysError && t.adminError == u.adminError &&
-		t.userCAs == u.userCAs && t.adminCAs == u.adminCAs && maps.Equal(t.admins, u.admins)
+		t.userCAs == u.userCAs && t.adminCAs == u.adminCAs && maps.Equal(t.admins, u.admins) && maps.Equal(t.operators, u.operators)
 }
 
 func pool(current func() *x509.CertPool) *x509.CertPool {
@@ -80,7 +81,7 @@ func pool(current func() *x509.CertPool) *x509.CertPool {
 	return current()
 }
 
-func readAdmins(file string) (map[[32]byte]bool, error) {
+func readTokens(file string) (map[[32]byte]bool, error) {
 	sums := make(map[[32]byte]bool)
 	if file == "" {
 		return sums, nil

@@ -16,7 +16,8 @@ const (
 
 // Caller is an authenticated identity and the credential that proved it.
 type Caller struct {
-	// Name is Admin, Anonymous, "serviceaccount:NAMESPACE/NAME", "token:NAME" or "user:NAME".
+	// Name is Admin, Anonymous, "serviceaccount:NAMESPACE/NAME", "token:NAME", "user:NAME",
+	// "configsets:NAMESPACE" or "configexports:NAMESPACE".
 	Name string
 	// TokenID identifies the credential without revealing it.
 	TokenID string
@@ -24,6 +25,10 @@ type Caller struct {
 	UID, Pod, PodUID string
 	// Issued and Expires are zero for a credential without them.
 	Issued, Expires time.Time
+	// Resource is the author of an Assertion's writes, such as "configset:pay/db".
+	Resource string
+	// Confined callers are judged as in mode Enforced, whatever the namespace's mode.
+	Confined bool
 }
 
 const (

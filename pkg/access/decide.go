@@ -52,7 +52,7 @@ type Decision struct {
 func (d Decision) Passes() bool { return d.Allowed || d.Mode != Enforced }
 
 // Rule names the allowing rule, as in "/v1/access/pay rules[0]". It is empty for
-// Admin and for a need that no rule allows.
+// Admin, for a resource in its own namespace, and for a need that no rule allows.
 func (d Decision) Rule() string {
 	if d.rule == 0 {
 		return ""
@@ -62,7 +62,7 @@ func (d Decision) Rule() string {
 
 // Decide judges one need of the caller named who. The right Access is enforced in every mode.
 func (p *Policy) Decide(who string, need Need) Decision {
-	decision := Decision{Mode: p.Mode(need.Namespace), Allowed: who == Admin}
+	decision := Decision{Mode: p.Mode(need.Namespace), Allowed: who == Admin || slices.Contains(builtInRights(who, need.Namespace), need.Right)}
 	if need.Right == Access {
 		decision.Mode = Enforced
 	}
@@ -92,6 +92,9 @@ func (p *Policy) Grants(who, namespace string) []Grant {
 		return []Grant{{May: Rights(), Keys: []string{""}}}
 	}
 	grants := []Grant{}
+	if rights := builtInRights(who, namespace); rights != nil {
+		grants = append(grants, Grant{May: rights, Keys: []string{""}})
+	}
 	for _, rules := range p.rulesFor(namespace) {
 		for i := range rules {
 			if p.applies(&rules[i], who) {

@@ -1,0 +1,70 @@
+package access
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// AssertionHeader carries an Assertion. Nodes accept it only with the operator's token.
+const AssertionHeader = "Conclave-Assert"
+
+// The kinds of Kubernetes resources that the operator acts for.
+const (
+	ConfigSets    = "configsets"
+	ConfigExports = "configexports"
+)
+
+// Assertion names the Kubernetes resource for which the operator sends a request.
+type Assertion struct {
+	// Kind is ConfigSets or ConfigExports.
+	Kind      string
+	Namespace string
+	// Name is empty for a watch that several resources share.
+	Name string
+	// Local is set if Namespace is the RaftCluster's.
+	Local bool
+}
+
+var validAssertion = regexp.MustCompile(`^(configsets|configexports):(` + labelPattern + `)(?:/([a-z0-9][-a-z0-9.]{0,252}))?(; local)?$`)
+
+// ParseAssertion is the inverse of Assertion.String.
+func ParseAssertion(text string) (Assertion, error) {
+	match := validAssertion.FindStringSubmatch(text)
+	if match == nil {
+		return Assertion{}, fmt.Errorf("%s is %.80q; use configsets:NAMESPACE/NAME or configexports:NAMESPACE/NAME", AssertionHeader, text)
+	}
+	return Assertion{Kind: match[1], Namespace: match[2], Name: match[4], Local: match[5] != ""}, nil
+}
+
+// String returns the header's value, such as "configsets:pay/db; local".
+func (a Assertion) String() string {
+	text := strings.TrimSuffix(a.Kind+":"+a.Namespace+"/"+a.Name, "/")
+	if a.Local {
+		text += "; local"
+	}
+	return text
+}
+
+// Caller returns the asserted identity.
+func (a Assertion) Caller() Caller {
+	caller := Caller{Name: a.Kind + ":" + a.Namespace, Confined: !a.Local}
+	if a.Name != "" {
+		caller.Resource = strings.TrimSuffix(a.Kind, "s") + ":" + a.Namespace + "/" + a.Name
+	}
+	return caller
+}
+
+// builtInRights returns what resources may do, without a rule, in the store
+// namespace that has the name of their Kubernetes namespace.
+func builtInRights(who, namespace string) []Right {
+	switch kind, own, _ := strings.Cut(who, ":"); {
+	case own != namespace || own == "":
+		return nil
+	case kind == ConfigSets:
+		return []Right{Read, Write}
+	case kind == ConfigExports:
+		return []Right{Read}
+	}
+	return nil
+}

@@ -49,9 +49,9 @@ func exitStatus(err error) int {
 		return exitNotFound
 	case problem != nil && problem.Code == admin.CodeMembershipChanged:
 		return exitChanged
-	case errors.Is(err, client.ErrNotFound):
+	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.CodeNoRelease):
 		return exitNotFound
-	case errors.Is(err, client.ErrChanged):
+	case errors.Is(err, client.ErrChanged), errors.Is(err, client.CodeReleaseExists):
 		return exitChanged
 	case errors.As(err, &failure) && failure.Outcome == client.Unknown:
 		return exitUnknown

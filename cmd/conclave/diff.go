@@ -23,12 +23,12 @@ func (s *session) diffCommand() *cobra.Command {
 		Use:   "diff NAMESPACE --from REVISION",
 		Short: "Show the differences between two revisions",
 		Long: `Show the keys that differ between two revisions. Old lines start with -, and new lines
-with +.`,
-		Example:           "  conclave diff pay --from 40\n  conclave diff pay --from 40 --to 48 --prefix db/",
+with +. Either side may be a release; --prefix then defaults to the release's prefix.`,
+		Example:           "  conclave diff pay --from 40\n  conclave diff pay --from 40 --to 48 --prefix db/\n  conclave diff pay --from-release v41 --to-release v42",
 		Args:              asUsed,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if options.From == 0 {
+			if options.From == 0 && options.FromRelease == "" {
 				return errors.New("--from is required: pass the revision to compare with")
 			}
 			ctx, cancel, c, err := s.connect(cmd)
@@ -36,6 +36,10 @@ with +.`,
 				return err
 			}
 			defer cancel()
+			err = s.defaultToReleasePrefix(cmd, c, args[0], &options.Prefix, options.ReadOptions, options.FromRelease, options.ToRelease)
+			if err != nil {
+				return err
+			}
 			out := bufio.NewWriter(s.out)
 			same := true
 			for difference, err := range c.Diff(ctx, args[0], options) {
@@ -57,6 +61,8 @@ with +.`,
 	flags := cmd.Flags()
 	flags.Uint64Var(&options.From, "from", 0, "old revision")
 	flags.Uint64Var(&options.To, "to", 0, "new revision (default: the latest)")
+	releaseFlag(cmd, &options.FromRelease, "from-release", "from", "old release, instead of --from")
+	releaseFlag(cmd, &options.ToRelease, "to-release", "to", "new release, instead of --to")
 	flags.StringVar(&options.Prefix, "prefix", "", "only keys with this prefix")
 	complete(cmd, "prefix", s.completePrefix)
 	readFlags(cmd, &options.ReadOptions)

@@ -10,9 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// revisionFlag adds the flag for an answer about the past.
+// revisionFlag adds the flags for an answer about the past.
 func revisionFlag(cmd *cobra.Command, o *client.ReadOptions) {
 	cmd.Flags().Uint64Var(&o.Revision, "revision", 0, "read at this revision instead of the latest")
+	releaseFlag(cmd, &o.Release, "release", "revision", "read this release instead of the latest revision")
 }
 
 // readFlags adds the flags that say how fresh an answer has to be.

@@ -68,6 +68,9 @@ Without NAMESPACE, list the namespaces and their sizes.`,
 
 // listNamespaces prints the namespaces.
 func (s *session) listNamespaces(cmd *cobra.Command, o client.ListOptions, names bool) error {
+	if o.Release != "" {
+		return errors.New("NAMESPACE is missing: a release belongs to one namespace")
+	}
 	if o.Prefix != "" || o.Revision != 0 {
 		return errors.New("NAMESPACE is missing: --prefix and --revision select keys of one namespace")
 	}

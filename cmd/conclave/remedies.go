@@ -39,6 +39,8 @@ var remedies = map[client.Code]string{
 	client.CodePruned:     "Use a newer revision. To keep more history, see: {conclave} settings set --help",
 	client.CodeNotReached: "Use an existing revision. Show the latest with: {conclave} status",
 
+	client.CodeNoRelease:            "List the releases with: {conclave} release list NAMESPACE",
+	client.CodeReleaseExists:        "List the taken names with: {conclave} release list NAMESPACE",
 	client.CodeRenderConflict:       "Choose another --format or a narrower --prefix, or correct the key with: {conclave} edit NAMESPACE KEY",
 	client.CodeNotPatchable:         "Replace the whole value with: {conclave} put NAMESPACE KEY FILE --type application/json",
 	client.CodeSchema:               "Correct the value or the schema. Show the schema with: {conclave} schema get NAMESPACE PREFIX",
@@ -47,9 +49,10 @@ var remedies = map[client.Code]string{
 	client.CodeIdempotencyKeyReused: "Use a new --idempotency-key for each different write.",
 	client.CodeFeatureLevel:         "The level can only be raised. When every member is upgraded and reachable, run: {conclave} settings set --feature-level LEVEL",
 
-	client.CodeTooLarge:        "Split the value or the change into smaller parts. See: {command} --help",
-	client.CodeReplyTooLarge:   "Read fewer keys at a time with --prefix, or stream them with: {conclave} export NAMESPACE",
-	client.CodeTooMany:         "Remove unused schemas with {conclave} schema delete, or namespace quotas with {conclave} settings reset NAMESPACE.",
+	client.CodeTooLarge:      "Split the value or the change into smaller parts. See: {command} --help",
+	client.CodeReplyTooLarge: "Read fewer keys at a time with --prefix, or stream them with: {conclave} export NAMESPACE",
+	client.CodeTooMany: "Remove unused schemas with {conclave} schema delete, releases with {conclave} release delete, " +
+		"or namespace quotas with {conclave} settings reset NAMESPACE.",
 	client.CodeQuota:           "Check {conclave} usage [NAMESPACE]. Delete keys, or raise the quota with: {conclave} settings set [NAMESPACE] --quota SIZE",
 	client.CodeIdempotencyFull: "Omit --idempotency-key, or keep keys for less time with: {conclave} settings set --idempotency-window DURATION",
 	client.CodeDiskFull:        "Lower {conclave} settings set --history-size and delete keys, or enlarge the volumes (spec.storage.size in the RaftCluster).",

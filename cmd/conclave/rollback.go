@@ -42,7 +42,7 @@ applies to each request, not to the prompt.`,
 		Args:              asUsed,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if options.To == 0 {
+			if options.To == 0 && options.ToRelease == "" {
 				return errors.New("--to is required: pass the revision to restore")
 			}
 			c, err := s.open()
@@ -50,6 +50,9 @@ applies to each request, not to the prompt.`,
 				return err
 			}
 			defer c.Close()
+			if err := s.defaultToReleasePrefix(cmd, c, args[0], &options.Prefix, client.ReadOptions{}, options.ToRelease); err != nil {
+				return err
+			}
 			s.warnIfCut(cmd.Context(), c, args[0], options.Prefix, client.ReadOptions{})
 			if !yes || dryRun {
 				if options.From, err = s.confirm(cmd.Context(), c, args[0], options, dryRun); err != nil || options.From == 0 {
@@ -78,6 +81,7 @@ applies to each request, not to the prompt.`,
 	}
 	flags := cmd.Flags()
 	flags.Uint64Var(&options.To, "to", 0, "revision to restore")
+	releaseFlag(cmd, &options.ToRelease, "to-release", "to", "release to restore, instead of --to; --prefix defaults to its prefix")
 	flags.StringVar(&options.Prefix, "prefix", "", "only keys with this prefix")
 	flags.StringVar(&options.Reason, "reason", "", "reason to record in history")
 	flags.BoolVar(&yes, "yes", false, "skip the diff and the confirmation")
@@ -140,7 +144,7 @@ func (s *session) preview(ctx context.Context, c *client.Client, namespace strin
 	}
 	out := bufio.NewWriter(to)
 	count := 0
-	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: revision, To: o.To}) {
+	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{Prefix: o.Prefix, From: revision, To: o.To, ToRelease: o.ToRelease}) {
 		if err != nil {
 			return 0, err
 		}
@@ -163,5 +167,9 @@ func (s *session) preview(ctx context.Context, c *client.Client, namespace strin
 
 func (s *session) sayNothingDiffers(ctx context.Context, c *client.Client, namespace string, o client.Rollback) {
 	s.warnIfEmpty(ctx, c, namespace, o.Prefix, client.ReadOptions{})
+	if o.ToRelease != "" {
+		fmt.Fprintf(s.err, "%s: nothing differs from release %s\n", s.spokenName(), o.ToRelease)
+		return
+	}
 	fmt.Fprintf(s.err, "%s: nothing differs from revision %d\n", s.spokenName(), o.To)
 }

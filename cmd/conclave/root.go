@@ -119,7 +119,7 @@ Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
 	root.AddCommand(s.getCommand(), s.putCommand(), s.patchCommand(), s.editCommand(), s.deleteCommand(), s.txnCommand(), s.listCommand(),
 		s.watchCommand(), s.historyCommand(), s.diffCommand(), s.rollbackCommand(), s.renderCommand(), s.exportCommand(), s.importCommand(),
 		s.schemaCommand(), s.settingsCommand(), s.usageCommand(), s.statusCommand(), s.membersCommand(), s.versionCommand())
-	root.AddCommand(s.backupCommand())
+	root.AddCommand(s.backupCommand(), s.releaseCommand())
 	tidyFlags(root)
 	root.SetFlagErrorFunc(explainFlag)
 	return root

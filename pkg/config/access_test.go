@@ -193,6 +193,11 @@ func TestADamagedLevel3SnapshotIsRefused(t *testing.T) {
 	if kinds := kindsOf(all); kinds != "HGXAAXUUUUNEERPRRRPRDRPZ" {
 		t.Fatalf("the frames are %s", kinds)
 	}
+	refuseDamaged(t, data)
+}
+
+func refuseDamaged(t *testing.T, data []byte) {
+	all := payloads(data)
 	refuseRearranged(t, all)
 	for i := range data {
 		damaged := bytes.Clone(data)

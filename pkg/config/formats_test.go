@@ -47,6 +47,12 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	level3.state.Apply(3, config.Stamp{}, config.Origin{}, written["permitted"])
 	frames := payloads(snapshot(t, level3.state))
 	written["level 3 payloads"] = bytes.Join(frames[2:len(frames)-1], nil)
+	written["make release"] = encode(t, makeRelease("v1", "a/", 42))
+	written["delete release"] = encode(t, deleteRelease("v1"))
+	store, level4 := releaseStore(t, config.StoreOptions{})
+	written["level 4 payloads"] = bytes.Join(payloads(snapshot(t, level4.state))[4:7], nil)
+	fails(t, nil)(store.Rollback(t.Context(), config.Rollback{Namespace: "pay", Prefix: "a/", ToRelease: "v1", Reason: "why", From: 1}))
+	written["rollback to a release"] = level4.proposed
 	page := examples(t)
 	for name, data := range written {
 		if !bytes.Equal(page[name], data) {

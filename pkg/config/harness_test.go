@@ -73,6 +73,8 @@ type fakeReplicator struct {
 	leaderless bool
 	// asked is called when somebody asks for the leader, as reads do.
 	asked func()
+	// proposed is the last applied proposal.
+	proposed []byte
 }
 
 func (f *fakeReplicator) Propose(_ context.Context, command []byte, freesSpace bool) (config.Result, error) {
@@ -83,6 +85,7 @@ func (f *fakeReplicator) Propose(_ context.Context, command []byte, freesSpace b
 		return config.Result{}, config.ErrDiskFull
 	}
 	f.index++
+	f.proposed = command
 	result := f.state.Apply(f.index, config.Stamp{}, config.Origin{}, command)
 	f.state.Publish()
 	return result, nil

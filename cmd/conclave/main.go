@@ -39,6 +39,7 @@ func main() {
 	ctx, interrupt := context.WithCancel(context.Background())
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
+	p.interrupts = signals
 	go func() {
 		for s := range signals {
 			if s != syscall.SIGINT || !p.editing.Load() {
@@ -67,4 +68,6 @@ type program struct {
 	// editing, unless nil, is set while an editor has the terminal. An interrupt that is
 	// typed there reaches this program too, and isn't meant for it.
 	editing *atomic.Bool
+	// interrupts gets SIGINT and SIGTERM. A command that handles them itself unsubscribes it.
+	interrupts chan<- os.Signal
 }

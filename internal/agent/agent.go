@@ -1,0 +1,176 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"sync"
+	"sync/atomic"
+	"text/template"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// ErrUnavailable means that neither the store nor a copy gave a document at the start.
+var ErrUnavailable = errors.New("the store is unavailable and there is no usable copy")
+
+// Agent follows one source. Run it once.
+type Agent struct {
+	options  Options
+	log      *slog.Logger
+	template *template.Template
+	check    []string
+	action   action
+	// target is nil if the document becomes the program's variables.
+	target *target
+	copies copies
+	status status
+
+	processes processes
+	program   atomic.Pointer[process]
+
+	// current is the accepted content, nil at first. The program started with startedWith.
+	current, startedWith *content
+	// keys counts the keys in each layer of the last good document.
+	keys []int
+	// pending is the store's newest document, until it is applied and saved.
+	pending               *client.Copy
+	nextApply, nextNotify schedule
+}
+
+// New validates the options and reads the template. It changes no file.
+func New(o Options, log *slog.Logger) (*Agent, error) {
+	err := o.complete()
+	if err != nil {
+		return nil, err
+	}
+	a := &Agent{options: o, log: log, copies: newCopies(o, log), status: status{log: log, Problems: map[string]string{}}}
+	if a.action, err = parseAction(o); err != nil {
+		return nil, fmt.Errorf("--on-change %q: %w", o.OnChange, err)
+	}
+	if o.Check != "" {
+		if a.check, err = parseCommand(o.Check); err != nil {
+			return nil, fmt.Errorf("--check: %w", err)
+		}
+	}
+	if o.Template != "" {
+		if a.template, err = readTemplate(o.Template); err != nil {
+			return nil, fmt.Errorf("--template: %w", err)
+		}
+	}
+	if o.To != "" {
+		a.target, err = newTarget(o.To, o.Mode)
+	}
+	return a, err
+}
+
+// Run follows the store until ctx ends, a stop signal arrives or the program exits.
+// It returns the program's exit code, or 0 without a program. Subscribe signals to Signals.
+func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Signal) (int, error) {
+	if err := a.copies.open(); err != nil {
+		return 0, fmt.Errorf("--copy: %w", err)
+	}
+	if a.target != nil {
+		a.target.removeStaged()
+	}
+	closeStatus, err := a.status.serve(a.options.Status)
+	if err != nil {
+		return 0, fmt.Errorf("--status: %w", err)
+	}
+	defer closeStatus()
+	defer a.processes.reapOrphans()()
+
+	var tasks sync.WaitGroup
+	defer tasks.Wait()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	readings, done := make(chan reading), make(chan struct{})
+	defer close(done)
+	tasks.Go(func() { follow(ctx, c, a.options, readings) })
+	tasks.Go(func() { a.forward(signals, cancel, done) })
+
+	if err := a.awaitFirst(ctx, readings); err != nil || ctx.Err() != nil {
+		return 0, err
+	}
+	if err := a.startProgram(); err != nil {
+		return 0, err
+	}
+	a.status.update(func() { a.status.Ready = true })
+	return a.loop(ctx, readings), nil
+}
+
+func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
+	for ctx.Err() == nil {
+		var exited <-chan struct{}
+		program := a.program.Load()
+		if program != nil {
+			exited = program.exited
+		}
+		select {
+		case <-ctx.Done():
+		case <-exited:
+			a.log.Info("the program exited", "code", program.code)
+			return a.stopProgram(ctx)
+		case r := <-readings:
+			_ = a.receive(ctx, r) // The status has the error.
+		case <-a.nextApply.due:
+			_ = a.applyPending(ctx)
+		case <-a.nextNotify.due:
+			err := a.notify(ctx)
+			a.status.report("on-change", err)
+			a.nextNotify.retryIf(err != nil)
+			if err != nil && a.action.restart {
+				return 1
+			}
+		}
+	}
+	return a.stopProgram(ctx)
+}
+
+// receive handles one result of reading the store.
+func (a *Agent) receive(ctx context.Context, r reading) error {
+	if isDenial(r.err) {
+		a.pending, a.nextApply = nil, schedule{}
+		a.status.report("copy", a.copies.deny(r.err))
+	}
+	a.status.report("store", r.err)
+	if r.err != nil {
+		return r.err
+	}
+	a.copies.allow()
+	a.pending, a.nextApply = r.document, schedule{}
+	return a.applyPending(ctx)
+}
+
+// applyPending retries after any failure: a full disk or a check can recover without a new revision.
+func (a *Agent) applyPending(ctx context.Context) error {
+	var saveErr error
+	err := a.apply(ctx, a.pending, "store", func() {
+		saveErr = a.copies.save(a.pending)
+		a.status.report("copy", saveErr)
+	})
+	a.status.report("document", err)
+	a.nextApply.retryIf(err != nil || saveErr != nil)
+	if a.nextApply.due == nil {
+		a.pending = nil
+	}
+	return err
+}
+
+// A schedule says when a step runs next. The zero value means never.
+type schedule struct {
+	due   <-chan time.Time
+	pause time.Duration
+}
+
+func (s *schedule) retryIf(failed bool) {
+	if !failed {
+		*s = schedule{}
+		return
+	}
+	s.pause = min(max(2*s.pause, time.Second), time.Minute)
+	s.due = time.After(s.pause)
+}

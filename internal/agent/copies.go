@@ -1,0 +1,110 @@
+package agent
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// deniedSuffix names the marker that makes a denial outlive the process.
+const deniedSuffix = ".denied"
+
+// copies are the agent's own copy and the fallback. Either path may be empty.
+type copies struct {
+	log           *slog.Logger
+	source        client.CopySource
+	own, fallback string
+	// denial forbids a start from either, until the store allows a read again.
+	denial error
+}
+
+type loadedCopy struct {
+	*client.Copy
+	origin, path string
+}
+
+func newCopies(o Options, log *slog.Logger) copies {
+	c := copies{log: log, source: o.Render.Source(o.Namespace), fallback: o.Fallback}
+	if o.Copy != "" { // Several agents can share the directory.
+		user := o.To
+		if user == "" {
+			user = filepath.Base(o.Program[0])
+		}
+		sum := sha256.Sum256([]byte(c.source.String() + user))
+		c.own = filepath.Join(o.Copy, fmt.Sprintf("%x.copy", sum[:8]))
+	}
+	return c
+}
+
+func (c *copies) open() error {
+	if c.own == "" {
+		return nil
+	}
+	if _, err := os.Stat(c.own + deniedSuffix); err == nil {
+		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
+			client.CodeForbidden, c.own+deniedSuffix)
+	}
+	return os.MkdirAll(filepath.Dir(c.own), 0o700)
+}
+
+// load returns the usable copies, newest first, and an error for each of the others.
+func (c *copies) load() (usable []loadedCopy, problems []error) {
+	for _, one := range []loadedCopy{{nil, "copy", c.own}, {nil, "fallback", c.fallback}} {
+		if one.path == "" {
+			continue
+		}
+		var err error
+		if one.Copy, err = client.ReadCopy(one.path); err == nil {
+			err = one.CheckSource(c.source)
+		}
+		if err != nil {
+			problems = append(problems, fmt.Errorf("%s: %w", one.path, err))
+			continue
+		}
+		usable = append(usable, one)
+	}
+	slices.SortStableFunc(usable, func(a, b loadedCopy) int {
+		if a.ClusterID != "" && a.ClusterID == b.ClusterID {
+			return cmp.Compare(b.Revision, a.Revision)
+		}
+		return b.Time.Compare(a.Time)
+	})
+	return usable, problems
+}
+
+func (c *copies) save(document *client.Copy) error {
+	if c.own == "" {
+		return nil
+	}
+	defer syncDirectoryOf(c.own)
+	return document.WriteFile(c.own)
+}
+
+// deny records a 401 or 403. Only a withdrawn right is recorded on disk: a token that
+// expired during an outage must not block the next start.
+func (c *copies) deny(denial error) error {
+	c.denial = denial
+	failure, ok := errors.AsType[*client.Error](denial)
+	if c.own == "" || !ok || failure.Code != client.CodeForbidden && failure.Cause != "revoked" {
+		return nil
+	}
+	defer syncDirectoryOf(c.own)
+	return createMarker(c.own + deniedSuffix)
+}
+
+func (c *copies) allow() {
+	if c.denial != nil && c.own != "" {
+		if err := os.Remove(c.own + deniedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			c.log.Warn("the copy stays blocked", "error", err)
+		}
+	}
+	c.denial = nil
+}

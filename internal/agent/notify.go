@@ -1,0 +1,113 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"math/rand/v2"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// settleTime lets a new program install its handlers. An earlier SIGHUP would kill it.
+const settleTime = time.Second
+
+// action is --on-change. At most one field is set.
+type action struct {
+	restart bool
+	signal  os.Signal
+	command []string
+}
+
+func parseAction(o Options) (a action, err error) {
+	kind, argument, hasArgument := strings.Cut(strings.TrimSpace(o.OnChange), ":")
+	switch kind = strings.ToLower(kind); {
+	case o.PIDFile != "" && kind != "signal":
+		err = errors.New("--pid-file needs signal:NAME")
+	case !hasArgument && (kind == "" || kind == "nothing"):
+		if o.Spread > 0 {
+			err = errors.New("--spread needs an action to delay")
+		}
+	case !hasArgument && kind == "restart":
+		if a.restart = true; len(o.Program) == 0 {
+			err = errors.New("name the program after --")
+		}
+	case kind != "signal" && kind != "run":
+		err = errors.New("expected nothing, restart, signal:NAME or run:COMMAND")
+	case o.To == "":
+		err = errors.New("a running program's variables can't change; use restart, or --to FILE")
+	case kind == "run":
+		a.command, err = parseCommand(argument)
+	case (len(o.Program) == 0) == (o.PIDFile == ""):
+		err = errors.New("pass either a program after --, or --pid-file")
+	default:
+		if a.signal = signalsByName[strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(argument)), "SIG")]; a.signal == nil {
+			err = fmt.Errorf("this system has the signals %v; use one of them, or run:COMMAND", slices.Sorted(maps.Keys(signalsByName)))
+		}
+	}
+	return a, err
+}
+
+// notifiesOthers reports whether the action is for a program that outlives the agent.
+func (a *Agent) notifiesOthers() bool {
+	return len(a.options.Program) == 0 && (a.action.signal != nil || a.action.command != nil)
+}
+
+// scheduleNotify never postpones a notification, so frequent changes can't starve it.
+func (a *Agent) scheduleNotify() {
+	program := a.program.Load()
+	if program == nil && !a.notifiesOthers() || a.nextNotify.due != nil && a.nextNotify.pause == 0 {
+		return
+	}
+	delay := rand.N(max(a.options.Spread, 1))
+	if program != nil {
+		delay = max(delay, settleTime-time.Since(program.started))
+	}
+	a.nextNotify = schedule{due: time.After(delay)}
+}
+
+func (a *Agent) notify(ctx context.Context) (err error) {
+	switch {
+	case a.action.restart:
+		return a.restartProgram(ctx)
+	case a.action.command != nil:
+		err = a.runCommand(ctx, withFile(a.action.command, a.target.path), nil)
+	case a.options.PIDFile != "":
+		err = a.signalPIDFile()
+	case a.action.signal != nil:
+		err = a.program.Load().Signal(a.action.signal)
+	}
+	if err == nil && a.notifiesOthers() {
+		_ = os.Remove(a.target.marker()) // If it stays, the program is notified once more.
+	}
+	return err
+}
+
+func (a *Agent) signalPIDFile() error {
+	text, err := os.ReadFile(a.options.PIDFile)
+	if errors.Is(err, fs.ErrNotExist) { // The program will read the file when it starts.
+		a.log.Warn("no signal sent: the PID file doesn't exist", "file", a.options.PIDFile)
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	line, _, _ := strings.Cut(string(text), "\n")
+	pid, err := strconv.ParseInt(strings.TrimSpace(line), 10, 32)
+	if err != nil || pid <= 1 {
+		return fmt.Errorf("--pid-file %s: expected a process ID above 1; in a pod, set shareProcessNamespace", a.options.PIDFile)
+	}
+	p, err := os.FindProcess(int(pid))
+	if err == nil {
+		err = errors.Join(p.Signal(a.action.signal), p.Release())
+	}
+	if err != nil {
+		return fmt.Errorf("--pid-file %s: process %d: %w", a.options.PIDFile, pid, err)
+	}
+	return nil
+}

@@ -1,0 +1,56 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// awaitFirst applies the first document: the store's, or a copy after Options.Wait.
+// It returns nil if ctx ends first.
+func (a *Agent) awaitFirst(ctx context.Context, readings <-chan reading) error {
+	if saved, _ := a.copies.load(); len(saved) > 0 {
+		a.keys = saved[0].Keys
+	}
+	deadline := time.After(a.options.Wait)
+	failure := fmt.Errorf("%w: no answer within %v; check --endpoint, or raise --wait", ErrUnavailable, a.options.Wait)
+	for a.current == nil {
+		select {
+		case <-ctx.Done():
+			return nil
+		case r := <-readings:
+			if failure = a.receive(ctx, r); isOutage(r.err) {
+				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
+			}
+		case <-a.nextApply.due:
+			failure = a.applyPending(ctx)
+		case <-deadline:
+			if a.copies.denial != nil {
+				return a.copies.denial
+			}
+			if !a.applyCopy(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
+				return failure
+			}
+		}
+	}
+	return nil
+}
+
+// applyCopy applies the newest copy that passes the checks, and reports whether one did.
+func (a *Agent) applyCopy(ctx context.Context) bool {
+	saved, problems := a.copies.load()
+	for _, err := range problems {
+		a.log.Warn("ignoring a copy", "error", err)
+	}
+	for _, one := range saved {
+		a.keys = one.Keys
+		err := a.apply(ctx, one.Copy, one.origin, func() { a.status.report("copy", a.copies.save(one.Copy)) })
+		if err == nil {
+			a.log.Warn("starting from a copy", "file", one.path, "age", time.Since(one.Time).Round(time.Second))
+			return true
+		}
+		a.log.Warn("ignoring a copy", "error", fmt.Errorf("%s: %w", one.path, err))
+	}
+	return false
+}

@@ -1,0 +1,77 @@
+package agent
+
+import (
+	"encoding/json"
+	"log/slog"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+)
+
+const (
+	statusTimeout     = 5 * time.Second
+	statusHeaderBytes = 8 << 10
+)
+
+// status is the body of GET /status.
+type status struct {
+	log *slog.Logger
+	mu  sync.Mutex
+	// Ready stays true after the start: an outage of the store must not take pods out of service.
+	Ready    bool      `json:"ready"`
+	From     string    `json:"from,omitempty"`
+	Revision uint64    `json:"revision,omitempty"`
+	ReadAt   time.Time `json:"readAt,omitzero"`
+	// Problems has the current error of each part: store, document, copy and on-change.
+	Problems map[string]string `json:"problems,omitempty"`
+}
+
+func (s *status) update(change func()) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change()
+}
+
+// report sets or clears the problem of a part, and logs it if it is new.
+func (s *status) report(part string, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch old := s.Problems[part]; {
+	case err == nil && old != "":
+		delete(s.Problems, part)
+		s.log.Info("recovered", "part", part)
+	case err != nil && err.Error() != old:
+		s.Problems[part] = err.Error()
+		s.log.Warn("failed", "part", part, "error", err)
+	}
+}
+
+// serve listens at address, unless it is empty.
+func (s *status) serve(address string) (stop func(), err error) {
+	if address == "" {
+		return func() {}, nil
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("GET /readyz", s.answer)
+	routes.HandleFunc("GET /status", s.answer)
+	server := &http.Server{Handler: routes, ReadTimeout: statusTimeout, WriteTimeout: statusTimeout, MaxHeaderBytes: statusHeaderBytes}
+	go func() { _ = server.Serve(listener) }()
+	return func() { _ = server.Close() }, nil
+}
+
+func (s *status) answer(w http.ResponseWriter, r *http.Request) {
+	s.mu.Lock()
+	body, _ := json.Marshal(s) // Its fields always encode.
+	ready := s.Ready
+	s.mu.Unlock()
+	w.Header().Set("Content-Type", "application/json")
+	if !ready && r.URL.Path == "/readyz" {
+		w.WriteHeader(http.StatusServiceUnavailable)
+	}
+	_, _ = w.Write(append(body, '\n'))
+}

@@ -1,0 +1,60 @@
+//go:build unix
+
+package agent
+
+import (
+	"io/fs"
+	"os"
+	"os/signal"
+	"syscall"
+)
+
+var signalsByName = map[string]os.Signal{
+	"HUP": syscall.SIGHUP, "INT": syscall.SIGINT, "QUIT": syscall.SIGQUIT, "TERM": syscall.SIGTERM,
+	"USR1": syscall.SIGUSR1, "USR2": syscall.SIGUSR2, "WINCH": syscall.SIGWINCH,
+}
+
+// killGroup ignores errors: the group may be empty, and the process may have left it.
+func (p *process) killGroup() {
+	_ = syscall.Kill(-p.Pid, syscall.SIGKILL)
+	_ = p.Kill()
+}
+
+// reapOrphans collects every exited child until stop is called, if the agent is process 1.
+func (s *processes) reapOrphans() (stop func()) {
+	if os.Getpid() != 1 {
+		return func() {}
+	}
+	s.byPID = map[int]*process{}
+	exits := make(chan os.Signal, 1)
+	signal.Notify(exits, syscall.SIGCHLD)
+	go func() {
+		for open := true; open; _, open = <-exits {
+			s.reap()
+		}
+	}()
+	return func() { signal.Stop(exits); close(exits) }
+}
+
+func (s *processes) reap() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for {
+		var status syscall.WaitStatus
+		pid, err := syscall.Wait4(-1, &status, syscall.WNOHANG, nil)
+		if err != nil || pid == 0 {
+			return
+		}
+		if p := s.byPID[pid]; p != nil {
+			delete(s.byPID, pid)
+			p.finish(status)
+		}
+	}
+}
+
+// copyOwner keeps as much of the old owner and group as this user may.
+func copyOwner(file *os.File, old fs.FileInfo) {
+	if stat, ok := old.Sys().(*syscall.Stat_t); ok && file.Chown(int(stat.Uid), int(stat.Gid)) != nil {
+		_ = file.Chown(-1, int(stat.Gid))
+	}
+}

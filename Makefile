@@ -20,6 +20,7 @@ PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs wr
 # The programs that read rendered files back in tests. An installed one is left alone.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
+PACKAGES += $(shell PATH=$$PATH:/usr/sbin command -v nginx >/dev/null || echo nginx)
 # The console's tools and browser.
 PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium
 
@@ -190,11 +191,12 @@ e2e: build bin/writer $(KUBE) ## clusters of processes, then on a real Kubernete
 
 # What evidence does, so many times each.
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
+EVIDENCE += -full-access -backup-rounds 20
 .PHONY: evidence
 evidence: evidence-race build bin/writer $(KUBE) ## the faults of the clusters of processes, many times, and all on Kubernetes (root, about an hour)
 	@mkdir -p bin
 	RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh
-	go test -timeout 3h -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|Stalled|Clock|Membership' ./test/e2e $(EVIDENCE) > bin/evidence.log; \
+	go test -timeout 3h -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|Stalled|Clock|Membership|TestAccess' ./test/e2e $(EVIDENCE) > bin/evidence.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence.log; exit $$status
 
 .PHONY: evidence-operator

@@ -75,7 +75,7 @@ func (s *devSettings) run(c *cobra.Command) error {
 	g, ctx := errgroup.WithContext(c.Context())
 	for i, name := range devNames {
 		o := s.options(i)
-		o.AdminTokenFile, o.Logger = token, logger.With("node", name)
+		o.AdminTokenFile, o.Logger, o.Audit = token, logger.With("node", name), c.OutOrStdout()
 		g.Go(func() error {
 			return named(name, node.Run(ctx, o, nil))
 		})

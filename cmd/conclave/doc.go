@@ -21,6 +21,7 @@
 //	5  it isn't known whether a change was made
 //	6  data on a disk is damaged, or members hold different states
 //	7  a client port or Kubernetes denied access, or can-i answered no
+//	75 the agent has neither the store nor a copy; once started, it exits with its program's status
 //
 // With --output json or yaml, what is shown to people comes in the form that
 // programs read. What each command does stands in its help, conclave help COMMAND.

@@ -65,6 +65,9 @@ func (p program) run(ctx context.Context, args []string) int {
 	if err == nil {
 		return exitOK
 	}
+	if status, ok := errors.AsType[exitError](err); ok {
+		return int(status)
+	}
 	if errors.Is(err, errAnswerNo) {
 		return exitDenied
 	}
@@ -120,6 +123,7 @@ Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
 		s.watchCommand(), s.historyCommand(), s.diffCommand(), s.rollbackCommand(), s.renderCommand(), s.exportCommand(), s.importCommand(),
 		s.schemaCommand(), s.settingsCommand(), s.usageCommand(), s.statusCommand(), s.membersCommand(), s.versionCommand())
 	root.AddCommand(s.backupCommand(), s.releaseCommand())
+	root.AddCommand(s.agentCommand())
 	tidyFlags(root)
 	root.SetFlagErrorFunc(explainFlag)
 	return root

@@ -7,12 +7,11 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/conclave-dev/conclave/internal/httpserver"
 )
 
-const (
-	statusTimeout     = 5 * time.Second
-	statusHeaderBytes = 8 << 10
-)
+const statusConnectionsMax = 32
 
 // status is the body of GET /status.
 type status struct {
@@ -59,7 +58,8 @@ func (s *status) serve(address string) (stop func(), err error) {
 	routes := http.NewServeMux()
 	routes.HandleFunc("GET /readyz", s.answer)
 	routes.HandleFunc("GET /status", s.answer)
-	server := &http.Server{Handler: routes, ReadTimeout: statusTimeout, WriteTimeout: statusTimeout, MaxHeaderBytes: statusHeaderBytes}
+	server := httpserver.New(routes, s.log)
+	listener = httpserver.NewConnections(statusConnectionsMax).Listen(server, listener)
 	go func() { _ = server.Serve(listener) }()
 	return func() { _ = server.Close() }, nil
 }

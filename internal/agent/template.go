@@ -40,7 +40,7 @@ func readTemplate(name string) (*template.Template, error) {
 	if len(text) > templateBytesMax {
 		return nil, fmt.Errorf("%s exceeds the limit of %d bytes", name, templateBytesMax)
 	}
-	if text, err = textfile.Decode(name, text); err != nil {
+	if text, err = textfile.UTF8(name, text); err != nil {
 		return nil, err
 	}
 	functions := template.FuncMap{"index": index, "has": has, "json": toJSON}

@@ -25,8 +25,9 @@ type Handler struct {
 	replies *semaphore.Weighted
 	// documents are the turns of those who read values as documents, of which
 	// each may take a hundred megabytes; renders takes them too.
-	documents *semaphore.Weighted
-	renders   *renders
+	documents   *semaphore.Weighted
+	renders     *renders
+	compressors compressors
 	// encodings are those that watches share.
 	encodings *encodings
 	// browsers refuses what a page of another origin makes a browser send.
@@ -54,11 +55,12 @@ func New(o Options) (*Handler, error) {
 	}
 	o = o.withDefaults()
 	documents := semaphore.NewWeighted(int64(o.MaxDocuments))
+	pool := newCompressors()
 	ending, end := context.WithCancel(context.Background())
 	return &Handler{
 		ending: ending, end: end, catchUps: catchUps{turn: make(chan struct{}, 1)},
 		decisions: decisionCounts{causes: map[string]uint64{}},
-		documents: documents, renders: newRenders(o.Store, documents, o.MaxRenderedBytes),
+		documents: documents, compressors: pool, renders: newRenders(o.Store, documents, pool, o.MaxRenderedBytes),
 		Options: o, hosts: newHosts(o.Hosts), requests: newRequestIDs(),
 		bodies: semaphore.NewWeighted(o.MaxBodyBytes), replies: semaphore.NewWeighted(o.MaxReplyBytes),
 		encodings: newEncodings(o.MaxEventBytes), draining: make(chan struct{}),
@@ -76,12 +78,15 @@ type Load struct {
 	EncodedBytes, Encodings int64
 	// RenderedBytes is what rendered prefixes take.
 	RenderedBytes int64
+	// Renders and Compressions count the documents that were rendered and compressed.
+	Renders, Compressions int64
 }
 
 // Load returns what the handler has on its hands, at once.
 func (h *Handler) Load() Load {
 	l := Load{Requests: h.serving.Load(), Streams: h.streams.Load(), Waiting: h.Store.Watching(), RenderedBytes: h.renders.bytes()}
 	l.EncodedBytes, l.Encodings = h.encodings.load()
+	l.Renders, l.Compressions = h.renders.renderCount.Load(), h.renders.compressionCount.Load()
 	return l
 }
 

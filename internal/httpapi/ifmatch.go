@@ -30,8 +30,9 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 		return err
 	}
 	current := w.Header().Get("Etag")
-	w.Header().Del("Etag")
-	w.Header().Del("Vary")
+	for _, name := range []string{"Etag", "Vary", "Content-Encoding", "Conclave-Keys"} {
+		w.Header().Del(name)
+	}
 	return match.explain(&mismatchError{current})
 }
 
@@ -50,9 +51,11 @@ type matchedReply struct {
 	match *tagList
 }
 
-// matches uses the strong comparison (RFC 9110, section 13.1.1).
+// matches uses the strong comparison (RFC 9110, section 13.1.1), across encodings.
 func (m *matchedReply) matches() bool {
-	return m.match.any || slices.Contains(m.match.tags, entityTag{opaque: m.Header().Get("Etag")})
+	return m.match.any || slices.ContainsFunc(m.match.tags, func(t entityTag) bool {
+		return !t.weak && sameContent(t.opaque, m.Header().Get("Etag"))
+	})
 }
 
 // WriteHeader implements http.ResponseWriter.

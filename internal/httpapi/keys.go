@@ -10,7 +10,7 @@ import (
 )
 
 // listParameters are the query parameters of a listing.
-var listParameters = append([]string{"prefix", "delimiter", "limit", "cursor", "values", "revision", "search"}, readParameters...)
+var listParameters = append([]string{"prefix", "delimiter", "limit", "cursor", "values", "revision", "release", "search"}, readParameters...)
 
 // listKeys serves /v1/keys/{namespace}, a page at a time or as one stream.
 func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) error {
@@ -22,7 +22,7 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 	if err != nil {
 		return err
 	}
-	if fresh.At, err = readRevision(to.query); err != nil {
+	if _, err = readAsOf(to, &fresh); err != nil {
 		return err
 	}
 	if prefers(r.Header["Accept"], streamMediaType, "application/json") {
@@ -34,8 +34,9 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 	if err := to.permit.confirm(err); err != nil {
 		return err
 	}
-	w.Header()["Vary"] = varyAccept
-	writePage(newDocument(w, standing, jsonMediaType), to.namespace, &page, standing.Revision, list.Values)
+	reply := h.newListingReply(w, r)
+	writePage(newDocument(reply, standing, jsonMediaType), to.namespace, &page, standing.Revision, list.Values)
+	reply.end()
 	return nil
 }
 

@@ -1,10 +1,12 @@
 package httpapi
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // needs is what a row of the route table requires of its caller.
@@ -49,6 +51,24 @@ func (n needs) appendTo(list []access.Need, to target) ([]access.Need, error) {
 	for _, right := range n.rights {
 		list = append(list, access.Need{Right: right, Namespace: to.namespace, Name: name, Prefix: n.scope != pathKey})
 	}
+	return appendOverlays(list, to)
+}
+
+// appendOverlays adds read on each overlay of a render.
+func appendOverlays(list []access.Need, to target) ([]access.Need, error) {
+	overlays := to.query["overlay"]
+	if len(overlays) > document.MaxOverlays {
+		return nil, errMalformed.because("there are %d overlays; the limit is %d", len(overlays), document.MaxOverlays)
+	}
+	for i, overlay := range overlays {
+		if overlay == "" { // usually a script's unset variable
+			return nil, errMalformed.because("overlay %d is empty; name a prefix or omit it", i+1)
+		}
+		if err := config.CheckPrefix(overlay); err != nil {
+			return nil, fmt.Errorf("overlay %d: %w", i+1, err)
+		}
+		list = append(list, access.Need{Right: access.Read, Namespace: to.namespace, Name: overlay, Prefix: true})
+	}
 	return list, nil
 }
 
@@ -80,9 +100,9 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 		list = append(list, access.Need{Right: right, Namespace: txn.Namespace, Name: o.Key})
 	}
 	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
-	if len(list) == 0 || len(list) > config.MaxTxnOperations || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
+	if len(list) == 0 || len(list) > config.MaxLargeTxnOperations || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
 		// Unchecked names must not reach the audit log. Encode names the fault.
-		_, err = txn.Encode()
+		_, err = txn.EncodeAt(config.FeatureLevel)
 	}
 	if len(list) == 0 {
 		list = append(list, access.Need{Right: access.Write, Namespace: txn.Namespace, Prefix: true})

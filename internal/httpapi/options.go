@@ -61,7 +61,7 @@ type Options struct {
 	// one takes up to 130 MB of memory for up to a second. Default 2.
 	MaxDocuments int
 	// MaxRenderedBytes is what rendered prefixes that are kept or being sent may
-	// take together, with the values that they are of; default 64 MiB, and at
+	// take together, with their gzip copies and the compressors; default 64 MiB, and at
 	// least that.
 	MaxRenderedBytes int64
 	// MaxEventBytes is what the encoded revisions that watches share may take
@@ -76,7 +76,7 @@ type Options struct {
 	BookmarkInterval time.Duration
 }
 
-// minRenderedBytes is room for one document of the largest kind, with its values
+// minRenderedBytes is room for one document of the largest kind, with its gzip copy
 // and what its buffer has to spare.
 const minRenderedBytes = 64 << 20
 

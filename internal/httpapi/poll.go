@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 const (
@@ -90,8 +91,9 @@ type poll struct {
 	permit *permit
 	wait   wait
 	fresh  config.ReadOptions
-	// scope is where a change comes from.
-	scope config.Scope
+	// scope and overlays are where a change comes from.
+	scope    config.Scope
+	overlays []config.Scope
 	// look reads as freshly as it is told to. It tells whether the client doesn't
 	// have the answer yet, and how to give it.
 	look func(context.Context, config.ReadOptions) (changed bool, reply func(http.ResponseWriter) error, err error)
@@ -120,54 +122,73 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, p *poll) error {
 	if p.fresh.Level == config.Bounded {
 		again = p.fresh
 	}
-	for fresh := p.fresh; ; {
-		watch, err := h.Store.Watch(p.scope)
-		if err != nil {
+	for fresh := p.fresh; ; fresh = again {
+		switch reply, last, err := h.pollOnce(r.Context(), p, fresh); {
+		case err != nil:
 			return err
-		}
-		changed, reply, err := p.look(r.Context(), fresh)
-		if err != nil {
-			watch.Close()
-			return err
-		}
-		if changed {
-			watch.Close()
+		case reply != nil:
 			return reply(w)
-		}
-
-		h.leave()
-		fresh = again
-		last, err := p.sleep(r.Context(), watch)
-		h.serving.Add(1)
-		watch.Close()
-		if err != nil {
-			return err
-		}
-		if last {
+		case last:
 			return p.end(w, r)
 		}
 	}
 }
 
+// overlayChanges has a channel for each overlay, and nil for the rest.
+type overlayChanges [document.MaxOverlays]<-chan struct{}
+
+// pollOnce returns the reply if the answer has changed, and otherwise sleeps.
+func (h *Handler) pollOnce(ctx context.Context, p *poll, fresh config.ReadOptions) (reply func(http.ResponseWriter) error, last bool, err error) {
+	watch, err := h.Store.Watch(p.scope)
+	if err != nil {
+		return nil, false, err
+	}
+	defer watch.Close()
+	var overlays overlayChanges
+	for i, scope := range p.overlays {
+		changed, stop := watch.Also(scope)
+		overlays[i] = changed
+		defer stop()
+	}
+	if changed, reply, err := p.look(ctx, fresh); changed || err != nil {
+		return reply, false, err
+	}
+	h.leave()
+	defer h.serving.Add(1)
+	last, err = p.sleep(ctx, watch, &overlays)
+	return nil, last, err
+}
+
 // sleep waits for a change, for the end of the wait, or for the loss of the right.
-func (p *poll) sleep(ctx context.Context, watch *config.Watch) (last bool, err error) {
+func (p *poll) sleep(ctx context.Context, watch *config.Watch, overlays *overlayChanges) (last bool, err error) {
 	for {
 		if err := p.permit.renew(); err != nil {
 			return false, err
 		}
 		select {
 		case <-p.permit.trust:
+			continue
 		case <-p.permit.expiry():
-		case <-watch.Changed(): // also at a change of the rules
-			return false, nil
-		case <-p.over.C:
-			return true, nil
+			continue
 		case <-p.draining:
 			p.draining = nil
 			p.over.Reset(min(p.wait.longest, rand.N(drainSpread)))
+			continue
+		case <-p.over.C:
+			return true, nil
 		case <-ctx.Done():
 			return true, nil // nobody will read the answer
+		case <-watch.Changed(): // also at a change of the rules
+		case <-overlays[0]:
+		case <-overlays[1]:
+		case <-overlays[2]:
+		case <-overlays[3]:
+		case <-overlays[4]:
+		case <-overlays[5]:
+		case <-overlays[6]:
+		case <-overlays[7]:
 		}
+		return false, nil
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"strings"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
@@ -26,7 +28,7 @@ var renderTypes = map[config.RenderFormat][]string{
 const maxRenderEntries = 250_000
 
 // renderParameters are the query parameters of a rendered prefix.
-var renderParameters = append([]string{"prefix", "format", "names", "wait", "revision"}, readParameters...)
+var renderParameters = append([]string{"prefix", "overlay", "format", "names", "explain", "wait", "revision", "release"}, readParameters...)
 
 // renderRead is a read of a prefix as one document.
 type renderRead struct {
@@ -36,6 +38,7 @@ type renderRead struct {
 	// known are the entity tags that the client has, nil without any.
 	known *tagList
 	wait  wait
+	gzip  bool
 }
 
 // getRender serves GET and HEAD of /v1/render/{namespace}.
@@ -48,8 +51,11 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 		return h.lookUpRender(ctx, read, fresh)
 	}
 	if read.wait.longest > 0 {
-		scope := config.WatchPrefix(read.namespace, read.prefix)
-		return h.poll(w, r, &poll{permit: to.permit, wait: read.wait, fresh: read.fresh, scope: scope, look: look})
+		p := &poll{permit: to.permit, wait: read.wait, fresh: read.fresh, scope: config.WatchPrefix(to.namespace, to.query.Get("prefix")), look: look}
+		for _, overlay := range to.query["overlay"] {
+			p.overlays = append(p.overlays, config.WatchPrefix(to.namespace, overlay))
+		}
+		return h.poll(w, r, p)
 	}
 	_, reply, err := look(r.Context(), read.fresh)
 	if err != nil {
@@ -58,18 +64,22 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 	return reply(w)
 }
 
-// readRender understands a request for a rendered prefix.
+// readRender understands a request for a rendered prefix. The guard has checked the prefixes.
 func readRender(r *http.Request, to target) (*renderRead, error) {
 	query := to.query
-	read := &renderRead{permit: to.permit, renderName: renderName{namespace: to.namespace, prefix: query.Get("prefix"), format: document.JSON}}
+	read := &renderRead{permit: to.permit, gzip: acceptsGzip(r)}
+	read.renderName = renderName{namespace: to.namespace, layers: query.Get("prefix"), format: document.JSON}
+	for _, overlay := range query["overlay"] {
+		read.layers += layerSeparator + overlay
+	}
 	if query.Has("format") {
 		read.format = config.RenderFormat(query.Get("format"))
 	}
 	if renderTypes[read.format] == nil {
 		return nil, errUnsupported.because("format %.80q is not supported; use json, yaml, env, dotenv, env-file or properties", read.format)
 	}
-	if err := config.CheckPrefix(read.prefix); err != nil {
-		return nil, err
+	if read.explain = query.Has("explain"); read.explain && query.Get("explain") != "true" && query.Get("explain") != "1" {
+		return nil, errMalformed.because("query parameter explain is %.80q; use true or omit it", query.Get("explain"))
 	}
 	var err error
 	if read.keepCase, err = readNames(query, read.format); err != nil {
@@ -78,17 +88,11 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	if read.fresh, err = readOptions(query); err != nil {
 		return nil, err
 	}
-	if read.fresh.At, err = readRevision(query); err != nil {
-		return nil, err
-	}
 	if read.known, err = readTags(r.Header, "If-None-Match"); err != nil {
 		return nil, err
 	}
-	if read.fresh.At != 0 {
-		if query.Has("wait") {
-			return nil, errMalformed.because("use wait or revision, not both: a past revision never changes")
-		}
-		return read, nil
+	if fixed, err := readAsOf(to, &read.fresh); fixed || err != nil {
+		return read, err
 	}
 	read.wait, err = readWait(r, query, read.known != nil)
 	return read, err
@@ -112,65 +116,98 @@ func readNames(query url.Values, format document.Format) (keepCase bool, err err
 // take, and tells whether the client doesn't have the document yet. Whoever gets
 // a reply calls it if the document has changed.
 func (h *Handler) lookUpRender(ctx context.Context, read *renderRead, fresh config.ReadOptions) (changed bool, reply func(http.ResponseWriter) error, err error) {
-	ctx, cancel := context.WithTimeout(ctx, h.ReadTimeout)
-	defer cancel()
-	view, standing, err := read.permit.view(ctx, fresh)
-	if err != nil {
-		return false, nil, fmt.Errorf("render %s/%s: %w", read.namespace, read.prefix, err)
-	}
-	// The level that was asked for is the one that the answer has: see poll.
-	standing.Level = read.fresh.Level
-	one, err := h.renders.get(ctx, read.renderName, func() ([]config.Reference, error) {
-		return gather(view, read.namespace, read.prefix, standing.Revision)
-	})
-	if errors.Is(err, config.ErrTooLarge) {
-		err = errReplyTooLarge.because("%v", err)
-	}
+	one, standing, err := h.findRender(ctx, read, fresh)
 	if err != nil {
 		return false, nil, err
 	}
-	if read.known.includes(one.tag, true) {
+	// The level that was asked for is the one that the answer has: see poll.
+	standing.Level = read.fresh.Level
+	compress := read.gzip && len(one.plain.body) >= minGzipBytes
+	if tag := read.knownTag(one.plain.tag, compress); tag != nil {
+		keys := one.keysHeader // The document need not stay in memory for a wait.
 		h.renders.release(one)
-		tag := one.tag // the document need not stay in memory for a wait
 		return false, func(w http.ResponseWriter) error {
-			read.setHeader(w.Header(), standing, tag)
+			read.setHeader(w.Header(), standing, tag, keys)
 			w.WriteHeader(http.StatusNotModified)
 			return nil
 		}, nil
 	}
 	return true, func(w http.ResponseWriter) error {
 		defer h.renders.release(one)
-		read.setHeader(w.Header(), standing, one.tag)
-		w.Header()["Content-Type"] = renderTypes[read.format]
-		setLength(w.Header(), len(one.document))
-		_, _ = w.Write(one.document) // the client may be gone; there is nobody else to tell
+		encoded, header := &one.plain, w.Header()
+		if compress {
+			encoded = h.renders.compressed(one)
+		}
+		read.setHeader(header, standing, encoded.tag, one.keysHeader)
+		header["Content-Type"], header["Content-Length"] = renderTypes[read.format], encoded.length
+		if read.explain {
+			header["Content-Type"] = renderTypes[document.JSON]
+		}
+		if encoded.encoding != nil {
+			header["Content-Encoding"] = encoded.encoding
+		}
+		_, _ = w.Write(encoded.body) // the client may be gone; there is nobody else to tell
 		return nil
 	}, nil
 }
 
-func (q *renderRead) setHeader(header http.Header, standing config.Standing, tag string) {
-	setStanding(header, standing)
-	header["Etag"] = []string{tag}
-	if q.wait.applied != "" {
-		header.Set("Preference-Applied", q.wait.applied)
+// findRender returns the document, which the caller must release.
+func (h *Handler) findRender(ctx context.Context, read *renderRead, fresh config.ReadOptions) (*rendered, config.Standing, error) {
+	fresh.Timeout = h.ReadTimeout
+	for deadline := time.Now().Add(h.ReadTimeout); ; {
+		view, standing, err := read.permit.view(ctx, fresh)
+		if err != nil {
+			return nil, standing, fmt.Errorf("render %s/%s: %w", read.namespace, strings.ReplaceAll(read.layers, layerSeparator, " + "), err)
+		}
+		name := read.renderName
+		if name.at = fresh.At; view.Pinned() != nil {
+			name.release = view.Pinned().CreateRevision
+		}
+		one, err := h.renders.get(ctx, deadline, name, view, standing.Revision)
+		if errors.Is(err, errNotMade) {
+			continue
+		}
+		if err != nil {
+			return nil, standing, read.permit.confirm(err)
+		}
+		if one.revision > standing.Revision {
+			standing.Revision = one.revision
+			if err := read.permit.confirm(nil); err != nil { // Newer keys need the newer rules.
+				h.renders.release(one)
+				return nil, standing, err
+			}
+		}
+		return one, standing, nil
 	}
 }
 
-// gather returns the entries under a prefix as of a revision, unless they are
-// certainly more than one document holds.
-func gather(view *config.View, namespace, prefix string, revision uint64) ([]config.Reference, error) {
-	under, err := view.References(namespace, prefix, revision)
-	if err != nil {
-		return nil, err
+// knownTag returns the ETag of a 304, or nil if the client has the document in no
+// encoding. A cache serves its copy with that tag, so the client must accept it.
+func (q *renderRead) knownTag(plain []string, compress bool) (tag []string) {
+	if q.known == nil {
+		return nil
 	}
-	var entries []config.Reference
-	bytes := 0
-	for entry := range under {
-		entries = append(entries, entry)
-		if bytes += len(entry.Entry().Value); bytes > config.MaxRenderBytes || len(entries) > maxRenderEntries {
-			return nil, errReplyTooLarge.because("the prefix holds more than %d bytes or %d keys",
-				config.MaxRenderBytes, maxRenderEntries)
+	if q.known.any && compress {
+		return []string{gzipTag(plain[0])}
+	}
+	if q.known.any {
+		return plain
+	}
+	for _, known := range q.known.tags {
+		if !sameContent(known.opaque, plain[0]) {
+			continue
+		}
+		if tag = plain; compress && known.opaque != plain[0] {
+			return []string{known.opaque}
 		}
 	}
-	return entries, nil
+	return tag
+}
+
+func (q *renderRead) setHeader(header http.Header, standing config.Standing, tag, keys []string) {
+	setStanding(header, standing)
+	header["Etag"], header["Conclave-Keys"], header["Vary"] = tag, keys, varyEncoding
+	if q.wait.applied != "" {
+		header.Set("Preference-Applied", q.wait.applied)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"time"
 
@@ -62,7 +63,8 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	}
 	defer h.streams.Add(-1)
 	setStanding(w.Header(), standing)
-	w.Header()["Vary"] = varyAccept
+	reply := h.newListingReply(w, r)
+	reply.begin(worthCompressing(entries, list.Values))
 	w.Header()["Content-Type"] = linesType
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
@@ -70,7 +72,7 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	}
 	h.leave()
 	defer h.serving.Add(1)
-	lines := newLineWriter(w)
+	lines := newLineWriter(reply)
 	count := 0
 	for entry := range entries {
 		count++
@@ -81,7 +83,23 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	if err := errors.Join(lines.write(streamEnd{End: true, Revision: standing.Revision, Entries: count}), lines.buffer.Flush()); err != nil {
 		lines.cut()
 	}
+	reply.end()
 	return nil
+}
+
+// worthCompressing estimates from the first entries whether a stream reaches minGzipBytes.
+func worthCompressing(entries iter.Seq[*config.Entry], withValues bool) bool {
+	const lineBytes = 100
+	size := 0
+	for entry := range entries {
+		if size += lineBytes + len(entry.Key); withValues {
+			size += len(entry.Value)
+		}
+		if size >= minGzipBytes {
+			return true
+		}
+	}
+	return false
 }
 
 // lineWriter writes a stream of lines and moves the deadline of the connection

@@ -52,22 +52,36 @@ func Render(entries []*Entry, prefix string, format RenderFormat) ([]byte, error
 
 // Render renders entries within the store's MemoryOptions.
 func (s *Store) Render(entries []*Entry, o document.RenderOptions) ([]byte, error) {
-	return s.workspace().Render(partsOf(entries), o)
+	return s.Workspace().Render(partsOf(entries), o)
 }
 
 // MergePatch applies a merge patch within the store's MemoryOptions.
 func (s *Store) MergePatch(value []byte, mediaType string, patch []byte) ([]byte, error) {
-	return s.workspace().MergePatch(value, mediaType, patch)
+	return s.Workspace().MergePatch(value, mediaType, patch)
 }
 
-func (s *Store) workspace() *document.Workspace {
+// Workspace returns a workspace within the store's MemoryOptions.
+func (s *Store) Workspace() *document.Workspace {
 	return &document.Workspace{Reserve: s.memory.Reserve}
 }
 
 func partsOf(entries []*Entry) []document.Part {
 	parts := make([]document.Part, len(entries))
 	for i, e := range entries {
-		parts[i] = document.Part{Key: e.Key, MediaType: e.MediaType, Value: e.Value}
+		parts[i] = partOf(e)
 	}
 	return parts
+}
+
+// LayerOf returns the entries under a prefix as a layer of a document.
+func LayerOf(prefix string, entries []Reference) document.Layer {
+	parts := make([]document.Part, len(entries))
+	for i, r := range entries {
+		parts[i] = partOf(r.Entry())
+	}
+	return document.Layer{Prefix: prefix, Parts: parts}
+}
+
+func partOf(e *Entry) document.Part {
+	return document.Part{Key: e.Key, MediaType: e.MediaType, Value: e.Value, Revision: e.ModRevision, Author: e.Author}
 }

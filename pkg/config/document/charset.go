@@ -57,7 +57,7 @@ func (w *Workspace) toUTF8(value []byte, mediaType string) ([]byte, error) {
 		return value, nil
 	}
 	// A byte becomes at most three, in a buffer that grows in steps.
-	err := w.run(12*int64(len(value)), func() error {
+	err := w.Run(12*int64(len(value)), func() error {
 		if text, ok := convert(from, encoded); ok {
 			value = text
 		}

@@ -35,7 +35,7 @@ func (w *Workspace) explain(fields iter.Seq[field]) (text []byte, err error) {
 			return nil, fmt.Errorf("%w: the explanation exceeds %d bytes", ErrTooLarge, MaxRenderBytes)
 		}
 	}
-	err = w.run(size.encodeBytes(JSON)+size.textBytes+size.events*itemBytes, func() error {
+	err = w.Run(size.encodeBytes(JSON)+size.textBytes+size.events*itemBytes, func() error {
 		list := slices.AppendSeq(make([]field, 0, size.events), fields)
 		text, err = encodeRendered(map[string]any{"fields": list}, JSON)
 		return err

@@ -22,7 +22,7 @@ func (w *Workspace) nameLayers(layers []Layer) ([][]namedPart, error) {
 	}
 	named, total := make([][]namedPart, len(layers)), 0
 	for i, layer := range layers {
-		if err := w.run(int64(len(layer.Parts))*itemBytes, func() (err error) {
+		if err := w.Run(int64(len(layer.Parts))*itemBytes, func() (err error) {
 			named[i], err = cutPrefix(layer.Parts, layer.Prefix, &total)
 			return err
 		}); err != nil {
@@ -86,7 +86,7 @@ func (w *Workspace) renderTree(layers [][]namedPart, o RenderOptions) ([]byte, e
 
 // patch is mergePatch within the workspace. It may copy each object of change.
 func (w *Workspace) patch(target, change any) (merged any, err error) {
-	err = w.run(copyBytes(change), func() error {
+	err = w.Run(copyBytes(change), func() error {
 		merged = mergePatch(target, change)
 		return nil
 	})

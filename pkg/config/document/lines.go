@@ -23,7 +23,7 @@ func (w *Workspace) renderLines(parts []namedPart, o RenderOptions) (document []
 			return nil, err
 		}
 	}
-	err = w.run(linesBytes(parts, o.Format), func() error {
+	err = w.Run(linesBytes(parts, o.Format), func() error {
 		if err := renameParts(parts, o); err != nil {
 			return err
 		}

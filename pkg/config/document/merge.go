@@ -97,7 +97,7 @@ func (m *keyMerge) decode(part Part) (value any, err error) {
 	if part.Value, err = m.workspace.toUTF8(part.Value, part.MediaType); err != nil {
 		return nil, err
 	}
-	err = m.workspace.run(decodeBytes(part.Value, of), func() error {
+	err = m.workspace.Run(decodeBytes(part.Value, of), func() error {
 		value, err = embed(part, of)
 		return err
 	})
@@ -130,7 +130,7 @@ func (m *keyMerge) set(layer int, part *namedPart, change any) error {
 			return err
 		}
 	}
-	return m.workspace.run(objectBytes, func() error {
+	return m.workspace.Run(objectBytes, func() error {
 		m.values[part.name] = next
 		delete(m.deleted, part.name)
 		return nil

@@ -59,7 +59,7 @@ func mergePatch(target, patch any) any {
 // MergePatch is the function MergePatch within the workspace.
 func (w *Workspace) MergePatch(value []byte, mediaType string, patch []byte) (merged []byte, err error) {
 	size := decodeBytes(value, syntaxJSON) + decodeBytes(patch, syntaxJSON)
-	err = w.run(size+size/2, func() error {
+	err = w.Run(size+size/2, func() error {
 		merged, err = MergePatch(value, mediaType, patch)
 		return err
 	})

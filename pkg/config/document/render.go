@@ -137,7 +137,7 @@ func (w *Workspace) encode(root any, format Format) (document []byte, err error)
 	if size.add(root); size.textBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
 	}
-	err = w.run(size.encodeBytes(format), func() error {
+	err = w.Run(size.encodeBytes(format), func() error {
 		document, err = encodeRendered(root, format)
 		return err
 	})
@@ -216,7 +216,7 @@ func (w *Workspace) nest(entries []namedPart, nodes *int) (map[string]any, error
 		var value any
 		of := syntaxOf(e.MediaType)
 		size := decodeBytes(e.Value, of) + int64(1+strings.Count(e.name, "/"))*(objectBytes+itemBytes)
-		if err := w.run(size, func() (err error) {
+		if err := w.Run(size, func() (err error) {
 			value, err = embed(e.Part, of)
 			return err
 		}); err != nil {

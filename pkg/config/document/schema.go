@@ -118,7 +118,7 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	_ = validated.Acquire(context.Background(), weight) // it waits for others as long as they take
 	defer validated.Release(weight)
 	var document any
-	if err := w.run(decodeBytes(value, syntaxOf(mediaType)), func() (err error) {
+	if err := w.Run(decodeBytes(value, syntaxOf(mediaType)), func() (err error) {
 		if document, err = decodeOne(value, mediaType); err != nil {
 			return &SchemaError{Violations: []Violation{{Message: err.Error()}}}
 		}
@@ -139,7 +139,7 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	// Most values take few steps, so the memory for many is reserved only when needed.
 	for _, limit := range []int{maxViolationSteps / 256, maxViolationSteps / 16, maxViolationSteps} {
 		enough := false
-		if err := w.run(int64(limit)*violationStepBytes, func() error {
+		if err := w.Run(int64(limit)*violationStepBytes, func() error {
 			enough = s.steps.enough(limit, func() { found = violations(s.root.Validate(document)) })
 			return nil
 		}); err != nil || enough {

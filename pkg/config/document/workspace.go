@@ -20,8 +20,8 @@ type Workspace struct {
 	unreserved int64
 }
 
-// run runs a step that allocates up to size bytes.
-func (w *Workspace) run(size int64, step func() error) error {
+// Run runs a step that allocates up to size bytes.
+func (w *Workspace) Run(size int64, step func() error) error {
 	if w.unreserved += size; w.Reserve == nil || w.unreserved < unreservedBytes {
 		return step()
 	}

@@ -31,6 +31,7 @@ func afterRelease(list []documented) []documented {
 func usesOfRelease(name string) []request {
 	return []request{
 		getOf("/v1/releases/pay/" + name), getOf("/v1/kv/pay/a?release=" + name), oneKey("?release=" + name),
+		getOf("/v1/keys/pay?release=" + name), getOf("/v1/render/pay?release=" + name),
 		getOf("/v1/diff/pay?from-release=" + name), getOf("/v1/diff/pay?from=0&to-release=" + name),
 		jsonPost("/v1/rollback/pay", `{"toRelease":"`+name+`"}`), jsonPost("/v1/rollback/pay?dry-run=1", `{"toRelease":"`+name+`"}`),
 	}

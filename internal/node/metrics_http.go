@@ -21,6 +21,8 @@ var (
 	encodedSample     = gauge("conclave_http_encoded_bytes", "What the encoded revisions take that watches share.")
 	encodingsSample   = counter("conclave_http_encodings_total", "Revisions encoded for watches to share.")
 	renderedSample    = gauge("conclave_http_rendered_bytes", "What rendered prefixes take that are kept or being sent.")
+	rendersSample     = counter("conclave_renders_total", "Documents rendered. Cache hits don't count.")
+	gzippedSample     = counter("conclave_render_compressions_total", "Rendered documents compressed. Cache hits don't count.")
 )
 
 // collectHTTP reads what the ports have on their hands.
@@ -37,6 +39,8 @@ func (n *node) collectHTTP(ch chan<- prometheus.Metric) {
 	encodedSample.emit(ch, float64(load.EncodedBytes))
 	encodingsSample.emit(ch, float64(load.Encodings))
 	renderedSample.emit(ch, float64(load.RenderedBytes))
+	rendersSample.emit(ch, float64(load.Renders))
+	gzippedSample.emit(ch, float64(load.Compressions))
 }
 
 // measured observes how long each request of a client takes.

@@ -41,7 +41,7 @@ func (r *request) setAccess() config.SetAccess {
 func (op *operation) encode() ([]byte, error) {
 	r, view := op.request, op.node.machine.View()
 	hasLevel := view.Settings.FeatureLevel >= config.AccessLevel
-	if r.Kind == kindAccess && !hasLevel {
+	if needsLevel(r.Kind) && !hasLevel {
 		r.Kind, op.record.Kind = kindSettings, kindSettings // This raises the level.
 	}
 	scope := namespace

@@ -224,9 +224,9 @@ func (op *operation) describe(o *history.Operation, r config.Result) {
 	switch r.Outcome {
 	case config.OutcomeApplied:
 		o.Outcome, o.Revision = history.Done, r.Revision
-	case config.OutcomeConflict:
+	case config.OutcomeConflict, config.OutcomeReleaseExists:
 		o.Outcome, o.Revision = history.Conflict, r.Current
-	case config.OutcomeNotFound:
+	case config.OutcomeNotFound, config.OutcomeNoRelease:
 		o.Outcome, o.Revision = history.Absent, 0
 	case config.OutcomeIdempotencyReused:
 		o.Outcome, o.Revision = misused, 0
@@ -273,7 +273,7 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 func (op *operation) learn() {
 	known, o := op.client.known, &op.record
 	switch {
-	case o.Outcome != history.Done && o.Outcome != history.Absent, o.Kind == kindAccess:
+	case o.Outcome != history.Done && o.Outcome != history.Absent, needsLevel(o.Kind):
 	case o.Kind == history.Delete:
 		known[o.Key] = sight{}
 	case o.Kind != history.Txn:

@@ -76,6 +76,7 @@ const (
 	Parkings
 	Adoptions
 	AccessRaces
+	PrunedReleasesRead
 	counters
 )
 
@@ -91,6 +92,7 @@ var counterNames = [counters]string{
 	"crashes", "restarts", "pauses", "isolations", "splits", "bridges", "one-way cuts", "slow links",
 	"disk stalls", "slow disks", "slow state machines", "tick bursts", "clock changes", "disks that forgot", "full disks", "members whole again",
 	"attempts to tamper", "states tampered with", "members parked", "adopted snapshots", "writes decided by replaced rules",
+	"reads of releases older than history",
 }
 
 // String is the counter's name.

@@ -25,6 +25,8 @@ type model struct {
 	configured uint64
 	// documents holds the revisions of the access documents.
 	documents map[string]uint64
+	// releases holds all that were ever made.
+	releases []*release
 	// author made the current request.
 	author string
 }
@@ -106,6 +108,10 @@ func (m *model) execute(r *request) config.Result {
 	switch {
 	case r.Kind == kindAccess:
 		return m.setAccess(r)
+	case r.Kind == kindMakeRelease:
+		return m.makeRelease(r)
+	case r.Kind == kindDeleteRelease:
+		return m.deleteRelease(r)
 	case r.Kind == kindSettings:
 		m.commit()
 		result.Changes, result.Current, m.configured = 0, m.configured, m.revision

@@ -89,6 +89,8 @@ type Options struct {
 	// AccessChanges is the chance of an operation to change an access document. Runs
 	// without any stay at feature level 1.
 	AccessChanges float64
+	// Releases is the chance to make or delete a release. It needs AccessChanges.
+	Releases float64
 	// ValueBytes bounds the values.
 	ValueBytes int
 	// Watchers watch, and look every WatchEvery on average.
@@ -113,6 +115,7 @@ func Draw(seed uint64) Options {
 	o.drawComparison()
 	if seed%4 == 0 {
 		o.AccessChanges = pick(r, 0.02, 0.15)
+		o.Releases = pick(r, 0, 0.03, 0.15)
 	}
 	return o
 }
@@ -235,7 +238,7 @@ func (o *Options) String() string {
 			text += fmt.Sprintf(" %v", faultKind(kind))
 		}
 	}
-	text += fmt.Sprintf("; states compared every %d; access changes %v", o.HashEvery, o.AccessChanges)
+	text += fmt.Sprintf("; states compared every %d; access changes %v; releases %v", o.HashEvery, o.AccessChanges, o.Releases)
 	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, patience %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
 		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.Patience, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
 }

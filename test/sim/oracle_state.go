@@ -105,6 +105,7 @@ func (o *oracle) published(n *node) {
 		o.w.fail("State Machine Safety: %v holds another state at index %d than was seen before", n, view.Index)
 	}
 	a.hash, a.hasHash = view.Hash, true
+	o.checkReleases(n, view)
 	n.deliver()
 	o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
 }

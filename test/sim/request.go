@@ -58,6 +58,8 @@ func (c *client) draw() *request {
 	switch {
 	case o.AccessChanges > 0 && w.chance(o.AccessChanges):
 		return c.drawAccess()
+	case o.Releases > 0 && w.chance(o.Releases):
+		return c.drawRelease()
 	case w.chance(o.Reads):
 		r.Kind = history.Get
 		return r
@@ -151,9 +153,14 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 		if o.AccessChanges > 0 {
 			command.FeatureLevel = config.AccessLevel
 		}
+		if o.Releases > 0 {
+			command.FeatureLevel = config.ReleaseLevel
+		}
 		_, err = s.PutSettings(ctx, command)
 	case kindAccess:
 		_, err = s.SetAccess(ctx, r.setAccess())
+	case kindMakeRelease, kindDeleteRelease:
+		_, err = r.writeRelease(ctx, s)
 	case history.Txn:
 		command := config.Txn{Namespace: namespace, Idempotency: r.idempotency, Then: operations(r.Txn.Then), Else: operations(r.Txn.Else)}
 		for _, c := range r.Txn.If {
@@ -194,7 +201,7 @@ func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	applied := first
 	for _, op := range r.attempts {
 		told := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
-		if told && op.record.Outcome == misused || r.Kind == kindSettings || r.Kind == kindAccess {
+		if told && op.record.Outcome == misused || r.Kind == kindSettings || needsLevel(r.Kind) {
 			return o, false
 		}
 		if told && (!ok || op.record.End < o.End) {

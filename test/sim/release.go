@@ -1,0 +1,115 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/e2e/history"
+)
+
+// These make and delete the release named in Key. Value is its prefix. No history knows them.
+const (
+	kindMakeRelease   history.Kind = "make release"
+	kindDeleteRelease history.Kind = "delete release"
+)
+
+// release is a release in the model. It exists from revision made until deleted, if that isn't 0.
+type release struct {
+	name, prefix, author string
+	made, deleted        uint64
+	content              map[string]change
+}
+
+// needsLevel reports whether a kind of request is unknown at feature level 1.
+func needsLevel(kind history.Kind) bool {
+	return kind == kindAccess || kind == kindMakeRelease || kind == kindDeleteRelease
+}
+
+func (c *client) drawRelease() *request {
+	random := c.w.random
+	return &request{Operation: history.Operation{
+		Worker: c.number, Kind: pick(random, kindMakeRelease, kindMakeRelease, kindDeleteRelease),
+		Key: fmt.Sprint("r", random.IntN(4)), Value: pick(random, "", c.key()),
+	}}
+}
+
+func (r *request) writeRelease(ctx context.Context, s *config.Store) (config.Result, error) {
+	if r.Kind == kindMakeRelease {
+		return s.MakeRelease(ctx, config.MakeRelease{Namespace: namespace, Name: r.Key, Prefix: r.Value})
+	}
+	return s.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: r.Key, Within: r.Value})
+}
+
+func (m *model) releasesAt(revision uint64) map[string]*release {
+	found := map[string]*release{}
+	for _, r := range m.releases {
+		if r.made <= revision && (r.deleted == 0 || r.deleted > revision) {
+			found[r.name] = r
+		}
+	}
+	return found
+}
+
+func (m *model) makeRelease(r *request) config.Result {
+	if m.releasesAt(m.revision)[r.Key] != nil {
+		return config.Result{Outcome: config.OutcomeReleaseExists, Revision: m.revision}
+	}
+	content := map[string]change{}
+	for key := range m.keys {
+		if now := m.found(key); now.version > 0 && strings.HasPrefix(key, r.Value) {
+			content[key] = now
+		}
+	}
+	if len(content) == 0 {
+		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}
+	}
+	m.commit()
+	m.releases = append(m.releases, &release{name: r.Key, prefix: r.Value, author: m.author, made: m.revision, content: content})
+	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
+}
+
+func (m *model) deleteRelease(r *request) config.Result {
+	old := m.releasesAt(m.revision)[r.Key]
+	if old == nil || !strings.HasPrefix(old.prefix, r.Value) {
+		return config.Result{Outcome: config.OutcomeNoRelease, Revision: m.revision}
+	}
+	m.commit()
+	old.deleted = m.revision
+	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision}
+}
+
+// checkReleases compares every release of a published view with the model.
+func (o *oracle) checkReleases(n *node, view *config.View) {
+	want, got := o.model.releasesAt(view.Revision), view.Releases(namespace)
+	if len(got) != len(want) {
+		o.w.fail("%v has %d releases at revision %d, and the model %d", n, len(got), view.Revision, len(want))
+	}
+	for _, r := range got {
+		content, err := readRelease(view, r)
+		if w := want[r.Name]; err != nil || w == nil || w.author != r.Author || !maps.Equal(content, w.content) {
+			o.w.fail("%v reads release %+v as %v, %v; the model has %+v", n, r, content, err, w)
+		}
+		if r.Revision < view.Oldest() {
+			o.w.count(PrunedReleasesRead)
+		}
+	}
+}
+
+func readRelease(view *config.View, r *config.Release) (map[string]change, error) {
+	pinned, err := view.AtRelease(namespace, r.Name)
+	if err != nil {
+		return nil, err
+	}
+	entries, err := pinned.Scan(namespace, r.Prefix, r.Revision)
+	if err != nil {
+		return nil, err
+	}
+	content := map[string]change{}
+	for e := range entries {
+		content[e.Key] = change{e.Key, string(e.Value), e.Author, e.ModRevision, e.CreateRevision, e.Version}
+	}
+	return content, nil
+}

@@ -52,6 +52,7 @@
 //	write                        the write path: decide, admit, validate, propose, retry
 //	authority, permit            deciding a write; the decision in the log
 //	access*, authors             access documents; the table of authors
+//	release*                     named copies of a prefix, which outlive history
 //	admission, dryrun            memory checks before a write; writes without effect
 //	validate, schemacache        checking values against attached schemas
 //	documents                    the link to package document

@@ -139,6 +139,7 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 	command, g, err := t.command(FeatureLevel)
 	if err != nil {
+		_, err = t.EncodeAt(s.Current().Settings.FeatureLevel) // The store's own limit comes first.
 		return Result{}, nil, err
 	}
 	result, err := s.submit(ctx, g, command, spaceEffect(t.freesSpace()), s.validation(ctx, t.Namespace, t.values()))

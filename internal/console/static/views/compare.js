@@ -32,16 +32,22 @@ export function compareView(context) {
 }
 
 /** @param {Context} context @param {string} from @param {string} to empty for the current revision */
-export function changesBetween({ namespace, path, signal }, from, to) {
+export function changesBetween(context, from, to) {
+  const { namespace, path, signal } = context;
   if (!isPrefix(path)) {
     return live(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision))),
       ([before, after]) => changeCard({ key: path, before, after }));
   }
+  return changeList(context, { prefix: path, from, to });
+}
+
+/** @param {Context} context @param {Record<string, string>} query the parameters of the diff */
+export function changeList({ namespace, signal }, query) {
   return pagedList(signal, {
     style: 'stack',
     async load(cursor) {
       /** @type {{changes: {key: string, before?: Entry, after?: Entry}[], next?: string}} */
-      const page = await get(`diff/${namespace}`, { prefix: path, from, to, cursor, limit: PAGE_SIZE }, signal);
+      const page = await get(`diff/${namespace}`, { ...query, cursor, limit: PAGE_SIZE }, signal);
       return { items: page.changes, next: page.next };
     },
     id: ({ key, after }) => `${after?.revision} ${key}`,

@@ -10,6 +10,8 @@ import { compareView } from './compare.js';
 import { editView } from './edit.js';
 import { historyView } from './history.js';
 import { keysView } from './keys.js';
+import { releaseView } from './release.js';
+import { releasesView } from './releases.js';
 import { keyTree } from './tree.js';
 import { valueView } from './value.js';
 /** @import {Child} from '../lib/dom.js' */
@@ -30,6 +32,8 @@ const VIEWS = {
   edit: { render: editView, under: 'keys' },
   history: { render: historyView, label: () => 'History' },
   compare: { render: compareView, under: 'history' },
+  releases: { render: releasesView, label: () => 'Releases' },
+  release: { render: releaseView, under: 'releases' },
 };
 
 const SEARCH_DELAY_MS = 150;

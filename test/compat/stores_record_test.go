@@ -112,8 +112,9 @@ func (n *node) writeStory(namespace string) (probes []request) {
 	write(200, "PATCH", at("kv", "/listen/http"), headers{"Content-Type": "application/merge-patch+json", "If-Match": "*"}, `{"port":8080,"old":null}`)
 	write(422, "PUT", at("kv", "/listen/https"), nil, `{"port":80800}`)
 
-	if !*fromRelease { // feature levels 2 and 3
+	if !*fromRelease { // feature levels 2 to 4
 		probes = append(probes, n.writeAccessStory(namespace+"-enforced")...)
+		probes = append(probes, n.writeReleaseStory(namespace+"-released")...)
 		write(201, "PUT", at("schemas", "/draft7/"), nil, `{"$schema":"http://json-schema.org/draft-07/schema#","items":[{"type":"integer"}]}`)
 		write(201, "PUT", at("kv", "/draft7/good"), keyed("draft7"), `[1,"x"]`)
 		write(422, "PUT", at("kv", "/draft7/bad"), nil, `["x"]`)

@@ -44,7 +44,7 @@ func (b *backups) restoreCommand() *cobra.Command {
 		Long: `Make the keys of a namespace or prefix equal to those in a backup. The command
 shows the difference and asks first. It deletes keys that the backup lacks.
 
-It uses ordinary writes, in transactions of up to 128 keys and 1 MiB. It stops if
+It uses ordinary writes, in transactions of up to 1,000 keys and 1 MiB. It stops if
 another writer has changed one of those keys since the difference was read.
 Schemas, settings and access rules stay as they are. To restore everything, use
 "conclave backup bootstrap" or "node restore".`,

@@ -34,9 +34,13 @@ func (r *restorer) writeChanges(cmd *cobra.Command) error {
 	slices.SortStableFunc(r.changes, func(a, b client.Difference) int { return cmp.Compare(grows(a), grows(b)) })
 	undo := &pruner{session: r.session, namespace: r.namespace}
 	defer undo.showUndo(cmd, r.prefix)
+	limit, err := r.txnLimit(cmd.Context(), r.client, len(r.changes))
+	if err != nil {
+		return err
+	}
 	progress := r.progress(len(r.changes))
 	for done := 0; done < len(r.changes); {
-		batch := nextBatch(r.changes[done:])
+		batch := nextBatch(r.changes[done:], limit)
 		revision, err := r.writeBatch(cmd.Context(), batch)
 		if err != nil {
 			return fmt.Errorf("stopped after %d of %d changes: %w", done, len(r.changes), err)
@@ -56,10 +60,10 @@ func entryBytes(e *client.Entry) int {
 }
 
 // nextBatch returns the first changes that fit one transaction, at least one.
-func nextBatch(changes []client.Difference) []client.Difference {
+func nextBatch(changes []client.Difference, limit int) []client.Difference {
 	bytes := 0
 	for i, c := range changes {
-		if bytes += entryBytes(c.After); i == txnKeysMax || i > 0 && bytes > restoreBatchBytes {
+		if bytes += len(c.Key) + entryBytes(c.After); i == limit || i > 0 && bytes > restoreBatchBytes {
 			return changes[:i]
 		}
 	}

@@ -22,7 +22,7 @@ func (s *session) deleteCommand() *cobra.Command {
 		Long: `Delete a key and print the new revision. The key's history is kept.
 
 With --prefix, list the keys under the prefix and ask before deleting them. Each
-transaction deletes up to 128 keys, and fails if one of them changed after the listing.
+transaction deletes up to 1,000 keys, and fails if one of them changed after the listing.
 --timeout applies to each request.`,
 		Example: `  conclave delete pay db/url --if-match 42
   conclave delete pay --prefix old/ --dry-run`,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -31,6 +32,7 @@ type importer struct {
 	// stale deletes the keys that the source lacks. Without --prune it lists none.
 	stale   *pruner
 	summary importSummary
+	shown   *progress
 	// keys counts the idempotency keys used.
 	keys int
 }
@@ -62,10 +64,9 @@ Import detects JSON lines, directories, ConfigMaps, consul kv export, etcdctl ge
 .env and .properties. --format nested splits a JSON or YAML document into keys.
 --format env-file reads NAME=value lines literally, as Docker does.
 
-Keys are written one by one. If a schema, a quota or another writer stops the import,
+Keys are written in batches. If a schema, a quota or another writer stops the import,
 earlier writes stay. --dry-run checks the values against the schemas without writing;
---atomic writes all keys or none. --timeout applies to each key, or with --atomic to
-the transaction.`,
+--atomic writes all keys or none. --timeout applies to each request.`,
 		Example: `  conclave import pay pay.jsonl --dry-run
   conclave import pay ./db --prefix db/ --prune --atomic
   conclave import pay values.yaml --format nested --prefix app/
@@ -91,7 +92,7 @@ the transaction.`,
 	}
 	cmd.Flags().StringVar(&i.prefix, "prefix", "", "prepend this to each key")
 	cmd.Flags().BoolVar(&i.dryRun, "dry-run", false, "show the changes without making them")
-	cmd.Flags().BoolVar(&i.atomic, "atomic", false, "make all changes in one transaction (up to 128 keys and 4 MiB)")
+	cmd.Flags().BoolVar(&i.atomic, "atomic", false, "make all changes in one transaction (up to 1,000 keys and 4 MiB)")
 	cmd.Flags().BoolVar(&i.prune, "prune", false, "after all writes, delete the keys under --prefix that the source lacks")
 	cmd.Flags().BoolVar(&i.strict, "strict", false, "write nothing if the source, or a JSON or YAML value in it, causes a warning")
 	importFormats.addFlag(cmd, &format)
@@ -136,7 +137,7 @@ func (i *importer) readSource(formatName, path string) error {
 	case i.strict && len(warnings) > 0:
 		return errStrict
 	case i.atomic:
-		return checkAtomic(len(i.source.Items), i.source.Bytes)
+		return checkAtomic(len(i.source.Items), i.source.Bytes, largeTxnKeysMax)
 	}
 	return nil
 }
@@ -144,6 +145,11 @@ func (i *importer) readSource(formatName, path string) error {
 // run writes the keys, prunes, and prints the summary.
 func (i *importer) run(cmd *cobra.Command) error {
 	ctx := cmd.Context()
+	if i.atomic {
+		if err := i.fitsStore(ctx, len(i.source.Items)); err != nil {
+			return err
+		}
+	}
 	if i.strict {
 		if err := i.checkAll(ctx); err != nil {
 			return err
@@ -158,7 +164,7 @@ func (i *importer) run(cmd *cobra.Command) error {
 		i.summary.Deleted = &i.stale.summary.Deleted
 	}
 	i.warnIfJoined(ctx)
-	write := i.writeEach
+	write := i.writeBatches
 	if i.atomic {
 		write = i.writeAtomically
 	}
@@ -170,6 +176,9 @@ func (i *importer) run(cmd *cobra.Command) error {
 		return err
 	}))
 }
+
+// done counts the finished keys of the source.
+func (s importSummary) done() int { return s.Created + s.Changed + s.Same }
 
 func (s importSummary) String() string {
 	text := fmt.Sprintf("%s, %s, %d the same", tally(s.Created, "created", s.DryRun), tally(s.Changed, "changed", s.DryRun), s.Same)
@@ -191,11 +200,8 @@ func (i *importer) warnIfJoined(ctx context.Context) {
 
 // checkAll checks every value before the first write, under the media type that it will get.
 func (i *importer) checkAll(ctx context.Context) (refusal error) {
-	defer func() { i.summary.Same = 0 }() // the writes compare again
-	for _, one := range i.source.Items {
-		ctx, cancel := context.WithTimeout(ctx, i.timeout)
-		_, err := i.compare(ctx, one)
-		cancel()
+	for items := range slices.Chunk(i.source.Items, readKeysMax) {
+		_, err := i.compare(ctx, items)
 		if err != nil && !errors.Is(err, errStrict) {
 			return err
 		}

@@ -52,9 +52,13 @@ func (p *pruner) list(ctx context.Context, prefix string, keep func(key string) 
 	})
 }
 
-// deleteListed deletes the keys in transactions of txnKeysMax, and stops at the first failure.
+// deleteListed deletes the keys in full transactions, and stops at the first failure.
 func (p *pruner) deleteListed(ctx context.Context) error {
-	for batch := range slices.Chunk(p.listed, txnKeysMax) {
+	limit, err := p.txnLimit(ctx, p.client, len(p.listed))
+	if err != nil {
+		return err
+	}
+	for batch := range slices.Chunk(p.listed, limit) {
 		revision, err := p.deleteBatch(ctx, batch)
 		if err != nil {
 			fmt.Fprintf(p.err, "%s: stopped after %d of %d deletes; run it again to go on\n", p.spokenName(), p.summary.Deleted, len(p.listed))

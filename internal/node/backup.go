@@ -19,10 +19,10 @@ import (
 const (
 	// backupBarrierTimeout bounds a backup's wait for a quorum.
 	backupBarrierTimeout = 5 * time.Second
-	// A backup ends after backupPressureChecks consecutive checks under memory pressure.
-	// That outlasts a snapshot's peak, and comes before lastingPressure closes clients.
-	backupCheckInterval  = 100 * time.Millisecond
-	backupPressureChecks = 40
+	backupCheckInterval  = 50 * time.Millisecond
+	// backupPressure is how long a backup may go on under memory pressure. That outlasts
+	// a snapshot's peak, and ends before lastingPressure closes clients.
+	backupPressure = 4 * time.Second
 	// A backup pauses after each piece, which leaves the CPU to clients and
 	// limits it to 32 MiB/s.
 	backupPieceBytes = 64 << 10
@@ -37,6 +37,8 @@ type backups struct {
 	applying sync.Mutex
 	// replaced counts the snapshots that have replaced the state.
 	replaced atomic.Uint64
+	// appliedBytes counts the commands applied.
+	appliedBytes atomic.Int64
 }
 
 // sharedMachine lets a backup freeze the state between the replica's calls.
@@ -49,6 +51,11 @@ type sharedMachine struct {
 func (m sharedMachine) Apply(entries []raft.Entry) []any {
 	m.backups.applying.Lock()
 	defer m.backups.applying.Unlock()
+	size := 0
+	for i := range entries {
+		size += len(entries[i].Data)
+	}
+	m.backups.appliedBytes.Add(int64(size))
 	return m.machine.Apply(entries)
 }
 
@@ -93,7 +100,7 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 	watching, stop := context.WithCancel(ctx)
 	aborted := make(chan error, 1)
 	go func() {
-		err := o.watchBackup(watching, view.Revision, valid)
+		err := o.watchBackup(watching, view, valid)
 		if err != nil {
 			abort()
 		}
@@ -126,16 +133,21 @@ func (n *node) awaitBackupPoint(ctx context.Context, local bool) error {
 }
 
 // watchBackup returns why a backup must release its view, or nil when ctx ends.
-func (n *node) watchBackup(ctx context.Context, revision uint64, valid func() error) error {
-	for pressed := 0; pauseFor(ctx, backupCheckInterval); {
+func (n *node) watchBackup(ctx context.Context, view *config.View, valid func() error) error {
+	// Pressure shows only after a collection, so the two states also have a fixed
+	// budget. It holds two full stores of the fitted size.
+	guard, budget, applied := n.options.MemoryGuard, n.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
+	for relaxed := time.Now(); pauseFor(ctx, backupCheckInterval); {
 		if err := valid(); err != nil {
 			return err
 		}
+		now := n.state.View()
+		held := view.StateBytes() + min(n.backups.appliedBytes.Load()-applied, now.StateBytes())
 		// Only later writes make the view cost memory.
-		if pressed++; !n.options.MemoryGuard.Pressure() || n.state.View().Revision == revision {
-			pressed = 0
+		if !guard.Pressure() || now.Revision == view.Revision {
+			relaxed = time.Now()
 		}
-		if pressed == backupPressureChecks {
+		if time.Since(relaxed) > backupPressure || budget != 0 && held > budget {
 			return errors.New("memory is short, and the backup holds overwritten values; read it faster or raise the memory limit")
 		}
 	}

@@ -195,6 +195,7 @@ EVIDENCE += -full-access -backup-rounds 20
 .PHONY: evidence
 evidence: evidence-race build bin/writer $(KUBE) ## the faults of the clusters of processes, many times, and all on Kubernetes (root, about an hour)
 	@mkdir -p bin
+	go test ./internal/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
 	RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh
 	go test -timeout 3h -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|Stalled|Clock|Membership|TestAccess' ./test/e2e $(EVIDENCE) > bin/evidence.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence.log; exit $$status

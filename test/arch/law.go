@@ -113,7 +113,7 @@ var dataPlane = Law{
 	},
 	"internal/httpapi": {
 		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/...", "./internal/identity", "./internal/audit",
-			"github.com/go-json-experiment/json/...", "./internal/remedy"}, goroutines),
+			"github.com/go-json-experiment/json/...", "./internal/remedy", "github.com/klauspost/compress/flate"}, goroutines),
 		Never: []Ban{
 			{consensus, "a handler asks the store, which asks consensus"},
 			{badger, oneStorage},

@@ -72,3 +72,20 @@ func TestEveryLayerNeedsRead(t *testing.T) {
 		}
 	})
 }
+
+func TestARemadeReleaseOfTheSameRevisionIsRenderedAgain(t *testing.T) {
+	a := newAPI(t, nil)
+	a.keepLittleHistory()
+	a.put("base/a", "1")
+	revision := a.put("eu/a", "2")
+	a.put("eu/a", "3")
+	remake := func(prefix string) reply {
+		a.do(deleteOf("/v1/releases/pay/r"))
+		a.do(jsonPut("/v1/releases/pay/r", fmt.Sprintf(`{"prefix":%q,"revision":%d}`, prefix, revision))).want(t, 201, "-")
+		return a.do(getOf(layered + "&release=r"))
+	}
+	for range 2 {
+		remake("").want(t, 200, `{"a":"2"}`+"\n")
+		remake("base/").wantProblem(t, 400, "invalid_release")
+	}
+}

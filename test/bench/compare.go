@@ -12,11 +12,11 @@ import (
 
 // comparison is what is asked of the subcommand compare.
 type comparison struct {
-	dir     string
-	only    []string
-	rounds  int
-	seconds float64
-	warm    float64
+	dir, cli string
+	only     []string
+	rounds   int
+	seconds  float64
+	warm     float64
 }
 
 // compareCommand measures builds of the node beside each other, to see what a change
@@ -30,7 +30,8 @@ func compareCommand() *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, W1 to W6 and their variants; with none, all of these")
+	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; the default is all")
+	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")
 	flags.IntVar(&s.rounds, "rounds", 5, "rounds of each workload")
 	flags.Float64Var(&s.seconds, "seconds", 2, "how long each build bears a workload in a round")
 	flags.Float64Var(&s.warm, "warm", 0.5, "how many seconds it does before; in two minutes of puts history fills")
@@ -48,25 +49,22 @@ func (s comparison) run(ctx context.Context, programs []string) error {
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	p := plan{rounds: s.rounds, warm: asDuration(s.warm), long: asDuration(s.seconds), under: s.dir, log: os.Stderr}
-	var tables strings.Builder
-	for _, w := range workloads {
-		if !(settings{only: s.only}).wants(w.id, w.quick) {
-			continue
-		}
-		var systems []system
+	p := plan{rounds: s.rounds, warm: asDuration(s.warm), long: asDuration(s.seconds), under: s.dir, cli: s.cli, log: os.Stderr}
+	selected, err := selectTrials(s.only)
+	for _, t := range selected {
+		var builds []contender
 		for _, program := range programs {
-			systems = append(systems, conclave{program: program, under: s.dir, label: program, members: w.members})
+			builds = append(builds, contender{conclave{program: program, under: s.dir, label: program}, t.ours})
 		}
-		r, err := p.measure(ctx, w.id, w.title, each(systems, p.bearing(w)))
-		if err != nil {
-			return err
+		r, failure := p.measure(ctx, t.id, t.title, builds)
+		if err = errors.Join(err, failure); ctx.Err() != nil {
+			break
 		}
-		r.writeSeries(&tables)
+		if failure == nil {
+			var table strings.Builder
+			r.writeSeries(&table)
+			fmt.Print(table.String())
+		}
 	}
-	if tables.Len() == 0 {
-		return fmt.Errorf("no workload of requests is called %s", strings.Join(s.only, " or "))
-	}
-	fmt.Print(tables.String())
-	return nil
+	return err
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -23,8 +22,6 @@ type conclave struct {
 	flags []string
 	// label is its name in tables.
 	label string
-	// members is the size of clusters, 0 for nodes.
-	members int
 	// quota is what keys and values may take, in bytes, 0 for the default.
 	quota int64
 }
@@ -61,7 +58,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 		return nil, err
 	}
 	var peer, peers []string
-	for i := range cmp.Or(s.members, nodes) {
+	for i := range nodes {
 		var addresses [3]string
 		for at := range addresses {
 			if addresses[at], err = takePort(); err != nil {
@@ -153,10 +150,6 @@ func (d *conclaveCluster) ask(ctx context.Context, member int) (told standing, e
 
 func (d *conclaveCluster) connect(member int) (client, error) {
 	return newHTTPClient("http://" + d.http[member]), nil
-}
-
-func (d *conclaveCluster) connectSlowly(member int) (client, error) {
-	return newSlowHTTPClient("http://" + d.http[member]), nil
 }
 
 // raiseQuota lets the store hold this many bytes of keys and values. What history

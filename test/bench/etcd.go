@@ -1,11 +1,9 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
-	"net"
 	"os/exec"
 	"strconv"
 	"strings"
@@ -26,8 +24,6 @@ type etcd struct {
 	// share is how many workers share a connection. Requests of one connection
 	// overlap: HTTP/2 carries them side by side.
 	share int
-	// members is the size of clusters, 0 for nodes.
-	members int
 }
 
 func (s etcd) name() string { return s.label }
@@ -63,7 +59,7 @@ func (s etcd) start(ctx context.Context) (deployment, error) {
 	}
 	d := &etcdCluster{cluster: c, share: max(1, s.share)}
 	var peers, initial []string
-	for i := range cmp.Or(s.members, nodes) {
+	for i := range nodes {
 		at, err := takePort()
 		if err != nil {
 			return nil, err
@@ -122,12 +118,12 @@ func (d *etcdCluster) await(ctx context.Context) error {
 // dial makes a connection. While there is nobody to connect to, it tries again at
 // once, where gRPC would wait a second and more: how soon a member is back is
 // measured.
-func (d *etcdCluster) dial(member int, options ...grpc.DialOption) (*clientv3.Client, error) {
+func (d *etcdCluster) dial(member int) (*clientv3.Client, error) {
 	again := backoff.Config{BaseDelay: 5 * time.Millisecond, Multiplier: 1, MaxDelay: 5 * time.Millisecond}
 	return clientv3.New(clientv3.Config{
 		Endpoints: []string{d.endpoints[member]}, Logger: zap.NewNop(),
 		DialTimeout: 10 * time.Second, MaxCallSendMsgSize: 16 << 20,
-		DialOptions: append(options, grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: 10 * time.Second})),
+		DialOptions: []grpc.DialOption{grpc.WithConnectParams(grpc.ConnectParams{Backoff: again, MinConnectTimeout: 10 * time.Second})},
 	})
 }
 
@@ -166,16 +162,6 @@ func (d *etcdCluster) connect(member int) (client, error) {
 	return &etcdClient{d: d, member: member, on: at}, nil
 }
 
-func (d *etcdCluster) connectSlowly(member int) (client, error) {
-	c, err := d.dial(member, grpc.WithContextDialer(func(ctx context.Context, address string) (net.Conn, error) {
-		return dialSlowly(ctx, "tcp", address)
-	}))
-	if err != nil {
-		return nil, err
-	}
-	return &etcdClient{d: d, member: member, on: &sharedConnection{client: c, users: 1}}, nil
-}
-
 // etcdClient is one worker's use of a connection.
 type etcdClient struct {
 	d      *etcdCluster
@@ -209,19 +195,30 @@ func (c *etcdClient) get(ctx context.Context, key string, fresh bool) ([]byte, e
 	return response.Kvs[0].Value, nil
 }
 
-// getUnchanged is a serializable read: there is nothing cheaper.
-func (c *etcdClient) getUnchanged(ctx context.Context, key string) error {
-	_, err := c.get(ctx, key, false)
-	return err
-}
-
-func (c *etcdClient) putAll(ctx context.Context, keys []string, value []byte) error {
-	operations := make([]clientv3.Op, len(keys))
-	for i, key := range keys {
-		operations[i] = clientv3.OpPut(key, string(value))
+func (c *etcdClient) putAll(ctx context.Context, pairs []pair) error {
+	operations := make([]clientv3.Op, len(pairs))
+	for i, p := range pairs {
+		operations[i] = clientv3.OpPut(p.Key, p.Text)
 	}
 	_, err := c.on.client.Txn(ctx).Then(operations...).Commit()
 	return err
+}
+
+// readRange reads the sample's prefix and verifies it.
+func (c *etcdClient) readRange(ctx context.Context, want []pair) error {
+	response, err := c.on.client.Get(ctx, samplePrefix, clientv3.WithPrefix())
+	if err != nil {
+		return err
+	}
+	if len(response.Kvs) != len(want) {
+		return fmt.Errorf("the range has %d keys, want %d", len(response.Kvs), len(want))
+	}
+	for i, got := range response.Kvs {
+		if string(got.Key) != want[i].Key || string(got.Value) != want[i].Text {
+			return fmt.Errorf("the range has %s=%q, want %v", got.Key, got.Value, want[i])
+		}
+	}
+	return nil
 }
 
 // watch opens a stream of its own: the client would otherwise put all watches of

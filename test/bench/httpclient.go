@@ -19,23 +19,16 @@ type httpClient struct {
 	base      string
 	transport *http.Transport
 	client    http.Client
-	// tags are the ETags of what was read by getUnchanged.
-	tags map[string]string
-	body bytes.Buffer
-	// last is the id of the last event of its watch, from which it goes on.
-	last []byte
+	body      bytes.Buffer
+	// gzip sends Accept-Encoding. The body stays compressed.
+	gzip bool
+	// status is that of the last reply, or 0.
+	status int
 }
 
 func newHTTPClient(base string) *httpClient {
 	transport := &http.Transport{MaxConnsPerHost: 1, MaxIdleConnsPerHost: 1, DisableCompression: true}
-	return &httpClient{base: base, transport: transport, client: http.Client{Transport: transport}, tags: map[string]string{}}
-}
-
-// newSlowHTTPClient makes one that reads slowly.
-func newSlowHTTPClient(base string) *httpClient {
-	c := newHTTPClient(base)
-	c.transport.DialContext = dialSlowly
-	return c
+	return &httpClient{base: base, transport: transport, client: http.Client{Transport: transport}}
 }
 
 func (c *httpClient) close() { c.transport.CloseIdleConnections() }
@@ -43,9 +36,9 @@ func (c *httpClient) close() { c.transport.CloseIdleConnections() }
 func (c *httpClient) url(key string) string { return c.base + "/v1/kv/" + namespace + "/" + key }
 
 // do sends one request and reads its reply to the end. It returns the ETag; the
-// body is in c.body. Replies of 400 and above are errors, except that a key isn't
-// there.
+// body is in c.body. Replies of 400 and above are errors.
 func (c *httpClient) do(ctx context.Context, method, url, contentType string, body []byte, tag string) (string, error) {
+	c.status = 0
 	var reader io.Reader
 	if body != nil {
 		reader = bytes.NewReader(body)
@@ -56,6 +49,9 @@ func (c *httpClient) do(ctx context.Context, method, url, contentType string, bo
 	}
 	if contentType != "" {
 		request.Header.Set("Content-Type", contentType)
+	}
+	if c.gzip {
+		request.Header.Set("Accept-Encoding", "gzip")
 	}
 	if tag != "" {
 		request.Header.Set("If-None-Match", tag)
@@ -69,7 +65,7 @@ func (c *httpClient) do(ctx context.Context, method, url, contentType string, bo
 	if _, err := c.body.ReadFrom(response.Body); err != nil {
 		return "", err
 	}
-	if response.StatusCode >= 400 && response.StatusCode != http.StatusNotFound || tag != "" && response.StatusCode != http.StatusNotModified {
+	if c.status = response.StatusCode; c.status >= 400 {
 		return "", fmt.Errorf("%s %s: %s: %.200s", method, url, response.Status, c.body.Bytes())
 	}
 	return response.Header.Get("Etag"), nil
@@ -86,16 +82,10 @@ func (c *httpClient) get(ctx context.Context, key string, fresh bool) ([]byte, e
 		url += "?consistency=local"
 	}
 	_, err := c.do(ctx, http.MethodGet, url, "", nil, "")
-	return c.body.Bytes(), err
-}
-
-func (c *httpClient) getUnchanged(ctx context.Context, key string) error {
-	url, tag := c.url(key)+"?consistency=local", c.tags[key]
-	got, err := c.do(ctx, http.MethodGet, url, "", nil, tag)
-	if tag == "" {
-		c.tags[key] = got
+	if c.status == http.StatusNotFound {
+		return nil, nil
 	}
-	return err
+	return c.body.Bytes(), err
 }
 
 // putOperation is an operation of a transaction.
@@ -106,10 +96,10 @@ type putOperation struct {
 	Text string `json:"text"`
 }
 
-func (c *httpClient) putAll(ctx context.Context, keys []string, value []byte) error {
-	operations := make([]putOperation, len(keys))
-	for i, key := range keys {
-		operations[i] = putOperation{"put", key, "text/plain", string(value)}
+func (c *httpClient) putAll(ctx context.Context, pairs []pair) error {
+	operations := make([]putOperation, len(pairs))
+	for i, p := range pairs {
+		operations[i] = putOperation{"put", p.Key, "text/plain", p.Text}
 	}
 	body, err := json.Marshal(map[string]any{"namespace": namespace, "then": operations})
 	if err != nil {
@@ -119,23 +109,15 @@ func (c *httpClient) putAll(ctx context.Context, keys []string, value []byte) er
 	return err
 }
 
-// idOf begins the line of an event that tells its revision, textOf the value of a
-// change.
-var (
-	idOf   = []byte("id: ")
-	textOf = []byte(`"text":"`)
-)
+// textOf precedes the value in a change event.
+var textOf = []byte(`"text":"`)
 
 // watch reads the stream without decoding it: thousands of watchers share this
-// process, and what is measured is the server. A second one goes on where the
-// first ended.
+// process, and what is measured is the server.
 func (c *httpClient) watch(ctx context.Context, prefix string, ready func(), changed func([]byte)) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/v1/watch/"+namespace+"?prefix="+prefix, nil)
 	if err != nil {
 		return err
-	}
-	if len(c.last) > 0 {
-		request.Header.Set("Last-Event-ID", string(c.last))
 	}
 	response, err := c.client.Do(request)
 	if err != nil {
@@ -152,9 +134,7 @@ func (c *httpClient) watch(ctx context.Context, prefix string, ready func(), cha
 		if err != nil {
 			return err
 		}
-		if id, ok := bytes.CutPrefix(line, idOf); ok {
-			c.last = append(c.last[:0], bytes.TrimSpace(id)...)
-		} else if at := bytes.Index(line, textOf); at >= 0 && bytes.HasPrefix(line, []byte("data:")) {
+		if at := bytes.Index(line, textOf); at >= 0 && bytes.HasPrefix(line, []byte("data:")) {
 			changed(line[at+len(textOf):])
 		}
 	}

@@ -35,6 +35,12 @@ type measurement struct {
 	CPU time.Duration
 	// Resident is their memory at the end, in bytes.
 	Resident int64
+	// Last is the time from a write until the last waiting reader has its reply.
+	Last time.Duration
+	// Renders and Compressions are the highest counts of any node.
+	Renders, Compressions float64
+	// SentBytes and PlainBytes are a document's size on the wire and uncompressed.
+	SentBytes, PlainBytes int
 	// failure is one of the failures.
 	failure error
 }
@@ -97,7 +103,7 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 	m := done.summary()
 	m.Took, m.CPU, m.Resident = l.long, after-before, resident
 	if m.Operations == 0 {
-		return m, fmt.Errorf("not one operation was done: %w", m.failure)
+		return m, errors.Join(fmt.Errorf("no operation finished within %v", l.long), m.failure)
 	}
 	return m, errors.Join(err, errAfter, errResident)
 }
@@ -172,8 +178,7 @@ func record(h *hdrhistogram.Histogram, took time.Duration) {
 	_ = h.RecordValue(min(latencyMost, max(1, took.Microseconds()))) // it is within bounds
 }
 
-// keyCount is how many keys the reads and writes of a workload spread over, unless
-// it says otherwise.
+// keyCount is how many keys the reads and writes of a workload spread over.
 const keyCount = 10_000
 
 // keyName is the name of one key. All names are of one length.
@@ -194,11 +199,11 @@ func fill(ctx context.Context, d deployment, first, count int, value []byte) err
 	for i, c := range clients {
 		filling.Go(func() {
 			for at := first + i*batch; at < first+count && errs[i] == nil; at += writers * batch {
-				keys := make([]string, 0, batch)
+				keys := make([]pair, 0, batch)
 				for number := at; number < min(at+batch, first+count); number++ {
-					keys = append(keys, keyName(number))
+					keys = append(keys, pair{keyName(number), string(value)})
 				}
-				errs[i] = c.putAll(ctx, keys, value)
+				errs[i] = c.putAll(ctx, keys)
 			}
 		})
 	}

@@ -14,6 +14,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// A shorter run than this leaves the page unchanged.
+const fullRounds, fullSeconds = 3, 5
+
 // settings are the flags.
 type settings struct {
 	rounds        int
@@ -21,7 +24,7 @@ type settings struct {
 	quick         bool
 	only          []string
 	keys          int
-	curves        bool
+	cli           string
 	node, etcd    string
 	dir, document string
 }
@@ -44,32 +47,40 @@ func command() *cobra.Command {
 		RunE:         func(c *cobra.Command, _ []string) error { return s.run(c.Context()) },
 	}
 	flags := c.Flags()
-	flags.IntVar(&s.rounds, "rounds", 5, "rounds of each workload")
-	flags.Float64Var(&s.seconds, "seconds", 5, "how long each system bears a workload in a round")
-	flags.BoolVar(&s.quick, "quick", false, "the short form: two rounds of two seconds, of the workloads that tell most")
-	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as W1,W4-leader; with none, only what --curves asks for")
-	flags.IntVar(&s.keys, "keys", 1_000_000, "keys of a large store, in W10, W11 and the curves")
-	flags.BoolVar(&s.curves, "curves", false, "also measure throughput and latency against clients, sizes, keys, members and watchers")
+	flags.IntVar(&s.rounds, "rounds", fullRounds, "rounds of each workload")
+	flags.Float64Var(&s.seconds, "seconds", fullSeconds, "length of a round of W2 and W3; the others take three fifths")
+	flags.BoolVar(&s.quick, "quick", false, "run one round of one second")
+	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; failover and large run only if named")
+	flags.IntVar(&s.keys, "keys", 1_000_000, "keys of the workload large")
+	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.etcd, "etcd", "", "the etcd program (required)")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.StringVar(&s.document, "write", "", "file to write the tables to, with charts in a directory beside it, instead of printing them")
+	flags.StringVar(&s.document, "write", "", "page that a full run updates, with a chart beside it")
 	for _, name := range []string{"node", "etcd", "dir"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
 		}
 	}
-	c.AddCommand(bareCommand(), profileCommand(), compareCommand(), soakCommand())
+	c.AddCommand(profileCommand(), compareCommand(), soakCommand())
 	return c
 }
 
 // run measures what the flags ask for.
 func (s settings) run(ctx context.Context) error {
 	if s.quick {
-		s.rounds, s.seconds = 2, 2
+		s.rounds, s.seconds = 1, 1
 	}
 	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 {
 		return errors.New("--rounds, --seconds and --keys must be above 0")
+	}
+	if len(s.only) > 0 || s.rounds < fullRounds || s.seconds < fullSeconds {
+		s.document = ""
+	}
+	if s.document != "" {
+		if _, _, err := readPage(s.document); err != nil {
+			return err
+		}
 	}
 	var err error
 	for _, path := range []*string{&s.node, &s.etcd} {
@@ -91,17 +102,13 @@ func (s settings) run(ctx context.Context) error {
 		return err
 	}
 	report, err := s.measure(ctx)
-	if err != nil {
-		if !report.empty() {
-			fmt.Print(report.String()) // what was measured until then isn't lost
-		}
+	if !report.empty() {
+		fmt.Print(report.String())
+	}
+	if s.document == "" || ctx.Err() != nil {
 		return err
 	}
-	if s.document == "" {
-		fmt.Print(report.String())
-		return nil
-	}
-	return report.save(s.document)
+	return errors.Join(err, report.save(s.document))
 }
 
 // raiseFileLimit lets this process and its children open as many files as may be.

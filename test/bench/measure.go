@@ -2,117 +2,43 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
-	"time"
 )
 
-func asDuration(seconds float64) time.Duration { return time.Duration(seconds * float64(time.Second)) }
+// These workloads have no target, and run only if --only names them.
+const (
+	failoverName = "failover"
+	largeName    = "large"
+)
 
-// measure runs all that is wanted and returns the report.
+// measure runs the selected workloads. It continues after one fails, and returns all errors.
 func (s settings) measure(ctx context.Context) (report, error) {
+	selected, err := selectTrials(s.only, failoverName, largeName)
+	if err != nil {
+		return report{}, err
+	}
 	long := asDuration(s.seconds)
-	p := plan{rounds: s.rounds, warm: long / 4, long: long, under: s.dir, log: os.Stderr}
+	p := plan{rounds: s.rounds, warm: long / 4, long: long, under: s.dir, cli: s.cli, log: os.Stderr}
 	ours := conclave{program: s.node, under: s.dir, label: "Conclave"}
 	peer := etcd{program: s.etcd, under: s.dir, label: "etcd", share: 1}
 	rep := report{machine: describeMachine(s.dir), plan: p, versions: []string{"Conclave " + ours.version(), "etcd " + peer.version()}}
-	for _, part := range []func(context.Context, plan, conclave, etcd, *report) error{
-		s.measureRequests, s.measureWithWrk, s.measureWatches, s.measureSlowWatchers, s.measureFailovers, s.measureLarge, s.measureCurves,
-	} {
-		if err := part(ctx, p, ours, peer, &rep); err != nil {
-			return rep, err
+	for _, t := range selected {
+		r, failure := t.timed(p).measure(ctx, t.id, t.title, t.contenders(ours, peer))
+		if ctx.Err() != nil {
+			return rep, errors.Join(err, ctx.Err())
 		}
+		if failure != nil {
+			fmt.Fprintln(p.log, failure)
+		}
+		rep.rows, err = append(rep.rows, t.rows(r)...), errors.Join(err, failure)
 	}
-	if rep.empty() {
-		return rep, fmt.Errorf("no workload is called %s", strings.Join(s.only, " or "))
-	}
-	return rep, nil
+	err = errors.Join(err, s.measureFailovers(ctx, p, ours, peer, &rep), s.measureLarge(ctx, p, ours, peer, &rep))
+	return rep, err
 }
-
-// systemsFor are those that bear a workload of requests.
-func systemsFor(w workload, ours conclave, peer etcd) []system {
-	ours.members, peer.members = w.members, w.members
-	shared := peer
-	shared.label, shared.share = sharedEtcd, sharedWorkers
-	systems := []system{ours, peer}
-	if w.clients >= 4*sharedWorkers {
-		systems = append(systems, shared)
-	}
-	if w.bare {
-		systems = append(systems, bare{under: ours.under})
-	}
-	if w.bareStore {
-		systems = append(systems, bare{under: ours.under, replicates: true})
-	}
-	return systems
-}
-
-// measureRequests measures the workloads of plain requests, and before each the
-// limits of that moment.
-func (s settings) measureRequests(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
-	for _, w := range workloads {
-		if !s.wants(w.id, w.quick) {
-			continue
-		}
-		limits, err := measureLimits(s.dir)
-		if err != nil {
-			return err
-		}
-		r, err := p.measure(ctx, w.id, w.title, each(systemsFor(w, ours, peer), p.bearing(w)))
-		if err != nil {
-			return err
-		}
-		r.Limits = limits
-		rep.results = append(rep.results, r)
-	}
-	return nil
-}
-
-// measureWatches measures how fast many watchers are told.
-func (s settings) measureWatches(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
-	peer.share = watchersOnOne
-	for _, l := range watchLoads {
-		if !s.wants(l.id, false) {
-			continue
-		}
-		title := fmt.Sprintf("%d watchers told of %d writes/s of %d B: deliveries, memory added by the watchers", l.watchers, l.rate, l.size)
-		r, err := p.measure(ctx, l.id, title, each([]system{ours, peer, bare{under: s.dir, replicates: true}}, p.watching(l)))
-		if err != nil {
-			return err
-		}
-		rep.results = append(rep.results, r)
-	}
-	return nil
-}
-
-// measureSlowWatchers measures what slow watchers do to the others, and what they
-// cost.
-func (s settings) measureSlowWatchers(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
-	if !s.wants(slowLoad.id, false) {
-		return nil
-	}
-	peer.share = watchersOnOne
-	oursSlow, peerSlow := ours, peer
-	oursSlow.label += withSlow
-	peerSlow.label += withSlow
-	all := slowLoad
-	all.slow = 0
-	p.long *= slowTimes
-	with, without := p.watching(slowLoad), p.watching(all)
-	title := fmt.Sprintf("%d watchers told of %d writes/s of %d B, all of them fast or %d reading %d B/s: deliveries to the fast",
-		slowLoad.watchers, slowLoad.rate, slowLoad.size, slowLoad.slow, slowRate)
-	r, err := p.measure(ctx, slowLoad.id, title, []contender{{ours, without}, {oursSlow, with}, {peer, without}, {peerSlow, with}})
-	if err != nil {
-		return err
-	}
-	rep.results = append(rep.results, r)
-	return nil
-}
-
-// withSlow is added to the name of a system of whose watchers some are slow.
-const withSlow = ", some slow"
 
 // killsOfARound is how many leaders are killed in a round.
 const killsOfARound = 4
@@ -120,7 +46,7 @@ const killsOfARound = 4
 // measureFailovers measures for how long a killed leader stops writes, with the
 // nodes' own election timeouts, with those of a RaftCluster, and with etcd's.
 func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
-	if !s.wants("W9", false) {
+	if !slices.Contains(s.only, failoverName) {
 		return nil
 	}
 	quick, wide := ours, ours
@@ -135,12 +61,12 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, p
 			at := (round + turn) % len(systems)
 			g, err := onCluster(ctx, systems[at], failover{kills: killsOfARound, clients: 64, rate: 1000}.measure)
 			if err != nil {
-				return fmt.Errorf("W9, %s: %w", systems[at].name(), err)
+				return fmt.Errorf("failover, %s: %w", systems[at].name(), err)
 			}
 			all[at].System = systems[at].name()
 			all[at].Longest = append(all[at].Longest, g.Longest...)
 			all[at].Acknowledged, all[at].Lost = all[at].Acknowledged+g.Acknowledged, all[at].Lost+g.Lost
-			fmt.Fprintf(p.log, "%-12s %-22s round %d: gaps %v, %d acknowledged, %d lost\n", "W9", systems[at].name(), round+1, g.Longest, g.Acknowledged, g.Lost)
+			fmt.Fprintf(p.log, "%-12s %-22s round %d: gaps %v, %d acknowledged, %d lost\n", failoverName, systems[at].name(), round+1, g.Longest, g.Acknowledged, g.Lost)
 		}
 	}
 	rep.kills = all
@@ -150,7 +76,7 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, p
 // measureLarge measures stores of many keys. The systems take turns, each on a
 // cluster that is filled for that round.
 func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer etcd, rep *report) error {
-	if !s.wants("W10", false) && !s.wants("W11", false) {
+	if !slices.Contains(s.only, largeName) {
 		return nil
 	}
 	ours.quota = largeQuota
@@ -162,33 +88,36 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer 
 			name := systems[at].name()
 			r, err := onCluster(ctx, systems[at], large{keys: s.keys, warm: p.warm, long: p.long}.measure)
 			if err != nil {
-				return fmt.Errorf("W10, %s: %w", name, err)
+				return fmt.Errorf("large, %s: %w", name, err)
 			}
 			all[at].System, all[at].Keys, all[at].Rounds = name, s.keys, append(all[at].Rounds, r)
-			fmt.Fprintf(p.log, "%-12s %-20s round %d: filled in %v, %d and %d MiB, start %v\n", "W10", name, round+1, r.Filling, r.Filled>>20, r.Used>>20, r.First)
+			fmt.Fprintf(p.log, "%-12s %-20s round %d: filled in %v, %d and %d MiB, start %v\n", largeName, name, round+1, r.Filling, r.Filled>>20, r.Used>>20, r.First)
 		}
 	}
 	rep.large = all
 	return nil
 }
 
-// sharedEtcd is etcd whose clients share connections.
-const sharedEtcd = "etcd, shared"
-
-// sharedWorkers is how many workers share a connection to etcd where that is
-// measured too: the client was made for it, and it costs etcd less.
-const sharedWorkers = 16
-
-// wants tells whether a workload is to be run.
-func (s settings) wants(id string, quick bool) bool {
-	if len(s.only) > 0 {
-		return slices.ContainsFunc(s.only, func(name string) bool { return family(id) == name || id == name })
+// selectTrials returns the named trials, or all without names. R1 includes R1-busy.
+// It refuses a name that is neither a trial's nor one of others.
+func selectTrials(only []string, others ...string) (selected []trial, err error) {
+	known := slices.Clone(others)
+	for _, t := range trials {
+		family, _, _ := strings.Cut(t.id, "-")
+		names := []string{family}
+		for _, r := range t.rows(result{}) {
+			names = append(names, r.id)
+		}
+		if len(only) == 0 || slices.ContainsFunc(names, func(name string) bool { return slices.Contains(only, name) }) {
+			selected = append(selected, t)
+		}
+		known = append(known, names...)
 	}
-	return !s.quick || quick
-}
-
-// family is what the name of a workload begins with: W2 of W2-64.
-func family(id string) string {
-	first, _, _ := strings.Cut(id, "-")
-	return first
+	slices.Sort(known)
+	for _, name := range only {
+		if !slices.Contains(known, name) {
+			return nil, fmt.Errorf("no workload is called %q; use one of %s", name, strings.Join(slices.Compact(known), ", "))
+		}
+	}
+	return selected, nil
 }

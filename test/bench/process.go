@@ -62,6 +62,7 @@ func (s *server) start() error {
 	s.cmd.Stdout, s.cmd.Stderr = log, log
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
+		s.cmd = nil
 		return fmt.Errorf("start %s: %w", s.name, err)
 	}
 	s.ended = make(chan struct{})

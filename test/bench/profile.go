@@ -63,17 +63,20 @@ func (s profiling) run(ctx context.Context, names []string) error {
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	for _, name := range names {
-		work, at, err := s.find(name)
-		if err != nil {
-			return err
+	selected, err := selectTrials(names)
+	if err != nil {
+		return err
+	}
+	for _, t := range selected {
+		if t.burst {
+			return fmt.Errorf("%s is too short to profile; use a steady workload such as R1 or W2", t.id)
 		}
 		take := func(ctx context.Context, d deployment) ([]string, error) {
-			return s.take(ctx, d.(*conclaveCluster), name, work, at)
+			return s.take(ctx, d.(*conclaveCluster), t.id, t.ours)
 		}
 		taken, err := onCluster(ctx, conclave{program: s.node, under: s.dir, label: "Conclave"}, take)
 		if err != nil {
-			return fmt.Errorf("%s: %w", name, err)
+			return fmt.Errorf("%s: %w", t.id, err)
 		}
 		for _, path := range taken {
 			if err := printTop(ctx, path); err != nil {
@@ -84,26 +87,10 @@ func (s profiling) run(ctx context.Context, names []string) error {
 	return nil
 }
 
-// find returns the load of a workload, and which member is looked at: the leader,
-// unless only a follower is asked.
-func (s profiling) find(name string) (func(plan) bearing, place, error) {
-	for _, w := range workloads {
-		if w.id == name {
-			return func(p plan) bearing { return p.bearing(w) }, max(w.at, leader), nil
-		}
-	}
-	for _, l := range watchLoads {
-		if l.id == name {
-			return func(p plan) bearing { return p.watching(l) }, leader, nil
-		}
-	}
-	return nil, leader, fmt.Errorf("no workload is called %s: want one such as W2-256, W5-get or W7-1k", name)
-}
-
-// take puts the load on the cluster and takes the profiles of one member. It
+// take puts the load on the cluster and takes the profiles of the leader. It
 // returns their paths.
-func (s profiling) take(ctx context.Context, d *conclaveCluster, name string, work func(plan) bearing, at place) ([]string, error) {
-	member, err := at.member(ctx, d)
+func (s profiling) take(ctx context.Context, d *conclaveCluster, name string, run work) ([]string, error) {
+	member, err := d.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -113,7 +100,7 @@ func (s profiling) take(ctx context.Context, d *conclaveCluster, name string, wo
 	long := time.Duration(2*s.seconds+traceSeconds+2) * time.Second
 	p := plan{warm: time.Duration(s.warm) * time.Second, long: long, begun: func() { close(begun) }}
 	go func() {
-		_, err := work(p)(ctx, d)
+		_, err := run(ctx, d, p)
 		ended <- err
 	}()
 	select {

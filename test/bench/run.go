@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 	"time"
 )
 
@@ -15,6 +14,8 @@ type plan struct {
 	warm, long time.Duration
 	// under is the directory of all data.
 	under string
+	// cli is the conclave program.
+	cli string
 	// log takes a line for each measurement.
 	log io.Writer
 	// begun, if not nil, is called when a cluster is warm and measured.
@@ -27,39 +28,37 @@ type series struct {
 	Rounds []measurement
 }
 
+func (s *series) values(figure func(measurement) float64) (values []float64) {
+	for _, m := range s.Rounds {
+		values = append(values, figure(m))
+	}
+	return values
+}
+
+func (s *series) failed() (failed int64) {
+	for _, m := range s.Rounds {
+		failed += m.Failed
+	}
+	return failed
+}
+
 // result is what a workload has shown.
 type result struct {
 	// ID and Title are the workload's.
 	ID, Title string
 	Series    []series
-	// Limits are what the parts could do right before, if that was measured.
-	Limits []limit
 }
 
-// of is the series of a system, nil when it wasn't measured.
-func (r result) of(system string) *series {
-	if at := slices.IndexFunc(r.Series, func(s series) bool { return s.System == system }); at >= 0 {
-		return &r.Series[at]
-	}
-	return nil
-}
+// work puts a load on a cluster for one round.
+type work func(context.Context, deployment, plan) (measurement, error)
 
-// bearing is how a cluster bears a load, once.
-type bearing func(context.Context, deployment) (measurement, error)
+// roundGrace bounds a round's setup, so a stuck workload can't hold up the others.
+const roundGrace = 2 * time.Minute
 
 // contender is a system and the load that it bears.
 type contender struct {
 	system
-	bear bearing
-}
-
-// each lets all systems bear the same.
-func each(systems []system, bear bearing) []contender {
-	var all []contender
-	for _, s := range systems {
-		all = append(all, contender{s, bear})
-	}
-	return all
+	work work
 }
 
 // measure lets contenders bear their loads in turn, each on a cluster of its own.
@@ -72,9 +71,12 @@ func (p plan) measure(ctx context.Context, id, title string, all []contender) (r
 	for round := range p.rounds {
 		for turn := range all {
 			at := (round + turn) % len(all)
-			m, err := onCluster(ctx, all[at].system, all[at].bear)
+			ctx, cancel := context.WithTimeout(ctx, p.warm+p.long+roundGrace)
+			m, err := onCluster(ctx, all[at].system, func(ctx context.Context, d deployment) (measurement, error) { return all[at].work(ctx, d, p) })
+			err = cmp.Or(err, ctx.Err())
+			cancel()
 			if err != nil {
-				return r, fmt.Errorf("%s, %s, round %d: %w", id, all[at].name(), round+1, err)
+				return result{}, fmt.Errorf("%s, %s, round %d: %w", id, all[at].name(), round+1, err)
 			}
 			r.Series[at].Rounds = append(r.Series[at].Rounds, m)
 			fmt.Fprintf(p.log, "%-12s %-20s round %d: %8.0f /s  p50 %6d us  p99 %7d us  CPU %6.3f s/1,000  failed %d\n",
@@ -101,27 +103,4 @@ func onCluster[T any, F ~func(context.Context, deployment) (T, error)](ctx conte
 		return got, err
 	}
 	return do(ctx, d)
-}
-
-// bearing is that of a workload of requests.
-func (p plan) bearing(w workload) bearing {
-	return func(ctx context.Context, d deployment) (measurement, error) { return p.requests(ctx, d, w) }
-}
-
-// requests puts one workload of requests on a cluster.
-func (p plan) requests(ctx context.Context, d deployment, w workload) (m measurement, err error) {
-	keys := cmp.Or(w.keys, keyCount)
-	if err := fill(ctx, d, 0, keys, valueOf(256)); err != nil {
-		return m, err
-	}
-	member, err := w.at.member(ctx, d)
-	if err != nil {
-		return m, err
-	}
-	clients, err := connectAll(d, w.clients, member)
-	if err != nil {
-		return m, err
-	}
-	defer closeAll(clients)
-	return load{clients: clients, do: w.do(valueOf(w.size), keys), warm: p.warm, long: p.long, begun: p.begun}.run(ctx, d)
 }

@@ -6,7 +6,7 @@ import (
 	"fmt"
 )
 
-// nodes is the size of a cluster, unless its system says otherwise.
+// nodes is the size of a cluster.
 const nodes = 3
 
 // system is a replicated store that can be measured.
@@ -29,8 +29,6 @@ type deployment interface {
 	leader(ctx context.Context) (int, error)
 	// connect opens a connection to a member, used by one worker at a time.
 	connect(member int) (client, error)
-	// connectSlowly opens one over which no more than slowRate bytes a second come.
-	connectSlowly(member int) (client, error)
 }
 
 // client is one connection to one member. Errors are failed operations.
@@ -40,11 +38,8 @@ type client interface {
 	// get reads one key: as of now when fresh, otherwise as of what the member
 	// knows.
 	get(ctx context.Context, key string, fresh bool) ([]byte, error)
-	// getUnchanged asks for a key that hasn't changed since the client read it, in
-	// the cheapest way that the system has.
-	getUnchanged(ctx context.Context, key string) error
 	// putAll writes several keys at once, all or none.
-	putAll(ctx context.Context, keys []string, value []byte) error
+	putAll(ctx context.Context, pairs []pair) error
 	// watch calls changed with each value that is written under a prefix, until
 	// ctx ends. It calls ready when it misses nothing any more.
 	watch(ctx context.Context, prefix string, ready func(), changed func(value []byte)) error

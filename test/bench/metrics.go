@@ -1,0 +1,60 @@
+package main
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+)
+
+const (
+	rendersMetric      = "conclave_renders_total"
+	compressionsMetric = "conclave_render_compressions_total"
+)
+
+// metrics holds each member's metrics page.
+type metrics []string
+
+func (d *conclaveCluster) scrape(ctx context.Context) (all metrics, err error) {
+	for _, address := range d.ops {
+		c := newHTTPClient("http://" + address)
+		_, err := c.do(ctx, http.MethodGet, c.base+"/metrics", "", nil, "")
+		c.close()
+		if err != nil {
+			return nil, err
+		}
+		all = append(all, c.body.String())
+	}
+	return all, nil
+}
+
+// value returns a metric without labels. A missing one is NaN, so it can't meet a target.
+func (m metrics) value(member int, name string) float64 {
+	_, rest, _ := strings.Cut(m[member], "\n"+name+" ")
+	text, _, _ := strings.Cut(rest, "\n")
+	value, err := strconv.ParseFloat(text, 64)
+	if err != nil {
+		return math.NaN()
+	}
+	return value
+}
+
+func (m metrics) sum(name string) (sum float64) {
+	for member := range m {
+		sum += m.value(member, name)
+	}
+	return sum
+}
+
+// mostAdded is a counter's largest increase on any member, since its start if before is nil.
+func (m metrics) mostAdded(name string, before metrics) (most float64) {
+	for member := range m {
+		added := m.value(member, name)
+		if before != nil {
+			added -= before.value(member, name)
+		}
+		most = max(most, added)
+	}
+	return most
+}

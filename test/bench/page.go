@@ -1,0 +1,42 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+)
+
+// A full run replaces the text between these markers.
+const (
+	beginMarker = "<!-- make bench: begin -->"
+	endMarker   = "<!-- make bench: end -->"
+)
+
+// readPage returns the text around the markers.
+func readPage(path string) (before, after string, err error) {
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		return "", "", err
+	}
+	before, rest, _ := strings.Cut(string(raw), beginMarker)
+	_, after, found := strings.Cut(rest, endMarker)
+	if !found {
+		return "", "", fmt.Errorf("%s has no place for the results; add the lines %s and %s", path, beginMarker, endMarker)
+	}
+	return before, after, nil
+}
+
+// save writes the table into the page, and the chart beside it.
+func (r report) save(path string) error {
+	before, after, err := readPage(path)
+	if err != nil {
+		return err
+	}
+	image := strings.TrimSuffix(path, filepath.Ext(path)) + ".svg"
+	if err := os.WriteFile(image, []byte(chart(r.rows)), 0o644); err != nil {
+		return err
+	}
+	link := "\n![Each ratio of the table against its target](" + filepath.Base(image) + ")\n\n"
+	return os.WriteFile(path, []byte(before+beginMarker+"\n\n"+r.String()+link+endMarker+after), 0o644)
+}

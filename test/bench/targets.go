@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+)
+
+// figure is one number of a measurement.
+type figure struct {
+	of   func(measurement) float64
+	unit string
+	// higher is set if more is better.
+	higher bool
+	// count is set if every round must equal the bound. Other figures are ratios to a baseline.
+	count bool
+	// plain, if set, takes the baseline from the same measurement.
+	plain func(measurement) float64
+}
+
+var (
+	rate         = figure{of: measurement.throughput, unit: "/s", higher: true}
+	memory       = figure{of: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) }, unit: " MiB"}
+	p99          = figure{of: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
+	lastReader   = figure{of: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
+	renders      = figure{of: func(m measurement) float64 { return m.Renders }, count: true}
+	compressions = figure{of: func(m measurement) float64 { return m.Compressions }, count: true}
+	replySize    = figure{
+		of: func(m measurement) float64 { return float64(m.SentBytes) }, unit: " B",
+		plain: func(m measurement) float64 { return float64(m.PlainBytes) },
+	}
+)
+
+// target bounds a figure. Its id and title default to the trial's.
+type target struct {
+	id, title string
+	figure
+	bound float64
+}
+
+// row is a target beside its result.
+type row struct {
+	target
+	// ours and theirs are absolute values with their spread.
+	ours, theirs string
+	// value is the ratio or count, or NaN if it wasn't measured.
+	value float64
+	// failures names the systems with failed operations.
+	failures []string
+}
+
+// rows judges a trial's result. A result without series gives unmeasured rows.
+func (t trial) rows(r result) (rows []row) {
+	for _, goal := range t.targets {
+		goal.id, goal.title = cmp.Or(goal.id, t.id), cmp.Or(goal.title, t.title)
+		one := row{target: goal, value: math.NaN()}
+		if len(r.Series) > 0 {
+			one.fill(r.Series)
+		}
+		rows = append(rows, one)
+	}
+	return rows
+}
+
+// fill compares the first series with the best of the others.
+func (r *row) fill(all []series) {
+	for _, s := range all {
+		if failed := s.failed(); failed > 0 {
+			r.failures = append(r.failures, fmt.Sprintf("%d failed in %s", failed, s.System))
+		}
+	}
+	ours := all[0].values(r.of)
+	r.ours = withSpread(ours, r.unit)
+	if r.count {
+		r.value = slices.Max(ours)
+		return
+	}
+	best, of := series{"without gzip", all[0].Rounds}, r.plain
+	if of == nil {
+		order := func(a, b series) int { return cmp.Compare(middle(&a, r.of), middle(&b, r.of)) }
+		if best, of = slices.MinFunc(all[1:], order), r.of; r.higher {
+			best = slices.MaxFunc(all[1:], order)
+		}
+	}
+	r.theirs = best.System + ": " + withSpread(best.values(of), r.unit)
+	r.value = median(ours) / middle(&best, of)
+}
+
+// margin is 1 at the target, and higher for a better result.
+func (r row) margin() float64 {
+	if r.higher {
+		return r.value / r.bound
+	}
+	return r.bound / r.value
+}
+
+func (r row) met() bool {
+	return len(r.failures) == 0 && r.margin() >= 1 && (!r.count || r.value == r.bound)
+}
+
+// texts formats the result and the target.
+func (r row) texts() (value, goal string) {
+	value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("≤ %g×", r.bound)
+	if r.higher {
+		goal = fmt.Sprintf("≥ %g×", r.bound)
+	}
+	if r.count {
+		value, goal = grouped(r.value), grouped(r.bound)
+	}
+	if math.IsNaN(r.value) {
+		value = "not measured"
+	}
+	return value, goal
+}
+
+func writeTargets(b *strings.Builder, rows []row) {
+	if len(rows) == 0 {
+		return
+	}
+	b.WriteString("\n| # | Workload | Conclave | Baseline | Result | Target | Met |\n|---|---|---:|---:|---:|---:|---|\n")
+	for _, r := range rows {
+		met := "yes"
+		if !r.met() {
+			met = strings.Join(append([]string{"**no**"}, r.failures...), ", ")
+		}
+		value, goal := r.texts()
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, value, goal, met)
+	}
+}
+
+// withSpread formats the median, and the range if the values differ.
+func withSpread(values []float64, unit string) string {
+	text := grouped(median(values)) + unit
+	if least, most := grouped(slices.Min(values)), grouped(slices.Max(values)); least != most {
+		text += " (" + least + "–" + most + ")"
+	}
+	return text
+}
+
+// grouped rounds a positive number and separates its thousands.
+func grouped(value float64) string {
+	text := fmt.Sprintf("%.0f", value)
+	for at := len(text) - 3; at > 0; at -= 3 {
+		text = text[:at] + "," + text[at:]
+	}
+	return text
+}

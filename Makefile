@@ -15,8 +15,8 @@ SEQUENTIAL := RandomCopiesAre|RandomCommandsDo|ARestoredMemberGoesOn|ADamagedSna
 SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTooManyKept|AllSchemasTogether|CostlyValidations|RenderedDocumentsAreBounded
 # Debian packages that tests need besides Go, make and git: gcc for the race
 # detector, openssl for the page on TLS, buildah for the image, the makers of file systems for tests of power
-# cuts, wrk for make bench, the rest for the Kubernetes in test/kube. .ci/run installs them.
-PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs wrk runc iproute2 nftables util-linux mount procps
+# cuts, the rest for the Kubernetes in test/kube. .ci/run installs them.
+PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps
 # The programs that read rendered files back in tests. An installed one is left alone.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
@@ -143,22 +143,22 @@ sim-mutants: ## what the simulator makes of each planted bug, or of MUTANTS=10,1
 bench-go: ## the benchmarks of the hot paths
 	go test -run '^$$' -bench . ./pkg/... ./internal/httpapi
 
-# BENCH is what is asked of test/bench instead of everything, such as --only=W1,W4 --rounds=3.
+# BENCH is what is asked of test/bench instead of everything, such as --only=R1,W2.
 BENCH ?=
 .PHONY: bench soak bench-quick profile
 bin/bench: FORCE
 	cd test/bench && go build -o ../../$@ .
-bench: bin/node bin/bench ## all beside etcd, into bin/benchmarks.md (Linux, less than an hour and a half, an idle machine); BENCH='--only=W1,W4': a part
+bench: bin/node bin/conclave bin/bench ## every target, into docs/performance.md (Linux, 10 minutes, an idle machine); BENCH='--only=R1,W2' prints a part
 	cd test/bench && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go test .
 	bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
-		--write bin/benchmarks.md $(or $(strip $(BENCH)),--curves)
+		--conclave bin/conclave --write docs/performance.md $(BENCH)
 soak: bin/node bin/bench ## three quarters of an hour at seven tenths of the peak, into bin/soak.md (Linux, 70 minutes, an idle machine)
 	bin/bench soak --node bin/node --dir bin/bench-data --write bin/soak.md
-bench-quick: ## the short form, two minutes
+bench-quick: ## the short form, printed
 	$(MAKE) bench BENCH=--quick
-PROFILE ?= W2-256,W4-leader
+PROFILE ?= W2,R1
 comma := ,
-profile: bin/node bin/bench ## what a node does under the load of PROFILE=W2-256,W4-leader: processor, allocations, blocking; into bin/profiles
+profile: bin/node bin/bench ## what a node does under the load of PROFILE=W2,R1: processor, allocations, blocking; into bin/profiles
 	bin/bench profile --node bin/node --dir bin/bench-data --into bin/profiles $(subst $(comma), ,$(PROFILE))
 
 # The Kubernetes in test/kube is of Linux; its own doctor says what a machine lacks for it.

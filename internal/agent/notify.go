@@ -90,8 +90,9 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 
 func (a *Agent) signalPIDFile() error {
 	text, err := os.ReadFile(a.options.PIDFile)
-	if errors.Is(err, fs.ErrNotExist) { // The program will read the file when it starts.
-		a.log.Warn("no signal sent: the PID file doesn't exist", "file", a.options.PIDFile)
+	// The program will read the file when it starts. "nginx -t" creates an empty PID file.
+	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
+		a.log.Warn("no signal sent: the PID file is missing or empty", "file", a.options.PIDFile)
 		return nil
 	}
 	if err != nil {

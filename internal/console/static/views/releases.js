@@ -28,7 +28,7 @@ export function releasesView({ namespace, path, caller, signal, actions }) {
     const lists = await Promise.all(readable.map((prefix) => get(`releases/${namespace}`, { prefix }, signal)));
     return lists.flatMap((list) => list.releases).sort((a, b) => b.createRevision - a.createRevision);
   }
-  return live(signal, load, (releases) => h('div', { class: 'card table' }, releases.length === 0
+  return live(signal, load, (releases) => h('div', { class: 'card table paged' }, releases.length === 0
     ? emptyState('layers', 'No releases here', 'A release names what a prefix holds. It never changes, and outlives history.')
     : h('ul', { class: 'rows' }, releases.map((release) => row(namespace, release)))));
 }

@@ -27,6 +27,18 @@ type probe struct {
 // n is a name of some length.
 func n(length int) string { return strings.Repeat("n", length) }
 
+// asAdmin is the smallest request of the operation.
+func (o operation) asAdmin(namespace, name string) request {
+	q := request{method: o.method, target: o.aim(namespace, name)}
+	switch {
+	case o.JSON:
+		q.header, q.body = []string{"Content-Type: application/json"}, "{}"
+	case o.method == "PATCH":
+		q.header, q.body = []string{"Content-Type: application/merge-patch+json", `If-Match: "1"`}, "{}"
+	}
+	return as(adminToken, q)
+}
+
 // probes are those of all limits that one request can meet, for each operation that
 // has them.
 func probes() (list []probe) {
@@ -34,16 +46,7 @@ func probes() (list []probe) {
 		list = append(list, probe{limit, make(most), make(most + 1), status, code, says})
 	}
 	for _, o := range allOperations() {
-		path := func(namespace, name string) request {
-			q := request{method: o.method, target: o.aim(namespace, name)}
-			switch {
-			case o.JSON:
-				q.header, q.body = []string{"Content-Type: application/json"}, "{}"
-			case o.method == "PATCH":
-				q.header, q.body = []string{"Content-Type: application/merge-patch+json", `If-Match: "1"`}, "{}"
-			}
-			return as(adminToken, q)
-		}
+		path := o.asAdmin
 		with := func(header string) request {
 			q := path("pay", "a")
 			q.header = append(q.header, header)

@@ -207,10 +207,15 @@ var clientSide = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "nodes and the command line share these texts"}},
 	},
+	"internal/agent": {
+		May:   []string{"std", "./internal/httpserver", "./internal/textfile", "./pkg/client", "./pkg/config/document"},
+		Never: []Ban{{kubernetes, "the agent runs anywhere, in little memory"}},
+	},
 	"cmd/conclave": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./pkg/client", "./internal/textfile", "./internal/sizing", "./internal/admin",
 			"./internal/exchange", "./pkg/access",
-			"./internal/backup/...", "./internal/kubectl", "./internal/localproxy", "./internal/remedy", "./pkg/config", "golang.org/x/term"}, yaml, commands),
+			"./internal/backup/...", "./internal/kubectl", "./internal/localproxy", "./internal/remedy", "./pkg/config", "golang.org/x/term",
+			"./internal/agent"}, yaml, commands),
 		Never: []Ban{{consensus, remoteOnly}, {badger, remoteOnly}},
 	},
 }

@@ -16,24 +16,26 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-var exportFormats = formatList{exchange.Lines, exchange.Directory, exchange.ConfigMap}
+var exportFormats = formatList{exchange.Lines, exchange.Directory, exchange.ConfigMap, exchange.ConfigSet}
 
 // exportCommand writes the keys of a namespace to somewhere else.
 func (s *session) exportCommand() *cobra.Command {
 	var options client.ListOptions
-	var format, directory, name string
+	var format, directory string
+	var manifest exchange.ConfigSetOptions
 	cmd := &cobra.Command{
 		Use:   "export NAMESPACE",
-		Short: "Export keys to JSON lines, a directory or a ConfigMap",
+		Short: "Export keys to JSON lines, a directory, a ConfigMap or a ConfigSet",
 		Long: `Export the keys and values of a namespace, all at one revision. The prefix is removed
 from each key up to its last slash; import --prefix adds it back. Media types are kept
-in each line, in the file .conclave-types.json, or in an annotation. ConfigMap keys
-cannot contain slashes; --output json prints the ConfigMap as JSON.
+in each line, in the file .conclave-types.json, or in the manifest. ConfigMap keys
+cannot contain slashes; --output json prints a manifest as JSON.
 
 --timeout limits the wait for each key, not the whole export.`,
 		Example: `  conclave export pay > pay.jsonl
   conclave export pay --prefix db/ --format directory --to ./db
-  conclave export pay --prefix db/ --format configmap --name db | kubectl apply -f -`,
+  conclave export pay --prefix db/ --format configmap --name db | kubectl apply -f -
+  conclave export pay --prefix db/ --format configset --name db --raftcluster platform/cfg > db.yaml`,
 		Args:              asUsed,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -42,7 +44,8 @@ cannot contain slashes; --output json prints the ConfigMap as JSON.
 				return err
 			}
 			buffer := bufio.NewWriter(s.out)
-			to, err := s.newExporter(form, buffer, args[0], directory, name)
+			manifest.Namespace, manifest.Prefix, manifest.JSON = args[0], options.Prefix, s.output == outputJSON
+			to, err := s.newExporter(form, buffer, directory, manifest)
 			if err != nil {
 				return err
 			}
@@ -73,7 +76,8 @@ cannot contain slashes; --output json prints the ConfigMap as JSON.
 	flags := cmd.Flags()
 	flags.StringVar(&options.Prefix, "prefix", "", "export only keys with this prefix")
 	flags.StringVar(&directory, "to", "", "new or empty directory for --format directory")
-	flags.StringVar(&name, "name", "", "ConfigMap name for --format configmap")
+	flags.StringVar(&manifest.Name, "name", "", "resource name for --format configmap or configset")
+	flags.StringVar(&manifest.Cluster, "raftcluster", "", "[NAMESPACE/]NAME of the RaftCluster for --format configset")
 	exportFormats.addFlag(cmd, &format)
 	complete(cmd, "prefix", s.completePrefix)
 	revisionFlag(cmd, &options.ReadOptions)
@@ -82,11 +86,17 @@ cannot contain slashes; --output json prints the ConfigMap as JSON.
 }
 
 // newExporter returns the format's writer, and refuses the flags of other formats.
-func (s *session) newExporter(form exchange.Format, out io.Writer, namespace, directory, name string) (exchange.Writer, error) {
+func (s *session) newExporter(form exchange.Format, out io.Writer, directory string, manifest exchange.ConfigSetOptions) (exchange.Writer, error) {
 	if (form == exchange.Directory) != (directory != "") {
 		return nil, errors.New("--format directory and --to must be used together")
 	}
-	if (form == exchange.ConfigMap) != (name != "") {
+	if form == exchange.ConfigSet {
+		return exchange.NewConfigSetWriter(out, manifest)
+	}
+	if manifest.Cluster != "" {
+		return nil, errors.New("--raftcluster needs --format configset")
+	}
+	if (form == exchange.ConfigMap) != (manifest.Name != "") {
 		return nil, errors.New("--format configmap and --name must be used together")
 	}
 	if form == exchange.Directory && s.output != outputText || form == exchange.Lines && s.output == outputYAML {
@@ -96,9 +106,9 @@ func (s *session) newExporter(form exchange.Format, out io.Writer, namespace, di
 	case exchange.Directory:
 		return exchange.NewDirectoryWriter(directory)
 	case exchange.ConfigMap:
-		return exchange.NewConfigMapWriter(out, name, s.output == outputJSON), nil
+		return exchange.NewConfigMapWriter(out, manifest.Name, manifest.JSON), nil
 	default:
-		return exchange.NewLinesWriter(out, namespace), nil
+		return exchange.NewLinesWriter(out, manifest.Namespace), nil
 	}
 }
 

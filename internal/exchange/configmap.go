@@ -114,17 +114,7 @@ func (c *configMapWriter) Close() error {
 		}
 		c.manifest.Metadata.Annotations = map[string]text{typesAnnotation: text(types)}
 	}
-	object, err := json.Marshal(c.manifest)
-	if err != nil {
-		return err
-	}
-	if c.asJSON {
-		object = append(object, '\n')
-	} else if object, err = JSONToYAML(object); err != nil {
-		return err
-	}
-	_, err = c.out.Write(object)
-	return err
+	return writeManifest(c.out, c.manifest, c.asJSON)
 }
 
 // readConfigMaps reads YAML or JSON documents, each a ConfigMap or a list of them.

@@ -1,0 +1,91 @@
+package exchange
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"unicode/utf8"
+)
+
+// ConfigSet is the manifest of a conclave.dev/v1 ConfigSet. It is only exported.
+const ConfigSet Format = "configset"
+
+const configSetKeysMax = 500
+
+type configSetSpec struct {
+	Cluster    map[string]string `json:"cluster"`
+	Namespace  string            `json:"namespace"`
+	Prefix     string            `json:"prefix"`
+	Data       map[string]string `json:"data,omitempty"`
+	BinaryData map[string][]byte `json:"binaryData,omitempty"`
+	MediaTypes mediaTypes        `json:"mediaTypes,omitempty"`
+}
+
+// ConfigSetOptions describe a ConfigSet apart from its keys.
+type ConfigSetOptions struct {
+	Name string
+	// Cluster is the RaftCluster, as NAME or NAMESPACE/NAME.
+	Cluster string
+	// Namespace and Prefix are in the store.
+	Namespace, Prefix string
+	JSON              bool
+}
+
+// NewConfigSetWriter returns a Writer of one ConfigSet manifest.
+func NewConfigSetWriter(out io.Writer, o ConfigSetOptions) (Writer, error) {
+	if o.Name == "" || o.Cluster == "" || !strings.HasSuffix(o.Prefix, "/") {
+		return nil, errors.New("--format configset needs --name, --raftcluster and a --prefix that ends in /")
+	}
+	cluster := map[string]string{"name": o.Cluster}
+	if namespace, name, ok := strings.Cut(o.Cluster, "/"); ok {
+		cluster = map[string]string{"namespace": namespace, "name": name}
+	}
+	return &configSetWriter{out: out, options: o, spec: configSetSpec{
+		Cluster: cluster, Namespace: o.Namespace, Prefix: o.Prefix, Data: map[string]string{}, BinaryData: map[string][]byte{},
+	}}, nil
+}
+
+type configSetWriter struct {
+	out         io.Writer
+	options     ConfigSetOptions
+	spec        configSetSpec
+	keys, bytes int
+}
+
+func (c *configSetWriter) Add(i Item) error {
+	c.keys++
+	if c.bytes += len(i.Key) + len(i.Value); c.bytes > configMapBytesMax || c.keys > configSetKeysMax {
+		return fmt.Errorf("a ConfigSet holds at most %d keys and %d bytes; select fewer with --prefix", configSetKeysMax, configMapBytesMax)
+	}
+	c.spec.MediaTypes.record(i)
+	if utf8.Valid(i.Value) {
+		c.spec.Data[i.Key] = string(i.Value)
+	} else {
+		c.spec.BinaryData[i.Key] = i.Value
+	}
+	return nil
+}
+
+func (c *configSetWriter) Close() error {
+	if c.keys == 0 {
+		return fmt.Errorf("prefix %q has no keys, and a ConfigSet needs one; check the namespace and --prefix", c.spec.Prefix)
+	}
+	manifest := map[string]any{"apiVersion": "conclave.dev/v1", "kind": "ConfigSet", "metadata": metadata{Name: c.options.Name}, "spec": c.spec}
+	return writeManifest(c.out, manifest, c.options.JSON)
+}
+
+func writeManifest(out io.Writer, manifest any, asJSON bool) error {
+	object, err := json.Marshal(manifest)
+	if err != nil {
+		return err
+	}
+	if asJSON {
+		object = append(object, '\n')
+	} else if object, err = JSONToYAML(object); err != nil {
+		return err
+	}
+	_, err = out.Write(object)
+	return err
+}

@@ -14,7 +14,7 @@ const KindRaftCluster = "RaftCluster"
 
 // AddToScheme makes the types of this package known to a scheme.
 func AddToScheme(scheme *runtime.Scheme) error {
-	scheme.AddKnownTypes(GroupVersion, &RaftCluster{}, &RaftClusterList{})
+	scheme.AddKnownTypes(GroupVersion, &RaftCluster{}, &RaftClusterList{}, &ConfigSet{}, &ConfigSetList{}, &ConfigExport{}, &ConfigExportList{})
 	metav1.AddToGroupVersion(scheme, GroupVersion)
 	return nil
 }

@@ -19,7 +19,7 @@ type NetworkPolicySpec struct {
 	Mode NetworkPolicyMode `json:"mode,omitempty"`
 
 	// clientFrom lists who can reach the store, in addition to pods in the same
-	// namespace. Traffic through a load balancer or node port needs an entry too.
+	// namespace and the operator. Traffic through a load balancer or node port needs an entry too.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32

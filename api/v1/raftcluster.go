@@ -116,6 +116,10 @@ type RaftClusterSpec struct {
 	// +optional
 	Access *AccessSpec `json:"access,omitempty"`
 
+	// configFrom lets ConfigSets and ConfigExports of other namespaces use the cluster.
+	// +optional
+	ConfigFrom ConfigFromSpec `json:"configFrom,omitzero"`
+
 	// backup schedules backups. Adding or removing it restarts the pods one by one.
 	// +optional
 	Backup *BackupSpec `json:"backup,omitempty"`

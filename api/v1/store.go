@@ -25,7 +25,8 @@ type StoreSpec struct {
 	// featureLevel raises the store to this level once every member supports it.
 	// The level never falls: a lower value has no effect. After a raise, releases
 	// that lack the level can no longer run the store. Level 2 adds JSON Schema
-	// drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors.
+	// drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
+	// releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535

@@ -39,6 +39,7 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		oneOf(spec.Child("tls", "mode"), c.Spec.TLS.Mode, TLSOperator, TLSDisabled),
 		c.Spec.validateAccess(spec.Child("client", "plaintext")),
 		c.Spec.Access.validate(spec.Child("access")),
+		c.Spec.ConfigFrom.validate(spec.Child("configFrom")),
 		c.Spec.Backup.validate(spec.Child("backup")),
 		c.Spec.Bootstrap.Restore.validate(spec.Child("bootstrap", "restore")),
 		c.Spec.Pod.validate(spec.Child("pod")),

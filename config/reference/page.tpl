@@ -1,9 +1,9 @@
 {{- /* The template of docs/raftcluster.md. crd-ref-docs starts at "gvList". */ -}}
 {{- define "gvList" -}}
-# RaftCluster fields
+# Resource fields
 
 The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`. `kubectl explain raftcluster` prints the same descriptions.
-Start at [spec](#raftclusterspec) or [status](#raftclusterstatus). [Operations](operations.md) has examples.
+Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec) or [ConfigExport](#configexportspec). [Operations](operations.md) has examples.
 {{ range . }}{{ range .SortedTypes }}
 {{- if .Members }}{{ template "struct" . }}{{ else if hasPrefix "Operation" .Name }}{{ template "enum" . }}{{ end }}
 {{- end }}{{ end }}

@@ -31,6 +31,7 @@ store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100}, feat
 raft: {electionTimeoutMinMilliseconds: 500, electionTimeoutMaxMilliseconds: 1000, heartbeatIntervalMilliseconds: 100, snapshotThresholdEntries: 50000}
 tls: {mode: Operator, certificatesRenewedTime: "2026-03-01T12:00:00Z", authorityReplacedTime: "2026-03-01T12:00:00Z"}
 access: {mode: Report, audience: a, tokenLifetimeMaxSeconds: 3600, plaintextTokens: Allowed, withdrawnKeysDroppedTime: "2026-03-01T12:00:00Z"}
+configFrom: {namespaces: [pay]}
 backup:
   schedule: "17 3 * * *"
   keepDays: 30

@@ -364,6 +364,22 @@ spec:
                         type: string
                     type: object
                 type: object
+              configFrom:
+                description: configFrom lets ConfigSets and ConfigExports of other
+                  namespaces use the cluster.
+                properties:
+                  namespaces:
+                    description: |-
+                      namespaces lists Kubernetes namespaces, in addition to the RaftCluster's. "*"
+                      allows all. Each may read and write the store namespace of the same name.
+                    items:
+                      maxLength: 63
+                      pattern: ^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$
+                      type: string
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               image:
                 default: {}
                 description: image selects the members' container image.
@@ -411,7 +427,7 @@ spec:
                   clientFrom:
                     description: |-
                       clientFrom lists who can reach the store, in addition to pods in the same
-                      namespace. Traffic through a load balancer or node port needs an entry too.
+                      namespace and the operator. Traffic through a load balancer or node port needs an entry too.
                     items:
                       description: NetworkPeer selects pods or an IP range, like a
                         NetworkPolicyPeer.
@@ -2142,7 +2158,8 @@ spec:
                       featureLevel raises the store to this level once every member supports it.
                       The level never falls: a lower value has no effect. After a raise, releases
                       that lack the level can no longer run the store. Level 2 adds JSON Schema
-                      drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors.
+                      drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
+                      releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
                     format: int64
                     maximum: 65535
                     minimum: 1

@@ -1,0 +1,182 @@
+package v1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// KindConfigExport is the kind of ConfigExport.
+	KindConfigExport = "ConfigExport"
+	// LabelExport holds the ConfigExport's name on its ConfigMap.
+	LabelExport = "conclave.dev/export"
+	// AnnotationExportPrefix and a ConfigExport's name form the pod template
+	// annotation that restarts a workload.
+	AnnotationExportPrefix = "export.conclave.dev/"
+	// FallbackKey is the ConfigMap key of the copy for conclave agent --fallback.
+	FallbackKey = "fallback"
+)
+
+// ConfigExport copies a prefix to a ConfigMap of the same name. Deleting it deletes the ConfigMap.
+//
+// +kubebuilder:object:root=true
+// +kubebuilder:resource:path=configexports,singular=configexport,categories=conclave
+// +kubebuilder:subresource:status
+// +kubebuilder:printcolumn:name="Cluster",type=string,JSONPath=`.spec.cluster.name`
+// +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.spec.source.prefix`
+// +kubebuilder:printcolumn:name="Revision",type=integer,JSONPath=`.status.revision`
+// +kubebuilder:printcolumn:name="Status",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+// +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,priority=1
+// +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="the name must have at most 63 characters: a label and an annotation contain it"
+type ConfigExport struct {
+	metav1.TypeMeta `json:",inline"`
+	// +optional
+	metav1.ObjectMeta `json:"metadata,omitzero"`
+
+	// spec is the desired state.
+	Spec ConfigExportSpec `json:"spec"`
+
+	// status is the state that the operator last observed.
+	// +optional
+	// +kubebuilder:default={observedGeneration:-1}
+	Status ConfigExportStatus `json:"status,omitzero"`
+}
+
+// ConfigExportList is a list of ConfigExports.
+//
+// +kubebuilder:object:root=true
+type ConfigExportList struct {
+	metav1.TypeMeta `json:",inline"`
+	// +optional
+	metav1.ListMeta `json:"metadata,omitzero"`
+	// items are the ConfigExports.
+	Items []ConfigExport `json:"items"`
+}
+
+// ConfigExportSpec selects up to 1 MiB of keys and their format.
+//
+// +kubebuilder:validation:XValidation:rule="!has(self.fallback) || !self.fallback || self.format != 'Files'",message="fallback needs the agent's format; set format, such as JSON or Env"
+// +kubebuilder:validation:XValidation:rule="!has(self.fileName) || !(self.format in ['Files', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Env or fallback; remove it"
+// +kubebuilder:validation:XValidation:rule="!has(self.names) || self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
+type ConfigExportSpec struct {
+	// cluster is the RaftCluster to read from.
+	Cluster ClusterReference `json:"cluster"`
+
+	// source selects the keys.
+	Source ExportSource `json:"source"`
+
+	// format Files makes one file per key, and Env one variable per key, for
+	// envFrom. The others make one file, as conclave render does.
+	// +optional
+	// +kubebuilder:default=Files
+	Format ExportFormat `json:"format,omitempty"`
+
+	// fileName names the one file. The default is config.json, config.yaml,
+	// config.properties or config.env.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$`
+	FileName string `json:"fileName,omitempty"`
+
+	// names is the letter case of variable names. The default is Upper.
+	// +optional
+	// +kubebuilder:validation:Enum=Upper;Keep
+	Names string `json:"names,omitempty"`
+
+	// fallback writes only the file "fallback", for conclave agent --fallback. The
+	// source, format and names must equal the agent's.
+	// +optional
+	Fallback bool `json:"fallback,omitempty"`
+
+	// restart lists workloads of this namespace to restart when the content
+	// changes, at most once in 10 s. It needs the chart value rbac.restartWorkloads.
+	// +optional
+	// +listType=map
+	// +listMapKey=kind
+	// +listMapKey=name
+	// +kubebuilder:validation:MaxItems=16
+	Restart []Workload `json:"restart,omitempty"`
+}
+
+// ExportSource selects keys of a store.
+type ExportSource struct {
+	// namespace is the store namespace. The default is the name of the
+	// ConfigExport's Kubernetes namespace, which needs no access rule.
+	// +optional
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Namespace string `json:"namespace,omitempty"`
+
+	// prefix ends in "/", or is empty for the whole namespace.
+	// +kubebuilder:validation:MaxLength=511
+	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.endsWith('/')",message="must end in /, such as db/, or be empty"
+	Prefix string `json:"prefix"`
+
+	// overlays are prefixes to merge over prefix. Later ones win.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=8
+	// +kubebuilder:validation:items:MaxLength=511
+	// +kubebuilder:validation:XValidation:rule="self.all(p, p.endsWith('/'))",message="each overlay must end in /, such as prod/"
+	Overlays []string `json:"overlays,omitempty"`
+
+	// release names a release to read instead of the current keys.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	Release string `json:"release,omitempty"`
+}
+
+// ExportFormat is the layout of an exported ConfigMap.
+// +kubebuilder:validation:Enum=Files;Env;JSON;YAML;Properties;Dotenv;EnvFile
+type ExportFormat string
+
+// The formats of a ConfigExport.
+const (
+	ExportFiles      ExportFormat = "Files"
+	ExportEnv        ExportFormat = "Env"
+	ExportJSON       ExportFormat = "JSON"
+	ExportYAML       ExportFormat = "YAML"
+	ExportProperties ExportFormat = "Properties"
+	ExportDotenv     ExportFormat = "Dotenv"
+	ExportEnvFile    ExportFormat = "EnvFile"
+)
+
+// Workload names an object with a pod template.
+type Workload struct {
+	// kind is the workload's kind in apps/v1.
+	// +kubebuilder:validation:Enum=Deployment;StatefulSet;DaemonSet
+	Kind string `json:"kind"`
+
+	// name is the workload's name.
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	Name string `json:"name"`
+}
+
+// ConfigExportStatus is the observed state of a ConfigExport.
+type ConfigExportStatus struct {
+	SyncStatus `json:",inline"`
+
+	// digest is a hash of the exported content.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	Digest string `json:"digest,omitempty"`
+
+	// changes counts the changes of digest.
+	// +optional
+	Changes int64 `json:"changes,omitempty"`
+
+	// filledOverlays lists the overlays that had keys. Emptying one stops the export.
+	// +optional
+	// +listType=atomic
+	FilledOverlays []string `json:"filledOverlays,omitempty"`
+
+	// pendingRestarts lists the workloads that still need a restart for digest.
+	// +optional
+	// +listType=atomic
+	PendingRestarts []Workload `json:"pendingRestarts,omitempty"`
+
+	// restartedTime is when the operator last restarted a workload.
+	// +optional
+	RestartedTime *metav1.Time `json:"restartedTime,omitempty"`
+}

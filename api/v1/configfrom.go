@@ -1,0 +1,103 @@
+package v1
+
+import (
+	"regexp"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation/field"
+)
+
+// ConfigFromSpec selects the ConfigSets and ConfigExports that may use a cluster.
+type ConfigFromSpec struct {
+	// namespaces lists Kubernetes namespaces, in addition to the RaftCluster's. "*"
+	// allows all. Each may read and write the store namespace of the same name.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	// +kubebuilder:validation:items:MaxLength=63
+	// +kubebuilder:validation:items:Pattern=`^(\*|[a-z0-9]([-a-z0-9]*[a-z0-9])?)$`
+	Namespaces []string `json:"namespaces,omitempty"`
+}
+
+var namespaceOrAll = regexp.MustCompile(`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?)$`)
+
+func (c *ConfigFromSpec) validate(path *field.Path) field.ErrorList {
+	path = path.Child("namespaces")
+	errs := noMore(path, len(c.Namespaces), 1000)
+	for i, name := range c.Namespaces {
+		if !namespaceOrAll.MatchString(name) {
+			errs = append(errs, field.Invalid(path.Index(i), name, `must be the name of a namespace, or "*"`))
+		}
+	}
+	return errs
+}
+
+// AllowsConfigFrom reports whether a namespace's ConfigSets and ConfigExports may use the cluster.
+func (c *RaftCluster) AllowsConfigFrom(namespace string) bool {
+	listed := c.Spec.ConfigFrom.Namespaces
+	return namespace == c.Namespace || slices.Contains(listed, namespace) || slices.Contains(listed, "*")
+}
+
+// ClusterReference names a RaftCluster.
+type ClusterReference struct {
+	// name is the RaftCluster's name.
+	// +kubebuilder:validation:MaxLength=45
+	// +kubebuilder:validation:Pattern=`^[a-z]([-a-z0-9]*[a-z0-9])?$`
+	Name string `json:"name"`
+
+	// namespace defaults to this resource's. A RaftCluster elsewhere must list this
+	// resource's namespace in spec.configFrom.
+	// +optional
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Namespace string `json:"namespace,omitempty"`
+}
+
+// SyncStatus is the status that ConfigSets and ConfigExports share.
+type SyncStatus struct {
+	// observedGeneration is the generation that the conditions describe.
+	// +optional
+	ObservedGeneration int64 `json:"observedGeneration,omitempty"`
+
+	// revision is the store's revision at the last change that the operator synced.
+	// +optional
+	Revision int64 `json:"revision,omitempty"`
+
+	// conditions holds Ready. docs/troubleshooting.md explains each reason.
+	// +optional
+	// +listType=map
+	// +listMapKey=type
+	// +kubebuilder:validation:MaxItems=8
+	Conditions []metav1.Condition `json:"conditions,omitempty"`
+}
+
+// Reasons of Sync, for the condition Ready of both ConfigSet and ConfigExport.
+const (
+	ReasonSynced              = "Synced"
+	ReasonSyncing             = "Syncing"
+	ReasonClusterMissing      = "ClusterMissing"
+	ReasonNamespaceNotAllowed = "NamespaceNotAllowed"
+	ReasonClusterTooOld       = "ClusterTooOld"
+	ReasonForbidden           = "Forbidden"
+	ReasonStoreUnavailable    = "StoreUnavailable"
+	ReasonStoreRefused        = "StoreRefused"
+	ReasonTooLarge            = "TooLarge"
+)
+
+// Reasons of ConfigSet, for its condition Ready.
+const (
+	ReasonSchemaViolation = "SchemaViolation"
+	ReasonKeysInTheWay    = "KeysInTheWay"
+	ReasonPrefixTaken     = "PrefixTaken"
+	ReasonSyncPaused      = "SyncPaused"
+)
+
+// Reasons of ConfigExport, for its condition Ready.
+const (
+	ReasonConfigMapTaken   = "ConfigMapTaken"
+	ReasonConfigMapRefused = "ConfigMapRefused"
+	ReasonSourceEmpty      = "SourceEmpty"
+	ReasonRenderFailed     = "RenderFailed"
+	ReasonRestartFailed    = "RestartFailed"
+)

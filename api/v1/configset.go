@@ -1,0 +1,129 @@
+package v1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+const (
+	// KindConfigSet is the kind of ConfigSet.
+	KindConfigSet = "ConfigSet"
+	// FinalizerKeys holds a ConfigSet with whenDeleted: Delete until its keys are deleted.
+	FinalizerKeys = "conclave.dev/delete-keys"
+	// MaxConfigBytes limits the keys and values of a ConfigSet or ConfigExport.
+	MaxConfigBytes = 1 << 20
+)
+
+// ConfigSet declares all keys under one prefix of a store.
+//
+// +kubebuilder:object:root=true
+// +kubebuilder:resource:path=configsets,singular=configset,categories=conclave
+// +kubebuilder:subresource:status
+// +kubebuilder:printcolumn:name="Cluster",type=string,JSONPath=`.spec.cluster.name`
+// +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.spec.prefix`
+// +kubebuilder:printcolumn:name="Revision",type=integer,JSONPath=`.status.revision`
+// +kubebuilder:printcolumn:name="Status",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
+// +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,priority=1
+type ConfigSet struct {
+	metav1.TypeMeta `json:",inline"`
+	// +optional
+	metav1.ObjectMeta `json:"metadata,omitzero"`
+
+	// spec is the desired state.
+	Spec ConfigSetSpec `json:"spec"`
+
+	// status is the state that the operator last observed.
+	// +optional
+	// +kubebuilder:default={observedGeneration:-1}
+	Status ConfigSetStatus `json:"status,omitzero"`
+}
+
+// ConfigSetList is a list of ConfigSets.
+//
+// +kubebuilder:object:root=true
+type ConfigSetList struct {
+	metav1.TypeMeta `json:",inline"`
+	// +optional
+	metav1.ListMeta `json:"metadata,omitzero"`
+	// items are the ConfigSets.
+	Items []ConfigSet `json:"items"`
+}
+
+// No rule may look up a key in binaryData: the API server would decode its value as
+// URL-safe base64, and fail on "/" and "+".
+
+// ConfigSetSpec holds 1 to 500 keys, of 1 MiB in total. Its cluster, namespace and prefix are immutable.
+//
+// +kubebuilder:validation:XValidation:rule="has(self.data) && size(self.data) > 0 || has(self.binaryData) && size(self.binaryData) > 0",message="data or binaryData needs a key; to empty the prefix, set retention.whenDeleted: Delete and delete the ConfigSet"
+// +kubebuilder:validation:XValidation:rule="!has(self.data) || !has(self.binaryData) || size(self.data) + size(self.binaryData) <= 500",message="data and binaryData may have 500 keys together; split the prefix"
+// +kubebuilder:validation:XValidation:rule="!has(self.data) || !has(self.binaryData) || self.binaryData.all(k, !(k in self.data))",message="a key is in both data and binaryData; remove one"
+// +kubebuilder:validation:XValidation:rule="!has(self.mediaTypes) || size(self.mediaTypes) <= (has(self.data) ? size(self.data.filter(k, k in self.mediaTypes)) : 0) + (has(self.binaryData) ? size(self.binaryData.filter(k, k in self.mediaTypes)) : 0)",message="mediaTypes names a key that is in neither data nor binaryData; correct or remove it"
+// +kubebuilder:validation:XValidation:rule="self.cluster == oldSelf.cluster && self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)",message="cluster, namespace and prefix are immutable; create another ConfigSet"
+type ConfigSetSpec struct {
+	// cluster is the RaftCluster to write to.
+	Cluster ClusterReference `json:"cluster"`
+
+	// namespace is the store namespace. The default is the name of the ConfigSet's
+	// Kubernetes namespace, which needs no access rule.
+	// +optional
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`
+	Namespace string `json:"namespace,omitempty"`
+
+	// prefix ends in "/". Once the ConfigSet owns it, the operator deletes undeclared
+	// keys there and reverts other writers' changes.
+	// +kubebuilder:validation:MaxLength=511
+	// +kubebuilder:validation:XValidation:rule="self.endsWith('/') && !('/' + self).matches('/[.]{0,2}/|[[:cntrl:]]')",message="must end in / and have no control character and no empty, . or .. segment, such as db/"
+	Prefix string `json:"prefix"`
+
+	// data maps keys, relative to the prefix, to text. Keys may contain "/".
+	// +optional
+	// +kubebuilder:validation:MaxProperties=500
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))",message="keys must have no control character and no empty, . or .. segment, such as pool/size"
+	Data map[string]string `json:"data,omitempty"`
+
+	// binaryData maps keys to base64.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=500
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))",message="keys must have no control character and no empty, . or .. segment, such as pool/size"
+	BinaryData map[string][]byte `json:"binaryData,omitempty"`
+
+	// mediaTypes maps keys to media types. By default, *.json is JSON, *.yaml and
+	// *.yml are YAML, and other UTF-8 is plain text.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=500
+	MediaTypes map[string]string `json:"mediaTypes,omitempty"`
+
+	// retention controls whether the keys outlive the ConfigSet.
+	// +optional
+	// +kubebuilder:default={}
+	Retention KeyRetention `json:"retention,omitzero"`
+
+	// reconcilePolicy Paused stops all writes to the store, so manual changes stay.
+	// +optional
+	// +kubebuilder:default=Managed
+	ReconcilePolicy ReconcilePolicy `json:"reconcilePolicy,omitempty"`
+}
+
+// KeyRetention controls whether keys outlive their ConfigSet.
+type KeyRetention struct {
+	// whenDeleted Delete empties the prefix when the ConfigSet is deleted, unless it
+	// is paused or doesn't own the prefix.
+	// +optional
+	// +kubebuilder:default=Retain
+	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
+}
+
+// ConfigSetStatus is the observed state of a ConfigSet.
+type ConfigSetStatus struct {
+	SyncStatus `json:",inline"`
+
+	// clusterID is the cluster in which the ConfigSet owns its prefix, if any.
+	// +optional
+	// +kubebuilder:validation:MaxLength=32
+	ClusterID string `json:"clusterID,omitempty"`
+
+	// appliedGeneration is the last generation that the store accepted.
+	// +optional
+	AppliedGeneration int64 `json:"appliedGeneration,omitempty"`
+}

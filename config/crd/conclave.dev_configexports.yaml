@@ -1,0 +1,327 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: configexports.conclave.dev
+spec:
+  group: conclave.dev
+  names:
+    categories:
+    - conclave
+    kind: ConfigExport
+    listKind: ConfigExportList
+    plural: configexports
+    singular: configexport
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster.name
+      name: Cluster
+      type: string
+    - jsonPath: .spec.source.prefix
+      name: Prefix
+      type: string
+    - jsonPath: .status.revision
+      name: Revision
+      type: integer
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1
+    schema:
+      openAPIV3Schema:
+        description: ConfigExport copies a prefix to a ConfigMap of the same name.
+          Deleting it deletes the ConfigMap.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state.
+            properties:
+              cluster:
+                description: cluster is the RaftCluster to read from.
+                properties:
+                  name:
+                    description: name is the RaftCluster's name.
+                    maxLength: 45
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace defaults to this resource's. A RaftCluster elsewhere must list this
+                      resource's namespace in spec.configFrom.
+                    maxLength: 63
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
+              fallback:
+                description: |-
+                  fallback writes only the file "fallback", for conclave agent --fallback. The
+                  source, format and names must equal the agent's.
+                type: boolean
+              fileName:
+                description: |-
+                  fileName names the one file. The default is config.json, config.yaml,
+                  config.properties or config.env.
+                maxLength: 253
+                pattern: ^\.?[-_a-zA-Z0-9][-._a-zA-Z0-9]*$
+                type: string
+              format:
+                default: Files
+                description: |-
+                  format Files makes one file per key, and Env one variable per key, for
+                  envFrom. The others make one file, as conclave render does.
+                enum:
+                - Files
+                - Env
+                - JSON
+                - YAML
+                - Properties
+                - Dotenv
+                - EnvFile
+                type: string
+              names:
+                description: names is the letter case of variable names. The default
+                  is Upper.
+                enum:
+                - Upper
+                - Keep
+                type: string
+              restart:
+                description: |-
+                  restart lists workloads of this namespace to restart when the content
+                  changes, at most once in 10 s. It needs the chart value rbac.restartWorkloads.
+                items:
+                  description: Workload names an object with a pod template.
+                  properties:
+                    kind:
+                      description: kind is the workload's kind in apps/v1.
+                      enum:
+                      - Deployment
+                      - StatefulSet
+                      - DaemonSet
+                      type: string
+                    name:
+                      description: name is the workload's name.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                maxItems: 16
+                type: array
+                x-kubernetes-list-map-keys:
+                - kind
+                - name
+                x-kubernetes-list-type: map
+              source:
+                description: source selects the keys.
+                properties:
+                  namespace:
+                    description: |-
+                      namespace is the store namespace. The default is the name of the
+                      ConfigExport's Kubernetes namespace, which needs no access rule.
+                    maxLength: 63
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  overlays:
+                    description: overlays are prefixes to merge over prefix. Later
+                      ones win.
+                    items:
+                      maxLength: 511
+                      type: string
+                    maxItems: 8
+                    type: array
+                    x-kubernetes-list-type: atomic
+                    x-kubernetes-validations:
+                    - message: each overlay must end in /, such as prod/
+                      rule: self.all(p, p.endsWith('/'))
+                  prefix:
+                    description: prefix ends in "/", or is empty for the whole namespace.
+                    maxLength: 511
+                    type: string
+                    x-kubernetes-validations:
+                    - message: must end in /, such as db/, or be empty
+                      rule: size(self) == 0 || self.endsWith('/')
+                  release:
+                    description: release names a release to read instead of the current
+                      keys.
+                    maxLength: 253
+                    type: string
+                required:
+                - prefix
+                type: object
+            required:
+            - cluster
+            - source
+            type: object
+            x-kubernetes-validations:
+            - message: fallback needs the agent's format; set format, such as JSON
+                or Env
+              rule: '!has(self.fallback) || !self.fallback || self.format != ''Files'''
+            - message: fileName has no effect with Files, Env or fallback; remove
+                it
+              rule: '!has(self.fileName) || !(self.format in [''Files'', ''Env''])
+                && !(has(self.fallback) && self.fallback)'
+            - message: names applies only to Env, Dotenv and EnvFile; remove it
+              rule: '!has(self.names) || self.format in [''Env'', ''Dotenv'', ''EnvFile'']'
+          status:
+            default:
+              observedGeneration: -1
+            description: status is the state that the operator last observed.
+            properties:
+              changes:
+                description: changes counts the changes of digest.
+                format: int64
+                type: integer
+              conditions:
+                description: conditions holds Ready. docs/troubleshooting.md explains
+                  each reason.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              digest:
+                description: digest is a hash of the exported content.
+                maxLength: 64
+                type: string
+              filledOverlays:
+                description: filledOverlays lists the overlays that had keys. Emptying
+                  one stops the export.
+                items:
+                  type: string
+                type: array
+                x-kubernetes-list-type: atomic
+              observedGeneration:
+                description: observedGeneration is the generation that the conditions
+                  describe.
+                format: int64
+                type: integer
+              pendingRestarts:
+                description: pendingRestarts lists the workloads that still need a
+                  restart for digest.
+                items:
+                  description: Workload names an object with a pod template.
+                  properties:
+                    kind:
+                      description: kind is the workload's kind in apps/v1.
+                      enum:
+                      - Deployment
+                      - StatefulSet
+                      - DaemonSet
+                      type: string
+                    name:
+                      description: name is the workload's name.
+                      maxLength: 253
+                      pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                      type: string
+                  required:
+                  - kind
+                  - name
+                  type: object
+                type: array
+                x-kubernetes-list-type: atomic
+              restartedTime:
+                description: restartedTime is when the operator last restarted a workload.
+                format: date-time
+                type: string
+              revision:
+                description: revision is the store's revision at the last change that
+                  the operator synced.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        type: object
+        x-kubernetes-validations:
+        - message: 'the name must have at most 63 characters: a label and an annotation
+            contain it'
+          rule: self.metadata.name.size() <= 63
+    served: true
+    storage: true
+    subresources:
+      status: {}

@@ -1,0 +1,270 @@
+---
+apiVersion: apiextensions.k8s.io/v1
+kind: CustomResourceDefinition
+metadata:
+  annotations:
+    controller-gen.kubebuilder.io/version: v0.23.0
+  name: configsets.conclave.dev
+spec:
+  group: conclave.dev
+  names:
+    categories:
+    - conclave
+    kind: ConfigSet
+    listKind: ConfigSetList
+    plural: configsets
+    singular: configset
+  scope: Namespaced
+  versions:
+  - additionalPrinterColumns:
+    - jsonPath: .spec.cluster.name
+      name: Cluster
+      type: string
+    - jsonPath: .spec.prefix
+      name: Prefix
+      type: string
+    - jsonPath: .status.revision
+      name: Revision
+      type: integer
+    - jsonPath: .status.conditions[?(@.type=="Ready")].reason
+      name: Status
+      type: string
+    - jsonPath: .metadata.creationTimestamp
+      name: Age
+      type: date
+    - jsonPath: .status.conditions[?(@.type=="Ready")].message
+      name: Message
+      priority: 1
+      type: string
+    name: v1
+    schema:
+      openAPIV3Schema:
+        description: ConfigSet declares all keys under one prefix of a store.
+        properties:
+          apiVersion:
+            description: |-
+              APIVersion defines the versioned schema of this representation of an object.
+              Servers should convert recognized schemas to the latest internal value, and
+              may reject unrecognized values.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#resources
+            type: string
+          kind:
+            description: |-
+              Kind is a string value representing the REST resource this object represents.
+              Servers may infer this from the endpoint the client submits requests to.
+              Cannot be updated.
+              In CamelCase.
+              More info: https://git.k8s.io/community/contributors/devel/sig-architecture/api-conventions.md#types-kinds
+            type: string
+          metadata:
+            type: object
+          spec:
+            description: spec is the desired state.
+            properties:
+              binaryData:
+                additionalProperties:
+                  format: byte
+                  type: string
+                description: binaryData maps keys to base64.
+                maxProperties: 500
+                type: object
+                x-kubernetes-validations:
+                - message: keys must have no control character and no empty, . or
+                    .. segment, such as pool/size
+                  rule: self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))
+              cluster:
+                description: cluster is the RaftCluster to write to.
+                properties:
+                  name:
+                    description: name is the RaftCluster's name.
+                    maxLength: 45
+                    pattern: ^[a-z]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                  namespace:
+                    description: |-
+                      namespace defaults to this resource's. A RaftCluster elsewhere must list this
+                      resource's namespace in spec.configFrom.
+                    maxLength: 63
+                    pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                    type: string
+                required:
+                - name
+                type: object
+              data:
+                additionalProperties:
+                  type: string
+                description: data maps keys, relative to the prefix, to text. Keys
+                  may contain "/".
+                maxProperties: 500
+                type: object
+                x-kubernetes-validations:
+                - message: keys must have no control character and no empty, . or
+                    .. segment, such as pool/size
+                  rule: self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))
+              mediaTypes:
+                additionalProperties:
+                  type: string
+                description: |-
+                  mediaTypes maps keys to media types. By default, *.json is JSON, *.yaml and
+                  *.yml are YAML, and other UTF-8 is plain text.
+                maxProperties: 500
+                type: object
+              namespace:
+                description: |-
+                  namespace is the store namespace. The default is the name of the ConfigSet's
+                  Kubernetes namespace, which needs no access rule.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                type: string
+              prefix:
+                description: |-
+                  prefix ends in "/". Once the ConfigSet owns it, the operator deletes undeclared
+                  keys there and reverts other writers' changes.
+                maxLength: 511
+                type: string
+                x-kubernetes-validations:
+                - message: must end in / and have no control character and no empty,
+                    . or .. segment, such as db/
+                  rule: self.endsWith('/') && !('/' + self).matches('/[.]{0,2}/|[[:cntrl:]]')
+              reconcilePolicy:
+                default: Managed
+                description: reconcilePolicy Paused stops all writes to the store,
+                  so manual changes stay.
+                enum:
+                - Managed
+                - Paused
+                type: string
+              retention:
+                default: {}
+                description: retention controls whether the keys outlive the ConfigSet.
+                properties:
+                  whenDeleted:
+                    default: Retain
+                    description: |-
+                      whenDeleted Delete empties the prefix when the ConfigSet is deleted, unless it
+                      is paused or doesn't own the prefix.
+                    enum:
+                    - Retain
+                    - Delete
+                    type: string
+                type: object
+            required:
+            - cluster
+            - prefix
+            type: object
+            x-kubernetes-validations:
+            - message: 'data or binaryData needs a key; to empty the prefix, set retention.whenDeleted:
+                Delete and delete the ConfigSet'
+              rule: has(self.data) && size(self.data) > 0 || has(self.binaryData)
+                && size(self.binaryData) > 0
+            - message: data and binaryData may have 500 keys together; split the prefix
+              rule: '!has(self.data) || !has(self.binaryData) || size(self.data) +
+                size(self.binaryData) <= 500'
+            - message: a key is in both data and binaryData; remove one
+              rule: '!has(self.data) || !has(self.binaryData) || self.binaryData.all(k,
+                !(k in self.data))'
+            - message: mediaTypes names a key that is in neither data nor binaryData;
+                correct or remove it
+              rule: '!has(self.mediaTypes) || size(self.mediaTypes) <= (has(self.data)
+                ? size(self.data.filter(k, k in self.mediaTypes)) : 0) + (has(self.binaryData)
+                ? size(self.binaryData.filter(k, k in self.mediaTypes)) : 0)'
+            - message: cluster, namespace and prefix are immutable; create another
+                ConfigSet
+              rule: self.cluster == oldSelf.cluster && self.prefix == oldSelf.prefix
+                && has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__)
+                || self.__namespace__ == oldSelf.__namespace__)
+          status:
+            default:
+              observedGeneration: -1
+            description: status is the state that the operator last observed.
+            properties:
+              appliedGeneration:
+                description: appliedGeneration is the last generation that the store
+                  accepted.
+                format: int64
+                type: integer
+              clusterID:
+                description: clusterID is the cluster in which the ConfigSet owns
+                  its prefix, if any.
+                maxLength: 32
+                type: string
+              conditions:
+                description: conditions holds Ready. docs/troubleshooting.md explains
+                  each reason.
+                items:
+                  description: Condition contains details for one aspect of the current
+                    state of this API Resource.
+                  properties:
+                    lastTransitionTime:
+                      description: |-
+                        lastTransitionTime is the last time the condition transitioned from one status to another.
+                        This should be when the underlying condition changed.  If that is not known, then using the time when the API field changed is acceptable.
+                      format: date-time
+                      type: string
+                    message:
+                      description: |-
+                        message is a human readable message indicating details about the transition.
+                        This may be an empty string.
+                      maxLength: 32768
+                      type: string
+                    observedGeneration:
+                      description: |-
+                        observedGeneration represents the .metadata.generation that the condition was set based upon.
+                        For instance, if .metadata.generation is currently 12, but the .status.conditions[x].observedGeneration is 9, the condition is out of date
+                        with respect to the current state of the instance.
+                      format: int64
+                      minimum: 0
+                      type: integer
+                    reason:
+                      description: |-
+                        reason contains a programmatic identifier indicating the reason for the condition's last transition.
+                        Producers of specific condition types may define expected values and meanings for this field,
+                        and whether the values are considered a guaranteed API.
+                        The value should be a CamelCase string.
+                        This field may not be empty.
+                      maxLength: 1024
+                      minLength: 1
+                      pattern: ^[A-Za-z]([A-Za-z0-9_,:]*[A-Za-z0-9_])?$
+                      type: string
+                    status:
+                      description: status of the condition, one of True, False, Unknown.
+                      enum:
+                      - "True"
+                      - "False"
+                      - Unknown
+                      type: string
+                    type:
+                      description: type of condition in CamelCase or in foo.example.com/CamelCase.
+                      maxLength: 316
+                      pattern: ^([a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*/)?(([A-Za-z0-9][-A-Za-z0-9_.]*)?[A-Za-z0-9])$
+                      type: string
+                  required:
+                  - lastTransitionTime
+                  - message
+                  - reason
+                  - status
+                  - type
+                  type: object
+                maxItems: 8
+                type: array
+                x-kubernetes-list-map-keys:
+                - type
+                x-kubernetes-list-type: map
+              observedGeneration:
+                description: observedGeneration is the generation that the conditions
+                  describe.
+                format: int64
+                type: integer
+              revision:
+                description: revision is the store's revision at the last change that
+                  the operator synced.
+                format: int64
+                type: integer
+            type: object
+        required:
+        - spec
+        type: object
+    served: true
+    storage: true
+    subresources:
+      status: {}

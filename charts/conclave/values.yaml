@@ -21,18 +21,21 @@ replicaCount: 1
 watchNamespaces: []
 
 crd:
-  # Install and upgrade the RaftCluster CRD. Only one release in a Kubernetes
-  # cluster can own it.
+  # Install and upgrade the CRDs of RaftCluster, ConfigSet and ConfigExport. Only
+  # one release in a Kubernetes cluster can own them.
   enabled: true
-  # Keep the CRD on uninstall. If false, uninstalling deletes every RaftCluster.
+  # Keep the CRDs on uninstall. If false, uninstalling deletes all their resources.
   # Another release can adopt a kept CRD with: helm install --take-ownership
   keep: true
 
 rbac:
   # Create the operator's roles and bindings.
   create: true
-  # Let the built-in admin and edit roles change RaftClusters, and view read them.
+  # Let the built-in admin and edit roles change the three kinds, and view read them.
   aggregateToDefaultRoles: true
+  # Let ConfigExports restart workloads of their own namespace. The operator may
+  # then patch Deployments, StatefulSets and DaemonSets.
+  restartWorkloads: false
 
 serviceAccount:
   create: true

@@ -90,7 +90,7 @@ func (s *settings) flags(c *cobra.Command) {
 	f.StringVar(&o.OpsTLS, "ops-tls", "", "directory with tls.crt, tls.key and, for client certificates, ca.crt: TLS on the operations port")
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "host names that clients may use, besides IP addresses and localhost; \"name.*\" matches any suffix")
 	f.StringVar(&o.AdminTokenFile, "admin-token-file", "", "file with the admins' bearer tokens, for /admin and the client ports")
-	f.StringVar(&o.OperatorTokenFile, "operator-token-file", "", "file with the operator's bearer tokens for /admin")
+	f.StringVar(&o.OperatorTokenFile, "operator-token-file", "", "file with the operator's bearer tokens, for /admin, ConfigSets and ConfigExports")
 	f.StringVar(&o.BackupTokenFile, "backup-token-file", "", "file with bearer tokens that can only take backups")
 	f.StringVar(&o.RestoreTokenFile, "restore-token-file", "", "file with bearer tokens that can only send a backup to --restore-member")
 	f.StringVar(&o.RestoreMember, "restore-member", "", "node that waits for a backup while it is empty; needs --initial-state existing and a new --cluster-id")

@@ -27,6 +27,7 @@ type options struct {
 	ownNamespace    string
 	ownLabels       map[string]string
 	concurrency     int
+	restarts        bool
 	logFormat       string
 	logLevel        slog.Level
 	showVersion     bool
@@ -47,6 +48,7 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	flags.StringVar(&o.ownNamespace, "own-namespace", "", "namespace of the operator's pods, which the members' NetworkPolicies allow; empty outside Kubernetes")
 	flags.StringVar(&ownLabels, "own-labels", "", "labels of the operator's pods, as name=value,name=value; requires --own-namespace")
 	flags.IntVar(&o.concurrency, "concurrency", 10, "number of RaftClusters reconciled concurrently, 1 to 100")
+	flags.BoolVar(&o.restarts, "restart-workloads", false, "let ConfigExports restart Deployments, StatefulSets and DaemonSets of their namespace")
 	flags.StringVar(&o.logFormat, "log-format", "json", "log format: json or text")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
 	flags.BoolVar(&o.showVersion, "version", false, "print the version and exit")

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -19,6 +20,9 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller"
+	"github.com/conclave-dev/conclave/internal/controller/configexport"
+	"github.com/conclave-dev/conclave/internal/controller/configset"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
 // leaseName is the lease that operators of one installation compete for.
@@ -92,6 +96,10 @@ func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
 	}
 	if err := reconciler.SetupWithManager(mgr, controller.Options{Concurrency: o.concurrency}); err != nil {
 		return nil, fmt.Errorf("set up the controller: %w", err)
+	}
+	shared := configsync.Options{Namespaces: o.namespaces}
+	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts)); err != nil {
+		return nil, fmt.Errorf("set up the configuration controllers: %w", err)
 	}
 	if err := controller.RegisterMetrics(mgr); err != nil {
 		return nil, fmt.Errorf("register the metrics: %w", err)

@@ -136,6 +136,11 @@ func TestChartGrantsTheShippedRulesAndNoMore(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	configRules, err := rulesOf("config-rules.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	want = append(want, configRules...)
 	for _, rule := range want {
 		for _, verb := range rule.Verbs {
 			for _, resource := range rule.Resources {

@@ -38,7 +38,7 @@ func (o Options) validateAccess() []error {
 func (n *node) prepareCallers() {
 	o, c := &n.options, &n.certificates
 	n.callers = identity.New(identity.Options{
-		File: o.IdentityFile, AdminTokenFile: o.AdminTokenFile,
+		File: o.IdentityFile, AdminTokenFile: o.AdminTokenFile, OperatorTokenFile: o.OperatorTokenFile,
 		ClusterID: c.cluster, UserCAs: c.client.CAs, AdminCAs: c.ops.CAs,
 		PlaintextTokens: o.PlaintextTokens, HTTPS: o.ClientTLS != "",
 		CachedTokens: int(o.MemoryLimit / memoryPerCachedToken), Logger: o.Logger,

@@ -46,6 +46,9 @@ spec:
             - "--log-format={{ .Values.log.format }}"
             - "--log-level={{ .Values.log.level }}"
             - "--metrics-address={{ if .Values.metrics.enabled }}:{{ .Values.metrics.port }}{{ else }}0{{ end }}"
+            {{- if .Values.rbac.restartWorkloads }}
+            - --restart-workloads
+            {{- end }}
             {{- with .Values.watchNamespaces }}
             - {{ printf "--watch-namespaces=%s" (join "," .) | quote }}
             {{- end }}

@@ -1,5 +1,9 @@
 {{- if .Values.rbac.create }}
 {{- $subjects := printf "subjects:\n- kind: ServiceAccount\n  name: %q\n  namespace: %q" (include "conclave.serviceAccountName" .) .Release.Namespace }}
+{{- $rules := print (.Files.Get "files/rules.yaml") (.Files.Get "files/config-rules.yaml") }}
+{{- if .Values.rbac.restartWorkloads }}
+{{- $rules = print $rules (.Files.Get "files/restart-rules.yaml") }}
+{{- end }}
 {{- if not .Values.watchNamespaces }}
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
@@ -8,7 +12,7 @@ metadata:
   labels:
     {{- include "conclave.labels" . | nindent 4 }}
 rules:
-{{ .Files.Get "files/rules.yaml" }}
+{{ $rules }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -32,7 +36,7 @@ metadata:
   labels:
     {{- include "conclave.labels" $ | nindent 4 }}
 rules:
-{{ $.Files.Get "files/rules.yaml" }}
+{{ $rules }}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: RoleBinding

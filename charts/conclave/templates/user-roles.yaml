@@ -8,7 +8,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-view: "true"
 rules:
 - apiGroups: [conclave.dev]
-  resources: [raftclusters, raftclusters/status, raftclusters/scale]
+  resources: [raftclusters, raftclusters/status, raftclusters/scale, configsets, configsets/status, configexports, configexports/status]
   verbs: [get, list, watch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
@@ -21,7 +21,7 @@ metadata:
     rbac.authorization.k8s.io/aggregate-to-admin: "true"
 rules:
 - apiGroups: [conclave.dev]
-  resources: [raftclusters]
+  resources: [raftclusters, configsets, configexports]
   verbs: [create, update, patch, delete, deletecollection]
 - apiGroups: [conclave.dev]
   resources: [raftclusters/scale]

@@ -1,6 +1,8 @@
 package resources
 
 import (
+	"slices"
+
 	corev1 "k8s.io/api/core/v1"
 	networkingv1 "k8s.io/api/networking/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -12,7 +14,7 @@ import (
 
 // NetworkPolicy lets in, on the port of the peers, the cluster's own pods; on that
 // of operations the operator, its Jobs and who watches over it; on that of clients the pods
-// of the namespace and who else is named. What members send isn't restricted.
+// of the namespace, who else is named, and the operator. What members send isn't restricted.
 // Probes aren't either: a node always reaches the pods on it. It is nil where the
 // resource wants none.
 //
@@ -41,22 +43,29 @@ func NetworkPolicy(in Input) *networkingv1.NetworkPolicy {
 			Ingress: []networkingv1.NetworkPolicyIngressRule{
 				ingress([]networkingv1.NetworkPolicyPeer{{PodSelector: &members}}, PortPeer),
 				ingress(operationsPeers(in), PortOps),
-				ingress(append(namespace, networkPeers(spec.ClientFrom)...), clientPorts...),
+				ingress(slices.Concat(namespace, networkPeers(spec.ClientFrom), operatorPeers(in)), clientPorts...),
 			},
 		},
 	}
 }
 
-// operationsPeers are who may reach the operations port; empty means everyone.
-func operationsPeers(in Input) []networkingv1.NetworkPolicyPeer {
+// operatorPeers selects the operator's pods, if they are known.
+func operatorPeers(in Input) []networkingv1.NetworkPolicyPeer {
 	if in.Operator.Namespace == "" {
 		return nil
 	}
-	operator := networkingv1.NetworkPolicyPeer{
+	return []networkingv1.NetworkPolicyPeer{{
 		NamespaceSelector: &metav1.LabelSelector{MatchLabels: map[string]string{corev1.LabelMetadataName: in.Operator.Namespace}},
 		PodSelector:       &metav1.LabelSelector{MatchLabels: in.Operator.Labels},
+	}}
+}
+
+// operationsPeers are who may reach the operations port; empty means everyone.
+func operationsPeers(in Input) []networkingv1.NetworkPolicyPeer {
+	peers := operatorPeers(in)
+	if peers == nil {
+		return nil
 	}
-	peers := []networkingv1.NetworkPolicyPeer{operator}
 	for _, kind := range in.JobKinds() {
 		peers = append(peers, networkingv1.NetworkPolicyPeer{PodSelector: &metav1.LabelSelector{MatchLabels: kind.Selector(in.Cluster.Name)}})
 	}

@@ -49,6 +49,12 @@ spec:
         cidr: 10.0.0.0/8
         except:
         - 10.9.0.0/16
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: ops
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: conclave-operator
     ports:
     - port: 8400
       protocol: TCP

@@ -44,6 +44,12 @@ spec:
       protocol: TCP
   - from:
     - podSelector: {}
+    - namespaceSelector:
+        matchLabels:
+          kubernetes.io/metadata.name: ops
+      podSelector:
+        matchLabels:
+          app.kubernetes.io/name: conclave-operator
     ports:
     - port: 8443
       protocol: TCP

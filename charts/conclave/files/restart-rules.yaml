@@ -1,0 +1,4 @@
+# Only rbac.restartWorkloads grants this.
+- apiGroups: [apps]
+  resources: [deployments, statefulsets, daemonsets]
+  verbs: [get, patch]

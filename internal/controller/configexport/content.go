@@ -1,0 +1,138 @@
+package configexport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// maxMergeBytes bounds what the operator allocates to merge one export's files.
+const maxMergeBytes = 32 << 20
+
+// content is an export's source at one revision.
+type content struct {
+	files    files
+	revision uint64
+	// keys counts the keys of each layer, base first.
+	keys []int
+}
+
+var documents = map[v1.ExportFormat]struct {
+	format   store.Format
+	fileName string
+}{
+	v1.ExportEnv:        {store.FormatEnv, ""},
+	v1.ExportJSON:       {store.FormatJSON, "config.json"},
+	v1.ExportYAML:       {store.FormatYAML, "config.yaml"},
+	v1.ExportProperties: {store.FormatProperties, "config.properties"},
+	v1.ExportDotenv:     {store.FormatDotenv, "config.env"},
+	v1.ExportEnvFile:    {store.FormatEnvFile, "config.env"},
+}
+
+func layersOf(source *v1.ExportSource) []string {
+	return append([]string{source.Prefix}, source.Overlays...)
+}
+
+// read makes a linearizable read of the source.
+func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (content, error) {
+	if spec.Format == v1.ExportFiles {
+		return readFiles(ctx, s, &spec.Source)
+	}
+	form, known := documents[spec.Format]
+	if !known {
+		return content{}, configsync.Because(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.", spec.Format)
+	}
+	options := store.RenderOptions{
+		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix, Overlays: store.Overlay(spec.Source.Overlays...),
+		Format: form.format, Names: store.Names(strings.ToLower(spec.Names)),
+	}
+	rendered, err := render(ctx, s, options)
+	if err != nil {
+		return content{}, err
+	}
+	c := content{files: files{}, revision: rendered.Revision, keys: rendered.Keys}
+	switch {
+	case spec.Fallback:
+		c.files[v1.FallbackKey], err = fallback(s, options, rendered)
+	case spec.Format == v1.ExportEnv:
+		c.files, err = variablesOf(rendered.Bytes)
+	default:
+		c.files[cmp.Or(spec.FileName, form.fileName)] = string(rendered.Bytes)
+	}
+	return c, err
+}
+
+// render refuses reserved names, such as LD_PRELOAD, in every format of variables.
+// Nodes do so only for env.
+func render(ctx context.Context, s *configsync.Store, o store.RenderOptions) (*store.Document, error) {
+	rendered, err := s.Render(ctx, s.Namespace, o)
+	if err != nil {
+		return nil, err
+	}
+	if len(rendered.Keys) != 1+len(o.Overlays.Prefixes()) {
+		return nil, errors.New("the reply lacks the header Conclave-Keys")
+	}
+	if o.Format == store.FormatDotenv || o.Format == store.FormatEnvFile {
+		if o.Format = store.FormatEnv; o.Release == "" {
+			o.Revision = rendered.Revision
+		}
+		_, err = s.Render(ctx, s.Namespace, o)
+	}
+	return rendered, err
+}
+
+func variablesOf(env []byte) (files, error) {
+	variables, err := document.ParseEnv(env)
+	if err != nil {
+		return nil, configsync.Because(v1.ReasonRenderFailed, "%v", err)
+	}
+	all := files{}
+	for _, variable := range variables {
+		if !utf8.ValidString(variable.Value) { // envFrom would skip binaryData.
+			return nil, configsync.Because(v1.ReasonRenderFailed, "Variable %s is not UTF-8. Correct the value, or use format Files.", variable.Name)
+		}
+		all[variable.Name] = variable.Value
+	}
+	return all, nil
+}
+
+func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource) (content, error) {
+	var items []store.BatchItem
+	for _, prefix := range layersOf(source) {
+		items = append(items, store.BatchItem{Namespace: s.Namespace, Prefix: prefix})
+	}
+	batch, err := s.Batch(ctx, items, store.ReadOptions{Release: source.Release})
+	if err != nil {
+		return content{}, err
+	}
+	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))}, make([]document.Layer, len(items))
+	for i, result := range batch.Results {
+		layers[i].Prefix, c.keys[i] = items[i].Prefix, len(result.Entries)
+		for _, entry := range result.Entries {
+			layers[i].Parts = append(layers[i].Parts, document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value})
+		}
+	}
+	var reserved int64
+	workspace := document.Workspace{Reserve: func(bytes int64) (func(), error) {
+		if reserved += bytes; reserved > maxMergeBytes {
+			return nil, fmt.Errorf("merging the layers needs over %d MiB; use format JSON or YAML, which the nodes merge", maxMergeBytes>>20)
+		}
+		return func() {}, nil
+	}}
+	parts, err := workspace.Merge(layers)
+	if err != nil {
+		return content{}, configsync.Because(v1.ReasonRenderFailed, "%v", err)
+	}
+	for _, part := range parts {
+		c.files[part.Key] = string(part.Value)
+	}
+	return c, nil
+}

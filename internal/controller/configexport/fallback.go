@@ -1,0 +1,22 @@
+package configexport
+
+import (
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// fallback encodes a document for conclave agent --fallback.
+func fallback(s *configsync.Store, o store.RenderOptions, rendered *store.Document) (string, error) {
+	encoded, err := store.NewCopy(o.Source(s.Namespace), s.ClusterID, rendered).Encode()
+	return string(encoded), err
+}
+
+// timeless reduces a fallback to its source and document, so a later read of the
+// same document is no change. It returns other values unchanged.
+func timeless(value string) string {
+	saved, err := store.DecodeCopy([]byte(value))
+	if err != nil {
+		return value
+	}
+	return saved.Source.String() + string(saved.Document)
+}

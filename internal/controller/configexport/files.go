@@ -1,0 +1,70 @@
+package configexport
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"slices"
+	"unicode/utf8"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// files maps a ConfigMap's keys to text or binary values.
+type files map[string]string
+
+func filesOf(configMap *corev1.ConfigMap) files {
+	all := files{}
+	if configMap != nil {
+		maps.Copy(all, configMap.Data)
+		for name, value := range configMap.BinaryData {
+			all[name] = string(value)
+		}
+	}
+	return all
+}
+
+func (f files) split() (data map[string]string, binaryData map[string][]byte) {
+	data, binaryData = map[string]string{}, map[string][]byte{}
+	for name, value := range f {
+		if utf8.ValidString(value) {
+			data[name] = value
+		} else {
+			binaryData[name] = []byte(value)
+		}
+	}
+	return data, binaryData
+}
+
+func (f files) digest() string {
+	hash := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		value := f[name]
+		if name == v1.FallbackKey {
+			value = timeless(value)
+		}
+		fmt.Fprintf(hash, "%q %d %s", name, len(value), value)
+	}
+	return hex.EncodeToString(hash.Sum(nil))
+}
+
+// check returns why a ConfigMap can't hold the files, or the zero value.
+func (f files) check() configsync.Why {
+	size := 0
+	for _, name := range slices.Sorted(maps.Keys(f)) {
+		if len(validation.IsConfigMapKey(name)) > 0 {
+			return configsync.Because(v1.ReasonRenderFailed, "%q is not a ConfigMap key, which has up to 253 letters, digits, -, _ and dots. "+
+				"Rename the key, or use a format such as JSON.", name)
+		}
+		size += len(name) + len(f[name])
+	}
+	if size > v1.MaxConfigBytes {
+		return configsync.TooLarge()
+	}
+	return configsync.Why{}
+}

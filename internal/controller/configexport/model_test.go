@@ -1,0 +1,113 @@
+package configexport
+
+import (
+	"maps"
+	"math/rand/v2"
+	"reflect"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// world models a prefix, a ConfigMap and one workload.
+type world struct {
+	observed
+	t    *testing.T
+	seed uint64
+	// stamp is the workload's annotation, and running what its pods have read.
+	stamp   string
+	running files
+	// exported is the last content that the operator wrote. owed is set from its change to the restart.
+	exported files
+	owed     bool
+	restarts int
+}
+
+func (w *world) require(ok bool, rule string) {
+	w.t.Helper()
+	if !ok {
+		w.t.Fatalf("seed %d: %s", w.seed, rule)
+	}
+}
+
+func (w *world) store(f files) {
+	w.content = content{files: f, keys: []int{len(f)}, revision: w.content.revision + 1}
+}
+
+// pass crashes after a number of its three steps.
+func (w *world) pass(steps int) decision {
+	d := decide(&w.observed)
+	_, nested := w.content.files["a/b"]
+	if w.failure.Reason != "" || len(w.content.files) == 0 || nested || w.configMap != nil && len(w.configMap.OwnerReferences) == 0 {
+		w.require(d.configMap == nil && d.restart == nil && d.why.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")
+	}
+	if d.configMap != nil {
+		w.owed = w.owed || w.exported != nil && !maps.Equal(w.exported, w.content.files)
+		w.configMap, w.exported = d.configMap, w.content.files
+	}
+	if steps > 1 && len(d.restart) > 0 {
+		w.require(w.mayRestart, "restarts need the chart's consent")
+		if next := stamp(&w.export.Status); next != w.stamp {
+			w.require(w.owed, "one change restarts once, and equal bytes never")
+			w.stamp, w.running, w.owed, w.restarts = next, filesOf(w.configMap), false, w.restarts+1
+			w.require(maps.Equal(w.running, w.content.files), "restarted pods read the new content")
+		}
+		d.status.RestartedTime = &metav1.Time{Time: w.now}
+	}
+	if steps > 2 {
+		w.export.Status = d.status
+	}
+	return d
+}
+
+func (w *world) disturb(r *rand.Rand) {
+	switch r.IntN(12) {
+	case 0, 1:
+		w.store([]files{{}, {"a": "1"}, {"a": "2"}, {"a": "1", "b": "\xff"}, {"a/b": "1"}}[r.IntN(5)])
+	case 2:
+		w.failure = []configsync.Why{{}, {}, {Reason: v1.ReasonStoreUnavailable}}[r.IntN(3)]
+	case 3:
+		w.configMap = []*corev1.ConfigMap{nil, nil, {}}[r.IntN(3)]
+	case 4:
+		if w.configMap != nil {
+			w.configMap.Data = map[string]string{"a": "manual"}
+		}
+	case 5:
+		w.now, w.mayRestart = w.now.Add(7*time.Second), r.IntN(4) > 0
+	default:
+		w.pass(1 + r.IntN(4))
+	}
+}
+
+func TestRandomEditsFailuresAndCrashes(t *testing.T) {
+	restarts := 0
+	for seed := range uint64(1000) {
+		w := &world{t: t, seed: seed, running: files{"a": "1"}, observed: observed{restartPeriod: 10 * time.Second, export: &v1.ConfigExport{
+			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Restart: []v1.Workload{{Kind: "Deployment", Name: "app"}}},
+		}}}
+		w.store(w.running)
+		w.pass(3)
+		r := rand.New(rand.NewPCG(seed, 0))
+		for range 100 {
+			w.disturb(r)
+		}
+		w.store(files{"a": "2"})
+		w.failure, w.configMap, w.mayRestart, w.now = configsync.Why{}, nil, true, w.now.Add(time.Minute)
+		w.pass(3)
+		w.pass(3)
+		w.require(maps.Equal(w.running, w.content.files), "the workload ends with the stored content")
+		w.store(files{"a": "2"})
+		before := w.export.Status
+		d := w.pass(3)
+		w.require(d.configMap == nil && d.restart == nil && reflect.DeepEqual(d.status, before) && d.why.Reason == v1.ReasonSynced, "nothing is written at rest")
+		restarts += w.restarts
+	}
+	if restarts < 1200 {
+		t.Errorf("the walks made only %d restarts", restarts)
+	}
+}

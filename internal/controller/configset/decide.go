@@ -1,0 +1,189 @@
+package configset
+
+import (
+	"bytes"
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/exchange"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	// maxOperations is the limit of a transaction. It fits replacing 500 keys by 500 others.
+	maxOperations = 1000
+	// maxStrayBytes bounds what one pass reads of undeclared values.
+	maxStrayBytes = 16 << 20
+)
+
+// observed is everything that a decision depends on.
+type observed struct {
+	set *v1.ConfigSet
+	// others are the ConfigSets of all namespaces.
+	others []v1.ConfigSet
+	// failure is why the prefix wasn't read. The fields below are void then.
+	failure   configsync.Why
+	clusterID string
+	revision  uint64
+	declared  map[string]store.Operation
+	// revisions has each key that was read, and equal those with the declared value.
+	revisions map[string]uint64
+	equal     map[string]bool
+	// strays are the keys that the ConfigSet doesn't declare.
+	strays     []string
+	strayBytes int
+}
+
+func newObserved(set *v1.ConfigSet) *observed {
+	o := &observed{set: set, declared: map[string]store.Operation{}, revisions: map[string]uint64{}, equal: map[string]bool{}}
+	if set.DeletionTimestamp != nil {
+		return o
+	}
+	declare := func(name string, value []byte) {
+		key, mediaType := set.Spec.Prefix+name, cmp.Or(set.Spec.MediaTypes[name], exchange.GuessType(name, value))
+		o.declared[key] = store.Operation{Op: store.OpPut, Key: key, Value: value, Type: mediaType}
+	}
+	for name, text := range set.Spec.Data {
+		declare(name, []byte(text))
+	}
+	for name, value := range set.Spec.BinaryData {
+		declare(name, value)
+	}
+	return o
+}
+
+// add notes a stored key without keeping its value.
+func (o *observed) add(e *store.Entry) {
+	o.revisions[e.Key] = e.Revision
+	if want, ok := o.declared[e.Key]; ok {
+		o.equal[e.Key] = e.Type == want.Type && bytes.Equal(e.Value, want.Value)
+	} else {
+		o.strays, o.strayBytes = append(o.strays, e.Key), o.strayBytes+len(e.Value)
+	}
+}
+
+// overflows reports that one transaction can't correct the prefix, so reading stops.
+func (o *observed) overflows() bool {
+	return len(o.declared)+len(o.strays) > maxOperations || o.strayBytes > maxStrayBytes
+}
+
+func (o *observed) declaredBytes() (size int) {
+	for key, put := range o.declared {
+		size += len(key) - len(o.set.Spec.Prefix) + len(put.Value)
+	}
+	return size
+}
+
+// decision is the next step. Its other fields hold once txn has succeeded.
+type decision struct {
+	txn store.Txn
+	why configsync.Why
+	// ownsIn is the next status.clusterID.
+	ownsIn    string
+	finalizer bool
+}
+
+func decide(o *observed) decision {
+	set := o.set
+	d := decideKeys(o)
+	d.finalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete && d.ownsIn != ""
+	if set.DeletionTimestamp == nil {
+		return d
+	}
+	if !d.finalizer || d.ownsIn != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused || d.why.Reason == v1.ReasonClusterMissing {
+		return decision{why: d.why}
+	}
+	d.finalizer = d.why.Reason != v1.ReasonSynced
+	return d
+}
+
+func decideKeys(o *observed) decision {
+	set, prefix := o.set, o.set.Spec.Prefix
+	switch o.failure.Reason {
+	case "":
+	case v1.ReasonForbidden, v1.ReasonNamespaceNotAllowed:
+		return decision{why: o.failure} // Without the right to a prefix, it must not block others.
+	default:
+		return decision{why: o.failure, ownsIn: set.Status.ClusterID}
+	}
+	d := decision{}
+	if owner := o.otherOwner(); owner != nil {
+		d.why = configsync.Because(v1.ReasonPrefixTaken, "ConfigSet %s/%s owns the overlapping prefix %q. Delete one of the two.",
+			owner.Namespace, owner.Name, owner.Spec.Prefix)
+		return d
+	}
+	if set.Status.ClusterID == o.clusterID {
+		d.ownsIn = o.clusterID
+	}
+	switch {
+	case set.Spec.ReconcilePolicy == v1.ReconcilePaused:
+		d.why = configsync.Because(v1.ReasonSyncPaused, "Set spec.reconcilePolicy to Managed to resume.")
+	case o.declaredBytes() > v1.MaxConfigBytes:
+		d.why = configsync.TooLarge()
+	case d.ownsIn == "" && len(o.strays) > 0:
+		d.why = configsync.Because(v1.ReasonKeysInTheWay, "The prefix has the undeclared keys %s. Delete them, or add them to spec.data; "+
+			"conclave export --format configset prints them.", configsync.NameSome(o.strays))
+	case d.ownsIn == "":
+		d.ownsIn, d.why = o.clusterID, configsync.Because(v1.ReasonSyncing, "Took ownership of prefix %q.", prefix)
+	case o.overflows():
+		d.txn = o.correct(o.strays[:min(len(o.strays), maxOperations)])
+		d.why = configsync.Because(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
+	default:
+		d.txn = o.correct(append(slices.Sorted(maps.Keys(o.declared)), o.strays...))
+		d.why = configsync.Because(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
+	}
+	return d
+}
+
+// correct returns the transaction that corrects keys, unless one has changed since the read.
+func (o *observed) correct(keys []string) store.Txn {
+	txn := store.Txn{Namespace: storeNamespace(o.set)}
+	for _, key := range keys {
+		unchanged := store.Condition{Key: key, Revision: o.revisions[key]}
+		if unchanged.Revision == 0 {
+			unchanged.Exists = new(false)
+		}
+		txn.If = append(txn.If, unchanged)
+		if put, declared := o.declared[key]; !declared {
+			txn.Then = append(txn.Then, store.Operation{Op: store.OpDelete, Key: key})
+		} else if !o.equal[key] {
+			txn.Then = append(txn.Then, put)
+		}
+	}
+	return txn
+}
+
+// otherOwner returns the oldest ConfigSet that owns an overlapping prefix, unless
+// that is o.set. Two can own one only if their statuses were restored.
+func (o *observed) otherOwner() (owner *v1.ConfigSet) {
+	if o.set.Status.ClusterID == o.clusterID {
+		owner = o.set
+	}
+	for i := range o.others {
+		other := &o.others[i]
+		if other.UID != o.set.UID && other.Status.ClusterID == o.clusterID && !abandoned(other) && overlap(o.set, other) &&
+			(owner == nil || cmp.Or(other.CreationTimestamp.Compare(owner.CreationTimestamp.Time), cmp.Compare(other.UID, owner.UID)) < 0) {
+			owner = other
+		}
+	}
+	if owner == o.set {
+		return nil
+	}
+	return owner
+}
+
+func overlap(a, b *v1.ConfigSet) bool {
+	return configsync.ClusterKey(a, a.Spec.Cluster) == configsync.ClusterKey(b, b.Spec.Cluster) && storeNamespace(a) == storeNamespace(b) &&
+		(strings.HasPrefix(a.Spec.Prefix, b.Spec.Prefix) || strings.HasPrefix(b.Spec.Prefix, a.Spec.Prefix))
+}
+
+// abandoned reports that only other controllers' finalizers keep a ConfigSet.
+func abandoned(set *v1.ConfigSet) bool {
+	return set.DeletionTimestamp != nil && !slices.Contains(set.Finalizers, v1.FinalizerKeys)
+}
+
+func storeNamespace(set *v1.ConfigSet) string { return cmp.Or(set.Spec.Namespace, set.Namespace) }

@@ -1,0 +1,9 @@
+// Package configset keeps a prefix of a store equal to a ConfigSet.
+//
+// A pass observes the store, decides without I/O, and sends at most one conditional
+// transaction. A ConfigSet writes only after its status records that it owns the
+// prefix. It never touches a key outside the prefix, and never writes after a
+// failed read.
+//
+// cmd/operator calls Setup.
+package configset

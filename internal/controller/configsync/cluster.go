@@ -1,0 +1,91 @@
+package configsync
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/event"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/pkg/access"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// requiredLevel excludes members that would ignore an assertion and serve the
+// operator as anonymous.
+const requiredLevel = 4
+
+// Store is one resource's client of a store namespace.
+type Store struct {
+	*store.Client
+	ClusterID, Namespace string
+
+	connection *connection
+	assertion  access.Assertion
+}
+
+// Local reports whether the resource is in the RaftCluster's namespace.
+func (s *Store) Local() bool { return s.assertion.Local }
+
+// ClusterKey resolves a resource's reference.
+func ClusterKey(resource client.Object, to v1.ClusterReference) client.ObjectKey {
+	return client.ObjectKey{Namespace: cmp.Or(to.Namespace, resource.GetNamespace()), Name: to.Name}
+}
+
+// Open returns a resource's client of a store namespace, by default its own. From
+// then on, a change under one of the prefixes triggers a pass.
+func (d *Driver) Open(ctx context.Context, resource client.Object, namespace string, prefixes ...string) (*Store, error) {
+	s, err := d.open(ctx, resource, cmp.Or(namespace, resource.GetNamespace()))
+	if err != nil {
+		prefixes = nil
+	}
+	d.watches.follow(client.ObjectKeyFromObject(resource), s, prefixes)
+	return s, err
+}
+
+func (d *Driver) open(ctx context.Context, resource client.Object, namespace string) (*Store, error) {
+	key, cluster := ClusterKey(resource, d.kind.Cluster(resource)), new(v1.RaftCluster)
+	if len(d.Namespaces) > 0 && !slices.Contains(d.Namespaces, key.Namespace) {
+		return nil, Because(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces.", key.Namespace)
+	}
+	err := d.Client.Get(ctx, key, cluster)
+	if apierrors.IsNotFound(err) || cluster.DeletionTimestamp != nil {
+		return nil, Because(v1.ReasonClusterMissing, "RaftCluster %s doesn't exist. Create it, or correct spec.cluster.", key)
+	} else if err != nil {
+		return nil, err
+	}
+	if why := admit(cluster, resource.GetNamespace()); why.Reason != "" {
+		return nil, why
+	}
+	s := &Store{ClusterID: cluster.Status.ClusterID, Namespace: namespace, assertion: access.Assertion{
+		Kind: d.kind.Plural, Namespace: resource.GetNamespace(), Name: resource.GetName(), Local: resource.GetNamespace() == key.Namespace,
+	}}
+	s.connection = d.connect(cluster)
+	s.Client, err = s.connection.client(s.assertion)
+	return s, err
+}
+
+// admit returns why a namespace's resources can't use a cluster, or the zero value.
+func admit(cluster *v1.RaftCluster, namespace string) Why {
+	key, status := client.ObjectKeyFromObject(cluster), &cluster.Status
+	switch {
+	case !cluster.AllowsConfigFrom(namespace):
+		return Because(v1.ReasonNamespaceNotAllowed, "RaftCluster %s doesn't allow namespace %s. Add it to spec.configFrom.namespaces there.", key, namespace)
+	case status.ClusterID == "" || meta.IsStatusConditionFalse(status.Conditions, v1.ConditionAvailable):
+		return Because(v1.ReasonStoreUnavailable, "RaftCluster %s is not available. Check its conditions.", key)
+	case status.Store == nil || status.Store.FeatureLevel < requiredLevel:
+		return Because(v1.ReasonClusterTooOld, "RaftCluster %s doesn't report feature level %d. Upgrade it and set spec.store.featureLevel.", key, requiredLevel)
+	}
+	return Why{}
+}
+
+var affectsResources = predicate.TypedFuncs[*v1.RaftCluster]{UpdateFunc: func(e event.TypedUpdateEvent[*v1.RaftCluster]) bool {
+	old, now := e.ObjectOld, e.ObjectNew
+	return old.UID != now.UID || old.Generation != now.Generation || old.Status.ClusterID != now.Status.ClusterID ||
+		admit(old, old.Namespace) != admit(now, now.Namespace)
+}}

@@ -1,0 +1,159 @@
+package configsync
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/pkg/access"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	dialTimeout    = 3 * time.Second
+	requestTimeout = 10 * time.Second
+	// maxReplyBytes leaves an export room for quoting, metadata and overridden values.
+	maxReplyBytes = 4 * v1.MaxConfigBytes
+)
+
+// connection reaches one RaftCluster through its client Service.
+type connection struct {
+	driver    *Driver
+	cluster   *v1.RaftCluster
+	transport *http.Transport
+	// token is nil before the first request and after a 401.
+	token atomic.Pointer[string]
+	// timedOut is when a dial last timed out, unless one has succeeded since.
+	timedOut atomic.Pointer[time.Time]
+}
+
+func (d *Driver) connect(cluster *v1.RaftCluster) *connection {
+	key, fresh := client.ObjectKeyFromObject(cluster), &connection{driver: d, cluster: cluster}
+	fresh.transport = &http.Transport{DialContext: fresh.dial, DialTLSContext: fresh.dialTLS, MaxIdleConnsPerHost: workers, IdleConnTimeout: 30 * time.Second}
+	known, _ := d.connections.LoadOrStore(key, fresh)
+	if c, ok := known.(*connection); ok && c.cluster.UID == cluster.UID {
+		return c
+	}
+	d.connections.Store(key, fresh)
+	return fresh
+}
+
+func (d *Driver) disconnect(key any) {
+	known, _ := d.connections.LoadAndDelete(key)
+	if c, ok := known.(*connection); ok {
+		c.transport.CloseIdleConnections()
+	}
+}
+
+func (c *connection) client(assertion access.Assertion) (*store.Client, error) {
+	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace, !strings.HasPrefix(c.cluster.Status.Endpoint, "http:"))
+	return store.New(store.Options{
+		Endpoints: []string{endpoint}, HTTPClient: &http.Client{Transport: asserting{c, assertion.String()}},
+		Attempts: 2, AttemptTimeout: requestTimeout, PauseMax: time.Second,
+	})
+}
+
+// dial fails at once for a period after a timeout. Otherwise the resources of one
+// unreachable cluster would occupy every worker.
+func (c *connection) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if at := c.timedOut.Load(); at != nil && time.Since(*at) < c.driver.Period {
+		return nil, fmt.Errorf("connecting to %s timed out", address)
+	}
+	bounded, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	began := time.Now()
+	conn, err := c.driver.Dial(bounded, network, address)
+	if err == nil {
+		c.timedOut.Store(nil)
+	} else if time.Since(began) >= dialTimeout-time.Millisecond {
+		c.timedOut.Store(new(time.Now()))
+	}
+	return conn, err
+}
+
+// dialTLS reads the CAs for each connection, so it follows their rotation.
+func (c *connection) dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	public := new(corev1.ConfigMap)
+	if err := c.readOwned(ctx, resources.AuthorityConfigMapName(c.cluster.Name), public); err != nil {
+		return nil, err
+	}
+	trusted, err := pki.ReadAuthorities([]byte(public.Data[pki.FileAuthorities]))
+	if err != nil {
+		return nil, fmt.Errorf("ConfigMap %s: %w", public.Name, err)
+	}
+	plain, err := c.dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	host, _, _ := strings.Cut(address, ":")
+	conn := tls.Client(plain, &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: host})
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = plain.Close()
+		return nil, err
+	}
+	return conn, nil
+}
+
+func (c *connection) readOwned(ctx context.Context, name string, into client.Object) error {
+	err := c.driver.Client.Get(ctx, client.ObjectKey{Namespace: c.cluster.Namespace, Name: name}, into)
+	if err == nil && !metav1.IsControlledBy(into, c.cluster) {
+		return fmt.Errorf("%s doesn't belong to RaftCluster %s", name, c.cluster.Name)
+	}
+	return err
+}
+
+func (c *connection) readToken(ctx context.Context) (string, error) {
+	if token := c.token.Load(); token != nil {
+		return *token, nil
+	}
+	secret := new(corev1.Secret)
+	if err := c.readOwned(ctx, resources.OperatorSecretName(c.cluster.Name), secret); err != nil {
+		return "", err
+	}
+	token, _, _ := strings.Cut(strings.TrimSpace(string(secret.Data[resources.TokenKey])), "\n")
+	token = strings.TrimSpace(token)
+	c.token.Store(&token)
+	return token, nil
+}
+
+// asserting sends the operator's token, always together with an assertion.
+type asserting struct {
+	*connection
+	assertion string
+}
+
+// RoundTrip implements http.RoundTripper.
+func (a asserting) RoundTrip(request *http.Request) (*http.Response, error) {
+	token, err := a.readToken(request.Context())
+	if err != nil {
+		return nil, err
+	}
+	request = request.Clone(request.Context())
+	request.Header.Set("Authorization", "Bearer "+token)
+	request.Header.Set(access.AssertionHeader, a.assertion)
+	response, err := a.transport.RoundTrip(request)
+	if err != nil {
+		return nil, err
+	}
+	if response.StatusCode == http.StatusUnauthorized {
+		a.token.Store(nil)
+	}
+	if strings.HasPrefix(request.URL.Path, "/v1/render/") || request.URL.Path == "/v1/batch" {
+		response.Body = http.MaxBytesReader(nil, response.Body, maxReplyBytes)
+	}
+	return response, nil
+}

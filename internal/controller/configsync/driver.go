@@ -1,0 +1,218 @@
+package configsync
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/wait"
+	"k8s.io/client-go/tools/events"
+	"k8s.io/client-go/util/workqueue"
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller"
+	"sigs.k8s.io/controller-runtime/pkg/handler"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/predicate"
+	"sigs.k8s.io/controller-runtime/pkg/reconcile"
+	"sigs.k8s.io/controller-runtime/pkg/source"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+const (
+	// workers bounds the resources of one kind whose values are in memory.
+	workers     = 4
+	passTimeout = 30 * time.Second
+	// resyncPeriods is the time between passes of a synced resource, in units of Options.Period.
+	resyncPeriods = 6
+	fieldManager  = "conclave-config"
+)
+
+// Options configure a controller. The zero value works.
+type Options struct {
+	// Namespaces limits the controller. Empty means all.
+	Namespaces []string
+	// Period is the time between retries, and between restarts; default 10 s.
+	Period time.Duration
+	// Dial connects to a RaftCluster's client Service; default net.Dialer.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// Kind describes one controller.
+type Kind struct {
+	// Plural is access.ConfigSets or access.ConfigExports.
+	Plural  string
+	Object  client.Object
+	NewList func() client.ObjectList
+	// Cluster returns a resource's spec.cluster.
+	Cluster func(client.Object) v1.ClusterReference
+	// Cached selects further objects to watch. Each triggers the resource of the same name.
+	Cached map[client.Object]cache.ByObject
+	// Delay is the time from a change in the store to the pass.
+	Delay time.Duration
+	// Pass reconciles one resource, and returns its reason for Ready, or "" if it is gone.
+	Pass func(context.Context, *Driver, client.ObjectKey) (reason string, err error)
+}
+
+// Driver gives a pass its clients.
+type Driver struct {
+	Options
+	// Client writes. Live reads from the API server. Cache holds the kind's resources without their values.
+	Client      client.Client
+	Live, Cache client.Reader
+	Events      events.EventRecorder
+
+	kind    Kind
+	queue   workqueue.TypedRateLimitingInterface[reconcile.Request]
+	watches *watches
+	// connections maps a RaftCluster's key to its *connection.
+	connections sync.Map
+}
+
+// Setup runs a controller while the manager leads. It retries until the CRD and the rights exist.
+func Setup(mgr manager.Manager, o Options, kind Kind) error {
+	o.Period = cmp.Or(o.Period, 10*time.Second)
+	if o.Dial == nil {
+		o.Dial = new(net.Dialer).DialContext
+	}
+	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
+		logged := ""
+		wait.UntilWithContext(ctx, func(ctx context.Context) {
+			d := &Driver{
+				Options: o, Client: client.WithFieldOwner(mgr.GetClient(), fieldManager), Live: mgr.GetAPIReader(),
+				Events: mgr.GetEventRecorder("conclave-operator"), kind: kind,
+			}
+			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != logged {
+				logged = err.Error()
+				mgr.GetLogger().Info("Not managing "+kind.Plural+" yet; install the chart's CRDs and roles", "cause", logged)
+			}
+		}, o.Period)
+		return nil
+	}))
+}
+
+// newCache fails unless the kind can be listed. The cache is separate from the
+// manager's, which must sync before any controller starts.
+func (d *Driver) newCache(ctx context.Context, mgr manager.Manager) (cache.Cache, error) {
+	options := cache.Options{
+		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
+		ByObject: d.kind.Cached, DefaultTransform: dropValues, DefaultNamespaces: map[string]cache.Config{},
+	}
+	namespaces := d.Namespaces
+	if len(namespaces) == 0 {
+		namespaces = []string{cache.AllNamespaces}
+	}
+	for _, namespace := range namespaces {
+		if err := d.Live.List(ctx, d.kind.NewList(), client.InNamespace(namespace), client.Limit(1)); err != nil {
+			return nil, err
+		}
+		options.DefaultNamespaces[namespace] = cache.Config{}
+	}
+	return cache.New(mgr.GetConfig(), options)
+}
+
+// dropValues also drops annotations, where kubectl apply keeps a copy of the values.
+func dropValues(cached any) (any, error) {
+	if object, ok := cached.(client.Object); ok {
+		object.SetManagedFields(nil)
+		object.SetAnnotations(nil)
+	}
+	if set, ok := cached.(*v1.ConfigSet); ok {
+		set.Spec.Data, set.Spec.BinaryData, set.Spec.MediaTypes = nil, nil, nil
+	}
+	return cached, nil
+}
+
+func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
+	own, err := d.newCache(ctx, mgr)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	d.Cache, d.watches = own, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
+	defer d.close()
+	c, err := controller.NewUnmanaged(strings.TrimSuffix(d.kind.Plural, "s"), controller.Options{
+		Reconciler: reconcile.Func(d.reconcile), MaxConcurrentReconciles: workers, ReconciliationTimeout: passTimeout,
+		RateLimiter:        workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, d.Period),
+		SkipNameValidation: new(true), Logger: mgr.GetLogger(),
+	})
+	if err != nil {
+		return err
+	}
+	sources := []source.Source{
+		source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+			d.queue = queue
+			return nil
+		}),
+		source.Kind(own, d.kind.Object, &handler.EnqueueRequestForObject{}, predicate.GenerationChangedPredicate{}),
+		source.Kind(mgr.GetCache(), &v1.RaftCluster{}, handler.TypedEnqueueRequestsFromMapFunc(d.clusterChanged), affectsResources),
+	}
+	for object := range d.kind.Cached {
+		sources = append(sources, source.Kind(own, object, &handler.EnqueueRequestForObject{}))
+	}
+	for _, s := range sources {
+		if err := c.Watch(s); err != nil {
+			return fmt.Errorf("watch: %w", err)
+		}
+	}
+	stopped := make(chan error, 1)
+	go func() { stopped <- own.Start(ctx) }()
+	err = c.Start(ctx)
+	cancel()
+	return cmp.Or(err, <-stopped)
+}
+
+func (d *Driver) close() {
+	d.watches.close()
+	for key := range d.connections.Range {
+		d.disconnect(key)
+	}
+}
+
+// clusterChanged drops the connection to a cluster, and returns the resources that name it.
+func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) (requests []reconcile.Request) {
+	key, list := client.ObjectKeyFromObject(cluster), d.kind.NewList()
+	d.disconnect(key)
+	if d.Cache.List(ctx, list, client.UnsafeDisableDeepCopy) != nil {
+		return nil // The cache is starting, and will enqueue every resource.
+	}
+	_ = meta.EachListItem(list, func(item runtime.Object) error {
+		if object, ok := item.(client.Object); ok && ClusterKey(object, d.kind.Cluster(object)) == key {
+			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)})
+		}
+		return nil
+	})
+	return requests
+}
+
+// Enqueue schedules a pass.
+func (d *Driver) Enqueue(key client.ObjectKey, after time.Duration) {
+	d.queue.AddAfter(reconcile.Request{NamespacedName: key}, after)
+}
+
+// reconcile polls a failing resource, because no watch reports a new rule, schema or release.
+func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
+	reason, err := d.kind.Pass(ctx, d, request.NamespacedName)
+	period := d.Period
+	switch {
+	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
+		period = 50 * time.Millisecond
+	case err != nil:
+		return reconcile.Result{}, err
+	case reason == "":
+		d.watches.follow(request.NamespacedName, nil, nil)
+		return reconcile.Result{}, nil
+	case reason == v1.ReasonSynced && d.watches.covers(request.NamespacedName):
+		period *= resyncPeriods
+	}
+	return reconcile.Result{RequeueAfter: wait.Jitter(period, 0.2)}, nil
+}

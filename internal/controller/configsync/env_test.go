@@ -1,0 +1,170 @@
+package configsync_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	rbacv1 "k8s.io/api/rbac/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/client-go/kubernetes/scheme"
+	"k8s.io/client-go/rest"
+	"k8s.io/klog/v2"
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/config"
+	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
+	"sigs.k8s.io/yaml"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller"
+	"github.com/conclave-dev/conclave/internal/controller/configexport"
+	"github.com/conclave-dev/conclave/internal/controller/configset"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+const (
+	root = "../../../"
+	// quick is the retry period of most tests. With slow, only watches cause progress.
+	quick, slow = 200 * time.Millisecond, time.Hour
+)
+
+// kube is a real API server, and the directory of the programs.
+type kube struct {
+	env *envtest.Environment
+	api client.Client
+	bin string
+}
+
+// TestWithAnAPIServerAndNodes runs its rows on one API server. The first installs the CRDs.
+func TestWithAnAPIServerAndNodes(t *testing.T) {
+	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
+		t.Skip("needs a real API server: make envtest builds one and sets KUBEBUILDER_ASSETS")
+	}
+	klog.SetSlogLogger(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})))
+	ctrl.SetLogger(klog.Background())
+	k := &kube{bin: t.TempDir(), env: &envtest.Environment{
+		CRDDirectoryPaths:        []string{root + "config/crd/conclave.dev_raftclusters.yaml"},
+		ControlPlaneStartTimeout: 2 * time.Minute, ControlPlaneStopTimeout: time.Minute,
+	}}
+	output(t, "go", "build", "-ldflags=-s -w", "-o", k.bin, root+"cmd/node", root+"cmd/conclave")
+	must(t, v1.AddToScheme(scheme.Scheme))
+	admin, err := k.env.Start()
+	must(t, err)
+	t.Cleanup(func() { must(t, k.env.Stop()) })
+	k.api, err = client.New(admin, client.Options{})
+	must(t, err)
+	t.Run("without CRDs or rights", k.withoutCRDsOrRights)
+	k.installCRDs(t)
+	t.Run("validation", k.validation)
+	t.Run("from a ConfigSet to a Deployment", k.story)
+	t.Run("isolation", k.isolation)
+	t.Run("ownership of a prefix", k.ownership)
+	t.Run("failed reads", k.failedReads)
+	t.Run("formats, layers and releases", k.formats)
+	t.Run("refused restarts", k.refusedRestarts)
+	t.Run("limits", k.limits)
+	t.Run("many resources", k.many)
+}
+
+func (k *kube) installCRDs(t *testing.T) {
+	_, err := envtest.InstallCRDs(k.env.Config, envtest.CRDInstallOptions{Paths: []string{root + "charts/conclave/files/config-crds.yaml"}})
+	must(t, err)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func output(t *testing.T, program string, args ...string) string {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", program, err, out)
+	}
+	return string(out)
+}
+
+func eventually(t *testing.T, want string, got func() string) {
+	t.Helper()
+	began := time.Now()
+	for last := got(); !strings.Contains(last, want); last = got() {
+		if time.Since(began) > time.Minute {
+			t.Fatalf("got %.600q, want %.600q", last, want)
+		}
+		time.Sleep(10*time.Millisecond + time.Since(began)/10)
+	}
+}
+
+// operator runs the two controllers with the chart's rules.
+type operator struct {
+	// writes counts requests to the API server other than GET. passes counts the reads of each path.
+	writes atomic.Int64
+	passes sync.Map
+	next   http.RoundTripper
+}
+
+func (o *operator) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.Method == http.MethodGet {
+		o.reads(r.URL.Path).Add(1)
+	} else if !strings.Contains(r.URL.Path, "/events") {
+		o.writes.Add(1)
+	}
+	return o.next.RoundTrip(r)
+}
+
+func (o *operator) reads(path string) *atomic.Int64 {
+	count, _ := o.passes.LoadOrStore(path, new(atomic.Int64))
+	return count.(*atomic.Int64)
+}
+
+func (s *site) grant(files ...string) {
+	for _, file := range files {
+		text, err := os.ReadFile(filepath.Join(root, "charts/conclave/files", file))
+		must(s.t, err)
+		role := &rbacv1.ClusterRole{ObjectMeta: metav1.ObjectMeta{Name: s.home + file}}
+		must(s.t, yaml.UnmarshalStrict(text, &role.Rules))
+		must(s.t, s.api.Create(s.t.Context(), role))
+		s.apply("", fmt.Sprintf(`{apiVersion: rbac.authorization.k8s.io/v1, kind: ClusterRoleBinding, metadata: {name: %s},
+			roleRef: {kind: ClusterRole, name: %[1]s}, subjects: [{kind: User, name: %s}]}`, role.Name, s.home))
+	}
+}
+
+// operate starts the operator for the site's namespaces.
+func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
+	account := rest.CopyConfig(s.env.Config)
+	account.Impersonate.UserName, account.QPS = s.home, -1
+	account.Wrap(func(next http.RoundTripper) http.RoundTripper {
+		s.next = next
+		return &s.operator
+	})
+	options := configsync.Options{Namespaces: []string{s.home, s.pay, s.shop}, Period: period}
+	options.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, network, s.address)
+	}
+	mgr, err := ctrl.NewManager(account, ctrl.Options{
+		Cache: controller.CacheOptions(options.Namespaces), Client: controller.ClientOptions(), Metrics: server.Options{BindAddress: "0"},
+		Controller: config.Controller{SkipNameValidation: new(true)},
+	})
+	must(s.t, err)
+	must(s.t, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart)))
+	stopped := make(chan error)
+	go func() { stopped <- mgr.Start(s.t.Context()) }()
+	s.t.Cleanup(func() { must(s.t, <-stopped) })
+	return mgr
+}

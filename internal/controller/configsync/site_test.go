@@ -1,0 +1,233 @@
+package configsync_test
+
+import (
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/yaml"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// site is three namespaces, with the RaftCluster cfg in home. Its members are processes.
+type site struct {
+	*kube
+	operator
+	t               *testing.T
+	home, pay, shop string
+
+	cluster   *unstructured.Unstructured
+	address   string
+	arguments [][]string
+	nodes     []*exec.Cmd
+	store     *store.Client
+}
+
+func (k *kube) emptySite(t *testing.T) *site {
+	s := &site{kube: k, t: t}
+	for _, name := range []*string{&s.home, &s.pay, &s.shop} {
+		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "team-"}}
+		must(t, k.api.Create(t.Context(), namespace))
+		*name = namespace.Name
+	}
+	return s
+}
+
+// newSite stands in for the RaftCluster controller, since envtest runs no pods.
+func (k *kube) newSite(t *testing.T, members int) *site {
+	s, dir := k.emptySite(t), t.TempDir()
+	s.grant("rules.yaml", "config-rules.yaml")
+	for _, role := range []string{"admin", "operator"} {
+		must(t, os.WriteFile(filepath.Join(dir, role), []byte(role+"-token-of-this-test"), 0o600))
+	}
+	addresses := freeAddresses(t, 3*members)
+	var peers []string
+	for i := range members {
+		peers = append(peers, fmt.Sprintf("n%d=%s", i, addresses[3*i+1]))
+	}
+	for i := range members {
+		s.arguments = append(s.arguments, []string{
+			fmt.Sprint("--name=n", i), fmt.Sprint("--data-dir=", dir, "/", i), "--initial-peers=" + strings.Join(peers, ","), "--hosts=cfg.*",
+			"--http=" + addresses[3*i], "--peer=" + addresses[3*i+1], "--ops=" + addresses[3*i+2],
+			"--admin-token-file=" + dir + "/admin", "--operator-token-file=" + dir + "/operator",
+		})
+	}
+	var err error
+	s.address = addresses[0]
+	s.store, err = store.New(store.Options{Endpoints: []string{"http://" + s.address}, Token: "admin-token-of-this-test"})
+	must(t, err)
+	t.Cleanup(s.killNodes)
+	s.startNodes()
+	s.put("setup", "done", "") // A write waits for the new store's own first revision.
+	s.allow(`["*"]`)
+	s.apply(s.home, fmt.Sprintf(`{apiVersion: v1, kind: Secret, stringData: {token: operator-token-of-this-test}, metadata: {name: cfg-operator,
+		ownerReferences: [{apiVersion: conclave.dev/v1, kind: RaftCluster, name: cfg, uid: %s, controller: true}]}}`, s.cluster.GetUID()))
+	s.patchStatus(s.cluster, `{"clusterID": "1", "endpoint": "http://cfg", "store": {"featureLevel": 4}}`)
+	return s
+}
+
+func freeAddresses(t *testing.T, count int) (addresses []string) {
+	for range count {
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
+		must(t, err)
+		defer listener.Close()
+		addresses = append(addresses, listener.Addr().String())
+	}
+	return addresses
+}
+
+func (s *site) startNodes() {
+	for _, arguments := range s.arguments {
+		node := exec.CommandContext(s.t.Context(), filepath.Join(s.bin, "node"), arguments...)
+		must(s.t, node.Start())
+		s.nodes = append(s.nodes, node)
+	}
+	eventually(s.t, "Ready:true", func() string {
+		cluster, err := s.store.Cluster(s.t.Context())
+		return fmt.Sprintf("%+v %v", cluster, err)
+	})
+}
+
+func (s *site) killNodes() {
+	for _, node := range s.nodes {
+		_ = node.Process.Kill()
+		_ = node.Wait()
+	}
+	s.nodes = nil
+	s.store.Close()
+}
+
+func (s *site) allow(namespaces string) {
+	s.cluster = s.apply(s.home, "{apiVersion: conclave.dev/v1, kind: RaftCluster, metadata: {name: cfg}, spec: {configFrom: {namespaces: "+namespaces+"}}}")
+}
+
+func (s *site) patchStatus(object client.Object, status string) {
+	must(s.t, s.api.Status().Patch(s.t.Context(), object, client.RawPatch(types.MergePatchType, []byte(`{"status":`+status+`}`))))
+}
+
+// try applies a manifest on the server side, as GitOps tools do.
+func (s *site) try(namespace, manifest string) (*unstructured.Unstructured, error) {
+	object := new(unstructured.Unstructured)
+	must(s.t, yaml.Unmarshal([]byte(manifest), object))
+	object.SetNamespace(namespace)
+	return object, s.api.Apply(s.t.Context(), client.ApplyConfigurationFromUnstructured(object), client.FieldOwner("git"), client.ForceOwnership)
+}
+
+func (s *site) apply(namespace, manifest string) *unstructured.Unstructured {
+	s.t.Helper()
+	object, err := s.try(namespace, manifest)
+	must(s.t, err)
+	return object
+}
+
+func (s *site) manifest(kind, name, spec string) string {
+	return fmt.Sprintf("{apiVersion: conclave.dev/v1, kind: %s, metadata: {name: %s}, spec: {cluster: {name: cfg, namespace: %s}, %s}}", kind, name, s.home, spec)
+}
+
+func (s *site) set(namespace, name, spec string) *unstructured.Unstructured {
+	s.t.Helper()
+	return s.apply(namespace, s.manifest("ConfigSet", name, spec))
+}
+
+func (s *site) export(namespace, name, spec string) *unstructured.Unstructured {
+	s.t.Helper()
+	return s.apply(namespace, s.manifest("ConfigExport", name, spec))
+}
+
+func (s *site) sample(name string) []string {
+	text, err := os.ReadFile(root + "config/samples/" + name)
+	must(s.t, err)
+	return strings.Split(string(text), "\n---\n")
+}
+
+// field rereads an object and returns one field, or the error.
+func (s *site) field(object *unstructured.Unstructured, path string) string {
+	if err := s.api.Get(s.t.Context(), client.ObjectKeyFromObject(object), object); err != nil {
+		return err.Error()
+	}
+	value, _, _ := unstructured.NestedFieldNoCopy(object.Object, strings.Split(path, ".")...)
+	return fmt.Sprint(value)
+}
+
+// await waits until Ready has a reason for the current generation, and a message with the parts.
+func (s *site) await(object *unstructured.Unstructured, reason string, parts ...string) *unstructured.Unstructured {
+	s.t.Helper()
+	for _, want := range append(parts, fmt.Sprintf("observedGeneration:%d reason:%s ", object.GetGeneration(), reason)) {
+		eventually(s.t, want, func() string { return s.field(object, "status.conditions") })
+	}
+	return object
+}
+
+func (s *site) remove(object *unstructured.Unstructured) {
+	s.t.Helper()
+	must(s.t, client.IgnoreNotFound(s.api.Delete(s.t.Context(), object)))
+	eventually(s.t, "not found", func() string { return s.field(object, "status") })
+}
+
+func configMapOf(export *unstructured.Unstructured) *unstructured.Unstructured {
+	metadata := map[string]any{"namespace": export.GetNamespace(), "name": export.GetName()}
+	return &unstructured.Unstructured{Object: map[string]any{"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata}}
+}
+
+func (s *site) awaitData(export *unstructured.Unstructured, want string) {
+	s.t.Helper()
+	eventually(s.t, want, func() string { return s.field(configMapOf(export), "data") })
+}
+
+func (s *site) awaitKeys(namespace, want string) {
+	s.t.Helper()
+	eventually(s.t, "["+want+"]", func() string {
+		var pairs []string
+		for entry, err := range s.store.Entries(s.t.Context(), namespace, store.ListOptions{Values: true}) {
+			must(s.t, err)
+			pairs = append(pairs, entry.Key+"="+string(entry.Value))
+		}
+		return fmt.Sprint(pairs)
+	})
+}
+
+func (s *site) put(namespace, key, value string) {
+	s.t.Helper()
+	_, err := s.store.Put(s.t.Context(), namespace, key, []byte(value), store.PutOptions{Type: "text/plain", IdempotencyKey: store.NewIdempotencyKey()})
+	must(s.t, err)
+}
+
+func (s *site) drop(namespace, key string) {
+	s.t.Helper()
+	_, err := s.store.Delete(s.t.Context(), namespace, key, store.DeleteOptions{})
+	must(s.t, err)
+}
+
+func (s *site) revision() uint64 {
+	page, err := s.store.List(s.t.Context(), s.pay, store.ListOptions{Limit: 1})
+	must(s.t, err)
+	return page.Revision
+}
+
+// protect sets a store namespace's mode, and the rights of shop's resources on db/.
+func (s *site) protect(namespace string, mode access.Mode, rights ...access.Right) {
+	d := &access.Document{Mode: mode}
+	if len(rights) > 0 {
+		d.Rules = []access.Rule{{Who: []string{"configsets:" + s.shop, "configexports:" + s.shop}, May: rights, Keys: []string{"db/"}}}
+	}
+	_, err := s.store.PutAccess(s.t.Context(), namespace, d, store.AccessOptions{})
+	must(s.t, err)
+}
+
+func (s *site) equal(what string, got, want any) {
+	s.t.Helper()
+	if fmt.Sprint(got) != fmt.Sprint(want) {
+		s.t.Errorf("%s: got %v, want %v", what, got, want)
+	}
+}

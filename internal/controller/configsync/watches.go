@@ -1,0 +1,159 @@
+package configsync
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"k8s.io/apimachinery/pkg/util/wait"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// Limits of one controller's store watches, in total and for one Kubernetes
+// namespace. A resource beyond them is polled.
+const (
+	maxWatches          = 512
+	maxNamespaceWatches = 64
+)
+
+// topic identifies a watch. Only resources with the same identity share one.
+type topic struct {
+	connection        *connection
+	assertion         access.Assertion
+	namespace, prefix string
+}
+
+type watch struct {
+	stop context.CancelFunc
+	// followers maps resources to their prefixes.
+	followers map[client.ObjectKey][]string
+}
+
+// watches turns changes in stores into passes.
+type watches struct {
+	enqueue func(client.ObjectKey)
+	retry   time.Duration
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	byTopic map[topic]*watch
+	wanted  map[client.ObjectKey][]topic
+}
+
+func newWatches(enqueue func(client.ObjectKey), retry time.Duration) *watches {
+	return &watches{enqueue: enqueue, retry: retry, byTopic: map[topic]*watch{}, wanted: map[client.ObjectKey][]topic{}}
+}
+
+func (s *Store) topics(prefixes []string) (topics []topic) {
+	for _, prefix := range prefixes {
+		t := topic{s.connection, s.assertion, s.Namespace, prefix}
+		t.assertion.Name = ""
+		if s.Namespace == s.assertion.Namespace {
+			t.prefix = "" // Resources may read all of their own namespace, so one watch serves them.
+		}
+		topics = append(topics, t)
+	}
+	return topics
+}
+
+// follow replaces the prefixes that a resource follows. Without prefixes, s may be nil.
+func (w *watches) follow(key client.ObjectKey, s *Store, prefixes []string) {
+	topics := s.topics(prefixes)
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for _, t := range w.wanted[key] {
+		if old := w.byTopic[t]; old != nil && !slices.Contains(topics, t) {
+			if delete(old.followers, key); len(old.followers) == 0 {
+				old.stop()
+				delete(w.byTopic, t)
+			}
+		}
+	}
+	if w.wanted[key] = topics; len(topics) == 0 {
+		delete(w.wanted, key)
+	}
+	for _, t := range topics {
+		if w.byTopic[t] == nil {
+			if !w.hasRoom(key.Namespace) {
+				continue
+			}
+			w.byTopic[t] = w.start(t)
+		}
+		w.byTopic[t].followers[key] = prefixes
+	}
+}
+
+func (w *watches) hasRoom(namespace string) bool {
+	own := 0
+	for t := range w.byTopic {
+		if t.assertion.Namespace == namespace {
+			own++
+		}
+	}
+	return len(w.byTopic) < maxWatches && own < maxNamespaceWatches
+}
+
+// covers reports whether each prefix of a resource has a watch.
+func (w *watches) covers(key client.ObjectKey) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return !slices.ContainsFunc(w.wanted[key], func(t topic) bool { return w.byTopic[t] == nil || w.byTopic[t].followers[key] == nil })
+}
+
+func (w *watches) start(t topic) *watch {
+	ctx, stop := context.WithCancel(context.Background())
+	started := &watch{stop: stop, followers: map[client.ObjectKey][]string{}}
+	w.running.Go(func() {
+		wait.UntilWithContext(ctx, func(ctx context.Context) { w.stream(ctx, t, started) }, w.retry)
+	})
+	return started
+}
+
+// stream runs until the first final error. The followers' own reads report the cause.
+func (w *watches) stream(ctx context.Context, t topic, own *watch) {
+	c, err := t.connection.client(t.assertion)
+	if err != nil {
+		return
+	}
+	page, err := c.List(ctx, t.namespace, store.ListOptions{Prefix: t.prefix, Limit: 1})
+	if err != nil {
+		return
+	}
+	all := func(string) bool { return true }
+	w.notify(own, all) // A follower may have read an earlier revision.
+	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{Prefix: t.prefix, From: page.Revision, Initial: page.Revision == 0}) {
+		if err != nil || event.Kind == store.EventSync {
+			w.notify(own, all)
+			continue
+		}
+		w.notify(own, func(prefix string) bool {
+			return slices.ContainsFunc(event.Changes, func(c store.Change) bool { return strings.HasPrefix(c.Entry.Key, prefix) })
+		})
+	}
+}
+
+func (w *watches) notify(own *watch, changed func(prefix string) bool) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for key, prefixes := range own.followers {
+		if slices.ContainsFunc(prefixes, changed) {
+			w.enqueue(key)
+		}
+	}
+}
+
+// close ends all watches. No pass may be running.
+func (w *watches) close() {
+	w.mu.Lock()
+	for _, own := range w.byTopic {
+		clear(own.followers)
+		own.stop()
+	}
+	w.mu.Unlock()
+	w.running.Wait()
+}

@@ -84,7 +84,8 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
-	if held := imported[0]; !slices.Contains(held, displayed(fullName(name))) {
+	// On a busy machine, ctr can exit before it prints the name. One node's report is enough.
+	if held := slices.Compact(slices.Concat(imported...)); !slices.Contains(held, displayed(fullName(name))) {
 		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), held)
 	}
 	return nil

@@ -80,13 +80,16 @@ console-bench: bin/node $(JS_TOOLS) ## the console's size, and its first screen 
 screenshot: bin/node $(JS_TOOLS) ## docs/console.png (Debian: fonts-inter fonts-jetbrains-mono)
 	$(NPM) run screenshot
 
+CONFIG_CRDS := config/crd/conclave.dev_configsets.yaml config/crd/conclave.dev_configexports.yaml
 # generate-into writes all generated files below the directory $(1).
 generate-into = $(TOOL) controller-gen object crd paths=./api/... output:object:dir=$(1)/api/v1 output:crd:dir=$(1)/config/crd \
 	&& mkdir -p $(1)/charts/conclave/files $(1)/docs && cp $(1)/config/crd/conclave.dev_raftclusters.yaml $(1)/charts/conclave/files/crd.yaml \
+	&& cat $(addprefix $(1)/,$(CONFIG_CRDS)) > $(1)/charts/conclave/files/config-crds.yaml \
 	&& cp config/monitoring/*.yaml config/monitoring/grafana/dashboard.json $(1)/charts/conclave/files \
 	&& $(TOOL) crd-ref-docs --log-level=ERROR --source-path=api/v1 --config=config/reference.yaml --max-depth=20 --renderer=markdown \
 		--templates-dir=config/reference --output-path=$(1)/docs/raftcluster.md
 GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftclusters.yaml charts/conclave/files/crd.yaml docs/raftcluster.md
+GENERATED += $(CONFIG_CRDS) charts/conclave/files/config-crds.yaml
 GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashboard.json)
 
 .PHONY: generate fresh
@@ -206,6 +209,7 @@ evidence-operator: bin/kube ## the operator: random walks of edits, and 1,000 Ra
 	bin/kube build envtest
 	KUBEBUILDER_ASSETS=$$(bin/kube env KUBEBUILDER_ASSETS) go test -timeout 2h -v -run 'RandomEdits|ManyClusters|ThatIsKilled|FaultsOfEveryCall' ./internal/controller \
 		-walks 500 -api-walks 10 -clusters 1000 -rest-passes 3 -many-patience 10m > bin/evidence-operator.log && \
+		KUBEBUILDER_ASSETS=$$(bin/kube env KUBEBUILDER_ASSETS) go test -timeout 1h -v -run /many ./internal/controller/configsync -resources 500 >> bin/evidence-operator.log && \
 		go test -timeout 2h -v -run EveryReachableState ./internal/controller/plan >> bin/evidence-operator.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence-operator.log; exit $$status
 endif

@@ -260,8 +260,21 @@ var controlPlane = Law{
 			{badger, remoteOnly},
 		},
 	},
+	"internal/controller/configsync": {
+		May:   []string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./internal/controller/resources", "./internal/pki", "k8s.io/...", "sigs.k8s.io/..."},
+		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
+	},
+	"internal/controller/configset": {
+		May:   []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./internal/exchange", "k8s.io/...", "sigs.k8s.io/..."},
+		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
+	},
+	"internal/controller/configexport": {
+		May:   []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./pkg/config/document", "k8s.io/...", "sigs.k8s.io/..."},
+		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
+	},
 	"cmd/operator": {
-		May:   slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1"}, kubernetes, commands),
+		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
+			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport"}, kubernetes, commands),
 		Never: []Ban{{badger, remoteOnly}, {consensus, remoteOnly}},
 	},
 }

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -50,14 +51,37 @@ func (d *deliveries) receiver(size int) func([]byte) {
 	}
 }
 
-// awaitCount waits until a counter reaches want.
-func awaitCount(ctx context.Context, what string, count *atomic.Int64, want int) error {
-	return await(ctx, time.Minute, what, func(context.Context) error {
-		if got := count.Load(); got < int64(want) {
+// awaitCount waits until want events have arrived.
+func (d *deliveries) awaitCount(ctx context.Context, want int) error {
+	return await(ctx, opLimit, "deliveries", func(context.Context) error {
+		if got := d.count.Load(); got < int64(want) {
 			return fmt.Errorf("got %d of %d", got, want)
 		}
 		return nil
 	})
+}
+
+// open starts the watches in groups, because thousands at once can starve a cluster's heartbeats.
+func (l watchLoad) open(ctx context.Context, clients []client, told *deliveries, watching *sync.WaitGroup) error {
+	for group := range slices.Chunk(clients, 50) {
+		opened := make(chan error, len(group))
+		for _, c := range group {
+			watching.Go(func() {
+				var once sync.Once
+				report := func(err error) { once.Do(func() { opened <- err }) }
+				err := errors.Join(errors.New("a watch ended"), c.watch(ctx, "w/", func() { report(nil) }, told.receiver(l.size)))
+				if report(err); ctx.Err() == nil {
+					told.fail(err)
+				}
+			})
+		}
+		for range group {
+			if err := <-opened; err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // run measures deliveries, from before the write to the watcher. A missing one fails.
@@ -73,15 +97,7 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	defer cancel()
 	told := deliveries{tally: newTally()}
 	told.since.Store(math.MaxInt64)
-	var ready atomic.Int64
-	for _, c := range clients {
-		watching.Go(func() {
-			if err := c.watch(ctx, "w/", func() { ready.Add(1) }, told.receiver(l.size)); ctx.Err() == nil {
-				told.fail(err)
-			}
-		})
-	}
-	if err := awaitCount(ctx, "watchers", &ready, l.watchers); err != nil {
+	if err := l.open(ctx, clients, &told, &watching); err != nil {
 		return m, err
 	}
 	writer, err := d.connect(0)
@@ -102,7 +118,7 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	if err != nil {
 		return m, err
 	}
-	missing := awaitCount(ctx, "deliveries", &told.count, writes*l.watchers)
+	missing := told.awaitCount(ctx, writes*l.watchers)
 	after, errAfter := d.processes().cpu()
 	resident, errResident := d.processes().resident()
 	told.mu.Lock()

@@ -33,12 +33,24 @@ func (a *Agent) apply(ctx context.Context, document *client.Copy, origin string,
 	if changed || a.current == nil {
 		a.log.Info("applied", "revision", document.Revision, "from", origin)
 	}
+	if a.current == nil {
+		a.warnEmptyOverlays(document)
+	}
 	if changed || a.notifiesOthers() && a.target.hasMarker() {
 		a.scheduleNotify()
 	}
 	a.current, a.keys = next, document.Keys
 	a.status.update(func() { a.status.From, a.status.Revision, a.status.ReadAt = origin, document.Revision, document.Time })
 	return nil
+}
+
+// warnEmptyOverlays only warns, because an environment may have no differences yet.
+func (a *Agent) warnEmptyOverlays(document *client.Copy) {
+	for i, overlay := range document.Source.Overlays {
+		if layer := i + 1; layer < len(document.Keys) && document.Keys[layer] == 0 {
+			a.log.Warn("an overlay matches no key; check --overlay", "overlay", overlay)
+		}
+	}
 }
 
 func (a *Agent) replaceFile(ctx context.Context, data []byte, save func()) (changed bool, err error) {

@@ -65,6 +65,9 @@ func (c *copies) load() (usable []loadedCopy, problems []error) {
 		if one.Copy, err = client.ReadCopy(one.path); err == nil {
 			err = one.CheckSource(c.source)
 		}
+		if one.path == c.own && errors.Is(err, fs.ErrNotExist) {
+			err = errors.New("no copy was saved for this source with this --to or program; use the arguments of the last run")
+		}
 		if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", one.path, err))
 			continue

@@ -4,7 +4,9 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -29,11 +31,20 @@ var formats = []client.Format{
 	client.FormatJSON, client.FormatYAML, client.FormatEnv, client.FormatDotenv, client.FormatEnvFile, client.FormatProperties,
 }
 
+// notJSON has the remedy for each file extension whose readers can't parse JSON. YAML readers can.
+var notJSON = map[string]string{
+	".env": "--format env, dotenv or env-file", ".sh": "--format env", ".properties": "--format properties",
+	".ini": "--template", ".toml": "--template", ".xml": "--template",
+}
+
 // complete sets the default format and rejects contradictory options.
 func (o *Options) complete() error {
 	r := &o.Render
 	if o.To == "" {
 		r.Format = cmp.Or(r.Format, client.FormatEnv)
+	}
+	if remedy := notJSON[strings.ToLower(filepath.Ext(o.To))]; remedy != "" && r.Format == "" && o.Template == "" {
+		return fmt.Errorf("--to %s would get JSON, the default format; pass %s", o.To, remedy)
 	}
 	r.Format = cmp.Or(r.Format, client.FormatJSON)
 	switch {
@@ -51,6 +62,8 @@ func (o *Options) complete() error {
 		return errors.New("--check would not see the new file; put {} where its name belongs")
 	case o.Template != "" && r.Format != client.FormatJSON:
 		return errors.New("--template reads the JSON document; omit --format")
+	case sameFile(o.To, o.Template), sameFile(o.To, o.Fallback), sameFile(o.To, o.PIDFile):
+		return fmt.Errorf("--to %s would overwrite the file of --template, --fallback or --pid-file; choose another name", o.To)
 	case r.Names != "" && r.Names != client.NamesUpper && r.Names != client.NamesKeep:
 		return fmt.Errorf("--names %q: expected upper or keep", r.Names)
 	case r.Names != "" && !document.Format(r.Format).HasVariables():
@@ -64,6 +77,12 @@ func (o *Options) complete() error {
 		return err
 	}
 	return nil
+}
+
+func sameFile(a, b string) bool {
+	infoA, errA := os.Stat(a)
+	infoB, errB := os.Stat(b)
+	return errA == nil && errB == nil && os.SameFile(infoA, infoB)
 }
 
 // parseCommand splits a command at white space outside quotes, and looks up its program.

@@ -43,8 +43,26 @@ func readTemplate(name string) (*template.Template, error) {
 	if text, err = textfile.UTF8(name, text); err != nil {
 		return nil, err
 	}
+	if len(bytes.TrimSpace(text)) == 0 {
+		return nil, fmt.Errorf("%s is empty and would erase --to; write the template first", name)
+	}
 	functions := template.FuncMap{"index": index, "has": has, "json": toJSON}
-	return template.New(filepath.Base(name)).Option("missingkey=error").Funcs(functions).Parse(string(text))
+	parsed, err := template.New(filepath.Base(name)).Option("missingkey=error").Funcs(functions).Parse(string(text))
+	if err != nil {
+		return nil, withSyntaxHint(err)
+	}
+	return parsed, nil
+}
+
+// withSyntaxHint adds the remedy for habits from Helm, Jinja and consul-template.
+func withSyntaxHint(err error) error {
+	switch text := err.Error(); {
+	case strings.Contains(text, "bad character"):
+		return fmt.Errorf(`%w; read the key db/max-conn with {{index . "db" "max-conn"}}`, err)
+	case strings.HasSuffix(text, "not defined"):
+		return fmt.Errorf("%w; read the key db/url with {{.db.url}}; the functions are has, json and those of Go's text/template", err)
+	}
+	return err
 }
 
 func execute(t *template.Template, document []byte) ([]byte, error) {

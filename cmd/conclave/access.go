@@ -118,7 +118,13 @@ mode, minimumMode, tokens and revocations keep their values if the file omits th
 			if namespace == "" && len(d.Rules) > 0 {
 				s.warnf("without NAMESPACE, the rules apply to every namespace")
 			}
-			return s.writing(cmd, func(w writing) (uint64, error) { return w.PutAccess(w.ctx, namespace, d, options) })
+			return s.writing(cmd, func(w writing) (uint64, error) {
+				revision, err := w.PutAccess(w.ctx, namespace, d, options)
+				if err == nil {
+					s.warnOfUnknownNames(w, namespace, d.Rules)
+				}
+				return revision, err
+			})
 		},
 	}
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check the document without storing it")
@@ -194,6 +200,7 @@ namespaces without a mode. "conclave whoami NAMESPACE" shows the effective mode.
 				})
 				if err == nil {
 					s.warnIfStricter(w, namespace, mode)
+					s.warnOfUnknownNames(w, namespace, nil)
 				}
 				return revision, err
 			})

@@ -38,10 +38,14 @@ func (s *session) whoamiCommand() *cobra.Command {
 }
 
 func (s *session) showIdentity(me *client.Identity, namespace string) error {
+	mode := string(me.Mode)
+	if namespace == "" && (me.Mode == access.Report || me.Mode == access.Enforced) {
+		mode += " (the strictest in the store; some namespaces may be open)"
+	}
 	table := newTable(s.out) // an error stays until Flush
 	for _, row := range [][2]string{
 		{"Identity", me.Who}, {"Groups", strings.Join(me.Groups, ", ")}, {"Pod", me.Pod},
-		{"Token ID", me.TokenID}, {"Expires", clockTime(me.Expires)}, {"Mode", string(me.Mode)},
+		{"Token ID", me.TokenID}, {"Expires", clockTime(me.Expires)}, {"Mode", mode},
 	} {
 		if row[1] != "" && row[1] != "-" {
 			fmt.Fprintf(table, "%s:\t%s\n", row[0], row[1])

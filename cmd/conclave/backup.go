@@ -100,6 +100,10 @@ func (b *backups) read(ctx context.Context, use func(*backup.Reader) error) (ent
 	from, err := backup.Unpack(file, b.identities)
 	if err == nil {
 		entry.ClusterID, entry.Time, entry.Revision = from.Header.ClusterID, from.Header.Time, from.Header.Revision
+		if len(b.identities) > 0 && !from.Encrypted {
+			b.meter.clear()
+			b.warnf("--identity-file has no effect: %s is not encrypted", b.repository.Locate(entry.Name))
+		}
 		err = use(from)
 	}
 	if err != nil {

@@ -43,7 +43,7 @@ func (b *backups) listBackups(ctx context.Context) error {
 	}
 	return b.show(entries, func() error {
 		if len(entries) == 0 {
-			b.warnf("%s holds no completed backup; use the location that backup save was given", b.repository.Locate(""))
+			b.warnf("%s", b.repository.ExplainEmpty(""))
 			return nil
 		}
 		table := newTable(b.out)

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"filippo.io/age"
+
+	"github.com/conclave-dev/conclave/internal/textfile"
 )
 
 // maxIdentityFileBytes bounds what is read of an identity file.
@@ -50,7 +52,10 @@ func ReadIdentities(name string) (Identities, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--identity-file: %w", err)
 	}
-	identities, err := age.ParseIdentities(strings.NewReader(strings.Trim(string(text), "\ufeff \t\r\n")))
+	if text, err = textfile.Decode(name, text); err != nil {
+		return nil, fmt.Errorf("--identity-file: %s is not a text file; use the file that age-keygen wrote", name)
+	}
+	identities, err := age.ParseIdentities(strings.NewReader(strings.TrimSpace(string(text))))
 	if err != nil {
 		return nil, fmt.Errorf("--identity-file: %s is not an age identity file; use the file with AGE-SECRET-KEY-... that age-keygen wrote", name)
 	}

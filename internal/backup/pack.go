@@ -46,7 +46,8 @@ func (r *Reader) Pack(w io.Writer, recipients Recipients) error {
 func Unpack(file io.Reader, identities Identities) (*Reader, error) {
 	source := &Source{From: file}
 	in := bufio.NewReaderSize(source, maxChunkBytes)
-	if startsWith(in, ageMagic) {
+	encrypted := startsWith(in, ageMagic)
+	if encrypted {
 		if len(identities) == 0 {
 			return nil, fmt.Errorf("%w; pass its private key with --identity-file", ErrKey)
 		}
@@ -59,14 +60,18 @@ func Unpack(file io.Reader, identities Identities) (*Reader, error) {
 		}
 		in = bufio.NewReader(plain)
 	}
-	if !startsWith(in, gzipMagic) {
-		return NewReader(unpacked{in, source})
+	var plain io.Reader = in
+	if startsWith(in, gzipMagic) {
+		var err error
+		if plain, err = gzip.NewReader(in); err != nil {
+			return nil, source.explain(err)
+		}
 	}
-	plain, err := gzip.NewReader(in)
-	if err != nil {
-		return nil, source.explain(err)
+	r, err := NewReader(unpacked{plain, source})
+	if err == nil {
+		r.Encrypted = encrypted
 	}
-	return NewReader(unpacked{plain, source})
+	return r, err
 }
 
 func startsWith(in *bufio.Reader, prefix string) bool {

@@ -29,6 +29,8 @@ func Damaged(cause string, args ...any) error {
 // Reader reads one backup, once: by Read, CopyTo or Load.
 type Reader struct {
 	Header Header
+	// Encrypted reports whether Unpack needed a private key.
+	Encrypted bool
 
 	from io.Reader
 	sum  hash.Hash

@@ -112,9 +112,15 @@ func (r *Repository) Choose(ctx context.Context, selector string) (string, error
 		return "", err
 	}
 	if len(backups) == 0 {
-		return "", fmt.Errorf("%w: %s holds no completed backup; use the location that backup save was given", ErrNotFound, r.Locate(selector))
+		return "", fmt.Errorf("%w: %s", ErrNotFound, r.ExplainEmpty(selector))
 	}
 	return newest(backups)
+}
+
+// ExplainEmpty returns the message for a folder without backups.
+func (r *Repository) ExplainEmpty(folder string) string {
+	return r.Locate(folder) + " holds no completed backup (CLUSTER-ID/NAME with NAME" + markerSuffix +
+		"); use the location that backup save was given, or name the backup file itself"
 }
 
 // newest picks the last backup, unless the choice is ambiguous.

@@ -11,6 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/backup"
 )
 
+// errUnmarked says nothing about the content: a save to one file writes no marker.
+var errUnmarked = errors.New("its " + markerSuffix + " file is missing or empty; verify the backup without --checksum-only")
+
 // File is a stored backup. If it has a marker, Read returns io.EOF only after the
 // content has matched it.
 type File struct {
@@ -75,7 +78,7 @@ func (r *Repository) Check(ctx context.Context, name string) error {
 	if err := file.drain(); err != nil || file.Marked {
 		return err
 	}
-	return backup.Damaged("its %s file is missing or empty", markerSuffix)
+	return errUnmarked
 }
 
 func (f *File) drain() error {

@@ -40,6 +40,13 @@ type Repository struct {
 // IsS3 reports whether a location is in a bucket.
 func IsS3(location string) bool { return strings.HasPrefix(strings.ToLower(location), "s3://") }
 
+// mistypedS3 reports whether a local path is probably meant as an S3 URL. Joining
+// paths, for example, turns s3:// into s3:/.
+func mistypedS3(location string) bool {
+	location = strings.ToLower(location)
+	return strings.HasPrefix(location, "s3:") || strings.HasPrefix(location, "s3//") || strings.HasPrefix(location, "arn:")
+}
+
 // New parses a location and contacts nobody. A local path is a folder if it is
 // one or ends in a slash. An S3 URL is a prefix unless it ends in .backup, .gz or .age.
 func New(location string, o S3Options) (*Repository, error) {
@@ -53,6 +60,8 @@ func New(location string, o S3Options) (*Repository, error) {
 		var err error
 		r.storage, err = newBucket(name, prefix, o)
 		return r, err
+	case mistypedS3(location):
+		return nil, errors.New("the location looks like a mistyped s3://BUCKET/PREFIX; correct it, or start a local path with ./")
 	case location == "", location == "-", strings.Contains(location, "://"):
 		return nil, errors.New("the location must be a file, a folder or s3://BUCKET/PREFIX")
 	}

@@ -16,7 +16,7 @@ SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTo
 # Debian packages that tests need besides Go, make and git: gcc for the race
 # detector, openssl for the page on TLS, buildah for the image, the makers of file systems for tests of power
 # cuts, the rest for the Kubernetes in test/kube. .ci/run installs them.
-PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps
+PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
 # The programs that read rendered files back in tests. An installed one is left alone.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)

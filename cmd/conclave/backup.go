@@ -95,7 +95,7 @@ func (b *backups) read(ctx context.Context, use func(*backup.Reader) error) (ent
 	if err != nil {
 		return entry, err
 	}
-	defer file.Close()
+	defer func() { _ = file.Close() }()
 	entry.SizeBytes = file.SizeBytes
 	from, err := backup.Unpack(file, b.identities)
 	if err == nil {

@@ -95,12 +95,12 @@ func (s *session) serveConsole(ctx context.Context, port uint16, printOnly bool)
 	if err != nil {
 		return fmt.Errorf("%w; choose another --port", err)
 	}
-	defer listener.Close()
+	defer func() { _ = listener.Close() }()
 	server := &http.Server{
 		Handler:           localproxy.New(listener.Addr().(*net.TCPAddr).Port, s.endpoints, transport),
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 	}
-	defer server.Close()
+	defer func() { _ = server.Close() }()
 	ended, browser := make(chan error, 1), make(chan error, 1)
 	go func() { ended <- server.Serve(listener) }()
 	base := "http://" + listener.Addr().String()

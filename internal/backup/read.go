@@ -118,7 +118,7 @@ func (r *Reader) fill(p []byte) error {
 	n, err := io.ReadFull(r.from, p)
 	r.sum.Write(p[:n])
 	r.offset += int64(n)
-	if err == io.EOF || err == io.ErrUnexpectedEOF { //nolint:errorlint // A wrapped one is a failure of the source.
+	if err == io.EOF || err == io.ErrUnexpectedEOF { // A wrapped one is a failure of the source.
 		return Damaged("it is truncated after %d uncompressed bytes", r.offset)
 	}
 	return err
@@ -153,7 +153,7 @@ func (r *Reader) Load(maxLevel uint64) (*config.State, error) {
 		_, err = io.Copy(io.Discard, r)
 	}
 	switch {
-	case r.err != nil && r.err != io.EOF: //nolint:errorlint // Only the plain io.EOF is the verified end.
+	case r.err != nil && r.err != io.EOF: // Only the plain io.EOF is the verified end.
 		return nil, r.err
 	case err != nil:
 		return nil, Damaged("before byte %d: %v", r.offset, err)

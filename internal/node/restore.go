@@ -135,7 +135,7 @@ func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes
 		Index: index, Term: hard.Term, Membership: raft.NewMembership(n.self), MembershipIndex: index, ChainHash: randomNumber(),
 	}
 	content, writer := io.Pipe()
-	defer content.Close()
+	defer func() { _ = content.Close() }()
 	go func() {
 		_, err := snapshot.WriteTo(writer)
 		writer.CloseWithError(err)

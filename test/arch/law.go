@@ -141,7 +141,7 @@ var dataPlane = Law{
 		Never: []Ban{{project, "nodes and the operator compute sizes alike, and share no other code for it"}},
 	},
 	"internal/backup": {
-		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip"},
+		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip", "./internal/textfile"},
 		Never: []Ban{{slices.Concat(consensus, network), "it is a file format that nodes and the command line share"}},
 	},
 	"internal/tokenfile": {
@@ -265,11 +265,13 @@ var controlPlane = Law{
 		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 	},
 	"internal/controller/configset": {
-		May:   []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./internal/exchange", "k8s.io/...", "sigs.k8s.io/..."},
+		May: []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./internal/exchange", "k8s.io/...", "sigs.k8s.io/...",
+			"./pkg/access"},
 		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 	},
 	"internal/controller/configexport": {
-		May:   []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./pkg/config/document", "k8s.io/...", "sigs.k8s.io/..."},
+		May: []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./pkg/config/document", "k8s.io/...", "sigs.k8s.io/...",
+			"./pkg/access"},
 		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 	},
 	"cmd/operator": {

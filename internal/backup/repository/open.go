@@ -82,7 +82,7 @@ func (r *Repository) Check(ctx context.Context, name string) error {
 }
 
 func (f *File) drain() error {
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	_, err := io.Copy(io.Discard, f)
 	return err
 }

@@ -63,7 +63,8 @@ export function meter(label, bytes, limit) {
 
 /** @param {Problem} problem @param {...Child} advice */
 export function problemNotice({ retryable, title, message, violations }, ...advice) {
-  const list = violations.map((violation) => h('li', {}, h('code', {}, violation.pointer || 'The value'), ` ${violation.message}`));
+  const list = violations.map(({ pointer, message }) =>
+    h('li', {}, pointer ? h('code', {}, pointer) : 'The value', message.startsWith('line ') ? ', ' : ' ', message));
   return notice(retryable ? 'warn' : 'danger', title, list.length ? h('ul', {}, list) : h('p', {}, message), ...advice);
 }
 

@@ -29,7 +29,7 @@ export function clusterView(caller, signal) {
 function overview(cluster, usage) {
   return h('div', { class: 'stack' },
     h('div', { class: 'row spread intro' },
-      h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by ', isolated(cluster.name), '.')),
+      h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by member ', isolated(cluster.name), '.')),
       linkButton('See this state in the tour', `#/tour/${chapterOf(cluster)}`)),
     h('div', { class: 'stack tight' }, diagnose(cluster).map((finding) =>
       notice(finding.tone, finding.title, h('p', {}, finding.advice), finding.command && command(finding.command)))),

@@ -20,6 +20,10 @@ import { valueCard } from './value.js';
 
 const CHECK_DELAY_MS = 350;
 const MEDIA_TYPES = ['text/plain', 'application/json', 'application/yaml', 'application/toml', 'text/x-java-properties'];
+const EXTENSIONS = [['.json', 'application/json'], ['.yaml', 'application/yaml'], ['.yml', 'application/yaml']];
+
+/** Suggests the media type of a new key. @param {string} key */
+const typeFor = (key) => EXTENSIONS.find(([extension]) => key.toLowerCase().endsWith(extension))?.[1] ?? MEDIA_TYPES[0];
 
 /** @param {Context} context */
 export function editView(context) {
@@ -31,7 +35,7 @@ export function editView(context) {
   return live(opening.signal, async () => (isPrefix(path) || !may(caller, 'read', path) ? null : readKey(namespace, path)), (base) => {
     opening.abort(); // Later changes must not replace the editor.
     if (base && !isText(base)) return valueCard(base);
-    return new Editor(context, { key: path, type: base?.type ?? MEDIA_TYPES[0], text: base?.text ?? '', base }).element;
+    return new Editor(context, { key: path, type: base?.type ?? typeFor(path), text: base?.text ?? '', base }).element;
   });
 }
 
@@ -46,6 +50,8 @@ class Editor {
   checking = new AbortController();
   /** The text that lends its line endings to the edit. */
   original = '';
+  /** The media type follows the key's extension until the user chooses one. */
+  typeChosen = false;
   /** @type {Entry | null} */
   base = null;
   /** The newer entry that the conflict panel shows. @type {Entry | null | undefined} */
@@ -61,6 +67,10 @@ class Editor {
       h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))),
       this.code.element, this.unstored, this.verdict,
       h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' saves and continues. ', h('kbd', {}, 'Ctrl/⌘ Enter'), ' saves and closes.'));
+    this.type.addEventListener('input', () => { this.typeChosen = true; });
+    this.key.addEventListener('input', () => {
+      if (!this.typeChosen) this.type.value = typeFor(this.key.value);
+    });
     fill(actions, button('Cancel', () => this.cancel()), this.saveButton);
     addEventListener('keydown', (event) => {
       const shortcut = (event.ctrlKey || event.metaKey) && ['s', 'Enter'].includes(event.key);
@@ -74,6 +84,7 @@ class Editor {
   load({ key, type, text, base }) {
     this.key.value = key;
     this.type.value = type;
+    this.typeChosen = type !== typeFor(key);
     this.code.input.value = toEditor(this.original = text);
     this.code.input.setSelectionRange(0, 0);
     this.base = base;

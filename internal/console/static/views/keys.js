@@ -31,7 +31,7 @@ export function keysView({ namespace, path, query, caller, signal, actions }) {
         load: (position) => listKeys({ namespace, scopes: readable, search, signal }, position),
         id: ({ key, revision }) => `${revision} ${key}`,
         row: (entry) => h('li', {}, h('a', { class: 'key-row', href: link('keys', namespace, entry.key) },
-          h('code', {}, keyName(entry.key.slice(path.length), search)),
+          h('code', { class: 'key-name' }, keyName(entry.key.slice(path.length), search), /\s$/.test(entry.key) && badge('trailing space')),
           h('code', { class: 'preview' }, preview(entry, search)),
           h('span', { class: 'muted small' }, entry.revision))),
         empty: search

@@ -5,6 +5,7 @@ import { count, size } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { may, scopes } from '../lib/rights.js';
 import { NAMESPACE_PATTERN, link } from '../lib/route.js';
+import { session } from '../lib/session.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
@@ -17,10 +18,13 @@ import { badge, button, command, emptyState, field, linkButton, meter } from '..
 export function namespacesView(caller, signal) {
   follow(signal);
   const mayCreate = scopes(caller, 'write').length > 0;
+  const create = () => button([icon('plus'), 'New namespace'], askForName);
+  const actions = h('div', {}, mayCreate && create());
+  if (!mayCreate && !session.problem) openByDefault(signal).then((open) => open && actions.append(create()));
   return h('div', { class: 'stack' },
     h('div', { class: 'row spread intro' },
       h('div', { class: 'stack tight' }, h('h1', {}, 'Namespaces'), h('p', { class: 'muted' }, 'A namespace holds the keys of one team or application.')),
-      mayCreate && button([icon('plus'), 'New namespace'], askForName)),
+      actions),
     pagedList(signal, {
       style: 'cards',
       async load(cursor) {
@@ -36,6 +40,14 @@ export function namespacesView(caller, signal) {
       row: card,
       empty: h('div', { class: 'card' }, mayCreate ? welcome() : emptyState('lock', 'No namespaces for you', 'Ask an admin for the read right, or sign in with another token.')),
     }));
+}
+
+/**
+ * The store's mode is enforced as soon as one namespace's is. An unused name has the default mode, as a new namespace would.
+ * @param {AbortSignal} signal
+ */
+function openByDefault(signal) {
+  return get('whoami', { namespace: `unused-${Date.now()}` }, signal).then(({ mode }) => mode !== 'enforced', () => false);
 }
 
 /** @param {Usage & {sharedQuota?: number}} usage */

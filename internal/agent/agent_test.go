@@ -58,11 +58,12 @@ func TestTemplates(t *testing.T) {
 		}
 	}
 	for text, want := range map[string]string{
-		`{{.x}}`:                "<.x>: no such key",
-		`{{index . .s}}`:        "no such key",
-		`{{index .n 6}}`:        "no such key",
-		"\n{{range .s}}{{end}}": "t:2:",
-		`{{eq . .}}`:            "types",
+		`{{.x}}`:                           "<.x>: no such key",
+		`{{index . .s}}`:                   "no such key",
+		`{{index .n 6}}`:                   "no such key",
+		"\n{{range .s}}{{end}}":            "t:2:",
+		`{{lt (index .n 1) (index .n 2)}}`: "only integers",
+		`{{eq . .}}`:                       "types",
 		`{{range 17}}{{printf "%999999d" 1}}{{end}}`: "limit",
 	} {
 		_, err := render(text)

@@ -90,7 +90,7 @@ func withoutValues(err error) error {
 	case errors.Is(err, errMissing), strings.HasPrefix(err.Error(), place+"map has no entry"):
 		return fmt.Errorf("%s%w", place, errMissing)
 	}
-	return fmt.Errorf("%sthe action can't use its arguments; compare their types with the output of conclave render", place)
+	return fmt.Errorf("%sthe action can't use its arguments; compare their types with the output of conclave render; of numbers, only integers can be compared", place)
 }
 
 // null is false in a condition and prints as null. A nil would print as "<no value>".
@@ -98,6 +98,15 @@ type null []struct{}
 
 // String implements fmt.Stringer.
 func (null) String() string { return "null" }
+
+// decimal prints its digits and fails in a comparison. A json.Number would compare as text, with 10.5 below 9.5.
+type decimal []byte
+
+// String implements fmt.Stringer.
+func (d decimal) String() string { return string(d) }
+
+// MarshalJSON implements json.Marshaler.
+func (d decimal) MarshalJSON() ([]byte, error) { return d, nil }
 
 // exact makes integers comparable. Every other number keeps its text.
 func exact(value any) any {
@@ -108,6 +117,7 @@ func exact(value any) any {
 		if n, err := v.Int64(); err == nil && strconv.FormatInt(n, 10) == string(v) {
 			return n
 		}
+		return decimal(v)
 	case map[string]any:
 		for name, member := range v {
 			v[name] = exact(member)

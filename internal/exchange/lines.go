@@ -4,6 +4,9 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"slices"
+	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -37,6 +40,20 @@ func (s *Source) readLines(text []byte, name string) error {
 		if entry.Value == nil {
 			return fmt.Errorf(`%s: the entry of %q has no value; add "text" or "base64", or use --format consul for a "value" in base64`, at, shorten(entry.Key))
 		}
+		s.noteUnknownFields(record)
 		return s.add(Item{Key: entry.Key, Value: entry.Value, Type: entry.Type, Origin: at})
 	})
+}
+
+// entryFields are the fields of an API entry, in lower case.
+var entryFields = []string{"namespace", "key", "revision", "createrevision", "version", "type", "text", "base64", "by", "size", "time"}
+
+// noteUnknownFields reports misspelled fields, such as contentType for type.
+func (s *Source) noteUnknownFields(record []byte) {
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(record, &fields) // The record already parsed as an entry.
+	maps.DeleteFunc(fields, func(name string, _ json.RawMessage) bool { return slices.Contains(entryFields, strings.ToLower(name)) })
+	for _, name := range slices.Sorted(maps.Keys(fields)) {
+		s.note("ignored unknown fields (an entry has key, type, and text or base64)", name)
+	}
 }

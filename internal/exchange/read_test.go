@@ -41,7 +41,7 @@ var samples = []struct {
 }{
 	{"empty", Auto, "\n", pairs{}, ""},
 	{"empty array", Auto, "[]", pairs{}, ""},
-	{"lines.env", Auto, `{"key":"a","text":"é","flags":1}` + "\n\n\ufeff" + `{"KEY":"b","Base64":"AP8="}`, pairs{"a": "é", "b": "\x00\xff"}, ""},
+	{"lines.env", Auto, `{"key":"a","text":"é","flags":1}` + "\n\n\ufeff" + `{"KEY":"b","Base64":"AP8="}`, pairs{"a": "é", "b": "\x00\xff"}, "ignored unknown fields"},
 	{"array", Auto, "[\n{\"key\":\"a\",\n\"text\":\"1\"},{\"key\":\"b\",\"text\":\"\"}]", pairs{"a": "1", "b": ""}, ""},
 	{"consul", Auto, `[{"key":"a/","flags":0,"value":""},{"key":"a/b","flags":0,"value":"NQ=="}]`, pairs{"a/b": "5"}, `folder marker: "a/"`},
 	{"consul API", Auto, `[{"Key":"a","Flags":7,"Value":null,"ModifyIndex":3}]`, pairs{"a": ""}, "dropped Consul's flags"},
@@ -202,3 +202,10 @@ func FuzzDotenv(f *testing.F)     { fuzzFormat(f, Dotenv) }
 func FuzzEnvFile(f *testing.F)    { fuzzFormat(f, EnvFile) }
 func FuzzProperties(f *testing.F) { fuzzFormat(f, Properties) }
 func FuzzNested(f *testing.F)     { fuzzFormat(f, Nested) }
+
+func TestUnknownFieldsOfAnEntryAreReported(t *testing.T) {
+	s := mustRead(t, `{"key":"a","text":"1","createRevision":1,"contentType":"application/json"}`, "a.jsonl", Auto)
+	if len(s.Notes) != 1 || s.Notes[0].First != "contentType" || s.Notes[0].Count != 1 {
+		t.Errorf("notes: %v", s.Notes)
+	}
+}

@@ -72,6 +72,7 @@ var rows = slices.Concat(
 		{name: "delete the cluster with its volumes", needs: aCluster, tell: (*story).deleteWithVolumes},
 	},
 	productionRows,
+	configRows,
 	limitRows,
 	[]row{
 		{name: "uninstall the chart and keep the type", needs: anOperator, tell: (*story).uninstallChart},

@@ -96,7 +96,7 @@ func (p *permit) audits(need access.Need) bool {
 	if need.Right == access.Read {
 		return p.policy.AuditsReads(need.Namespace)
 	}
-	return p.changes && need.Right != access.Write
+	return p.changes && (need.Right != access.Write || p.release != "")
 }
 
 var auditDecisions = [...]string{unguarded: audit.Allowed, allowed: audit.Allowed, wouldRefuse: audit.WouldRefuse, denied: audit.Refused}
@@ -111,6 +111,9 @@ func (p *permit) audit(need access.Need, v verdict, rule string, err error) {
 	}
 	entry := audit.For(caller, need)
 	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome = p.requestID, auditDecisions[v], rule, string(p.cause()), "ok"
+	if p.release != "" {
+		entry.Release, entry.Method = p.release, p.request.Method
+	}
 	if err != nil {
 		entry.Outcome = kindOf(err).code
 	}

@@ -139,3 +139,19 @@ func BenchmarkGuardedGet(b *testing.B) {
 		})
 	}
 }
+
+func TestTheAuditNamesAChangedRelease(t *testing.T) {
+	a := newAPI(t, nil)
+	a.put("a", "1")
+	withRelease(a)
+	a.protect(access.Enforced, access.Read, access.Write)
+	log := a.startAudit()
+	for method, q := range map[string]request{"PUT": jsonPut("/v1/releases/pay/v2", "{}"), "DELETE": deleteOf("/v1/releases/pay/v1")} {
+		a.app(q)
+		line := log()
+		wantAudit(t, line, "allowed token:app write pay/* ok")
+		reply{body: line}.wantText(t, `"release":"v`, `"method":"`+method)
+	}
+	a.do(deleteOf("/v1/releases/pay/v2"))
+	reply{body: log()}.wantText(t, `"refused"`, `"release":"v2"`)
+}

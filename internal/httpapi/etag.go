@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"net/http"
@@ -115,12 +116,15 @@ func readTags(header http.Header, name string) (*tagList, error) {
 // cutTag splits the first entity tag from a list.
 func cutTag(text string) (tag entityTag, rest string, err error) {
 	opaque, weak := strings.CutPrefix(text, "W/")
+	if text == "" {
+		return tag, "", errors.New(`the header is empty; send an entity tag with its quotes, as in "42"`)
+	}
 	if !strings.HasPrefix(opaque, `"`) {
-		return tag, "", fmt.Errorf("%.80q is not an entity tag; include the quotes, as in \"42\"", text)
+		return tag, "", fmt.Errorf("%.80s is not an entity tag; include the quotes, as in \"42\"", text)
 	}
 	end := strings.IndexByte(opaque[1:], '"')
 	if end < 0 {
-		return tag, "", fmt.Errorf("%.80q lacks its closing quote", text)
+		return tag, "", fmt.Errorf("%.80s lacks its closing quote", text)
 	}
 	tag = entityTag{opaque: opaque[:end+2], weak: weak}
 	rest = strings.TrimLeft(opaque[end+2:], " \t")

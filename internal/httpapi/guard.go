@@ -26,6 +26,9 @@ func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to t
 	p.handler, p.request, p.header, p.scope = h, r, w.Header(), row.needs.scope
 	reads := slices.Contains(reading, r.Method)
 	p.changes = !reads && !to.query.Has("dry-run")
+	if p.changes && strings.HasPrefix(row.path, "/v1/releases/") {
+		p.release = to.name
+	}
 	to.permit = p
 	err := p.begin(r.Context(), row.needs, to)
 	if err == nil && reads {

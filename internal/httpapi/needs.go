@@ -100,7 +100,8 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 		list = append(list, access.Need{Right: right, Namespace: txn.Namespace, Name: o.Key})
 	}
 	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
-	if len(list) == 0 || len(list) > config.MaxLargeTxnOperations || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
+	tooLong := max(len(txn.If), len(txn.Then)+len(txn.Else)) > config.MaxLargeTxnOperations
+	if len(list) == 0 || tooLong || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
 		// Unchecked names must not reach the audit log. Encode names the fault.
 		_, err = txn.EncodeAt(config.FeatureLevel)
 	}

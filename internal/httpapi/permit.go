@@ -35,6 +35,8 @@ type permit struct {
 	scope   scope
 	// changes is false for GET, HEAD and dry runs.
 	changes bool
+	// release names the release that the request makes or deletes.
+	release string
 	needs   []access.Need
 	inline  [2]access.Need
 

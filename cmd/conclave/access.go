@@ -121,7 +121,7 @@ mode, minimumMode, tokens and revocations keep their values if the file omits th
 			return s.writing(cmd, func(w writing) (uint64, error) {
 				revision, err := w.PutAccess(w.ctx, namespace, d, options)
 				if err == nil {
-					s.warnOfUnknownNames(w, namespace, d.Rules)
+					s.warnOfUnknownNames(w, namespace, d)
 				}
 				return revision, err
 			})
@@ -200,7 +200,7 @@ namespaces without a mode. "conclave whoami NAMESPACE" shows the effective mode.
 				})
 				if err == nil {
 					s.warnIfStricter(w, namespace, mode)
-					s.warnOfUnknownNames(w, namespace, nil)
+					s.warnOfUnknownNames(w, namespace, &access.Document{})
 				}
 				return revision, err
 			})

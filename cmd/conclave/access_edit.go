@@ -89,5 +89,9 @@ func (s *session) saveAccess(ctx context.Context, c *client.Client, namespace st
 	}
 	ctx, cancel := context.WithTimeout(ctx, s.timeout)
 	defer cancel()
-	return c.PutAccess(ctx, namespace, d, before.Unchanged())
+	revision, err := c.PutAccess(ctx, namespace, d, before.Unchanged())
+	if err == nil {
+		s.warnOfUnknownNames(writing{c, ctx}, namespace, d)
+	}
+	return revision, err
 }

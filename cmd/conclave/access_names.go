@@ -1,41 +1,59 @@
 package main
 
 import (
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// warnOfUnknownNames points out likely typos after a change of a namespace's document.
-// It checks only for the admin, because another caller's lookups could be audited as refusals.
-func (s *session) warnOfUnknownNames(w writing, namespace string, rules []access.Rule) {
-	if namespace == "" {
+// warnOfUnknownNames points out likely typos after d was written. It checks a namespace's
+// document only for the admin, because another caller's lookups could be audited as refusals.
+func (s *session) warnOfUnknownNames(w writing, namespace string, d *access.Document) {
+	if namespace != "" {
+		if me, err := w.WhoAmI(w.ctx, namespace); err != nil || me.Who != access.Admin {
+			return
+		}
+		if usage, err := w.NamespaceUsage(w.ctx, namespace, client.ReadOptions{}); err == nil && usage.Keys == 0 {
+			s.warnf("namespace %q has no keys; unless it is new, check its name with: %s list", namespace, s.spokenName())
+		}
+	}
+	if len(d.Rules)+len(d.Groups) == 0 {
 		return
 	}
-	if me, err := w.WhoAmI(w.ctx, namespace); err != nil || me.Who != access.Admin {
-		return
-	}
-	if usage, err := w.NamespaceUsage(w.ctx, namespace, client.ReadOptions{}); err == nil && usage.Keys == 0 {
-		s.warnf("namespace %q has no keys; unless it is new, check its name with: %s list", namespace, s.spokenName())
-	}
-	store, err := w.Access(w.ctx, "", client.ReadOptions{})
+	state, err := w.Access(w.ctx, "", client.ReadOptions{})
 	if err != nil {
 		return
 	}
-	seen := map[string]bool{}
-	for name := range store.Document.Groups {
-		seen["group:"+name] = true
+	store := state.Document
+	if namespace == "" { // a dry run hasn't stored d
+		store.Groups, store.Tokens = d.Groups, d.Inherit(&state.Document).Tokens
 	}
-	for _, token := range store.Document.Tokens {
-		seen["token:"+token.Name] = true
+	for _, who := range undefinedSubjects(d, &store) {
+		kind, _, _ := strings.Cut(who, ":")
+		s.warnf("%s doesn't exist; correct the name, or create the %s", who, kind)
 	}
-	for _, rule := range rules {
-		for _, who := range rule.Who {
-			if kind, _, _ := strings.Cut(who, ":"); !seen[who] && (kind == "group" || kind == "token") {
-				s.warnf("%s doesn't exist; correct the name, or create the %s", who, kind)
-				seen[who] = true
-			}
+}
+
+// undefinedSubjects returns the groups and tokens that d names and the store's document lacks.
+func undefinedSubjects(d, store *access.Document) []string {
+	lists := slices.Collect(maps.Values(d.Groups))
+	for _, rule := range d.Rules {
+		lists = append(lists, rule.Who)
+	}
+	undefined := map[string]bool{}
+	for _, who := range slices.Concat(lists...) {
+		if strings.HasPrefix(who, "group:") || strings.HasPrefix(who, "token:") {
+			undefined[who] = true
 		}
 	}
+	for name := range store.Groups {
+		delete(undefined, "group:"+name)
+	}
+	for _, token := range store.Tokens {
+		delete(undefined, "token:"+token.Name)
+	}
+	return slices.Sorted(maps.Keys(undefined))
 }

@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestAccessWarnsOfMistypedNames(t *testing.T) {
 	g := newGuarded(t)
@@ -16,5 +19,19 @@ func TestAccessWarnsOfMistypedNames(t *testing.T) {
 		if got := g.want("access set pay -", rule(who), 0, ""); got.err != "" {
 			t.Errorf("%s: %s", who, got.err)
 		}
+	}
+}
+
+func TestEditsAndTheStoreDocumentWarnOfMistypedNames(t *testing.T) {
+	g := newGuarded(t)
+	const rule = "rules: [{who: ['group:team'], may: [read], keys: ['']}]\n"
+	g.save("editor", "#!/bin/sh\ncat >> \"$1\"\n")
+	g.env["EDITOR"] = "./editor"
+	for _, line := range []string{"access edit pay", "access edit", "access set -"} {
+		g.want(line, rule, 0, "group:team doesn't exist")
+	}
+	got := g.want("access set - --dry-run", rule+"groups: {team: ['token:app', 'token:apq']}", 0, "token:apq doesn't exist")
+	if strings.Count(got.err, "doesn't exist") != 1 {
+		t.Errorf("a defined name got a warning: %s", got.err)
 	}
 }

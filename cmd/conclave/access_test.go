@@ -123,7 +123,7 @@ func TestTokensAndRevocations(t *testing.T) {
 		t.Errorf("standard output is %q", token)
 	}
 	g.want("access revoke token:app", "", 0, "")
-	g.want("whoami"+asApp, "", exitDenied, "revoked")
+	g.want("whoami"+asApp, "", exitDenied, "revoked; ask an admin for a new one")
 	g.save("app", utf16File(g.want("access token create app", "", 0, "").out))
 	g.want("whoami"+asApp, "", 0, "token:app")
 	g.want("access token remove app", "", 0, "")

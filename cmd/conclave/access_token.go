@@ -56,7 +56,7 @@ store keeps only its hash. To rotate a token, create another with the same name,
 remove the old one by its ID.
 
 This command also drops tokens that expired over 7 days ago, or all expired ones at the limit of 1,000.`,
-		Example:           "  (umask 077; conclave access token create ci --for 720h > token)",
+		Example:           "  (umask 077; conclave access token create ci --for 30d > token)",
 		Args:              accessArgs,
 		ValidArgsFunction: cobra.NoFileCompletions,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -65,7 +65,7 @@ This command also drops tokens that expired over 7 days ago, or all expired ones
 				return fmt.Errorf("NAME %.80q: expected up to 253 letters, digits and -._@+, starting with a letter or digit", name)
 			}
 			if lifetime < time.Second {
-				return fmt.Errorf("--for %v: expected at least 1s, such as 720h", lifetime)
+				return fmt.Errorf("--for %v: expected at least 1s, such as 12h or 30d", lifetime)
 			}
 			ctx, cancel, c, err := s.connect(cmd)
 			if err != nil {
@@ -73,11 +73,16 @@ This command also drops tokens that expired over 7 days ago, or all expired ones
 			}
 			defer cancel()
 			var token shownToken
+			var earlier []string
 			if _, err := updateAccess(ctx, c, "", func(d *access.Document, now time.Time) (err error) {
+				earlier = validTokenIDs(d, name, now)
 				token, err = addToken(d, name, now, lifetime)
 				return err
 			}); err != nil {
 				return err
+			}
+			for _, id := range earlier {
+				s.warnf("an earlier token:%s stays valid; remove it with: %s access token remove %s", name, s.spokenName(), id)
 			}
 			return s.show(token, func() error {
 				fmt.Fprintf(s.err, "Created token:%s with ID %s. It expires at %s and is shown only once.\n", name, token.ID, clockTime(token.Expires))
@@ -86,8 +91,18 @@ This command also drops tokens that expired over 7 days ago, or all expired ones
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&lifetime, "for", 90*24*time.Hour, "lifetime of the token, by the cluster's clock")
+	cmd.Flags().DurationVar(&lifetime, "for", 90*24*time.Hour, "lifetime of the token by the cluster's clock, such as 12h or 30d")
 	return cmd
+}
+
+func validTokenIDs(d *access.Document, name string, now time.Time) (ids []string) {
+	policy := new(access.Policy).With("", d)
+	for _, t := range d.Tokens {
+		if t.Name == name && describeToken(t, policy, now).State == "valid" {
+			ids = append(ids, t.ID())
+		}
+	}
+	return ids
 }
 
 func addToken(d *access.Document, name string, now time.Time, lifetime time.Duration) (shownToken, error) {

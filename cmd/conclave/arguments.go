@@ -52,7 +52,7 @@ func explainFlag(_ *cobra.Command, err error) error {
 		return err
 	}
 	expected, known := map[string]string{
-		"duration": "a number with the unit ms, s, m or h, such as 10s or 168h",
+		"duration": "a number with the unit ms, s, m, h or d, such as 10s or 168h",
 		"uint64":   "a whole number, 0 or more",
 		"int":      "a whole number",
 		"bool":     "true, false or no value",

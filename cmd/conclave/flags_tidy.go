@@ -2,7 +2,9 @@ package main
 
 import (
 	"os"
+	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"unicode"
 
@@ -26,6 +28,8 @@ func tidyFlags(cmd *cobra.Command) {
 		switch f.Value.Type() {
 		case "string":
 			clean = stringFlagCleaners[f.Name]
+		case "duration":
+			clean = tidyDuration
 		case "stringSlice":
 			clean = func(text string) string { return strings.Join(splitList(text), ",") }
 		case "bool", "stringArray":
@@ -61,6 +65,19 @@ func trim(text string) string {
 }
 
 func tidyWord(text string) string { return strings.ToLower(trim(text)) }
+
+var leadingDays = regexp.MustCompile(`^([\d.]+)d(\d.*)?$`)
+
+// tidyDuration converts days, as in 90d or 1d12h, to hours, the largest unit of time.ParseDuration.
+func tidyDuration(text string) string {
+	text = tidyWord(text)
+	if match := leadingDays.FindStringSubmatch(text); match != nil {
+		if days, err := strconv.ParseFloat(match[1], 64); err == nil {
+			return strconv.FormatFloat(24*days, 'f', -1, 64) + "h" + match[2]
+		}
+	}
+	return text
+}
 
 // tidyPath trims a file name, unless a file has exactly that name.
 func tidyPath(name string) string {

@@ -148,6 +148,9 @@ func denied(err error) bool {
 // deniedAdvice is advice for a 401 or 403.
 func (s *session) deniedAdvice(failure *client.Error) string {
 	switch {
+	case failure.Code == client.CodeForbidden && failure.Detail == "": // the end of a watch names no cause
+		return "Your credential was revoked or removed, or the rules changed. Find out which with: {conclave} whoami NAMESPACE\n" +
+			"Then ask an admin for a new credential or a rule."
 	case failure.Code == client.CodeForbidden:
 		return "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
 	case failure.Code == client.CodeUnknownKey:

@@ -22,6 +22,14 @@ func (p *pruner) showUndo(cmd *cobra.Command, prefix string) {
 			line += " --" + flag.name + " " + shellWord(flag.value)
 		}
 	}
+	for _, flag := range p.givenFlags("cluster", "namespace", "context", "kubeconfig", "service-account", "client-token-file", "token-file") {
+		if flag == cmd.Root().Flag(flag.Name) { // not a subcommand's own flag of that name
+			line += " --" + flag.Name + " " + shellWord(flag.Value.String())
+		}
+	}
+	if p.login.admin {
+		line += " --admin"
+	}
 	fmt.Fprintln(p.err, "To undo, run:", line)
 }
 

@@ -2,6 +2,8 @@ package main
 
 import (
 	"errors"
+	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/remedy"
@@ -99,9 +101,28 @@ func withoutHTTPRemedy(message string, err error) string {
 	if failure, ok := errors.AsType[*client.Error](err); ok {
 		cause, _, _ := strings.Cut(failure.Detail, "; delete keys") // of disk_full
 		message = strings.Replace(message, failure.Detail, cause, 1)
+		message = withoutRepeats(message, failure)
 		if text := remedy.ByCode[string(failure.Code)]; text != "" {
 			return strings.NewReplacer(". "+text, "", ": "+text, "").Replace(message)
 		}
+	}
+	return message
+}
+
+// selfDescribing lists the codes whose detail restates the title.
+var selfDescribing = []client.Code{client.CodeSchema, client.CodeNoSchema, client.CodeNoRelease, client.CodeReleaseExists}
+
+// withoutRepeats removes a title that the detail restates, and a violation that advice lists.
+func withoutRepeats(message string, failure *client.Error) string {
+	if failure.Title != "" && failure.Detail != "" && slices.Contains(selfDescribing, failure.Code) {
+		message = strings.Replace(message, ": "+failure.Title, "", 1)
+	}
+	if list := failure.Violations; len(list) > 0 {
+		first := fmt.Sprintf(": at %q: %s", list[0].Pointer, list[0].Message)
+		if len(list) > 1 {
+			first += fmt.Sprintf(" (and %d more)", len(list)-1)
+		}
+		message = strings.Replace(message, first, "", 1)
 	}
 	return message
 }

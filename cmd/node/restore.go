@@ -68,6 +68,9 @@ func (s *restoreSettings) run(c *cobra.Command, name string) (err error) {
 	if err != nil {
 		return err
 	}
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return fmt.Errorf("%s is a directory; name one backup file in it. List them with: conclave backup list %[1]q", name)
+	}
 	file, err := os.Open(name)
 	if err != nil {
 		return fmt.Errorf("%w; name a local backup file", err)

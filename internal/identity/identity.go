@@ -103,7 +103,11 @@ func (a *Authenticator) Identify(r *http.Request, policy *access.Policy) (access
 	case !caller.Expires.IsZero() && !now.Before(caller.Expires):
 		return anonymous, expired(caller.Expires, now).heldBy(&caller)
 	case policy.Revoked(caller):
-		return anonymous, fail(Revoked, "this credential of %s is revoked; get a new one, or replace the pod", caller.Name).heldBy(&caller)
+		remedy := "ask an admin for a new one"
+		if strings.HasPrefix(caller.Name, "serviceaccount:") {
+			remedy = "get a new one, or replace the pod"
+		}
+		return anonymous, fail(Revoked, "this credential of %s is revoked; %s", caller.Name, remedy).heldBy(&caller)
 	case r.TLS == nil && a.refusesPlaintext(t) && !fromLoopback(r):
 		return caller, fail(Plaintext, "the token was sent without TLS; use the HTTPS port").heldBy(&caller)
 	}

@@ -47,9 +47,12 @@ func decide(o *observed) decision {
 		d.configMap = o.desiredConfigMap()
 	}
 	status.FilledOverlays = nil
+	var empty []string
 	for i, overlay := range spec.Source.Overlays {
 		if o.content.keys[i+1] > 0 {
 			status.FilledOverlays = append(status.FilledOverlays, overlay)
+		} else {
+			empty = append(empty, overlay)
 		}
 	}
 	changed := status.Digest != digest
@@ -65,6 +68,9 @@ func decide(o *observed) decision {
 		d.wait = status.RestartedTime.Add(o.restartPeriod).Sub(o.now)
 	}
 	d.why = configsync.Because(v1.ReasonSynced, "ConfigMap %s is current.", o.export.Name)
+	if len(empty) > 0 {
+		d.why = configsync.Because(v1.ReasonSynced, "%s The overlays %s have no keys.", d.why.Message, configsync.NameSome(empty))
+	}
 	switch {
 	case len(spec.Restart) > 0 && !o.mayRestart:
 		d.why = configsync.Because(v1.ReasonRestartFailed, "The ConfigMap is current, but restarts are off. "+

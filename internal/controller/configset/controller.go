@@ -73,7 +73,7 @@ func (o *observed) read(ctx context.Context, s *configsync.Store) error {
 		return err
 	}
 	if !permission.Allowed && (permission.Mode == access.Enforced || !s.Local()) {
-		return configsync.Because(v1.ReasonForbidden, "%s needs read and write on prefix %q. Add a rule with: conclave access set %s",
+		return configsync.Because(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
 			permission.Who, prefix, s.Namespace)
 	}
 	var standing store.Standing

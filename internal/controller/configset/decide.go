@@ -3,9 +3,11 @@ package configset
 import (
 	"bytes"
 	"cmp"
+	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
@@ -78,6 +80,18 @@ func (o *observed) declaredBytes() (size int) {
 	return size
 }
 
+// invalidJSON lists the declared keys of type application/json whose UTF-8 text
+// doesn't parse. The store accepts them unless a schema applies.
+func (o *observed) invalidJSON() (keys []string) {
+	for key, put := range o.declared {
+		if put.Type == "application/json" && utf8.Valid(put.Value) && !json.Valid(bytes.TrimPrefix(put.Value, []byte("\ufeff"))) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}
+
 // decision is the next step. Its other fields hold once txn has succeeded.
 type decision struct {
 	txn store.Txn
@@ -135,6 +149,10 @@ func decideKeys(o *observed) decision {
 	default:
 		d.txn = o.correct(append(slices.Sorted(maps.Keys(o.declared)), o.strays...))
 		d.why = configsync.Because(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
+		if keys := o.invalidJSON(); len(keys) > 0 {
+			d.why = configsync.Because(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports may fail. Correct them, or set spec.mediaTypes.",
+				d.why.Message, configsync.NameSome(keys))
+		}
 	}
 	return d
 }

@@ -121,7 +121,7 @@ func (k *kube) isolation(t *testing.T) {
 	write, read := "namespace: "+s.pay+", prefix: db/, data: {url: shop}, retention: {whenDeleted: Delete}", "source: {prefix: db/, namespace: "+s.pay+"}"
 	for mode, local := range map[access.Mode]string{access.Open: "Synced", access.Report: "Synced", access.Enforced: "Forbidden"} {
 		s.protect(s.pay, mode)
-		s.remove(s.await(s.set(s.shop, string(mode), write), "Forbidden", "configsets:"+s.shop))
+		s.remove(s.await(s.set(s.shop, string(mode), write), "Forbidden", "configsets:"+s.shop, "access edit "+s.pay))
 		s.awaitData(s.await(s.export(s.shop, string(mode), read), "Forbidden"), "not found")
 		s.await(s.export(s.home, string(mode), read), local)
 		s.awaitKeys(s.pay, "db/url=secret")

@@ -21,8 +21,8 @@ PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs ru
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
 PACKAGES += $(shell PATH=$$PATH:/usr/sbin command -v nginx >/dev/null || echo nginx)
-# The console's tools and browser.
-PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium
+# The console's tools and browser, and the fonts that its layout checks measure.
+PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium fonts-inter fonts-jetbrains-mono
 
 .PHONY: help
 help: ## print this list

@@ -1,4 +1,4 @@
-// Package controller reconciles RaftClusters. It does all of the operator's I/O;
+// Package controller reconciles RaftClusters. It does all of the I/O for them;
 // package plan makes the decisions.
 //
 // A pass ([Reconciler.Reconcile]) has four parts:

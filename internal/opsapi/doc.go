@@ -32,13 +32,13 @@
 // operator runs the cluster, it alone changes the membership; others get 409
 // managed.
 //
-// It promises that no answer but /quorumz and those to what changes something
+// It promises that no answer but /quorumz, a backup and those to what changes something
 // waits for other nodes, that /quorumz costs one probe however many ask at the
 // same time, that every refusal says why (one line of text on the health
 // endpoints, an admin.Problem elsewhere), and that a token is compared in constant
 // time and never shown. It decides nothing about the node: it declares what it
-// asks as the interfaces Node and Steward. It never speaks of keys and values, and
-// it starts no goroutine.
+// asks as the interfaces Node, Steward and Backups. Keys and values pass through it
+// only inside a backup. It starts no goroutine.
 //
 // internal/node puts its handler behind a server with time limits; kubelets,
 // Prometheus, the operator and `conclave` call it over HTTP.

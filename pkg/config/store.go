@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -181,13 +182,13 @@ func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
 		return Result{}, err
 	}
 	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
-		if err := v.checkSkipped(r.To); err != nil {
+		if err := cmp.Or(v.checkSkipped(r.To), v.checkSkipped(r.From)); err != nil {
 			return 0, err
 		}
 		return s.validate(ctx, v, r.Namespace, r.values(v))
 	})
 	if pruned := (*PrunedError)(nil); errors.As(err, &pruned) {
-		err = &PrunedError{Revision: r.To, Oldest: pruned.Oldest}
+		err = &PrunedError{Revision: cmp.Or(pruned.Revision, r.To), Oldest: pruned.Oldest}
 	}
 	if errors.Is(err, ErrConflict) {
 		err = fmt.Errorf("a key has changed since revision %d: %w", r.From, err)

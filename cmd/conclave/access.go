@@ -119,8 +119,10 @@ mode, minimumMode, tokens and revocations keep their values if the file omits th
 				s.warnf("without NAMESPACE, the rules apply to every namespace")
 			}
 			return s.writing(cmd, func(w writing) (uint64, error) {
+				before, _ := w.Access(w.ctx, namespace, client.ReadOptions{}) // only for the warning
 				revision, err := w.PutAccess(w.ctx, namespace, d, options)
 				if err == nil {
+					s.warnOfRemovedRules(before, d, options.DryRun)
 					s.warnOfUnknownNames(w, namespace, d)
 				}
 				return revision, err
@@ -129,6 +131,25 @@ mode, minimumMode, tokens and revocations keep their values if the file omits th
 	}
 	cmd.Flags().BoolVar(&options.DryRun, "dry-run", false, "check the document without storing it")
 	return cmd
+}
+
+// warnOfRemovedRules counts the rules that d lacks. before is nil if it couldn't be read.
+func (s *session) warnOfRemovedRules(before *client.AccessState, d *access.Document, dryRun bool) {
+	if before == nil {
+		return
+	}
+	removed := 0
+	for _, old := range before.Document.Rules {
+		if !slices.ContainsFunc(d.Rules, func(r access.Rule) bool {
+			return slices.Equal(r.Who, old.Who) && slices.Equal(r.May, old.May) && slices.Equal(r.Keys, old.Keys)
+		}) {
+			removed++
+		}
+	}
+	if removed > 0 {
+		s.warnf("existing rules: %s, %d kept; to add a rule, use: %s access edit",
+			tally(removed, "removed or changed", dryRun), len(before.Document.Rules)-removed, s.spokenName())
+	}
 }
 
 const accessExample = `  rules:

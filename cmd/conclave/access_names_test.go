@@ -16,6 +16,7 @@ func TestAccessWarnsOfMistypedNames(t *testing.T) {
 		g.want("access set pay -", rule(who), 0, who+" doesn't exist")
 	}
 	for _, who := range []string{"group:team", "token:app", "user:deploy"} {
+		g.want("access set pay -", "{}", 0, "")
 		if got := g.want("access set pay -", rule(who), 0, ""); got.err != "" {
 			t.Errorf("%s: %s", who, got.err)
 		}

@@ -234,3 +234,16 @@ func TestConsoleKeepsTheTokenOutOfArgumentsAndTheProxy(t *testing.T) {
 		t.Errorf("status %d, login page %q", status, g.load(page))
 	}
 }
+
+func TestAccessSetCountsTheRulesThatItRemoves(t *testing.T) {
+	g := newGuarded(t)
+	g.want("access set pay -", appRules, 0, "")
+	more := appRules + "- {who: [token:app], may: [read], keys: [k]}\r\n"
+	if got := g.want("access set pay -", more, 0, ""); strings.Contains(got.err, "removed") {
+		t.Errorf("an added rule got a warning: %s", got.err)
+	}
+	g.want("access set pay - --dry-run", "{}", 0, "2 would be removed or changed, 0 kept")
+	if got := g.want("access set pay -", appRules, 0, ""); !strings.Contains(got.err, "1 removed or changed, 1 kept") {
+		t.Errorf("standard error is %q", got.err)
+	}
+}

@@ -9,7 +9,7 @@ export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 
 # Packages that start goroutines: `make race` looks at these.
-CONCURRENT := ./pkg/raft/... ./pkg/config/... ./pkg/client/... $(filter-out ./internal/controller,$(wildcard ./internal/*))
+CONCURRENT := ./pkg/raft/... ./pkg/config/... ./pkg/client/... $(filter-out ./internal/controller,$(wildcard ./internal/*)) ./internal/backup/repository
 # CPU-bound tests of pkg/config with one caller at a time. Only make evidence-race runs them under the race detector.
 SEQUENTIAL := RandomCopiesAre|RandomCommandsDo|ARestoredMemberGoesOn|ADamagedSnapshotIsRefusedAnd|TheScrubGoesOn|DamageToWhatever
 SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTooManyKept|AllSchemasTogether|CostlyValidations|RenderedDocumentsAreBounded

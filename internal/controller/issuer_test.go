@@ -85,7 +85,7 @@ func (p *tokenPath) restart(issuer string, keep ...string) {
 	p.must(os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "EC PRIVATE KEY", Bytes: der}), 0o600))
 	server := p.env.ControlPlane.GetAPIServer()
 	p.must(server.Stop())
-	server.Args, server.CertDir = nil, p.t.TempDir()
+	server.Args, server.CertDir = nil, p.t.TempDir() //nolint:staticcheck // Start saves its flags in Args, and a restart would reuse them.
 	server.Configure().Set("service-account-issuer", issuer).Set("service-account-signing-key-file", file).
 		Set("service-account-key-file", append(keep, file)...)
 	p.must(server.Start())

@@ -108,7 +108,7 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	n.self = raft.Member{ID: n.identity.Member, Name: n.identity.Name, Address: n.options.ownAddress()}
 	n.log, err = badgerlog.Open(n.options.DataDir, badgerlog.Options{
 		Logger: n.options.Logger, ClusterID: n.identity.ClusterID,
-		OnFailure: n.logFailed, OnSave: n.metrics.saved, LowMemory: n.options.MemoryLimit != 0,
+		OnFailure: n.logFailed, OnSave: n.metrics.saved, LowMemory: true,
 	})
 	if err != nil {
 		return beyondRepair(err)

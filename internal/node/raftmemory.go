@@ -2,10 +2,15 @@ package node
 
 import "github.com/conclave-dev/conclave/pkg/raft/replica"
 
+// logCacheMiB is the most committed log that stays in memory. A follower that lags
+// further is served from disk.
+const logCacheMiB = 4
+
 // withRaftBudgets sets the byte limits of Raft and the replica to shares of the memory
-// limit. They reach their defaults at 2 GiB. A limit of 0 keeps the defaults.
+// limit. They reach their maximum at 2 GiB, or with a limit of 0.
 func withRaftBudgets(memoryLimit int64, o replica.Options) replica.Options {
 	if memoryLimit == 0 {
+		o.Core.CacheBytes = logCacheMiB << 20
 		return o
 	}
 	share := func(divisor, minMiB, maxMiB int64) int {
@@ -15,7 +20,7 @@ func withRaftBudgets(memoryLimit int64, o replica.Options) replica.Options {
 	o.MaxProposalBytes = share(32, 8, 64)
 	o.MaxReceivedBytes = share(32, 4, 64)
 	o.Core.MaxUncommittedBytes = share(16, 4, 64)
-	o.Core.CacheBytes = share(128, 1, 16)
+	o.Core.CacheBytes = share(128, 1, logCacheMiB)
 	o.Core.MaxInflightBytes = share(64, 2, 16)
 	o.Core.MaxWriteBytes = share(128, 1, 4)
 	o.Core.MaxApplyBytes = share(512, 1, 4)

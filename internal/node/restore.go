@@ -43,7 +43,7 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 		return restored, fmt.Errorf("a restore needs an empty directory: %w", err)
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: o.Name, Address: o.Address}
-	if n.log, err = badgerlog.Open(o.DataDir, badgerlog.Options{Logger: n.options.Logger, LowMemory: o.MemoryLimit != 0}); err != nil {
+	if n.log, err = badgerlog.Open(o.DataDir, badgerlog.Options{Logger: n.options.Logger, LowMemory: true}); err != nil {
 		return restored, err
 	}
 	defer func() { err = errors.Join(err, n.log.Close()) }()

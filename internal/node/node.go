@@ -142,11 +142,12 @@ func (n *node) prepare() (*ports, error) {
 	if n.store, err = config.NewStore(n.state, &n.replicator, options); err != nil {
 		return nil, err
 	}
-	n.prepareCallers()
-	if n.clients, err = n.newClientAPI(); err != nil {
+	// This refuses a bad token file, which prepareCallers would only log.
+	if n.operators, err = n.newOperationsAPI(); err != nil {
 		return nil, err
 	}
-	if n.operators, err = n.newOperationsAPI(); err != nil {
+	n.prepareCallers()
+	if n.clients, err = n.newClientAPI(); err != nil {
 		return nil, err
 	}
 	return listen(&n.options)

@@ -15,6 +15,8 @@ import (
 // (ErrClusterMismatch, with both IDs), it is this node itself or its certificate
 // or its answer names another (ErrWrongMember), or it doesn't serve such connections
 // (ErrNotServed).
+//
+// Calls to one address run one at a time. A call waits for its turn until ctx ends.
 func (t *Transport) Announce(ctx context.Context, name, address string, b wire.Bootstrap) (wire.Bootstrap, error) {
 	answer, err := t.announce(ctx, destination{name: name, address: address}, b)
 	if err != nil {
@@ -23,7 +25,40 @@ func (t *Transport) Announce(ctx context.Context, name, address string, b wire.B
 	return answer, nil
 }
 
+// lockAnnouncing waits until no other exchange with address is in progress. A peer
+// keeps one connection per member and purpose, so a second exchange would abort the first.
+func (t *Transport) lockAnnouncing(ctx context.Context, address string) (unlock func(), err error) {
+	done := make(chan struct{})
+	for {
+		t.mu.Lock()
+		current, busy := t.announcing[address]
+		if !busy {
+			t.announcing[address] = done
+		}
+		t.mu.Unlock()
+		if !busy {
+			break
+		}
+		select {
+		case <-current:
+		case <-ctx.Done():
+			return nil, context.Cause(ctx)
+		}
+	}
+	return func() {
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		delete(t.announcing, address)
+		close(done)
+	}, nil
+}
+
 func (t *Transport) announce(ctx context.Context, to destination, b wire.Bootstrap) (wire.Bootstrap, error) {
+	unlock, err := t.lockAnnouncing(ctx, to.address)
+	if err != nil {
+		return wire.Bootstrap{}, err
+	}
+	defer unlock()
 	s, welcome, err := t.dial(ctx, to, wire.PurposeBootstrap)
 	if err != nil {
 		return wire.Bootstrap{}, err

@@ -3,10 +3,13 @@ package transport_test
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net"
 	"reflect"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
@@ -124,5 +127,62 @@ func TestAnnounceReportsTheDiallersError(t *testing.T) {
 	})
 	if _, err := a.Announce(context.Background(), "node-2", "peer:1", introduction(1)); err == nil || !strings.Contains(err.Error(), "no way out") {
 		t.Errorf("got %v, want the dialler's error", err)
+	}
+}
+
+func TestConcurrentAnnouncementsAreAllAnswered(t *testing.T) {
+	d := newDirectory()
+	a := start(t, d, 1, nil)
+	b := start(t, d, 2, func(o *transport.Options) {
+		o.Bootstrap = func(_ context.Context, asked wire.Bootstrap) wire.Bootstrap {
+			time.Sleep(5 * time.Millisecond) // lets the calls overlap
+			answer := introduction(2)
+			answer.Address = asked.Address
+			return answer
+		}
+	})
+	var calls sync.WaitGroup
+	for i := range 20 {
+		calls.Go(func() {
+			own := introduction(1)
+			own.Address = fmt.Sprintf("call:%d", i)
+			if got, err := a.Announce(t.Context(), "node-2", b.Address().String(), own); err != nil || got.Address != own.Address {
+				t.Errorf("%s got the answer to %q and the error %v", own.Address, got.Address, err)
+			}
+		})
+	}
+	calls.Wait()
+}
+
+func TestAStalledAnnouncementDelaysOnlyItsOwnAddress(t *testing.T) {
+	d := newDirectory()
+	stalled, resume := make(chan struct{}), make(chan struct{})
+	a := start(t, d, 1, func(o *transport.Options) { o.HandshakeTimeout = patience })
+	slow := start(t, d, 2, func(o *transport.Options) {
+		o.HandshakeTimeout = patience
+		stall := sync.OnceFunc(func() { close(stalled); <-resume })
+		o.Bootstrap = func(context.Context, wire.Bootstrap) wire.Bootstrap { stall(); return introduction(2) }
+	})
+	other := start(t, d, 3, func(o *transport.Options) {
+		o.Bootstrap = func(context.Context, wire.Bootstrap) wire.Bootstrap { return introduction(3) }
+	})
+	announce := func(ctx context.Context, to *node) error {
+		_, err := a.Announce(ctx, nameOf(to.id), to.Address().String(), introduction(1))
+		return err
+	}
+	first := make(chan error)
+	go func() { first <- announce(t.Context(), slow) }()
+	<-stalled
+	if err := announce(t.Context(), other); err != nil {
+		t.Errorf("the call to another node: %v", err)
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+	defer cancel()
+	if err := announce(ctx, slow); !errors.Is(err, context.DeadlineExceeded) {
+		t.Errorf("the waiting call got %v, want its timeout", err)
+	}
+	close(resume)
+	if err := errors.Join(<-first, announce(t.Context(), slow)); err != nil {
+		t.Errorf("after the stall: %v", err)
 	}
 }

@@ -47,6 +47,8 @@ type Transport struct {
 	closed bool
 	group  sync.WaitGroup
 	peers  map[raft.MemberID]*peer
+	// announcing has a channel for each Announce in progress, by address. The call closes it when it returns.
+	announcing map[string]chan struct{}
 }
 
 // Listen starts a transport. Its context is the transport's life: ending it
@@ -71,6 +73,7 @@ func Listen(ctx context.Context, o Options) (*Transport, error) {
 		sendSlots:   make(chan struct{}, maxSnapshotsSending),
 		receiveSlot: make(chan struct{}, 1),
 		peers:       make(map[raft.MemberID]*peer),
+		announcing:  make(map[string]chan struct{}),
 	}
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
 	t.start(t.accept)

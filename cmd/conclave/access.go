@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -122,7 +123,7 @@ mode, minimumMode, tokens and revocations keep their values if the file omits th
 				before, _ := w.Access(w.ctx, namespace, client.ReadOptions{}) // only for the warning
 				revision, err := w.PutAccess(w.ctx, namespace, d, options)
 				if err == nil {
-					s.warnOfRemovedRules(before, d, options.DryRun)
+					s.warnOfRemovals(before, d, options.DryRun)
 					s.warnOfUnknownNames(w, namespace, d)
 				}
 				return revision, err
@@ -133,8 +134,8 @@ mode, minimumMode, tokens and revocations keep their values if the file omits th
 	return cmd
 }
 
-// warnOfRemovedRules counts the rules that d lacks. before is nil if it couldn't be read.
-func (s *session) warnOfRemovedRules(before *client.AccessState, d *access.Document, dryRun bool) {
+// warnOfRemovals reports the rules, group members and auditing that d lacks. before is nil if it couldn't be read.
+func (s *session) warnOfRemovals(before *client.AccessState, d *access.Document, dryRun bool) {
 	if before == nil {
 		return
 	}
@@ -149,6 +150,16 @@ func (s *session) warnOfRemovedRules(before *client.AccessState, d *access.Docum
 	if removed > 0 {
 		s.warnf("existing rules: %s, %d kept; to add a rule, use: %s access edit",
 			tally(removed, "removed or changed", dryRun), len(before.Document.Rules)-removed, s.spokenName())
+	}
+	for _, group := range slices.Sorted(maps.Keys(before.Document.Groups)) {
+		old := before.Document.Groups[group]
+		gone := slices.DeleteFunc(slices.Clone(old), func(who string) bool { return slices.Contains(d.Groups[group], who) })
+		if len(gone) > 0 {
+			s.warnf("members of group %q: %s, %d kept", group, tally(len(gone), "removed", dryRun), len(old)-len(gone))
+		}
+	}
+	if before.Document.AuditReads && !d.AuditReads {
+		s.warnf("the file turns off the audit of reads; to keep it, set auditReads: true")
 	}
 }
 

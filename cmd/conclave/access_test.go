@@ -247,3 +247,19 @@ func TestAccessSetCountsTheRulesThatItRemoves(t *testing.T) {
 		t.Errorf("standard error is %q", got.err)
 	}
 }
+
+func TestAccessSetWarnsOfRemovedGroupMembersAndAuditing(t *testing.T) {
+	g := newGuarded(t)
+	g.want("access set -", "groups: {pay: [user:a, user:b]}", 0, "")
+	got := g.want("access set -", "auditReads: true\ngroups: {pay: [user:b, user:a], shop: [user:c]}", 0, "")
+	if strings.Contains(got.err, "removed") || strings.Contains(got.err, "audit") {
+		t.Errorf("additions got a warning: %s", got.err)
+	}
+	g.want("access set - --dry-run", "{}", 0, `group "pay": 2 would be removed, 0 kept`)
+	got = g.want("access set -", "groups: {pay: [user:a]}", 0, "")
+	for _, want := range []string{`group "pay": 1 removed, 1 kept`, `group "shop": 1 removed, 0 kept`, "auditReads: true"} {
+		if !strings.Contains(got.err, want) {
+			t.Errorf("standard error lacks %q: %s", want, got.err)
+		}
+	}
+}

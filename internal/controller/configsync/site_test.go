@@ -2,6 +2,7 @@ package configsync_test
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"os"
 	"os/exec"
@@ -77,14 +78,21 @@ func (k *kube) newSite(t *testing.T, members int) *site {
 	return s
 }
 
+// freeAddresses returns ports below the ephemeral range and above those of other
+// test packages, so they stay free while a node is down.
 func freeAddresses(t *testing.T, count int) (addresses []string) {
-	for range count {
-		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-		must(t, err)
+	for _, offset := range rand.Perm(700) {
+		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint("127.0.0.1:", 32_000+offset))
+		if err != nil {
+			continue
+		}
 		defer listener.Close()
-		addresses = append(addresses, listener.Addr().String())
+		if addresses = append(addresses, listener.Addr().String()); len(addresses) == count {
+			return addresses
+		}
 	}
-	return addresses
+	t.Fatalf("found no %d free ports from 32000 to 32699", count)
+	return nil
 }
 
 func (s *site) startNodes() {

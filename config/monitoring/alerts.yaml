@@ -187,6 +187,13 @@ spec:
       annotations:
         summary: "RaftCluster {{ $labels.namespace }}/{{ $labels.name }} has no current backup"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#backups-are-not-current
+    - alert: ConclaveConfigNotSynced
+      expr: 'conclave_config_synced == 0'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "The {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} delivers no changes"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#configuration-is-not-synced
     - alert: ConclaveIdentityNotReady
       expr: 'conclave_raftcluster_condition{condition="IdentityReady"} == 0'
       for: 15m

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/test/promql"
 )
 
@@ -53,7 +54,8 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 	noError(t, yaml.UnmarshalStrict([]byte(clusterWithOptionalSeries), &clusters[0]))
 	elected, registry := make(chan struct{}), prometheus.NewPedanticRegistry()
 	close(elected)
-	registry.MustRegister(conditionCollector{shelf{clusters: clusters}, elected})
+	configsync.SyncedMetric.WithLabelValues("configset", namespace, "app").Set(1)
+	registry.MustRegister(conditionCollector{shelf{clusters: clusters}, elected}, configsync.SyncedMetric)
 	ofClusters, err := registry.Gather()
 	noError(t, err)
 

@@ -261,7 +261,8 @@ var controlPlane = Law{
 		},
 	},
 	"internal/controller/configsync": {
-		May:   []string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./internal/controller/resources", "./internal/pki", "k8s.io/...", "sigs.k8s.io/..."},
+		May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./internal/controller/resources", "./internal/pki",
+			"k8s.io/...", "sigs.k8s.io/..."}, prometheus),
 		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 	},
 	"internal/controller/configset": {

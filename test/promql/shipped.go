@@ -20,7 +20,7 @@ const (
 	Operator
 )
 
-var operatorMetric = regexp.MustCompile(`conclave_raftcluster_|controller_runtime_|leader_election_`)
+var operatorMetric = regexp.MustCompile(`conclave_raftcluster_|conclave_config_synced|controller_runtime_|leader_election_`)
 
 // CheckShipped checks an exporter's queries in the dashboard and the alerts of dir.
 func CheckShipped(dir string, exporter Exporter, scrape string) error {

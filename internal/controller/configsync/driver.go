@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net"
-	"strings"
 	"sync"
 	"time"
 
@@ -83,6 +82,9 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
 	}
+	if err := registerMetrics(); err != nil {
+		return err
+	}
 	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
 		logged := ""
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
@@ -140,7 +142,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	defer cancel()
 	d.Cache, d.watches = own, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
 	defer d.close()
-	c, err := controller.NewUnmanaged(strings.TrimSuffix(d.kind.Plural, "s"), controller.Options{
+	c, err := controller.NewUnmanaged(d.kind.singular(), controller.Options{
 		Reconciler: reconcile.Func(d.reconcile), MaxConcurrentReconciles: workers, ReconciliationTimeout: passTimeout,
 		RateLimiter:        workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, d.Period),
 		SkipNameValidation: new(true), Logger: mgr.GetLogger(),
@@ -202,6 +204,7 @@ func (d *Driver) Enqueue(key client.ObjectKey, after time.Duration) {
 // reconcile polls a failing resource, because no watch reports a new rule, schema or release.
 func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	reason, err := d.kind.Pass(ctx, d, request.NamespacedName)
+	d.kind.measure(request.NamespacedName, reason, err)
 	period := d.Period
 	switch {
 	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):

@@ -25,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 	"sigs.k8s.io/yaml"
 
@@ -74,6 +75,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("ownership of a prefix", k.ownership)
 	t.Run("failed reads", k.failedReads)
 	t.Run("formats, layers and releases", k.formats)
+	t.Run("restarts of each kind of workload", k.workloadKinds)
 	t.Run("refused restarts", k.refusedRestarts)
 	t.Run("limits", k.limits)
 	t.Run("many resources", k.many)
@@ -167,4 +169,23 @@ func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 	go func() { stopped <- mgr.Start(s.t.Context()) }()
 	s.t.Cleanup(func() { must(s.t, <-stopped) })
 	return mgr
+}
+
+// awaitMetric waits until the operator exports exactly these series for a namespace.
+func (s *site) awaitMetric(namespace, want string) {
+	s.t.Helper()
+	eventually(s.t, "["+want+"]", func() string {
+		families, err := metrics.Registry.Gather()
+		must(s.t, err)
+		var found []string
+		for _, family := range families {
+			for _, series := range family.GetMetric() {
+				labels := series.GetLabel() // sorted: kind, name, namespace
+				if family.GetName() == "conclave_config_synced" && labels[2].GetValue() == namespace {
+					found = append(found, fmt.Sprint(labels[0].GetValue(), "/", labels[1].GetValue(), "=", series.GetGauge().GetValue()))
+				}
+			}
+		}
+		return fmt.Sprint(found)
+	})
 }

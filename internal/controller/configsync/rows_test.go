@@ -202,12 +202,15 @@ func (k *kube) failedReads(t *testing.T) {
 	s.killNodes()
 	s.awaitRest(s.await(set, "StoreUnavailable"), s.await(export, "StoreUnavailable"))
 	s.awaitData(export, "map[a:b]")
+	s.awaitMetric(s.pay, "configexport/db=0 configexport/theirs=0 configset/db=0")
 	s.startNodes()
 	s.await(set, "Synced")
+	s.awaitMetric(s.pay, "configexport/db=1 configexport/theirs=0 configset/db=1")
 	s.equal("revision after the outage", s.revision(), before)
 
 	s.remove(set)
 	s.await(export, "SourceEmpty")
+	s.awaitMetric(s.pay, "configexport/db=0 configexport/theirs=0")
 	s.put(s.pay, "db/x/y", "1")
 	s.awaitData(s.await(export, "RenderFailed", "x/y"), "map[a:b]")
 	s.equal("version of the foreign ConfigMap", s.field(foreign, "metadata.resourceVersion"), version)
@@ -246,6 +249,23 @@ func (k *kube) formats(t *testing.T) {
 	s.put(s.pay, "app/prod/ld_preload", "x")
 	for _, format := range []string{"Env", "Dotenv", "EnvFile"} {
 		s.await(s.export(s.pay, "live", source+"}, format: "+format), "RenderFailed", "LD_PRELOAD")
+	}
+}
+
+func (k *kube) workloadKinds(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.grant("restart-rules.yaml")
+	s.operate(quick, true)
+	for _, kind := range []string{"Deployment", "StatefulSet", "DaemonSet"} {
+		name := strings.ToLower(kind)
+		workload := s.apply(s.home, `{apiVersion: apps/v1, kind: `+kind+`, metadata: {name: app}, spec: {selector: {matchLabels: {a: b}},
+			template: {metadata: {labels: {a: b}}, spec: {containers: [{name: app, image: app}]}}}}`)
+		s.put(s.home, name+"/a", "1")
+		export := s.await(s.export(s.home, name, "source: {prefix: "+name+"/}, restart: [{kind: "+kind+", name: app}]"), "Synced")
+		s.put(s.home, name+"/a", "2")
+		eventually(t, name+":2-", func() string { return s.field(workload, "spec.template.metadata.annotations") })
+		s.await(export, "Synced")
+		s.equal("generation of the "+kind, s.field(workload, "metadata.generation"), 2)
 	}
 }
 

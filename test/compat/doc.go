@@ -8,18 +8,18 @@
 //	testdata/surface  what programs, scripts and manifests may depend on, one fact a line
 //
 // A store measures age by the elapsed time in its log, so idempotency keys and
-// history don't expire in a fixture.
+// history don't expire in a fixture. An encrypted fixture holds its key.
 //
 // A new surface fact passes; a missing or changed one fails. Edit a line only for a
 // change that breaks nobody, such as a raised limit.
 //
-// For a new feature level, add its writes to writeStory and record a set of stores:
+// For a new feature level, add its writes to writeStory and record its stores, backup and copies:
 //
-//	go test ./test/compat -run RecordStores -record-stores level5
+//	go test ./test/compat -run 'Stores|Backups|Copies' -record-stores level6 -record-files
 //
 // After a release, add it to release.All and record it with its own programs:
 //
-//	go test ./test/compat -from-release 0.2.0 -record-stores 0.2.0 -record-files -record-surface
+//	go test ./test/compat -from-release 0.3.0 -record-stores 0.3.0 -record-files -record-surface
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

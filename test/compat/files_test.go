@@ -3,6 +3,7 @@ package compat
 import (
 	"encoding/json"
 	"flag"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
@@ -13,18 +14,22 @@ import (
 	"testing"
 )
 
-var recordFiles = flag.Bool("record-files", false, "record a backup, the agent's copies and the renders of -from-release")
+var recordFiles = flag.Bool("record-files", false, "record a backup, the agent's copies and the renders, under the name of -record-stores or -from-release")
 
 // eachFixture runs a test on every fixture in a folder of testdata. With
 // -record-files, record first fills a directory, which becomes a new fixture.
 func eachFixture(t *testing.T, folder string, record, test func(t *testing.T, dir string)) {
 	if *recordFiles {
-		if fromRelease == nil {
-			t.Fatal("-record-files needs -from-release")
+		name := *recordStores
+		if name == "" && fromRelease != nil {
+			name = fromRelease.Version
+		}
+		if name == "" {
+			t.Fatal("-record-files needs -record-stores or -from-release")
 		}
 		dir := t.TempDir()
 		record(t, dir)
-		pack(t, dir, filepath.Join("testdata", folder, fromRelease.Version+".zip"))
+		pack(t, dir, filepath.Join("testdata", folder, name+".zip"))
 	}
 	fixtures, _ := filepath.Glob(filepath.Join("testdata", folder, "*.zip"))
 	if len(fixtures) == 0 {
@@ -81,7 +86,7 @@ func TestReleasedBackupsRestoreWhole(t *testing.T) {
 	}, func(t *testing.T, dir string) {
 		file, data, id := filepath.Join(dir, "cfg.backup.gz"), t.TempDir(), strings.Repeat("d1", 16)
 		mustRun(t, "conclave", "backup", "verify", file)
-		startNodeWith(t, data, func(peer string) []string {
+		startNodeWith(t, program(t, "node"), data, func(peer string) []string {
 			mustRun(t, "node", "restore", file, "--name", "a", "--data-dir", data, "--address", peer, "--cluster-id", id)
 			return []string{"--initial-state", "existing", "--cluster-id", id, "--address", peer}
 		}).expectRecordedReads(dir, 40)
@@ -94,16 +99,23 @@ var agentUses = map[string][]string{
 	"variables": {"--prefix", "base/", "--names", "keep", "--", "printenv", "db_host", "db_pool"},
 }
 
+// level5AgentUses are the uses that 0.3.0 added. Older fixtures lack them.
+var level5AgentUses = map[string][]string{
+	"key":     {"--prefix", "files/", "--key", "app.yaml", "--profile", "prod", "--format", "env", "--names", "keep", "--separator", "__", "--", "printenv", "db__pool"},
+	"tree":    {"--prefix", "files/", "--to-dir", "conf", "--", "cat", "conf/app.yaml"},
+	"channel": {"--prefix", "base/", "--channel", "live", "--to", "app.json", "--", "cat", "app.json"},
+}
+
 // runAgent runs an agent with its copies in dir, and returns its program's output.
-func runAgent(t *testing.T, dir, endpoint, wait, use string) string {
+func runAgent(t *testing.T, dir, endpoint, wait string, use []string) string {
 	t.Helper()
 	var log strings.Builder
 	cmd := exec.CommandContext(t.Context(), program(t, "conclave"),
-		append([]string{"agent", "pay", "--endpoint", endpoint, "--wait", wait, "--copy", filepath.Join(dir, "copies")}, agentUses[use]...)...)
+		append([]string{"agent", "pay", "--endpoint", endpoint, "--wait", wait, "--copy", filepath.Join(dir, "copies")}, use...)...)
 	cmd.Dir, cmd.Env, cmd.Stderr = t.TempDir(), []string{"PATH=" + os.Getenv("PATH")}, &log
 	out, err := cmd.Output()
 	if err != nil || len(out) == 0 {
-		t.Fatalf("the agent for %s: %v\n%s", use, err, &log)
+		t.Fatalf("the agent with %q: %v\n%s", use, err, &log)
 	}
 	return string(out)
 }
@@ -117,13 +129,24 @@ func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 		for key, value := range map[string]string{"base/db/host": `"größe"`, "base/db/pool": "8", "prod/db/pool": "32"} {
 			n.expect(201, request{"PUT", "/v1/kv/pay/" + key, nil, value})
 		}
-		for use := range agentUses {
-			writeFile(t, filepath.Join(dir, use+".txt"), runAgent(t, dir, n.client, "10s", use))
+		uses := maps.Clone(agentUses)
+		if knowsLevel(5) {
+			maps.Copy(uses, level5AgentUses)
+			s := &story{node: n}
+			s.write(201, "PUT", "/v1/kv/pay/files/app.yaml", "db: {pool: 8}\n---\nspring.profiles: prod\ndb: {pool: 32}\n", "Content-Type", "application/yaml")
+			s.channel("pay", "live", `{"prefix":"base/"}`, `{"action":"start"}`)
+		}
+		for name, use := range uses {
+			writeFile(t, filepath.Join(dir, name+".txt"), runAgent(t, dir, n.client, "10s", use))
 		}
 	}, func(t *testing.T, dir string) {
-		for use := range agentUses {
-			if got, want := runAgent(t, dir, "http://"+freeAddresses(t)[0], "200ms", use), readFile(t, dir, use+".txt"); got != want {
-				t.Errorf("%s: the program got %q, want %q", use, got, want)
+		uses := maps.Clone(agentUses)
+		if _, err := os.Stat(filepath.Join(dir, "channel.txt")); err == nil {
+			maps.Copy(uses, level5AgentUses)
+		}
+		for name, use := range uses {
+			if got, want := runAgent(t, dir, "http://"+freeAddresses(t)[0], "200ms", use), readFile(t, dir, name+".txt"); got != want {
+				t.Errorf("%s: the program got %q, want %q", name, got, want)
 			}
 		}
 	})

@@ -26,6 +26,8 @@ const (
 type node struct {
 	t   *testing.T
 	cmd *exec.Cmd
+	// dir is its data directory.
+	dir string
 	// client and ops are the base URLs of its ports.
 	client, ops string
 	exited      chan struct{}
@@ -50,20 +52,23 @@ func freeAddresses(t *testing.T) (found []string) {
 }
 
 // startNode starts a node on a data directory and waits until it is ready.
-func startNode(t *testing.T, dir string) *node {
+func startNode(t *testing.T, dir string, flags ...string) *node {
 	t.Helper()
-	return startNodeWith(t, dir, func(peer string) []string {
-		return []string{"--cluster-id", strings.Repeat("c0", 16), "--initial-peers", "a=" + peer}
-	})
+	return startNodeWith(t, program(t, "node"), dir, func(peer string) []string { return append(alone(peer), flags...) })
 }
 
-// startNodeWith starts a node with the flags that bootstrap returns for its peer address.
-func startNodeWith(t *testing.T, dir string, bootstrap func(peer string) []string) *node {
+// alone returns the flags that form a cluster of one member.
+func alone(peer string) []string {
+	return []string{"--cluster-id", strings.Repeat("c0", 16), "--initial-peers", "a=" + peer}
+}
+
+// startNodeWith starts a program with the flags that bootstrap returns for its peer address.
+func startNodeWith(t *testing.T, path, dir string, bootstrap func(peer string) []string) *node {
 	t.Helper()
-	path, token := program(t, "node"), filepath.Join(t.TempDir(), "token")
+	token := filepath.Join(t.TempDir(), "token")
 	check(t, os.WriteFile(token, []byte(adminToken), 0o600))
 	at := freeAddresses(t)
-	n := &node{t: t, client: "http://" + at[0], ops: "http://" + at[1], exited: make(chan struct{})}
+	n := &node{t: t, dir: dir, client: "http://" + at[0], ops: "http://" + at[1], exited: make(chan struct{})}
 	n.cmd = exec.Command(path, append(bootstrap(at[2]), "--name", "a", "--data-dir", dir, "--admin-token-file", token,
 		"--http", at[0], "--ops", at[1], "--peer", at[2])...)
 	var log bytes.Buffer
@@ -140,7 +145,7 @@ func (n *node) send(base string, r request) answer {
 	body, err := io.ReadAll(reply.Body)
 	check(n.t, err)
 	a := answer{Status: reply.StatusCode, Header: headers{}}
-	for _, name := range []string{"Allow", "Conclave-Author", "Conclave-Revision", "Content-Type", "ETag"} {
+	for _, name := range []string{"Allow", "Conclave-Author", "Conclave-Revision", "Conclave-Sensitive", "Content-Type", "ETag"} {
 		if value := reply.Header.Get(name); value != "" {
 			a.Header[name] = value
 		}

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"archive/zip"
+	"encoding/base64"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -10,6 +11,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/compat/release"
 )
 
 var recordStores = flag.String("record-stores", "", "record a new set of fixtures with this name")
@@ -20,13 +24,17 @@ const hashIndex = 1024
 // A storeShape is one way in which a fixture is written.
 type storeShape struct {
 	settings, snapshot bool
-	end                os.Signal
+	// raised is set if 0.2.0 begins the store, and the node then raises its level.
+	raised, encrypted bool
+	end               os.Signal
 }
 
 var storeShapes = map[string]storeShape{
-	"log":      {settings: true, end: syscall.SIGTERM},
-	"snapshot": {settings: true, snapshot: true, end: syscall.SIGTERM},
-	"killed":   {end: os.Kill},
+	"log":       {settings: true, end: syscall.SIGTERM},
+	"snapshot":  {settings: true, snapshot: true, end: syscall.SIGTERM},
+	"killed":    {end: os.Kill},
+	"raised":    {settings: true, raised: true, end: syscall.SIGTERM},
+	"encrypted": {snapshot: true, encrypted: true, end: os.Kill},
 }
 
 func TestRecordStores(t *testing.T) {
@@ -34,15 +42,42 @@ func TestRecordStores(t *testing.T) {
 		t.Skip("writes fixtures; runs with -record-stores NAME")
 	}
 	for name, shape := range storeShapes {
+		if (shape.raised || shape.encrypted) && !knowsLevel(5) {
+			continue
+		}
 		dir := t.TempDir()
-		n := startNode(t, filepath.Join(dir, "data"))
-		text, err := json.MarshalIndent(n.record(n.fill(shape)), "", " ")
-		check(t, err)
+		if shape.encrypted {
+			writeFile(t, filepath.Join(dir, keyFile), "# Only for this fixture.\n"+base64.StdEncoding.EncodeToString([]byte("compatibility-fixture-not-secret"))+"\n")
+		}
+		n := beginStore(t, dir, shape)
+		probes, unblock := n.fill(shape)
+		r := n.record(probes)
 		n.stop(shape.end)
+		unblock()
+		r.Hash = firstHash(t, dir, r.Purged)
+		text, err := json.MarshalIndent(r, "", " ")
+		check(t, err)
 		writeFile(t, filepath.Join(dir, "recording.json"), string(text))
 
 		pack(t, dir, filepath.Join(storesDir, *recordStores+"-"+name+".zip"))
 	}
+}
+
+// firstHash returns the state hash at hashIndex. It asks a node on a copy of the fixture,
+// because a node can't verify its data while its snapshots are blocked.
+func firstHash(t *testing.T, dir, purged string) admin.StateHash {
+	copied := t.TempDir()
+	check(t, os.CopyFS(copied, os.DirFS(dir)))
+	n := openStore(t, copied)
+	defer n.stop(os.Kill)
+	if purged != "" {
+		n.awaitRewrite(purged)
+	}
+	hash := n.verify().StateHashes[0]
+	if hash.Index != hashIndex {
+		t.Fatalf("the first state hash is at index %d, want %d", hash.Index, hashIndex)
+	}
+	return hash
 }
 
 // pack writes a directory as a new fixture. It never replaces one.
@@ -57,28 +92,71 @@ func pack(t *testing.T, dir, fixture string) {
 	check(t, file.Close())
 }
 
-// fill writes a store and returns requests that show its content without changing it.
-func (n *node) fill(shape storeShape) []request {
+// beginStore starts a node on a new store, and makes the writes that precede the stories.
+func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
+	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":300,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
+	if shape.raised {
+		n = startNodeWith(t, release.V020.Program(t, "node"), filepath.Join(dir, "data"), alone)
+	} else {
+		n = openStore(t, dir)
+	}
 	if shape.settings { // These prune by count, before and after the snapshot.
-		n.expect(200, request{"PUT", "/v1/settings", nil,
-			`{"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":300,"historyAgeMillis":1,"idempotencyWindowMillis":3600000}`})
+		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + "}"})
 	}
 	n.expect(201, request{"PUT", "/v1/kv/filler/count", nil, "0"})
-	count := func(from, to int) {
-		for i := from; i < to; i++ {
-			n.expect(200, request{"PUT", "/v1/kv/filler/count", nil, fmt.Sprint(i)})
+	n.countTo(hashIndex - 290) // The hash must cover both stories, and history must keep them.
+	if shape.raised {
+		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`}) // Below level 5, this revision has no namespace.
+		n.stop(syscall.SIGTERM)
+		n = openStore(t, dir)
+		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + `,"featureLevel":5}`})
+	}
+	return n
+}
+
+// countTo writes a key until the log reaches an index.
+func (n *node) countTo(index uint64) {
+	status, err := n.admin().Status(n.t.Context())
+	check(n.t, err)
+	if status.AppliedIndex > index {
+		n.t.Fatalf("the log is already at index %d, beyond %d; start the stories earlier", status.AppliedIndex, index)
+	}
+	for i := status.AppliedIndex; i < index; i++ {
+		n.expect(200, request{"PUT", "/v1/kv/filler/count", nil, fmt.Sprint(i)})
+	}
+}
+
+// fill writes the stories and returns requests that show the store without changing it.
+// Call unblock once the node has stopped.
+func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
+	tell := func(namespace string) {
+		probes = append(probes, n.writeStory(namespace)...)
+		if shape.settings && knowsLevel(5) {
+			probes = append(probes, n.overflowHistory(namespace+"-noisy")...)
 		}
 	}
-	const storiesAt = hashIndex - 200 // The hash must cover both stories.
-	count(1, storiesAt)
-	probes := n.writeStory("early")
 	if shape.snapshot {
+		if tell("early"); knowsLevel(5) {
+			n.awaitRewrite("early-purged")
+		}
 		n.snapshot()
+		unblock = n.blockSnapshots()
+	} else {
+		unblock = n.blockSnapshots()
+		tell("early")
 	}
-	probes = append(probes, n.writeStory("late")...)
-	count(storiesAt, hashIndex)
+	tell("late")
+	n.countTo(hashIndex)
 	probes = append(probes, withToken(adminToken, gets("/v1/settings", "/v1/usage")...)...)
-	return append(probes, gets("/v1/kv/filler/count?revision=2", "/v1/history/filler/count?limit=1000")...)
+	return append(probes, gets("/v1/kv/filler/count?revision=2", "/v1/history/filler/count?limit=1000")...), unblock
+}
+
+// blockSnapshots moves the directory of snapshots away. Otherwise a purge would replace
+// the log, whose commands the fixture must keep.
+func (n *node) blockSnapshots() (unblock func()) {
+	snapshots, away := filepath.Join(n.dir, "snapshots"), filepath.Join(n.t.TempDir(), "snapshots")
+	check(n.t, os.Rename(snapshots, away))
+	return func() { check(n.t, os.Rename(away, snapshots)) }
 }
 
 // writeStory makes every kind of write in a namespace and returns the requests that show them.
@@ -127,6 +205,10 @@ func (n *node) writeStory(namespace string) (probes []request) {
 		write(422, "PUT", at("kv", "/draft7/bad"), nil, `["x"]`)
 	}
 
+	if knowsLevel(5) {
+		probes = append(probes, n.writeLevel5Story(namespace)...)
+	}
+
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))
 	write(201, "PUT", at("settings", "-large"), nil, `{"quotaBytes":1048576}`)
 	write(204, "DELETE", at("settings", "-large"), nil, "")
@@ -151,10 +233,9 @@ func gets(paths ...string) (requests []request) {
 func (n *node) record(probes []request) recording {
 	status, err := n.admin().Status(n.t.Context())
 	check(n.t, err)
-	verification := n.verify()
-	r := recording{Version: status.Version, SnapshotIndex: verification.SnapshotIndex, Hash: verification.StateHashes[0]}
-	if r.Hash.Index != hashIndex {
-		n.t.Fatalf("the first state hash is at index %d, want %d", r.Hash.Index, hashIndex)
+	r := recording{Version: status.Version, SnapshotIndex: status.SnapshotIndex}
+	if knowsLevel(5) {
+		r.Purged = "late-purged"
 	}
 	for _, probe := range probes {
 		a := n.send(n.client, probe)

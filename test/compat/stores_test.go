@@ -15,14 +15,20 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-const storesDir = "testdata/stores"
+const (
+	storesDir = "testdata/stores"
+	// keyFile lies beside the data directory of an encrypted fixture.
+	keyFile = "keys"
+)
 
 // A recording is what a node reported about the data directory that it wrote.
 type recording struct {
 	Version       string
 	SnapshotIndex uint64
 	// Hash is at an index after the snapshot, so a node must replay to reach it.
-	Hash      admin.StateHash
+	Hash admin.StateHash
+	// Purged names a namespace whose purge is still in the log. A node must then rewrite its disk.
+	Purged    string `json:",omitempty"`
 	Exchanges []exchange
 }
 
@@ -41,7 +47,10 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 	for _, fixture := range fixtures {
 		t.Run(filepath.Base(fixture), func(t *testing.T) {
 			dir, want := unpack(t, fixture)
-			n := startNode(t, dir)
+			n := openStore(t, dir)
+			if want.Purged != "" {
+				n.awaitRewrite(want.Purged)
+			}
 			for _, difference := range n.replay(want.Exchanges) {
 				t.Error(difference)
 			}
@@ -49,13 +58,13 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 			if !slices.Contains(got.StateHashes, want.Hash) {
 				t.Errorf("the state hashes %+v lack %+v", got.StateHashes, want.Hash)
 			}
-			if got.SnapshotIndex != want.SnapshotIndex {
+			if want.Purged == "" && got.SnapshotIndex != want.SnapshotIndex {
 				t.Errorf("the snapshot is at index %d, want %d", got.SnapshotIndex, want.SnapshotIndex)
 			}
 
 			n.snapshot()
 			n.stop(syscall.SIGTERM)
-			n = startNode(t, dir)
+			n = openStore(t, dir)
 			for _, difference := range n.replay(want.Exchanges) {
 				t.Error("after a new snapshot and a restart:", difference)
 			}
@@ -68,12 +77,22 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 	}
 }
 
-// unpack returns a copy of a fixture's data directory, and its recording.
+// unpack returns a copy of a fixture, and its recording.
 func unpack(t *testing.T, fixture string) (dir string, r recording) {
 	t.Helper()
 	dir = unzip(t, fixture)
 	check(t, json.Unmarshal([]byte(readFile(t, dir, "recording.json")), &r))
-	return filepath.Join(dir, "data"), r
+	return dir, r
+}
+
+// openStore starts a node on the data directory of a fixture, with its key if it has one.
+func openStore(t *testing.T, dir string) *node {
+	t.Helper()
+	data, key := filepath.Join(dir, "data"), filepath.Join(dir, keyFile)
+	if _, err := os.Stat(key); err != nil {
+		return startNode(t, data)
+	}
+	return startNode(t, data, "--encryption-key-file", key)
 }
 
 // unzip extracts a fixture into a temporary directory and returns it.

@@ -95,7 +95,7 @@ func exitCodeFacts(t *testing.T, _ string) facts {
 	n := startNode(t, t.TempDir())
 	n.expect(201, request{"PUT", "/v1/kv/app/key", nil, "1"})
 	n.expect(201, request{"PUT", "/v1/schemas/app/key", nil, `{"type":"number"}`})
-	damaged, _ := unpack(t, filepath.Join(storesDir, "0.1.0-log.zip"))
+	damaged := filepath.Join(unzip(t, filepath.Join(storesDir, "0.1.0-log.zip")), "data")
 	writeFile(t, filepath.Join(damaged, "starts"), "damaged")
 	at := freeAddresses(t)
 	client := func(endpoint string, args ...string) []string {

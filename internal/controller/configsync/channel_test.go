@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"os"
 	"strings"
 	"sync"
@@ -220,4 +222,43 @@ func (s *site) awaitChannelMetric(reason string) {
 		}
 		return fmt.Sprint(found)
 	})
+}
+
+// reusedReleaseName moves the channel between an export's question for its release and the
+// read of that release. Other content then takes the release's name.
+func (k *kube) reusedReleaseName(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
+	release := func(name, value string) error {
+		_, put := s.store.Put(t.Context(), s.pay, "app/a", []byte(value), store.PutOptions{Type: "text/plain"})
+		_, made := s.store.MakeRelease(t.Context(), s.pay, name, store.MakeReleaseOptions{Prefix: "app/"})
+		return errors.Join(put, made)
+	}
+	start := func(name string) error {
+		_, err := s.store.StartRollout(t.Context(), s.pay, "live", store.StartOptions{Release: name, Now: true})
+		return err
+	}
+	_, err := s.store.SetChannel(t.Context(), s.pay, "live", store.ChannelPolicy{Prefix: "app/"}, store.ChannelWriteOptions{})
+	must(t, errors.Join(err, release("v1", "one"), release("v2", "two"), start("v1")))
+	reuseName := sync.OnceFunc(func() {
+		moved := start("v2")
+		_, deleted := s.store.DeleteRelease(t.Context(), s.pay, "v1", store.DeleteReleaseOptions{})
+		if err := errors.Join(moved, deleted, release("v1", "never rolled out")); err != nil {
+			t.Error(err)
+		}
+	})
+	node := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.address})
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/v1/batch" {
+			reuseName()
+		}
+		node.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	s.address = proxy.Listener.Addr().String()
+	s.operate(quick, false)
+	export := s.export(s.pay, "app", "source: {prefix: app/, channel: live}, format: Files")
+	s.await(export, "Synced")
+	s.equal("the content", s.field(configMapOf(export), "data"), "map[a:two]")
+	s.equal("changes of the export", s.field(export, "status.changes"), 1)
 }

@@ -41,7 +41,7 @@ type AccessSpec struct {
 	WithdrawnKeysDroppedTime *metav1.Time `json:"withdrawnKeysDroppedTime,omitempty"`
 
 	// oidc lets people sign in; see docs/sign-in.md. Members must reach the issuer, and
-	// need an image newer than 0.2.0. A change restarts no pod.
+	// need an image of 0.3.0 or later. A change restarts no pod.
 	// +optional
 	OIDC *OIDCSpec `json:"oidc,omitempty"`
 }

@@ -126,7 +126,7 @@ type RaftClusterSpec struct {
 	Backup *BackupSpec `json:"backup,omitempty"`
 
 	// encryption encrypts the members' volumes. Adding it restarts the pods one by one,
-	// and needs an image newer than 0.2.0. It can't be removed once it has started.
+	// and needs an image of 0.3.0 or later. It can't be removed once it has started.
 	// +optional
 	Encryption *EncryptionSpec `json:"encryption,omitempty"`
 

@@ -27,7 +27,8 @@ type StoreSpec struct {
 	// that lack the level can no longer run the store. Level 2 adds JSON Schema
 	// drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
 	// releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
-	// Level 5 adds channels.
+	// Level 5 adds channels, reasons, revert, sensitive prefixes, people in rules,
+	// shares of history and purges.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535

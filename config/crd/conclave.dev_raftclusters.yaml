@@ -102,7 +102,7 @@ spec:
                   oidc:
                     description: |-
                       oidc lets people sign in; see docs/sign-in.md. Members must reach the issuer, and
-                      need an image newer than 0.2.0. A change restarts no pod.
+                      need an image of 0.3.0 or later. A change restarts no pod.
                     properties:
                       caConfigMap:
                         description: |-
@@ -451,7 +451,7 @@ spec:
               encryption:
                 description: |-
                   encryption encrypts the members' volumes. Adding it restarts the pods one by one,
-                  and needs an image newer than 0.2.0. It can't be removed once it has started.
+                  and needs an image of 0.3.0 or later. It can't be removed once it has started.
                 properties:
                   secretName:
                     description: |-
@@ -2282,7 +2282,8 @@ spec:
                       that lack the level can no longer run the store. Level 2 adds JSON Schema
                       drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
                       releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
-                      Level 5 adds channels.
+                      Level 5 adds channels, reasons, revert, sensitive prefixes, people in rules,
+                      shares of history and purges.
                     format: int64
                     maximum: 65535
                     minimum: 1

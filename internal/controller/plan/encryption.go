@@ -54,7 +54,7 @@ func encryptionObstacle(o *Observed, plan Plan, defaultImage string) string {
 		case o.Reports[name].Status == nil:
 			return name + " doesn't answer. Repair it"
 		case !isNewerThan020(o.Reports[name].Status):
-			return fmt.Sprintf("%s runs version %q and reports no support for it. Upgrade spec.image beyond 0.2.0", name, o.Reports[name].Status.Version)
+			return fmt.Sprintf("%s runs version %q and reports no support for it. Upgrade spec.image to 0.3.0 or later", name, o.Reports[name].Status.Version)
 		}
 	}
 	if len(o.KeySecret.Fingerprints) == 0 {

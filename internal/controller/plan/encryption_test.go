@@ -32,7 +32,7 @@ func (w *world) askForEncryption(level uint64) {
 
 func TestEncryptionStartsOnlyWhenEveryPodCanStartWithTheKey(t *testing.T) {
 	for message, disturb := range map[string]func(*world){
-		"beyond 0.2.0":       func(w *world) { w.Reports["cfg-2"].Status.Store.MaxFeatureLevel = 4 },
+		"to 0.3.0 or later":  func(w *world) { w.Reports["cfg-2"].Status.Store.MaxFeatureLevel = 4 },
 		"cfg-1 runs version": func(w *world) { w.Reports["cfg-1"].Status.Store = nil },
 		"cfg-2 doesn't":      func(w *world) { delete(w.Reports, "cfg-2") },
 		"Secret keys":        func(w *world) { w.KeySecret = KeySecret{Problem: "it doesn't exist"} },

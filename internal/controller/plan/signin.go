@@ -56,7 +56,7 @@ func signInTrouble(o *Observed, ring keyring, members []*admin.Status) verdict {
 			return verdictf(v1.ReasonKeysPending, "%s hasn't loaded the current spec.access.oidc from Secret %s", member.Name, resources.IdentitySecretName(o.Cluster.Name))
 		case provider == nil:
 		case loaded == nil:
-			return verdictf(v1.ReasonIdentityUnsupported, "%s runs version %q, which ignores spec.access.oidc. Upgrade spec.image beyond 0.2.0, or remove the field with: "+
+			return verdictf(v1.ReasonIdentityUnsupported, "%s runs version %q, which ignores spec.access.oidc. Upgrade spec.image to 0.3.0 or later, or remove the field with: "+
 				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"access":{"oidc":null}}}'`, member.Name, member.Version, o.Cluster.Namespace, o.Cluster.Name)
 		case loaded.Error != "":
 			return verdictf(v1.ReasonSignInUnavailable, "%s can't fetch the provider's signing keys, and holds %d. Check spec.access.oidc, and that the pod may reach the issuer: %s",

@@ -3,6 +3,7 @@ package badgerlog
 import (
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"syscall"
@@ -33,21 +34,39 @@ func adviseRandom(f *os.File) {
 		return
 	}
 	stat, ok := info.Sys().(*syscall.Stat_t)
-	maps, err := os.ReadFile("/proc/self/maps")
-	if !ok || err != nil {
+	if !ok {
 		return
 	}
-	inode := strconv.FormatUint(stat.Ino, 10)
+	// On some file systems, a mapping's device isn't that of stat.
+	advise(unix.MADV_RANDOM, func(inode, path string) bool {
+		return inode == strconv.FormatUint(stat.Ino, 10) && filepath.Base(path) == info.Name()
+	})
+}
+
+// pageOutTables asks the kernel to free the memory of a segment's mapped tables. It needs Linux 5.4.
+func pageOutTables(dir string) {
+	suffix := filepath.Join("/", logDirectory, filepath.Base(dir))
+	advise(unix.MADV_PAGEOUT, func(_, path string) bool {
+		return filepath.Ext(path) == ".sst" && strings.HasSuffix(filepath.Dir(path), suffix)
+	})
+}
+
+// advise calls madvise on the file mappings that match. An address may have been reused
+// meanwhile, so the advice must be one that never discards data.
+func advise(advice uintptr, match func(inode, path string) bool) {
+	maps, err := os.ReadFile("/proc/self/maps")
+	if err != nil {
+		return
+	}
 	for line := range strings.Lines(string(maps)) {
-		// Addresses, rights, offset, device, inode and path: proc_pid_maps(5). On some file
-		// systems the device isn't that of stat.
+		// Addresses, rights, offset, device, inode and path: proc_pid_maps(5).
 		fields := strings.Fields(line)
-		if len(fields) < 6 || fields[4] != inode || !strings.HasSuffix(line, "/"+info.Name()+"\n") {
+		if len(fields) < 6 || !match(fields[4], strings.Join(fields[5:], " ")) {
 			continue
 		}
 		var start, end uintptr
 		if _, err := fmt.Sscanf(fields[0], "%x-%x", &start, &end); err == nil {
-			_, _, _ = unix.Syscall(unix.SYS_MADVISE, start, end-start, unix.MADV_RANDOM)
+			_, _, _ = unix.Syscall(unix.SYS_MADVISE, start, end-start, advice)
 		}
 	}
 }

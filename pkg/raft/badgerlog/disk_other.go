@@ -15,5 +15,8 @@ const syncsMapped = false
 // adviseRandom does nothing: how files are held in memory isn't known.
 func adviseRandom(*os.File) {}
 
+// pageOutTables does nothing: there is no portable way.
+func pageOutTables(string) {}
+
 // takeRoom does nothing: there is no portable way.
 func takeRoom(*os.File, int64) error { return nil }

@@ -113,10 +113,15 @@ func (l *Log) publish(v *view) {
 	}
 	l.dead.Store(dead)
 	if l.long || len(v.pieces) < len(l.segments) {
-		select {
-		case l.tend <- struct{}{}:
-		default:
-		}
+		l.tendSoon()
+	}
+}
+
+// tendSoon wakes the goroutine that tends the segments.
+func (l *Log) tendSoon() {
+	select {
+	case l.tend <- struct{}{}:
+	default:
 	}
 }
 

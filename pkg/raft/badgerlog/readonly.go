@@ -12,7 +12,7 @@ import (
 // holds only its table indexes. With Options.LowMemory, older segments are therefore
 // reopened read-only.
 
-// readQuiet is how long a segment must go unread before it is reopened. Reopening
+// readQuiet is how long a segment must go unread before it is reopened or paged out. Reopening
 // blocks readers, and the Raft loop is one while a follower catches up.
 const readQuiet = 250 * time.Millisecond
 
@@ -23,6 +23,12 @@ func (s *segment) viewRecords(read func(*badger.Txn) error) error {
 	now := time.Now()
 	s.lastRead.Store(&now)
 	return s.db.View(read)
+}
+
+// busy reports whether the segment was read within readQuiet.
+func (s *segment) busy() bool {
+	last := s.lastRead.Load()
+	return last != nil && time.Since(*last) < readQuiet
 }
 
 // reopen changes the mode of a segment that nobody is using. After an error, the
@@ -63,14 +69,27 @@ func (l *Log) releaseMemtables() error {
 	}
 	pieces := l.view.Load().pieces
 	for _, p := range pieces[:len(pieces)-1] {
-		last := p.lastRead.Load()
-		if p.readOnly || last != nil && time.Since(*last) < readQuiet || l.checkFloor() != nil || !p.reopening.TryLock() {
+		if p.readOnly || p.busy() || l.checkFloor() != nil || !p.reopening.TryLock() {
 			continue
 		}
 		err := p.reopen(true)
 		p.reopening.Unlock()
 		if err != nil {
 			return l.failure.set(fmt.Errorf("reopen segment %d: %w", p.number, err))
+		}
+	}
+	return nil
+}
+
+// releaseTables frees the memory of tables that nobody is reading. Badger writes a table
+// through a mapping and keeps it, though only a lagging follower reads it again.
+func (l *Log) releaseTables() error {
+	if !l.options.LowMemory {
+		return nil
+	}
+	for _, p := range l.view.Load().pieces {
+		if !p.busy() {
+			pageOutTables(p.dir)
 		}
 	}
 	return nil

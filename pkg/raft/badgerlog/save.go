@@ -97,6 +97,9 @@ func (l *Log) append(w *raft.Write) error {
 	l.bytes += int64(report.Bytes)
 	l.long = l.long || l.bytes >= l.options.segmentBytes
 	l.publish(next)
+	if l.bytes%memTableBytes < int64(report.Bytes) { // Badger writes a table about this often.
+		l.tendSoon()
+	}
 	l.stats.saved(report)
 	l.options.OnSave(report)
 	return nil

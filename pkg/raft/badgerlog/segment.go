@@ -263,12 +263,12 @@ func (l *Log) keepSegments() {
 	}
 }
 
-// tendSegments removes, adds and reopens segments as needed. A new segment may leave
+// tendSegments removes, adds, reopens and pages out segments as needed. A new segment may leave
 // its predecessor without live entries, so removal runs twice.
 func (l *Log) tendSegments() error {
 	l.tending.Lock()
 	defer l.tending.Unlock()
-	for _, step := range []func() error{l.removeSilent, l.extend, l.removeSilent, l.releaseMemtables} {
+	for _, step := range []func() error{l.removeSilent, l.extend, l.removeSilent, l.releaseMemtables, l.releaseTables} {
 		if err := step(); err != nil {
 			return err
 		}

@@ -36,7 +36,10 @@ func eachFixture(t *testing.T, folder string, record, test func(t *testing.T, di
 		t.Fatalf("testdata/%s has no fixtures", folder)
 	}
 	for _, fixture := range fixtures {
-		t.Run(filepath.Base(fixture), func(t *testing.T) { test(t, unzip(t, fixture)) })
+		t.Run(filepath.Base(fixture), func(t *testing.T) {
+			skipNewer(t, fixture)
+			test(t, unzip(t, fixture))
+		})
 	}
 }
 

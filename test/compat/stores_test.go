@@ -46,6 +46,7 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 	}
 	for _, fixture := range fixtures {
 		t.Run(filepath.Base(fixture), func(t *testing.T) {
+			skipNewer(t, fixture)
 			dir, want := unpack(t, fixture)
 			n := openStore(t, dir)
 			if want.Purged != "" {

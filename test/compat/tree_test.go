@@ -31,6 +31,15 @@ func init() {
 // knowsLevel reports whether the node under test knows a feature level.
 func knowsLevel(level uint64) bool { return fromRelease == nil || fromRelease.Level >= level }
 
+// skipNewer skips the fixture of a feature level that the node under test doesn't know.
+func skipNewer(t *testing.T, fixture string) {
+	t.Helper()
+	var level uint64
+	if _, err := fmt.Sscanf(filepath.Base(fixture), "level%d", &level); err == nil && !knowsLevel(level) {
+		t.Skipf("%s lacks feature level %d", fromRelease.Version, level)
+	}
+}
+
 // programDir holds the programs that this run has built.
 var programDir string
 

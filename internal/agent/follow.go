@@ -112,11 +112,14 @@ type reading struct {
 func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts, readings chan<- reading) {
 	var held client.Document
 	var pause time.Duration
+	var interrupted bool
 	defer func() { q.leave(ctx, c, verdicts.on(held.ETag, nil), pause > 0) }()
 	for ctx.Err() == nil {
 		poll, interrupt := context.WithCancel(ctx)
-		got, err := q.poll(poll, c, verdicts.on(held.ETag, interrupt), pause == 0)
-		interrupted := err != nil && poll.Err() != nil
+		// A node may record an interrupted poll after the next one. So that one returns at
+		// once, and the poll after it repeats the new verdict.
+		got, err := q.poll(poll, c, verdicts.on(held.ETag, interrupt), pause == 0 && !interrupted)
+		interrupted = err != nil && poll.Err() != nil
 		if interrupt(); interrupted {
 			continue
 		}

@@ -3,7 +3,10 @@
 package agent
 
 import (
+	"context"
 	"errors"
+	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"testing"
 	"time"
@@ -137,4 +140,49 @@ func TestTheFirstPollAnnouncesAStartUnlessItRejectsTheCandidate(t *testing.T) {
 		}
 		must(t, a.copies.markTrial("new"))
 	}
+}
+
+func TestAVerdictIsRepeatedAfterItInterruptsAPoll(t *testing.T) {
+	reports := make(chan string, 16)
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("ETag", `"a"`)
+		w.Header().Set("Conclave-Revision", "1")
+		if r.Header.Get("If-None-Match") == "" {
+			w.Header().Set("Content-Type", "application/json")
+			_, _ = w.Write([]byte("{}"))
+			return
+		}
+		if reports <- r.Header.Get("Conclave-Reader"); r.URL.Query().Has("wait") {
+			<-r.Context().Done()
+		}
+		w.WriteHeader(http.StatusNotModified)
+	}))
+	defer node.Close()
+	c, err := client.New(client.Options{Endpoints: []string{node.URL}})
+	must(t, err)
+	ctx, cancel := context.WithCancel(t.Context())
+	var v verdicts
+	readings, ended := make(chan reading, 1), make(chan struct{})
+	go func() {
+		defer close(ended)
+		follow(ctx, c, request{namespace: "pay", render: client.RenderOptions{Reader: "a"}}, &v, readings)
+	}()
+	defer func() { cancel(); <-ended }()
+	expectReport := func(want string) {
+		t.Helper()
+		select {
+		case got := <-reports:
+			if got != want {
+				t.Fatalf("report %q, want %q", got, want)
+			}
+		case <-time.After(20 * time.Second): // less than a poll
+			t.Fatalf("no report %q", want)
+		}
+	}
+	first := <-readings
+	must(t, first.err)
+	expectReport("a; state=applying")
+	v.set(client.Verdict{ETag: first.etag, State: client.ReaderAccepted})
+	expectReport("a; state=accepted")
+	expectReport("a; state=accepted") // The node may have recorded "applying" in between.
 }

@@ -79,6 +79,13 @@ spec:
       annotations:
         summary: "{{ $labels.pod }} refuses requests for lack of memory"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_memory_refusals_total
+    - alert: ConclaveReadersNearLimit
+      expr: 'conclave_http_watches / conclave_http_watches_limit > 0.8'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} is near its limit of waiting readers"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_http_watches
     - alert: ConclaveMemoryHigh
       expr: 'conclave_memory_used_bytes / (conclave_memory_limit_bytes > 0) > 0.8'
       for: 5m

@@ -33,7 +33,7 @@ var ByCode = map[string]string{
 	"idempotency_key_reused": "Use a new Idempotency-Key for each distinct write.",
 	"precondition_required":  "Send If-Match with the value's ETag, or * for any revision.",
 	"idempotency_full":       "Retry later, omit Idempotency-Key, or lower idempotencyWindowMillis in /v1/settings.",
-	"too_many_watchers":      "Use another member, or watch one prefix instead of many keys.",
+	"too_many_watchers":      "Use another member, or watch one prefix instead of many keys. An admin can raise the member's memory and open-file limits.",
 	"internal":               "Find requestId in the node's log. Read before you repeat a write.",
 	"no_leader":              "Retry, or read with consistency=local. Check that a majority of the members run.",
 	"overloaded":             "Wait for Retry-After, and send fewer requests at once.",

@@ -69,18 +69,24 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, call *gate.Call, 
 		}
 	}()
 	for {
-		if done, err := p.look(r.Context()); err != nil {
+		done, err := p.look(r.Context())
+		// A poll that is done parks too, or a fleet that is behind would fill the server with idle connections.
+		if p.parked = h.park(w, r); p.parked != nil {
+			wait = nil
+			h.gate.Rejoin()
+			if done {
+				go p.proceed(func(context.Context) (bool, error) { return true, err })
+			} else {
+				go p.sleep()
+			}
+			return errParked
+		}
+		if err != nil {
 			return err
 		} else if done {
 			wait.Close()
 			wait = nil
 			return read.reply(w)
-		}
-		if p.parked = h.park(w, r); p.parked != nil {
-			wait = nil
-			h.gate.Rejoin()
-			go p.sleep()
-			return errParked
 		}
 		wait.Sleep(r.Context())
 	}
@@ -104,13 +110,13 @@ func (p *longPoll) sleep() {
 	p.wait.Sleep(p.Context())
 	p.handler.gate.Leave() // A fleet in the queue would exceed MaxRequests, and its next polls would get 503.
 	endTurn := p.Wake()
+	defer endTurn()
 	p.handler.gate.Rejoin()
-	p.wake(endTurn)
+	p.proceed(p.look)
 }
 
-// wake looks again, and then replies or sleeps again.
-func (p *longPoll) wake(endTurn func()) {
-	defer endTurn()
+// proceed replies if look is done, and otherwise sleeps again.
+func (p *longPoll) proceed(look func(context.Context) (done bool, err error)) {
 	again := false
 	closeWait := sync.OnceFunc(p.wait.Close)
 	defer func() {
@@ -122,7 +128,7 @@ func (p *longPoll) wake(endTurn func()) {
 		p.handler.gate.Leave()
 		p.leave(recover())
 	}()
-	done, err := p.look(p.Context())
+	done, err := look(p.Context())
 	if again = !done; again {
 		return
 	}

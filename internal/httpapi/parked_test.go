@@ -138,6 +138,26 @@ func TestClientsThatLeaveFreeTheirPlaces(t *testing.T) {
 	})
 }
 
+func TestReadersThatFallBehindKeepTheirConnections(t *testing.T) {
+	overBoth(t, func(t *testing.T, a *api, bounds *httpserver.Connections, connect func() client) {
+		readers := make([]client, 200) // The server may hold 120.
+		a.put("a", "0")
+		for i := range readers {
+			readers[i] = connect()
+			readers[i].say(t, aPoll("GET", "HTTP/1.1", 99, ""))
+			readers[i].answer(t).want(t, 200, "0")
+		}
+		a.put("a", "1")
+		for _, c := range readers {
+			c.say(t, aPoll("GET", "HTTP/1.1", 99, ""))
+			c.answer(t).want(t, 200, "1")
+		}
+		if open, displaced := bounds.Open(); open != len(readers) || displaced != 0 {
+			t.Errorf("%d connections are open and %d were displaced", open, displaced)
+		}
+	})
+}
+
 func TestWaitingReadersExceedTheLimitOfServedConnections(t *testing.T) {
 	overBoth(t, func(t *testing.T, a *api, bounds *httpserver.Connections, connect func() client) {
 		const readers, changes = 130, 3 // The server may hold 120.

@@ -31,8 +31,10 @@ type limitedConnection struct {
 	// ones, since admitted.
 	counted  bool
 	admitted time.Time
-	// parked is set while it is outside its server.
-	parked bool
+	// parked is set while it is outside its server, and returned once it has come back.
+	parked, returned bool
+	// arriving is set while Connections.arriving counts it.
+	arriving bool
 	// place is where it stands in a list of those without a request, nil if it is in
 	// none, and turn tells who of two lists has been there for longer.
 	list  *list.List
@@ -55,6 +57,7 @@ func (c *limitedConnection) Read(p []byte) (int, error) {
 	if c.greeting.Load() {
 		c.endTurn()
 		defer c.beginTurn(c.connections.greeting)
+		defer c.connections.arrive(c)
 	}
 	if len(p) == 1 {
 		c.reads.hold()

@@ -24,6 +24,9 @@ const ParkedPerServed = 3
 // connection replaces the longest-idle one, and parked ones go last. A new connection
 // has a second for its first request. If none can be replaced, one connection waits
 // here and the next ones wait in the kernel.
+//
+// If only TLS handshakes have used up the budget, nobody is replaced. Their clients are
+// probably a fleet that is about to park, and replacing them would repeat the handshakes.
 type Connections struct {
 	// limit is the number of connections. budget limits their weight: 1 for a parked one, else ParkedPerServed.
 	limit, budget int
@@ -37,11 +40,13 @@ type Connections struct {
 	mu   sync.Mutex
 	open map[*limitedConnection]struct{}
 	// idle holds those without a request, the one that is so for longest first, and some
-	// that have got one since. Those that never had one are in fresh instead.
+	// that have got one since. Those that never had one, or came back from parking, are in fresh instead.
 	idle, fresh list.List
 	// resting holds the parked ones without a request, and parked counts all parked ones.
 	resting list.List
 	parked  int
+	// arriving counts the TLS connections from their first byte to the end of their first request.
+	arriving int
 	// turns is how many were put into these.
 	turns uint64
 	// room is closed when a waiting connection may find a place. It is nil while
@@ -89,12 +94,30 @@ func (c *Connections) changed(conn net.Conn, state http.ConnState) {
 	}
 }
 
+// arrive notes that a connection's TLS handshake has begun.
+func (c *Connections) arrive(one *limitedConnection) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if one.counted && !one.arriving {
+		one.arriving = true
+		c.arriving++
+	}
+}
+
+func (c *Connections) settle(one *limitedConnection) {
+	if one.arriving {
+		one.arriving = false
+		c.arriving--
+	}
+}
+
 // park lowers the weight of a connection that has left its server.
 func (c *Connections) park(one *limitedConnection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if one.counted {
 		one.unlist()
+		c.settle(one)
 		one.parked = true
 		c.parked++
 		c.makeRoom()
@@ -121,9 +144,13 @@ func (c *Connections) rest(one *limitedConnection) {
 	defer c.mu.Unlock()
 	one.busy.Store(false)
 	one.reply.reset()
+	c.settle(one)
 	switch {
 	case one.parked:
 		c.enlist(one, &c.resting)
+	case one.counted && one.returned: // A reader between two polls gets the time of a first request.
+		one.admitted = time.Now()
+		c.enlist(one, &c.fresh)
 	case one.counted:
 		c.enlist(one, &c.idle)
 	}
@@ -199,6 +226,7 @@ func (c *Connections) forget(one *limitedConnection) {
 // leave takes a connection out of the count.
 func (c *Connections) leave(one *limitedConnection) {
 	one.unlist()
+	c.settle(one)
 	if one.parked {
 		c.parked--
 	}
@@ -214,11 +242,8 @@ func (c *Connections) admit(one *limitedConnection) (displaced []*limitedConnect
 	if !one.counted && !one.admitted.IsZero() {
 		return nil, nil, 0 // It was closed while it was parked, as its server will find.
 	}
-	for !c.hasRoomFor(one) {
-		other, in := c.displaceable()
-		if other == nil && !one.parked { // A returning one waits instead: the others are about to return too.
-			other = longest(&c.resting)
-		}
+	for !c.hasRoomFor(one, c.weight()) {
+		other, in := c.replacedBy(one)
 		if other == nil {
 			if c.room == nil {
 				c.room = make(chan struct{})
@@ -229,6 +254,7 @@ func (c *Connections) admit(one *limitedConnection) (displaced []*limitedConnect
 		c.closed++
 		displaced = append(displaced, other)
 	}
+	one.returned = one.parked
 	c.leave(one)
 	one.counted, one.admitted = true, time.Now()
 	one.busy.Store(false)
@@ -237,10 +263,21 @@ func (c *Connections) admit(one *limitedConnection) (displaced []*limitedConnect
 	return displaced, nil, 0
 }
 
-func (c *Connections) hasRoomFor(one *limitedConnection) bool {
+// replacedBy returns the connection that makes room for one, or nil and the longest wait as in displaceable.
+func (c *Connections) replacedBy(one *limitedConnection) (other *limitedConnection, in time.Duration) {
+	if c.hasRoomFor(one, c.weight()-c.arriving*(ParkedPerServed-1)) {
+		return nil, 0
+	}
+	if other, in = c.displaceable(); other == nil && !one.parked { // A returning one waits instead: the others are about to return too.
+		other = longest(&c.resting)
+	}
+	return other, in
+}
+
+func (c *Connections) hasRoomFor(one *limitedConnection, weight int) bool {
 	if one.parked {
 		// A few may always return, or parked connections that all have a request would block each other.
-		return c.weight()-1+ParkedPerServed <= c.budget || len(c.open)-c.parked < burstTurns
+		return weight-1+ParkedPerServed <= c.budget || len(c.open)-c.parked < burstTurns
 	}
-	return len(c.open) < c.limit && c.weight()+ParkedPerServed <= c.budget
+	return len(c.open) < c.limit && weight+ParkedPerServed <= c.budget
 }

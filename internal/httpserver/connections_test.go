@@ -1,6 +1,7 @@
 package httpserver_test
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net"
@@ -87,4 +88,39 @@ func TestNewConnectionsDoNotDisplaceEachOther(t *testing.T) {
 			t.Errorf("%d connections are open and %d were displaced, want 2 of each", open, displaced)
 		}
 	})
+}
+
+func TestSlowHandshakesAreAwaitedBelowTheLimit(t *testing.T) {
+	for name, c := range map[string]struct {
+		limit     int
+		after     time.Duration
+		displaced uint64
+	}{"below the limit": {6, 5 * time.Second, 0}, "at the limit": {2, time.Second, 1}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				pipes, server := &pipeListener{others: make(chan net.Conn, 3)}, &http.Server{TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12}}
+				bounds := httpserver.NewConnectionsWithin(c.limit, 2)
+				limited := bounds.Listen(server, pipes)
+				defer limited.Close()
+				var slow net.Conn
+				for range 2 {
+					slow, _ = limited.Accept()
+					client := <-pipes.others
+					go func() { _, _ = client.Write([]byte("hello")); _, _ = client.Read(make([]byte, 9)) }()
+					if _, err := slow.Read(make([]byte, 9)); err != nil {
+						t.Fatal(err)
+					}
+					_, _ = slow.Write([]byte("hello"))
+				}
+				begun := time.Now()
+				defer time.AfterFunc(5*time.Second, func() { slow.Close() }).Stop()
+				if _, err := limited.Accept(); err != nil {
+					t.Fatal(err)
+				}
+				if _, displaced := bounds.Open(); time.Since(begun) != c.after || displaced != c.displaced {
+					t.Errorf("admitted after %v with %d displaced, want %v and %d", time.Since(begun), displaced, c.after, c.displaced)
+				}
+			})
+		})
+	}
 }

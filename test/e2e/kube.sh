@@ -50,12 +50,30 @@ export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
 # The production sample's application needs curl and a shell: this machine's, with their libraries.
 programs=$(for name in sh curl cat sleep; do command -v $name; done)
 libraries=$(for file in $programs; do ldd "$file"; done | grep -o '/[^ ]*' | sort -u)
-bin/kube image conclave-curl:e2e $programs $(for file in $libraries; do echo "$file=$file"; done)
+shell="$programs $(for file in $libraries; do echo "$file=$file"; done)"
+bin/kube image conclave-curl:e2e $shell
 # The S3 server's first build needs the network, which the test lacks.
 go -C test/s3/server mod download
 # The test installs the chart as a release packages it.
 rm -rf bin/chart
-DIST=bin/chart VERSION=e2e IMAGE=conclave:e2e HELM=$(bin/kube env KUBEBUILDER_ASSETS)/helm tools/dist.sh chart
+HELM=$(bin/kube env KUBEBUILDER_ASSETS)/helm
+export HELM
+DIST=bin/chart VERSION=e2e IMAGE=conclave:e2e tools/dist.sh chart
 CONCLAVE_CHART=$(realpath bin/chart/*.tgz)
 export CONCLAVE_CHART
+# The upgrade starts from 0.2.0, as its own scripts build it. A shallow clone lacks the commit.
+released=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02
+if [ -n "${RARE:-}" ] && git cat-file -e $released 2>/dev/null; then
+	dist=$PWD/bin/chart/0.2.0
+	(
+		source=$(mktemp -d)
+		trap 'rm -rf "$source"' EXIT
+		git archive $released | tar -x -C "$source"
+		make -s -C "$source" build VERSION=0.2.0
+		DIST=$dist VERSION=0.2.0 IMAGE=conclave:0.2.0 "$source/tools/dist.sh" chart image
+		bin/kube load conclave:0.2.0 "$dist"/*.tar
+		bin/kube image conclave-shell:0.2.0 "$source/bin/conclave=/conclave" $shell
+	)
+	export CONCLAVE_RELEASED_CHART="$dist/conclave-0.2.0.tgz"
+fi
 CONCLAVE_IMAGE=conclave:e2e CONCLAVE_WRITER_IMAGE=conclave-writer:e2e bin/kube exec -- sh -c "$story"

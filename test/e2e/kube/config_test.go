@@ -35,7 +35,12 @@ func (s *story) newConfigSite(t *testing.T, name string, members int) *site {
 }
 
 func (p *site) configSample(name string, edits ...string) string {
-	text, err := os.ReadFile("../../../config/samples/" + name)
+	return p.sampleFrom("../../..", name, edits...)
+}
+
+// sampleFrom returns a sample of a source tree, for this namespace and the test's images.
+func (p *site) sampleFrom(tree, name string, edits ...string) string {
+	text, err := os.ReadFile(tree + "/config/samples/" + name)
 	p.must(err)
 	return strings.NewReplacer("shop", p.namespace, "curlimages/curl:8.17.0", "conclave-curl:e2e", "conclave:dev", p.image).Replace(p.edit(string(text), edits...))
 }

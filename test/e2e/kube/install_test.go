@@ -30,11 +30,16 @@ func (s *story) prepare(t *testing.T) {
 		t.Fatalf("want a Kubernetes without %s, since the story ends with its removal; reading it: %v", crdName, err)
 	}
 	t.Cleanup(func() { s.cleanUp(t) })
+	s.createNamespaces(t)
+}
+
+// createNamespaces also works in a test's cleanup.
+func (s *story) createNamespaces(t *testing.T) {
 	for _, name := range []string{operatorNamespace, storyNamespace} {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{
 			Name: name, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"},
 		}}
-		if err := s.client.Create(t.Context(), namespace); err != nil {
+		if err := s.client.Create(context.WithoutCancel(t.Context()), namespace); err != nil {
 			t.Fatalf("make namespace %s: %v", name, err)
 		}
 	}

@@ -46,6 +46,7 @@ const (
 // rows are all rows in the order in which they are told. Those that belong
 // together have a list in the file that tells them.
 var rows = slices.Concat(
+	upgradeRows,
 	[]row{
 		{name: "install the chart", needs: nothing, tell: (*story).installChart},
 		{name: "test the chart", needs: anOperator, tell: (*story).testChart},

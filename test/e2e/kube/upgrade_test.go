@@ -1,0 +1,236 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	releases "github.com/conclave-dev/conclave/test/compat/release"
+)
+
+// upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
+var upgradeRows = []row{{
+	name: "upgrade from 0.2.0", needs: aWriter | cables, tell: (*story).upgradeFromRelease, rare: true,
+	must: "no application restarts through the upgrade and level 5; old agents and exports follow the next change; a rollout completes; no write fails",
+}}
+
+// runnerPod runs a program under the agent of 0.2.0. The program prints a line at each start.
+const runnerPod = `
+apiVersion: v1
+kind: Pod
+metadata: {name: runner, labels: {app.kubernetes.io/name: runner}}
+spec:
+  serviceAccountName: reader
+  terminationGracePeriodSeconds: 1
+  securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
+  containers:
+  - name: app
+    image: conclave-shell:0.2.0
+    command: [/conclave, agent, ` + storyNamespace + `, --prefix=app/, --on-change=restart, "--endpoint=` + storyEndpoint + `",
+      --ca=/credentials/ca.crt, --client-token-file=/credentials/token, --, sh, -c, 'echo "started with $GREETING"; exec sleep 3600']
+    securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
+    volumeMounts: [{name: credentials, mountPath: /credentials}]
+  volumes:
+  - name: credentials
+    projected:
+      sources:
+      - serviceAccountToken: {audience: cfg.` + storyNamespace + `.svc, path: token}
+      - configMap: {name: cfg-ca}
+`
+
+// installation is the story's namespace with the samples of 0.2.0.
+type installation struct {
+	*site
+	// source is the source tree of 0.2.0.
+	source string
+	// greetings are the values that the ConfigSet has had, oldest first.
+	greetings []string
+}
+
+// upgradeFromRelease follows the upgrade steps of the changelog and docs/operations.md under load.
+func (s *story) upgradeFromRelease(t *testing.T) {
+	u := &installation{site: &site{story: s, t: t, namespace: storyNamespace}, source: releases.V020.Source(t)}
+	if os.Getenv(variableReleasedChart) == "" {
+		t.Skipf("needs %s; RARE=1 test/e2e/kube.sh provides it", variableReleasedChart)
+	}
+	t.Cleanup(func() {
+		if t.Failed() {
+			s.printEvidence(t)
+			t.Log(s.try(context.WithoutCancel(t.Context()), "", "kubectl", "--namespace", storyNamespace, "get", "conclave", "--output=wide"))
+		}
+		s.cleanUp(t)
+		s.createNamespaces(t)
+	})
+	u.install()
+	u.change("welcome") // The Deployment now has a restart annotation of 0.2.0.
+	before := u.applications()
+	t.Log(before)
+	// A busy machine can stall a write for the default timeout. The table has the longest pause.
+	w := s.startWitness(t, "while-leaving-0-2-0", "", "--attempts=2", "--timeout=5s")
+	w.mark(t, "asked")
+
+	u.backUpNow("before-upgrade")
+	u.awaitReason(v1.ConditionBackupsCurrent, v1.ReasonBackupSucceeded, "")
+	w.mark(t, "backed up")
+	u.upgradeChart()
+	w.mark(t, "upgraded")
+	w.awaitWrites(t, enoughWrites)
+	u.expectUndisturbed("the upgrade", before)
+
+	began := time.Now()
+	u.patch(`{"store": {"featureLevel": 5}}`)
+	u.awaitField("raftcluster/cfg", ".status.store.featureLevel", "5")
+	s.measured("  featureLevel set -> level 5", time.Since(began))
+	w.mark(t, "level 5")
+	w.awaitWrites(t, enoughWrites)
+	u.expectUndisturbed("level 5", before)
+
+	u.change("howdy")
+	w.mark(t, "changed")
+	u.rollOut("ahoy")
+	s.wantNoneFailed(t, "upgrade from 0.2.0", w.stop(t))
+}
+
+func (u *installation) applyAll(documents ...string) {
+	u.t.Helper()
+	u.must(u.apply(u.t, strings.Join(documents, "\n---\n")))
+}
+
+// install starts 0.2.0 with its production sample, and the applications.
+func (u *installation) install() {
+	u.run(u.t, "helm", "install", release, os.Getenv(variableReleasedChart), "--namespace", operatorNamespace,
+		"--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
+	location, secrets := u.startS3()
+	cluster, _, _ := strings.Cut(u.sampleFrom(u.source, "production.yaml", "17 3 * * *", "17 3 29 2 *",
+		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, location), "\n---")
+	u.applyAll(secrets, cluster)
+	u.expectMembers(u.connect(), "conclave:0.2.0")
+	u.put("/v1/access/"+witnessNamespace, `{"rules": [{"who": ["anonymous"], "may": ["read", "write"], "keys": [""]}]}`)
+	u.put("/v1/access/"+u.namespace, `{"rules": [{"who": ["serviceaccount:`+u.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
+	u.commit("hello")
+	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "configset/app")
+	u.applyAll(u.sampleFrom(u.source, "configexport.yaml"), u.sampleFrom(u.source, "agent.yaml", "conclave:dev", "conclave:0.2.0"), runnerPod)
+	u.awaitDelivery("true greeting: hello")
+}
+
+// upgradeChart does steps 3, 5 and 6 of docs/operations.md. The others don't apply to the sample.
+func (u *installation) upgradeChart() {
+	_, tag, _ := splitImage(u.image)
+	began := time.Now()
+	u.run(u.t, "helm", "upgrade", release, os.Getenv(variableChart), "--namespace", operatorNamespace, "--reset-then-reuse-values", "--set", "image.tag="+tag)
+	var status v1.RaftClusterStatus
+	u.await(u.t, "AllGood with the new version", siteTimeout, func(context.Context) (bool, any) {
+		status = u.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
+		return status.CurrentVersion != releases.V020.Version, status.CurrentVersion
+	})
+	u.settled("helm upgrade from 0.2.0 -> AllGood with the new version", began)
+	u.expectMembers(status, u.image)
+	u.awaitReason(v1.ConditionCapacityAtRisk, v1.ReasonCapacitySufficient, "")
+	// Only the new operator writes this label, so it has seen the export.
+	u.awaitField("deployment/app", ".metadata.labels", v1.LabelDigestPrefix+"app")
+}
+
+// expectMembers checks that all members run an image, at the feature level of 0.2.0.
+func (u *installation) expectMembers(status v1.RaftClusterStatus, image string) {
+	u.t.Helper()
+	for _, pod := range u.memberPods(u.t, sampleCluster) {
+		if got := pod.Status.ContainerStatuses[0]; pod.Spec.Containers[0].Image != image || !got.Ready || got.RestartCount != 0 {
+			u.t.Fatalf("the status says AllGood with version %s, but %s has %+v; want %s, ready and never restarted", status.CurrentVersion, pod.Name, got, image)
+		}
+	}
+	if status.Store == nil || status.Store.FeatureLevel != int64(releases.V020.Level) {
+		u.t.Fatalf("with %s, the store is %+v, want feature level %d", image, status.Store, releases.V020.Level)
+	}
+}
+
+func (u *installation) commit(greeting string) {
+	u.greetings = append(u.greetings, greeting)
+	u.applyAll(u.sampleFrom(u.source, "configset.yaml", "hello", greeting))
+}
+
+func (u *installation) change(greeting string) {
+	u.t.Helper()
+	u.commit(greeting)
+	u.awaitDelivery("true greeting: " + greeting)
+}
+
+// awaitDelivery waits until the last greeting has reached all applications. readers is as for awaitPods.
+func (u *installation) awaitDelivery(readers ...string) {
+	u.t.Helper()
+	greeting := u.greetings[len(u.greetings)-1]
+	u.awaitPods("reader", readers...)
+	u.awaitPods("app", "true "+greeting+` {"size": 8}`)
+	u.awaitField("configmap/reader-fallback", ".data", greeting)
+	u.awaitOutput("runner", "started with "+greeting)
+	u.expectOneStartPerGreeting()
+}
+
+// expectOneStartPerGreeting waits for Ready resources, and checks that only a change ever
+// restarted the exported Deployment or the agent's program.
+func (u *installation) expectOneStartPerGreeting() {
+	u.t.Helper()
+	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "raftcluster/cfg", "configset/app", "configexport/app", "configexport/reader-fallback")
+	if got := u.ctl("get", "deployment/app", "--output=jsonpath={.metadata.generation}"); got != fmt.Sprint(len(u.greetings)) {
+		u.t.Errorf("the Deployment has generation %s after the greetings %q", got, u.greetings)
+	}
+	var starts []string
+	for _, match := range regexp.MustCompile(`started with (\w+)`).FindAllStringSubmatch(u.ctl("logs", "runner"), -1) {
+		starts = append(starts, match[1])
+	}
+	if !slices.Equal(starts, u.greetings) {
+		u.t.Errorf("the agent's program started with %q, want %q", starts, u.greetings)
+	}
+}
+
+// applications describes the applications' pods, containers, pod templates and exported ConfigMaps.
+func (u *installation) applications() string {
+	var pods corev1.PodList
+	u.must(u.client.List(u.t.Context(), &pods, client.InNamespace(u.namespace)))
+	var text strings.Builder
+	for _, pod := range pods.Items {
+		if !slices.Contains([]string{"app", "reader", "runner"}, pod.Labels["app.kubernetes.io/name"]) {
+			continue
+		}
+		for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+			fmt.Fprintf(&text, "%s %s: %s %s, %d restarts, running %v\n", pod.Name, pod.UID, c.Name, c.ContainerID, c.RestartCount, c.State.Running != nil)
+		}
+	}
+	return text.String() + u.ctl("get", "deployment/app", "deployment/reader", "configmap/app", "configmap/reader-fallback",
+		`--output=jsonpath={range .items[*]}{.kind} {.metadata.name} {.metadata.uid}: {.spec.template}{.data}{"\n"}{end}`)
+}
+
+func (u *installation) expectUndisturbed(step, before string) {
+	u.t.Helper()
+	u.expectOneStartPerGreeting()
+	if after := u.applications(); after != before {
+		u.t.Errorf("%s changed the applications from\n%s\nto\n%s", step, before, after)
+	}
+}
+
+// rollOut moves the reader to new agents on a channel, and rolls a greeting out to them.
+func (u *installation) rollOut(greeting string) {
+	u.t.Helper()
+	channel, _, _ := strings.Cut(u.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 5s"), "\n  checks:")
+	u.applyAll(channel)
+	u.awaitChannel(v1.ReasonSynced, fmt.Sprint(len(u.greetings)))
+	u.applyAll(u.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live",
+		"{prefix: app/}", "{prefix: app/, channel: live}", "  selector:", "  replicas: 2\n  selector:"))
+	stable := "true greeting: " + u.greetings[len(u.greetings)-1]
+	u.ctl("rollout", "status", "deployment/reader")
+	u.awaitPods("reader", stable, stable)
+
+	began, candidate := time.Now(), "true greeting: "+greeting
+	u.commit(greeting)
+	u.awaitChannel(v1.ReasonSynced, fmt.Sprint(len(u.greetings)))
+	u.measured("  commit -> rolled out, in two steps of 5 s", time.Since(began))
+	u.awaitDelivery(candidate, candidate)
+}

@@ -101,6 +101,7 @@ func (s *story) muteLeaderToOne(t *testing.T) {
 // muteLeader lets the leader hear the others and be heard by none.
 func (s *story) muteLeader(t *testing.T) {
 	leader, followers := s.places(t)
+	s.moveOperatorFrom(t, leader.node) // From there it can't reach the next leader.
 	tr := s.startTrial(t, "while-all-are-deaf", followers[0].node)
 	for _, f := range followers {
 		s.afterwards(t, "join", leader.number(), f.number())

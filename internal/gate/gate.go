@@ -48,6 +48,8 @@ type Gate struct {
 	requests, streams atomic.Int64
 	// bodies and replies count bytes. parsers counts the requests that parse stored values.
 	bodies, replies, parsers *semaphore.Weighted
+	// reverts counts those in progress.
+	reverts *semaphore.Weighted
 	// largeReads counts the requests between EnterLargeRead and LeaveLargeRead.
 	largeReads *semaphore.Weighted
 
@@ -75,6 +77,7 @@ func New(o Options) (*Gate, error) {
 		bodies: semaphore.NewWeighted(o.MaxBodyBytes), replies: semaphore.NewWeighted(o.MaxReplyBytes), parsers: parsers,
 		catchUps: catchUps{lock: make(chan struct{}, 1)}, decisions: decisionCounts{causes: map[string]uint64{}},
 		requestIDs: requestIDs{boot: rand.Uint64()}, draining: make(chan struct{}), largeReads: semaphore.NewWeighted(MaxLargeReads),
+		reverts: semaphore.NewWeighted(MaxReverts),
 	}, nil
 }
 

@@ -38,7 +38,7 @@ func (g *Gate) EnterStream() error {
 // LeaveStream stops counting a streamed listing.
 func (g *Gate) LeaveStream() { g.streams.Add(-1) }
 
-// MaxLargeReads limits the requests that hold a large page, of up to
+// MaxLargeReads limits the requests that hold a large page or preview, of up to
 // half a megabyte each, until their clients have read it.
 const MaxLargeReads = 64
 

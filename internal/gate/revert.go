@@ -10,6 +10,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// MaxReverts limits the reverts and their dry runs in progress. Each holds a plan of up to 10,000 keys.
+const MaxReverts = 4
+
+// enterRevert waits for a turn. After a nil error, release it.
+func (g *Gate) enterRevert(ctx context.Context) error {
+	if g.reverts.Acquire(ctx, 1) != nil {
+		return problem.Harmless(fmt.Errorf("%w: %d reverts are in progress; retry", config.ErrOverloaded, MaxReverts))
+	}
+	return nil
+}
+
 // admitRevert finds the revision's keys, and admits the call for them. Each key needs
 // read, and write or rollback.
 func (c *Call) admitRevert(ctx context.Context, r config.Revert) (*config.View, config.Standing, config.RevertPlan, error) {
@@ -17,15 +28,11 @@ func (c *Call) admitRevert(ctx context.Context, r config.Revert) (*config.View, 
 	if err != nil {
 		return nil, standing, config.RevertPlan{}, err
 	}
-	if err := c.gate.EnterParser(ctx); err != nil { // A plan may have 10,000 keys.
-		return nil, standing, config.RevertPlan{}, err
-	}
 	plan, err := view.PlanRevert(r)
-	needs := c.revertNeeds(r.Namespace, plan.Keys)
-	if c.gate.LeaveParser(); err != nil {
+	if err != nil {
 		return nil, standing, plan, fmt.Errorf("revert revision %d of %s: %w", r.Revision, r.Namespace, err)
 	}
-	return view, standing, plan, c.Admit(ctx, needs)
+	return view, standing, plan, c.Admit(ctx, c.revertNeeds(r.Namespace, plan.Keys))
 }
 
 func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need) {
@@ -54,6 +61,10 @@ func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need
 func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
+	if err := c.gate.enterRevert(ctx); err != nil {
+		return config.Result{}, err
+	}
+	defer c.gate.reverts.Release(1)
 	// Of a pruned revision, the store can only repeat the caller's earlier answer, or refuse.
 	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
 		return config.Result{}, problem.Harmless(err)
@@ -65,6 +76,10 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPlan, config.Standing, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
+	if err := c.gate.enterRevert(ctx); err != nil {
+		return config.RevertPlan{}, config.Standing{}, err
+	}
+	defer c.gate.reverts.Release(1)
 	view, standing, plan, err := c.admitRevert(ctx, r)
 	if err == nil {
 		err = c.gate.EnterParser(ctx)

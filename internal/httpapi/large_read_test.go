@@ -1,8 +1,10 @@
 package httpapi_test
 
 import (
+	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -36,6 +38,29 @@ func TestUnreadLargePagesAreLimited(t *testing.T) {
 		close(resume)
 		if r := a.do(large); r.status != http.StatusOK {
 			t.Errorf("a large page after the others got %d", r.status)
+		}
+	})
+}
+
+func TestUnreadPreviewsOfRevertsAreLimitedAndBlockNoRevert(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a, resume := newAPI(t, nil), make(chan struct{})
+		defer close(resume)
+		withReasons(a)
+		body := fmt.Sprintf(`{"revision":%d}`, a.put("a", "1"))
+		post := func(w http.ResponseWriter, query string) {
+			r := httptest.NewRequest("POST", "http://localhost/v1/revert/pay"+query, strings.NewReader(body))
+			r.Header.Set("Content-Type", "application/json")
+			a.handler.ServeHTTP(w, r)
+		}
+		for range gate.MaxLargeReads {
+			go post(unreadReply{httptest.NewRecorder(), resume}, "?dry-run=1")
+		}
+		synctest.Wait()
+		preview, revert := httptest.NewRecorder(), httptest.NewRecorder()
+		post(preview, "?dry-run=1")
+		if post(revert, ""); preview.Code != http.StatusServiceUnavailable || revert.Code != http.StatusOK {
+			t.Errorf("another preview got %d, and the revert %d: %s", preview.Code, revert.Code, revert.Body)
 		}
 	})
 }

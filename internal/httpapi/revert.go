@@ -61,6 +61,10 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 		return problem.Malformed.Because("the body: revision is missing or 0; give the revision to undo")
 	}
 	if dryRun {
+		if err := h.gate.EnterLargeRead(r.Context()); err != nil { // A preview stays in memory until it is read.
+			return problem.Harmless(err)
+		}
+		defer h.gate.LeaveLargeRead()
 		plan, standing, err := to.call.TryRevert(r.Context(), revert)
 		if err == nil {
 			writePreview(w, standing, revert, plan)

@@ -136,6 +136,7 @@ func mostSources() (query string) {
 func largestWrites(before floodRevisions) []flood {
 	const rollback, key = "POST /v1/rollback/{namespace}", " /v1/kv/{namespace}/{key}"
 	back := padded(fmt.Sprintf(`{"to":%d}`, before.many), 16<<10)
+	revert := fmt.Sprintf(`{"revision":%d}`, before.long)
 	gets := `{"namespace":"long","then":[` + joined(1000, func(i int) string { return fmt.Sprintf(`{"op":"get","key":%q}`, longKey(i)) }) + `]}`
 	return []flood{
 		{route: rollback, variant: "dry run", target: "/v1/rollback/many?dry-run=1", body: back},
@@ -149,7 +150,8 @@ func largestWrites(before floodRevisions) []flood {
 		{route: "PUT" + key, target: "/v1/kv/e2e/fill/0", header: "Content-Type: application/octet-stream\r\n", body: numbered(0, config.MaxValueBytes)},
 		{route: "PUT" + key, variant: "under a schema", target: "/v1/kv/docs/json/1", body: largeObject},
 		{route: "PATCH" + key, target: "/v1/kv/docs/json/1", header: "If-Match: *\r\nContent-Type: application/merge-patch+json\r\n", body: largeObject},
-		{route: "POST /v1/revert/{namespace}", target: "/v1/revert/long?dry-run=1", body: fmt.Sprintf(`{"revision":%d}`, before.long)},
+		{route: "POST /v1/revert/{namespace}", variant: "dry run", target: "/v1/revert/long?dry-run=1", body: revert},
+		{route: "POST /v1/revert/{namespace}", target: "/v1/revert/long", body: revert, refusal: "revision_mismatch"},
 		{route: "POST /v1/check", target: "/v1/check", body: padded(putAll("long", 1000, longKey, numbered(0, 3500)), 8<<20)},
 		{route: "POST /v1/txn", variant: "gets", target: "/v1/txn", body: gets},
 		{route: "POST /v1/txn", variant: "puts", target: "/v1/txn", refusal: "quota_exceeded",

@@ -110,7 +110,7 @@ func (c *cluster) tryOnce(f flood) (refusal string) {
 		if err != nil || reply.StatusCode/100 == 2 || reply.StatusCode == http.StatusNotModified {
 			return err
 		}
-		body, _ := io.ReadAll(io.LimitReader(reply.Body, 1000))
+		body, _ := io.ReadAll(io.LimitReader(reply.Body, 8000))
 		for code := range strings.FieldsSeq(f.refusal) {
 			if strings.Contains(string(body), `"code":"`+code+`"`) {
 				return nil

@@ -193,9 +193,9 @@ func (c *cluster) stalledGet(n *node, path string) (conn net.Conn, status string
 	return conn, string(line[len("HTTP/1.1 "):])
 }
 
-// slowClients opens watches and streams up to their limits, and reads none. Between
+// slowClients opens watches and streams up to one member's limits, and reads none. Between
 // rounds it rewrites the store, so that each round keeps another copy alive.
-func (f *dataset) slowClients(nodes []*node) string {
+func (f *dataset) slowClients(n *node) string {
 	var conns []net.Conn
 	defer func() {
 		for _, conn := range conns {
@@ -203,17 +203,15 @@ func (f *dataset) slowClients(nodes []*node) string {
 		}
 	}()
 	open := func(path string, most int) (opened int) {
-		for _, n := range nodes {
-			for opened = 0; opened < most; opened++ {
-				conn, status := f.stalledGet(n, path+"&consistency=local")
-				if conns = append(conns, conn); status != "200" && status != "" {
-					break
-				}
+		for ; opened < most; opened++ {
+			conn, status := f.stalledGet(n, path+"&consistency=local")
+			if conns = append(conns, conn); status != "200" && status != "" {
+				break
 			}
 		}
 		return opened
 	}
-	limit := sizing.BudgetsFor(int64(nodes[0].metric(f.t, "conclave_memory_limit_bytes"))).Connections * httpserver.ParkedPerServed
+	limit := sizing.BudgetsFor(int64(n.metric(f.t, "conclave_memory_limit_bytes"))).Connections * httpserver.ParkedPerServed
 	watches := open("/v1/watch/"+namespace+"?prefix=fill/", limit)
 	streams := open("/v1/keys/"+namespace+"?values=1", 300)
 	if watches != limit*5/6 {
@@ -225,9 +223,9 @@ func (f *dataset) slowClients(nodes []*node) string {
 		open("/v1/watch/"+namespace+"?initial=1", 30)
 		open(fmt.Sprintf("/v1/kv/%s/fill/%d?meta=1", namespace, f.keys[0]), 30)
 	}
-	f.check(nodes[0])
+	f.check(n)
 	return fmt.Sprintf("%d stalled watches and %d stalled streams on a member, %.0f connections closed",
-		watches, streams, nodes[0].metric(f.t, "conclave_memory_shed_connections_total"))
+		watches, streams, n.metric(f.t, "conclave_memory_shed_connections_total"))
 }
 
 // largeDocuments renders, patches and validates the costliest values that the

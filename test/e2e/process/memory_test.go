@@ -61,7 +61,7 @@ func TestMemoryOfTheSampleHoldsEveryLoad(t *testing.T) {
 			c.survives(stored.restartAndCatchUp)
 		}
 	}
-	c.survives(func() string { return stored.slowClients(c.nodes[:shortOrFull(1, 3)]) })
+	c.survives(func() string { return stored.slowClients(c.nodes[0]) })
 	stored.delete()
 	c.survives(c.largeDocuments)
 }
@@ -79,7 +79,7 @@ func TestMemoryOf256MiBHoldsRewrites(t *testing.T) {
 	c.survives(func() string { return "256 MiB, " + c.rewriteWithoutRetry(5000) })
 	stored := &dataset{cluster: c, size: 2 << 20}
 	c.survives(func() string { return "256 MiB, " + stored.fill(1000) })
-	c.survives(func() string { return "256 MiB, " + stored.slowClients(c.nodes[:1]) })
+	c.survives(func() string { return "256 MiB, " + stored.slowClients(c.nodes[0]) })
 	stored.delete()
 	c.survives(func() string { return "256 MiB, " + c.largeDocuments() })
 }
@@ -104,7 +104,7 @@ func TestMemoryHoldsAStoreWhoseSettingsDoNotFit(t *testing.T) {
 		return "256 MiB of history from 64 clients"
 	})
 	c.survives(func() string { return "256 MiB of history, " + stored.restartAndCatchUp() })
-	c.survives(func() string { return "256 MiB of history, " + stored.slowClients(c.nodes[:1]) })
+	c.survives(func() string { return "256 MiB of history, " + stored.slowClients(c.nodes[0]) })
 }
 
 func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {

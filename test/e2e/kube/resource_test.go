@@ -95,6 +95,7 @@ func (s *story) deleteAndAdopt(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.inPod(t, "put-before", "put", "app", "kept", "--value", "on the volumes")
 	s.kubectl(t, "delete", "raftcluster", sampleCluster)
 	s.awaitGone(t, sampleCluster, ownedKinds...)
 	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
@@ -118,7 +119,7 @@ func (s *story) deleteAndAdopt(t *testing.T) {
 	if after.UID == before.UID || after.Status.ClusterID != before.Status.ClusterID {
 		t.Errorf("cluster ID %s became %s, UID %s became %s", before.Status.ClusterID, after.Status.ClusterID, before.UID, after.UID)
 	}
-	if got := s.inPod(t, "get-again", "get", "app", "greeting"); !strings.Contains(got, "RaftCluster") {
+	if got := s.inPod(t, "get-again", "get", "app", "kept"); got != "on the volumes" {
 		t.Errorf("the value from before is now %q", got)
 	}
 }

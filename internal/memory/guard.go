@@ -125,6 +125,18 @@ func (g *Guard) Throttle(bytes int64) {
 	}
 }
 
+// Pause stops work while live memory is nearly at the limit and holder is locked. It is
+// for a holder whose unlock frees memory, but may come too late for Throttle.
+func (g *Guard) Pause(holder *sync.Mutex) {
+	for g.Pressure() && measure().live > g.share(reservePercent) {
+		if holder.TryLock() {
+			holder.Unlock()
+			return
+		}
+		time.Sleep(sampleInterval)
+	}
+}
+
 // ThrottleReader applies Throttle to everything that is read from r.
 func (g *Guard) ThrottleReader(r io.Reader) io.Reader { return throttledReader{g, r} }
 

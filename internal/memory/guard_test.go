@@ -62,6 +62,27 @@ func TestPressureLastsUntilTheLoadIsShed(t *testing.T) {
 	await(t, "the pressure ends in an idle process", func() bool { return !g.Pressure() })
 }
 
+func TestWorkPausesNearTheLimitUntilTheHolderIsDone(t *testing.T) {
+	g, load := newTestGuard(t, 128*mib), &ballast{}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	running.Go(func() { g.Run(t.Context(), load) })
+	var holder sync.Mutex
+	holder.Lock()
+	load.held.Store(new(make([]byte, 106*mib)))
+	debug.FreeOSMemory()
+	await(t, "pressure", g.Pressure)
+	g.Pause(&holder) // Pressure alone only throttles.
+
+	load.kernel.Store(16 * mib)
+	await(t, "a lower limit", func() bool { return g.limit.Load() == 112*mib })
+	var done atomic.Bool
+	time.AfterFunc(10*sampleInterval, func() { done.Store(true); holder.Unlock() })
+	if g.Pause(&holder); !done.Load() {
+		t.Error("the work went on while the holder kept 106 of 112 MiB")
+	}
+}
+
 func TestReservationsShareTheLimit(t *testing.T) {
 	g := newTestGuard(t, 128*mib)
 	if !g.Reserve(80*mib, time.Minute) || g.Reserve(80*mib, 0) {

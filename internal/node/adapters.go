@@ -49,6 +49,7 @@ func (m machine) Apply(entries []raft.Entry) []any {
 		size += len(entries[i].Data)
 	}
 	m.guard.Throttle(int64(size))
+	m.guard.Pause(m.saving) // A snapshot keeps the values that these entries would prune.
 	for i := range entries {
 		results[i] = m.state.Apply(uint64(entries[i].Index), stamp(&entries[i]), origin(&entries[i]), m.commandOf(&entries[i]))
 		if entries[i].Index%hashInterval == 0 {

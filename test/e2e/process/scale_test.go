@@ -102,8 +102,10 @@ func (r *scaleRun) conclave(name, refusal string, named int, args ...string) {
 	r.measure(name, func() (time.Duration, string) {
 		cmd := exec.CommandContext(r.t.Context(), program, append(args, "--timeout", patience.String())...)
 		cmd.Env = []string{"CONCLAVE_ENDPOINT=http://" + r.nodes[0].http}
-		out, err := cmd.CombinedOutput()
-		end := strings.TrimSpace(string(out[max(0, len(out)-400):]))
+		var stderr strings.Builder // In one pipe, a progress line could split a key.
+		cmd.Stderr = &stderr
+		out, err := cmd.Output()
+		end := strings.TrimSpace(stderr.String()[max(0, stderr.Len()-400):])
 		if (err != nil) != (refusal != "") || !strings.Contains(end, refusal) || strings.Count(string(out), "app/") < named {
 			r.t.Errorf("conclave %v with %d keys: %v\n%s", args, r.keys, err, end)
 		}

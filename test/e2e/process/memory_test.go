@@ -111,6 +111,9 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 	if testing.Short() {
 		t.Skip("fills a member in a cgroup; runs without -short")
 	}
+	if *encrypted {
+		t.Skip("0.1.0 has no encryption")
+	}
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	n.program = firstReleasedNode(t)

@@ -66,8 +66,9 @@ type Load interface {
 	// KernelBytes estimates the socket buffers that the kernel charges to the process.
 	KernelBytes() int64
 	// Shed releases memory. The Guard calls it after each collection under
-	// pressure, with the time that the pressure has lasted.
-	Shed(lasted time.Duration)
+	// pressure, with the time that the pressure has lasted. critical means that live
+	// memory is nearly at the limit.
+	Shed(lasted time.Duration, critical bool)
 }
 
 // Run measures memory until ctx ends.
@@ -95,7 +96,7 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 		}
 		if now.collections != shedAt {
 			shedAt = now.collections
-			load.Shed(time.Since(relaxed))
+			load.Shed(time.Since(relaxed), now.live > g.share(reservePercent))
 		}
 		// An idle process would not collect, and the pressure would never end.
 		g.collect()

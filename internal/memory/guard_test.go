@@ -27,7 +27,7 @@ type ballast struct {
 
 func (b *ballast) KernelBytes() int64 { return b.kernel.Load() }
 
-func (b *ballast) Shed(time.Duration) {
+func (b *ballast) Shed(time.Duration, bool) {
 	if b.willing.Load() {
 		b.held.Store(nil)
 	}

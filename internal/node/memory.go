@@ -72,11 +72,11 @@ func roomForTwoStates(budgets sizing.Budgets, v *config.View) bool {
 func (m *memoryBudget) KernelBytes() int64 { return m.ports.Connections.KernelBytes() }
 
 // Shed implements memory.Load. It drops caches and slow clients first.
-func (m *memoryBudget) Shed(lasted time.Duration) {
+func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 	m.ports.API.DropCaches()
 	closed := m.ports.Connections.ShedSlow()
-	if closed == 0 && lasted > lastingPressure {
-		closed = m.ports.Connections.ShedAny()
+	if critical || closed == 0 && lasted > lastingPressure {
+		closed += m.ports.Connections.ShedAny()
 	}
 	m.shedConnections.Add(uint64(closed))
 	if closed > 0 && time.Since(m.logged) > shedLogInterval {

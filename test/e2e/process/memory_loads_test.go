@@ -214,7 +214,8 @@ func (f *dataset) slowClients(n *node) string {
 	limit := sizing.BudgetsFor(int64(n.metric(f.t, "conclave_memory_limit_bytes"))).Connections * httpserver.ParkedPerServed
 	watches := open("/v1/watch/"+namespace+"?prefix=fill/", limit)
 	streams := open("/v1/keys/"+namespace+"?values=1", 300)
-	if watches != limit*5/6 {
+	// A node that closes connections has room for further ones.
+	if watches < limit*5/6 || watches > limit*5/6 && n.metric(f.t, "conclave_memory_shed_connections_total") == 0 {
 		f.t.Errorf("the node took %d watches, want %d", watches, limit*5/6)
 	}
 	for range shortOrFull(4, 10) {

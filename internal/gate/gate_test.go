@@ -108,3 +108,24 @@ func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
 		}
 	})
 }
+
+func TestRevertsAboveTheLimitWaitAndAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx, revert := newGate(t), t.Context(), config.Revert{Namespace: "pay", Revision: 1}
+		for range MaxReverts {
+			if err := g.enterRevert(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, err := g.Begin(ctx, Request{}).Revert(ctx, revert)
+		if tryErr := last(g.Begin(ctx, Request{}).TryRevert(ctx, revert)); !errors.Is(err, config.ErrOverloaded) || !errors.Is(tryErr, config.ErrOverloaded) {
+			t.Errorf("the revert got %v, and its dry run %v", err, tryErr)
+		}
+		g.reverts.Release(1)
+		for range 2 { // The first returns its turn.
+			if _, err := g.Begin(ctx, Request{}).Revert(ctx, revert); !errors.Is(err, config.ErrInvalid) {
+				t.Errorf("with a free turn, the revert of an empty store got %v", err)
+			}
+		}
+	})
+}

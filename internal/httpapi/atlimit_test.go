@@ -217,16 +217,17 @@ var shownElsewhere = map[string]string{
 	"buffered request bodies per node":        "TestBodiesInMemoryAreLimitedTogether",
 	"buffered replies per node":               "TestRepliesInMemoryAreLimitedTogether",
 
-	"pages with `limit` above 100, per node":              "TestUnreadLargePagesAreLimited",
-	"searches per node":                                   "TestThirdSearchWaitsAndIsRefused",
-	"rollbacks, their dry runs and new releases per node": "TestThirdBulkWriteWaitsAndIsRefused",
+	"pages with `limit` above 100 and previews of reverts, per node": "TestUnreadLargePagesAreLimited",
+	"reverts and their dry runs per node":                            "TestRevertsAboveTheLimitWaitAndAreRefused",
+	"searches per node":                                              "TestThirdSearchWaitsAndIsRefused",
+	"rollbacks, their dry runs and new releases per node":            "TestThirdBulkWriteWaitsAndIsRefused",
 }
 
 // testSources is the text of all tests here and in pkg/config.
 func testSources(t *testing.T) string {
 	t.Helper()
 	var all strings.Builder
-	for _, pattern := range []string{"*_test.go", "../../pkg/config/*_test.go"} {
+	for _, pattern := range []string{"*_test.go", "../gate/*_test.go", "../../pkg/config/*_test.go"} {
 		names, err := filepath.Glob(pattern)
 		if err != nil {
 			t.Fatal(err)

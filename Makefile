@@ -200,7 +200,7 @@ e2e: build bin/writer $(KUBE) ## run end-to-end tests on local processes, then o
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
 EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20
 .PHONY: evidence
-evidence: evidence-race evidence-consul build bin/writer $(KUBE) ## repeat the fault tests many times, and run all Kubernetes tests (root, about an hour)
+evidence: evidence-race evidence-consul build bin/writer $(KUBE) ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
 	@mkdir -p bin
 	go test ./internal/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
 	RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh

@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"sync"
@@ -33,7 +34,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	defer polling.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var returned, none atomic.Int64
+	var returned, repeated, none atomic.Int64
 	arrived := make([]time.Time, r.readers)
 	for i, c := range r.clients {
 		polling.Go(func() {
@@ -41,8 +42,14 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 			next := l.retry(ctx, r, i, (victim+1+i%2)%nodes)
 			defer next.close()
 			arrived[i] = time.Now()
-			if returned.Add(1); !l.handshakeOnly {
-				_ = next.poll(ctx, r.doc) // awaitReaders misses a poll that fails
+			for returned.Add(1); !l.handshakeOnly; time.Sleep(100 * time.Millisecond) {
+				err := next.poll(ctx, r.doc)
+				if err == nil || ctx.Err() != nil {
+					return
+				}
+				if repeated.Add(1) == 1 {
+					fmt.Fprintln(p.log, "F4: the first poll that is repeated:", err)
+				}
 			}
 		})
 	}

@@ -13,10 +13,12 @@ import (
 // Envoy removes the ETag of every reply that it compresses.
 func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
 	g := newGuarded(t)
-	var renders, waits atomic.Int32
+	var renders, waits, verdicts atomic.Int32
 	envoy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Query().Has("wait") {
 			waits.Add(1)
+		} else if strings.HasSuffix(r.Header.Get("Conclave-Reader"), "state=accepted") {
+			verdicts.Add(1)
 		} else if strings.HasPrefix(r.URL.Path, "/v1/render/") {
 			renders.Add(1)
 		}
@@ -51,5 +53,8 @@ func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
 	if atStart < 2 || renders.Load() != atStart {
 		t.Errorf("the agent sent %d plain reads at its start and %d in all, want a first one, its uncompressed repeat and then only long polls",
 			atStart, renders.Load())
+	}
+	if verdicts.Load() > 4 {
+		t.Errorf("the agent sent %d verdicts without a wait, want one for each of two documents, or its repeat", verdicts.Load())
 	}
 }

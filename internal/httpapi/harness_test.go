@@ -188,6 +188,10 @@ func (w *lockedWriter) Write(b []byte) (int, error) {
 	return w.to.Write(b)
 }
 
+// shortTimeout is a timeout that a test waits for. A busy machine can pause a test for
+// 100 ms, so a shorter one would also cut off the steps that must succeed.
+const shortTimeout = 500 * time.Millisecond
+
 // serve runs the API on a real port and returns its address, as a URL.
 func (a *api) serve() string { return a.serveWithin(time.Minute) }
 

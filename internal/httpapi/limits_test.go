@@ -36,7 +36,7 @@ func raw(t *testing.T, base, text string) int {
 
 func TestBodiesAreLimitedInSizeAndTime(t *testing.T) {
 	a := newAPI(t, nil)
-	patient, impatient := a.serve(), a.serveWithin(50*time.Millisecond)
+	patient, impatient := a.serve(), a.serveWithin(shortTimeout)
 	const head = "PUT /v1/kv/pay/a HTTP/1.1\r\nHost: localhost\r\n"
 	for name, c := range map[string]struct {
 		text   string
@@ -67,13 +67,13 @@ func TestBodiesAreLimitedInSizeAndTime(t *testing.T) {
 func TestTheTimeToSendARequestCutsNothingElseShort(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("waiting", "1")
-	a.fake.set(func(f *fakeReplicator) { f.delay = 200 * time.Millisecond })
-	base := a.serveWithin(50 * time.Millisecond)
+	a.fake.set(func(f *fakeReplicator) { f.delay = 2 * shortTimeout })
+	base := a.serveWithin(shortTimeout)
 	const put = "PUT /v1/kv/pay/a HTTP/1.1\r\nHost: localhost\r\n"
 	for text, status := range map[string]int{
-		put + "Content-Length: 1\r\n\r\nv":                                                              201,
-		put + "Transfer-Encoding: chunked\r\n\r\n1\r\nv\r\n0\r\n\r\n":                                   201,
-		"GET /v1/kv/pay/waiting?wait=200ms HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: \"1\"\r\n\r\n": 304,
+		put + "Content-Length: 1\r\n\r\nv":                                                           201,
+		put + "Transfer-Encoding: chunked\r\n\r\n1\r\nv\r\n0\r\n\r\n":                                201,
+		"GET /v1/kv/pay/waiting?wait=1s HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: \"1\"\r\n\r\n": 304,
 	} {
 		if got := raw(t, base, text); got != status && got != 200 {
 			t.Errorf("%q: status %d, want %d", text, got, status)

@@ -188,7 +188,7 @@ func schemaAnswers() []documented {
 		},
 		{
 			name: "attach with all turns taken", request: put("{}"), status: 503, code: "overloaded", outcome: "rejected", retry: true,
-			prepare: func(a *api) { a.handler.OccupyDocuments(2) },
+			prepare: func(a *api) { a.handler.OccupyDocuments(2) }, timesOut: true,
 		},
 		{
 			name: "put against a schema", request: jsonPut("/v1/kv/pay/db/x", "{}"), status: 422, code: "schema_violation", outcome: "rejected",

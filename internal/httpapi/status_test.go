@@ -8,7 +8,6 @@ import (
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/conclave-dev/conclave/internal/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -32,6 +31,8 @@ type documented struct {
 	outcome string
 	// retry says whether the problem is called retryable.
 	retry bool
+	// timesOut marks a request that waits for the read or write timeout. Only it gets a short one.
+	timesOut bool
 }
 
 func successes() []documented {
@@ -163,7 +164,7 @@ func failures() []documented {
 		},
 		{
 			name: "patch with all turns taken", request: patchOf("{}", `If-Match: "1"`), status: 503, code: "overloaded", outcome: "rejected", retry: true,
-			prepare: func(a *api) { a.handler.OccupyDocuments(2) },
+			prepare: func(a *api) { a.handler.OccupyDocuments(2) }, timesOut: true,
 		},
 		failure("put without a leader", refuse(config.ErrNoLeader), put, 503, "no_leader", "rejected", true),
 		failure("put under overload", refuse(config.ErrOverloaded), put, 503, "overloaded", "rejected", true),
@@ -172,7 +173,10 @@ func failures() []documented {
 		failure("put with an error that replication may not return", refuse(config.ErrQuota), put, 504, "outcome_unknown", "unknown", false),
 		failure("put whose answer is lost", lose(config.ErrOutcomeUnknown), put, 504, "outcome_unknown", "unknown", false),
 		failure("put with an error nobody knows", lose(errBroken), put, 504, "outcome_unknown", "unknown", false),
-		failure("put that nobody answers", func(f *fakeReplicator) { f.silence = true }, put, 504, "outcome_unknown", "unknown", false),
+		{
+			name: "put that nobody answers", fault: func(f *fakeReplicator) { f.silence = true }, request: put,
+			status: 504, code: "outcome_unknown", outcome: "unknown", timesOut: true,
+		},
 		failure("put on a full disk", full, put, 507, "disk_full", "rejected", false),
 		failure("get without a leader", barrier(config.ErrNoLeader), get, 503, "no_leader", "rejected", true),
 		failure("get under overload", barrier(config.ErrOverloaded), get, 503, "overloaded", "rejected", true),
@@ -210,7 +214,10 @@ func failures() []documented {
 			},
 		},
 		failure("bounded get without a leader", barrier(config.ErrNoLeader), request{method: "GET", target: "/v1/kv/pay/a?consistency=bounded&max-staleness=1h"}, 503, "too_stale", "rejected", true),
-		failure("get of a session that is ahead", nil, request{method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=99"}, 504, "not_caught_up", "rejected", true),
+		{
+			name: "get of a session that is ahead", request: request{method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=99"},
+			status: 504, code: "not_caught_up", outcome: "rejected", retry: true, timesOut: true,
+		},
 	}
 }
 
@@ -229,7 +236,9 @@ func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
 func (d documented) run(t *testing.T) {
 	t.Run(d.name, func(t *testing.T) {
 		a := newAPI(t, func(s *config.StoreOptions, o *httpapi.Options) {
-			o.WriteTimeout, o.ReadTimeout = 50*time.Millisecond, 50*time.Millisecond
+			if d.timesOut {
+				o.WriteTimeout, o.ReadTimeout = shortTimeout, shortTimeout
+			}
 			if d.options != nil {
 				d.options(s, o)
 			}

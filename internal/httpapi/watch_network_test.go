@@ -63,8 +63,8 @@ func (l *listening) next() (e event, ok bool) {
 }
 
 func TestAWatchOutlivesTheTimeToSendARequest(t *testing.T) {
-	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.BookmarkInterval = 20 * time.Millisecond })
-	l := listen(t, a.serveWithin(50*time.Millisecond), request{target: "/v1/watch/pay"})
+	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.BookmarkInterval = shortTimeout / 5 })
+	l := listen(t, a.serveWithin(shortTimeout), request{target: "/v1/watch/pay"})
 	for range 20 {
 		if e, ok := l.next(); !ok || e.Event != "bookmark" {
 			t.Fatalf("%v, %v", e, ok)
@@ -106,7 +106,7 @@ func TestAWatchIsResumedWithoutLossOverLostConnections(t *testing.T) {
 }
 
 func TestAReaderThatStopsIsDroppedAndHoldsUpNobody(t *testing.T) {
-	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.WatchWriteTimeout = 100 * time.Millisecond })
+	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.WatchWriteTimeout = shortTimeout })
 	base := a.serve()
 	stopped, err := net.Dial("tcp", strings.TrimPrefix(base, "http://"))
 	if err != nil {

@@ -92,7 +92,7 @@ func TestAStreamThatFallsSilentIsGivenUp(t *testing.T) {
 		fmt.Fprintln(w, `{"key":"a"}`)
 		w.(http.Flusher).Flush()
 		<-r.Context().Done()
-	})}, AttemptTimeout: 50 * time.Millisecond})
+	})}, AttemptTimeout: 500 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

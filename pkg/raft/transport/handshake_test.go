@@ -143,7 +143,7 @@ func TestGarbageOnThePortIsClosedWithAClearLine(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := newDirectory()
-			b := start(t, d, 2, func(o *transport.Options) { o.HandshakeTimeout = 100 * time.Millisecond })
+			b := start(t, d, 2, func(o *transport.Options) { o.HandshakeTimeout = 500 * time.Millisecond })
 			conn := connect(t, b)
 			if _, err := io.WriteString(conn, data); err != nil {
 				t.Fatal(err)

@@ -23,11 +23,17 @@ type ballast struct {
 	held    atomic.Pointer[[]byte]
 	willing atomic.Bool
 	kernel  atomic.Int64
+	// calls counts the calls of Shed, and critical the critical ones.
+	calls, critical atomic.Int64
 }
 
 func (b *ballast) KernelBytes() int64 { return b.kernel.Load() }
 
-func (b *ballast) Shed(time.Duration, bool) {
+func (b *ballast) Shed(_ time.Duration, critical bool) {
+	if critical {
+		b.critical.Add(1)
+	}
+	b.calls.Add(1)
 	if b.willing.Load() {
 		b.held.Store(nil)
 	}
@@ -60,6 +66,21 @@ func TestPressureLastsUntilTheLoadIsShed(t *testing.T) {
 	g.Throttle(mib / 8) // It returns although the pressure lasts.
 	load.willing.Store(true)
 	await(t, "the pressure ends in an idle process", func() bool { return !g.Pressure() })
+}
+
+func TestSheddingIsCriticalOnlyNearTheLimit(t *testing.T) {
+	g, load := newTestGuard(t, 128*mib), &ballast{}
+	var running sync.WaitGroup
+	t.Cleanup(running.Wait)
+	load.held.Store(new(make([]byte, 106*mib)))
+	debug.FreeOSMemory()
+	running.Go(func() { g.Run(t.Context(), load) })
+	await(t, "shedding", func() bool { return load.calls.Load() > 0 })
+	if load.critical.Load() > 0 {
+		t.Fatal("106 of 128 MiB count as critical")
+	}
+	load.kernel.Store(16 * mib)
+	await(t, "critical shedding at 106 of 112 MiB", func() bool { return load.critical.Load() > 0 })
 }
 
 func TestWorkPausesNearTheLimitUntilTheHolderIsDone(t *testing.T) {

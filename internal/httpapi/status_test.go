@@ -162,10 +162,6 @@ func failures() []documented {
 			name: "patch of what isn't JSON", request: elsewhere(patchOf("{}", `If-Match: "2"`), "/v1/kv/pay/text"),
 			status: 409, code: "not_patchable", outcome: "rejected", prepare: func(a *api) { a.put("text", "{}") },
 		},
-		{
-			name: "patch with all turns taken", request: patchOf("{}", `If-Match: "1"`), status: 503, code: "overloaded", outcome: "rejected", retry: true,
-			prepare: func(a *api) { a.handler.OccupyDocuments(2) }, timesOut: true,
-		},
 		failure("put without a leader", refuse(config.ErrNoLeader), put, 503, "no_leader", "rejected", true),
 		failure("put under overload", refuse(config.ErrOverloaded), put, 503, "overloaded", "rejected", true),
 		failure("put while stopping", refuse(config.ErrStopping), put, 503, "stopping", "rejected", true),
@@ -173,10 +169,6 @@ func failures() []documented {
 		failure("put with an error that replication may not return", refuse(config.ErrQuota), put, 504, "outcome_unknown", "unknown", false),
 		failure("put whose answer is lost", lose(config.ErrOutcomeUnknown), put, 504, "outcome_unknown", "unknown", false),
 		failure("put with an error nobody knows", lose(errBroken), put, 504, "outcome_unknown", "unknown", false),
-		{
-			name: "put that nobody answers", fault: func(f *fakeReplicator) { f.silence = true }, request: put,
-			status: 504, code: "outcome_unknown", outcome: "unknown", timesOut: true,
-		},
 		failure("put on a full disk", full, put, 507, "disk_full", "rejected", false),
 		failure("get without a leader", barrier(config.ErrNoLeader), get, 503, "no_leader", "rejected", true),
 		failure("get under overload", barrier(config.ErrOverloaded), get, 503, "overloaded", "rejected", true),
@@ -214,6 +206,19 @@ func failures() []documented {
 			},
 		},
 		failure("bounded get without a leader", barrier(config.ErrNoLeader), request{method: "GET", target: "/v1/kv/pay/a?consistency=bounded&max-staleness=1h"}, 503, "too_stale", "rejected", true),
+	}
+}
+
+func timeouts() []documented {
+	return []documented{
+		{
+			name: "patch with all turns taken", request: patchOf("{}", `If-Match: "1"`), status: 503, code: "overloaded", outcome: "rejected", retry: true,
+			prepare: func(a *api) { a.handler.OccupyDocuments(2) }, timesOut: true,
+		},
+		{
+			name: "put that nobody answers", fault: func(f *fakeReplicator) { f.silence = true }, request: request{method: "PUT", target: "/v1/kv/pay/a", body: "v"},
+			status: 504, code: "outcome_unknown", outcome: "unknown", timesOut: true,
+		},
 		{
 			name: "get of a session that is ahead", request: request{method: "GET", target: "/v1/kv/pay/a?consistency=session&min-revision=99"},
 			status: 504, code: "not_caught_up", outcome: "rejected", retry: true, timesOut: true,
@@ -222,7 +227,7 @@ func failures() []documented {
 }
 
 func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
-	for _, one := range slices.Concat(successes(), refusals(), failures(), schemaAnswers(), releaseAnswers(), channelAnswers(), settingsAnswers(), purgeAnswers(), changeAnswers(), faultsEverywhere(), readMismatches(), accessAnswers(), refusalsEverywhere(t)) {
+	for _, one := range slices.Concat(successes(), refusals(), failures(), timeouts(), schemaAnswers(), releaseAnswers(), channelAnswers(), settingsAnswers(), purgeAnswers(), changeAnswers(), faultsEverywhere(), readMismatches(), accessAnswers(), refusalsEverywhere(t)) {
 		one.run(t)
 		if one.method == http.MethodGet {
 			one.method, one.name = http.MethodHead, "HEAD: "+one.name

@@ -203,8 +203,17 @@ func (a *api) serveWithin(readTimeout time.Duration) string {
 	server.Config.ReadTimeout = readTimeout
 	server.Listener = httpserver.NewConnections(httpserver.DefaultMaxConnections).Listen(server.Config, server.Listener)
 	server.Start()
-	a.t.Cleanup(server.Close)
+	closeAtEnd(a.t, server)
 	return server.URL
+}
+
+// closeAtEnd closes a server that listens through httpserver.Connections. Parked connections
+// return through a second accept loop, and httptest can panic if that accepts during its Close.
+func closeAtEnd(t testing.TB, server *httptest.Server) {
+	t.Cleanup(func() {
+		_ = server.Config.Shutdown(t.Context()) // The context has ended, so it waits only for the accept loops.
+		server.Close()
+	})
 }
 
 // put writes a key past the HTTP API and returns its revision.

@@ -37,7 +37,7 @@ func overBoth(t *testing.T, test func(t *testing.T, a *api, bounds *httpserver.C
 			}
 			server.Listener = bounds.Listen(server.Config, server.Listener)
 			start()
-			t.Cleanup(server.Close)
+			closeAtEnd(t, server)
 			test(t, a, bounds, func() client {
 				c := dial(t, server.Listener.Addr().String())
 				if secure {

@@ -19,7 +19,7 @@
 //
 // After a release, add it to release.All and record it with its own programs:
 //
-//	go test ./test/compat -from-release 0.3.0 -record-stores 0.3.0 -record-files -record-surface
+//	go test ./test/compat -from-release 0.4.0 -record-files -record-surface
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

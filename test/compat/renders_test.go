@@ -88,5 +88,36 @@ func renderStory() (writes, reads []request) {
 			reads = append(reads, request{"GET", path, headers{"Accept-Encoding": "identity"}, ""}, request{"GET", path, nil, ""})
 		}
 	}
+	for _, file := range renderedFiles {
+		put(file[0], textType, file[1])
+	}
+	for _, scope := range fileScopes {
+		for _, format := range []string{"", "&format=json", "&format=yaml", "&format=toml", "&format=properties", "&format=env", "&format=dotenv",
+			"&format=env-file&names=keep&separator=__", "&format=tree"} {
+			reads = append(reads, request{"GET", "/v1/render/pay?" + scope + format, headers{"Accept-Encoding": "identity"}, ""})
+		}
+	}
 	return writes, reads
+}
+
+// renderedFiles are the keys and values of the renders with key, which 0.3.0 added.
+var renderedFiles = [][2]string{
+	{"one/app.yaml", "# note\ndb: &db {host: dev, max-idle: 2, mode: 0755}\ncopy: *db\nhosts: [a, b]\nold: 1\nflag: true\n"},
+	{"two/app.yaml", "db:\n  host: prod # why\nhosts: [c]\nold: null\n"},
+	{"one/app.json", "{\"Db\": {\"Host\": \"dev\", \"Pool\": 8}, \"Hosts\": [\"a\"]} // note"}, {"two/app.json", `{"Db": {"Pool": 32}, "New": {}}`},
+	{"one/app.toml", "title = 'x'\n[db]\nhost = 'dev'\nsince = 2001-01-01\n"}, {"two/app.toml", "db.host = 'prod'\n"},
+	{"one/app.properties", "db.host=dev\nhosts[0]=a\nname=gr\\u00fc\n"}, {"two/app.properties", "db.host : prod\r\ndb.pool 32\r\n"},
+	{"one/.env", "DB_HOST=dev\nexport NAME='a b'\n"}, {"two/.env", "DB_HOST=\"prod\"\nFLAG=false\n"},
+	{"one/spring.yaml", "db: {pool: 8}\n---\nspring.config.activate.on-profile: prod & !eu\ndb: {pool: 32}\n"},
+	{"one/spring.properties", "pool=8\n#---\nspring.config.activate.on-profile=prod\npool=32\n"},
+	{"one/nginx.conf", "listen 80;\n"}, {"two/nginx.conf", "listen 443;\n"},
+}
+
+var fileScopes = []string{
+	"prefix=one/&key=app.yaml", "prefix=one/&key=app.json", "prefix=one/&key=app.toml", "prefix=one/&key=app.properties", "prefix=one/&key=.env",
+	"prefix=one/&overlay=two/&key=app.yaml", "prefix=one/&overlay=two/&key=app.json", "prefix=one/&overlay=two/&key=app.toml",
+	"prefix=one/&overlay=two/&key=app.properties", "prefix=one/&overlay=two/&key=.env", "prefix=one/&overlay=two/&key=nginx.conf",
+	"prefix=one/&overlay=two/&key=app.yaml&key=app.properties", "prefix=one/&overlay=two/&key=app.yaml&key=.env",
+	"prefix=one/&key=spring.yaml&profile=prod", "prefix=one/&key=spring.yaml&profile=prod,eu", "prefix=one/&key=spring.properties&profile=prod",
+	"prefix=one/&overlay=two/",
 }

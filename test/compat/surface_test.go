@@ -79,7 +79,7 @@ func TestReleasedSurfaceIsKept(t *testing.T) {
 	for name, read := range map[string]func(*testing.T, string) facts{
 		"commands": commandFacts, "exit-codes": exitCodeFacts, "client-port": clientPortFacts, "ops-port": opsPortFacts,
 		"crd": crdFacts("raftclusters"), "crd-configset": crdFacts("configsets"), "crd-configexport": crdFacts("configexports"),
-		"chart": chartFacts, "metrics": metricFacts,
+		"crd-configchannel": crdFacts("configchannels"), "chart": chartFacts, "metrics": metricFacts,
 	} {
 		hold(name, func(t *testing.T, _ facts) facts { return read(t, root) })
 	}

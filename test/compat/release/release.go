@@ -22,8 +22,9 @@ type Release struct {
 var (
 	V010 = Release{"0.1.0", "47f964031892024c4b683234e8b36ef60846601f", 1}
 	V020 = Release{"0.2.0", "cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02", 4}
+	V030 = Release{"0.3.0", "fd9ea61124434ec2904e151ffae693b01514b107", 5}
 	// All lists them, oldest first.
-	All = []Release{V010, V020}
+	All = []Release{V010, V020, V030}
 )
 
 // Source extracts the released source into a temporary directory and returns it.

@@ -46,18 +46,8 @@ const writeOverheadBytes = entryOverheadBytes + changeOverheadBytes + revisionOv
 
 // growthOf estimates how much a command adds to the state.
 func growthOf(command []byte) int64 {
-	switch kind := commandKind(command[0]); {
-	case kind == kindRollback, kind == kindRevert, kind == kindReleaseRollback:
-		return MaxRevisionBytes
-	case kind == kindMakeRelease:
-		return MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes + int64(len(command)) + writeOverheadBytes
-	case kind == kindSetChannel:
-		return channelOverheadBytes + int64(len(command)) + writeOverheadBytes
-	case kind == kindTxn && command[1] == largeTxnLayout:
-		return int64(len(command)) + MaxLargeTxnOperations*writeOverheadBytes
-	default:
-		return int64(len(command)) + writeOverheadBytes
-	}
+	row := &commands[command[0]]
+	return int64(len(command)) + writeOverheadBytes + row.layouts[command[1]-1].growth
 }
 
 // admit checks that the state has room for growth beside other admitted writes.

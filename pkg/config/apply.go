@@ -22,50 +22,7 @@ func (s *State) execute(index uint64, command []byte) Result {
 		return Result{Outcome: OutcomeAccessRace, Revision: s.revision}
 	}
 	s.turn.namespace, _ = fields.ruledBy()
-	switch f := fields.(type) {
-	case *putFields:
-		return s.put(f)
-	case *deleteFields:
-		return s.delete(f)
-	case *recoverFields:
-		return s.recover(f)
-	case *txnFields:
-		return s.txn(f)
-	case *rollbackFields:
-		return s.rollback(f)
-	case *settingsFields:
-		return s.putSettings(f)
-	case *namespaceSettingsFields:
-		return s.putNamespaceSettings(f)
-	case *attachFields:
-		return s.attachSchema(f)
-	case *detachFields:
-		return s.detachSchema(f)
-	case *firstLevelFields:
-		return s.firstLevel(f)
-	case *guardedFields:
-		return s.guarded(index, f)
-	case *permittedFields:
-		return s.permitted(index, f)
-	case *reasonedFields:
-		return s.reasoned(index, f)
-	case *revertFields:
-		return s.revert(f)
-	case *accessFields:
-		return s.setAccess(f)
-	case *makeReleaseFields:
-		return s.makeRelease(f)
-	case *deleteReleaseFields:
-		return s.deleteRelease(f)
-	case *releaseRollbackFields:
-		return s.rollbackToRelease(f)
-	case *channelFields:
-		return s.setChannel(f)
-	case *purgeFields:
-		return s.purge(f)
-	default:
-		panic(fmt.Sprintf("config: a command decodes to %T, which nothing carries out", fields))
-	}
+	return fields.apply(s, index)
 }
 
 func (s *State) put(f *putFields) Result {

@@ -37,66 +37,6 @@ type Delete struct {
 	Idempotency string
 }
 
-// A command is encoded as
-//
-//	kind (1 byte) | version of the kind's layout (1 byte) | msgpack array
-//
-// Fields are only ever appended to an array, and every time the layout's
-// version grows. A member that doesn't know a kind or version can tell, instead
-// of taking a new command for an old one.
-type commandKind uint8
-
-const (
-	kindPut               commandKind = 1
-	kindDelete            commandKind = 2
-	kindRecover           commandKind = 3
-	kindTxn               commandKind = 4
-	kindRollback          commandKind = 5
-	kindSettings          commandKind = 6
-	kindNamespaceSettings commandKind = 7
-	kindGuarded           commandKind = 8
-	kindAttachSchema      commandKind = 9
-	kindDetachSchema      commandKind = 10
-	kindFirstLevel        commandKind = 11
-	kindPermitted         commandKind = 12
-	kindSetAccess         commandKind = 13
-	kindMakeRelease       commandKind = 14
-	kindDeleteRelease     commandKind = 15
-	kindReleaseRollback   commandKind = 16
-	kindSetChannel        commandKind = 17
-	kindPurge             commandKind = 20
-	kindReasoned          commandKind = 24
-	kindRevert            commandKind = 25
-)
-
-// commandHeaderBytes is what stands before the array.
-const commandHeaderBytes = 2
-
-// layouts holds, for each kind, the number of array elements of version 1, 2
-// and so on.
-var layouts = map[commandKind][]int{
-	kindPut:               {6},
-	kindDelete:            {4},
-	kindRecover:           {1},
-	kindTxn:               {4, 4},
-	kindRollback:          {4, 5},
-	kindSettings:          {8},
-	kindNamespaceSettings: {4},
-	kindGuarded:           {5},
-	kindAttachSchema:      {5},
-	kindDetachSchema:      {4},
-	kindFirstLevel:        {1},
-	kindPermitted:         {5},
-	kindSetAccess:         {4, 4},
-	kindMakeRelease:       {4},
-	kindDeleteRelease:     {3},
-	kindReleaseRollback:   {6},
-	kindSetChannel:        {4},
-	kindPurge:             {1},
-	kindReasoned:          {2},
-	kindRevert:            {2},
-}
-
 // putFields is a put in the log. Append only.
 type putFields struct {
 	Namespace  string
@@ -158,7 +98,7 @@ func (d *Delete) command() ([]byte, guard, error) {
 func encodeCommand(kind commandKind, fields any, variable int) ([]byte, error) {
 	const fixed = 128 // headers, namespace and numbers
 	buf := make([]byte, commandHeaderBytes, fixed+variable)
-	buf[0], buf[1] = byte(kind), byte(len(layouts[kind]))
+	buf[0], buf[1] = byte(kind), byte(len(commands[kind].layouts))
 	buf, err := appendEncoded(buf, fields)
 	if err != nil {
 		return nil, err
@@ -181,59 +121,20 @@ func decodeCommand(data, room []byte, level, maxLevel uint64) (commandFields, er
 		return nil, fmt.Errorf("%w: it has %d bytes", ErrMalformedCommand, len(data))
 	}
 	kind, version := commandKind(data[0]), int(data[1])
-	versions := layouts[kind]
-	if version == 0 || version > len(versions) || kind == kindFirstLevel && maxLevel == firstFeatureLevel ||
-		levels[commandLayout{kind, data[1]}] > level {
+	row := &commands[kind]
+	if version == 0 || version > len(row.layouts) || kind == kindFirstLevel && maxLevel == firstFeatureLevel ||
+		row.layouts[version-1].level > level {
 		return nil, fmt.Errorf("%w: kind %d, version %d", ErrUnknownCommand, kind, version)
 	}
-	var fields commandFields
-	switch kind {
-	case kindPut:
-		fields = &putFields{Value: room[:0]}
-	case kindDelete:
-		fields = new(deleteFields)
-	case kindRecover:
-		fields = new(recoverFields)
-	case kindTxn:
-		fields = new(txnFields)
-	case kindRollback:
-		fields = new(rollbackFields)
-	case kindSettings:
-		fields = new(settingsFields)
-	case kindNamespaceSettings:
-		fields = new(namespaceSettingsFields)
-	case kindGuarded:
-		fields = new(guardedFields)
-	case kindAttachSchema:
-		fields = new(attachFields)
-	case kindDetachSchema:
-		fields = new(detachFields)
-	case kindFirstLevel:
-		fields = new(firstLevelFields)
-	case kindPermitted:
-		fields = new(permittedFields)
-	case kindSetAccess:
-		fields = new(accessFields)
-	case kindMakeRelease:
-		fields = new(makeReleaseFields)
-	case kindDeleteRelease:
-		fields = new(deleteReleaseFields)
-	case kindReleaseRollback:
-		fields = new(releaseRollbackFields)
-	case kindReasoned:
-		fields = new(reasonedFields)
-	case kindRevert:
-		fields = new(revertFields)
-	case kindSetChannel:
-		fields = new(channelFields)
-	case kindPurge:
-		fields = new(purgeFields)
+	fields, layout, array := row.fields(), row.layouts[version-1], data[commandHeaderBytes:]
+	if put, ok := fields.(*putFields); ok {
+		put.Value = room[:0]
 	}
 	var err error
-	if array, length := data[commandHeaderBytes:], versions[version-1]; kind == kindTxn {
-		err = fields.(*txnFields).decode(array, length, levels[commandLayout{kind, data[1]}])
+	if txn, ok := fields.(*txnFields); ok {
+		err = txn.decode(array, layout.length, layout.level)
 	} else {
-		err = decodeFields(array, length, fields)
+		err = decodeFields(array, layout.length, fields)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformedCommand, err)

@@ -36,7 +36,7 @@
 // changes a value's bytes or media type. No error quotes a value.
 //
 // internal/node drives State from the log and connects Store to consensus.
-// internal/httpapi serves Store to clients.
+// internal/node/httpapi serves Store to clients.
 //
 // # Files
 //
@@ -62,7 +62,7 @@
 //	watch, follow, hub           waiting readers and change streams
 //	place                        each namespace's share of the waiting readers
 //	key, value, entry            names, values and their limits
-//	command, codec, feature      commands, their encoding, feature levels
+//	command*, codec, feature     commands and their table, their encoding, feature levels
 //	precondition, txn, rollback  conditions and multi-key commands
 //	txn_limit                    the size of a transaction at each feature level
 //	attach, settings             commands for schemas and settings

@@ -62,9 +62,11 @@ func (s *Store) Topics() int {
 // DemandLevel makes puts of the layout that is written now demand a feature
 // level until the test ends.
 func DemandLevel(t interface{ Cleanup(func()) }, level uint64) {
-	layout := commandLayout{kindPut, uint8(len(layouts[kindPut]))}
-	levels[layout] = level
-	t.Cleanup(func() { delete(levels, layout) })
+	layouts := commands[kindPut].layouts
+	newest := &layouts[len(layouts)-1]
+	before := newest.level
+	newest.level = level
+	t.Cleanup(func() { newest.level = before })
 }
 
 // Counters are what a state counts as it goes on.

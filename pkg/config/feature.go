@@ -9,7 +9,7 @@ import (
 // that adds a command, or a layout of one, that the release before it can't read
 // raises it; members of both can run together until the store's own level is
 // raised through its settings.
-const FeatureLevel = 5
+const FeatureLevel = 6
 
 // ChannelLevel is the feature level that adds channels.
 const ChannelLevel = 5
@@ -27,37 +27,10 @@ const AccessLevel = 3
 // level 1 can't compile them, and would refuse every write under their prefixes.
 const dialectsLevel = 2
 
-// levels holds the feature levels of commands that came after the first, by kind
-// and version of the layout. Store proposes none before the store has reached
-// its level.
-var levels = map[commandLayout]uint64{
-	{kindPermitted, 1}: AccessLevel,
-	{kindSetAccess, 1}: AccessLevel,
-
-	{kindReasoned, 1}: ReasonLevel,
-	{kindRevert, 1}:   ReasonLevel,
-
-	{kindTxn, largeTxnLayout}: ReleaseLevel,
-	{kindMakeRelease, 1}:      ReleaseLevel,
-	{kindDeleteRelease, 1}:    ReleaseLevel,
-	{kindReleaseRollback, 1}:  ReleaseLevel,
-
-	{kindSetChannel, 1}: ChannelLevel,
-	{kindPurge, 1}:      FloorLevel,
-
-	{kindSetAccess, sensitiveLayout}: SensitiveLevel,
-}
-
-type commandLayout struct {
-	kind    commandKind
-	version uint8
-}
-
 // checkLevel returns ErrFeatureLevel when an encoded command needs a higher level
 // than the store's.
 func checkLevel(command []byte, level uint64) error {
-	layout := commandLayout{commandKind(command[0]), command[1]}
-	if needed := levels[layout]; needed > level {
+	if needed := commands[command[0]].layouts[command[1]-1].level; needed > level {
 		return fmt.Errorf("%w: the command needs level %d, but the store is at level %d; upgrade all members, "+
 			"then raise featureLevel in the settings",
 			ErrFeatureLevel, needed, level)

@@ -90,14 +90,6 @@ func (s *State) outdated(kind commandKind, fields commandFields) bool {
 	return ruled && s.turn.basis != s.access.basis(kind, namespace)
 }
 
-// commandFields is a decoded command.
-type commandFields interface {
-	check() error
-	// ruledBy returns the namespace whose rules decide the command, or "" for the
-	// store. It returns false if no rules do.
-	ruledBy() (namespace string, ruled bool)
-}
-
 func (f *putFields) ruledBy() (string, bool)               { return f.Namespace, true }
 func (f *deleteFields) ruledBy() (string, bool)            { return f.Namespace, *f != cleanupFields }
 func (f *txnFields) ruledBy() (string, bool)               { return f.Namespace, true }

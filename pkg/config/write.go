@@ -20,7 +20,7 @@ const (
 func (s *Store) submit(
 	ctx context.Context, g guard, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
-	if kind := commandKind(command[0]); kind == kindRollback || kind == kindRevert || kind == kindReleaseRollback || kind == kindMakeRelease {
+	if commands[command[0]].bulk {
 		if !s.bulkWrites.take(ctx) {
 			return Result{}, errNoBulkTurn
 		}

@@ -9,7 +9,7 @@ export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 
 # The packages that start goroutines, for make race.
-CONCURRENT := ./pkg/raft/... ./pkg/config/... ./pkg/client/... $(filter-out ./internal/controller,$(wildcard ./internal/*)) ./internal/backup/repository
+CONCURRENT := ./pkg/raft/... ./pkg/config/... ./pkg/client/... $(addsuffix /...,$(filter-out ./internal/controller,$(wildcard ./internal/*)))
 # CPU-bound tests of pkg/config with one caller at a time. Only make evidence-race runs them under the race detector.
 SEQUENTIAL := RandomCopiesAre|RandomCommandsDo|ARestoredMemberGoesOn|ADamagedSnapshotIsRefusedAnd|TheScrubGoesOn|DamageToWhatever
 SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTooManyKept|AllSchemasTogether|CostlyValidations|RenderedDocumentsAreBounded
@@ -148,7 +148,7 @@ sim: ## run the simulator; SEEDS=1000 FIRST=1
 sim-mutants: ## check that the simulator catches each planted bug (10 minutes or more); MUTANTS=10,13
 	go test ./test/sim/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -hunt -only '$(MUTANTS)' $(if $(MUTANTS),,-into RESULTS.md)
 bench-go: ## run the Go benchmarks
-	go test -run '^$$' -bench . ./pkg/... ./internal/httpapi ./internal/rollout
+	go test -run '^$$' -bench . ./pkg/... ./internal/node/httpapi ./internal/node/rollout
 
 # BENCH holds extra flags for test/bench, such as --only=R1,W2.
 BENCH ?=
@@ -202,7 +202,7 @@ EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 2
 .PHONY: evidence
 evidence: evidence-race evidence-consul build bin/writer $(KUBE) ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
 	@mkdir -p bin
-	go test ./internal/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
+	go test ./internal/node/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
 	RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh
 	go test -timeout 3h -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|TestBulk|Stalled|Clock|Membership|TestAccess|TestRollouts|TestTeams|Purged' ./test/e2e/process $(EVIDENCE) > bin/evidence.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence.log; exit $$status

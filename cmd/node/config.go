@@ -5,13 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
 	"github.com/spf13/pflag"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/textfile"
 )
 
@@ -61,17 +61,12 @@ func readConfig(path string, flags *pflag.FlagSet) (leftOut []string, err error)
 
 // readConfigText reads the file, which may be a pipe, and returns it as UTF-8.
 func readConfigText(path string) ([]byte, error) {
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	data, err := io.ReadAll(io.LimitReader(file, maxConfigBytes+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(data) > maxConfigBytes {
+	data, err := bounded.ReadFile(path, maxConfigBytes)
+	if errors.Is(err, bounded.ErrTooLong) {
 		return nil, fmt.Errorf("%s exceeds the limit of %d bytes; check the path in --config", path, maxConfigBytes)
+	}
+	if err != nil {
+		return nil, err
 	}
 	return textfile.DecodeYAML(path, data)
 }

@@ -5,7 +5,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/memory"
+	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/sizing"
 )
 

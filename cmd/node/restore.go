@@ -8,8 +8,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/backup"
-	"github.com/conclave-dev/conclave/internal/memory"
 	"github.com/conclave-dev/conclave/internal/node"
+	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/sizing"
 )
 

@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
 // replyBytesMax bounds how much of a reply is read. The status of the largest
@@ -120,12 +122,12 @@ func (c *Client) client() *http.Client {
 
 // decode reads a reply into answer, or returns the problem that it holds.
 func decode(response *http.Response, answer any) error {
-	body, err := io.ReadAll(io.LimitReader(response.Body, replyBytesMax+1))
+	body, err := bounded.Read(response.Body, replyBytesMax)
+	if errors.Is(err, bounded.ErrTooLong) {
+		return fmt.Errorf("the reply is %w", err)
+	}
 	if err != nil {
 		return fmt.Errorf("read the reply: %w", err)
-	}
-	if len(body) > replyBytesMax {
-		return fmt.Errorf("the reply is longer than %d bytes", replyBytesMax)
 	}
 	mediaType, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
 	switch {

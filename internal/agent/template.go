@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -14,6 +13,7 @@ import (
 	"strings"
 	"text/template"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -83,17 +83,12 @@ func (t *templateFile) use(text []byte) error {
 }
 
 func readTemplateText(name string) ([]byte, error) {
-	file, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	text, err := io.ReadAll(io.LimitReader(file, templateBytesMax+1))
-	if err != nil {
-		return nil, err
-	}
-	if len(text) > templateBytesMax {
+	text, err := bounded.ReadFile(name, templateBytesMax)
+	if errors.Is(err, bounded.ErrTooLong) {
 		return nil, fmt.Errorf("%s exceeds the limit of %d bytes", name, templateBytesMax)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if text, err = textfile.UTF8(name, text); err != nil {
 		return nil, err

@@ -19,7 +19,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/localproxy"
+	"github.com/conclave-dev/conclave/internal/cli/localproxy"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -6,14 +6,14 @@
 //
 // A command has three parts, as in get.go: an options struct, a constructor that declares help
 // and flags, and a run function. Package command holds what commands share. The packages access,
-// backup, members and transfer each hold a group of commands.
+// backup, members, rollouts and transfer each hold a group of commands. The packages kubectl,
+// localproxy and login reach a cluster and sign in.
 //
 //	main.go              the process: streams and signals
 //	root.go              the tree, global flags and error output
 //	exit.go              exit statuses
 //	txn_file.go          the parser of transaction files
 //	txn_types.go         media types for a transaction's puts
-//	rollout_wait.go      following a rollout; rollout_check.go runs its checks
 //	other files          one command each, with its subcommands
 //
 // The tests here run whole command lines, including those of the groups.

@@ -8,9 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/backup"
 	"github.com/conclave-dev/conclave/internal/backup/repository"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/kubectl"
+	"github.com/conclave-dev/conclave/internal/cli/login"
 	"github.com/conclave-dev/conclave/internal/cli/members"
-	"github.com/conclave-dev/conclave/internal/kubectl"
-	"github.com/conclave-dev/conclave/internal/login"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

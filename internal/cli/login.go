@@ -12,7 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/login"
+	"github.com/conclave-dev/conclave/internal/cli/login"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

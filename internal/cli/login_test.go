@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/login"
+	"github.com/conclave-dev/conclave/internal/cli/login"
 )
 
 func TestASignInComesAfterFlagsAndVariablesAndBeforeTheAdminSecret(t *testing.T) {

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/httpapi"
-	"github.com/conclave-dev/conclave/internal/rollout"
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

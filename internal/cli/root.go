@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/backup"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/members"
+	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 	"github.com/conclave-dev/conclave/internal/cli/transfer"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -44,6 +45,9 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	}
 	if errors.Is(err, access.ErrAnswerNo) {
 		return exitDenied
+	}
+	if errors.Is(err, rollouts.ErrWithdrawn) {
+		return exitWithdrawn
 	}
 	fmt.Fprintf(p.Stderr, "%s: %v\n", env.ProgramName(), command.Message(err))
 	if hint := command.NamespaceHint(env, called, err); hint != "" {
@@ -107,8 +111,8 @@ func addCommands(env *command.Env, root *cobra.Command) {
 	}
 	group("Key", getCommand(env), putCommand(env), patchCommand(env), editCommand(env), deleteCommand(env), txnCommand(env), listCommand(env), watchCommand(env))
 	group("History", logCommand(env), historyCommand(env), diffCommand(env), revertCommand(env), rollbackCommand(env), releaseCommand(env), purgeCommand(env))
-	group("Delivery", renderCommand(env), agentCommand(env), consulCommand(env), readersCommand(env), transfer.ExportCommand(env), transfer.ImportCommand(env))
-	group("Rollout", channelCommand(env), rolloutCommand(env))
+	group("Delivery", renderCommand(env), agentCommand(env), consulCommand(env), rollouts.ReadersCommand(env), transfer.ExportCommand(env), transfer.ImportCommand(env))
+	group("Rollout", rollouts.ChannelCommand(env), rollouts.Command(env))
 	group("Access", loginCommand(env), logoutCommand(env), access.WhoamiCommand(env), access.CanICommand(env), access.Command(env))
 	group("Store", schemaCommand(env), checkCommand(env), settingsCommand(env), usageCommand(env), consoleCommand(env))
 	group("Cluster", statusCommand(env), members.Command(env), backup.Command(env))

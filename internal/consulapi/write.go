@@ -4,10 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"io"
 	"net/http"
 	"strconv"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -40,12 +40,12 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	case q.isFolder() && !recursive:
 		return nil, invalid("%.100q is a folder, which Conclave doesn't store; name a key, such as pay/db/url", q.path)
 	}
-	value, err := io.ReadAll(io.LimitReader(meteredBody{r.Body, q.caller}, valueBytesMax+1))
+	value, err := bounded.Read(meteredBody{r.Body, q.caller}, valueBytesMax)
+	if errors.Is(err, bounded.ErrTooLong) {
+		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds %d MiB; split it into several keys", valueBytesMax>>20)
+	}
 	if err != nil {
 		return nil, invalid("read the value: %v", err)
-	}
-	if len(value) > valueBytesMax {
-		return nil, refuse(http.StatusRequestEntityTooLarge, "the value exceeds %d MiB; split it into several keys", valueBytesMax>>20)
 	}
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()

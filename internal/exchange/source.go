@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
 // MaxValueBytes is the size of the largest value that a node accepts.
@@ -113,17 +115,14 @@ func ReadValue(r io.Reader, name string) ([]byte, error) { return readAll(r, nam
 
 // readAll reads r to its end, or fails beyond limit bytes.
 func readAll(r io.Reader, name string, limit int64) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if path := (*fs.PathError)(nil); errors.As(err, &path) {
-		return nil, err // it names the file
-	}
-	if err != nil {
-		return nil, fmt.Errorf("read %s: %w", name, err)
-	}
-	if int64(len(data)) > limit {
+	data, err := bounded.Read(r, limit)
+	if errors.Is(err, bounded.ErrTooLong) {
 		return nil, tooLarge(name, limit)
 	}
-	return data, nil
+	if path := (*fs.PathError)(nil); err != nil && !errors.As(err, &path) { // A PathError names the file.
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	return data, err
 }
 
 func tooLarge(name string, limit int64) error {

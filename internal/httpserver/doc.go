@@ -21,5 +21,5 @@
 //	turns        pacing of handshakes and of bursts
 //	shed         closing connections when memory is short
 //
-// internal/node serves internal/httpapi and internal/opsapi through it.
+// internal/node serves internal/node/httpapi and internal/node/opsapi through it.
 package httpserver

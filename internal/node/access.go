@@ -11,9 +11,9 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/audit"
-	"github.com/conclave-dev/conclave/internal/clientport"
-	"github.com/conclave-dev/conclave/internal/metric"
+	"github.com/conclave-dev/conclave/internal/node/audit"
+	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/internal/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -89,7 +90,7 @@ func TestClientCertificatesOverTLS(t *testing.T) {
 		mesh:                               `"anonymous"`,
 	} {
 		code, body := http.StatusServiceUnavailable, ""
-		for attempt := 0; code == http.StatusServiceUnavailable && attempt < 1000 && pauseFor(t.Context(), tick); attempt++ {
+		for attempt := 0; code == http.StatusServiceUnavailable && attempt < 1000 && bounded.Sleep(t.Context(), tick); attempt++ {
 			code, body = answer(t, client, http.MethodGet, "https://"+c.at(0, 0)+"/v1/whoami", "")
 		}
 		if !strings.Contains(body, want) {

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/conclave-dev/conclave/internal/memory"
+	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
@@ -242,24 +242,6 @@ func (r *replicator) members() []raft.Member {
 func (r *replicator) leads() bool {
 	running := r.replica.Load()
 	return running != nil && running.Leader() == r.self.ID
-}
-
-// resolve finds a member in the active configuration.
-func (r *replicator) resolve(id raft.MemberID) (raft.Member, bool) {
-	running := r.replica.Load()
-	if running == nil {
-		return raft.Member{}, false
-	}
-	at := running.Membership()
-	return at.Membership.Member(id)
-}
-
-// receive passes a peer's message to the replica. Without a replica it drops the
-// message, which Raft tolerates.
-func (r *replicator) receive(m raft.Message) {
-	if running := r.replica.Load(); running != nil {
-		running.Receive(m)
-	}
 }
 
 // checkParked returns an error while the node may serve nothing from its state.

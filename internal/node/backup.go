@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
@@ -137,7 +138,7 @@ func (n *node) watchBackup(ctx context.Context, view *config.View, valid func() 
 	// Pressure shows only after a collection, so the two states also have a fixed
 	// budget. It holds two full stores of the fitted size.
 	guard, budget, applied := n.options.MemoryGuard, n.options.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
-	for relaxed := time.Now(); pauseFor(ctx, backupCheckInterval); {
+	for relaxed := time.Now(); bounded.Sleep(ctx, backupCheckInterval); {
 		if err := valid(); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -22,7 +23,7 @@ func cleanUp(ctx context.Context, state *config.State, leads func() bool, propos
 		}
 		return view.NeedsCleanup(time.Since(since))
 	}
-	for pauseFor(ctx, cleanupInterval) {
+	for bounded.Sleep(ctx, cleanupInterval) {
 		for leads() && due() {
 			if _, err := propose(ctx, config.Cleanup{}); err != nil {
 				break // The next round retries.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/clientport"
+	"github.com/conclave-dev/conclave/internal/node/clientport"
 )
 
 // TestHealthAndMetricsAnswerDuringAFloodOfConnections fills the operations port with

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
@@ -92,18 +91,4 @@ func TestMembersRestartedUnderAliasesAreNoCopies(t *testing.T) {
 	c.runReady()()
 	c.alter = func(i int, o *Options) { o.Address = fmt.Sprint("localhost:", c.ports[i][1]) }
 	c.runReady()()
-}
-
-func TestAPeersProbeConfirmsAMemberThatCannotReachItself(t *testing.T) {
-	g := copyGuard{recorded: "public:1", elsewhere: "private:1"}
-	if !g.admit(wire.Hello{To: raft.NoMember, Purpose: wire.PurposeBootstrap}) || g.err() == nil {
-		t.Error("a connection meant for no member must be admitted and confirm nothing")
-	}
-	if !g.admit(wire.Hello{To: 1, Purpose: wire.PurposeProbe}) || g.err() != nil {
-		t.Errorf("after a probe: %v", g.err())
-	}
-	g.twin = true // the copy may have received an IP address of the original
-	if g.admit(wire.Hello{To: 1, Purpose: wire.PurposeLog}) || g.err() == nil {
-		t.Error("a known copy accepted the log")
-	}
 }

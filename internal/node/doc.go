@@ -3,15 +3,13 @@
 //
 // Run is a node's whole life: it opens the ports and the log, forms or joins the
 // cluster, serves, drains and stops. It returns after all its goroutines have ended.
-// The assembled packages don't import each other; this one translates between them.
+// The packages below this one are the node's parts. ARCHITECTURE.md lists them.
 //
 //	node.go, options.go   Run and its options; the node type owns all parts
 //	replica.go            starts the replica and the tasks that need it
 //	adapters.go           connects replica and store, in both directions
 //	identity.go, exit.go  the data directory's identity; exit codes
 //	bootstrap.go          forms a new cluster
-//	network.go            the peer transport, with dialer.go, gossip.go, locations.go and hosts.go
-//	copyguard.go          keeps a copied data directory out of its cluster
 //	survey.go             asks members for their feature levels and limits
 //	settings.go           the store's settings, with store_setup.go, level.go and cleanup.go
 //	access.go             the minimum access mode

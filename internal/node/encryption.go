@@ -14,7 +14,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/metric"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/pkg/diskkey"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
@@ -100,7 +101,7 @@ func (e *encryption) refresh() (stale bool) {
 
 // watch refreshes until ctx ends.
 func (e *encryption) watch(ctx context.Context) {
-	for e.file != "" && pauseFor(ctx, keyFileInterval) {
+	for e.file != "" && bounded.Sleep(ctx, keyFileInterval) {
 		e.refresh()
 	}
 }
@@ -108,9 +109,9 @@ func (e *encryption) watch(ctx context.Context) {
 // keepCurrent rewrites the disk whenever a file lacks the first key, until ctx ends. The
 // labels on disk are its only record, so a rewrite that a crash interrupts starts again.
 func (e *encryption) keepCurrent(ctx context.Context, rewrite func(failed func(error)) bool) {
-	for pause := keyFileInterval; e.file != "" && pauseFor(ctx, pause); {
+	for delay := keyFileInterval; e.file != "" && bounded.Sleep(ctx, delay); {
 		r := e.report.Load()
-		if pause = keyFileInterval; !slices.ContainsFunc(r.InUse, func(f string) bool { return f != r.Key }) {
+		if delay = keyFileInterval; !slices.ContainsFunc(r.InUse, func(f string) bool { return f != r.Key }) {
 			continue
 		}
 		e.logger.Info("rewriting the disk with the first encryption key", "fingerprint", r.Key, "in_use", r.InUse)
@@ -120,7 +121,7 @@ func (e *encryption) keepCurrent(ctx context.Context, rewrite func(failed func(e
 		if e.setFailure(nil); !e.refresh() {
 			e.logger.Info("the disk is rewritten", "fingerprint", e.report.Load().Key)
 		} else if e.report.Load().Key == r.Key {
-			pause = rewritePauseMax // A file that outlasts a rewrite must not cause a snapshot every second.
+			delay = rewritePauseMax // A file that outlasts a rewrite must not cause a snapshot every second.
 		}
 	}
 }

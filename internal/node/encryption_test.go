@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/diskkey"
 )
 
@@ -62,7 +63,7 @@ func TestEncryptionTurnedOnUnderLoadLeavesNoPlainValueAndLosesNothing(t *testing
 			if code, _ := ask(t, http.MethodPut, "http://"+c.at(n%3, 0)+path, marker); code == http.StatusCreated {
 				acknowledged = append(acknowledged, path)
 			}
-			pauseFor(t.Context(), tick)
+			bounded.Sleep(t.Context(), tick)
 		}
 	})
 	defer writer.Wait()

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
@@ -44,13 +46,13 @@ var errNotLeader = errors.New("this member is not the leader")
 // leaderCalls carries calls from any member to the leader, outside the log.
 type leaderCalls struct {
 	replicator *replicator
-	network    *network
+	network    *peers.Network
 	questions  chan struct{}
 	// handlers is complete before the transport starts.
 	handlers map[callKind]func(context.Context, []byte) (any, error)
 }
 
-func newLeaderCalls(r *replicator, w *network) *leaderCalls {
+func newLeaderCalls(r *replicator, w *peers.Network) *leaderCalls {
 	return &leaderCalls{
 		replicator: r, network: w, questions: make(chan struct{}, maxQuestions),
 		handlers: map[callKind]func(context.Context, []byte) (any, error){},
@@ -110,7 +112,7 @@ func (c *leaderCalls) call(ctx context.Context, kind callKind, question, answer 
 	var reply []byte
 	if leader := running.Leader(); leader == c.replicator.self.ID {
 		reply = c.answer(ctx, leader, request)
-	} else if reply, err = c.network.transport.Exchange(ctx, leader, request); err != nil {
+	} else if reply, err = c.network.Transport.Exchange(ctx, leader, request); err != nil {
 		return err
 	}
 	if len(reply) == 0 || reply[0] != replyOK {
@@ -134,7 +136,7 @@ func askLeader[A any](ctx context.Context, c *leaderCalls, kind callKind, questi
 		if err = c.call(ctx, kind, question, &answer); err == nil || errors.Is(err, transport.ErrNotServed) {
 			return answer, err
 		}
-		if !pauseFor(ctx, questionPause) {
+		if !bounded.Sleep(ctx, questionPause) {
 			return answer, fmt.Errorf("%w: %s", config.ErrNoLeader, err.Error())
 		}
 	}

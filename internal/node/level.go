@@ -68,7 +68,7 @@ func (s *storeSettings) checkNewcomer(ctx context.Context, change raft.Change) e
 	if err != nil || view.Settings.FeatureLevel == 1 {
 		return storeProblem(err)
 	}
-	member, isMember := s.replicator.resolve(change.Member.ID)
+	member, isMember := s.surveyor.network.Resolve(change.Member.ID)
 	if change.Kind == raft.AddLearner {
 		member = change.Member
 	} else if !isMember {

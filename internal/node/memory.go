@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/clientport"
+	"github.com/conclave-dev/conclave/internal/node/clientport"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

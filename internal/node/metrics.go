@@ -7,7 +7,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
-	"github.com/conclave-dev/conclave/internal/metric"
+	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
@@ -90,7 +90,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	collectReplica(ch, running)
 	collectStorage(ch, m.node.log)
 	at := running.Membership()
-	m.node.network.collect(ch, &at.Membership)
+	collectPeers(ch, m.node.network, &at.Membership)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	if s, err := running.Status(ctx); err == nil {

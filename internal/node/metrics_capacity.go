@@ -3,8 +3,8 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/memory"
-	"github.com/conclave-dev/conclave/internal/metric"
+	"github.com/conclave-dev/conclave/internal/node/memory"
+	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

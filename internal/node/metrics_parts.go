@@ -3,7 +3,8 @@ package node
 import (
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/metric"
+	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
@@ -32,9 +33,9 @@ var (
 	strayedSample       = metric.Counter("conclave_peer_undelivered_total", "Messages dropped because their recipient is no usable peer.")
 )
 
-// collect reports the transport's statistics. It omits former members, which limits the label values.
-func (w *network) collect(ch chan<- prometheus.Metric, membership *raft.Membership) {
-	s := w.transport.Stats()
+// collectPeers reports the transport's statistics. It omits former members, which limits the label values.
+func collectPeers(ch chan<- prometheus.Metric, w *peers.Network, membership *raft.Membership) {
+	s := w.Transport.Stats()
 	acceptedSample.Emit(ch, float64(s.Connections))
 	refusedSample.Emit(ch, float64(s.Refused), "handshake")
 	refusedSample.Emit(ch, float64(s.TurnedAway), "limit")

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"time"
@@ -13,7 +14,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/clientport"
+	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
@@ -43,7 +45,7 @@ type node struct {
 
 	ports      *clientport.Ports
 	replicator *replicator
-	network    *network
+	network    *peers.Network
 	surveyor   *surveyor
 	settings   *storeSettings
 	floor      *accessFloor
@@ -121,7 +123,7 @@ func (n *node) prepare() (err error) {
 	n.metrics = newMetrics(n)
 	n.replicator = &replicator{self: &n.self}
 	n.memory = &memoryBudget{options: o, state: n.state, ports: n.ports}
-	n.network = &network{options: o, self: &n.self, replicator: n.replicator}
+	n.network = &peers.Network{Self: &n.self, Replica: &n.replicator.replica, DataDir: o.DataDir, MemoryLimit: o.MemoryLimit, Logger: o.Logger}
 	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network}
 	n.purges = &purges{state: n.state, logger: o.Logger, surveyor: n.surveyor, turn: make(chan struct{}, 1)}
 	n.surveyor.purges = n.purges
@@ -149,15 +151,16 @@ func (n *node) prepare() (err error) {
 func (n *node) run(ctx context.Context) error {
 	n.surveyor.bootstrap = n.newBootstrap()
 	n.surveyor.bootstrap.report = n.surveyor.ownReport
-	peers := transport.Options{
+	options := transport.Options{
+		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
 		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),
 		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.surveyor.answer, Exchange: n.leader.answer,
 	}
-	n.ports.SecurePeers(&peers)
-	if err := n.network.listen(ctx, peers); err != nil {
+	n.ports.SecurePeers(&options)
+	if err := n.network.Listen(ctx, options); err != nil {
 		return err
 	}
-	defer n.network.transport.Close()
+	defer n.network.Transport.Close()
 	defer n.ports.StartAudit(ctx)()
 
 	// The ports run on serving, which ends one drain period after ctx. Everything that
@@ -168,10 +171,8 @@ func (n *node) run(ctx context.Context) error {
 	g.Go(func() error { return n.ports.Serve(serving) })
 	g.Go(func() error { return n.store.Run(alive) })
 	g.Go(func() error { return n.runReplica(alive) })
-	g.Go(func() error { n.network.dialer.refresh(alive, n.network.peerHosts); return nil })
-	g.Go(func() error { n.network.saveLocations(alive); return nil })
+	g.Go(func() error { n.network.Run(alive); return nil })
 	g.Go(func() error { n.options.MemoryGuard.Run(alive, n.memory); return nil })
-	g.Go(func() error { n.network.keepOpen(alive); return nil })
 	g.Go(func() error { n.encryption.watch(alive); return nil })
 	g.Go(func() error { n.ports.Reload(alive); return nil })
 	g.Go(func() error {

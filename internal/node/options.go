@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/discovery"
-	"github.com/conclave-dev/conclave/internal/memory"
+	"github.com/conclave-dev/conclave/internal/node/discovery"
+	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )

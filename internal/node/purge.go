@@ -9,7 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpapi"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
@@ -79,10 +80,10 @@ func (p *purges) keepPurged(ctx context.Context, rewrite func(needed func() bool
 		p.logger.Warn("the disk can't be rewritten after a purge yet; retrying", "error", err)
 		p.failure.Store(&err)
 	}
-	for pause := purgeInterval; pauseFor(ctx, pause); {
+	for delay := purgeInterval; bounded.Sleep(ctx, delay); {
 		mark, _ := p.current()
 		if !p.stale() {
-			pause = purgeInterval
+			delay = purgeInterval
 			continue
 		}
 		p.logger.Info("rewriting the disk after a purge", "revision", mark.Revision)
@@ -91,13 +92,13 @@ func (p *purges) keepPurged(ctx context.Context, rewrite func(needed func() bool
 			return
 		}
 		p.failure.Store(nil)
-		least := 2 * pause // A file that outlasts a rewrite must not cause constant snapshots.
+		least := 2 * delay // A file that outlasts a rewrite must not cause constant snapshots.
 		// The purge is done even if a newer one came meanwhile.
 		if p.check(mark) {
 			p.logger.Info("the disk is rewritten", "revision", mark.Revision)
 			least = purgeInterval
 		}
-		pause = min(max(least, restPerRewrite*time.Since(began)), rewritePauseMax)
+		delay = min(max(least, restPerRewrite*time.Since(began)), rewritePauseMax)
 	}
 }
 

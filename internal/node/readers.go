@@ -8,7 +8,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/rollout"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
 )
@@ -99,13 +100,13 @@ func (r *readers) run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { r.pingMembers(ctx) })
 	tasks.Go(func() {
-		for pauseFor(ctx, reportInterval) {
+		for bounded.Sleep(ctx, reportInterval) {
 			_ = r.withTable((*rollout.Table).Forget) // On a follower, this frees the table.
 		}
 	})
-	for pause := reportInterval; pauseFor(ctx, pause); {
-		if pause = reportInterval; errors.Is(r.flush(ctx), transport.ErrNotServed) {
-			pause = pingInterval
+	for delay := reportInterval; bounded.Sleep(ctx, delay); {
+		if delay = reportInterval; errors.Is(r.flush(ctx), transport.ErrNotServed) {
+			delay = pingInterval
 		}
 	}
 }
@@ -134,7 +135,7 @@ func (r *readers) flush(ctx context.Context) error {
 // An unreachable member keeps its last result: the readers of a dead one move elsewhere.
 func (r *readers) pingMembers(ctx context.Context) {
 	replicator := r.calls.replicator
-	for old := map[raft.MemberID]bool{}; pauseFor(ctx, pingInterval); {
+	for old := map[raft.MemberID]bool{}; bounded.Sleep(ctx, pingInterval); {
 		if !replicator.leads() {
 			continue
 		}
@@ -143,7 +144,7 @@ func (r *readers) pingMembers(ctx context.Context) {
 		var pings sync.WaitGroup
 		for i, m := range members {
 			if m.ID != replicator.self.ID {
-				pings.Go(func() { _, errs[i] = r.calls.network.transport.Exchange(ctx, m.ID, []byte{byte(callPing)}) })
+				pings.Go(func() { _, errs[i] = r.calls.network.Transport.Exchange(ctx, m.ID, []byte{byte(callPing)}) })
 			}
 		}
 		pings.Wait()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
@@ -46,7 +48,7 @@ func (n *node) awaited() string {
 	if n.ready.inTouch.Load() {
 		return ""
 	}
-	if err := n.network.guard.err(); err != nil {
+	if err := n.network.CheckNoCopy(); err != nil {
 		return err.Error()
 	}
 	if reason := n.ready.outOfTouch.Load(); reason != nil {
@@ -72,7 +74,7 @@ func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 			n.ready.inTouch.Store(true)
 			return
 		}
-		if errors.Is(err, config.ErrStopping) || !pauseFor(ctx, 20*time.Millisecond) {
+		if errors.Is(err, config.ErrStopping) || !bounded.Sleep(ctx, 20*time.Millisecond) {
 			return
 		}
 	}
@@ -83,7 +85,7 @@ func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 // beside a live quorum, a disruption budget would count it and admit an eviction.
 func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica) {
 	began := time.Now()
-	for pause := leaderPatience; pauseFor(ctx, pause); pause = quorumInterval {
+	for delay := leaderPatience; bounded.Sleep(ctx, delay); delay = quorumInterval {
 		// One that lost its log holds less than it has served before.
 		status, err := running.Status(ctx)
 		if err != nil || status.Leader != raft.NoMember || status.Faulty || n.stage() != admin.StateRunning {
@@ -92,8 +94,8 @@ func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica)
 		if !n.ready.caughtUp.Swap(true) {
 			n.options.Logger.Warn("no leader is reachable; serving local reads without one")
 		}
-		if n.network.guard.err() == nil {
-			answers := n.network.probePeers(ctx, status.Membership.Members)
+		if n.network.CheckNoCopy() == nil {
+			answers := n.network.Probe(ctx, status.Membership.Members)
 			reason := outOfTouch(n.self.ID, &status.Membership, answers, time.Since(began))
 			n.ready.outOfTouch.Store(&reason)
 		}
@@ -106,12 +108,11 @@ func outOfTouch(self raft.MemberID, m *raft.Membership, answers map[raft.MemberI
 	var unknown []string
 	for _, peer := range m.Members {
 		answer, answered := answers[peer.ID]
-		host := hostOf(peer.Address)
 		switch {
 		case answer.HasLeader:
 			return fmt.Sprintf("out of touch: %s has a leader, but that leader doesn't reach this member; check DNS and the peer port", peer.Name)
 		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), answer.Process != 0:
-		case answered, !isLiteral(host) && host != "localhost": // an older release, or perhaps a stale record
+		case answered, peers.MayHaveMoved(peer.Address): // an older release, or perhaps a stale record
 			unknown = append(unknown, peer.Name)
 		}
 	}

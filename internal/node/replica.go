@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/internal/discovery"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/discovery"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
@@ -42,7 +43,7 @@ func (n *node) runReplica(ctx context.Context) error {
 			},
 			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries,
 		},
-		Storage: n.log, Sender: n.network.transport, StateMachine: sharedMachine{n.machine(), &n.backups},
+		Storage: n.log, Sender: n.network.Transport, StateMachine: sharedMachine{n.machine(), &n.backups},
 		TickInterval: tick, Logger: n.options.Logger,
 	}))
 	if err != nil {
@@ -62,7 +63,7 @@ func (n *node) runReplica(ctx context.Context) error {
 		n.keepFresh(ctx)
 		return nil
 	})
-	g.Go(func() error { n.network.checkAddress(ctx, running); return nil })
+	g.Go(func() error { n.network.CheckAddress(ctx, running); return nil })
 	g.Go(func() error { n.watchRemoval(ctx, running); return nil })
 	g.Go(func() error { n.expireHold(ctx); return nil })
 	g.Go(func() error { n.maintainSettings(ctx); return nil })
@@ -111,7 +112,7 @@ func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
 	if err != nil {
 		return nil, err
 	}
-	return n.surveyor.bootstrap.run(ctx, peers, n.network.transport.Announce, func(p Peer, err error) {
+	return n.surveyor.bootstrap.run(ctx, peers, n.network.Transport.Announce, func(p Peer, err error) {
 		lookups.info(p.Name, "a node can't be reached yet", "name", p.Name, "address", p.Address, "error", err)
 	})
 }
@@ -134,8 +135,8 @@ func (n *node) begin(first raft.Membership, hard raft.HardState) (raft.State, er
 // members, grows fitted sizes and logs settings that don't fit.
 func (n *node) maintainSettings(ctx context.Context) {
 	n.surveyor.reports.merge(n.replicator.members(), n.surveyor.bootstrap.founders())
-	for pause := setupPauseMin; n.settings.setUpStore(ctx) != nil; pause = min(2*pause, setupPauseMax) {
-		if !pauseFor(ctx, pause) {
+	for backoff := (bounded.Backoff{Min: setupPauseMin, Max: setupPauseMax}); n.settings.setUpStore(ctx) != nil; {
+		if !backoff.Wait(ctx) {
 			return
 		}
 	}
@@ -150,7 +151,7 @@ func (n *node) maintainSettings(ctx context.Context) {
 				n.options.Logger.Warn("the store's settings don't fit; lower them or enlarge the members", "reason", warning)
 			}
 		}
-		if !pauseFor(ctx, cmp.Or(n.options.surveyInterval, surveyInterval)) {
+		if !bounded.Sleep(ctx, cmp.Or(n.options.surveyInterval, surveyInterval)) {
 			return
 		}
 	}

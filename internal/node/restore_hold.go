@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -28,11 +29,11 @@ func (n *node) readersHeld() error {
 // expireHold ends the hold once the node has served for Options.HoldReaders.
 func (n *node) expireHold(ctx context.Context) {
 	for n.readersHeld() != nil && !n.ready.caughtUp.Load() {
-		if !pauseFor(ctx, tick) {
+		if !bounded.Sleep(ctx, tick) {
 			return
 		}
 	}
-	if n.readersHeld() != nil && pauseFor(ctx, n.options.HoldReaders) && !n.hold.ended.Swap(true) {
+	if n.readersHeld() != nil && bounded.Sleep(ctx, n.options.HoldReaders) && !n.hold.ended.Swap(true) {
 		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup", "waited", n.options.HoldReaders)
 	}
 }

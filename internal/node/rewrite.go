@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
@@ -24,14 +25,14 @@ const (
 // returns false if ctx ends first. The member serves throughout.
 func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed func() bool, failed func(error)) bool {
 	retry := func(step func() error) bool {
-		for pause := rewritePauseMin; needed(); pause = min(2*pause, rewritePauseMax) {
+		for backoff := (bounded.Backoff{Min: rewritePauseMin, Max: rewritePauseMax}); needed(); {
 			n.rewriting.Lock()
 			err := step()
 			n.rewriting.Unlock()
 			if err == nil || ctx.Err() != nil {
 				return err == nil
 			}
-			if failed(err); !pauseFor(ctx, pause) {
+			if failed(err); !backoff.Wait(ctx) {
 				return false
 			}
 		}
@@ -61,7 +62,7 @@ func (n *node) finishRewrite(ctx context.Context, running *replica.Replica, begu
 		if err == nil {
 			return nil
 		}
-		if !pauseFor(ctx, trimPoll) {
+		if !bounded.Sleep(ctx, trimPoll) {
 			return fmt.Errorf("remove the old files: %w", err)
 		}
 	}

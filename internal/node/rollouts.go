@@ -12,8 +12,9 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/conclave-dev/conclave/internal/metric"
-	"github.com/conclave-dev/conclave/internal/rollout"
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -109,7 +110,7 @@ func (r *rollouts) with(start uint64, use func(*runningRollout)) *runningRollout
 
 // run decides on every running rollout once a second, until ctx ends.
 func (r *rollouts) run(ctx context.Context) {
-	for pauseFor(ctx, decideInterval) {
+	for bounded.Sleep(ctx, decideInterval) {
 		view, seen := r.store.Current(), map[uint64]bool{}
 		if r.calls.replicator.leads() && view.Settings.FeatureLevel >= config.ChannelLevel {
 			comparing, cancel := context.WithTimeout(ctx, compareBudget)

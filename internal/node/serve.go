@@ -6,11 +6,11 @@ import (
 	"os"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/clientport"
-	"github.com/conclave-dev/conclave/internal/console"
-	"github.com/conclave-dev/conclave/internal/httpapi"
-	"github.com/conclave-dev/conclave/internal/opsapi"
-	"github.com/conclave-dev/conclave/internal/tour"
+	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/console"
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/opsapi"
+	"github.com/conclave-dev/conclave/internal/node/tour"
 )
 
 // portOptions returns the options of the node's ports.

@@ -9,8 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpapi"
-	"github.com/conclave-dev/conclave/internal/memory"
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/memory"
+	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -60,7 +61,7 @@ type surveyor struct {
 	options    *Options
 	self       *raft.Member
 	replicator *replicator
-	network    *network
+	network    *peers.Network
 	purges     *purges
 	// bootstrap is set before the transport starts.
 	bootstrap *bootstrap
@@ -128,7 +129,7 @@ func (s *surveyor) survey(parent context.Context, members []raft.Member) map[raf
 			continue
 		}
 		// An error leaves the answer empty, and the member counts as unheard.
-		asking.Go(func() { answers[i], _ = s.network.transport.Announce(ctx, m.Name, m.Address, own) })
+		asking.Go(func() { answers[i], _ = s.network.Transport.Announce(ctx, m.Name, m.Address, own) })
 	}
 	asking.Wait()
 	heard := map[raft.MemberID]report{}
@@ -217,7 +218,7 @@ func (s *surveyor) othersLack(ctx context.Context, mine *raft.Membership) bool {
 			continue
 		}
 		asking.Go(func() {
-			answer, err := s.network.transport.Announce(ctx, m.Name, m.Address, s.presentation())
+			answer, err := s.network.Transport.Announce(ctx, m.Name, m.Address, s.presentation())
 			if err != nil || answer.MemberID != m.ID || !lists(answer.Members, m.ID) {
 				return
 			}

@@ -8,12 +8,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net/http"
 	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
 const (
@@ -98,14 +98,14 @@ func get(ctx context.Context, client *http.Client, url string, document any) err
 		return err
 	}
 	defer reply.Body.Close()
-	body, err := io.ReadAll(io.LimitReader(reply.Body, maxReplyBytes+1))
+	body, err := bounded.Read(reply.Body, maxReplyBytes)
 	switch {
-	case err != nil:
-		return fmt.Errorf("read %s: %w", url, err)
 	case reply.StatusCode != http.StatusOK:
 		return fmt.Errorf("%s answered with status %d; check the issuer and the provider", url, reply.StatusCode)
-	case len(body) > maxReplyBytes:
+	case errors.Is(err, bounded.ErrTooLong):
 		return fmt.Errorf("%s is larger than the limit of %d bytes", url, maxReplyBytes)
+	case err != nil:
+		return fmt.Errorf("read %s: %w", url, err)
 	case json.Unmarshal(body, document) != nil:
 		return fmt.Errorf("%s is not the expected JSON document; check the issuer, and any proxy before the provider", url)
 	}

@@ -7,11 +7,12 @@ import (
 	"encoding/pem"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"slices"
 	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
 // The files of a directory, by the names that Kubernetes gives them in a Secret of
@@ -70,16 +71,7 @@ func readFile(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
-	file, err := os.Open(path)
-	if err != nil {
-		return nil, err
-	}
-	defer file.Close()
-	content, err := io.ReadAll(io.LimitReader(file, fileBytesMax+1))
-	if err == nil && len(content) > fileBytesMax {
-		err = fmt.Errorf("%s is longer than %d bytes", path, fileBytesMax)
-	}
-	return content, err
+	return bounded.ReadFile(path, fileBytesMax)
 }
 
 // parseMaterial reads what the files of dir hold, and checks that it fits together

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )

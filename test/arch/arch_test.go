@@ -1,6 +1,7 @@
 package arch
 
 import (
+	"strings"
 	"sync"
 	"testing"
 )
@@ -42,8 +43,8 @@ func TestReachLaw(t *testing.T) {
 // TestEveryBanHasAReason keeps the promise that law.go makes to its reader.
 func TestEveryBanHasAReason(t *testing.T) {
 	for dir, rule := range ThisLaw {
-		if len(rule.May) == 0 {
-			t.Errorf("%s: its row allows nothing", dir)
+		if sum, _ := ThisLaw.ruleFor(strings.TrimSuffix(dir, "/...")); len(sum.May) == 0 {
+			t.Errorf("%s: its rows allow nothing", dir)
 		}
 		for _, ban := range rule.Never {
 			if ban.Reason == "" || len(ban.Imports) == 0 {

@@ -2,13 +2,25 @@ package arch
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
 
-// A Law maps each package, by its folder relative to the module's root, to its
-// rule.
+// A Law maps folders, relative to the module's root, to their rules. A folder with a
+// trailing /... is a wing: its rule holds for every package in and below it.
 type Law map[string]Rule
+
+// ruleFor returns the sum of a package's own rule and those of its wings.
+func (l Law) ruleFor(dir string) (sum Rule, found bool) {
+	for _, row := range slices.Sorted(maps.Keys(l)) {
+		if rule := l[row]; matches("./"+row, "./"+dir) {
+			sum = Rule{slices.Concat(sum.May, rule.May), slices.Concat(sum.Never, rule.Never), slices.Concat(sum.NeverUses, rule.NeverUses)}
+			found = true
+		}
+	}
+	return sum, found
+}
 
 // A Rule says what one package may import in what it ships; tests are free.
 //
@@ -46,7 +58,7 @@ func (v Violation) String() string { return v.Pos + ": " + v.Text }
 func CheckImports(t *Tree, law Law) []Violation {
 	var found []Violation
 	for _, dir := range t.Packages() {
-		rule, ok := law[dir]
+		rule, ok := law.ruleFor(dir)
 		if !ok {
 			found = append(found, Violation{dir, "the import law has no row for this package: " +
 				"add one to test/arch/law_*.go that says what it may import and what it never may"})

@@ -14,6 +14,7 @@ var (
 	goroutines = []string{"golang.org/x/sync/..."} // errgroup: started beside their owner's wait
 	project    = []string{"./..."}
 	consensus  = []string{"./pkg/raft/..."}
+	nodeWing   = []string{"./internal/node/..."}
 	ownConfig  = []string{"./pkg/config/..."}
 )
 

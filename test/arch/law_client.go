@@ -2,18 +2,21 @@ package arch
 
 import "slices"
 
-// commandGroup is what every package of commands may import.
-var commandGroup = slices.Concat([]string{"std", "./internal/cli/command", "./pkg/client"}, commands)
-
 // clientSide has the rules for the packages that call nodes.
 var clientSide = Law{
+	"cmd/...":      {May: []string{"./internal/bounded"}},
+	"internal/...": {May: []string{"./internal/bounded"}},
 	"internal/buildinfo": {
 		May:   []string{"runtime/debug"},
 		Never: []Ban{{project, "all three programs link it"}},
 	},
+	"internal/bounded": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "all three programs link it"}},
+	},
 	"internal/admin": {
 		May:   []string{"std"},
-		Never: []Ban{{project, remoteOnly}},
+		Never: []Ban{{slices.Concat(consensus, ownConfig, nodeWing), remoteOnly}},
 	},
 	"internal/exchange": {
 		May: slices.Concat([]string{"std", "./pkg/client", "./pkg/config/document", "./internal/textfile",
@@ -32,15 +35,6 @@ var clientSide = Law{
 		May:   []string{"std", "./pkg/atomicfile", "./internal/backup", "github.com/minio/minio-go/v7/...", "golang.org/x/crypto/x509roots/..."},
 		Never: []Ban{{consensus, remoteOnly}},
 	},
-	"internal/kubectl": {
-		May:   []string{"std"},
-		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}},
-	},
-	"internal/login": {May: []string{"std", "./internal/admin", "./internal/oidc", "./pkg/atomicfile", "golang.org/x/oauth2", "golang.org/x/sys/windows"}},
-	"internal/localproxy": {
-		May:   []string{"std"},
-		Never: []Ban{{project, "it forwards requests and holds no credential"}},
-	},
 	"internal/remedy": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "nodes and the command line share these texts"}},
@@ -58,22 +52,13 @@ var clientSide = Law{
 		May:   []string{"os", "./internal/buildinfo", "./internal/cli"},
 		Never: []Ban{{commands, "commands belong in internal/cli, where tests can run them"}},
 	},
-	"internal/cli": {
-		May: slices.Concat(commandGroup, []string{"./internal/cli/...", "./internal/admin", "./internal/consulapi", "./internal/agent", "./pkg/config/document", "./internal/backup/...",
-			"./internal/exchange", "./internal/kubectl", "./internal/localproxy", "./internal/login", "./internal/textfile", "./pkg/access", "golang.org/x/term"}),
+	"internal/cli/...": {
+		May: slices.Concat([]string{"std", "./internal/cli/...", "./internal/admin", "./internal/agent", "./internal/backup/...", "./internal/consulapi",
+			"./internal/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing", "./internal/textfile", "./pkg/access", "./pkg/atomicfile",
+			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/go-json-experiment/json/jsontext"}, commands),
+		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}, {nodeWing, remoteOnly}},
 	},
-	"internal/cli/command": {
-		May: slices.Concat([]string{"std", "./internal/agent", "./internal/exchange", "./internal/kubectl", "./internal/login", "./internal/remedy", "./internal/sizing",
-			"./internal/textfile", "./pkg/access", "./pkg/client", "golang.org/x/term", "github.com/aymanbagabas/go-udiff",
-			"github.com/go-json-experiment/json/jsontext"}, commands),
-		Never: []Ban{{[]string{"./internal/cli/..."}, "every command imports it, so it knows none of them"}},
-	},
-	"internal/cli/access": {
-		May: slices.Concat(commandGroup, []string{"./internal/exchange", "./internal/textfile", "./pkg/access"}),
-	},
-	"internal/cli/backup": {
-		May: slices.Concat(commandGroup, []string{"./internal/admin", "./internal/backup/...", "./internal/cli/members", "./pkg/config", "golang.org/x/term"}),
-	},
-	"internal/cli/members":  {May: slices.Concat(commandGroup, []string{"./internal/admin"})},
-	"internal/cli/transfer": {May: slices.Concat(commandGroup, []string{"./internal/exchange"})},
+	"internal/cli/backup":     {May: []string{"./pkg/config"}},
+	"internal/cli/localproxy": {Never: []Ban{{project, "it forwards requests and holds no credential"}}},
+	"internal/cli/login":      {May: []string{"golang.org/x/oauth2", "golang.org/x/sys/windows"}},
 }

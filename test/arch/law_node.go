@@ -50,25 +50,12 @@ var dataPlane = Law{
 		May:   []string{"std"},
 		Never: []Ban{{slices.Concat(project, network), "nodes and clients share it, and a decision depends only on the documents"}},
 	},
-	"internal/identity": {
-		May: slices.Concat([]string{"std", "./pkg/access", "./internal/admin", "./internal/pki", "github.com/go-jose/go-jose/v4/...",
-			"./internal/tokenfile", "./internal/oidc"}, goroutines),
-		Never: []Ban{{kubernetes, notKube}},
-	},
 	"internal/oidc": {May: []string{"std", "./internal/admin"}},
-	"internal/audit": {
-		May:   []string{"std", "./pkg/access"},
-		Never: []Ban{{ownConfig, "values never reach the audit log"}},
-	},
-	"internal/console": {
-		May:   []string{"std"},
-		Never: []Ban{{project, "the console is a client of the public API"}},
-	},
 	"pkg/config": {
 		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "github.com/tidwall/btree"}, msgpack, goroutines),
 		Never: []Ban{
 			{consensus, notConsensus},
-			{[]string{"net/http/..."}, "the meaning of a request belongs in internal/httpapi"},
+			{[]string{"net/http/..."}, "the meaning of a request belongs in internal/node/httpapi"},
 			{badger, oneStorage},
 			{kubernetes, notKube},
 		},
@@ -86,54 +73,9 @@ var dataPlane = Law{
 		May:   []string{"std", "golang.org/x/sys/..."},
 		Never: []Ban{{project, "it limits the sockets of both ports and knows neither API"}},
 	},
-	"internal/discovery": {
-		May:   slices.Concat([]string{"std"}, goroutines),
-		Never: []Ban{{consensus, "finding names is older than having a cluster"}, {kubernetes, notKube}},
-	},
-	"internal/problem": {
-		May:   []string{"std", "./pkg/config"},
-		Never: []Ban{{network, "it classifies errors; internal/httpapi encodes them"}},
-	},
-	"internal/rendercache": {
-		May:   slices.Concat([]string{"std", "./pkg/config/...", "./internal/problem", "github.com/klauspost/compress/flate"}, goroutines),
-		Never: []Ban{{network, "it keeps documents; internal/httpapi sends them"}},
-	},
-	"internal/rollout": {
-		May:       []string{"std", "./pkg/access", "./pkg/config"},
-		Never:     []Ban{{network, "it decides; internal/node sends the reports and proposes the result"}},
-		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
-	},
-	"internal/gate": {
-		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config", "./internal/identity", "./internal/audit",
-			"./internal/problem", "./internal/rendercache", "./internal/rollout"}, goroutines),
-		Never:     []Ban{{consensus, "the gate asks the store, which asks consensus"}},
-		NeverUses: []NameBan{{"net/http", "Request|ResponseWriter", "internal/httpapi parses requests and encodes replies"}},
-	},
-	"internal/httpapi": {
-		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/...", "./internal/identity", "./internal/audit",
-			"github.com/go-json-experiment/json/...", "./internal/remedy", "./internal/problem", "./internal/rendercache", "./internal/gate",
-			"./internal/rollout", "./internal/httpserver"}),
-		NeverUses: []NameBan{
-			{"./pkg/config", "Store|NewStore|State|WithAuthority", "a handler reaches the store only through a gate.Call, which checks access"},
-			{"./internal/rendercache", "Cache|New", "a handler renders only through a gate.Call, which checks access"},
-		},
-		Never: []Ban{
-			{consensus, "a handler asks the store, which asks consensus"},
-			{badger, oneStorage},
-			{kubernetes, notKube},
-		},
-	},
-	"internal/opsapi": {
-		May:   slices.Concat([]string{"std", "./internal/admin", "./internal/pki", "./internal/tokenfile", "github.com/go-json-experiment/json/..."}, prometheus, goroutines),
-		Never: []Ban{{badger, oneStorage}, {kubernetes, notKube}},
-	},
 	"internal/pki": {
 		May:   []string{"std"},
-		Never: []Ban{{project, "certificates are read alike by nodes and by the operator, which share nothing else"}},
-	},
-	"internal/memory": {
-		May:   []string{"std"},
-		Never: []Ban{{project, "it measures the process and knows nothing of what fills it"}},
+		Never: []Ban{{slices.Concat(nodeWing, []string{"./internal/controller/..."}), "certificates are read alike by nodes and by the operator, which share nothing else"}},
 	},
 	"internal/textfile": {
 		May:   slices.Concat([]string{"std", "golang.org/x/text/encoding/..."}, yaml),
@@ -147,37 +89,53 @@ var dataPlane = Law{
 		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip", "./internal/textfile"},
 		Never: []Ban{{slices.Concat(consensus, network), "it is a file format that nodes and the command line share"}},
 	},
-	"internal/tokenfile": {
-		May:   []string{"std"},
-		Never: []Ban{{project, "both ports read token files alike"}},
-	},
 	"internal/raftscript": {
 		May:   []string{"std", "./pkg/raft"},
 		Never: []Ban{{[]string{"testing", "net/..."}, "the node links it for the tour, and it simulates its network"}},
 	},
-	"internal/tour": {
-		May:   []string{"std", "./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
+	"internal/node/...": {
+		May: slices.Concat([]string{"std", "./internal/node/...", "./pkg/access", "./pkg/atomicfile", "./pkg/config/...", "./internal/admin", "./internal/httpserver",
+			"./internal/pki", "./internal/remedy", "./internal/sizing", "./internal/textfile"}, goroutines),
+		Never: []Ban{{kubernetes, notKube}, {badger, oneStorage}, {[]string{"./internal/node/identity/identitytest"}, "it is for tests"}},
+	},
+	"internal/node": {May: slices.Concat([]string{"./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/raft/transport", "./pkg/raft/replica",
+		"./pkg/diskkey", "./internal/backup"}, prometheus)},
+	"internal/node/audit":      {Never: []Ban{{ownConfig, "values never reach the audit log"}}},
+	"internal/node/clientport": {May: slices.Concat([]string{"./pkg/raft/transport"}, prometheus)},
+	"internal/node/console":    {Never: []Ban{{project, "the console is a client of the public API"}}},
+	"internal/node/discovery":  {Never: []Ban{{consensus, "finding names is older than having a cluster"}}},
+	"internal/node/gate": {
+		Never:     []Ban{{consensus, "the gate asks the store, which asks consensus"}, {[]string{"./internal/node/httpapi"}, "handlers call the gate"}},
+		NeverUses: []NameBan{{"net/http", "Request|ResponseWriter", "internal/node/httpapi parses requests and encodes replies"}},
+	},
+	"internal/node/httpapi": {
+		May:   []string{"github.com/go-json-experiment/json/..."},
+		Never: []Ban{{consensus, "a handler asks the store, which asks consensus"}},
+		NeverUses: []NameBan{
+			{"./pkg/config", "Store|NewStore|State|WithAuthority", "a handler reaches the store only through a gate.Call, which checks access"},
+			{"./internal/node/rendercache", "Cache|New", "a handler renders only through a gate.Call, which checks access"},
+		},
+	},
+	"internal/node/identity": {May: []string{"./internal/oidc", "github.com/go-jose/go-jose/v4/..."}},
+	"internal/node/memory":   {Never: []Ban{{project, "it measures the process and knows nothing of what fills it"}}},
+	"internal/node/metric":   {May: prometheus, Never: []Ban{{project, "it declares metrics and knows nothing of what they measure"}}},
+	"internal/node/opsapi":   {May: slices.Concat([]string{"github.com/go-json-experiment/json/..."}, prometheus)},
+	"internal/node/peers":    {May: []string{"./pkg/raft", "./pkg/raft/replica", "./pkg/raft/transport", "./pkg/raft/wire"}},
+	"internal/node/problem":  {Never: []Ban{{network, "it classifies errors; internal/node/httpapi encodes them"}}},
+	"internal/node/rendercache": {
+		May:   []string{"github.com/klauspost/compress/flate"},
+		Never: []Ban{{network, "it keeps documents; internal/node/httpapi sends them"}},
+	},
+	"internal/node/rollout": {
+		Never:     []Ban{{network, "it decides; internal/node sends the reports and proposes the result"}},
+		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
+	},
+	"internal/node/tour": {
+		May:   []string{"./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
 		Never: []Ban{{slices.Concat(ownConfig, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"}},
 	},
-	"internal/metric": {
-		May:   prometheus,
-		Never: []Ban{{project, "it declares metrics and knows nothing of what they measure"}},
-	},
-	"internal/clientport": {
-		May: slices.Concat([]string{"std", "./pkg/config", "./pkg/raft/transport", "./internal/audit", "./internal/httpapi", "./internal/httpserver",
-			"./internal/identity", "./internal/metric", "./internal/pki", "./internal/sizing"}, prometheus, goroutines),
-		Never: []Ban{{badger, oneStorage}, {kubernetes, notKube}},
-	},
-	"internal/node": {
-		May: slices.Concat([]string{"std", "./pkg/atomicfile", "./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/diskkey", "./pkg/raft/transport",
-			"./pkg/raft/replica", "./pkg/config", "./internal/admin", "./internal/discovery", "./internal/httpapi",
-			"./internal/clientport", "./internal/metric", "./internal/opsapi", "./internal/sizing", "./internal/memory",
-			"./pkg/access", "./internal/audit", "./internal/console", "./internal/tour", "./internal/rollout",
-			"./internal/backup"}, prometheus, goroutines),
-		Never: []Ban{{kubernetes, notKube}},
-	},
 	"cmd/node": {
-		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/memory", "./internal/sizing", "./internal/textfile",
+		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/node/memory", "./internal/sizing", "./internal/textfile",
 			"./internal/backup"},
 			commands, yaml, goroutines), // dev runs three nodes
 		Never: []Ban{{kubernetes, notKube}},

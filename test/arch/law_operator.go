@@ -2,6 +2,13 @@ package arch
 
 import "slices"
 
+// configKind is the rule for the controllers that read and write a store's keys.
+var configKind = Rule{
+	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./pkg/config/document", "./internal/controller/configsync",
+		"./internal/controller/resources", "./internal/exchange", "./internal/pki"}, kubernetes, prometheus),
+	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
+}
+
 // controlPlane is the operator.
 var controlPlane = Law{
 	"api/v1": {
@@ -44,26 +51,10 @@ var controlPlane = Law{
 			{badger, remoteOnly},
 		},
 	},
-	"internal/controller/configsync": {
-		May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./internal/controller/resources", "./internal/pki",
-			"k8s.io/...", "sigs.k8s.io/..."}, prometheus),
-		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
-	},
-	"internal/controller/configset": {
-		May: []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./internal/exchange", "k8s.io/...", "sigs.k8s.io/...",
-			"./pkg/access"},
-		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
-	},
-	"internal/controller/configexport": {
-		May: []string{"std", "./api/v1", "./pkg/client", "./internal/controller/configsync", "./pkg/config/document", "k8s.io/...", "sigs.k8s.io/...",
-			"./pkg/access"},
-		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
-	},
-	"internal/controller/configchannel": {
-		May: slices.Concat([]string{"std", "./api/v1", "./pkg/client", "./pkg/access", "./internal/controller/configsync", "k8s.io/...", "sigs.k8s.io/..."},
-			prometheus),
-		Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
-	},
+	"internal/controller/configsync":    configKind,
+	"internal/controller/configset":     configKind,
+	"internal/controller/configexport":  configKind,
+	"internal/controller/configchannel": configKind,
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",

@@ -59,9 +59,9 @@ var proof = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "it only builds and starts an S3 server"}},
 	},
-	"internal/identity/identitytest": {
+	"internal/node/identity/identitytest": {
 		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},
-		Never: []Ban{{[]string{"./internal/identity"}, "the tests of that package import it"}},
+		Never: []Ban{{[]string{"./internal/node/identity"}, "the tests of that package import it"}},
 	},
 	"test/promql": {
 		May:   []string{"std", "sigs.k8s.io/yaml"},

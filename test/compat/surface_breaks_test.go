@@ -101,7 +101,7 @@ func TestCheckCatchesBreaksInDocuments(t *testing.T) {
 			{`"maximum": 100`, `"maximum": 50`, "changed: values.concurrency"},
 		}},
 		values: {chartFacts, []edit{{"keep: true", "keep: false", "changed: values.crd.keep default"}}},
-		"internal/httpapi/openapi.json": {clientPortFacts, []edit{
+		"internal/node/httpapi/openapi.json": {clientPortFacts, []edit{
 			{`"/v1/txn"`, `"/v1/transaction"`, "removed: /v1/txn POST"},
 			{`"pruned"`, `"compacted"`, "removed: error pruned 410"},
 			{`"dry-run"`, `"dryRun"`, "PUT query dry-run"},

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/conclave-dev/conclave/test/compat/release"
 )
 
 // A document is an object of YAML or JSON.
@@ -132,10 +134,14 @@ func chartFacts(t *testing.T, root string) facts {
 	return f
 }
 
-// clientPortFacts describes the client port. Tests of internal/httpapi keep the
+// clientPortFacts describes the client port. Tests of internal/node/httpapi keep the
 // OpenAPI document equal to the handler's routes and error codes.
 func clientPortFacts(t *testing.T, root string) facts {
-	f, api := facts{}, readDocument(t, root, "internal/httpapi/openapi.json")
+	file := "internal/node/httpapi/openapi.json"
+	if fromRelease != nil && fromRelease.Level <= release.V030.Level {
+		file = "internal/httpapi/openapi.json"
+	}
+	f, api := facts{}, readDocument(t, root, file)
 	for name, schema := range object(api, "components", "schemas") {
 		f.addSchema("schema "+name, object(schema), false)
 	}

@@ -1,11 +1,11 @@
 // The modules that need no browser.
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
-import { align, merge } from '../../internal/console/static/lib/diff.js';
-import { ago, parseTime } from '../../internal/console/static/lib/format.js';
-import { clusterName, diagnose, summarize } from '../../internal/console/static/lib/health.js';
-import { may, scopes } from '../../internal/console/static/lib/rights.js';
-import { fromEditor, isText, toEditor } from '../../internal/console/static/lib/value.js';
+import { align, merge } from '../../internal/node/console/static/lib/diff.js';
+import { ago, parseTime } from '../../internal/node/console/static/lib/format.js';
+import { clusterName, diagnose, summarize } from '../../internal/node/console/static/lib/health.js';
+import { may, scopes } from '../../internal/node/console/static/lib/rights.js';
+import { fromEditor, isText, toEditor } from '../../internal/node/console/static/lib/value.js';
 
 function allStrings(alphabet, length) {
   return length === 0 ? [''] : ['', ...allStrings(alphabet, length - 1).flatMap((rest) => [...alphabet].map((first) => first + rest))];

@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/internal/textfile"
 )
@@ -64,14 +65,11 @@ func readFileLimited(name, kind string, limit int64) ([]byte, error) {
 
 // ReadLimited reads all of r, and fails beyond limit bytes. name and kind appear in the error.
 func ReadLimited(r io.Reader, name, kind string, limit int64) ([]byte, error) {
-	data, err := io.ReadAll(io.LimitReader(r, limit+1))
-	if err != nil {
-		return nil, err // an *os.File names itself
-	}
-	if int64(len(data)) > limit {
+	data, err := bounded.Read(r, limit)
+	if errors.Is(err, bounded.ErrTooLong) {
 		return nil, fmt.Errorf("%s exceeds the limit of %v for %s; shorten or split it", name, Size(limit), kind)
 	}
-	return data, nil
+	return data, err // an *os.File names itself
 }
 
 // ReadToken returns the first non-empty line of a token file.

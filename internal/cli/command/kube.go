@@ -11,7 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"github.com/conclave-dev/conclave/internal/kubectl"
+	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 )
 
 // clusterCA stands for the CA file when the CA comes from Kubernetes.

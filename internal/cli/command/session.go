@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/login"
+	"github.com/conclave-dev/conclave/internal/cli/login"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -11,7 +11,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
 )
 

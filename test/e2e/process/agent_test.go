@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -23,7 +23,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
-	"github.com/conclave-dev/conclave/internal/identity/identitytest"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/internal/pki"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/access"

@@ -1,0 +1,121 @@
+package rollouts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+type rolloutApproveOptions struct {
+	channelTarget
+}
+
+func rolloutApproveCommand(env *command.Env) *cobra.Command {
+	var opts rolloutApproveOptions
+	cmd := opts.addFlag(env, &cobra.Command{
+		Use:   "approve NAMESPACE CHANNEL",
+		Short: "Review a rollout's diff, and approve it",
+		Long: `Print the diff from the stable release to the candidate on standard error, and ask whether
+readers may get it. The approval covers only that diff: it fails if the channel changes
+meanwhile. You must be one of the channel's approvers, and can't approve a rollout that you
+started or whose changed keys you wrote.`,
+		Example: "  conclave rollout approve pay live",
+		RunE:    command.RunE(env, runRolloutApprove, &opts, &opts.namespace, &opts.name),
+	})
+	command.RevealFlag(env, cmd)
+	return cmd
+}
+
+func runRolloutApprove(ctx context.Context, env *command.Env, opts *rolloutApproveOptions) error {
+	c, err := env.Open()
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	reviewed, err := opts.review(ctx, env, c)
+	if err != nil {
+		return err
+	}
+	if env.Ask(fmt.Sprintf("Approve %s for the readers of channel %s?", reviewed.Rollout.Release, opts.name)) != nil {
+		return errors.New("nothing was approved, and the rollout still waits; to end it, run: " + env.ProgramName() + " rollout withdraw " + opts.arguments(env))
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
+	defer cancel()
+	channel, err := c.ApproveRollout(ctx, opts.namespace, opts.name, client.ChannelWriteOptions{Prefix: opts.prefix, IfRevision: reviewed.Revision})
+	if errors.Is(err, client.ErrChanged) {
+		env.Advise = func(error) string { return "Run {command} again to see the channel's new state." }
+		return fmt.Errorf("you approved nothing, because the channel changed during your review: %w", client.ErrChanged)
+	}
+	if err != nil {
+		return err
+	}
+	return env.ShowLine(channel, describeRollout(channel))
+}
+
+// review prints the request, and returns the channel as it was before the diff was read.
+func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c *client.Client) (*client.Channel, error) {
+	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
+	defer cancel()
+	channel, err := o.read(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	r := channel.Rollout
+	switch {
+	case r == nil || !r.AwaitsApproval:
+		return nil, fmt.Errorf("channel %s has nothing to approve; its rollout: %s", o.name, describeRollout(channel))
+	case r.CannotApprove != "":
+		return nil, fmt.Errorf("you can't approve %s: %s", r.Release, r.CannotApprove)
+	}
+	fmt.Fprintf(env.Stderr, "%s asks to replace %s with %s.\n", r.By, cmp.Or(channel.Stable, "no release"), r.Release)
+	if r.Message != "" {
+		fmt.Fprintf(env.Stderr, "Reason: %s\n", r.Message)
+	}
+	if r.Now || channel.Stable == "" {
+		fmt.Fprintln(env.Stderr, "Every reader will get it at once, without steps.")
+	}
+	out := command.NewDiffPrinter(env, env.Stderr)
+	if err := o.printChanges(ctx, c, channel, out); err != nil {
+		return nil, err
+	}
+	if err := out.Flush(); err != nil {
+		return nil, err
+	}
+	if env.HidesAny() {
+		fmt.Fprintln(env.Stderr, "Sensitive values are hidden. To review them too, answer no and pass --reveal.")
+	}
+	return channel, nil
+}
+
+func (o *rolloutApproveOptions) printChanges(ctx context.Context, c *client.Client, channel *client.Channel, out *command.DiffPrinter) error {
+	prefix, candidate := channel.Policy.Prefix, channel.Rollout.Release
+	differences := c.Diff(ctx, o.namespace, client.DiffOptions{Prefix: prefix, FromRelease: channel.Stable, ToRelease: candidate})
+	if channel.Stable == "" {
+		differences = func(yield func(*client.Difference, error) bool) {
+			for e, err := range c.Entries(ctx, o.namespace, client.ListOptions{ReadOptions: client.ReadOptions{Release: candidate}, Prefix: prefix, Values: true}) {
+				if err != nil {
+					yield(nil, err)
+					return
+				}
+				if !yield(&client.Difference{Key: e.Key, After: e}, nil) {
+					return
+				}
+			}
+		}
+	}
+	for d, err := range differences {
+		if err == nil {
+			err = out.Print(d)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}

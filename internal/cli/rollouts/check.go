@@ -1,0 +1,125 @@
+package rollouts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"os/exec"
+	"runtime"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	// maxCheckFailures is the number of failures in a row that withdraw a rollout.
+	maxCheckFailures = 2
+	// maxCheckOutput is how much of a failed check's output is printed.
+	maxCheckOutput = 4 << 10
+)
+
+// parseChecks returns the commands of --check by name.
+func parseChecks(flags []string) (map[string]string, error) {
+	checks := map[string]string{}
+	for _, flag := range flags {
+		name, line, _ := strings.Cut(flag, "=")
+		if name == "" || strings.TrimSpace(line) == "" {
+			return nil, fmt.Errorf("--check is %q; use NAME=COMMAND, as in errors=./error-rate", flag)
+		}
+		if checks[name] != "" {
+			return nil, fmt.Errorf("--check names %s twice; give each check one command", name)
+		}
+		checks[name] = line
+	}
+	return checks, nil
+}
+
+// checkFlags returns the flags that run the checks in a printed command.
+func checkFlags(checks map[string]string) string {
+	var flags strings.Builder
+	for _, name := range slices.Sorted(maps.Keys(checks)) {
+		flags.WriteString(" --check " + command.ShellWord(name+"="+checks[name]))
+	}
+	return flags.String()
+}
+
+// matchChecks refuses a check that the leader wouldn't wait for.
+func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]string, channel *client.Channel) error {
+	wanted := slices.Compact(slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(channel.Policy.Checks), maps.Keys(checks)))))
+	if len(wanted) > len(channel.Policy.Checks) {
+		target := channelTarget{o.namespace, o.name, channel.Policy.Prefix}
+		return fmt.Errorf("the channel's policy doesn't name every --check; add them with: %s channel set %s --check %s",
+			env.ProgramName(), target.arguments(env), command.ShellWord(strings.Join(wanted, ",")))
+	}
+	for _, name := range channel.Policy.Checks {
+		if checks[name] == "" && env.Cmd.Name() == "start" && !env.Changed("now") {
+			env.Warnf("no --check runs %s; unless something else does, the rollout will be withdrawn", name)
+		}
+	}
+	return nil
+}
+
+// runCheck runs a check until ctx ends, and reports its results to the leader.
+func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
+	t, o := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.write(), ID: w.rollout.ID}
+	for failures, pause := 0, time.Duration(0); bounded.Sleep(ctx, pause); {
+		channel := w.latest.Load()
+		if pause = progressInterval; !w.runs(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
+			continue
+		}
+		interval, began := channel.Policy.CheckInterval(), time.Now()
+		output, failure := execCheck(ctx, line, channel.Rollout, 2*interval)
+		if ctx.Err() != nil {
+			return
+		}
+		if failures++; failure != nil {
+			w.printf("%s", strings.TrimSpace(fmt.Sprintf("check %s failed: %v\n%s", name, failure, output)))
+		}
+		var err error
+		report, cancel := context.WithTimeout(ctx, min(w.env.Timeout, 2*interval))
+		if failure == nil {
+			failures, err = 0, w.client.PassCheck(report, t.namespace, t.name, name, channel.Rollout.Step, o)
+		} else if failures >= maxCheckFailures {
+			// The reason holds no output, because that may quote values.
+			_, err = w.client.WithdrawRollout(report, t.namespace, t.name, fmt.Sprintf("check %s failed %d times in a row", name, failures), o)
+		}
+		cancel()
+		if err != nil && ctx.Err() == nil && !errors.Is(err, client.CodeChannelState) {
+			w.printf("can't report check %s: %s", name, command.Message(err))
+		}
+		pause = interval - time.Since(began)
+	}
+}
+
+func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time.Duration) (output string, err error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	shell := []string{"/bin/sh", "-c"}
+	if runtime.GOOS == "windows" {
+		shell = []string{"cmd", "/C"}
+	}
+	cmd := exec.CommandContext(ctx, shell[0], shell[1], line)
+	cmd.Env = append(os.Environ(), "CONCLAVE_READERS="+strings.Join(r.Progress.Readers, ","), "CONCLAVE_RELEASE="+r.Release)
+	var head headWriter
+	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &head, &head, time.Second
+	if err = cmd.Run(); errors.Is(err, exec.ErrWaitDelay) {
+		err = nil // The check passed, and left a child that holds its output.
+	} else if err != nil && ctx.Err() != nil {
+		err = fmt.Errorf("it didn't end within %v", timeout)
+	}
+	return string(head), err
+}
+
+// headWriter keeps the first maxCheckOutput bytes.
+type headWriter []byte
+
+func (h *headWriter) Write(data []byte) (int, error) {
+	*h = append(*h, data[:min(len(data), maxCheckOutput-len(*h))]...)
+	return len(data), nil
+}

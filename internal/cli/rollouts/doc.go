@@ -1,0 +1,10 @@
+// Package rollouts holds the channel, rollout and readers commands. Package cli adds them to the tree.
+//
+// The leader decides a rollout. These commands only ask, wait and run the checks that they are given.
+//
+//	channel.go   channel set, list, get and delete
+//	readers.go   readers list and wait
+//	rollout.go   rollout start, wait, status, promote, withdraw and undo
+//	approve.go   rollout approve
+//	wait.go      following a rollout; check.go runs its checks
+package rollouts

@@ -1,0 +1,162 @@
+package rollouts
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// ReadersCommand returns the readers commands.
+func ReadersCommand(env *command.Env) *cobra.Command {
+	return command.Group(&cobra.Command{
+		Use:   "readers",
+		Short: "Show which programs run which revision",
+		Long: `Show the readers of a namespace. Each agent, and each program that calls Client.Follow,
+reports whether it accepted its document. Plain reads and watches aren't listed.`,
+		Example: `  conclave readers list pay --prefix app/
+  conclave readers wait pay --prefix app/ --revision 473 --at-least 10`,
+	}, readersListCommand(env), readersWaitCommand(env))
+}
+
+func readersFlags(env *command.Env, cmd *cobra.Command, prefix, channel *string) {
+	cmd.Flags().StringVar(prefix, "prefix", "", "only readers whose prefix or overlays overlap this prefix")
+	cmd.Flags().StringVar(channel, "channel", "", "only readers of this channel")
+	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
+}
+
+type readersListOptions struct {
+	client.ReadersOptions
+	namespace string
+}
+
+func readersListCommand(env *command.Env) *cobra.Command {
+	var opts readersListOptions
+	cmd := &cobra.Command{
+		Use:   "list NAMESPACE",
+		Short: "List readers with their revision and verdict",
+		Long: `List the readers that reported in the last 10 minutes. A reader is silent after 75 s without
+a report. A warning says when readers may be missing, such as for 45 s after an election.`,
+		Example: "  conclave readers list pay --prefix app/\n  conclave readers list pay --state rejected",
+		RunE:    command.RunE(env, runReadersList, &opts, &opts.namespace),
+	}
+	readersFlags(env, cmd, &opts.Prefix, &opts.Channel)
+	cmd.Flags().StringVar((*string)(&opts.State), "state", "", "only readers that are applying, accepted, rejected, leaving or silent")
+	return cmd
+}
+
+func runReadersList(ctx context.Context, env *command.Env, opts *readersListOptions) error {
+	ctx, cancel, c, err := env.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	readers, incomplete := []client.Reader{}, ""
+	for opts.Limit = 1000; ; {
+		page, err := c.Readers(ctx, opts.namespace, opts.ReadersOptions)
+		if err != nil {
+			return err
+		}
+		readers, incomplete = append(readers, page.Readers...), cmp.Or(incomplete, page.Incomplete)
+		if opts.Cursor = page.Next; page.Next == "" {
+			break
+		}
+	}
+	if incomplete != "" {
+		env.Warnf("readers may be missing: %s", incomplete)
+	}
+	return command.ShowTable(env, "NAME\tREVISION\tSTATE\tCHANNEL\tPREFIX\tSEEN\tIDENTITY", readers, readerRow)
+}
+
+func readerRow(r client.Reader) string {
+	revision, state, channel, layers := "-", string(r.State), cmp.Or(r.Channel, "-"), "-"
+	if r.Revision != 0 {
+		revision = fmt.Sprint(r.Revision)
+	}
+	if r.Reason != "" {
+		state += " (" + string(r.Reason) + ")"
+	}
+	if r.Candidate {
+		channel += " (candidate)"
+	}
+	if r.Layers != nil {
+		r.Layers[0] = cmp.Or(r.Layers[0], "''")
+		layers = strings.Join(r.Layers, " + ")
+	}
+	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%ds ago\t%s", r.Name, revision, state, channel, layers, r.AgeMillis/1000, cmp.Or(r.Identity, "-"))
+}
+
+type readersWaitOptions struct {
+	client.WaitReadersOptions
+	namespace string
+	wait      time.Duration
+}
+
+func (o *readersWaitOptions) check() error {
+	switch {
+	case o.Revision == 0:
+		return errors.New("--revision is required; pass the revision that your write printed")
+	case o.AtLeast < 1 || o.wait <= 0:
+		return errors.New("--at-least and --wait must be above 0")
+	}
+	return nil
+}
+
+func readersWaitCommand(env *command.Env) *cobra.Command {
+	var opts readersWaitOptions
+	cmd := &cobra.Command{
+		Use:   "wait NAMESPACE",
+		Short: "Wait until all readers have accepted a revision",
+		Long: `Wait until every reader has accepted a revision or a later one. The command fails as soon as
+a reader rejects it. If --wait passes first, it fails and names the missing readers.
+
+A reader whose document didn't change reaches the revision with its next poll, within 30 s.
+The command never succeeds while readers may be missing, such as for 45 s after an election.`,
+		Example: `  conclave readers wait pay --prefix app/ --revision 473 --at-least 10`,
+		PreRunE: func(*cobra.Command, []string) error { return opts.check() },
+		RunE:    command.RunE(env, runReadersWait, &opts, &opts.namespace),
+	}
+	readersFlags(env, cmd, &opts.Prefix, &opts.Channel)
+	cmd.Flags().Uint64Var(&opts.Revision, "revision", 0, "the revision that a write printed (required)")
+	cmd.Flags().IntVar(&opts.AtLeast, "at-least", 1, "the fewest readers that must accept it")
+	cmd.Flags().BoolVar(&opts.IgnoreSilent, "ignore-silent", false, "don't wait for readers that haven't reported for 75 s")
+	cmd.Flags().DurationVar(&opts.wait, "wait", 5*time.Minute, "how long to wait")
+	return cmd
+}
+
+func runReadersWait(ctx context.Context, env *command.Env, opts *readersWaitOptions) error {
+	_, cancel, c, err := env.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	ctx, stop := context.WithTimeout(ctx, opts.wait)
+	defer stop()
+	accepted, err := c.WaitReaders(ctx, opts.namespace, opts.WaitReadersOptions)
+	if missing, ok := errors.AsType[*client.ReadersError](err); ok && errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("stopped waiting after %v: %w%s", opts.wait, missing, readersAdvice(missing))
+	} else if err != nil {
+		return err
+	}
+	return env.ShowLine(map[string]any{"revision": opts.Revision, "accepted": accepted},
+		fmt.Sprintf("readers that accepted revision %d: %d", opts.Revision, accepted))
+}
+
+// readersAdvice explains two timeouts that more waiting doesn't prevent.
+func readersAdvice(missing *client.ReadersError) string {
+	if missing.Accepted == 0 && missing.Count == 0 && missing.Incomplete == "" {
+		return "; no reader matches, so check the namespace, --prefix and --channel"
+	}
+	if slices.ContainsFunc(missing.Readers, func(r client.Reader) bool { return r.Channel != "" && r.State == client.ReaderAccepted }) {
+		return "; readers of a channel get a write only through a rollout"
+	}
+	return ""
+}

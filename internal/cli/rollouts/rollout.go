@@ -1,0 +1,199 @@
+package rollouts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// Command returns the rollout commands.
+func Command(env *command.Env) *cobra.Command {
+	return command.Group(&cobra.Command{
+		Use:   "rollout",
+		Short: "Move a channel's readers to a release in steps",
+		Long: `Manage a channel's rollout. The leader gives the candidate to a growing share of the readers,
+and withdraws it if they reject it, crash or fall silent, or if a check fails.`,
+		Example: "  conclave rollout start pay live\n  conclave rollout undo pay live",
+	}, rolloutStartCommand(env), rolloutStatusCommand(env), rolloutWaitCommand(env),
+		rolloutApproveCommand(env), rolloutPromoteCommand(env), rolloutWithdrawCommand(env), rolloutUndoCommand(env))
+}
+
+type rolloutStartOptions struct {
+	rolloutWaitOptions
+	client.StartOptions
+	noWait bool
+}
+
+func rolloutStartCommand(env *command.Env) *cobra.Command {
+	var opts rolloutStartOptions
+	cmd := &cobra.Command{
+		Use:   "start NAMESPACE CHANNEL",
+		Short: "Roll out the live keys or a release, and wait for the result",
+		Long: `Roll out the live keys or a release. This replaces a running rollout. The keys become a release
+named CHANNEL-rREVISION, and the newest five of those are kept. A channel's first release
+takes effect at once. If the channel has approvers, every release waits for "rollout approve".
+
+` + waitHelp,
+		Example: `  conclave rollout start pay live
+  conclave rollout start pay live --check 'errors=./error-rate "$CONCLAVE_READERS"'
+  conclave rollout start pay live --release v41 --now`,
+		RunE: command.RunE(env, runRolloutStart, &opts, &opts.namespace, &opts.name),
+	}
+	opts.addFlags(env, cmd)
+	command.AtFlags(env, cmd, &opts.Revision, "roll out the keys at this revision or time")
+	command.ReleaseFlag(cmd, &opts.Release, "release", "revision", "roll out this release instead of the live keys")
+	cmd.MarkFlagsMutuallyExclusive("release", "at")
+	cmd.Flags().BoolVar(&opts.Now, "now", false, "skip the steps: every reader gets the release at once")
+	cmd.Flags().StringVar(&opts.Reason, "reason", "", "one line that describes the change, for its approver")
+	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "return once the rollout has started")
+	cmd.MarkFlagsMutuallyExclusive("check", "no-wait")
+	cmd.MarkFlagsMutuallyExclusive("check", "now")
+	return cmd
+}
+
+func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOptions) error {
+	opts.ChannelWriteOptions = opts.write()
+	return opts.follow(ctx, env, !opts.noWait, func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
+		channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
+		if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
+			fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s\n", env.ProgramName(), opts.publicArguments())
+		}
+		return channel, err
+	})
+}
+
+func rolloutWaitCommand(env *command.Env) *cobra.Command {
+	var opts rolloutWaitOptions
+	cmd := &cobra.Command{
+		Use:     "wait NAMESPACE CHANNEL",
+		Short:   "Wait for the result of a rollout",
+		Long:    "Wait for the running rollout, or report how the last one ended.\n\n" + waitHelp,
+		Example: "  conclave rollout wait pay live --timeout 30m",
+		RunE:    command.RunE(env, runRolloutWait, &opts, &opts.namespace, &opts.name),
+	}
+	opts.addFlags(env, cmd)
+	return cmd
+}
+
+func runRolloutWait(ctx context.Context, env *command.Env, opts *rolloutWaitOptions) error {
+	return opts.follow(ctx, env, true, func(_ context.Context, _ *client.Client, channel *client.Channel) (*client.Channel, error) {
+		if channel.Rollout == nil {
+			return nil, errors.New("the channel has never had a rollout; start one with: " + env.ProgramName() + " rollout start " + opts.arguments(env))
+		}
+		return channel, nil
+	})
+}
+
+func rolloutStatusCommand(env *command.Env) *cobra.Command {
+	var opts channelTarget
+	return opts.addFlag(env, &cobra.Command{
+		Use:     "status NAMESPACE CHANNEL",
+		Short:   "Print the progress or result of a rollout",
+		Long:    `Print what the running rollout waits for, or how the last one ended. To fail after a withdrawal, use "rollout wait".`,
+		Example: "  conclave rollout status pay live",
+		RunE:    command.RunE(env, runRolloutStatus, &opts, &opts.namespace, &opts.name),
+	})
+}
+
+func runRolloutStatus(ctx context.Context, env *command.Env, opts *channelTarget) error {
+	return opts.show(ctx, env, opts.read, func(channel *client.Channel) string { return describeRollout(channel) + describeBake(channel) })
+}
+
+func rolloutPromoteCommand(env *command.Env) *cobra.Command {
+	var opts channelTarget
+	return opts.addFlag(env, &cobra.Command{
+		Use:     "promote NAMESPACE CHANNEL",
+		Short:   "Give the candidate to every reader at once",
+		Long:    `Make the candidate the stable release, without the remaining steps and checks.`,
+		Example: "  conclave rollout promote pay live",
+		RunE:    command.RunE(env, runRolloutPromote, &opts, &opts.namespace, &opts.name),
+	})
+}
+
+func runRolloutPromote(ctx context.Context, env *command.Env, opts *channelTarget) error {
+	return opts.show(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
+		return c.PromoteRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+	}, describeRollout)
+}
+
+type rolloutWithdrawOptions struct {
+	channelTarget
+	reason string
+}
+
+func rolloutWithdrawCommand(env *command.Env) *cobra.Command {
+	var opts rolloutWithdrawOptions
+	cmd := opts.addFlag(env, &cobra.Command{
+		Use:     "withdraw NAMESPACE CHANNEL",
+		Short:   "Return every reader to the stable release",
+		Long:    `End the running rollout, and return every reader to the stable release. No key changes.`,
+		Example: "  conclave rollout withdraw pay live --reason 'checkout is slow'",
+		RunE:    command.RunE(env, runRolloutWithdraw, &opts, &opts.namespace, &opts.name),
+	})
+	cmd.Flags().StringVar(&opts.reason, "reason", "", "reason to record in the channel")
+	return cmd
+}
+
+func runRolloutWithdraw(ctx context.Context, env *command.Env, opts *rolloutWithdrawOptions) error {
+	return opts.retreat(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
+		return c.WithdrawRollout(ctx, opts.namespace, opts.name, opts.reason, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+	})
+}
+
+func rolloutUndoCommand(env *command.Env) *cobra.Command {
+	var opts channelTarget
+	return opts.addFlag(env, &cobra.Command{
+		Use:   "undo NAMESPACE CHANNEL",
+		Short: "Return every reader to the previous release at once",
+		Long: `Make the previous release stable again, at once. No key changes. This works once after each
+completed rollout. To go further back, use "rollout start --release NAME --now".`,
+		Example: "  conclave rollout undo pay live",
+		RunE:    command.RunE(env, runRolloutUndo, &opts, &opts.namespace, &opts.name),
+	})
+}
+
+func runRolloutUndo(ctx context.Context, env *command.Env, opts *channelTarget) error {
+	return opts.retreat(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
+		return c.UndoRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+	})
+}
+
+// retreat runs a withdrawal or undo, and says how to restore the live keys.
+func (t *channelTarget) retreat(ctx context.Context, env *command.Env, act func(context.Context, *client.Client) (*client.Channel, error)) error {
+	var channel *client.Channel
+	err := t.show(ctx, env, func(ctx context.Context, c *client.Client) (_ *client.Channel, err error) {
+		channel, err = act(ctx, c)
+		return channel, err
+	}, describeRollout)
+	if err == nil {
+		t.showRollback(env, channel)
+	}
+	return err
+}
+
+func (t *channelTarget) showRollback(env *command.Env, channel *client.Channel) {
+	if channel.Stable == "" {
+		return
+	}
+	fmt.Fprintf(env.Stderr, "The channel serves %s. The live keys are unchanged; to restore them too, run: %s rollback %s --prefix %s --to-release %[1]s%[5]s\n",
+		channel.Stable, env.ProgramName(), command.ShellWord(t.namespace), command.ShellWord(channel.Policy.Prefix), command.ConnectionFlags(env))
+}
+
+// arguments returns what names the channel in a printed command.
+func (t *channelTarget) arguments(env *command.Env) string {
+	return t.publicArguments() + command.ConnectionFlags(env)
+}
+
+// publicArguments omits the connection's flags, for a command that somebody else runs.
+func (t *channelTarget) publicArguments() string {
+	text := command.ShellWord(t.namespace) + " " + command.ShellWord(t.name)
+	if t.prefix != "" {
+		text += " --prefix " + command.ShellWord(t.prefix)
+	}
+	return text
+}

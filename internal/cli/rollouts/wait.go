@@ -1,0 +1,204 @@
+package rollouts
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// ErrWithdrawn sets the exit status of a command whose rollout was withdrawn. It is not printed.
+var ErrWithdrawn = errors.New("withdrawn")
+
+const waitHelp = `The command prints progress on standard error. It exits with status 8 if the rollout is
+withdrawn, undone or replaced. It waits through outages, and without a limit unless you pass
+--timeout. If it ends early, the rollout continues.
+
+--check NAME=COMMAND runs COMMAND in a shell for a check that the channel's policy names.
+It runs every 15 s (a fifth of the policy's silence) once a reader has accepted the
+candidate. CONCLAVE_READERS lists up to 100 of those readers, separated by commas, and
+CONCLAVE_RELEASE names the candidate. Exit status 0 passes. A run fails after twice the
+interval. Two failures in a row withdraw the rollout, and so does a check that stops running.`
+
+// progressInterval is the time between two reads of a rollout.
+const progressInterval = 500 * time.Millisecond
+
+type rolloutWaitOptions struct {
+	channelTarget
+	checks []string
+}
+
+func (o *rolloutWaitOptions) addFlags(env *command.Env, cmd *cobra.Command) {
+	o.addFlag(env, cmd)
+	cmd.Flags().StringArrayVar(&o.checks, "check", nil, "run a check of the channel, as `NAME=COMMAND`; repeat for each")
+}
+
+// follow reads the channel, calls begin, and then waits for the rollout that begin returns.
+func (o *rolloutWaitOptions) follow(
+	ctx context.Context, env *command.Env, wait bool, begin func(context.Context, *client.Client, *client.Channel) (*client.Channel, error),
+) error {
+	checks, err := parseChecks(o.checks)
+	if err != nil {
+		return err
+	}
+	first, cancel, c, err := env.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	if env.Changed("timeout") {
+		ctx = first
+	}
+	channel, err := o.read(first, c)
+	if err == nil {
+		err = o.matchChecks(env, checks, channel)
+	}
+	if err == nil {
+		channel, err = begin(first, c, channel)
+	}
+	if err != nil {
+		return err
+	}
+	if channel.Rollout == nil {
+		return errors.New("the channel was deleted and created again")
+	}
+	w := &rolloutWaiter{env: env, client: c, target: &o.channelTarget, rollout: *channel.Rollout}
+	if w.latest.Store(channel); wait {
+		if err := w.wait(ctx, checks); err != nil {
+			return err
+		}
+	}
+	return w.showResult()
+}
+
+// rolloutWaiter follows one rollout.
+type rolloutWaiter struct {
+	env    *command.Env
+	client *client.Client
+	target *channelTarget
+	// rollout is as it was first seen, and latest is the channel's newest state.
+	rollout client.Rollout
+	latest  atomic.Pointer[client.Channel]
+	// printing orders the lines of the checks and the progress.
+	printing sync.Mutex
+}
+
+func (w *rolloutWaiter) printf(format string, args ...any) {
+	w.printing.Lock()
+	defer w.printing.Unlock()
+	fmt.Fprintf(w.env.Stderr, format+"\n", args...)
+}
+
+func (w *rolloutWaiter) runs(channel *client.Channel) bool {
+	return channel.Rollout != nil && channel.Rollout.ID == w.rollout.ID && channel.Rollout.State == client.RolloutRunning
+}
+
+// wait prints the progress and runs the checks until the rollout ends.
+func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) error {
+	var running sync.WaitGroup
+	defer running.Wait()
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
+	for name, line := range checks {
+		running.Go(func() { w.runCheck(ctx, name, line) })
+	}
+	shown, outage := "", false
+	for channel := w.latest.Load(); w.runs(channel); channel = w.latest.Load() {
+		if line := describeRollout(channel); line != shown && (shown == "" || channel.Rollout.Progress != nil) {
+			shown = line
+			w.printf("%s%s", line, describeBake(channel))
+		}
+		if !bounded.Sleep(ctx, progressInterval) {
+			return fmt.Errorf("stopped waiting, but the rollout of %s continues; follow it with: %s rollout wait %s%s",
+				w.rollout.Release, w.env.ProgramName(), w.target.arguments(w.env), checkFlags(checks))
+		}
+		attempt, cancel := context.WithTimeout(ctx, w.env.Timeout)
+		next, err := w.target.read(attempt, w.client)
+		cancel()
+		switch {
+		case err == nil:
+			w.latest.Store(next)
+		case errors.Is(err, client.CodeNoChannel), command.Denied(err):
+			return err
+		case !outage && ctx.Err() == nil:
+			w.printf("can't read the rollout, and will keep trying: %s", command.Message(err))
+		}
+		outage = err != nil
+	}
+	return nil
+}
+
+// showResult prints how the rollout ended, and returns the exit status.
+func (w *rolloutWaiter) showResult() error {
+	channel, release := w.latest.Load(), w.rollout.Release
+	line, failed, replaced := describeRollout(channel), false, channel.Rollout == nil || channel.Rollout.ID != w.rollout.ID
+	switch {
+	case !replaced:
+		failed = channel.Rollout.State != client.RolloutCompleted && channel.Rollout.State != client.RolloutRunning
+	case channel.StableSince > w.rollout.ID && (channel.Stable == release || channel.Previous == release):
+		line = release + " completed, and another rollout followed"
+	default:
+		line, failed = release+" didn't become stable; the channel's rollout is now: "+line, true
+	}
+	if err := w.env.ShowLine(channel, line); err != nil || !failed {
+		return err
+	}
+	if w.env.Output != command.OutputText {
+		w.printf("%s", line)
+	}
+	if !replaced {
+		w.target.showRollback(w.env, channel)
+	}
+	return ErrWithdrawn
+}
+
+// describeRollout returns one line about a channel's running or last rollout.
+func describeRollout(channel *client.Channel) string {
+	r, steps := channel.Rollout, channel.Policy.Steps
+	switch {
+	case r == nil:
+		return "none yet"
+	case r.State != client.RolloutRunning:
+		return fmt.Sprintf("%s %s: %s", r.Release, r.State, r.Reason) + describeApprover(r)
+	case r.AwaitsApproval:
+		return fmt.Sprintf("%s waits for approval by %s", r.Release, strings.Join(channel.Policy.Approvers, " or "))
+	}
+	line := r.Release + " started" + describeApprover(r)
+	if r.Step > 0 {
+		share := steps[min(r.Step, len(steps))-1]
+		if share == "1" {
+			share = r.First
+		}
+		line = fmt.Sprintf("%s step %d/%d (%s)", r.Release, r.Step, max(r.Step, len(steps)), share)
+	}
+	if r.Progress != nil {
+		line += ": waiting for " + r.Progress.Waiting
+	}
+	return line
+}
+
+func describeApprover(r *client.Rollout) string {
+	if r.ApprovedBy == "" {
+		return ""
+	}
+	return " (approved by " + r.ApprovedBy + ")"
+}
+
+// describeBake returns the end of describeRollout's line during a bake, which changes every second.
+func describeBake(channel *client.Channel) string {
+	if r := channel.Rollout; r != nil && r.Progress != nil && r.Progress.BakeLeftMillis > 0 {
+		return fmt.Sprintf(" (%d accepted, %v left)", r.Progress.Accepted, duration(&r.Progress.BakeLeftMillis).Round(time.Second))
+	}
+	return ""
+}
+
+// sleepFor reports whether the time passed before ctx ended.

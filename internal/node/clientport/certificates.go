@@ -1,0 +1,118 @@
+package clientport
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/pkg/raft/transport"
+)
+
+// certificates holds each port's certificate. A port without TLS has a nil Store.
+type certificates struct {
+	peer, client, ops certificate
+}
+
+// certificate is one port's certificate.
+type certificate struct {
+	// port is its name in metrics and errors.
+	port string
+	*pki.Store
+}
+
+// ownName in a directory's path is replaced by the node's name, so all nodes can share their settings.
+const ownName = "{name}"
+
+// openCertificates reads the certificates that the options name.
+func openCertificates(o *Options) (certificates, error) {
+	var all certificates
+	serving, both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+	self := pki.Identity{Cluster: o.ClusterID, Role: pki.RoleNode, Name: o.Name}
+	for _, one := range []struct {
+		certificate *certificate
+		port, dir   string
+		options     pki.Options
+	}{
+		{&all.peer, "peer", o.PeerTLS, pki.Options{Authorities: true, Usages: both, Check: pki.CheckNames(self)}},
+		{&all.client, "client", o.ClientTLS, pki.Options{AuthoritiesUnused: true, Usages: serving, Check: servesHosts}},
+		{&all.ops, "ops", o.OpsTLS, pki.Options{Usages: serving, Check: servesHosts}},
+	} {
+		one.certificate.port = one.port
+		if one.dir == "" {
+			continue
+		}
+		one.options.Dir = strings.ReplaceAll(one.dir, ownName, o.Name)
+		one.options.Logger = o.Logger.With("port", one.port)
+		var err error
+		if one.certificate.Store, err = pki.Open(one.options); err != nil {
+			return certificates{}, fmt.Errorf("%s-tls: %w", one.port, err)
+		}
+	}
+	return all, nil
+}
+
+// servesHosts refuses a certificate that no client could check.
+func servesHosts(c *x509.Certificate) error {
+	if len(c.DNSNames) == 0 && len(c.IPAddresses) == 0 {
+		return fmt.Errorf("the certificate of %q has neither a DNS name nor an IP address; reissue it with the names that clients use", c.Subject)
+	}
+	return nil
+}
+
+// present returns the certificates of the ports that use TLS.
+func (c *certificates) present() []certificate {
+	var found []certificate
+	for _, one := range []certificate{c.peer, c.client, c.ops} {
+		if one.Store != nil {
+			found = append(found, one)
+		}
+	}
+	return found
+}
+
+// SecurePeers makes the transport use mutual TLS, if the peer port has a certificate.
+func (p *Ports) SecurePeers(o *transport.Options) {
+	c, cluster := &p.certificates, p.options.ClusterID
+	if c.peer.Store == nil {
+		return
+	}
+	o.ServerTLS, o.ClientTLS = c.peer.PeerServerConfig(cluster), c.peer.PeerClientConfig()
+	o.Authenticate = func(shown *x509.Certificate, name string) error {
+		return pki.Names(shown, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
+	}
+}
+
+// clientTLS returns the configuration of the HTTPS port, or nil without TLS.
+func (c *certificates) clientTLS() *tls.Config {
+	if c.client.Store == nil {
+		return nil
+	}
+	return c.client.RequestingConfig(c.ops.Store)
+}
+
+// serverTLS returns the configuration of an HTTP server, nil without TLS.
+func (c certificate) serverTLS(clients tls.ClientAuthType) *tls.Config {
+	if c.Store == nil {
+		return nil
+	}
+	return c.ServerConfig(clients)
+}
+
+var (
+	expirySample  = metric.Gauge("conclave_certificate_expiry_seconds", "Expiry of the certificate in use, as Unix time.", "port")
+	failingSample = metric.Gauge("conclave_certificate_failing", "1 while the certificate on disk is unusable and the node keeps the previous one.", "port")
+)
+
+// collect reports each certificate's expiry and state.
+func (c *certificates) collect(ch chan<- prometheus.Metric) {
+	for _, one := range c.present() {
+		expirySample.Emit(ch, float64(one.Current().NotAfter().UnixMilli())/float64(time.Second.Milliseconds()), one.port)
+		failingSample.Emit(ch, metric.Bool(one.Failing()), one.port)
+	}
+}

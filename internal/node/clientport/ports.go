@@ -1,0 +1,81 @@
+package clientport
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"net/http"
+	"sync"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/internal/node/audit"
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/sizing"
+)
+
+// Options configure the ports. node.Options describes the fields of the same names.
+type Options struct {
+	Name, ClusterID string
+	// Listen has the address of each port. An empty address leaves the port closed.
+	Listen                                          Addresses
+	PeerTLS, ClientTLS, OpsTLS                      string
+	IdentityFile, AdminTokenFile, OperatorTokenFile string
+	PlaintextTokens                                 string
+	Audit                                           io.Writer
+	MemoryLimit                                     int64
+	Logger                                          *slog.Logger
+}
+
+// Ports are a node's ports. Call New, then Open, then Serve and Reload, and Close last.
+type Ports struct {
+	// Connections limits the connections of both client ports together.
+	Connections *httpserver.Connections
+	// Open sets API, Callers and Audit.
+	API     *httpapi.Handler
+	Callers *identity.Authenticator
+	Audit   *audit.Log
+
+	options        Options
+	maxClients     int
+	certificates   certificates
+	listeners      listeners
+	ops            http.Handler
+	opsConnections *httpserver.Connections
+	requests       *prometheus.HistogramVec
+}
+
+// New reads the certificates. It opens no port yet.
+func New(o Options) (_ *Ports, err error) {
+	served := cmp.Or(sizing.BudgetsFor(o.MemoryLimit).Connections, httpserver.DefaultMaxConnections)
+	clients := min(maxClients(openFiles()), served*httpserver.ParkedPerServed)
+	p := &Ports{
+		options: o, maxClients: clients, requests: newRequestHistogram(),
+		Connections: httpserver.NewConnectionsWithin(clients, served), opsConnections: httpserver.NewConnections(MaxOpsConnections),
+	}
+	p.certificates, err = openCertificates(&o)
+	return p, err
+}
+
+// Open builds the client API, with this package's authenticator and audit log, and starts to listen.
+func (p *Ports) Open(api httpapi.Options, ops http.Handler) (err error) {
+	p.prepareCallers()
+	p.ops, api.Identity, api.Audit = ops, p.Callers, p.Audit
+	if p.API, err = httpapi.New(api); err != nil {
+		return err
+	}
+	return p.listen()
+}
+
+// Reload follows changes of the certificate, identity and token files until ctx ends.
+func (p *Ports) Reload(ctx context.Context) {
+	var watching sync.WaitGroup
+	for _, one := range p.certificates.present() {
+		watching.Go(func() { one.Watch(ctx) })
+	}
+	p.Callers.Run(ctx)
+	watching.Wait()
+}

@@ -1,0 +1,128 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxAccessAttempts limits the retries of a change while others replace the document.
+const maxAccessAttempts = 8
+
+// InvalidAccess returns the error for a faulty access document.
+func InvalidAccess(reason string) error {
+	return &config.InvalidError{What: "access document", Reason: reason}
+}
+
+// SetAccess replaces or removes an access document. Omitted fields keep their values.
+func (c *Call) SetAccess(ctx context.Context, set config.SetAccess, dryRun bool) (result config.Result, err error) {
+	ctx, cancel := c.StartWrite(ctx)
+	defer cancel()
+	for range maxAccessAttempts {
+		if result, err = c.setAccessOnce(ctx, set, dryRun); !errors.Is(err, config.ErrAccessRace) {
+			break
+		}
+	}
+	return result, problem.Refused(result, err)
+}
+
+// setAccessOnce fills omitted fields from the current document, and applies the change
+// only while that document is still current.
+func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun bool) (config.Result, error) {
+	view, _, err := c.View(ctx, config.ReadOptions{})
+	if err != nil {
+		return config.Result{}, problem.Harmless(err)
+	}
+	current, revision := view.AccessDocument(set.Namespace)
+	if set.Document != nil {
+		if err := set.Document.CheckWildcards(current); err != nil {
+			return config.Result{}, InvalidAccess(err.Error())
+		}
+		set.Document = set.Document.Inherit(current)
+	} else if view.Settings.FeatureLevel < config.AccessLevel {
+		return config.Result{Revision: view.Revision}, config.ErrNotFound
+	}
+	ctx, cancel := c.authorize(ctx, func(view *config.View) error {
+		if _, now := view.AccessDocument(set.Namespace); now != revision {
+			return config.ErrAccessRace
+		}
+		return c.checkModes(view, &set)
+	})
+	defer cancel()
+	if !dryRun {
+		return c.gate.store.SetAccess(ctx, set)
+	}
+	result, err := c.gate.store.TrySetAccess(ctx, set)
+	return result, problem.Harmless(err)
+}
+
+// checkModes refuses the changes of modes that the right access doesn't cover.
+func (c *Call) checkModes(view *config.View, set *config.SetAccess) error {
+	mode, fallback := c.policy.Mode(set.Namespace), c.policy.DefaultMode()
+	switch {
+	case set.Document == nil && access.Stricter(mode, fallback) != fallback:
+		return InvalidAccess(fmt.Sprintf("deleting it would lower the mode of %s from %s to %s; set that mode first", set.Namespace, mode, fallback))
+	case set.Document == nil && len(c.policy.Sensitive(access.Need{Namespace: set.Namespace})) > 0:
+		return InvalidAccess(fmt.Sprintf("deleting it would expose the sensitive prefixes of %s; remove them first", set.Namespace))
+	case set.Namespace == "" && set.Document.MinimumMode != view.Access().MinimumMode() && c.caller.Name != access.Admin:
+		return problem.Forbidden.Because("only admin changes minimumMode; omit the field")
+	}
+	return nil
+}
+
+// VisibleNamespaces returns, in order, the first count namespaces from a name on
+// that aren't enforced or in which the caller has a right.
+func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []string {
+	hasRight := func(name string) bool { return c.invalid == nil && len(c.policy.GrantsFor(c.caller, name)) > 0 }
+	everywhere := hasRight("")
+	var names []string
+	if everywhere || c.policy.DefaultMode() != access.Enforced {
+		for n := range view.NamespacesFrom(from) {
+			onlyHistory := n.Bytes == 0 && n.Schemas == 0 && n.SettingsRevision == 0
+			if onlyHistory || c.policy.Document(n.Name) != nil {
+				continue
+			}
+			if names = append(names, n.Name); len(names) == count {
+				break
+			}
+		}
+	}
+	for _, name := range c.policy.Namespaces() {
+		if name >= from && (everywhere || c.policy.Mode(name) != access.Enforced || hasRight(name)) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names[:min(len(names), count)]
+}
+
+// RequireIdentity decides again on a request without needs, and now refuses anonymous
+// unless the store's default mode admits it.
+func (c *Call) RequireIdentity(ctx context.Context) error {
+	c.request.AllowAnonymous = false
+	return c.Admit(ctx, nil)
+}
+
+// AdmitQuestion admits a question about access under the newest rules that this
+// member can get. It refuses invalid credentials in every mode, so that callers can
+// test them before the rules are enforced.
+func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []access.Need) (config.Standing, error) {
+	c.request.Changes = false
+	c.catchUp(ctx)
+	if err := c.Admit(ctx, needs); err != nil {
+		return config.Standing{}, err
+	}
+	_, standing, err := c.View(ctx, config.ReadOptions{Level: config.Local})
+	if err == nil && c.invalid != nil && (c.cause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
+		c.decision = denied
+		c.request.ReplyHeader.Del("Conclave-Access")
+		err = c.refusal()
+	}
+	return standing, err
+}

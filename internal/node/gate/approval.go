@@ -1,0 +1,94 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// ActionApprove is the action for SetAction that is audited although it needs only read.
+const ActionApprove = "approve"
+
+// Approve returns a view's channel with the caller's approval, for SetChannel. It writes
+// nothing. Its error says why the caller can't approve.
+func (c *Call) Approve(view *config.View, namespace string, channel *config.Channel) (*config.Channel, error) {
+	switch r := &channel.Rollout; {
+	case r.ApprovedBy != "":
+		return nil, fmt.Errorf("%w: %s has already approved release %s", rollout.ErrState, r.ApprovedBy, r.Release.Name)
+	case !channel.AwaitsApproval():
+		return nil, fmt.Errorf("%w: it has no approvers, so its rollouts need no approval", rollout.ErrState)
+	}
+	if err := c.checkApprover(namespace, channel); err != nil {
+		return nil, err
+	}
+	part, err := rollout.Involvement(view, namespace, channel, c.author())
+	if err != nil {
+		return nil, err
+	}
+	if part != "" {
+		return nil, problem.Forbidden.Because("%s %s, so another approver must approve it", c.author(), part)
+	}
+	return rollout.Approve(channel, c.author()), nil
+}
+
+func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
+	if err := c.CheckNamed(namespace, channel); err != nil {
+		return err
+	}
+	if !c.policy.Matches(channel.Policy.Approvers, c.caller) {
+		return problem.Forbidden.Because("%s is not an approver of channel %s; ask %s", c.caller.Name, channel.Name, strings.Join(channel.Policy.Approvers, " or "))
+	}
+	return nil
+}
+
+// CheckNamed refuses a guarded channel whose keys can be written without credentials. One
+// person could then make a change anonymously, and approve it under a name.
+func (c *Call) CheckNamed(namespace string, channel *config.Channel) error {
+	if !channel.Guarded() {
+		return nil
+	}
+	if mode := c.policy.Mode(namespace); mode != access.Enforced {
+		return problem.ChannelState.Because("approval needs the mode enforced, but namespace %s has the mode %s; "+
+			"give its callers rules and run conclave access mode %[1]s enforced, or remove the approvers", namespace, mode)
+	}
+	prefix := channel.Policy.Prefix
+	overlaps := func(key string) bool {
+		return strings.HasPrefix(key, prefix) || (key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key)
+	}
+	for _, grant := range c.policy.Grants(access.Anonymous, namespace) {
+		if (slices.Contains(grant.May, access.Write) || slices.Contains(grant.May, access.Rollback)) && slices.ContainsFunc(grant.Keys, overlaps) {
+			return problem.ChannelState.Because("approval needs named authors, but a rule lets anonymous change keys in %s/%s; remove that rule, or the approvers", namespace, prefix)
+		}
+	}
+	return nil
+}
+
+// admitGuardChange adds the right access to the needs of a change that sets approvers, or
+// that changes the policy of a guarded channel or deletes it.
+func (c *Call) admitGuardChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
+	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
+	if !old.Guarded() && !next.Guarded() || old != nil && next != nil && old.Policy.Equal(&next.Policy) || slices.Contains(c.needs, need) {
+		return nil
+	}
+	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{need}))
+}
+
+// checkGuard judges a change again, under the rules with which it will be applied. A
+// withdrawal, an undo and the removal of approvers pass in every mode.
+func (c *Call) checkGuard(old *config.Channel, change *config.SetChannel) error {
+	switch next := change.Channel; {
+	case !next.Guarded():
+		return nil
+	case !old.Guarded() || next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0:
+		return c.CheckNamed(change.Namespace, next)
+	case next.Rollout.ApprovedBy != old.Rollout.ApprovedBy:
+		return c.checkApprover(change.Namespace, old)
+	}
+	return nil
+}

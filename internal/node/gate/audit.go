@@ -1,0 +1,133 @@
+package gate
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"sync"
+	"sync/atomic"
+
+	"github.com/conclave-dev/conclave/internal/node/audit"
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+// Decisions counts requests by their access decision. Open mode decides nothing.
+// A watch or wait counts again when its decision changes.
+type Decisions struct {
+	Allowed, Refused, WouldRefuse uint64
+	// Unauthenticated counts invalid credentials by cause, in every mode.
+	Unauthenticated map[string]uint64
+}
+
+type decisionCounts struct {
+	decisions [denied + 1]atomic.Uint64
+	mu        sync.Mutex
+	causes    map[string]uint64
+}
+
+// Decisions returns the counts since New.
+func (g *Gate) Decisions() Decisions {
+	c := &g.decisions
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return Decisions{
+		Allowed: c.decisions[allowed].Load(), Refused: c.decisions[denied].Load(), WouldRefuse: c.decisions[wouldRefuse].Load(),
+		Unauthenticated: maps.Clone(c.causes),
+	}
+}
+
+func (c *decisionCounts) add(v decision, cause identity.Cause) {
+	if v != unguarded {
+		c.decisions[v].Add(1)
+	}
+	if cause != "" {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.causes[string(cause)]++
+	}
+}
+
+// requestIDs names failed requests, so that a client's report can be found in the log.
+// boot is random, so IDs differ between members and restarts.
+type requestIDs struct {
+	boot uint64
+	last atomic.Uint32
+}
+
+func (r *requestIDs) next() string { return fmt.Sprintf("%016x-%08x", r.boot, r.last.Add(1)) }
+
+// auditedError carries the request ID of an audit line to the reply.
+type auditedError struct {
+	error
+	requestID string
+}
+
+func (e *auditedError) Unwrap() error { return e.error }
+
+// RequestID returns the ID of the error's audit line, or else a new ID.
+func (g *Gate) RequestID(err error) string {
+	if audited, ok := errors.AsType[*auditedError](err); ok {
+		return audited.requestID
+	}
+	return g.requestIDs.next()
+}
+
+// record counts and audits the decision if it is new. It passes on the request's error.
+func (c *Call) record(err error) error {
+	if c.decision == c.recorded {
+		return err
+	}
+	c.recorded = c.decision
+	c.gate.decisions.add(c.decision, c.cause())
+	if len(c.needs) == 0 && c.decision >= wouldRefuse {
+		c.audit(access.Need{}, c.decision, "", err)
+	}
+	refusalSeen := false
+	for _, need := range c.needs {
+		if c.decision < wouldRefuse && !c.audits(need) {
+			continue
+		}
+		d := c.policy.DecideFor(c.caller, need)
+		// Rules are suggested from reported needs, so each has a line. A refusal has one.
+		if v := c.decisionOf(d); v == wouldRefuse || v == denied && !refusalSeen || c.decision != denied && c.audits(need) {
+			refusalSeen = refusalSeen || v == denied
+			c.audit(need, v, d.Rule(), err)
+		}
+	}
+	if err != nil && c.requestID != "" {
+		return &auditedError{err, c.requestID}
+	}
+	return err
+}
+
+// audits reports whether a need that passes goes to the audit log. Writes of keys
+// don't, because history has their author.
+func (c *Call) audits(need access.Need) bool {
+	if need.Right == access.Read {
+		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
+	}
+	return c.request.Changes && (need.Right != access.Write || c.request.Release != "" || c.request.Channel != "")
+}
+
+var auditDecisions = [...]string{unguarded: audit.Allowed, allowed: audit.Allowed, wouldRefuse: audit.WouldRefuse, denied: audit.Refused}
+
+func (c *Call) audit(need access.Need, v decision, rule string, err error) {
+	if c.requestID == "" {
+		c.requestID = c.gate.requestIDs.next()
+	}
+	caller := c.caller
+	if invalid, ok := errors.AsType[*identity.Error](c.invalid); ok && invalid.Caller.Name != "" {
+		caller = invalid.Caller
+	}
+	entry := audit.For(caller, need)
+	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome = c.requestID, auditDecisions[v], rule, string(c.cause()), "ok"
+	if c.request.Release != "" || c.request.Channel != "" || c.request.Method == ActionPurge {
+		entry.Release, entry.Channel, entry.Method = c.request.Release, c.request.Channel, c.request.Method
+	}
+	if err != nil {
+		entry.Outcome = problem.KindOf(err).Code
+	}
+	c.gate.options.Audit.Record(entry)
+}

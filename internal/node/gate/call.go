@@ -1,0 +1,129 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"sync"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+// Request describes a client's request to Begin.
+type Request struct {
+	Credentials identity.Credentials
+	// ReplyHeader gets Conclave-Access, Conclave-Sensitive and Conclave-Warning. It may be nil.
+	ReplyHeader http.Header
+	// Namespace is the one in the path, if any.
+	Namespace string
+	// AllowAnonymous admits a request without needs even if it has no credentials.
+	AllowAnonymous bool
+	// Changes is false for reads and dry runs.
+	Changes bool
+	// Reason goes into the history of a write.
+	Reason string
+	// Release or Channel names what the request changes. The audit log records it with Method.
+	Release, Channel, Method string
+}
+
+// Call is one request's way to the store. It holds the caller, the needs and the latest
+// decision on them. One goroutine uses it, from Begin to End.
+type Call struct {
+	gate    *Gate
+	request Request
+	needs   []access.Need
+	// inline saves most requests an allocation for needs.
+	inline [2]access.Need
+
+	// caller and invalid are the result of authentication under policy.
+	policy  *access.Policy
+	caller  access.Caller
+	invalid error
+	// trustChanged is closed when signing keys, CAs or the admin token change.
+	trustChanged <-chan struct{}
+	caughtUp     bool
+	// writing is set once WriteTimeout applies in place of ReadTimeout.
+	writing bool
+
+	decision, recorded decision
+	requestID          string
+	// sensitive is the value of Conclave-Sensitive under the latest decision.
+	sensitive string
+}
+
+// calls saves reads an allocation.
+var calls = sync.Pool{New: func() any { return new(Call) }}
+
+// Begin identifies the caller. Call Admit next, and End last.
+func (g *Gate) Begin(ctx context.Context, r Request) *Call {
+	c := calls.Get().(*Call) //nolint:forcetypeassert // the pool holds nothing else
+	c.gate, c.request = g, r
+	c.identify(g.policy(g.store.Current()))
+	if c.cause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) && r.Credentials.HasStoreToken() {
+		// The token may be new. Its first write must have an author, in open mode too.
+		c.catchUp(ctx)
+	}
+	return c
+}
+
+// End counts and audits the call. It returns the request's error without the details
+// that the caller may not read. The call must not be used afterwards.
+func (c *Call) End(err error) error {
+	err = c.record(c.redact(err))
+	if !c.writing { // A write's context may outlive the request, and refers to the call.
+		*c = Call{}
+		calls.Put(c)
+	}
+	return err
+}
+
+// Caller returns the caller as last identified.
+func (c *Call) Caller() access.Caller { return c.caller }
+
+// Policy returns the rules of the latest decision.
+func (c *Call) Policy() *access.Policy { return c.policy }
+
+func (c *Call) identify(policy *access.Policy) {
+	c.policy, c.caller = policy, access.Caller{Name: access.Anonymous}
+	authenticator := c.gate.options.Identity
+	if authenticator != nil {
+		c.trustChanged = authenticator.Changed()
+		c.caller, c.invalid = authenticator.Identify(c.request.Credentials, policy)
+	}
+	if c.request.Credentials.Asserts() && (c.invalid != nil || authenticator == nil) {
+		// The operator passes the NetworkPolicy, so an open namespace must not serve it as anonymous.
+		c.caller.Confined = true
+	}
+}
+
+// cause returns why the credentials are invalid, or "".
+func (c *Call) cause() identity.Cause {
+	if invalid, ok := errors.AsType[*identity.Error](c.invalid); ok {
+		return invalid.Cause
+	}
+	return ""
+}
+
+// outdated reports whether the credential must be verified again.
+func (c *Call) outdated() bool {
+	select {
+	case <-c.trustChanged:
+		return true
+	default:
+		return !c.caller.Expires.IsZero() && !time.Now().Before(c.caller.Expires)
+	}
+}
+
+// TrustChanged is closed when signing keys, CAs or the admin token change. An idle
+// request then calls Recheck.
+func (c *Call) TrustChanged() <-chan struct{} { return c.trustChanged }
+
+// Expiry fires when the credential expires. An idle request then calls Recheck.
+func (c *Call) Expiry() <-chan time.Time {
+	if c.caller.Expires.IsZero() {
+		return nil
+	}
+	return time.After(max(time.Until(c.caller.Expires), time.Millisecond))
+}

@@ -1,0 +1,155 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// Rollouts is the way to the leader's memory of running rollouts, each named by its start.
+type Rollouts interface {
+	// Progress returns the last decision's progress, or nil if there is none yet.
+	Progress(ctx context.Context, start uint64) (*rollout.Progress, error)
+	// Pass records that a check passed during a step.
+	Pass(ctx context.Context, start, step uint64, check string) error
+}
+
+// progressTimeout limits the question for a rollout's progress, which a reply can do without.
+const progressTimeout = time.Second
+
+// SetChannel replaces or removes a channel. old is the record at the change's IfRevision.
+// It adds the checks of a guarded channel; see approval.go.
+func (c *Call) SetChannel(ctx context.Context, old *config.Channel, change config.SetChannel) (config.Result, error) {
+	if err := c.admitGuardChange(ctx, old, &change); err != nil {
+		return config.Result{}, err
+	}
+	ctx, cancel := c.authorize(ctx, func(*config.View) error { return c.checkGuard(old, &change) })
+	defer cancel()
+	result, err := c.gate.store.SetChannel(ctx, change)
+	return result, problem.Refused(result, err)
+}
+
+// SetAction names the action of a request to a rollout, for the audit log. changes is
+// false if it writes nothing.
+func (c *Call) SetAction(action string, changes bool) {
+	c.request.Method, c.request.Changes = action, changes
+}
+
+// Progress returns the leader's view of a running rollout, or nil if the leader gives none.
+// The call's needs must cover the channel's prefix.
+func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.Progress, error) {
+	if c.gate.options.Rollouts == nil || channel.Rollout.State != config.RolloutRunning {
+		return nil, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
+	defer cancel()
+	progress, _ := c.gate.options.Rollouts.Progress(ctx, channel.Rollout.Start)
+	if err := c.confirm(nil); err != nil {
+		return nil, err
+	}
+	return progress, nil
+}
+
+// Pass tells the leader that a check passed. The call's needs must cover the channel's prefix.
+func (c *Call) Pass(ctx context.Context, channel *config.Channel, step uint64, check string) error {
+	if err := c.confirm(nil); err != nil || c.gate.options.Rollouts == nil {
+		return err
+	}
+	return problem.Harmless(c.gate.options.Rollouts.Pass(ctx, channel.Rollout.Start, step, check))
+}
+
+// RenderChannel is Render for the release that a channel gives a reader. The standing has
+// the store's revision, and the document the release's. A failed render still returns the choice.
+func (c *Call) RenderChannel(
+	ctx context.Context, key rendercache.Key, fresh config.ReadOptions, name, reader string,
+) (*rendercache.Document, config.Standing, rollout.Choice, error) {
+	var choice rollout.Choice
+	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
+		view, standing, err := c.View(ctx, fresh)
+		if err != nil {
+			return nil, standing, choice, fmt.Errorf("render channel %s of %s: %w", name, key.Namespace, err)
+		}
+		channel := view.Channel(key.Namespace, name)
+		if channel == nil || !covers(channel, key.Layers) {
+			// One answer for both, because the caller may lack rights on the channel's prefix.
+			return nil, standing, choice, fmt.Errorf("%w: namespace %s has no channel %s whose prefix contains the requested prefix and overlays",
+				config.ErrNoChannel, key.Namespace, name)
+		}
+		if choice = rollout.Choose(channel, reader); choice.Release == "" {
+			return nil, standing, choice, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
+		}
+		doc, err := c.gate.renderRelease(ctx, deadline, key, view, choice.Release)
+		if errors.Is(err, rendercache.ErrAbandoned) {
+			continue
+		}
+		if err != nil {
+			return nil, standing, choice, c.confirm(err)
+		}
+		return doc, standing, choice, nil
+	}
+}
+
+func covers(channel *config.Channel, layers string) bool {
+	for layer := range strings.SplitSeq(layers, rendercache.LayerSeparator) {
+		if !strings.HasPrefix(layer, channel.Policy.Prefix) {
+			return false
+		}
+	}
+	return true
+}
+
+func (g *Gate) renderRelease(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (*rendercache.Document, error) {
+	pinned, err := view.AtRelease(key.Namespace, release)
+	if err != nil {
+		return nil, err
+	}
+	key.At, key.Release = 0, pinned.Pinned().CreateRevision
+	return g.renders.Get(ctx, deadline, key, pinned, pinned.Revision)
+}
+
+// Compare returns what the candidate of a view's channel does to a request's document. It
+// reveals no value, so it needs no call. After an error, try again.
+func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.Channel, r *rollout.Request) (rollout.Effect, error) {
+	if !covers(channel, r.Layers) {
+		return rollout.Unchanged, nil
+	}
+	key := rendercache.Key{
+		Namespace: r.Namespace, Layers: r.Layers, Files: r.Keys, Profile: r.Profile, Separator: r.Separator,
+		Format: config.RenderFormat(r.Format), KeepCase: r.KeepCase,
+	}
+	var tags [2]string // empty if the release doesn't render
+	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
+		doc, err := g.renderRelease(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release)
+		if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
+			return rollout.Uncompared, err
+		}
+		if err == nil {
+			if !doc.Absent {
+				tags[i] = doc.Plain.Tag[0]
+			}
+			doc.Release()
+		}
+	}
+	switch {
+	case tags[0] == tags[1]:
+		return rollout.Unchanged, nil
+	case tags[1] == "":
+		return rollout.Broken, nil
+	}
+	return rollout.Changed, nil
+}
+
+// ChannelWait returns the longest poll of a channel's named readers, by the local state.
+func (c *Call) ChannelWait(namespace, name string) time.Duration {
+	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
+		return rollout.Choose(channel, "").MaxWait
+	}
+	return rollout.MaxPoll
+}

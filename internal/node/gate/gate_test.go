@@ -1,0 +1,131 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// The tests of internal/node/httpapi cover the gate through every route. These use it without HTTP.
+
+// singleMember applies each proposal at once.
+type singleMember struct {
+	state *config.State
+	index uint64
+}
+
+func (m *singleMember) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
+	m.index++
+	defer m.state.Publish()
+	return m.state.Apply(m.index, config.Stamp{}, config.Origin{}, command), nil
+}
+
+func (*singleMember) ReadBarrier(context.Context) error { return nil }
+
+func (*singleMember) Leader() (string, bool) { return "node-0", true }
+
+func newGate(t *testing.T) *Gate {
+	state := config.NewState()
+	store, err := config.NewStore(state, &singleMember{state: state}, config.StoreOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	g, err := New(Options{Store: store, ReadTimeout: time.Minute, WriteTimeout: time.Minute, MaxRequests: 1, MaxDocuments: 1, MaxRenderedBytes: 64 << 20})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return g
+}
+
+func last[A, B any](_ A, _ B, err error) error { return err }
+
+func TestACallRefusesEverythingBeforeAdmit(t *testing.T) {
+	g, ctx, fresh := newGate(t), t.Context(), config.ReadOptions{}
+	call, put := g.Begin(ctx, Request{}), config.Put{Namespace: "pay", Key: "a"}
+	_, _, _, followErr := call.Follow(ctx, FollowOptions{Namespace: "pay"})
+	_, putErr := call.Put(ctx, put)
+	_, tryErr := call.TryPut(ctx, put)
+	for name, err := range map[string]error{
+		"View":   last(call.View(ctx, fresh)),
+		"Get":    last(call.Get(ctx, "pay", "a", fresh)),
+		"List":   last(call.List(ctx, "pay", "", config.ListOptions{}, fresh)),
+		"search": last(call.List(ctx, "pay", "a", config.ListOptions{}, fresh)),
+		"Render": last(call.Render(ctx, rendercache.Key{Namespace: "pay", Format: document.JSON}, fresh)),
+		"Follow": followErr, "Put": putErr, "TryPut": tryErr,
+	} {
+		if !errors.Is(err, errNotAdmitted) {
+			t.Errorf("%s: got %v", name, err)
+		}
+	}
+	if revision := g.Standing().Revision; revision != 0 {
+		t.Errorf("the store is at revision %d", revision)
+	}
+}
+
+func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx := newGate(t), t.Context()
+		call := g.Begin(ctx, Request{})
+		if err := errors.Join(g.Enter(), call.Admit(ctx, []access.Need{{Right: access.Read, Namespace: "pay", Prefix: true}})); err != nil {
+			t.Fatal(err)
+		}
+		var whileWaiting Load
+		go func() {
+			time.Sleep(time.Second)
+			whileWaiting = g.Load()
+			_, _ = g.store.Put(ctx, config.Put{Namespace: "pay", Key: "prod/a"}) // The result below shows a failure.
+			g.store.Deliver()
+		}()
+		start := time.Now()
+		scopes := []config.Scope{config.WatchPrefix("pay", "base/"), config.WatchPrefix("pay", "prod/")}
+		wait, err := call.Wait(WaitOptions{Scopes: scopes, Longest: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var revision uint64
+		read := func(fresh config.ReadOptions) (bool, error) {
+			_, standing, err := call.View(ctx, fresh)
+			revision = standing.Revision
+			return revision > 0, err
+		}
+		done, err := wait.Look(read)
+		for ; !done; done, err = wait.Look(read) {
+			wait.Sleep(ctx)
+		}
+		wait.Close()
+		if waited := time.Since(start); revision != 1 || err != nil || waited != time.Second { // The clock is fake.
+			t.Errorf("got revision %d, %v after %v", revision, err, waited)
+		}
+		if whileWaiting != (Load{Waiting: 1}) || g.Load() != (Load{Requests: 1}) {
+			t.Errorf("the load was %+v during the wait and %+v after it", whileWaiting, g.Load())
+		}
+	})
+}
+
+func TestRevertsAboveTheLimitWaitAndAreRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		g, ctx, revert := newGate(t), t.Context(), config.Revert{Namespace: "pay", Revision: 1}
+		for range MaxReverts {
+			if err := g.enterRevert(ctx); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, err := g.Begin(ctx, Request{}).Revert(ctx, revert)
+		if tryErr := last(g.Begin(ctx, Request{}).TryRevert(ctx, revert)); !errors.Is(err, config.ErrOverloaded) || !errors.Is(tryErr, config.ErrOverloaded) {
+			t.Errorf("the revert got %v, and its dry run %v", err, tryErr)
+		}
+		g.reverts.Release(1)
+		for range 2 { // The first returns its turn.
+			if _, err := g.Begin(ctx, Request{}).Revert(ctx, revert); !errors.Is(err, config.ErrInvalid) {
+				t.Errorf("with a free turn, the revert of an empty store got %v", err)
+			}
+		}
+	})
+}

@@ -1,0 +1,87 @@
+package gate
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxNamed bounds each list in a refusal.
+const maxNamed = 10
+
+// refusal explains a denial from the request and the rules alone.
+func (c *Call) refusal() error {
+	switch cause := c.cause(); {
+	case cause == identity.UnknownKey:
+		return &problem.Error{Kind: problem.UnknownSigningKey, Cause: string(cause), Detail: c.invalid.Error()}
+	case cause != "" && cause != identity.Overload:
+		return &problem.Error{Kind: problem.Unauthenticated, Cause: string(cause), Detail: c.invalid.Error()}
+	case c.invalid != nil:
+		return fmt.Errorf("%w: %w", config.ErrOverloaded, c.invalid)
+	}
+	detail := "the request has no credentials"
+	if unmet := slices.DeleteFunc(slices.Clone(c.needs), c.May); len(unmet) > 0 {
+		detail = DescribeLack(c.policy, c.caller, unmet...) + DescribeSensitive(c.policy, unmet...)
+	}
+	if c.caller.Name == access.Anonymous {
+		return &problem.Error{Kind: problem.Unauthenticated, Cause: problem.CauseMissing, Detail: detail}
+	}
+	return problem.Forbidden.Because("%s", detail)
+}
+
+// DescribeLack names unmet needs. It also lists the keys on which the caller has the first need's right.
+func DescribeLack(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
+	text := caller.Name + " lacks " + nameSome(unmet, access.Need.String)
+	var held []string
+	for _, grant := range policy.GrantsFor(caller, unmet[0].Namespace) {
+		if slices.Contains(grant.May, unmet[0].Right) {
+			held = append(held, grant.Keys...)
+		}
+	}
+	if len(held) > 0 {
+		text += fmt.Sprintf("; it has %s on %s", unmet[0].Right, nameSome(held, strconv.Quote))
+	}
+	return text
+}
+
+func nameSome[T any](list []T, name func(T) string) string {
+	var names []string
+	for _, item := range list[:min(len(list), maxNamed)] {
+		names = append(names, name(item))
+	}
+	if len(list) > maxNamed {
+		names = append(names, fmt.Sprintf("and %d more", len(list)-maxNamed))
+	}
+	return strings.Join(names, ", ")
+}
+
+// redact removes revisions, key names and schema contents from the error of a
+// write, unless the caller may read everything that the write names. It also calls hideNames.
+func (c *Call) redact(err error) error {
+	if err == nil || c.decision == denied {
+		return err
+	}
+	err = c.hideNames(err)
+	k := problem.KindOf(err)
+	for _, need := range c.needs {
+		// A rollback validates stored values, so a lack of memory can name their keys too.
+		revealing := (k == problem.SchemaViolation || k == problem.RevisionMismatch) && need.Right == access.Write ||
+			(k == problem.SchemaViolation || k == problem.MemoryFull || k == problem.Overloaded) && need.Right == access.Rollback
+		if need.Right = access.Read; !revealing || c.May(need) {
+			continue
+		}
+		redacted := k.Because("%s; the details need %s", k.Title, need)
+		if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
+			return &problem.RefusedError{Err: redacted, Result: refused.Result}
+		}
+		return redacted
+	}
+	return err
+}

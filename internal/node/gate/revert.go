@@ -1,0 +1,92 @@
+package gate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// MaxReverts limits the reverts and their dry runs in progress. Each holds a plan of up to 10,000 keys.
+const MaxReverts = 4
+
+// enterRevert waits for a turn. After a nil error, release it.
+func (g *Gate) enterRevert(ctx context.Context) error {
+	if g.reverts.Acquire(ctx, 1) != nil {
+		return problem.Harmless(fmt.Errorf("%w: %d reverts are in progress; retry", config.ErrOverloaded, MaxReverts))
+	}
+	return nil
+}
+
+// admitRevert finds the revision's keys, and admits the call for them. Each key needs
+// read, and write or rollback.
+func (c *Call) admitRevert(ctx context.Context, r config.Revert) (*config.View, config.Standing, config.RevertPlan, error) {
+	view, standing, err := c.viewOfAny(ctx, r.Namespace, config.ReadOptions{})
+	if err != nil {
+		return nil, standing, config.RevertPlan{}, err
+	}
+	plan, err := view.PlanRevert(r)
+	if err != nil {
+		return nil, standing, plan, fmt.Errorf("revert revision %d of %s: %w", r.Revision, r.Namespace, err)
+	}
+	return view, standing, plan, c.Admit(ctx, c.revertNeeds(r.Namespace, plan.Keys))
+}
+
+func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need) {
+	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
+	writeAll := access.Need{Right: access.Write, Namespace: namespace, Prefix: true}
+	if len(keys) > config.MaxLargeTxnOperations && c.May(readAll) && c.May(writeAll) {
+		return []access.Need{writeAll, readAll}
+	}
+	for _, key := range keys {
+		need := func(right access.Right) access.Need {
+			return access.Need{Right: right, Namespace: namespace, Name: key}
+		}
+		if !c.May(need(access.Read)) {
+			return []access.Need{readAll} // The refusal must not name the key.
+		}
+		change := need(access.Write)
+		if !c.policy.DecideFor(c.caller, change).Allowed && c.policy.DecideFor(c.caller, need(access.Rollback)).Allowed {
+			change = need(access.Rollback)
+		}
+		needs = append(needs, change, need(access.Read))
+	}
+	return needs
+}
+
+// Revert undoes a revision. It admits the call itself.
+func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, error) {
+	ctx, cancel := c.StartWrite(ctx)
+	defer cancel()
+	if err := c.gate.enterRevert(ctx); err != nil {
+		return config.Result{}, err
+	}
+	defer c.gate.reverts.Release(1)
+	// Of a pruned revision, the store can only repeat the caller's earlier answer, or refuse.
+	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
+		return config.Result{}, problem.Harmless(err)
+	}
+	return write(ctx, c, r, c.gate.store.Revert)
+}
+
+// TryRevert returns what Revert would do now. It admits the call itself.
+func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPlan, config.Standing, error) {
+	ctx, cancel := c.StartWrite(ctx)
+	defer cancel()
+	if err := c.gate.enterRevert(ctx); err != nil {
+		return config.RevertPlan{}, config.Standing{}, err
+	}
+	defer c.gate.reverts.Release(1)
+	view, standing, plan, err := c.admitRevert(ctx, r)
+	if err == nil {
+		err = c.gate.EnterParser(ctx)
+	}
+	if err == nil {
+		defer c.gate.LeaveParser()
+		err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
+	}
+	return plan, standing, problem.Harmless(err)
+}

@@ -1,0 +1,153 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// StartWrite applies WriteTimeout. Each write method calls it. A handler calls it too if
+// it reads before it writes, or retries, so that all steps share one timeout.
+func (c *Call) StartWrite(ctx context.Context) (context.Context, context.CancelFunc) {
+	c.writing = true
+	return context.WithTimeout(ctx, c.gate.options.WriteTimeout)
+}
+
+// authorize returns the context of a write. The store checks the call against the rules
+// under which each proposal will be applied. also is an optional further check.
+func (c *Call) authorize(ctx context.Context, also func(*config.View) error) (context.Context, context.CancelFunc) {
+	author := c.author()
+	return c.StartWrite(config.WithAuthority(ctx, config.Authority{Author: author, Reason: c.request.Reason, Allow: func(view *config.View) error {
+		if err := c.check(view); err != nil {
+			return err
+		}
+		if now := c.author(); now != "" && now != author {
+			return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
+		}
+		if also != nil {
+			return also(view)
+		}
+		return nil
+	}}))
+}
+
+func (c *Call) author() string {
+	if c.caller.Name == access.Anonymous {
+		return ""
+	}
+	return cmp.Or(c.caller.Resource, c.caller.Name)
+}
+
+// write passes a change to a method of the store, under the call's authority and timeout.
+func write[T any](ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error)) (config.Result, error) {
+	ctx, cancel := c.authorize(ctx, nil)
+	defer cancel()
+	result, err := method(ctx, change)
+	if err == nil && result.Changes > 0 {
+		c.warnOfOwner(result.Revision)
+	}
+	return result, problem.Refused(result, err)
+}
+
+// Put writes a key.
+func (c *Call) Put(ctx context.Context, change config.Put) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.Put)
+}
+
+// Delete removes a key.
+func (c *Call) Delete(ctx context.Context, change config.Delete) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.Delete)
+}
+
+// Rollback returns a prefix to a revision or release.
+func (c *Call) Rollback(ctx context.Context, change config.Rollback) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.Rollback)
+}
+
+// MakeRelease creates a release.
+func (c *Call) MakeRelease(ctx context.Context, change config.MakeRelease) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.MakeRelease)
+}
+
+// DeleteRelease removes a release.
+func (c *Call) DeleteRelease(ctx context.Context, change config.DeleteRelease) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.DeleteRelease)
+}
+
+// DetachSchema removes a schema.
+func (c *Call) DetachSchema(ctx context.Context, change config.DetachSchema) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.DetachSchema)
+}
+
+// PutNamespaceSettings replaces a namespace's settings.
+func (c *Call) PutNamespaceSettings(ctx context.Context, change config.PutNamespaceSettings) (config.Result, error) {
+	return write(ctx, c, change, c.gate.store.PutNamespaceSettings)
+}
+
+// PutSettings replaces the store's settings.
+func (c *Call) PutSettings(ctx context.Context, change config.PutSettings) (config.Result, error) {
+	return write(ctx, c, change, c.gate.options.PutSettings)
+}
+
+// Txn runs a transaction. It also returns each operation's entry.
+func (c *Call) Txn(ctx context.Context, txn config.Txn) (result config.Result, entries []*config.Entry, err error) {
+	result, err = write(ctx, c, txn, func(ctx context.Context, txn config.Txn) (result config.Result, err error) {
+		result, entries, err = c.gate.store.Txn(ctx, txn)
+		return result, err
+	})
+	return result, entries, err
+}
+
+// AttachSchema attaches a schema. It takes a parser, because it validates the stored values.
+func (c *Call) AttachSchema(ctx context.Context, change config.AttachSchema) (config.Result, error) {
+	ctx, cancel := c.StartWrite(ctx)
+	defer cancel()
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return config.Result{}, err
+	}
+	defer c.gate.LeaveParser()
+	return write(ctx, c, change, c.gate.store.AttachSchema)
+}
+
+// TryAttachSchema returns the result that AttachSchema would have now.
+func (c *Call) TryAttachSchema(ctx context.Context, change config.AttachSchema) (config.Result, error) {
+	ctx, cancel := c.authorize(ctx, nil)
+	defer cancel()
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return config.Result{}, err
+	}
+	defer c.gate.LeaveParser()
+	result, err := c.gate.store.TryAttachSchema(ctx, change)
+	return result, problem.Harmless(err)
+}
+
+// MergePatch returns an entry's value with a patch applied, and writes nothing. ctx limits
+// the wait for a parser.
+func (c *Call) MergePatch(ctx context.Context, base *config.Entry, patch []byte) ([]byte, error) {
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return nil, err
+	}
+	defer c.gate.LeaveParser()
+	return c.gate.store.MergePatch(base.Value, base.MediaType, patch)
+}
+
+// TryPut returns the result that Put would have now, and warns of what Inspect would find.
+func (c *Call) TryPut(ctx context.Context, change config.Put) (config.Result, error) {
+	ctx, cancel := c.authorize(ctx, nil)
+	defer cancel()
+	result, err := c.gate.store.TryPut(ctx, change)
+	c.warnOfFindings(ctx, change, err)
+	return result, problem.Harmless(err)
+}
+
+// TryRollback checks a rollback, and returns the view that it would change.
+func (c *Call) TryRollback(ctx context.Context, change config.Rollback) (*config.View, config.Standing, error) {
+	ctx, cancel := c.authorize(ctx, nil)
+	defer cancel()
+	view, standing, _, err := c.gate.store.TryRollback(ctx, change)
+	return view, standing, problem.Harmless(err)
+}

@@ -1,0 +1,97 @@
+package httpapi
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// getAccess serves the access document of a namespace or of the store.
+func (h *Handler) getAccess(w http.ResponseWriter, r *http.Request, to target) error {
+	known, err := readTags(r.Header, "If-None-Match")
+	if err != nil {
+		return err
+	}
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("get the access document: %w", err)
+	}
+	document, revision := view.AccessDocument(to.namespace)
+	shown := *cmp.Or(document, &access.Document{})
+	shown.Groups = maps.Clone(shown.Groups)
+	for name, members := range shown.Groups {
+		if members == nil {
+			shown.Groups[name] = []string{} // not null
+		}
+	}
+	return writeSettings(w, standing, known, revision, shown)
+}
+
+func parseAccess(namespace string, data []byte) (*access.Document, error) {
+	document, err := access.Parse(namespace, data)
+	if err == nil {
+		// Parse replaces invalid UTF-8, which would change a key.
+		err = jsonError(data, jsontext.NewDecoder(bytes.NewBuffer(data)).SkipValue())
+	}
+	if err != nil {
+		return nil, gate.InvalidAccess(err.Error())
+	}
+	return document, nil
+}
+
+// putAccess replaces an access document.
+func (h *Handler) putAccess(w http.ResponseWriter, r *http.Request, to target) error {
+	body, err := h.gate.ReadBody(r.Body, r.ContentLength, access.MaxDocumentBytes)
+	if err != nil {
+		return err
+	}
+	defer body.Release()
+	document, err := parseAccess(to.namespace, body.Bytes)
+	if err != nil {
+		return err
+	}
+	return h.changeAccess(w, r, to, document)
+}
+
+// deleteAccess removes a namespace's access document.
+func (h *Handler) deleteAccess(w http.ResponseWriter, r *http.Request, to target) error {
+	return h.changeAccess(w, r, to, nil)
+}
+
+func (h *Handler) changeAccess(w http.ResponseWriter, r *http.Request, to target, document *access.Document) error {
+	condition, err := precondition(r.Header)
+	if err != nil {
+		return err
+	}
+	dryRun, err := flag(to.query, "dry-run")
+	if err != nil {
+		return err
+	}
+	result, err := to.call.SetAccess(r.Context(), config.SetAccess{Namespace: to.namespace, Document: document, If: condition}, dryRun)
+	// An absent document reads as {}, so deleting it succeeds.
+	if err != nil && !errors.Is(err, config.ErrNotFound) {
+		return err
+	}
+	header := w.Header()
+	setStanding(header, written(result))
+	if dryRun {
+		header["Conclave-Dry-Run"] = dryRunOn
+	} else if document != nil {
+		header["Etag"] = []string{etag(result.Revision, formRaw)}
+	}
+	if document == nil {
+		w.WriteHeader(http.StatusNoContent)
+	} else if result.Current == 0 && to.namespace != "" {
+		w.WriteHeader(http.StatusCreated)
+	}
+	return nil
+}

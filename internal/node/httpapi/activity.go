@@ -1,0 +1,223 @@
+package httpapi
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+var (
+	activityParameters = append([]string{
+		"namespace", "prefix", "author", "since", "until", "after", "before", "limit", "values", "wait",
+	}, readParameters...)
+	revisionAtParameters = append([]string{"time"}, readParameters...)
+)
+
+type activityBody struct {
+	Revision  uint64           `json:"revision"`
+	Namespace string           `json:"namespace,omitempty"`
+	Time      string           `json:"time"`
+	By        string           `json:"by,omitempty"`
+	Reason    string           `json:"reason,omitempty"`
+	Changed   int              `json:"changed"`
+	Changes   []activityChange `json:"changes"`
+}
+
+type activityChange struct {
+	Key           string        `json:"key"`
+	Change        string        `json:"change"`
+	Sensitive     bool          `json:"sensitive,omitempty"`
+	Before        *string       `json:"before,omitempty"`
+	After         *string       `json:"after,omitempty"`
+	Fields        []fieldChange `json:"fields,omitempty"`
+	ChangedFields int           `json:"changedFields,omitempty"`
+}
+
+type fieldChange struct {
+	Path   string  `json:"path"`
+	Before *string `json:"before,omitempty"`
+	After  *string `json:"after,omitempty"`
+}
+
+// activityRead is a read of the activity, and its last result.
+type activityRead struct {
+	options config.ActivityOptions
+	values  bool
+	// bodies refer to no value, so a slow client keeps none in memory.
+	bodies      []activityBody
+	next, floor uint64
+	standing    config.Standing
+}
+
+// getActivity serves /v1/activity. With the parameter wait, it waits for a page that isn't empty.
+func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target) (err error) {
+	read := &activityRead{}
+	if read.options, err = readActivity(to.query); err != nil {
+		return err
+	}
+	if read.values, err = flag(to.query, "values"); err != nil {
+		return err
+	}
+	fresh, err := readOptions(to.query)
+	if err != nil {
+		return err
+	}
+	wait, err := readWait(r, to.query, to.query.Has("wait"))
+	if err != nil {
+		return err
+	}
+	// Only an admitted caller takes a place among the waiting.
+	if found, err := read.look(r.Context(), to.call, fresh); err != nil {
+		return err
+	} else if found || wait.longest == 0 {
+		return read.reply(w)
+	}
+	scope := config.WatchAll()
+	if o := read.options; o.Namespace != "" {
+		scope = config.WatchPrefix(o.Namespace, o.Prefix)
+	}
+	return h.poll(w, r, to.call, gate.WaitOptions{Scopes: []config.Scope{scope}, Longest: wait.longest, Fresh: fresh}, read)
+}
+
+func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (found bool, err error) {
+	page, standing, err := call.Activity(ctx, a.options, fresh)
+	if err != nil {
+		return false, fmt.Errorf("read the activity: %w", err)
+	}
+	summaries, err := call.Summarize(ctx, page, a.values)
+	if err != nil {
+		return false, err
+	}
+	a.options.After = max(a.options.After, standing.Revision) // The next read skips what this one saw.
+	a.bodies, a.next, a.floor, a.standing = make([]activityBody, len(page.Revisions)), page.Next, page.Floor, standing
+	for i := range a.bodies {
+		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
+	}
+	return len(a.bodies) > 0 || a.next != 0, nil
+}
+
+func (a *activityRead) reply(w http.ResponseWriter) error {
+	d := newDocument(w, a.standing, jsonMediaType)
+	d.text(fmt.Sprintf(`{"revision":%d`, a.standing.Revision))
+	d.each("revisions", len(a.bodies), func(i int) { d.value(a.bodies[i]) })
+	if a.next != 0 {
+		d.revision("next", a.next)
+	}
+	if a.floor != 0 {
+		d.revision("floor", a.floor)
+	}
+	d.text("}")
+	d.end()
+	return nil
+}
+
+func readActivity(query url.Values) (o config.ActivityOptions, err error) {
+	o = config.ActivityOptions{Namespace: query.Get("namespace"), Prefix: query.Get("prefix"), Author: query.Get("author")}
+	if query.Has("namespace") {
+		if err := config.CheckNamespace(o.Namespace); err != nil {
+			return o, err
+		}
+	}
+	if o.Limit, err = readLimit(query); err != nil {
+		return o, err
+	}
+	if o.Limit < 0 || o.Limit > config.MaxListLimit {
+		return o, errBadLimit(o.Limit)
+	}
+	o.Limit = min(o.Limit, config.MaxTimelineLimit)
+	if o.Since, err = readTime(query, "since"); err != nil {
+		return o, err
+	}
+	if o.Until, err = readTime(query, "until"); err != nil {
+		return o, err
+	}
+	if query.Has("after") {
+		if o.After, err = readCursor("after", query.Get("after")); err != nil {
+			return o, err
+		}
+	}
+	if query.Has("before") {
+		if o.Before, err = readCursor("before", query.Get("before")); err != nil {
+			return o, err
+		}
+	}
+	if query.Has("wait") && (!query.Has("after") || query.Has("before") || query.Has("until")) {
+		return o, problem.Malformed.Because("wait needs after, the revision of your last reply, and takes neither before nor until")
+	}
+	if query.Has("wait") && o.Limit > config.DefaultListLimit { // It would keep one of the few turns of large pages.
+		return o, problem.Unsupported.Because("with wait, limit must be at most %d", config.DefaultListLimit)
+	}
+	return o, nil
+}
+
+// readTime returns the zero time for an absent parameter.
+func readTime(query url.Values, name string) (time.Time, error) {
+	if !query.Has(name) {
+		return time.Time{}, nil
+	}
+	t, err := time.Parse(time.RFC3339, query.Get(name))
+	if err != nil || t.Unix() < 0 {
+		return t, problem.Malformed.Because("%s %.80q is not an RFC 3339 time from 1970 on, such as 2026-01-31T10:30:00Z; write + as %%2B", name, query.Get(name))
+	}
+	return t, nil
+}
+
+func formatMillis(millis uint64) string {
+	return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano) //nolint:gosec // a wall clock
+}
+
+// changeName says what happens to a key between two entries, either of which may be nil.
+func changeName(before, after *config.Entry) string {
+	switch {
+	case before == nil && after != nil:
+		return "created"
+	case after == nil:
+		return "deleted"
+	}
+	return "modified"
+}
+
+func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) activityBody {
+	body := activityBody{
+		Revision: r.Number, Namespace: r.Namespace, Time: formatMillis(r.TimeMillis), By: r.Author, Reason: r.Reason,
+		Changed: r.Changed, Changes: []activityChange{},
+	}
+	for i, c := range r.Changes {
+		s := summaries[i]
+		change := activityChange{
+			Key: c.Key, Change: changeName(c.Before, c.After), Sensitive: s.Sensitive,
+			Before: s.Before, After: s.After, ChangedFields: s.ChangedFields,
+		}
+		for _, field := range s.Fields {
+			change.Fields = append(change.Fields, fieldChange(field))
+		}
+		body.Changes = append(body.Changes, change)
+	}
+	return body
+}
+
+// getRevisionAt serves /v1/revision-at/{namespace}.
+func (h *Handler) getRevisionAt(w http.ResponseWriter, r *http.Request, to target) error {
+	if !to.query.Has("time") {
+		return problem.Malformed.Because("time is missing; give an RFC 3339 time")
+	}
+	t, err := readTime(to.query, "time")
+	if err != nil {
+		return err
+	}
+	fresh, err := readOptions(to.query)
+	if err != nil {
+		return err
+	}
+	revision, standing, err := to.call.RevisionIn(r.Context(), to.namespace, t, fresh)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, standing, map[string]uint64{"revision": revision})
+}

@@ -1,0 +1,283 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// A request to a channel needs its rights on the query's prefix. A channel outside that
+// prefix counts as absent, so the access decision depends on no stored data.
+
+const (
+	maxChannelBodyBytes = 16 << 10
+	// channelAttempts is how often a change is decided while the leader moves the channel.
+	channelAttempts = 5
+)
+
+// policyBody is a config.ChannelPolicy. In a request, an omitted field has its default.
+type policyBody struct {
+	Prefix           string   `json:"prefix"`
+	Steps            []string `json:"steps"`
+	BakeMillis       *uint64  `json:"bakeMillis"`
+	TimeoutMillis    *uint64  `json:"timeoutMillis"`
+	SilenceMillis    *uint64  `json:"silenceMillis"`
+	TolerancePercent *uint64  `json:"tolerancePercent"`
+	Checks           []string `json:"checks"`
+	Reporters        []string `json:"reporters"`
+	Approvers        []string `json:"approvers"`
+}
+
+type channelBody struct {
+	Name     string     `json:"name"`
+	Revision uint64     `json:"revision"`
+	Policy   policyBody `json:"policy"`
+	// Stable and Previous are names of releases.
+	Stable      string       `json:"stable,omitempty"`
+	Previous    string       `json:"previous,omitempty"`
+	StableSince uint64       `json:"stableSince,omitempty"`
+	Rollout     *rolloutBody `json:"rollout,omitempty"`
+}
+
+type rolloutBody struct {
+	ID      uint64 `json:"id"`
+	State   string `json:"state"`
+	Release string `json:"release"`
+	// ReleaseRevision is omitted once the release is deleted.
+	ReleaseRevision uint64 `json:"releaseRevision,omitempty"`
+	Started         string `json:"started"`
+	Ended           string `json:"ended,omitempty"`
+	By              string `json:"by,omitempty"`
+	Step            uint64 `json:"step"`
+	First           string `json:"first,omitempty"`
+	Expected        uint64 `json:"expected"`
+	Reason          string `json:"reason,omitempty"`
+	Message         string `json:"message,omitempty"`
+	Now             bool   `json:"now,omitempty"`
+	AwaitsApproval  bool   `json:"awaitsApproval,omitempty"`
+	ApprovedBy      string `json:"approvedBy,omitempty"`
+	Approved        string `json:"approved,omitempty"`
+	// Only a read of one channel has these.
+	CannotApprove string            `json:"cannotApprove,omitempty"`
+	Progress      *rollout.Progress `json:"progress,omitempty"`
+}
+
+type channelsBody struct {
+	Namespace string        `json:"namespace"`
+	Channels  []channelBody `json:"channels"`
+}
+
+func (b *policyBody) policy() (config.ChannelPolicy, error) {
+	p := config.DefaultChannelPolicy(b.Prefix)
+	p.Checks, p.Reporters, p.Approvers = b.Checks, b.Reporters, b.Approvers
+	if b.Steps != nil {
+		p.Steps = nil
+	}
+	for _, text := range b.Steps {
+		step, err := config.ParseStep(text)
+		if err != nil {
+			return p, err
+		}
+		p.Steps = append(p.Steps, step)
+	}
+	for to, millis := range map[*time.Duration]*uint64{&p.Bake: b.BakeMillis, &p.Timeout: b.TimeoutMillis, &p.Silence: b.SilenceMillis} {
+		if millis != nil {
+			*to = time.Duration(min(*millis, math.MaxInt64/1_000_000)) * time.Millisecond //nolint:gosec // limited here
+		}
+	}
+	if b.TolerancePercent != nil {
+		p.TolerancePercent = *b.TolerancePercent
+	}
+	return p, p.Check()
+}
+
+func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
+	p, r := &c.Policy, &c.Rollout
+	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) } //nolint:gosec // never negative
+	clock := func(millis uint64) string {
+		return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano) //nolint:gosec // a wall clock
+	}
+	body := channelBody{Name: c.Name, Revision: c.Revision, Stable: c.Stable.Name, StableSince: c.StableSince, Previous: c.Previous.Name, Policy: policyBody{
+		Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),
+		TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...), Reporters: append([]string{}, p.Reporters...),
+		Approvers: append([]string{}, p.Approvers...),
+	}}
+	for _, step := range p.Steps {
+		body.Policy.Steps = append(body.Policy.Steps, step.String())
+	}
+	if r.State == config.RolloutNone {
+		return body
+	}
+	body.Rollout = &rolloutBody{
+		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: clock(r.StartMillis), By: r.Starter,
+		Step: r.Step, First: r.First, Expected: r.Expected, Reason: r.Reason, Message: r.Message, Now: r.Now,
+		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy,
+	}
+	if r.ApprovedBy != "" {
+		body.Rollout.Approved = clock(r.ApprovedMillis)
+	}
+	if r.State != config.RolloutRunning {
+		body.Rollout.Ended = clock(r.EndMillis)
+	}
+	if release, err := view.Release(namespace, r.Release.Name); err == nil && release.Ref() == r.Release {
+		body.Rollout.ReleaseRevision = release.Revision
+	}
+	return body
+}
+
+// findChannel returns the path's channel, if it lies within the query's prefix.
+func findChannel(view *config.View, to target) (*config.Channel, error) {
+	within := to.query.Get("prefix")
+	if c := view.Channel(to.namespace, to.name); c != nil && strings.HasPrefix(c.Policy.Prefix, within) {
+		return c, nil
+	}
+	return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, to.name, to.namespace, within)
+}
+
+func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target) error {
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("list the channels of %s: %w", to.namespace, err)
+	}
+	body := channelsBody{Namespace: to.namespace, Channels: []channelBody{}}
+	for _, c := range view.Channels(to.namespace) {
+		if strings.HasPrefix(c.Policy.Prefix, to.query.Get("prefix")) {
+			body.Channels = append(body.Channels, describeChannel(view, to.namespace, c))
+		}
+	}
+	return writeJSON(w, standing, body)
+}
+
+func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) error {
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("get channel %s of %s: %w", to.name, to.namespace, err)
+	}
+	c, err := findChannel(view, to)
+	if err != nil {
+		return err
+	}
+	body := describeChannel(view, to.namespace, c)
+	if body.Rollout != nil {
+		if body.Rollout.Progress, err = to.call.Progress(r.Context(), c); err != nil {
+			return err
+		}
+	}
+	if c.AwaitsApproval() {
+		if _, err := to.call.Approve(view, to.namespace, c); err != nil {
+			body.Rollout.CannotApprove = err.Error()
+		}
+	}
+	return writeJSON(w, standing, body)
+}
+
+// channelChange returns the next record from the current one, which is nil if the channel
+// is absent. It returns the current record to change nothing, and nil to remove it.
+type channelChange func(context.Context, *config.View, *config.Channel) (*config.Channel, error)
+
+// changeChannel applies a change to the newest record, and returns the write's result.
+// If-Match makes it conditional on the channel's revision.
+func changeChannel(r *http.Request, to target, change channelChange) (config.Result, error) {
+	condition, err := precondition(r.Header)
+	if err != nil {
+		return config.Result{}, err
+	}
+	ctx, cancel := to.call.StartWrite(r.Context())
+	defer cancel()
+	for range channelAttempts {
+		view, _, err := to.call.View(ctx, config.ReadOptions{})
+		if err != nil {
+			return config.Result{}, problem.Harmless(err)
+		}
+		set := config.SetChannel{Namespace: to.namespace, Name: to.name}
+		old, _ := findChannel(view, to)
+		if old != nil {
+			set.IfRevision = old.Revision
+		}
+		if !condition.Allows(set.IfRevision) {
+			return config.Result{}, &config.ConflictError{Current: set.IfRevision, Revision: view.Revision}
+		}
+		if set.Channel, err = change(ctx, view, old); err != nil || set.Channel == old {
+			return config.Result{Revision: view.Revision, Current: set.IfRevision}, err
+		}
+		if result, err := to.call.SetChannel(ctx, old, set); !errors.Is(err, config.ErrConflict) {
+			return result, err
+		}
+	}
+	return config.Result{}, fmt.Errorf("%w: channel %s kept changing during the request; retry", config.ErrOverloaded, to.name)
+}
+
+// replyChannel answers a change with the channel as this member now has it.
+func replyChannel(w http.ResponseWriter, r *http.Request, to target, result config.Result) error {
+	view, _, err := to.call.View(r.Context(), config.ReadOptions{Level: config.Local})
+	var c *config.Channel
+	if err == nil {
+		c, err = findChannel(view, to)
+	}
+	if err != nil { // The change was applied, so the reply must not say "rejected".
+		return fmt.Errorf("%w: the channel can't be read after the change: %s", config.ErrOutcomeUnknown, err.Error())
+	}
+	return writeJSON(w, written(result), describeChannel(view, to.namespace, c))
+}
+
+// putChannel creates a channel or replaces its policy. Without a prefix in the query, the
+// policy's prefix takes its place.
+func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) error {
+	var body policyBody
+	if err := h.readJSON(r, maxChannelBodyBytes, &body); err != nil {
+		return err
+	}
+	policy, err := body.policy()
+	if err != nil {
+		return err
+	}
+	if !to.query.Has("prefix") {
+		to.query = map[string][]string{"prefix": {policy.Prefix}}
+	}
+	within := to.query.Get("prefix")
+	if err := config.CheckPrefix(within); err != nil {
+		return err
+	}
+	if !strings.HasPrefix(policy.Prefix, within) {
+		return problem.Malformed.Because("the body's prefix %.200q must start with the query's prefix %.200q", policy.Prefix, within)
+	}
+	if err := on(queryPrefix, access.Write, access.Read).admit(r.Context(), to); err != nil {
+		return err
+	}
+	result, err := changeChannel(r, to, func(_ context.Context, view *config.View, old *config.Channel) (*config.Channel, error) {
+		if old == nil && view.Channel(to.namespace, to.name) != nil {
+			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first", to.name, within)
+		}
+		return rollout.SetPolicy(old, policy)
+	})
+	if errors.Is(err, rollout.ErrState) {
+		return problem.ChannelState.Because("this policy for channel %s is %v", to.name, err)
+	} else if errors.Is(err, config.ErrNoRelease) {
+		return problem.ChannelState.Because("the releases of channel %s don't hold the prefix %q; delete the channel and create it again", to.name, policy.Prefix)
+	} else if err != nil {
+		return err
+	}
+	return replyChannel(w, r, to, result)
+}
+
+func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to target) error {
+	result, err := changeChannel(r, to, func(_ context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
+		_, err := findChannel(view, to)
+		return nil, err
+	})
+	if err != nil {
+		return err
+	}
+	setStanding(w.Header(), written(result))
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,151 @@
+package httpapi
+
+import (
+	"encoding/base64"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// differenceHead is what a key that differs is shown with, before its entries.
+type differenceHead struct {
+	Key    string `json:"key"`
+	Change string `json:"change"`
+	// Reason is that of the key's last change up to To.
+	Reason string `json:"reason,omitempty"`
+}
+
+func newDifferenceHead(view *config.View, namespace string, d config.Difference, to uint64) differenceHead {
+	head := differenceHead{Key: d.Key, Change: changeName(d.Before, d.After)}
+	for e := range view.History(namespace, d.Key, to) {
+		head.Reason = view.ReasonAt(e.ModRevision)
+		break
+	}
+	return head
+}
+
+// diffParameters are the query parameters of a difference.
+var diffParameters = append([]string{"from", "to", "from-release", "to-release", "prefix", "limit", "cursor"}, readParameters...)
+
+// readDiff understands the query. A To of 0 stands for the newest revision.
+func readDiff(to target) (o config.DiffOptions, err error) {
+	query := to.query
+	o.Prefix = query.Get("prefix")
+	if err := config.CheckPrefix(o.Prefix); err != nil {
+		return o, err
+	}
+	if o.FromRelease, err = readRelease(query, "from-release", "from"); err != nil {
+		return o, err
+	}
+	if o.ToRelease, err = readRelease(query, "to-release", "to"); err != nil {
+		return o, err
+	}
+	if query.Has("from") {
+		if o.From, err = readCursor("from", query.Get("from")); err != nil {
+			return o, err
+		}
+	} else if o.FromRelease == "" {
+		return o, problem.Malformed.Because("from is missing: give the revision to compare with, or from-release")
+	}
+	if query.Has("to") {
+		if o.To, err = readCursor("to", query.Get("to")); err != nil {
+			return o, err
+		}
+		if o.To == 0 {
+			return o, problem.Malformed.Because("to must be at least 1; omit it for the current revision")
+		}
+	}
+	if o.Limit, err = readLimit(query); err != nil {
+		return o, err
+	}
+	if query.Has("cursor") {
+		err = readDiffCursor(query.Get("cursor"), &o)
+	}
+	return o, err
+}
+
+// getDiff serves /v1/diff/{namespace}.
+func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) error {
+	o, err := readDiff(to)
+	if err != nil {
+		return err
+	}
+	fresh, err := readOptions(to.query)
+	if err != nil {
+		return err
+	}
+	// The later of both must be here; View says so if it can't be.
+	if o.FromRelease == "" && o.ToRelease == "" {
+		fresh.At, fresh.ReleaseNamespace = max(o.From, o.To), to.namespace
+	}
+	view, standing, err := to.call.View(r.Context(), fresh)
+	if err != nil {
+		return fmt.Errorf("diff of %s/%s: %w", to.namespace, o.Prefix, err)
+	}
+	if o.To == 0 && o.ToRelease == "" {
+		o.To = view.Revision
+	}
+	standing.Revision = view.Revision
+	return writeDiff(w, view, standing, to.namespace, o)
+}
+
+// writeDiff sends a page of what differs between two revisions.
+func writeDiff(w http.ResponseWriter, view *config.View, standing config.Standing, namespace string, o config.DiffOptions) error {
+	page, err := view.Diff(namespace, o)
+	if err != nil {
+		return fmt.Errorf("diff of %s/%s: %w", namespace, o.Prefix, err)
+	}
+	o.From, o.To = page.From, page.To
+	d := newDocument(w, standing, jsonMediaType)
+	d.text(`{"namespace":`)
+	d.value(namespace)
+	d.revision("from", o.From)
+	d.revision("to", o.To)
+	d.each("changes", len(page.Differences), func(i int) {
+		one := page.Differences[i]
+		d.open(newDifferenceHead(view, namespace, one, o.To))
+		d.sides(namespace, one.Before, one.After)
+		d.text("}")
+	})
+	if page.Next != "" {
+		d.next(diffCursor(o, page.Next))
+	}
+	d.text("}")
+	d.end()
+	return nil
+}
+
+// diffCursor holds the revisions of the first page, so that all pages are of the
+// same, and the last key that was compared.
+func diffCursor(o config.DiffOptions, last string) string {
+	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%d %d %s", o.From, o.To, last))
+}
+
+// readDiffCursor reads a cursor that must continue a difference with these options.
+func readDiffCursor(cursor string, o *config.DiffOptions) error {
+	if len(cursor) > 2*config.MaxKeyBytes {
+		return errBadCursor("it is too long")
+	}
+	text, err := base64.RawURLEncoding.DecodeString(cursor)
+	if err != nil {
+		return errBadCursor(err.Error())
+	}
+	parts := strings.SplitN(string(text), " ", 3)
+	if len(parts) != 3 {
+		return errBadCursor("not a cursor of this store; pass next from the previous page unchanged")
+	}
+	from, fromErr := strconv.ParseUint(parts[0], 10, 64)
+	to, toErr := strconv.ParseUint(parts[1], 10, 64)
+	if fromErr != nil || toErr != nil || config.CheckKey(parts[2]) != nil {
+		return errBadCursor("not a cursor of this store; pass next from the previous page unchanged")
+	}
+	if o.FromRelease == "" && from != o.From || o.To != 0 && to != o.To || !strings.HasPrefix(parts[2], o.Prefix) {
+		return errBadCursor(fmt.Sprintf("it belongs to another diff, from %d to %d", from, to))
+	}
+	o.From, o.To, o.After = from, to, parts[2]
+	return nil
+}

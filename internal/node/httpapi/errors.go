@@ -1,0 +1,168 @@
+package httpapi
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net/http"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// methodNotAllowed names the methods that would do.
+func methodNotAllowed(r *http.Request, allowed ...string) error {
+	return &problem.Error{
+		Kind: problem.MethodNotAllowed, Detail: fmt.Sprintf("%.20q is not one of %s", r.Method, strings.Join(allowed, ", ")),
+		Allow: strings.Join(allowed, ", "),
+	}
+}
+
+// absentError is the answer to a read of what doesn't exist.
+type absentError struct {
+	standing config.Standing
+	etag     string
+	// what is config.ErrNotFound if nil.
+	what error
+}
+
+func (e *absentError) Error() string { return e.Unwrap().Error() }
+
+func (e *absentError) Unwrap() error {
+	if e.what == nil {
+		return config.ErrNotFound
+	}
+	return e.what
+}
+
+// problemBody is the body of an error (RFC 9457).
+type problemBody struct {
+	Type      string `json:"type"`
+	Title     string `json:"title"`
+	Status    int    `json:"status"`
+	Detail    string `json:"detail,omitempty"`
+	Code      string `json:"code"`
+	Outcome   string `json:"outcome"`
+	Retryable bool   `json:"retryable"`
+	// Cause is the reason for a 401.
+	Cause string `json:"cause,omitempty"`
+	// CurrentETag is what a failed precondition met.
+	CurrentETag string `json:"currentETag,omitempty"`
+	// Errors are what is wrong with a value, or values, by a schema.
+	Errors []violation `json:"errors,omitempty"`
+	// OldestRevision is the oldest that can be read at, after one that can't.
+	OldestRevision uint64 `json:"oldestRevision,omitempty"`
+	Revision       uint64 `json:"revision"`
+	RequestID      string `json:"requestId"`
+}
+
+// refuse answers a request that failed.
+func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	k := problem.KindOf(err)
+	p := problemBody{
+		Title: k.Title, Status: k.Status, Detail: err.Error(), Code: k.Code, Outcome: "rejected",
+		Retryable: k.Retryable, RequestID: h.gate.RequestID(err), Errors: violations(err),
+	}
+	if k.Unknown && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsHarmless(err) {
+		p.Outcome = "unknown"
+	}
+	standing := h.gate.Standing()
+	header := w.Header()
+	if absent := (*absentError)(nil); errors.As(err, &absent) {
+		standing = absent.standing
+		header.Set("ETag", absent.etag)
+	}
+	if refused := (*problem.RefusedError)(nil); errors.As(err, &refused) {
+		standing = written(refused.Result)
+	}
+	if conflict := (*config.ConflictError)(nil); errors.As(err, &conflict) {
+		p.CurrentETag = etag(conflict.Current, formRaw)
+	}
+	p.describeMismatch(r, err)
+	p.challenge(header, err)
+	if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
+		p.OldestRevision = pruned.Oldest
+	}
+	if invalid := (*config.InvalidError)(nil); k == problem.Invalid && errors.As(err, &invalid) {
+		p.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")
+	}
+	p.addRemedy(k, err)
+	p.Type = "/problems/" + strings.ReplaceAll(p.Code, "_", "-")
+	p.Revision = standing.Revision
+	setStanding(header, standing)
+	if own := (*problem.Error)(nil); errors.As(err, &own) && own.Allow != "" {
+		header.Set("Allow", own.Allow)
+	}
+	if k.Status == http.StatusServiceUnavailable || k.Status == http.StatusTooManyRequests {
+		header.Set("Retry-After", strconv.Itoa(retryAfterSeconds()))
+	}
+	if k.Elsewhere {
+		// Behind a Service or a balancer the next attempt would come back here otherwise.
+		header["Connection"] = closeConnection
+	}
+	h.logRefusal(r, k, p.RequestID, err)
+	discardBody(r)
+	h.writeProblem(w, &p)
+}
+
+// retryAfterSeconds is jittered, so that those who were refused together don't
+// come back together.
+func retryAfterSeconds() int { return 1 + rand.IntN(3) }
+
+func (h *Handler) writeProblem(w http.ResponseWriter, p *problemBody) {
+	body, err := json.Marshal(p)
+	if err != nil {
+		panic(fmt.Sprintf("httpapi: a problem can't be encoded: %v", err))
+	}
+	header := w.Header()
+	header.Set("Content-Type", "application/problem+json")
+	header.Set("Content-Length", strconv.Itoa(len(body)))
+	w.WriteHeader(p.Status)
+	_, _ = w.Write(body) // the client may be gone; there is nobody else to tell
+}
+
+// logRefusal logs our own failures for the operator, and the rest for those
+// who look for it: a flood of refusals must not become a flood of log.
+func (h *Handler) logRefusal(r *http.Request, k *problem.Kind, requestID string, err error) {
+	level := slog.LevelDebug
+	if k == problem.Internal {
+		level = slog.LevelError
+	}
+	text := k.Code // The text of a caller's error may quote a body, header or query.
+	if k.Status >= http.StatusInternalServerError {
+		text = err.Error()
+	}
+	h.Logger.LogAttrs(r.Context(), level, "request refused",
+		slog.String("method", r.Method), slog.String("path", r.URL.Path), slog.Int("status", k.Status),
+		slog.String("requestId", requestID), slog.String("error", text))
+}
+
+// maxDiscardBytes is twice the largest body.
+const maxDiscardBytes = 2 * maxTxnBytes
+
+// discardBody reads the rest of a refused body. A client that is still sending when its
+// connection closes may lose the reply, and then can't know that its write was rejected.
+func discardBody(r *http.Request) {
+	if r.ContentLength > maxDiscardBytes || r.Header.Get("Expect") != "" {
+		return // The body is too large, or the client hasn't started to send it.
+	}
+	_, _ = io.CopyN(io.Discard, r.Body, maxDiscardBytes) // EOF is the expected error.
+}
+
+// challenge completes a 401 (RFC 6750, section 3).
+func (p *problemBody) challenge(header http.Header, err error) {
+	own, ok := errors.AsType[*problem.Error](err)
+	if !ok || own.Cause == "" {
+		return
+	}
+	value := `Bearer realm="conclave"`
+	if p.Cause = own.Cause; p.Cause != problem.CauseMissing {
+		value += `, error="invalid_token"`
+	}
+	header.Set("WWW-Authenticate", value)
+}

@@ -1,0 +1,79 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// guard serves a request as a call of the gate, under its row's needs.
+func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to target) error {
+	if row.needs.scope == public {
+		return h.serveRow(row, w, r, to)
+	}
+	request := gate.Request{
+		Credentials: identity.CredentialsOf(r), ReplyHeader: w.Header(), Namespace: to.namespace, Method: r.Method,
+		AllowAnonymous: row.needs.scope == anyCaller, Changes: !slices.Contains(reading, r.Method) && !to.query.Has("dry-run"),
+	}
+	request.Changes = request.Changes && row.path != "/v1/check"
+	if !slices.Contains(reading, r.Method) {
+		var err error
+		if request.Reason, err = readReason(r.Header); err != nil {
+			return err
+		}
+	}
+	if request.Changes && strings.HasPrefix(row.path, "/v1/releases/") {
+		request.Release = to.name
+	} else if request.Changes && strings.HasSuffix(row.path, "{channel}") {
+		request.Channel = to.name
+	} else if request.Changes && strings.HasPrefix(row.path, "/v1/purge/") {
+		request.Method = gate.ActionPurge
+	}
+	to.call = h.gate.Begin(r.Context(), request)
+	err := row.needs.admit(r.Context(), to)
+	if err == nil {
+		err = h.serveRow(row, w, r, to)
+	}
+	if errors.Is(err, errParked) {
+		return err
+	}
+	return to.call.End(err)
+}
+
+func (h *Handler) serveRow(row *route, w http.ResponseWriter, r *http.Request, to target) error {
+	if wantsLargePage(to) {
+		if err := h.gate.EnterLargeRead(r.Context()); err != nil {
+			return err
+		}
+		defer h.gate.LeaveLargeRead()
+	}
+	if _, conditional := r.Header["If-Match"]; conditional {
+		return h.serveIfMatch(row, w, r, to)
+	}
+	return row.serve(h, w, r, to)
+}
+
+// wantsLargePage reports whether a request asks for a page above the default size.
+func wantsLargePage(to target) bool {
+	limit, err := readLimit(to.query)
+	return err == nil && limit > config.DefaultListLimit
+}
+
+// admit admits the request, unless its body names the needs.
+func (n needs) admit(ctx context.Context, to target) error {
+	if n.scope == inBody {
+		return nil
+	}
+	list, err := n.appendTo(make([]access.Need, 0, 2), to)
+	if err != nil {
+		return err
+	}
+	return to.call.Admit(ctx, list)
+}

@@ -1,0 +1,151 @@
+package httpapi_test
+
+import (
+	"log/slog"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+const (
+	adminToken = "admin-secret-for-the-tests-of-httpapi"
+	// appToken is the store token of token:app.
+	appToken = access.TokenPrefix + "app-secret"
+	account  = "shop/checkout"
+)
+
+// newIdentity accepts adminToken and the tokens of a.issuer.
+func (a *api) newIdentity(o identity.Options) *identity.Authenticator {
+	a.issuer = identitytest.New(a.t)
+	o.File, o.AdminTokenFile, o.Logger = a.issuer.File, a.issuer.File+".admin", slog.New(slog.DiscardHandler)
+	if err := os.WriteFile(o.AdminTokenFile, []byte(adminToken), 0o600); err != nil {
+		a.t.Fatal(err)
+	}
+	return identity.New(o)
+}
+
+// reconfigure replaces the handler by one with changed options, on the same store.
+func (a *api) reconfigure(change func(*httpapi.Options)) {
+	options := a.handler.Options
+	change(&options)
+	var err error
+	if a.handler, err = httpapi.New(options); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// guarded is an enforced store with pay/a at revision 1.
+func guarded(t testing.TB, rights ...access.Right) *api {
+	a := newAPI(t, nil)
+	a.put("a", "1")
+	a.protect(access.Enforced, rights...)
+	return a
+}
+
+// appMay gives rights to token:app and to the ServiceAccount.
+func appMay(key string, rights ...access.Right) []access.Rule {
+	if len(rights) == 0 {
+		return nil
+	}
+	return []access.Rule{{Who: []string{"token:app", "serviceaccount:" + account}, May: rights, Keys: []string{key}}}
+}
+
+// protect sets the store's document: a mode, appToken for an hour, and its rights everywhere.
+func (a *api) protect(mode access.Mode, rights ...access.Right) {
+	if a.store.Current().Settings.FeatureLevel < 3 {
+		if _, err := a.store.PutSettings(a.t.Context(), config.PutSettings{Settings: config.Settings{FeatureLevel: 3}}); err != nil {
+			a.t.Fatal(err)
+		}
+	}
+	token := access.Token{Name: "app", SHA256: access.HashToken(appToken), Issued: time.Now(), Expires: time.Now().Add(time.Hour)}
+	a.setAccess("", access.Document{Mode: mode, Rules: appMay("", rights...), Tokens: []access.Token{token}})
+}
+
+// grant sets pay's document.
+func (a *api) grant(key string, rights ...access.Right) {
+	a.setAccess("pay", access.Document{Rules: appMay(key, rights...)})
+}
+
+func (a *api) setAccess(namespace string, d access.Document) {
+	if _, err := a.store.SetAccess(a.t.Context(), config.SetAccess{Namespace: namespace, Document: &d}); err != nil {
+		a.t.Fatal(err)
+	}
+}
+
+// unseen commits one write that the member sees only after its next barrier or proposal.
+func (a *api) unseen(write func()) {
+	a.fake.set(func(f *fakeReplicator) { f.behind = true })
+	before := a.store.Revision()
+	if write(); a.store.Revision() != before {
+		a.t.Fatal("the member saw the write")
+	}
+	a.fake.set(func(f *fakeReplicator) { f.behind = false })
+}
+
+// loss is one way in which token:app loses its access in a store that was in mode.
+type loss struct {
+	name   string
+	mode   access.Mode
+	status int
+	edit   func(*access.Document)
+}
+
+func losses() []loss {
+	return []loss{
+		{"rule removed", access.Enforced, 403, func(d *access.Document) { d.Rules = nil }},
+		{"mode raised", access.Open, 403, func(d *access.Document) { d.Rules, d.Mode = nil, access.Enforced }},
+		{"token removed", access.Enforced, 401, func(d *access.Document) { d.Tokens = []access.Token{} }},
+		{"token revoked", access.Enforced, 401, func(d *access.Document) {
+			d.Revocations = []access.Revocation{{Who: "token:app", IssuedBefore: time.Now().Add(time.Second)}}
+		}},
+	}
+}
+
+func (l loss) apply(a *api) {
+	d := *a.store.Current().Access().Document("")
+	l.edit(&d)
+	a.setAccess("", d)
+}
+
+// as replaces a request's token. The empty one removes it.
+func as(token string, q request) request {
+	q.header = slices.DeleteFunc(slices.Clone(q.header), func(line string) bool { return strings.HasPrefix(line, "Authorization:") })
+	if token != "" {
+		q.header = append(q.header, "Authorization: Bearer "+token)
+	}
+	return q
+}
+
+func (a *api) app(q request) reply { return a.do(as(appToken, q)) }
+
+func getOf(target string, header ...string) request {
+	return request{method: "GET", target: target, header: header}
+}
+
+func deleteOf(target string, header ...string) request {
+	return request{method: "DELETE", target: target, header: header}
+}
+
+func routeOf(q request) httpapi.Route {
+	path, _, _ := strings.Cut(q.target, "?")
+	pattern, _ := httpapi.PathOf(path)
+	rows := httpapi.Routes()
+	return rows[slices.IndexFunc(rows, func(row httpapi.Route) bool { return row.Path == pattern && slices.Contains(row.Methods, q.method) })]
+}
+
+func (r reply) wantText(t testing.TB, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(r.body, part) {
+			t.Errorf("%.600s lacks %s", r.body, part)
+		}
+	}
+}

@@ -1,0 +1,130 @@
+package httpapi_test
+
+import (
+	"bufio"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
+	"github.com/conclave-dev/conclave/pkg/access"
+)
+
+// startWaits opens a waiting read of a key and one of a rendered prefix.
+func startWaits(t *testing.T, a *api, token string) []*watching {
+	return []*watching{
+		a.watch(t, as(token, getOf("/v1/kv/pay/a?wait=10m", `If-None-Match: "1"`))),
+		a.watch(t, as(token, getOf("/v1/render/pay?wait=10m", "If-None-Match: *"))),
+	}
+}
+
+func wantEnded(t *testing.T, waits []*watching, status int) {
+	t.Helper()
+	for _, w := range waits {
+		if !w.over() || w.status != status {
+			t.Errorf("a wait has status %d, want %d", w.status, status)
+		}
+	}
+}
+
+func TestWatchesAndWaitsEndWithTheirRight(t *testing.T) {
+	for _, loss := range losses() {
+		for _, idle := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				a := guarded(t)
+				a.protect(loss.mode, access.Read)
+				w, waits := a.watch(t, as(appToken, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, appToken)
+				a.grant("other", access.Write)
+				w.want()
+				if idle {
+					loss.apply(a)
+				} else {
+					a.unseen(func() { loss.apply(a) })
+					a.put("a", "later") // Both revisions appear together.
+				}
+				w.want("bye forbidden")
+				wantEnded(t, waits, loss.status)
+			})
+		}
+	}
+}
+
+func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := guarded(t, access.Read)
+		a.handler.BookmarkInterval = 10 * time.Hour
+		pod := a.issuer.Token(account)
+		time.Sleep(59 * time.Minute)
+		// The pod's token has a minute of leeway.
+		for _, token := range []string{appToken, pod} {
+			w, waits := a.watch(t, as(token, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, token)
+			time.Sleep(58 * time.Second)
+			w.want()
+			time.Sleep(3 * time.Second)
+			w.want("bye expired")
+			wantEnded(t, waits, 401)
+		}
+		revision := a.put("a", "2")
+		a.watch(t, as(a.issuer.Token(account), getOf("/v1/watch/pay", "Last-Event-ID: 1"))).want(fmt.Sprintf("change %d: a=2", revision))
+	})
+}
+
+func TestLongListingsEndWithTheirRight(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := guarded(t, access.Read)
+		for i := range 10 {
+			a.put(fmt.Sprint("big/", i), n(100<<10))
+		}
+		listing := a.slowWatch(t, as(appToken, getOf("/v1/keys/pay?values=1", "Accept: application/x-ndjson")), time.Second)
+		state := a.slowWatch(t, as(appToken, getOf("/v1/watch/pay?initial=1")), time.Second)
+		a.protect(access.Enforced)
+		time.Sleep(time.Minute)
+		if !listing.over() || !listing.cut || strings.Contains(string(listing.unread), "big/1") {
+			t.Errorf("the listing sent %d bytes; cut: %v", len(listing.unread), listing.cut)
+		}
+		if events := state.events(); len(events) != 2 || events[1].String() != "bye forbidden" {
+			t.Errorf("the initial state has %d events, want one change and bye", len(events))
+		}
+	})
+}
+
+func TestAWatchOnItsOwnConnectionKeepsItsCaller(t *testing.T) {
+	a := guarded(t, access.Read)
+	r, _ := http.NewRequestWithContext(t.Context(), "GET", a.serve()+"/v1/watch/pay?from=1", nil)
+	setHeader(r, as(appToken, getOf("", "Accept: application/x-ndjson")).header)
+	response, err := (&http.Client{Timeout: time.Minute}).Do(r)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	lines := bufio.NewReader(response.Body)
+	next := func() reply {
+		for {
+			if line, _ := lines.ReadString('\n'); !strings.Contains(line, "bookmark") {
+				theContract(t).checkLine(t, "WatchLine", line)
+				return reply{body: line}
+			}
+		}
+	}
+	a.grant("a", access.Write)
+	a.do(as(adminToken, deleteOf("/v1/kv/pay/a"))).want(t, 204, "")
+	next().wantText(t, `"by":"admin"`)
+	a.protect(access.Enforced)
+	next().wantText(t, `"reason":"forbidden"`)
+}
+
+func TestIdleWatchesAndWaitsEndWithTheirSigningKey(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := guarded(t, access.Read)
+		token := a.issuer.Token(account)
+		w, waits := a.watch(t, as(token, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, token)
+		a.issuer.Publish(func(f *admin.IdentityFile) { f.Keys[0] = identitytest.New(t).Key })
+		a.handler.Identity.Reload()
+		w.want("bye expired")
+		wantEnded(t, waits, 401)
+	})
+}

@@ -1,0 +1,101 @@
+package httpapi
+
+import (
+	"net/http"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+)
+
+// minGzipBytes is the smallest reply that is compressed. A smaller one fits a packet.
+const minGzipBytes = 1024
+
+var (
+	gzipEncoding          = []string{"gzip"}
+	varyEncoding          = []string{"Accept-Encoding"}
+	varyAcceptAndEncoding = []string{"Accept, Accept-Encoding"}
+)
+
+// acceptsGzip reports whether a request ranks gzip above 0 and at least as high as
+// identity (RFC 9110, section 12.5.3).
+func acceptsGzip(r *http.Request) bool {
+	gzip, identity, others := -1.0, -1.0, 0.0
+	for _, line := range r.Header["Accept-Encoding"] {
+		for coding := range strings.SplitSeq(line, ",") {
+			name, parameters, _ := strings.Cut(coding, ";")
+			switch strings.ToLower(strings.TrimSpace(name)) {
+			case "gzip", "x-gzip":
+				gzip = qValue(parameters)
+			case "identity":
+				identity = qValue(parameters)
+			case "*":
+				others = qValue(parameters)
+			}
+		}
+	}
+	if gzip < 0 {
+		gzip = others
+	}
+	if identity < 0 {
+		identity = others
+	}
+	return gzip > 0 && gzip >= identity
+}
+
+// listingReply compresses a listing if the client accepts gzip. A reply with
+// Content-Length must come in one Write.
+type listingReply struct {
+	http.ResponseWriter
+	compressors     rendercache.Compressors
+	accepted, begun bool
+	// stream is nil unless the reply is compressed piece by piece.
+	stream *rendercache.GzipStream
+}
+
+func (h *Handler) newListingReply(w http.ResponseWriter, r *http.Request) *listingReply {
+	return &listingReply{ResponseWriter: w, compressors: h.gate.Compressors(), accepted: acceptsGzip(r)}
+}
+
+// begin chooses the encoding. A small listing is the same for every Accept-Encoding.
+func (l *listingReply) begin(large bool) {
+	l.begun = true
+	if !large {
+		l.Header()["Vary"] = varyAccept
+		return
+	}
+	l.Header()["Vary"] = varyAcceptAndEncoding
+	if l.accepted {
+		l.Header()["Content-Encoding"] = gzipEncoding
+		l.stream = l.compressors.NewStream()
+	}
+}
+
+func (l *listingReply) Write(data []byte) (int, error) {
+	_, whole := l.Header()["Content-Length"]
+	if !l.begun {
+		l.begin(!whole || len(data) >= minGzipBytes)
+	}
+	if l.stream == nil {
+		return l.ResponseWriter.Write(data)
+	}
+	l.stream.Add(data)
+	if !whole {
+		_, err := l.stream.WriteTo(l.ResponseWriter)
+		return len(data), err
+	}
+	body := l.stream.End()
+	l.stream = nil
+	setLength(l.Header(), len(body))
+	_, err := l.ResponseWriter.Write(body)
+	return len(data), err
+}
+
+// end completes the reply. Without it, a client sees a truncated stream.
+func (l *listingReply) end() {
+	if l.stream != nil {
+		_, _ = l.ResponseWriter.Write(l.stream.End()) // The client may be gone.
+	}
+}
+
+// Unwrap lets http.ResponseController set deadlines.
+func (l *listingReply) Unwrap() http.ResponseWriter { return l.ResponseWriter }

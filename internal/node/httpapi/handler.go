@@ -1,0 +1,125 @@
+package httpapi
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// Handler serves the API. Create one with New.
+type Handler struct {
+	Options
+	gate  *gate.Gate
+	hosts hosts
+	// encodings caches the events that watches share.
+	encodings *encodings
+	// browsers refuses writes from pages of other origins.
+	browsers http.CrossOriginProtection
+
+	// parked counts the parked polls and watches. Their connections close when ending is done.
+	parked sync.WaitGroup
+	ending context.Context //nolint:containedctx // it is the handler's own
+	end    context.CancelFunc
+}
+
+// New returns the API's handler, or an error that names an unusable option.
+func New(o Options) (*Handler, error) {
+	if err := o.Validate(); err != nil {
+		return nil, fmt.Errorf("http api options: %w", err)
+	}
+	o = o.withDefaults()
+	g, err := gate.New(o.forGate())
+	if err != nil {
+		return nil, fmt.Errorf("http api options: %w", err)
+	}
+	ending, end := context.WithCancel(context.Background())
+	return &Handler{Options: o, gate: g, hosts: newHosts(o.Hosts), encodings: newEncodings(o.MaxEventBytes), ending: ending, end: end}, nil
+}
+
+// Load is the handler's current work.
+type Load struct {
+	gate.Load
+	// EncodedBytes is the size of the watch event cache. Encodings counts the events ever cached.
+	EncodedBytes, Encodings int64
+}
+
+// Load returns the current work without blocking.
+func (h *Handler) Load() Load {
+	l := Load{Load: h.gate.Load()}
+	l.EncodedBytes, l.Encodings = h.encodings.load()
+	return l
+}
+
+// Decisions counts requests by their access decision.
+type Decisions = gate.Decisions
+
+// Decisions returns the counts since New.
+func (h *Handler) Decisions() Decisions { return h.gate.Decisions() }
+
+// Compare returns what the candidate of a view's channel does to a request's document. It
+// shares the cache and the limits of renders.
+func (h *Handler) Compare(ctx context.Context, view *config.View, c *config.Channel, r *rollout.Request) (rollout.Effect, error) {
+	return h.gate.Compare(ctx, view, c, r)
+}
+
+// DropCaches frees the cached documents of rendered prefixes.
+func (h *Handler) DropCaches() { h.gate.DropCaches() }
+
+// Drain moves clients to other members. Waits and watches end within gate.DrainSpread,
+// and every reply closes its connection. Other requests are served as before.
+func (h *Handler) Drain() { h.gate.Drain() }
+
+// End drains the handler and waits for all polls and watches. If ctx ends first, it closes their
+// connections. Call it after the servers have stopped.
+func (h *Handler) End(ctx context.Context) {
+	h.Drain()
+	defer context.AfterFunc(ctx, h.end)()
+	h.parked.Wait()
+}
+
+func (h *Handler) isDraining() bool {
+	select {
+	case <-h.gate.Draining():
+		return true
+	default:
+		return false
+	}
+}
+
+// ServeHTTP implements http.Handler.
+func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	setAlways(w.Header())
+	// net/http passes over a length beside chunks. What comes after such a request may
+	// be a part of it for whoever passed it on (RFC 9112, section 6.1).
+	if r.ProtoMajor == 1 && (h.isDraining() || len(r.TransferEncoding) > 0) {
+		w.Header()["Connection"] = closeConnection
+	}
+	if err := h.serve(w, r); err != nil && !errors.Is(err, errParked) {
+		h.refuse(w, r, err)
+	}
+}
+
+// serve answers a request, or returns an error and has written nothing.
+func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
+	if !h.hosts.allow(r.Host) {
+		return problem.UnknownHost.Because("%q is not a host name of this server", r.Host)
+	}
+	if err := h.gate.Enter(); err != nil {
+		return err
+	}
+	defer h.gate.Leave()
+	if err := h.browsers.Check(r); err != nil {
+		return crossOrigin(r, err)
+	}
+	if h.serveConsole(w, r) {
+		return nil
+	}
+	return h.route(w, r)
+}

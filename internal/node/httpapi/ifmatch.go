@@ -1,0 +1,138 @@
+package httpapi
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// serveIfMatch serves a request that has If-Match. The store evaluates the condition
+// of a write. The condition of a read is evaluated here, against the reply's tag.
+func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Request, to target) error {
+	match, err := readTags(r.Header, "If-Match")
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(reading, r.Method) {
+		return match.explain(row.serve(h, w, r, to))
+	}
+	if to.query.Has("wait") {
+		return problem.Unsupported.Because("If-Match is not supported with wait; use If-None-Match")
+	}
+	r = r.Clone(r.Context())
+	r.Header.Del("Prefer") // for the same reason
+	reply := &matchedReply{ResponseWriter: w, match: match}
+	if err := row.serve(h, reply, r, to); err != nil || reply.matches() {
+		return err
+	}
+	current := w.Header().Get("Etag")
+	for _, name := range []string{"Etag", "Vary", "Content-Encoding", "Conclave-Keys", "Conclave-Release", "Conclave-Sources", "Conclave-Warning"} {
+		w.Header().Del(name)
+	}
+	return match.explain(&mismatchError{current})
+}
+
+// mismatchError is a failed If-Match of a read.
+type mismatchError struct{ current string }
+
+func (e *mismatchError) Error() string {
+	return "If-Match doesn't name the current entity tag, " + e.current
+}
+
+func (e *mismatchError) Unwrap() error { return config.ErrConflict }
+
+// matchedReply discards a reply whose entity tag fails If-Match.
+type matchedReply struct {
+	http.ResponseWriter
+	match *tagList
+}
+
+// matches uses the strong comparison (RFC 9110, section 13.1.1), across encodings.
+func (m *matchedReply) matches() bool {
+	return m.match.any || slices.ContainsFunc(m.match.tags, func(t entityTag) bool {
+		return !t.weak && rendercache.SameContent(t.opaque, m.Header().Get("Etag"))
+	})
+}
+
+// WriteHeader implements http.ResponseWriter.
+func (m *matchedReply) WriteHeader(status int) {
+	if m.matches() {
+		m.ResponseWriter.WriteHeader(status)
+	}
+}
+
+func (m *matchedReply) Write(data []byte) (int, error) {
+	if !m.matches() {
+		return len(data), nil
+	}
+	return m.ResponseWriter.Write(data)
+}
+
+// Unwrap lets http.ResponseController set deadlines.
+func (m *matchedReply) Unwrap() http.ResponseWriter { return m.ResponseWriter }
+
+// explain names a weak tag as the cause of a failed If-Match.
+func (l *tagList) explain(err error) error {
+	weak := slices.IndexFunc(l.tags, func(t entityTag) bool { return t.weak })
+	if weak < 0 || !errors.Is(err, config.ErrConflict) {
+		return err
+	}
+	return &weakTagError{tag: l.tags[weak].opaque, cause: err}
+}
+
+// weakTagError is an If-Match that failed because its tag is weak.
+type weakTagError struct {
+	tag   string
+	cause error
+}
+
+func (e *weakTagError) Error() string {
+	return fmt.Sprintf("If-Match has the weak entity tag W/%.80[1]s, which never matches. "+
+		"A proxy that compresses replies adds the W/. Send %.80[1]s instead", e.tag)
+}
+
+func (e *weakTagError) Unwrap() error { return e.cause }
+
+// describeMismatch adds the cause of a failed If-Match to a problem.
+func (p *problemBody) describeMismatch(r *http.Request, err error) {
+	if conflict, ok := errors.AsType[*config.ConflictError](err); ok {
+		if text := failedCondition(r, conflict.Current); text != "" {
+			p.Detail = strings.Replace(p.Detail, conflict.Error(), text, 1)
+		}
+	}
+	if mismatch, ok := errors.AsType[*mismatchError](err); ok {
+		p.CurrentETag = mismatch.current
+	}
+	if weak := (*weakTagError)(nil); errors.As(err, &weak) {
+		p.Title = "A weak entity tag never matches"
+	}
+}
+
+// failedCondition compares a write's condition header with the current revision.
+// It returns "" if the condition is in the body.
+func failedCondition(r *http.Request, current uint64) string {
+	subject := "the resource"
+	if strings.HasPrefix(r.URL.Path, "/v1/kv/") {
+		subject = "the key"
+	}
+	found := fmt.Sprintf("%s is at revision %d", subject, current)
+	if current == 0 && r.URL.Path != "/v1/settings" {
+		found = subject + " does not exist"
+	}
+	match := r.Header.Get("If-Match")
+	switch revision := (entityTag{opaque: match}).revision(); {
+	case revision != neverRevision:
+		return fmt.Sprintf("If-Match is revision %d, but %s", revision, found)
+	case match != "":
+		return fmt.Sprintf("If-Match is %.80s, but %s", match, found)
+	case r.Header.Get("If-None-Match") != "":
+		return "If-None-Match is *, but " + found
+	}
+	return ""
+}

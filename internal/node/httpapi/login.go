@@ -1,0 +1,16 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/conclave-dev/conclave/internal/node/identity"
+)
+
+// getLogin serves /v1/login.
+func (h *Handler) getLogin(w http.ResponseWriter, _ *http.Request, _ target) error {
+	var login identity.Login
+	if h.Identity != nil {
+		login = h.Identity.Login()
+	}
+	return writeJSON(w, h.gate.Standing(), login)
+}

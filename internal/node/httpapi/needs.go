@@ -1,0 +1,159 @@
+package httpapi
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// needs is what a row of the route table requires of its caller.
+type needs struct {
+	scope  scope
+	rights []access.Right
+}
+
+// scope says where a request names the keys that its rights must cover.
+type scope uint8
+
+const (
+	// public routes need nothing.
+	public scope = iota + 1
+	// anyCaller routes accept anonymous, and check only credentials that are sent.
+	anyCaller
+	// anyIdentity routes need valid credentials under the store's default mode.
+	anyIdentity
+	pathKey
+	pathPrefix
+	queryPrefix
+	// queryLayers is a prefix with its overlays, or only the keys that the query names in them.
+	queryLayers
+	// wholeNamespace is the path's namespace, or the store if the path has none.
+	wholeNamespace
+	// inBody routes pass their needs to Call.Admit. Until then the call refuses everything.
+	inBody
+)
+
+func on(s scope, rights ...access.Right) needs { return needs{s, rights} }
+
+// declared reports whether a row has a scope, and rights if the scope has keys.
+func (n needs) declared() bool { return n.scope != 0 && (n.scope >= pathKey) == (len(n.rights) > 0) }
+
+// appendTo adds the needs that a request's path and query name.
+func (n needs) appendTo(list []access.Need, to target) ([]access.Need, error) {
+	name := to.name
+	if n.scope == queryPrefix || n.scope == queryLayers {
+		name = to.query.Get("prefix")
+		if err := config.CheckPrefix(name); err != nil {
+			return nil, err
+		}
+	}
+	if n.scope == queryLayers && to.query.Has("key") {
+		return appendSources(list, to)
+	}
+	for _, right := range n.rights {
+		list = append(list, access.Need{Right: right, Namespace: to.namespace, Name: name, Prefix: n.scope != pathKey})
+	}
+	return appendOverlays(list, to)
+}
+
+// appendOverlays adds read on each overlay of a render.
+func appendOverlays(list []access.Need, to target) ([]access.Need, error) {
+	overlays := to.query["overlay"]
+	if len(overlays) > document.MaxOverlays {
+		return nil, problem.Malformed.Because("there are %d overlays; the limit is %d", len(overlays), document.MaxOverlays)
+	}
+	for i, overlay := range overlays {
+		if overlay == "" { // usually a script's unset variable
+			return nil, problem.Malformed.Because("overlay %d is empty; name a prefix or omit it", i+1)
+		}
+		if err := config.CheckPrefix(overlay); err != nil {
+			return nil, fmt.Errorf("overlay %d: %w", i+1, err)
+		}
+		list = append(list, access.Need{Right: access.Read, Namespace: to.namespace, Name: overlay, Prefix: true})
+	}
+	return list, nil
+}
+
+// appendSources adds read on each key of each layer of a render, whether it exists or not.
+func appendSources(list []access.Need, to target) ([]access.Need, error) {
+	if _, err := appendOverlays(nil, to); err != nil {
+		return nil, err
+	}
+	keys := to.query["key"]
+	if len(keys) > document.MaxFileKeys {
+		return nil, problem.Malformed.Because("there are %d keys; the limit is %d", len(keys), document.MaxFileKeys)
+	}
+	for i, key := range keys {
+		if err := config.CheckKey(key); err != nil {
+			return nil, fmt.Errorf("key %d: %w", i+1, err)
+		}
+		if slices.Contains(keys[:i], key) {
+			return nil, problem.Malformed.Because("key %q is given twice; remove one", key)
+		}
+	}
+	sources := renderKey(to).Sources()
+	for _, source := range sources {
+		if err := config.CheckKey(source); err != nil {
+			return nil, fmt.Errorf("a key with its prefix: %w", err)
+		}
+		list = append(list, access.Need{Right: access.Read, Namespace: to.namespace, Name: source})
+	}
+	if err := rendercache.CheckSources(sources); err != nil {
+		return nil, err
+	}
+	return list, nil
+}
+
+// need is a right on the item, which must have passed its check.
+func (i *batchItem) need(right access.Right) access.Need {
+	if i.Key != nil {
+		return access.Need{Right: right, Namespace: i.Namespace, Name: *i.Key}
+	}
+	return access.Need{Right: right, Namespace: i.Namespace, Name: *i.Prefix, Prefix: true}
+}
+
+func (b *batchBody) needs() (list []access.Need) {
+	for i := range b.Items {
+		list = append(list, b.Items[i].need(access.Read))
+	}
+	return list
+}
+
+// txnNeeds covers the conditions and both branches, whichever will run.
+func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
+	for _, condition := range txn.If {
+		list = append(list, access.Need{Right: access.Read, Namespace: txn.Namespace, Name: condition.Key})
+	}
+	for _, o := range slices.Concat(txn.Then, txn.Else) {
+		right := access.Write
+		if o.Kind == config.OperationGet {
+			right = access.Read
+		}
+		list = append(list, access.Need{Right: right, Namespace: txn.Namespace, Name: o.Key})
+	}
+	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
+	tooLong := max(len(txn.If), len(txn.Then)+len(txn.Else)) > config.MaxLargeTxnOperations
+	if len(list) == 0 || tooLong || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
+		// Unchecked names must not reach the audit log. Encode names the fault.
+		_, err = txn.EncodeAt(config.FeatureLevel)
+	}
+	if len(list) == 0 {
+		list = append(list, access.Need{Right: access.Write, Namespace: txn.Namespace, Prefix: true})
+	}
+	return list, err
+}
+
+// rollbackNeeds adds read for a dry run, which shows values, and for the condition
+// From, which tells whether keys with a given start have changed.
+func rollbackNeeds(r *config.Rollback, dryRun bool) []access.Need {
+	list := []access.Need{{Right: access.Rollback, Namespace: r.Namespace, Name: r.Prefix, Prefix: true}}
+	if dryRun || r.From != 0 {
+		list = append(list, access.Need{Right: access.Read, Namespace: r.Namespace, Name: r.Prefix, Prefix: true})
+	}
+	return list
+}

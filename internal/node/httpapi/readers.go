@@ -1,0 +1,182 @@
+package httpapi
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// readReader reads the Conclave-Reader header of a render, if it has one.
+func (q *renderRead) readReader(header http.Header) error {
+	lines := header["Conclave-Reader"]
+	switch {
+	case len(lines) == 0:
+		return nil
+	case len(lines) > 1:
+		return problem.Malformed.Because("Conclave-Reader appears %d times; send it once", len(lines))
+	}
+	report, err := rollout.ParseReport(lines[0])
+	if err != nil {
+		return problem.Malformed.Because("Conclave-Reader: %v", err)
+	}
+	report.Started = report.Started && q.known == nil
+	q.reader, q.unreported = report.Name, &report
+	if q.wait.longest > rollout.MaxPoll {
+		if q.wait.longest = rollout.MaxPoll; q.wait.applied != "" {
+			q.wait.applied = fmt.Sprint("wait=", rollout.MaxPoll.Seconds())
+		}
+	}
+	return nil
+}
+
+// report passes on the reader's verdict with the result of the request's first render.
+// Later renders of a wait prove nothing: the reader may be dead by then.
+func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRender, err error) {
+	r := q.unreported
+	q.unreported = nil
+	// A reader whose keys don't render is behind. Other errors say nothing about it.
+	if r == nil || q.Explain || err != nil && !errors.Is(err, config.ErrRender) && !errors.Is(err, config.ErrTooLarge) {
+		return
+	}
+	if ctx.Err() != nil && r.State != rollout.Rejected {
+		return // The reader has moved on to a newer verdict.
+	}
+	r.Request = rollout.Request{
+		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
+		Format: string(q.Format), Profile: q.Profile, Separator: q.Separator, KeepCase: q.KeepCase,
+	}
+	if err == nil && found.doc == nil && !found.missing && q.known != nil && len(q.known.tags) == 1 {
+		r.Revision = found.standing.Revision
+	} else if r.State != rollout.Leaving {
+		r.State, r.Reason = rollout.Applying, ""
+	}
+	release := q.fresh.Release
+	if c := q.channel; c != nil {
+		r.Request.Channel, r.Rollout, release = c.name, c.choice.Rollout, c.choice.Release
+	}
+	call.Report(*r, release)
+}
+
+// readersParameters are the query parameters of /v1/readers.
+var readersParameters = append([]string{"prefix", "channel", "state", "behind", "limit", "cursor"}, readParameters...)
+
+// readerStates are the states that a listing shows.
+var readerStates = []rollout.State{rollout.Applying, rollout.Accepted, rollout.Rejected, rollout.Leaving, rollout.Silent}
+
+type readersBody struct {
+	Complete   bool                  `json:"complete"`
+	Incomplete string                `json:"incomplete,omitempty"`
+	Counts     map[rollout.State]int `json:"counts"`
+	Matching   int                   `json:"matching"`
+	Readers    []readerBody          `json:"readers"`
+	Next       string                `json:"next,omitempty"`
+}
+
+type readerBody struct {
+	Name      string        `json:"name"`
+	Identity  string        `json:"identity,omitempty"`
+	State     rollout.State `json:"state"`
+	Reason    string        `json:"reason,omitempty"`
+	Revision  uint64        `json:"revision,omitempty"`
+	AgeMillis int64         `json:"ageMillis"`
+	Channel   string        `json:"channel,omitempty"`
+	Candidate bool          `json:"candidate,omitempty"`
+	// Layers and Keys are omitted unless the caller may read all layers.
+	Layers []string `json:"layers,omitempty"`
+	Keys   []string `json:"keys,omitempty"`
+	Format string   `json:"format,omitempty"`
+}
+
+// listReaders serves GET and HEAD of /v1/readers/{namespace}.
+func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target) error {
+	query, err := readReadersQuery(to.namespace, to.query)
+	if err != nil {
+		return err
+	}
+	_, standing, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
+	var page rollout.Page
+	if err == nil {
+		page, err = to.call.Readers(r.Context(), query)
+	}
+	if err != nil {
+		return fmt.Errorf("list the readers of %s: %w", to.namespace, err)
+	}
+	body := readersBody{
+		Complete: page.Incomplete == "", Incomplete: page.Incomplete, Matching: page.Matching,
+		Counts: map[rollout.State]int{}, Readers: make([]readerBody, len(page.Rows)),
+	}
+	for _, state := range readerStates {
+		body.Counts[state] = page.Counts[state]
+	}
+	for i := range page.Rows {
+		body.Readers[i] = readerOf(to.call, &page.Rows[i])
+		body.Readers[i].AgeMillis = page.Now.Sub(page.Rows[i].Seen).Milliseconds()
+	}
+	if page.Next != nil {
+		body.Next = fmt.Sprint(page.Next.Request, ".", base64.RawURLEncoding.EncodeToString([]byte(page.Next.Who)))
+	}
+	return writeJSON(w, standing, body)
+}
+
+func readerOf(call *gate.Call, row *rollout.Row) readerBody {
+	request := row.Request
+	body := readerBody{
+		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, Revision: row.Revision,
+		Channel: request.Channel, Candidate: row.Rollout != 0, Format: request.Format,
+	}
+	layers := strings.Split(request.Layers, rendercache.LayerSeparator)
+	for _, layer := range layers {
+		if !call.May(access.Need{Right: access.Read, Namespace: request.Namespace, Name: layer, Prefix: true}) {
+			return body
+		}
+	}
+	if body.Layers = layers; request.Keys != "" {
+		body.Keys = strings.Split(request.Keys, rendercache.LayerSeparator)
+	}
+	return body
+}
+
+func readReadersQuery(namespace string, query url.Values) (q rollout.Query, err error) {
+	q = rollout.Query{Namespace: namespace, Prefix: query.Get("prefix"), Channel: query.Get("channel"), State: rollout.State(query.Get("state"))}
+	if q.Limit, err = readLimit(query); err != nil {
+		return q, err
+	}
+	if q.Limit = cmp.Or(q.Limit, config.DefaultListLimit); q.Limit < 1 || q.Limit > config.MaxListLimit {
+		return q, &config.InvalidError{What: "limit", Reason: fmt.Sprintf("%d is outside 1 to %d", q.Limit, config.MaxListLimit)}
+	}
+	if query.Has("channel") && q.Channel == "" {
+		return q, problem.Malformed.Because("query parameter channel is empty; name a channel or omit it")
+	}
+	if query.Has("state") && !slices.Contains(readerStates, q.State) {
+		return q, problem.Malformed.Because("state %.80q is unknown; use applying, accepted, rejected, leaving or silent", q.State)
+	}
+	if query.Has("behind") {
+		if q.Behind, err = strconv.ParseUint(query.Get("behind"), 10, 64); err != nil || q.Behind == 0 {
+			return q, problem.Malformed.Because("behind %.80q is not a revision; use a number from 1", query.Get("behind"))
+		}
+	}
+	if cursor := query.Get("cursor"); cursor != "" {
+		number, text, cut := strings.Cut(cursor, ".")
+		request, numberErr := strconv.ParseUint(number, 10, 64)
+		who, textErr := base64.RawURLEncoding.DecodeString(text)
+		if !cut || numberErr != nil || textErr != nil {
+			return q, &config.InvalidError{What: "cursor", Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor)}
+		}
+		q.After = rollout.Cursor{Who: string(who), Request: request}
+	}
+	return q, nil
+}

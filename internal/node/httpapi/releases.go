@@ -1,0 +1,126 @@
+package httpapi
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxReleaseBodyBytes has room for the longest prefix, all of it escaped.
+const maxReleaseBodyBytes = 4 << 10
+
+// releaseParameters includes prefix, on which the caller needs the rights. A release
+// outside it counts as absent, so the access decision depends on no stored data.
+var releaseParameters = append([]string{"prefix"}, readParameters...)
+
+type releaseBody struct {
+	Name           string `json:"name"`
+	Prefix         string `json:"prefix"`
+	Revision       uint64 `json:"revision"`
+	CreateRevision uint64 `json:"createRevision"`
+	Time           string `json:"time"`
+	By             string `json:"by,omitempty"`
+	Keys           int    `json:"keys"`
+	Bytes          int64  `json:"bytes"`
+}
+
+type releasesBody struct {
+	Namespace string        `json:"namespace"`
+	Releases  []releaseBody `json:"releases"`
+}
+
+// visibleReleases returns the releases within the query's prefix, oldest first.
+func visibleReleases(r *http.Request, to target) ([]releaseBody, config.Standing, error) {
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return nil, standing, fmt.Errorf("read the releases of %s: %w", to.namespace, err)
+	}
+	list := []releaseBody{}
+	for _, one := range view.Releases(to.namespace) {
+		if strings.HasPrefix(one.Prefix, to.query.Get("prefix")) {
+			list = append(list, releaseBody{
+				Name: one.Name, Prefix: one.Prefix, Revision: one.Revision, CreateRevision: one.CreateRevision,
+				By: one.Author, Keys: one.Keys(), Bytes: one.Bytes(),
+				Time: time.UnixMilli(int64(one.TimeMillis)).UTC().Format(time.RFC3339Nano), //nolint:gosec // a wall clock
+			})
+		}
+	}
+	return list, standing, nil
+}
+
+func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target) error {
+	list, standing, err := visibleReleases(r, to)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, standing, releasesBody{to.namespace, list})
+}
+
+func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) error {
+	list, standing, err := visibleReleases(r, to)
+	if err != nil {
+		return err
+	}
+	for _, one := range list {
+		if one.Name == to.name {
+			return writeJSON(w, standing, one)
+		}
+	}
+	return fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, to.name, to.namespace, to.query.Get("prefix"))
+}
+
+func (h *Handler) putRelease(w http.ResponseWriter, r *http.Request, to target) error {
+	idempotency, err := readIdempotencyKey(r.Header)
+	if err != nil {
+		return err
+	}
+	var body struct {
+		Prefix   string  `json:"prefix"`
+		Revision *uint64 `json:"revision"`
+	}
+	if err := h.readJSON(r, maxReleaseBodyBytes, &body); err != nil {
+		return err
+	}
+	release := config.MakeRelease{Namespace: to.namespace, Name: to.name, Prefix: body.Prefix, Idempotency: idempotency}
+	if body.Revision != nil {
+		if release.Revision = *body.Revision; release.Revision == 0 {
+			return problem.Malformed.Because("the body: revision is 0; omit it for the current revision")
+		}
+	}
+	if err := config.CheckPrefix(body.Prefix); err != nil {
+		return err
+	}
+	keys := batchItem{Namespace: to.namespace, Prefix: &body.Prefix}
+	if err := to.call.Admit(r.Context(), []access.Need{keys.need(access.Write), keys.need(access.Read)}); err != nil {
+		return err
+	}
+	result, err := to.call.MakeRelease(r.Context(), release)
+	if err != nil {
+		return err
+	}
+	setStanding(w.Header(), written(result))
+	setLength(w.Header(), 0)
+	w.WriteHeader(http.StatusCreated)
+	return nil
+}
+
+func (h *Handler) deleteRelease(w http.ResponseWriter, r *http.Request, to target) error {
+	idempotency, err := readIdempotencyKey(r.Header)
+	if err != nil {
+		return err
+	}
+	result, err := to.call.DeleteRelease(r.Context(), config.DeleteRelease{
+		Namespace: to.namespace, Name: to.name, Within: to.query.Get("prefix"), Idempotency: idempotency,
+	})
+	if err != nil {
+		return err
+	}
+	setStanding(w.Header(), written(result))
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}

@@ -1,0 +1,109 @@
+package httpapi
+
+import (
+	"net/http"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+const (
+	// A preview lists keys until it has this many, or this many bytes of values.
+	maxPreviewKeys  = config.MaxLargeTxnOperations
+	maxPreviewBytes = 2 * config.MaxValueBytes
+)
+
+type revertReply struct {
+	Reverted uint64 `json:"reverted"`
+	Revision uint64 `json:"revision"`
+	Changed  uint32 `json:"changed"`
+}
+
+// previewHead is a revert's preview without its changes.
+type previewHead struct {
+	Namespace string `json:"namespace"`
+	Reverts   uint64 `json:"reverts"`
+	Revision  uint64 `json:"revision"`
+	Time      string `json:"time"`
+	By        string `json:"by,omitempty"`
+	Reason    string `json:"reason,omitempty"`
+	Changed   int    `json:"changed"`
+	Conflicts int    `json:"conflicts"`
+}
+
+// undoHead is a key of a preview without its entries.
+type undoHead struct {
+	Key      string `json:"key"`
+	Change   string `json:"change"`
+	Conflict bool   `json:"conflict,omitempty"`
+}
+
+// postRevert serves /v1/revert/{namespace}.
+func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) error {
+	dryRun, err := flag(to.query, "dry-run")
+	if err != nil {
+		return err
+	}
+	revert := config.Revert{Namespace: to.namespace}
+	if revert.Idempotency, err = readIdempotencyKey(r.Header); err != nil {
+		return err
+	}
+	if err := checkDryRun(dryRun, revert.Idempotency); err != nil {
+		return err
+	}
+	var body struct {
+		Revision uint64 `json:"revision"`
+	}
+	if err := h.readJSON(r, maxRollbackBytes, &body); err != nil {
+		return err
+	}
+	if revert.Revision = body.Revision; revert.Revision == 0 {
+		return problem.Malformed.Because("the body: revision is missing or 0; give the revision to undo")
+	}
+	if dryRun {
+		if err := h.gate.EnterLargeRead(r.Context()); err != nil { // A preview stays in memory until it is read.
+			return problem.Harmless(err)
+		}
+		defer h.gate.LeaveLargeRead()
+		plan, standing, err := to.call.TryRevert(r.Context(), revert)
+		if err == nil {
+			writePreview(w, standing, revert, plan)
+		}
+		return err
+	}
+	result, err := to.call.Revert(r.Context(), revert)
+	if err != nil {
+		return err
+	}
+	return writeJSON(w, written(result), revertReply{Reverted: revert.Revision, Revision: result.Revision, Changed: result.Changes})
+}
+
+func writePreview(w http.ResponseWriter, standing config.Standing, revert config.Revert, plan config.RevertPlan) {
+	var shown []config.Undo
+	size := 0
+	for _, u := range plan.Undos[:min(len(plan.Undos), maxPreviewKeys)] {
+		for _, e := range []*config.Entry{u.Now, u.Then} {
+			if e != nil {
+				size += len(e.Value)
+			}
+		}
+		if size > maxPreviewBytes {
+			break
+		}
+		shown = append(shown, u)
+	}
+	w.Header()["Conclave-Dry-Run"] = dryRunOn
+	d := newDocument(w, standing, jsonMediaType)
+	d.open(previewHead{
+		Namespace: revert.Namespace, Reverts: revert.Revision, Revision: standing.Revision,
+		Time: formatMillis(plan.TimeMillis), By: plan.Author, Reason: plan.Reason, Changed: len(plan.Undos), Conflicts: plan.Conflicts,
+	})
+	d.each("changes", len(shown), func(i int) {
+		u := shown[i]
+		d.open(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict})
+		d.sides(revert.Namespace, u.Now, u.Then)
+		d.text("}")
+	})
+	d.text("}")
+	d.end()
+}

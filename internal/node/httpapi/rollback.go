@@ -1,0 +1,107 @@
+package httpapi
+
+import (
+	"context"
+	"net/http"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxRollbackBytes is the size of the largest body of a rollback: the longest
+// prefix and reason, all of them escaped.
+const maxRollbackBytes = 16 << 10
+
+// rollbackBody is the body of a rollback.
+type rollbackBody struct {
+	From      *uint64 `json:"from"`
+	To        *uint64 `json:"to"`
+	ToRelease *string `json:"toRelease"`
+	Prefix    string  `json:"prefix"`
+	Reason    string  `json:"reason"`
+}
+
+// setTarget sets the revision or release to go back to. An empty release name must
+// not become revision 0, which deletes every key.
+func (b *rollbackBody) setTarget(rollback *config.Rollback) error {
+	if b.To == nil && b.ToRelease == nil {
+		return problem.Malformed.Because("the body: to is missing; give the revision to roll back to, or toRelease")
+	}
+	if b.To != nil {
+		rollback.To = *b.To
+	}
+	if b.ToRelease == nil {
+		return nil
+	}
+	rollback.ToRelease = *b.ToRelease
+	return config.CheckReleaseName(rollback.ToRelease)
+}
+
+// rollbackReply tells what a rollback did.
+type rollbackReply struct {
+	To       uint64 `json:"to"`
+	Revision uint64 `json:"revision"`
+	// Changed is how many keys it changed. With 0 the revision is the store's.
+	Changed uint32 `json:"changed"`
+}
+
+// postRollback serves /v1/rollback/{namespace}.
+func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target) error {
+	dryRun, err := flag(to.query, "dry-run")
+	if err != nil {
+		return err
+	}
+	idempotency, err := readIdempotencyKey(r.Header)
+	if err != nil {
+		return err
+	}
+	if err := checkDryRun(dryRun, idempotency); err != nil {
+		return err
+	}
+	var body rollbackBody
+	if err := h.readJSON(r, maxRollbackBytes, &body); err != nil {
+		return err
+	}
+	rollback := config.Rollback{Namespace: to.namespace, Prefix: body.Prefix, Reason: body.Reason, Idempotency: idempotency}
+	if err := body.setTarget(&rollback); err != nil {
+		return err
+	}
+	if body.From != nil {
+		if rollback.From = *body.From; rollback.From == 0 {
+			return problem.Malformed.Because("the body: from is 0; give the from of a dry run, or omit it")
+		}
+	}
+	if err := rollback.Check(); err != nil {
+		return err
+	}
+	if err := to.call.Admit(r.Context(), rollbackNeeds(&rollback, dryRun)); err != nil {
+		return err
+	}
+	if dryRun {
+		return tryRollback(r.Context(), w, to.call, rollback)
+	}
+	result, err := to.call.Rollback(r.Context(), rollback)
+	if err != nil {
+		return err
+	}
+	if rollback.ToRelease != "" {
+		rollback.To = result.Current
+	}
+	return writeJSON(w, written(result), rollbackReply{To: rollback.To, Revision: result.Revision, Changed: result.Changes})
+}
+
+// tryRollback answers as the rollback would be answered now, with the first page of
+// what it would change, and changes nothing. GET /v1/diff has the other pages.
+func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback) error {
+	view, standing, err := call.TryRollback(ctx, rollback)
+	if err != nil {
+		return err
+	}
+	o := config.DiffOptions{Prefix: rollback.Prefix, From: view.Revision, To: rollback.To, ToRelease: rollback.ToRelease}
+	w.Header()["Conclave-Dry-Run"] = dryRunOn
+	if err := writeDiff(w, view, standing, rollback.Namespace, o); err != nil {
+		return problem.Harmless(err)
+	}
+	return nil
+}

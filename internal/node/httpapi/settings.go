@@ -1,0 +1,244 @@
+package httpapi
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net/http"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxSettingsBytes bounds the body that brings settings.
+const maxSettingsBytes = 4 << 10
+
+// Settings relates the store's settings to the members of the cluster.
+type Settings interface {
+	// PutSettings is config.Store.PutSettings with the members' limits and feature
+	// levels taken into account.
+	PutSettings(ctx context.Context, put config.PutSettings) (config.Result, error)
+	// Warning returns one line if the current settings don't fit a member, else "".
+	Warning() string
+}
+
+// warnOfSettings uses a header, because clients send the body back in a PUT and
+// its entity tag doesn't cover the members' limits.
+func (h *Handler) warnOfSettings(w http.ResponseWriter) {
+	if h.Settings == nil {
+		return
+	}
+	if warning := h.Settings.Warning(); warning != "" {
+		w.Header().Set("Conclave-Warning", warning)
+	}
+}
+
+// settingsBody are the settings of the store. When they are written, one that is
+// absent or 0 gets its default, and the feature level stays.
+type settingsBody struct {
+	QuotaBytes              int64  `json:"quotaBytes"`
+	HistoryAgeMillis        uint64 `json:"historyAgeMillis"`
+	HistoryRevisions        uint64 `json:"historyRevisions"`
+	HistoryBytes            int64  `json:"historyBytes"`
+	IdempotencyWindowMillis uint64 `json:"idempotencyWindowMillis"`
+	FeatureLevel            uint64 `json:"featureLevel"`
+}
+
+// namespaceSettingsBody are the settings of a namespace.
+type namespaceSettingsBody struct {
+	QuotaBytes int64 `json:"quotaBytes"`
+}
+
+// writeSettings sends settings with their revision as the entity tag.
+func writeSettings(w http.ResponseWriter, standing config.Standing, known *tagList, revision uint64, settings any) error {
+	document, err := json.Marshal(settings)
+	if err != nil {
+		return fmt.Errorf("encode settings: %w", err)
+	}
+	return writeTagged(w, standing, known, etag(revision, formRaw), "application/json", document)
+}
+
+// getSettings serves GET of /v1/settings.
+func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request, to target) error {
+	known, err := readTags(r.Header, "If-None-Match")
+	if err != nil {
+		return err
+	}
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("get settings: %w", err)
+	}
+	h.warnOfSettings(w)
+	return writeSettings(w, standing, known, view.SettingsRevision, settingsBody(view.Settings))
+}
+
+// putSettings replaces the settings of the store.
+func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target) error {
+	condition, err := precondition(r.Header)
+	if err != nil {
+		return err
+	}
+	var body settingsBody
+	if err := h.readJSON(r, maxSettingsBytes, &body); err != nil {
+		return err
+	}
+	// Settings saved from a store at level 1 stay valid for a new cluster, which
+	// starts at a higher level.
+	levelOne := body.FeatureLevel == 1
+	if levelOne {
+		body.FeatureLevel = 0
+	}
+	result, err := to.call.PutSettings(r.Context(), config.PutSettings{Settings: config.Settings(body), If: condition})
+	if err != nil {
+		return err
+	}
+	setStanding(w.Header(), written(result))
+	h.warnOfSettings(w)
+	if level := h.gate.FeatureLevel(); levelOne && level > 1 {
+		w.Header().Add("Conclave-Warning", fmt.Sprintf("the feature level can't be lowered and stays at %d", level))
+	}
+	w.Header()["Etag"] = []string{etag(result.Revision, formRaw)}
+	setLength(w.Header(), 0)
+	return nil
+}
+
+// deleteSettings gives the store the default settings.
+func (h *Handler) deleteSettings(w http.ResponseWriter, r *http.Request, to target) error {
+	condition, err := precondition(r.Header)
+	if err != nil {
+		return err
+	}
+	result, err := to.call.PutSettings(r.Context(), config.PutSettings{If: condition})
+	if err != nil {
+		return err
+	}
+	setStanding(w.Header(), written(result))
+	h.warnOfSettings(w)
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// getNamespaceSettings serves GET of /v1/settings/{namespace}.
+func (h *Handler) getNamespaceSettings(w http.ResponseWriter, r *http.Request, to target) error {
+	known, err := readTags(r.Header, "If-None-Match")
+	if err != nil {
+		return err
+	}
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("get the settings of %s: %w", to.namespace, err)
+	}
+	namespace := view.Namespace(to.namespace)
+	if namespace.SettingsRevision == 0 {
+		return &absentError{standing: standing, etag: etag(0, formRaw), what: noSettings(to)}
+	}
+	return writeSettings(w, standing, known, namespace.SettingsRevision, namespaceSettingsBody(namespace.Settings))
+}
+
+func noSettings(to target) error {
+	return problem.SettingsNotFound.Because("%s has no settings of its own", to.namespace)
+}
+
+// putNamespaceSettings replaces the settings of a namespace, which need not have
+// any keys.
+func (h *Handler) putNamespaceSettings(w http.ResponseWriter, r *http.Request, to target) error {
+	condition, err := precondition(r.Header)
+	if err != nil {
+		return err
+	}
+	var body namespaceSettingsBody
+	if err := h.readJSON(r, maxSettingsBytes, &body); err != nil {
+		return err
+	}
+	if body.QuotaBytes == 0 {
+		return problem.Malformed.Because("the body: quotaBytes is required; use DELETE to remove the quota")
+	}
+	result, err := to.call.PutNamespaceSettings(r.Context(), config.PutNamespaceSettings{Namespace: to.namespace, NamespaceSettings: config.NamespaceSettings(body), If: condition})
+	if err != nil {
+		return err
+	}
+	writtenOver(w, result)
+	return nil
+}
+
+// deleteNamespaceSettings takes the settings of a namespace away.
+func (h *Handler) deleteNamespaceSettings(w http.ResponseWriter, r *http.Request, to target) error {
+	condition, err := precondition(r.Header)
+	if err != nil {
+		return err
+	}
+	result, err := to.call.PutNamespaceSettings(r.Context(), config.PutNamespaceSettings{Namespace: to.namespace, If: condition})
+	if errors.Is(err, config.ErrNotFound) {
+		return problem.Refused(result, noSettings(to))
+	}
+	if err != nil {
+		return err
+	}
+	setStanding(w.Header(), written(result))
+	w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+// usageBody is what the store holds, beside what it may.
+type usageBody struct {
+	Keys  int   `json:"keys"`
+	Bytes int64 `json:"bytes"`
+	// QuotaBytes is what Bytes may come to.
+	QuotaBytes        int64           `json:"quotaBytes"`
+	HistoryBytes      int64           `json:"historyBytes"`
+	HistoryQuotaBytes int64           `json:"historyQuotaBytes"`
+	OldestRevision    uint64          `json:"oldestRevision"`
+	IdempotencyKeys   int             `json:"idempotencyKeys"`
+	History           *[]historyShare `json:"history,omitempty"`
+}
+
+// namespaceUsageBody is what a namespace holds, beside what it may.
+type namespaceUsageBody struct {
+	Namespace string `json:"namespace"`
+	Keys      int    `json:"keys"`
+	Bytes     int64  `json:"bytes"`
+	// QuotaBytes is absent where only the store's quota holds.
+	QuotaBytes int64         `json:"quotaBytes,omitempty"`
+	Schemas    int           `json:"schemas"`
+	History    *historyShare `json:"history,omitempty"`
+}
+
+// getUsage serves GET of /v1/usage.
+func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) error {
+	history, err := flag(to.query, "history")
+	if err != nil {
+		return err
+	}
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("get usage: %w", err)
+	}
+	body := usageBody{
+		Keys: view.Keys, Bytes: view.LiveBytes, QuotaBytes: view.Settings.QuotaBytes, HistoryBytes: view.HistoryBytes,
+		HistoryQuotaBytes: view.Settings.HistoryBytes, OldestRevision: view.Oldest(), IdempotencyKeys: view.KeptResults,
+	}
+	if history {
+		shares := largestShares(view, to)
+		body.History = &shares
+	}
+	return writeJSON(w, standing, body)
+}
+
+// getNamespaceUsage serves GET of /v1/usage/{namespace}.
+func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to target) error {
+	history, err := flag(to.query, "history")
+	if err != nil {
+		return err
+	}
+	view, standing, err := viewFor(r, to)
+	if err != nil {
+		return fmt.Errorf("get the usage of %s: %w", to.namespace, err)
+	}
+	body := usageOf(view.Namespace(to.namespace))
+	if history {
+		share := shareOf(view, to.namespace)
+		body.History = &share
+	}
+	return writeJSON(w, standing, body)
+}

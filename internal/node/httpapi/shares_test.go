@@ -1,0 +1,80 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+func TestASecondTeamWaitsBesideOneThatHoldsEverySlot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newAPI(t, func(s *config.StoreOptions, _ *httpapi.Options) { s.MaxWatches = 4 })
+		const noisyPoll, absent = "/v1/kv/noisy/a?wait=60s", `If-None-Match: "0"`
+		a.put("a", "1")
+		oldest := a.watch(t, getOf("/v1/watch/noisy"))
+		second := a.poll(noisyPoll, absent)
+		third, fourth := a.watch(t, getOf("/v1/watch/noisy")), a.poll(noisyPoll, absent)
+		a.do(getOf(noisyPoll, absent)).wantProblem(t, 429, "too_many_watchers")
+		oldest.want("bookmark 1")
+
+		watch := a.watch(t, getOf("/v1/watch/pay"))
+		if oldest.want("bye overloaded"); !oldest.over() || oldest.cut || !second.waiting() {
+			t.Fatal("the watch must end the oldest waiter in order, and no other")
+		}
+		poll := a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`)
+		if second.waiting() || !poll.waiting() {
+			t.Fatal("the long poll didn't take the place of the next oldest waiter")
+		}
+		(<-second.answer).want(t, 304, "")
+
+		// Both hold two slots now, so neither displaces the other.
+		a.do(getOf("/v1/watch/noisy")).wantProblem(t, 429, "too_many_watchers")
+		a.do(getOf("/v1/watch/pay")).wantProblem(t, 429, "too_many_watchers")
+		session := a.poll("/v1/kv/pay/a?consistency=session&min-revision=2")
+		a.put("a", "2")
+		(<-poll.answer).want(t, 200, "2")
+		(<-session.answer).want(t, 200, "2")
+		if watch.want("bookmark 1", "change 2: a=2"); third.over() || !fourth.waiting() {
+			t.Error("the first team lost more than two waiters")
+		}
+		<-fourth.answer
+	})
+}
+
+func TestStalledReadersGiveWayToOtherRenders(t *testing.T) {
+	a := newAPI(t, nil)
+	for i := range 4 {
+		a.put(fmt.Sprint("large/", i), strings.Repeat("v", 1<<20))
+	}
+	address, _ := boundedServer(t, a.handler, 64)
+	var stalled []*http.Response
+	for i := range 20 { // The default cache holds at most 15 of these documents.
+		reader := dial(t, address)
+		reader.say(t, fmt.Sprintf("GET /v1/render/pay?prefix=large/&overlay=%d/ HTTP/1.1\r\nHost: localhost\r\n\r\n", i))
+		response, err := http.ReadResponse(reader.Reader, nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if response.StatusCode != http.StatusOK {
+			t.Fatalf("beside %d stalled readers, a render got %s", i, response.Status)
+		}
+		stalled = append(stalled, response)
+	}
+	cut := 0
+	for _, response := range stalled {
+		if n, err := io.Copy(io.Discard, response.Body); isTimeout(err) || err == nil && n < 4<<20 {
+			t.Fatalf("a reader got %d bytes and %v", n, err)
+		} else if err != nil {
+			cut++
+		}
+	}
+	if cut < 5 || cut > 12 {
+		t.Errorf("%d of 20 readers were cut, want only as many as needed", cut)
+	}
+}

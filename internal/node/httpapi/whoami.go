@@ -1,0 +1,141 @@
+package httpapi
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"time"
+
+	"github.com/go-json-experiment/json/jsontext"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxQuestionBytes is room for a draft document and the other fields.
+const maxQuestionBytes = access.MaxDocumentBytes + 16<<10
+
+type whoamiBody struct {
+	Who     string         `json:"who"`
+	Groups  []string       `json:"groups"`
+	Expires time.Time      `json:"expires,omitzero"`
+	Pod     string         `json:"pod,omitempty"`
+	TokenID string         `json:"tokenID,omitempty"`
+	Mode    access.Mode    `json:"mode"`
+	Grants  []access.Grant `json:"grants"`
+}
+
+// getWhoami serves /v1/whoami.
+func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) error {
+	namespace := to.query.Get("namespace")
+	if namespace != "" {
+		if err := config.CheckNamespace(namespace); err != nil {
+			return err
+		}
+	}
+	standing, err := to.call.AdmitQuestion(r.Context(), namespace, nil)
+	if err != nil {
+		return err
+	}
+	caller, policy := to.call.Caller(), to.call.Policy()
+	groups := append([]string{}, policy.GroupsOf(caller)...)
+	for _, team := range caller.Teams.Names() {
+		groups = append(groups, access.TeamPrefix+team) // No group's name has a colon.
+	}
+	return writeJSON(w, standing, whoamiBody{
+		Who: caller.Name, Groups: groups, Expires: caller.Expires.UTC(), Pod: caller.Pod,
+		TokenID: caller.TokenID, Mode: policy.Mode(namespace), Grants: policy.GrantsFor(caller, namespace),
+	})
+}
+
+// question is the body of /v1/can-i.
+type question struct {
+	Right     access.Right   `json:"right"`
+	Namespace string         `json:"namespace"`
+	Key       *string        `json:"key"`
+	Prefix    *string        `json:"prefix"`
+	As        string         `json:"as"`
+	Policy    jsontext.Value `json:"policy"`
+}
+
+type answerBody struct {
+	Allowed bool        `json:"allowed"`
+	Who     string      `json:"who"`
+	Mode    access.Mode `json:"mode"`
+	Rule    string      `json:"rule,omitempty"`
+	Detail  string      `json:"detail"`
+}
+
+// need checks the question. Without a key or prefix it is about the whole namespace,
+// and without a namespace about the store.
+func (q *question) need() (access.Need, error) {
+	if err := access.CheckRight(q.Right); err != nil {
+		return access.Need{}, problem.Malformed.Because("the body: right: %v", err)
+	}
+	if q.As != "" && q.As != access.Admin {
+		if err := access.CheckSubject(q.As); err != nil {
+			return access.Need{}, problem.Malformed.Because("the body: as: %v", err)
+		}
+	}
+	item := batchItem{Namespace: q.Namespace, Key: q.Key, Prefix: q.Prefix}
+	if q.Key == nil {
+		if item.Prefix = cmp.Or(q.Prefix, new(string)); q.Namespace == "" && *item.Prefix == "" {
+			return item.need(q.Right), nil
+		}
+	}
+	return item.need(q.Right), item.check()
+}
+
+// postCanI serves /v1/can-i.
+func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) error {
+	body, err := h.gate.ReadBody(r.Body, r.ContentLength, maxQuestionBytes)
+	if err != nil {
+		return err
+	}
+	defer body.Release() // A draft policy counts against the limit until it is answered.
+	var q question
+	if err := decodeBody(body.Bytes, &q); err != nil {
+		return err
+	}
+	need, err := q.need()
+	if err != nil {
+		return err
+	}
+	var needs []access.Need
+	if q.As != "" || q.Policy != nil {
+		needs = append(needs, access.Need{Right: access.Access, Namespace: q.Namespace, Prefix: true})
+	}
+	standing, err := to.call.AdmitQuestion(r.Context(), q.Namespace, needs)
+	if err != nil {
+		return err
+	}
+	policy := to.call.Policy()
+	if q.Policy != nil {
+		draft, err := parseAccess(q.Namespace, q.Policy)
+		if err != nil {
+			return fmt.Errorf("policy: %w", err)
+		}
+		if err := draft.CheckWildcards(policy.Document(q.Namespace)); err != nil {
+			return fmt.Errorf("policy: %w", gate.InvalidAccess(err.Error()))
+		}
+		policy = policy.With(q.Namespace, draft.Inherit(policy.Document(q.Namespace)))
+	}
+	caller := to.call.Caller()
+	if q.As != "" {
+		caller = access.Caller{Name: q.As}
+	}
+	return writeJSON(w, standing, explain(policy, caller, need))
+}
+
+func explain(policy *access.Policy, caller access.Caller, need access.Need) answerBody {
+	d, who := policy.DecideFor(caller, need), caller.Name
+	answer := answerBody{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
+	if !d.Allowed {
+		if answer.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need); d.Passes() {
+			answer.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
+		}
+	}
+	return answer
+}

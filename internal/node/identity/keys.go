@@ -1,0 +1,177 @@
+package identity
+
+import (
+	"bytes"
+	"cmp"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/rsa"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+
+	"github.com/go-jose/go-jose/v4"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
+)
+
+const (
+	maxFileBytes           = 1 << 20
+	maxKeys                = 64
+	maxIssuers             = 16
+	minRSABits             = 2048
+	defaultLifetimeSeconds = 90_000
+)
+
+// keySet is a checked identity file. It owns the cache, so a verification that
+// overlaps a reload can't add a token of a withdrawn key to the new cache.
+type keySet struct {
+	raw   []byte
+	file  admin.IdentityFile
+	byID  map[string]publicKey
+	cache cache
+	// skipped says why each unusable key is not in byID.
+	skipped []string
+}
+
+type publicKey interface{ Equal(crypto.PublicKey) bool }
+
+// readKeys returns current if there is no path or the file is unchanged.
+func readKeys(path string, current *keySet) (*keySet, error) {
+	if path == "" {
+		return current, nil
+	}
+	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
+		return nil, errors.New("not a regular file") // Opening a named pipe would block.
+	}
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, errors.Unwrap(err)
+	}
+	defer file.Close()
+	raw, err := bounded.Read(file, maxFileBytes)
+	switch {
+	case errors.Is(err, bounded.ErrTooLong):
+		return nil, fmt.Errorf("larger than the limit of %d bytes", maxFileBytes)
+	case err != nil:
+		return nil, err
+	case current.raw != nil && bytes.Equal(raw, current.raw):
+		return current, nil
+	}
+	return parseKeys(raw)
+}
+
+// parseKeys accepts a list without a usable key, which withdraws all keys.
+func parseKeys(raw []byte) (*keySet, error) {
+	s := &keySet{raw: raw}
+	if err := json.Unmarshal(raw, &s.file); err != nil {
+		return nil, fmt.Errorf("expected a JSON object with audience, issuers and keys: %w", err)
+	}
+	if err := checkFile(&s.file); err != nil {
+		return nil, err
+	}
+	s.file.TokenLifetimeMaxSeconds = cmp.Or(s.file.TokenLifetimeMaxSeconds, defaultLifetimeSeconds)
+	var err error
+	if s.byID, s.skipped, err = indexKeys(s.file.Keys); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// indexKeys returns the usable keys by ID, and why each other key is unusable.
+func indexKeys(keys []json.RawMessage) (byID map[string]publicKey, skipped []string, _ error) {
+	byID = make(map[string]publicKey)
+	for i, encoded := range keys {
+		id, key, err := signingKey(encoded)
+		if err != nil {
+			skipped = append(skipped, fmt.Sprintf("keys[%d]: %v", i, err))
+			continue
+		}
+		if other := byID[id]; other != nil && !other.Equal(key) {
+			return nil, nil, fmt.Errorf("keys[%d]: another key has the kid %.80q; remove one", i, id)
+		}
+		byID[id] = key
+	}
+	return byID, skipped, nil
+}
+
+// signsFor reports whether a key may sign for an issuer. See admin.Issuer.KeyIDs.
+func (s *keySet) signsFor(id, issuer string) bool {
+	claimed, takesUnclaimed := false, false
+	for _, i := range s.file.Issuers {
+		named := slices.Contains(i.KeyIDs, id)
+		if named && i.Name == issuer {
+			return true
+		}
+		claimed = claimed || named
+		takesUnclaimed = takesUnclaimed || i.Name == issuer && len(i.KeyIDs) == 0
+	}
+	return takesUnclaimed && !claimed
+}
+
+// sharingIssuers counts the issuers that name no keys of their own.
+func (s *keySet) sharingIssuers() (count int) {
+	for _, i := range s.file.Issuers {
+		if len(i.KeyIDs) == 0 {
+			count++
+		}
+	}
+	return count
+}
+
+func checkFile(f *admin.IdentityFile) error {
+	if f.OIDC != nil {
+		if err := f.OIDC.Check(); err != nil {
+			return fmt.Errorf("oidc: %w", err)
+		}
+	}
+	switch {
+	case f.OIDC != nil && slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == f.OIDC.Issuer }):
+		return errors.New("oidc: issuer is also in issuers; people and ServiceAccounts need different issuers")
+	case f.Audience == "" && (f.OIDC == nil || len(f.Issuers) > 0):
+		return errors.New("audience is required")
+	case len(f.Issuers) == 0 && len(f.Keys) > 0, slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == "" }):
+		return errors.New(`issuers needs entries like {"name": "https://kubernetes.default.svc"}`)
+	case len(f.Issuers) > maxIssuers || len(f.Keys) > maxKeys:
+		return fmt.Errorf("%d issuers and %d keys; the limits are %d and %d", len(f.Issuers), len(f.Keys), maxIssuers, maxKeys)
+	case slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == f.Audience }):
+		return errors.New("audience equals an issuer, which would admit tokens for the API server; use the Service's name")
+	case f.TokenLifetimeMaxSeconds < 0:
+		return errors.New("tokenLifetimeMaxSeconds must be positive")
+	case !slices.Contains([]string{"", admin.PlaintextAllowed, admin.PlaintextRefused}, f.PlaintextTokens):
+		return fmt.Errorf("plaintextTokens is %.40q; use Allowed or Refused", f.PlaintextTokens)
+	}
+	return nil
+}
+
+// signingKey accepts a public RSA or ECDSA key for signatures. RFC 7517 makes "use" optional.
+func signingKey(encoded []byte) (string, publicKey, error) {
+	var jwk jose.JSONWebKey
+	var allowed struct {
+		Operations []string `json:"key_ops"`
+	}
+	if err := cmp.Or(jwk.UnmarshalJSON(encoded), json.Unmarshal(encoded, &allowed)); err != nil {
+		return "", nil, fmt.Errorf("not a supported JSON Web Key: %.200w", err)
+	}
+	switch {
+	case jwk.KeyID == "":
+		return "", nil, errors.New("kid is missing")
+	case jwk.Use != "" && jwk.Use != "sig":
+		return "", nil, fmt.Errorf("use is %.40q, not sig", jwk.Use)
+	case allowed.Operations != nil && !slices.Contains(allowed.Operations, "verify"):
+		return "", nil, errors.New("key_ops lacks verify")
+	}
+	switch key := jwk.Key.(type) {
+	case *ecdsa.PublicKey:
+		return jwk.KeyID, key, nil
+	case *rsa.PublicKey:
+		if key.N.BitLen() < minRSABits {
+			return "", nil, fmt.Errorf("the RSA key has %d bits, and the minimum is %d", key.N.BitLen(), minRSABits)
+		}
+		return jwk.KeyID, key, nil
+	}
+	return "", nil, errors.New("expected a public RSA or ECDSA key")
+}

@@ -1,0 +1,169 @@
+package identity
+
+import (
+	"context"
+	"crypto/sha256"
+	"crypto/x509"
+	"maps"
+	"reflect"
+	"slices"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/node/tokenfile"
+)
+
+const reloadInterval = time.Second
+
+// trust is one reading of the node's files. Only the cache in keys and the provider's state change.
+type trust struct {
+	// provider is nil unless keys.file names one.
+	provider              *provider
+	keys                  *keySet
+	admins, operators     map[[32]byte]bool
+	keysError, adminError string
+	userCAs, adminCAs     *x509.CertPool
+	// changed is closed when another reading replaces this one.
+	changed chan struct{}
+}
+
+// Run reloads the files every second, and keeps the provider's keys current, until ctx ends.
+func (a *Authenticator) Run(ctx context.Context) {
+	ticker := time.NewTicker(reloadInterval)
+	defer ticker.Stop()
+	for {
+		p := a.trust.Load().provider
+		if p != nil {
+			p.refreshIfDue(a.options.Now())
+		}
+		select {
+		case <-ticker.C:
+			a.Reload()
+		case <-ctx.Done():
+			if p != nil {
+				p.stop()
+			}
+			return
+		}
+	}
+}
+
+// Changed returns a channel that closes at the next change of keys, token files
+// or CAs. A long request must then call Identify again.
+func (a *Authenticator) Changed() <-chan struct{} { return a.trust.Load().changed }
+
+// Reload reads the files. An unusable identity file leaves the last good one in
+// use. An unusable admin token file admits nobody, as on the operations port.
+func (a *Authenticator) Reload() {
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
+	o, old := &a.options, a.trust.Load()
+	next := &trust{keys: old.keys, provider: old.provider, userCAs: pool(o.UserCAs), adminCAs: pool(o.AdminCAs), changed: make(chan struct{})}
+	if keys, err := readKeys(o.File, old.keys); err != nil {
+		if next.keysError = "identity file " + o.File + ": " + err.Error(); next.keysError != old.keysError {
+			o.Logger.Warn("the identity file is unusable; keeping the current keys", "error", next.keysError, "keys", len(old.keys.byID))
+		}
+	} else if keys != old.keys {
+		next.keys, next.provider = keys, a.providerFor(keys.file.OIDC, old.provider)
+		o.Logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID), "skipped", len(keys.skipped))
+		for _, reason := range keys.skipped {
+			o.Logger.Warn("skipped a key of the identity file; tokens that it signed are refused", "reason", reason)
+		}
+		if count := keys.sharingIssuers(); count > 1 {
+			o.Logger.Warn("several issuers of the identity file share their keys; give each its keyIDs", "issuers", count)
+		}
+	}
+	var err error
+	if next.admins, err = readTokens(o.AdminTokenFile); err != nil {
+		if next.adminError = err.Error(); next.adminError != old.adminError {
+			o.Logger.Error("admin tokens are refused until their file is fixed", "error", err)
+		}
+	}
+	next.operators, _ = readTokens(o.OperatorTokenFile) // The operations port reports an unusable file.
+	if !next.equal(old) {
+		a.trust.Store(next)
+		close(old.changed)
+	}
+}
+
+// providerFor keeps the current provider, with its keys, if the configuration is the same.
+func (a *Authenticator) providerFor(config *admin.OIDC, current *provider) *provider {
+	if current != nil {
+		if reflect.DeepEqual(config, &current.config) {
+			return current
+		}
+		current.stop()
+	}
+	if config == nil {
+		return nil
+	}
+	return a.newProvider(config)
+}
+
+// announce closes the channel of Changed.
+func (a *Authenticator) announce() {
+	a.reloading.Lock()
+	defer a.reloading.Unlock()
+	old := a.trust.Load()
+	next := *old
+	next.changed = make(chan struct{})
+	a.trust.Store(&next)
+	close(old.changed)
+}
+
+func (t *trust) equal(u *trust) bool {
+	return t.keys == u.keys && t.keysError == u.keysError && t.adminError == u.adminError &&
+		t.userCAs == u.userCAs && t.adminCAs == u.adminCAs && maps.Equal(t.admins, u.admins) && maps.Equal(t.operators, u.operators)
+}
+
+func pool(current func() *x509.CertPool) *x509.CertPool {
+	if current == nil {
+		return nil
+	}
+	return current()
+}
+
+func readTokens(file string) (map[[32]byte]bool, error) {
+	sums := make(map[[32]byte]bool)
+	if file == "" {
+		return sums, nil
+	}
+	tokens, err := tokenfile.Read(file)
+	for _, token := range tokens {
+		sums[sha256.Sum256(token)] = true
+	}
+	return sums, err
+}
+
+// Status describes the keys and the work of an Authenticator.
+type Status struct {
+	// KeyIDs are sorted.
+	KeyIDs []string
+	// FileError says why the identity file is unusable.
+	FileError string
+	// UnknownKeyTime is when a token last failed with UnknownKey.
+	UnknownKeyTime time.Time
+	CachedTokens   int
+	// Verifications counts signature checks of tokens and certificates.
+	Verifications uint64
+	// SignIn is nil without a provider.
+	SignIn *admin.SignInStatus
+}
+
+// Status returns the current status.
+func (a *Authenticator) Status() Status {
+	t := a.trust.Load()
+	s := Status{
+		KeyIDs: slices.Sorted(maps.Keys(t.keys.byID)), FileError: t.keysError,
+		CachedTokens: t.keys.cache.len(), Verifications: a.verifications.Load(),
+	}
+	if p := t.provider; p != nil {
+		state := p.state.Load()
+		s.SignIn = &admin.SignInStatus{Issuer: p.config.Issuer, Digest: p.config.Digest(), Keys: len(state.keys.byID), Error: state.err}
+		s.CachedTokens += state.keys.cache.len()
+	}
+	if at := a.unknownKey.Load(); at != nil {
+		s.UnknownKeyTime = *at
+	}
+	return s
+}

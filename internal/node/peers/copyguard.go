@@ -1,0 +1,128 @@
+package peers
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
+
+const (
+	// selfProbeWait is how long the first connections wait for the first self-probe.
+	selfProbeWait = 500 * time.Millisecond
+	// The pause between two self-probes doubles from the first value to the second.
+	selfProbePauseMin = 250 * time.Millisecond
+	selfProbePauseMax = 10 * time.Second
+)
+
+// copyGuard keeps a node that runs on a copy of a data directory away from the
+// original cluster, whose members would take it for the real member.
+//
+// The real member is the process that the membership's address leads to. Comparing
+// addresses isn't enough: the recorded one may be an alias or a proxy of this node,
+// and a copy may run with the original's settings.
+type copyGuard struct {
+	// checked is closed when the first verdict is in.
+	checked chan struct{}
+
+	mu sync.Mutex
+	// recorded is this member's address in the membership.
+	recorded string
+	// elsewhere is this node's address or host name, if it differs from recorded.
+	elsewhere string
+	// reached is set once a connection meant for this member has arrived here.
+	reached bool
+	// twin is set from when another process answers at recorded until this one does.
+	twin bool
+}
+
+// err explains why the node must not connect to peers, or returns nil.
+func (g *copyGuard) err() error {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	var cause string
+	switch {
+	case g.twin:
+		cause = "another process answers as this member at " + g.recorded
+	case g.elsewhere != "" && !g.reached:
+		cause = fmt.Sprintf("the membership has this member at %s, which doesn't lead to this node at %s", g.recorded, g.elsewhere)
+	default:
+		return nil
+	}
+	return fmt.Errorf("this data directory looks like a copy: %s, so the node stays out of the cluster. "+
+		"To make the copy a cluster of its own, set spec.recovery.quorumLoss, or run `node recover --address` on one member. "+
+		"If the member has moved, point that address at this node", cause)
+}
+
+// CheckNoCopy explains why the node must not connect to peers, or returns nil.
+func (w *Network) CheckNoCopy() error { return w.guard.err() }
+
+// admit implements transport.Options.Admit.
+func (g *copyGuard) admit(h wire.Hello) bool {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	g.reached = g.reached || h.To != raft.NoMember
+	return !g.twin || h.Purpose == wire.PurposeProbe
+}
+
+// mayDial implements transport.Options.MayDial.
+func (w *Network) mayDial(ctx context.Context) error {
+	if w.Replica.Load() == nil {
+		return nil // a node without a log dials only the peers in its settings
+	}
+	select {
+	case <-w.guard.checked:
+		return w.guard.err()
+	case <-ctx.Done():
+		return context.Cause(ctx)
+	}
+}
+
+// CheckAddress probes this member's recorded address until this process answers there.
+func (w *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
+	g := &w.guard
+	release := sync.OnceFunc(func() { close(g.checked) })
+	defer release()
+	self, member := w.Resolve(w.Self.ID)
+	ip, elsewhere := findHost(w.gossip.hosts, hostOf(self.Address))
+	if self.Address != w.Self.Address {
+		elsewhere = w.Self.Address
+	}
+	if !member || ip != "" && elsewhere == "" {
+		return // nothing is recorded, or the hosts file confirms it
+	}
+	g.mu.Lock()
+	g.recorded, g.elsewhere = self.Address, elsewhere
+	g.mu.Unlock()
+	defer time.AfterFunc(selfProbeWait, release).Stop()
+	logged := ""
+	for backoff := (bounded.Backoff{Min: selfProbePauseMin, Max: selfProbePauseMax}); ; {
+		answer, err := w.Transport.Probe(ctx, self)
+		own := answer.Process == w.gossip.process
+		g.mu.Lock()
+		g.twin = !own && (g.twin || err == nil)
+		twin := g.twin
+		g.mu.Unlock()
+		if own {
+			return
+		}
+		release()
+		if err := g.err(); err != nil && err.Error() != logged {
+			logged = err.Error()
+			w.Logger.Warn("not connecting to peers", "error", err)
+		}
+		if !twin && elsewhere != "" {
+			// Behind NAT a node may be unable to reach itself. If that holds for all
+			// members, these probes are the only connections that can confirm them.
+			w.Probe(ctx, running.Membership().Membership.Members)
+		}
+		if !backoff.Wait(ctx) {
+			return
+		}
+	}
+}

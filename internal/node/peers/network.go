@@ -1,0 +1,79 @@
+package peers
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/pkg/raft/transport"
+)
+
+// Network is a node's side of the peer connections. Set the first five fields, then call Listen.
+type Network struct {
+	Self *raft.Member
+	// Replica holds nil until the node has a log.
+	Replica *atomic.Pointer[replica.Replica]
+	DataDir string
+	// MemoryLimit is the node's limit in bytes, or 0.
+	MemoryLimit int64
+	Logger      *slog.Logger
+
+	// Transport is set by Listen. The caller closes it.
+	Transport *transport.Transport
+	dialer    *dialer
+	gossip    gossip
+	guard     copyGuard
+}
+
+// Listen completes o and starts the transport.
+func (w *Network) Listen(ctx context.Context, o transport.Options) (err error) {
+	w.dialer, w.guard.checked = newDialer(), make(chan struct{})
+	o.Member, o.Name, o.Address = w.Self.ID, w.Self.Name, w.Self.Address
+	o.Dial, o.Resolve, o.Receive = w.dialer.dial, w.Resolve, w.receive
+	o.MayDial, o.Admit = w.mayDial, w.guard.admit
+	w.shareGossip(&o)
+	limitPeerMemory(&o, w.MemoryLimit)
+	w.Transport, err = transport.Listen(context.WithoutCancel(ctx), o)
+	return err
+}
+
+// Run keeps the peers' addresses fresh and their connections open until ctx ends.
+func (w *Network) Run(ctx context.Context) {
+	var tasks sync.WaitGroup
+	tasks.Go(func() { w.dialer.refresh(ctx, w.peerHosts) })
+	tasks.Go(func() { w.saveLocations(ctx) })
+	tasks.Go(func() { w.keepOpen(ctx) })
+	tasks.Wait()
+}
+
+// Resolve finds a member in the active configuration.
+func (w *Network) Resolve(id raft.MemberID) (raft.Member, bool) {
+	running := w.Replica.Load()
+	if running == nil {
+		return raft.Member{}, false
+	}
+	at := running.Membership()
+	return at.Membership.Member(id)
+}
+
+// receive passes a peer's message to the replica. Without a replica it drops the
+// message, which Raft tolerates.
+func (w *Network) receive(m raft.Message) {
+	if running := w.Replica.Load(); running != nil {
+		running.Receive(m)
+	}
+}
+
+// limitPeerMemory scales the transport to the node's memory limit, if it has one.
+// Send queues get 1/32 of the limit. An accepted connection holds 128 KiB of buffers
+// and the one frame being read, so the number of connections scales too.
+func limitPeerMemory(o *transport.Options, limit int64) {
+	if limit == 0 {
+		return
+	}
+	o.SendBytes = int(min(max(limit/32, raft.DefaultMaxCommandBytes), 1<<30))
+	o.MaxConnections = int(min(max(limit/(8<<20), 64), 256))
+}

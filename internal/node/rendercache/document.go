@@ -1,0 +1,242 @@
+package rendercache
+
+import (
+	"bytes"
+	"container/list"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// Key identifies a document in the cache.
+type Key struct {
+	Namespace string
+	// Layers are the prefixes, joined by LayerSeparator.
+	Layers string
+	// Files are keys relative to each layer, joined by LayerSeparator. Format may then be empty.
+	Files, Profile, Separator string
+	Format                    config.RenderFormat
+	KeepCase, Explain         bool
+	// At is a past revision, and Release the revision that created a release. Both are 0
+	// for the newest keys.
+	At, Release uint64
+}
+
+// LayerSeparator can't be part of a prefix.
+const LayerSeparator = "\x00"
+
+// Document is a render's result. It refers to no view and no entry, so it keeps no
+// replaced state in memory. Callers must not change it.
+type Document struct {
+	// Revision is where its keys were read.
+	Revision uint64
+	// Plain is the uncompressed body.
+	Plain Encoded
+	// KeyCounts is the header value that lists each layer's number of keys.
+	KeyCounts []string
+	// Type, Sources and Warnings are header values too. Sources is nil without Key.Files.
+	Type, Sources, Warnings []string
+	// Absent is set if none of Key.Files exists. Plain is then empty.
+	Absent bool
+
+	cache    *Cache
+	key      Key
+	prefixes []string
+	// sources are the full keys of Key.Files.
+	sources    []string
+	generation uint64
+	// checked is the newest revision that is known to have the same keys.
+	checked atomic.Uint64
+
+	// checking lets one request read the journal for all. It guards outdated, keys
+	// and written, which has the revision of each source, or 0.
+	checking sync.Mutex
+	outdated bool
+	keys     []int
+	written  []uint64
+
+	// done is closed when the exported fields and err are final.
+	done chan struct{}
+	err  error
+
+	compressing sync.Mutex
+	gzipped     atomic.Pointer[Encoded]
+
+	// Cache.mu guards these. element is nil outside the cache.
+	bytes   int64
+	users   int
+	element *list.Element
+}
+
+// Encoded is a body with the values of its ETag, Content-Length and Content-Encoding.
+type Encoded struct {
+	Body                  []byte
+	Tag, Length, Encoding []string
+}
+
+func newEncoded(body []byte, tag string, encoding []string) Encoded {
+	return Encoded{body, []string{tag}, []string{strconv.Itoa(len(body))}, encoding}
+}
+
+// serves reports whether the document is current at a revision of the view, or newer.
+// A slow request then takes the newer document instead of replacing it.
+func (doc *Document) serves(view *config.View, revision uint64) bool {
+	if doc.generation != view.Generation() {
+		return false
+	}
+	if revision <= doc.checked.Load() {
+		return true
+	}
+	doc.checking.Lock()
+	defer doc.checking.Unlock()
+	checked := doc.checked.Load()
+	if revision <= checked {
+		return true
+	}
+	doc.outdated = doc.outdated || !doc.unchanged(view, checked, revision)
+	if !doc.outdated {
+		doc.checked.Store(revision)
+	}
+	return !doc.outdated
+}
+
+// build gathers and renders a new document. It caches no error that a retry may cure.
+func (c *Cache) build(ctx context.Context, doc *Document, view *config.View) {
+	doc.err = ErrAbandoned
+	defer func() {
+		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) || errors.Is(doc.err, config.ErrMemoryFull) {
+			c.forget(doc)
+		}
+		close(doc.done)
+	}()
+	if doc.sources != nil {
+		doc.err = c.buildFiles(ctx, doc, view)
+		return
+	}
+	references, listBytes, err := c.gather(ctx, doc, view)
+	if err == nil {
+		err = c.render(ctx, doc, func() (layers []document.Layer) {
+			for i, entries := range references {
+				layers = append(layers, config.LayerOf(doc.prefixes[i], entries))
+			}
+			return layers
+		})
+		c.reserve(doc, -listBytes)
+	}
+	doc.err = err
+}
+
+// gather lists the entries of each layer, and adds the lists to the document's memory.
+func (c *Cache) gather(ctx context.Context, doc *Document, view *config.View) (layers [][]config.Reference, listBytes int64, err error) {
+	if c.gathering.Acquire(ctx, 1) != nil {
+		return nil, 0, ErrAbandoned
+	}
+	defer c.gathering.Release(1)
+	var keys []int
+	var counts []string
+	count, size := 0, 0
+	for _, prefix := range doc.prefixes {
+		under, err := view.References(doc.key.Namespace, prefix, doc.Revision)
+		if err != nil {
+			return nil, 0, err
+		}
+		var entries []config.Reference
+		for entry := range under {
+			entries = append(entries, entry)
+			if count, size = count+1, size+len(entry.Entry().Value); size > config.MaxRenderBytes || count > maxEntries {
+				return nil, 0, problem.ReplyTooLarge.Because("the prefix holds more than %d bytes or %d keys, with its overlays",
+					config.MaxRenderBytes, maxEntries)
+			}
+		}
+		layers, keys, counts = append(layers, entries), append(keys, len(entries)), append(counts, strconv.Itoa(len(entries)))
+	}
+	listBytes = entryBytes * int64(count)
+	if err := c.reserveOrShed(ctx, doc, listBytes); err != nil {
+		return nil, 0, err
+	}
+	doc.checking.Lock()
+	defer doc.checking.Unlock()
+	doc.keys, doc.KeyCounts = keys, []string{strings.Join(counts, ",")}
+	return layers, listBytes, nil
+}
+
+// render waits for a parser before it calls layers, whose result may be large.
+func (c *Cache) render(ctx context.Context, doc *Document, layers func() []document.Layer) error {
+	if c.parsers.Acquire(ctx, 1) != nil {
+		return ErrAbandoned
+	}
+	defer c.parsers.Release(1)
+	c.renderCount.Add(1)
+	result, err := doc.key.render(&document.Workspace{Reserve: c.workspace.Reserve}, layers())
+	if errors.Is(err, config.ErrTooLarge) {
+		return problem.ReplyTooLarge.Because("%v", err)
+	} else if err != nil {
+		return err
+	}
+	size := cap(result.Bytes) + len(strings.Join(doc.Sources, "")) + len(strings.Join(result.Warnings, ""))
+	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
+		return err
+	}
+	doc.Type, doc.Warnings = []string{strings.Clone(result.MediaType)}, result.Warnings
+	sum := sha256.New()
+	if doc.Sources != nil { // A reader must learn that a source is gone, even if the bytes stay.
+		_, _ = fmt.Fprintf(sum, "%q%q", doc.Sources, doc.Type) // A hash never fails.
+	}
+	sum.Write(result.Bytes)
+	doc.Plain = newEncoded(result.Bytes, fmt.Sprintf(`"%.16x"`, sum.Sum(nil)), nil)
+	return nil
+}
+
+func (k Key) render(w *document.Workspace, layers []document.Layer) (document.Result, error) {
+	if k.Format == document.Tree {
+		return w.RenderTree(layers, k.FileOptions())
+	}
+	if k.Files == "" {
+		return w.RenderKeys(layers[0].Parts, document.RenderOptions{
+			Prefix: layers[0].Prefix, Overlays: layers[1:], Format: k.Format, KeepCase: k.KeepCase, Explain: k.Explain,
+		})
+	}
+	var sources []document.Part
+	for _, layer := range layers {
+		sources = append(sources, layer.Parts...)
+	}
+	return w.RenderFile(sources, k.FileOptions())
+}
+
+// Gzipped returns the compressed body, or Plain if memory is short.
+func (doc *Document) Gzipped() *Encoded {
+	c := doc.cache
+	if done := doc.gzipped.Load(); done != nil {
+		return done
+	}
+	doc.compressing.Lock()
+	defer doc.compressing.Unlock()
+	if done := doc.gzipped.Load(); done != nil {
+		return done
+	}
+	room := int64(len(doc.Plain.Body) + len(doc.Plain.Body)/256 + 64) // Random bytes grow a little.
+	if !c.reserve(doc, room) {
+		return &doc.Plain
+	}
+	var body []byte
+	err := c.workspace.Run(3*room, func() error {
+		body = bytes.Clone(c.Compressors.compress(doc.Plain.Body))
+		return nil
+	})
+	if c.reserve(doc, int64(len(body))-room); err != nil {
+		return &doc.Plain
+	}
+	c.compressionCount.Add(1)
+	done := newEncoded(body, GzipTag(doc.Plain.Tag[0]), []string{"gzip"})
+	doc.gzipped.Store(&done)
+	return &done
+}

@@ -1,0 +1,135 @@
+package rendercache
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// Sources returns each layer's Files as full keys, in the order of merging. The prefixes
+// "app" and "app/" give the same keys. The result is nil without Files.
+func (k Key) Sources() (sources []string) {
+	if k.Files == "" {
+		return nil
+	}
+	for prefix := range strings.SplitSeq(k.Layers, LayerSeparator) {
+		if prefix != "" && !strings.HasSuffix(prefix, "/") {
+			prefix += "/"
+		}
+		for file := range strings.SplitSeq(k.Files, LayerSeparator) {
+			sources = append(sources, prefix+file)
+		}
+	}
+	return sources
+}
+
+// maxSourcesBytes limits the header Conclave-Sources. By default, nginx refuses a reply
+// whose headers exceed 4 KiB.
+const maxSourcesBytes = 3 << 10
+
+// CheckSources refuses sources whose list would be too long if all of them existed. So a
+// request that works today keeps working when a further source is written.
+func CheckSources(sources []string) error {
+	size := len(sources) - 1
+	for _, source := range sources {
+		size += len(escapeSource(source))
+	}
+	if size > maxSourcesBytes {
+		return problem.Malformed.Because("the list of each key in each layer has %d bytes; the limit is %d, so use fewer or shorter keys and overlays",
+			size, maxSourcesBytes)
+	}
+	return nil
+}
+
+// Scopes returns the keys or prefixes whose changes may change the document.
+func (k Key) Scopes() (scopes []config.Scope) {
+	for _, source := range k.Sources() {
+		scopes = append(scopes, config.WatchKey(k.Namespace, source))
+	}
+	if k.Files == "" {
+		for prefix := range strings.SplitSeq(k.Layers, LayerSeparator) {
+			scopes = append(scopes, config.WatchPrefix(k.Namespace, prefix))
+		}
+	}
+	return scopes
+}
+
+// FileOptions returns the options for a file or tree.
+func (k Key) FileOptions() document.FileOptions {
+	return document.FileOptions{Format: k.Format, KeepCase: k.KeepCase, Separator: k.Separator, Profile: k.Profile, Explain: k.Explain}
+}
+
+// unchanged reports whether the document's keys are the same at a revision as at an
+// earlier one. The caller holds doc.checking.
+func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
+	switch {
+	case doc.sources == nil:
+		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.keys, since)
+	case doc.written == nil: // They are being read. A key is a prefix of itself.
+		return view.Unchanged(doc.key.Namespace, doc.sources, nil, since)
+	}
+	for i, source := range doc.sources {
+		entry, err := view.GetAt(doc.key.Namespace, source, revision)
+		if err != nil || entry == nil && doc.written[i] != 0 || entry != nil && entry.ModRevision != doc.written[i] {
+			return false
+		}
+	}
+	return true
+}
+
+// buildFiles reads the sources and renders those that exist.
+func (c *Cache) buildFiles(ctx context.Context, doc *Document, view *config.View) error {
+	layers, written := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sources))
+	var found, counts []string
+	size := 0
+	for i, source := range doc.sources {
+		entry, err := view.GetAt(doc.key.Namespace, source, doc.Revision)
+		if err != nil {
+			return err
+		} else if entry == nil {
+			continue
+		}
+		layer := &layers[i/(len(doc.sources)/len(layers))]
+		layer.Parts = append(layer.Parts, document.Part{
+			Key: source, MediaType: entry.MediaType, Value: entry.Value, Revision: entry.ModRevision, Author: entry.Author,
+		})
+		written[i], found, size = entry.ModRevision, append(found, escapeSource(source)), size+len(entry.Value)
+	}
+	for i := range layers {
+		layers[i].Prefix, counts = doc.prefixes[i], append(counts, strconv.Itoa(len(layers[i].Parts)))
+	}
+	doc.checking.Lock()
+	doc.written = written
+	doc.checking.Unlock()
+	doc.KeyCounts, doc.Absent = []string{strings.Join(counts, ",")}, found == nil
+	if doc.Absent {
+		return nil
+	} else if size > config.MaxRenderBytes {
+		return problem.ReplyTooLarge.Because("the sources hold more than %d bytes; use fewer keys or overlays", config.MaxRenderBytes)
+	}
+	doc.Sources = []string{strings.Join(found, ",")}
+	return c.render(ctx, doc, func() []document.Layer { return layers })
+}
+
+// escapeSource percent-encodes what a list in a header can't hold.
+func escapeSource(key string) string {
+	if !strings.ContainsFunc(key, needsEscape) {
+		return key
+	}
+	var escaped []byte
+	for _, c := range []byte(key) {
+		if needsEscape(rune(c)) {
+			escaped = fmt.Appendf(escaped, "%%%02X", c)
+		} else {
+			escaped = append(escaped, c)
+		}
+	}
+	return string(escaped)
+}
+
+func needsEscape(c rune) bool { return c <= ' ' || c > '~' || c == ',' || c == '%' }

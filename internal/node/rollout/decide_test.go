@@ -1,0 +1,219 @@
+package rollout_test
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// behaviour returns what a reader reports in a second, or "" for nothing.
+type behaviour func(f *fleet, name string) rollout.State
+
+func accepts(*fleet, string) rollout.State { return rollout.Accepted }
+
+// withCandidate accepts the stable release, and reports state for the candidate.
+func withCandidate(state rollout.State) behaviour {
+	return func(f *fleet, name string) rollout.State {
+		if f.channel.Rollout.Selects(name) {
+			return state
+		}
+		return rollout.Accepted
+	}
+}
+
+// play runs the rollout for up to 300 s, and returns each step's expected readers.
+func (f *fleet) play(readers int, behave behaviour) (expected []uint64) {
+	for i := 0; i < 300 && f.running(); i++ {
+		f.now = f.now.Add(time.Second)
+		for i := range readers {
+			if name := fmt.Sprint("pod-", i); behave(f, name) != "" {
+				f.deliver(f.stamp(name, behave(f, name)))
+			}
+		}
+		if f.apply(f.decide()); f.channel.Rollout.Step > uint64(len(expected)) {
+			expected = append(expected, f.channel.Rollout.Expected)
+		}
+	}
+	return expected
+}
+
+// leavesOnce reports leaving with the candidate, and then what after returns.
+func leavesOnce(after rollout.State) behaviour {
+	left := map[string]time.Time{}
+	return func(f *fleet, name string) rollout.State {
+		if left[name].IsZero() && f.channel.Rollout.Selects(name) {
+			left[name] = f.now
+		}
+		if left[name].IsZero() {
+			return rollout.Accepted
+		} else if left[name].Equal(f.now) {
+			return rollout.Leaving
+		}
+		return after
+	}
+}
+
+func TestRolloutEnds(t *testing.T) {
+	for _, c := range []struct {
+		want     string
+		readers  int
+		behave   behaviour
+		prepare  func(*fleet)
+		expected []uint64
+	}{
+		{"completed: every step passed", 25, accepts, nil, []uint64{1, 3, 13, 25}},
+		{"completed: every step passed", 1, accepts, nil, []uint64{1, 1, 1, 1}},
+		{"completed: it changes no reader's document", 3, accepts, func(f *fleet) { f.effect = rollout.Unchanged }, nil},
+		{"running: a reader that reports", 0, accepts, nil, nil},
+		{"withdrawn: the candidate doesn't render", 3, accepts, func(f *fleet) { f.effect = rollout.Broken }, nil},
+		{"rejected the candidate", 9, withCandidate(rollout.Rejected), nil, []uint64{1}},
+		{"was silent for 20s", 9, withCandidate(""), nil, []uint64{1}},
+		{"timed out after 40s waiting for readers to accept the candidate (0 of 1 did", 9, withCandidate(rollout.Applying), nil, []uint64{1}},
+		{"restarted with the candidate", 9, leavesOnce(rollout.Accepted), nil, []uint64{1}},
+		{"withdrawn: 3 readers in a row left", 9, leavesOnce(""), nil, []uint64{1}},
+		{"withdrawn: check errors didn't pass for 20s", 9, accepts, func(f *fleet) { f.channel.Policy.Checks = []string{"errors"} }, []uint64{1}},
+		{"running: a silent reader", 0, accepts, func(f *fleet) {
+			f.deliver(f.stamp("frozen", rollout.Accepted))
+			f.now = f.now.Add(time.Minute)
+		}, nil},
+		{"completed: every step passed", 3, func(f *fleet, name string) rollout.State { // The rollout fixes a rejected release.
+			if f.channel.Rollout.Selects(name) {
+				return rollout.Accepted
+			}
+			return rollout.Rejected
+		}, nil, []uint64{1, 1, 2, 3}},
+	} {
+		f := newFleet(t, config.StepOne, 10, 50, 100)
+		if c.prepare != nil {
+			c.prepare(f)
+		}
+		expected, r := f.play(c.readers, c.behave), &f.channel.Rollout
+		if got := fmt.Sprint(r.State, ": ", r.Reason, f.progress.Waiting); !strings.Contains(got, c.want) || !slices.Equal(expected, c.expected) {
+			t.Errorf("got %q after steps of %v readers, want %q after %v", got, expected, c.want, c.expected)
+		}
+	}
+}
+
+func TestToleranceRoundsDown(t *testing.T) {
+	for readers, want := range map[int]config.RolloutState{99: config.RolloutWithdrawn, 100: config.RolloutCompleted} {
+		f := newFleet(t, 100)
+		f.play(readers, func(f *fleet, name string) rollout.State {
+			if name == "pod-7" {
+				return withCandidate(rollout.Rejected)(f, name)
+			}
+			return rollout.Accepted
+		})
+		if got := f.channel.Rollout; got.State != want {
+			t.Errorf("one rejection among %d readers ended as %+v, want %v", readers, got, want)
+		}
+	}
+}
+
+func TestNewLeaderNoticesVanishedReaders(t *testing.T) {
+	f, elected := newFleet(t, 100), false
+	f.play(10, func(f *fleet, name string) rollout.State {
+		if f.progress.BakeLeftMillis > 0 && !elected {
+			f.elect()
+			elected = true
+		}
+		if elected && name > "pod-4" {
+			return ""
+		}
+		return rollout.Accepted
+	})
+	if r := f.channel.Rollout; r.State != config.RolloutWithdrawn || !strings.Contains(r.Reason, "5 of 10") {
+		t.Errorf("the rollout ended as %+v", r)
+	}
+}
+
+func TestUndoNeedsTheSamePreviousRelease(t *testing.T) {
+	running := newFleet(t, 100).channel
+	done, v1 := rollout.Complete(running, ""), []*config.Release{{Name: "v1", CreateRevision: 1}}
+	undone, err := rollout.Undo(done, v1)
+	if err != nil || undone.Stable.Name != "v1" {
+		t.Fatalf("got %+v, %v", undone, err)
+	}
+	for c, releases := range map[*config.Channel][]*config.Release{running: v1, undone: v1, done: {{Name: "v1", CreateRevision: 9}}} {
+		if _, err := rollout.Undo(c, releases); !errors.Is(err, rollout.ErrState) {
+			t.Errorf("undo of %+v gave %v", c, err)
+		}
+	}
+}
+
+func TestOverdue(t *testing.T) {
+	c := newFleet(t, config.StepOne, 100).channel
+	if plan := time.Unix(2*(40+10+20), 0); rollout.Overdue(c, plan) || !rollout.Overdue(c, plan.Add(time.Second)) || rollout.Overdue(rollout.Withdraw(c, ""), plan.Add(time.Hour)) {
+		t.Error("only a running rollout past 140 s is overdue")
+	}
+}
+
+func BenchmarkDecideFor100000Readers(b *testing.B) {
+	f := newFleet(nil, 50, 100)
+	f.now = f.now.Add(time.Minute)
+	for range 2 { // The first decision begins the step, and the second its bake.
+		for i := range 100_000 {
+			f.deliver(f.stamp(fmt.Sprint("pod-", i), rollout.Accepted))
+		}
+		f.apply(f.decide())
+	}
+	for b.Loop() {
+		f.decide()
+	}
+}
+
+func TestReaderWithTwoRequestsMustAcceptBoth(t *testing.T) {
+	f := newFleet(t, 100)
+	expected := f.play(2, func(f *fleet, name string) rollout.State {
+		second := f.stamp("pod-0", rollout.Applying)
+		second.Request.Format = "yaml"
+		f.deliver(second)
+		return rollout.Accepted
+	})
+	if r := f.channel.Rollout; !slices.Equal(expected, []uint64{2}) || !strings.Contains(r.Reason, "1 of 2 did; pod-0 didn't") {
+		t.Errorf("the rollout ended as %+v after steps of %v readers", r, expected)
+	}
+}
+
+func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
+	for _, c := range []struct {
+		want string
+		// The reader announces a start this long after its first report on the candidate.
+		after time.Duration
+	}{{"withdrawn: reader a restarted with the candidate", 3 * time.Second}, {"completed", time.Millisecond}} {
+		f := newFleet(t, config.StepOne)
+		for held := false; f.running(); f.apply(f.decide()) {
+			f.now = f.now.Add(time.Second)
+			accepted := f.stamp("a", rollout.Accepted)
+			accepted.Revision = 2
+			if f.deliver(accepted); accepted.Rollout != 0 && !held {
+				held, f.now = true, f.now.Add(c.after)
+				started := f.stamp("a", rollout.Applying)
+				started.Started = true
+				f.deliver(started)
+			}
+		}
+		if r := f.channel.Rollout; !strings.HasPrefix(fmt.Sprint(r.State, ": ", r.Reason), c.want) {
+			t.Errorf("a start after %v: the rollout ended as %+v", c.after, r)
+		}
+	}
+}
+
+func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
+	f := newFleet(t, config.StepOne)
+	f.now = f.now.Add(time.Minute)
+	other := f.stamp("other", rollout.Accepted)
+	other.Request.Layers = "app/other/"
+	f.deliver(other)
+	f.deliver(f.stamp("restarting", rollout.Leaving))
+	in := rollout.Input{Channel: f.channel, Readers: f.table.Channel("pay", "live"), Now: f.now}
+	in.Effects = map[*rollout.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
+	if d := rollout.Decide(in, rollout.Timers{}); d.Next != nil || !strings.Contains(d.Progress.Waiting, "restarting has left") {
+		t.Errorf("decided %+v, waiting for %s", d.Next, d.Progress.Waiting)
+	}
+}

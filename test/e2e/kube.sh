@@ -52,6 +52,7 @@ programs=$(for name in sh curl cat sleep; do command -v $name; done)
 libraries=$(for file in $programs; do ldd "$file"; done | grep -o '/[^ ]*' | sort -u)
 shell="$programs $(for file in $libraries; do echo "$file=$file"; done)"
 bin/kube image conclave-curl:e2e $shell
+[ -z "${RARE:-}" ] || bin/kube image conclave-shell:e2e bin/conclave=/conclave $shell
 # The S3 server's first build needs the network, which the test lacks.
 go -C test/s3/server mod download
 # The test installs the chart as a release packages it.
@@ -61,19 +62,19 @@ export HELM
 DIST=bin/chart VERSION=e2e IMAGE=conclave:e2e tools/dist.sh chart
 CONCLAVE_CHART=$(realpath bin/chart/*.tgz)
 export CONCLAVE_CHART
-# The upgrade starts from 0.2.0, as its own scripts build it. A shallow clone lacks the commit.
-released=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02
-if [ -n "${RARE:-}" ] && git cat-file -e $released 2>/dev/null; then
-	dist=$PWD/bin/chart/0.2.0
+# An upgrade starts from a release, as its own scripts build it. A shallow clone lacks the commit.
+export CONCLAVE_RELEASED_CHARTS="$PWD/bin/chart/released"
+for released in 0.2.0=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02 0.3.0=fd9ea61124434ec2904e151ffae693b01514b107; do
+	version=${released%=*} commit=${released#*=}
+	[ -n "${RARE:-}" ] && echo "upgrade from $version" | grep -Eqx "${1:-.*}" && git cat-file -e "$commit" 2>/dev/null || continue
 	(
 		source=$(mktemp -d)
 		trap 'rm -rf "$source"' EXIT
-		git archive $released | tar -x -C "$source"
-		make -s -C "$source" build VERSION=0.2.0
-		DIST=$dist VERSION=0.2.0 IMAGE=conclave:0.2.0 "$source/tools/dist.sh" chart image
-		bin/kube load conclave:0.2.0 "$dist"/*.tar
-		bin/kube image conclave-shell:0.2.0 "$source/bin/conclave=/conclave" $shell
+		git archive "$commit" | tar -x -C "$source"
+		make -s -C "$source" build VERSION="$version"
+		DIST=$CONCLAVE_RELEASED_CHARTS/$version VERSION=$version IMAGE=conclave:$version "$source/tools/dist.sh" chart image
+		bin/kube load "conclave:$version" "$CONCLAVE_RELEASED_CHARTS/$version"/*.tar
+		bin/kube image "conclave-shell:$version" "$source/bin/conclave=/conclave" $shell
 	)
-	export CONCLAVE_RELEASED_CHART="$dist/conclave-0.2.0.tgz"
-fi
+done
 CONCLAVE_IMAGE=conclave:e2e CONCLAVE_WRITER_IMAGE=conclave-writer:e2e bin/kube exec -- sh -c "$story"

@@ -51,6 +51,8 @@ func GuardedBudget(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 	v := plan.view
 	switch {
+	case plan.identity.bootstrapped && keysLacking(o, sortedNames(o.Reports)...).Reason != "":
+		return resources.EvictionGuard{Closed: true} // an evicted member couldn't start again
 	case v.leader != nil:
 		return guardOfLeader(v)
 	case !plan.identity.bootstrapped || plan.move.Reason == v1.ReasonCopiedFromNamespace:

@@ -27,11 +27,20 @@ func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 		return withStatus(v1.ConditionCapacityAtRisk,
 			verdictf(v1.ReasonCapacitySufficient, "the settings fit the members, and less than %d%% of the quota is used", nearlyFullPercent), metav1.ConditionFalse)
 	}
+	if awaitsFitting(store) {
+		return withStatus(v1.ConditionCapacityAtRisk, verdictf(v1.ReasonCapacityUnknown, "the new store hasn't fitted its sizes to the members yet"), metav1.ConditionUnknown)
+	}
 	all := risks[0]
 	for _, risk := range risks[1:] {
 		all.Message += ". Also, " + risk.Message
 	}
 	return withStatus(v1.ConditionCapacityAtRisk, all, metav1.ConditionTrue)
+}
+
+// awaitsFitting reports whether a store has had no write yet. A member sends no warning until then.
+func awaitsFitting(store *admin.Store) bool {
+	return store.SettingsRevision == 0 && store.LiveBytes == 0 && store.Warning == "" &&
+		sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes} == sizing.Default
 }
 
 func capacityRisks(store *admin.Store, members []*admin.Status) []verdict {

@@ -71,3 +71,12 @@ func TestOOMKillNamesQuotaHistoryAndLimit(t *testing.T) {
 	w.expectMessage(v1.ConditionMembersReady, "cfg-0, cfg-1, cfg-2 ran out of memory", "quota (64 MiB) and history (32 MiB)",
 		"limit (128Mi)", "spec.pod.resources", "spec.store.history.size")
 }
+
+func TestANewStoreGetsNoWarningBeforeItHasFittedItsSizes(t *testing.T) {
+	w, store := storeWorld(t)
+	store.QuotaBytes, store.HistoryBytes = sizing.Default.QuotaBytes, sizing.Default.HistoryBytes
+	w.Reports["cfg-2"].Status.Capacity = &admin.Capacity{MemoryLimitBytes: 512 << 20}
+	w.expectCondition(v1.ConditionCapacityAtRisk, "Unknown", v1.ReasonCapacityUnknown)
+	store.Warning = "on the smallest member, the settings don't fit" // An upgraded store keeps its sizes.
+	w.expectCondition(v1.ConditionCapacityAtRisk, "True", v1.ReasonSettingsTooLarge)
+}

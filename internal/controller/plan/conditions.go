@@ -38,9 +38,9 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		updated, stable = held(updated, v1.ReasonRolloutPaused), held(stable, v1.ReasonMembershipPaused)
 	}
 	secured := tlsReady(o, plan.identity)
-	parts := []metav1.Condition{available, readersServed(o, plan), ready, updated, stable}
+	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan), ready, updated, stable}
 	if !alarming[ready.Reason] { // pods come and go while others are added or replaced
-		parts = []metav1.Condition{available, readersServed(o, plan), updated, stable, ready}
+		parts = []metav1.Condition{available, keysPresent(o), readersServed(o, plan), updated, stable, ready}
 	}
 	if o.UsesTLS() {
 		parts = append(parts, secured)
@@ -147,6 +147,8 @@ func available(o *Observed, plan Plan) metav1.Condition {
 		return told(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s", v.leader.Name, ignoredRestore(o)+waitingReaders(o, plan))
 	case restorePhase(o, plan) == resources.RestorePending:
 		return withStatus(v1.ConditionAvailable, restoreVerdict(o, plan), metav1.ConditionFalse)
+	case !plan.identity.bootstrapped && keysLacking(o).Reason != "":
+		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s", keysLacking(o).Message)
 	case !plan.identity.bootstrapped:
 		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", missingForFirst(o, plan.identity.members), refusal(o))
 	case !running:

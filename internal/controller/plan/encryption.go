@@ -97,6 +97,11 @@ func keysLacking(o *Observed, members ...string) verdict {
 	return verdict{}
 }
 
+// keysPresent is the part of Ready that is False while a member couldn't start again.
+func keysPresent(o *Observed) metav1.Condition {
+	return condition(v1.ConditionReady, keysLacking(o, sortedNames(o.Reports)...), "")
+}
+
 // encryptionCurrent is True only if every member says that the Secret's first key
 // encrypts all its files. Users drop the other keys on that word.
 func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {

@@ -151,3 +151,40 @@ func TestNoMemberIsRestartedWhileTheSecretLacksItsKey(t *testing.T) {
 		w.expectMessage(v1.ConditionMembersUpdated, "Secret keys")
 	}
 }
+
+func TestAClusterWhoseMembersCouldNotStartAgainIsNotReadyAndAllowsNoEviction(t *testing.T) {
+	for reason, secret := range map[string]KeySecret{
+		v1.ReasonKeySecretUnusable: {Problem: "it doesn't exist"}, v1.ReasonEncryptionKeyMissing: {Fingerprints: []string{"new"}},
+	} {
+		w := settledWorld(t, 3)
+		w.askForEncryption(5)
+		w.run()
+		w.useKey("old")
+		good := w.KeySecret
+		w.KeySecret = secret
+		w.guard()
+		w.expectCondition(v1.ConditionReady, "False", reason)
+		w.expectCondition(v1.ConditionAvailable, "True", v1.ReasonLeaderHasQuorum)
+		w.expectEvictable("")
+		w.KeySecret = good
+		w.guard()
+		w.expectCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
+		w.expectEvictable("cfg-0 cfg-1 cfg-2")
+	}
+}
+
+func TestANewClusterNamesItsMissingKeySecret(t *testing.T) {
+	for _, restores := range []bool{false, true} {
+		w := newWorld(t, 3)
+		if w.react = false; restores {
+			w.askForRestore()
+		}
+		w.Cluster.Spec.Encryption, w.KeySecret = &v1.EncryptionSpec{SecretName: "keys"}, KeySecret{Problem: "it doesn't exist"}
+		w.run()
+		w.endsSaying("cfg-0", "Error", "node: open /etc/conclave/keys: no such file")
+		ready := meta.FindStatusCondition(Status(w.Observed, w.run()).Conditions, v1.ConditionReady)
+		if !strings.Contains(ready.Message, "Secret keys is unusable") || strings.Contains(ready.Message, "spec.image") {
+			t.Errorf("with a restore: %v; Ready is %+v", restores, ready)
+		}
+	}
+}

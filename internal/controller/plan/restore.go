@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -70,8 +72,13 @@ func restoreVerdict(o *Observed, plan Plan) verdict {
 			"or delete the RaftCluster and claim %s to start empty", resources.ClaimName(o.Cluster.Name, 0))
 	case o.Restore.Error != "":
 		return verdictf(v1.ReasonRestoreFailed, "the operator can't maintain Job %s: %s", name, o.Restore.Error)
-	case alarming[trouble.Reason]:
+	case keysLacking(o).Reason != "":
+		return verdictf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
+			member, keysLacking(o).Message)
+	case alarming[trouble.Reason] && strings.Contains(trouble.Message, "restore-member"):
 		return verdictf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s", member, trouble.Message)
+	case alarming[trouble.Reason]:
+		return verdictf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s", member, trouble.Message)
 	case len(o.Restore.Jobs) == 0 || RestoreChange(o, plan).Delete != nil:
 		return verdictf(v1.ReasonRestoring, "the operator starts Job %s once %s waits for the backup", name, member)
 	}

@@ -53,9 +53,8 @@ func configSetsBehind(o *Observed, clusterID string) (names []string) {
 		}
 	}
 	for i := range o.ConfigSets.Channels {
-		// Only a recorded rollout can be newer than the backup.
-		if c := &o.ConfigSets.Channels[i]; c.Status.Rollout != nil && c.Status.CaughtUpClusterID != clusterID &&
-			c.Spec.ReconcilePolicy != v1.ReconcilePaused && c.DeletionTimestamp == nil {
+		// Only a recorded rollout can be newer than the backup. A paused ConfigChannel may have to hold its channel.
+		if c := &o.ConfigSets.Channels[i]; c.Status.Rollout != nil && c.Status.CaughtUpClusterID != clusterID && c.DeletionTimestamp == nil {
 			names = append(names, c.Namespace+"/"+c.Name+" (a ConfigChannel)")
 		}
 	}

@@ -101,9 +101,9 @@ func TestReadersWaitForAConfigChannelThatRecordedARollout(t *testing.T) {
 	recorded := channel
 	recorded.Status.Rollout, recorded.Status.CaughtUpClusterID = new(v1.ChannelRollout), "lost"
 	paused, caughtUp := recorded, recorded
-	paused.Spec.ReconcilePolicy, caughtUp.Status.CaughtUpClusterID = v1.ReconcilePaused, "restored"
+	paused.Name, paused.Spec.ReconcilePolicy, caughtUp.Status.CaughtUpClusterID = "paused", v1.ReconcilePaused, "restored"
 	o := &Observed{ConfigSets: ConfigSets{Listed: true, Channels: []v1.ConfigChannel{channel, recorded, paused, caughtUp}}}
-	if got := configSetsBehind(o, "restored"); !slices.Equal(got, []string{"pay/live (a ConfigChannel)"}) {
+	if got := configSetsBehind(o, "restored"); !slices.Equal(got, []string{"pay/live (a ConfigChannel)", "pay/paused (a ConfigChannel)"}) {
 		t.Errorf("readers wait for %q", got)
 	}
 }

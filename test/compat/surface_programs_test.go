@@ -44,10 +44,27 @@ func commandFacts(t *testing.T, root string) facts {
 		if code != 0 {
 			t.Fatalf("%s --help: exit code %d\n%s", queue[0], code, help)
 		}
+		if strings.Contains(help, "run: conclave help connection") {
+			help = globalFlags(t, queue[0], help) + "\n\n" + help
+		}
 		queue = append(queue, f.addHelp(queue[0], help)...)
 	}
 	f.addMatches("environment", `"(CONCLAVE_[A-Z_]+)"`, goSource(t, root, "cmd", "internal"))
 	return f
+}
+
+// globalFlags returns the lines of "conclave help connection" whose flags a command takes and doesn't list.
+func globalFlags(t *testing.T, command, help string) string {
+	topic, _ := run(t, "conclave", "help", "connection")
+	taken, _ := run(t, strings.Fields(strings.Replace(command, "conclave", "conclave __complete", 1)+" --")...)
+	lines, listed := []string{"Global Flags:"}, facts{}
+	listed.addHelp(command, help)
+	for _, match := range flagLine.FindAllStringSubmatch(topic, -1) {
+		if _, own := listed[command+" --"+match[2]]; !own && strings.Contains(taken, "--"+match[2]+"\t") {
+			lines = append(lines, match[0])
+		}
+	}
+	return strings.Join(lines, "\n")
 }
 
 var (

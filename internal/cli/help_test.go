@@ -32,11 +32,13 @@ func TestHelp(t *testing.T) {
 	}
 }
 
-// visit calls do for a command and all below it.
+// visit calls do for a command and all below it. A help topic is no command.
 func visit(cmd *cobra.Command, do func(*cobra.Command)) {
 	do(cmd)
 	for _, child := range cmd.Commands() {
-		visit(child, do)
+		if child.Name() != "connection" {
+			visit(child, do)
+		}
 	}
 }
 

@@ -96,6 +96,7 @@ Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,
 	addReasonFlags(env, root, "")
 	setDefaults(env, root)
 	command.TidyFlags(root)
+	command.ShortenHelp(root)
 	root.SetFlagErrorFunc(command.ExplainFlag)
 	return root
 }

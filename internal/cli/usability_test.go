@@ -12,7 +12,7 @@ import (
 
 func TestEveryCommandIsInAHelpGroup(t *testing.T) {
 	for _, cmd := range rootCommand(&command.Env{}).Commands() {
-		if cmd.GroupID == "" && cmd.Name() != "version" {
+		if cmd.GroupID == "" && cmd.Name() != "connection" && cmd.Name() != "version" {
 			t.Errorf("%s has no group; add it in addCommands", cmd.Name())
 		}
 	}

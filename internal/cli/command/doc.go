@@ -7,7 +7,7 @@
 //	arguments.go             positional arguments, RunE, usage errors
 //	flags.go, size.go        flags of several commands
 //	tidy.go                  white space and letter case in flags
-//	complete.go              shell completion
+//	complete.go, help.go     shell completion; groups of flags in the help
 //	connect.go, adapter.go   clients for the client ports
 //	login.go, kube.go        credentials; reaching a RaftCluster through kubectl
 //	idempotency.go           generated idempotency keys

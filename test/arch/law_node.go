@@ -109,7 +109,7 @@ var dataPlane = Law{
 		NeverUses: []NameBan{{"net/http", "Request|ResponseWriter", "internal/node/httpapi parses requests and encodes replies"}},
 	},
 	"internal/node/httpapi": {
-		May:   []string{"github.com/go-json-experiment/json/..."},
+		May:   []string{"./pkg/client", "github.com/go-json-experiment/json/..."}, // Replies encode the client's types.
 		Never: []Ban{{consensus, "a handler asks the store, which asks consensus"}},
 		NeverUses: []NameBan{
 			{"./pkg/config", "Store|NewStore|State|WithAuthority", "a handler reaches the store only through a gate.Call, which checks access"},

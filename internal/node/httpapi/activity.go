@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -20,29 +21,13 @@ var (
 )
 
 type activityBody struct {
-	Revision  uint64           `json:"revision"`
-	Namespace string           `json:"namespace,omitempty"`
-	Time      string           `json:"time"`
-	By        string           `json:"by,omitempty"`
-	Reason    string           `json:"reason,omitempty"`
-	Changed   int              `json:"changed"`
-	Changes   []activityChange `json:"changes"`
-}
-
-type activityChange struct {
-	Key           string        `json:"key"`
-	Change        string        `json:"change"`
-	Sensitive     bool          `json:"sensitive,omitempty"`
-	Before        *string       `json:"before,omitempty"`
-	After         *string       `json:"after,omitempty"`
-	Fields        []fieldChange `json:"fields,omitempty"`
-	ChangedFields int           `json:"changedFields,omitempty"`
-}
-
-type fieldChange struct {
-	Path   string  `json:"path"`
-	Before *string `json:"before,omitempty"`
-	After  *string `json:"after,omitempty"`
+	Revision  uint64             `json:"revision"`
+	Namespace string             `json:"namespace,omitempty"`
+	Time      string             `json:"time"`
+	By        string             `json:"by,omitempty"`
+	Reason    string             `json:"reason,omitempty"`
+	Changed   int                `json:"changed"`
+	Changes   []client.KeyChange `json:"changes"`
 }
 
 // activityRead is a read of the activity, and its last result.
@@ -186,16 +171,16 @@ func changeName(before, after *config.Entry) string {
 func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) activityBody {
 	body := activityBody{
 		Revision: r.Number, Namespace: r.Namespace, Time: formatMillis(r.TimeMillis), By: r.Author, Reason: r.Reason,
-		Changed: r.Changed, Changes: []activityChange{},
+		Changed: r.Changed, Changes: []client.KeyChange{},
 	}
 	for i, c := range r.Changes {
 		s := summaries[i]
-		change := activityChange{
+		change := client.KeyChange{
 			Key: c.Key, Change: changeName(c.Before, c.After), Sensitive: s.Sensitive,
 			Before: s.Before, After: s.After, ChangedFields: s.ChangedFields,
 		}
 		for _, field := range s.Fields {
-			change.Fields = append(change.Fields, fieldChange(field))
+			change.Fields = append(change.Fields, client.FieldChange(field))
 		}
 		body.Changes = append(body.Changes, change)
 	}

@@ -4,6 +4,7 @@ import (
 	"net/http"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -12,12 +13,6 @@ const (
 	maxPreviewKeys  = config.MaxLargeTxnOperations
 	maxPreviewBytes = 2 * config.MaxValueBytes
 )
-
-type revertReply struct {
-	Reverted uint64 `json:"reverted"`
-	Revision uint64 `json:"revision"`
-	Changed  uint32 `json:"changed"`
-}
 
 // previewHead is a revert's preview without its changes.
 type previewHead struct {
@@ -75,7 +70,7 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, written(result), revertReply{Reverted: revert.Revision, Revision: result.Revision, Changed: result.Changes})
+	return writeJSON(w, written(result), client.RevertResult{Reverted: revert.Revision, Revision: result.Revision, Changed: int(result.Changes)})
 }
 
 func writePreview(w http.ResponseWriter, standing config.Standing, revert config.Revert, plan config.RevertPlan) {

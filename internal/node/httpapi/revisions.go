@@ -5,23 +5,19 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 var revisionsParameters = append([]string{"prefix", "before", "limit"}, readParameters...)
 
 type revisionBody struct {
-	Revision uint64       `json:"revision"`
-	Time     string       `json:"time"`
-	By       string       `json:"by,omitempty"`
-	Reason   string       `json:"reason,omitempty"`
-	Changes  []changedKey `json:"changes"`
-	Changed  int          `json:"changed"`
-}
-
-type changedKey struct {
-	Key     string `json:"key"`
-	Deleted bool   `json:"deleted,omitempty"`
+	Revision uint64              `json:"revision"`
+	Time     string              `json:"time"`
+	By       string              `json:"by,omitempty"`
+	Reason   string              `json:"reason,omitempty"`
+	Changes  []client.ChangedKey `json:"changes"`
+	Changed  int                 `json:"changed"`
 }
 
 // listRevisions serves /v1/revisions/{namespace}.
@@ -70,7 +66,7 @@ func newRevisionBody(r *config.RevisionSummary) revisionBody {
 		Time: time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano), //nolint:gosec // a wall clock
 	}
 	for _, change := range r.Changes {
-		body.Changes = append(body.Changes, changedKey(change))
+		body.Changes = append(body.Changes, client.ChangedKey(change))
 	}
 	return body
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -36,14 +37,6 @@ func (b *rollbackBody) setTarget(rollback *config.Rollback) error {
 	}
 	rollback.ToRelease = *b.ToRelease
 	return config.CheckReleaseName(rollback.ToRelease)
-}
-
-// rollbackReply tells what a rollback did.
-type rollbackReply struct {
-	To       uint64 `json:"to"`
-	Revision uint64 `json:"revision"`
-	// Changed is how many keys it changed. With 0 the revision is the store's.
-	Changed uint32 `json:"changed"`
 }
 
 // postRollback serves /v1/rollback/{namespace}.
@@ -88,7 +81,7 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if rollback.ToRelease != "" {
 		rollback.To = result.Current
 	}
-	return writeJSON(w, written(result), rollbackReply{To: rollback.To, Revision: result.Revision, Changed: result.Changes})
+	return writeJSON(w, written(result), client.RollbackResult{To: rollback.To, Revision: result.Revision, Changed: int(result.Changes)})
 }
 
 // tryRollback answers as the rollback would be answered now, with the first page of

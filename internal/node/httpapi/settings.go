@@ -8,6 +8,7 @@ import (
 	"net/http"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -185,12 +186,12 @@ type usageBody struct {
 	Keys  int   `json:"keys"`
 	Bytes int64 `json:"bytes"`
 	// QuotaBytes is what Bytes may come to.
-	QuotaBytes        int64           `json:"quotaBytes"`
-	HistoryBytes      int64           `json:"historyBytes"`
-	HistoryQuotaBytes int64           `json:"historyQuotaBytes"`
-	OldestRevision    uint64          `json:"oldestRevision"`
-	IdempotencyKeys   int             `json:"idempotencyKeys"`
-	History           *[]historyShare `json:"history,omitempty"`
+	QuotaBytes        int64                  `json:"quotaBytes"`
+	HistoryBytes      int64                  `json:"historyBytes"`
+	HistoryQuotaBytes int64                  `json:"historyQuotaBytes"`
+	OldestRevision    uint64                 `json:"oldestRevision"`
+	IdempotencyKeys   int                    `json:"idempotencyKeys"`
+	History           *[]client.HistoryShare `json:"history,omitempty"`
 }
 
 // namespaceUsageBody is what a namespace holds, beside what it may.
@@ -199,9 +200,9 @@ type namespaceUsageBody struct {
 	Keys      int    `json:"keys"`
 	Bytes     int64  `json:"bytes"`
 	// QuotaBytes is absent where only the store's quota holds.
-	QuotaBytes int64         `json:"quotaBytes,omitempty"`
-	Schemas    int           `json:"schemas"`
-	History    *historyShare `json:"history,omitempty"`
+	QuotaBytes int64                `json:"quotaBytes,omitempty"`
+	Schemas    int                  `json:"schemas"`
+	History    *client.HistoryShare `json:"history,omitempty"`
 }
 
 // getUsage serves GET of /v1/usage.

@@ -5,6 +5,7 @@ import (
 	"sort"
 
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -15,20 +16,13 @@ const maxShares = 100
 // new fields, so a reply has the shares of history only on request.
 var usageParameters = append([]string{"history"}, readParameters...)
 
-// historyShare is a namespace's part of history.
-type historyShare struct {
-	Namespace string `json:"namespace"`
-	Bytes     int64  `json:"bytes"`
-	Floor     uint64 `json:"floor"`
-}
-
-func shareOf(view *config.View, namespace string) historyShare {
-	return historyShare{namespace, view.HistoryBytesOf(namespace), view.Floor(namespace)}
+func shareOf(view *config.View, namespace string) client.HistoryShare {
+	return client.HistoryShare{Namespace: namespace, Bytes: view.HistoryBytesOf(namespace), Floor: view.Floor(namespace)}
 }
 
 // largestShares returns those of the namespaces that the caller may read, largest first.
-func largestShares(view *config.View, to target) []historyShare {
-	shares := []historyShare{}
+func largestShares(view *config.View, to target) []client.HistoryShare {
+	shares := []client.HistoryShare{}
 	for namespace, bytes := range view.HistoryShares() {
 		at := sort.Search(len(shares), func(i int) bool { return shares[i].Bytes < bytes })
 		if at < maxShares && to.call.May(access.Need{Right: access.Read, Namespace: namespace, Prefix: true}) {

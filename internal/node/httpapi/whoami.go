@@ -4,28 +4,18 @@ import (
 	"cmp"
 	"fmt"
 	"net/http"
-	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // maxQuestionBytes is room for a draft document and the other fields.
 const maxQuestionBytes = access.MaxDocumentBytes + 16<<10
-
-type whoamiBody struct {
-	Who     string         `json:"who"`
-	Groups  []string       `json:"groups"`
-	Expires time.Time      `json:"expires,omitzero"`
-	Pod     string         `json:"pod,omitempty"`
-	TokenID string         `json:"tokenID,omitempty"`
-	Mode    access.Mode    `json:"mode"`
-	Grants  []access.Grant `json:"grants"`
-}
 
 // getWhoami serves /v1/whoami.
 func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) error {
@@ -44,7 +34,7 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 	for _, team := range caller.Teams.Names() {
 		groups = append(groups, access.TeamPrefix+team) // No group's name has a colon.
 	}
-	return writeJSON(w, standing, whoamiBody{
+	return writeJSON(w, standing, client.Identity{
 		Who: caller.Name, Groups: groups, Expires: caller.Expires.UTC(), Pod: caller.Pod,
 		TokenID: caller.TokenID, Mode: policy.Mode(namespace), Grants: policy.GrantsFor(caller, namespace),
 	})
@@ -58,14 +48,6 @@ type question struct {
 	Prefix    *string        `json:"prefix"`
 	As        string         `json:"as"`
 	Policy    jsontext.Value `json:"policy"`
-}
-
-type answerBody struct {
-	Allowed bool        `json:"allowed"`
-	Who     string      `json:"who"`
-	Mode    access.Mode `json:"mode"`
-	Rule    string      `json:"rule,omitempty"`
-	Detail  string      `json:"detail"`
 }
 
 // need checks the question. Without a key or prefix it is about the whole namespace,
@@ -129,9 +111,9 @@ func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) er
 	return writeJSON(w, standing, explain(policy, caller, need))
 }
 
-func explain(policy *access.Policy, caller access.Caller, need access.Need) answerBody {
+func explain(policy *access.Policy, caller access.Caller, need access.Need) client.Permission {
 	d, who := policy.DecideFor(caller, need), caller.Name
-	answer := answerBody{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
+	answer := client.Permission{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
 	if !d.Allowed {
 		if answer.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need); d.Passes() {
 			answer.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)

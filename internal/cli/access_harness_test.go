@@ -17,6 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 const guardedAdminToken = "admin-0123456789abcdef"
@@ -36,8 +37,8 @@ func newGuarded(t *testing.T) *guarded {
 	g.save("admin", guardedAdminToken)
 	file, err := os.Create("audit")
 	g.check(err)
-	alone, log := &lonely{state: config.NewState()}, audit.New(file, "node-0")
-	store, err := config.NewStore(alone.state, alone, config.StoreOptions{})
+	alone, log := newLonely(), audit.New(file, "node-0")
+	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{
 		Store: store, Cluster: alone, Disks: alone.disks, Audit: log, Hosts: []string{"cfg-1.cfg-peers.shop.svc"},
@@ -99,9 +100,5 @@ func (g *guarded) start(line string) (next func() string, stop func() int) {
 
 func (g *guarded) eventually(what string, done func() bool) {
 	g.t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(20 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			g.t.Fatalf("timed out waiting for %s", what)
-		}
-	}
+	harness.Until(g.t, what, done)
 }

@@ -35,8 +35,8 @@ func (l eagerLeader) Pass(ctx context.Context, _, _ uint64, check string) error 
 
 func TestChecksPassAndWithdraw(t *testing.T) {
 	g := newGuarded(t)
-	alone := &lonely{state: config.NewState()}
-	store, err := config.NewStore(alone.state, alone, config.StoreOptions{})
+	alone := newLonely()
+	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	g.check(err)
 	handler, err := httpapi.New(httpapi.Options{Store: store, Cluster: alone, Rollouts: eagerLeader{store}})
 	g.check(err)

@@ -19,29 +19,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// lonely replicates to nobody: a command is applied when it is proposed.
-type lonely struct {
-	state *config.State
-	mu    sync.Mutex
-	index uint64
+// lonely is a cluster of one, whose commands are a second apart.
+type lonely struct{ *harness.Solo }
+
+func newLonely() *lonely {
+	return &lonely{&harness.Solo{State: config.NewState(), Stamp: func(index uint64) config.Stamp {
+		return config.Stamp{TimeMillis: 1_750_000_000_000 + 1000*index, ElapsedMillis: 1000}
+	}}}
 }
-
-// Propose applies the command, each a second after the one before.
-func (l *lonely) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.index++
-	stamp := config.Stamp{TimeMillis: 1_750_000_000_000 + 1000*l.index, ElapsedMillis: 1000}
-	result := l.state.Apply(l.index, stamp, config.Origin{}, command)
-	l.state.Publish()
-	return result, nil
-}
-
-func (l *lonely) ReadBarrier(ctx context.Context) error { return ctx.Err() }
-
-func (l *lonely) Leader() (string, bool) { return "node-0", true }
 
 func (l *lonely) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	return httpapi.ClusterStatus{
@@ -58,9 +46,8 @@ func (l *lonely) disks(context.Context, uint64) ([]httpapi.PurgedDisk, error) {
 // returns where.
 func node(t *testing.T) string {
 	t.Helper()
-	state := config.NewState()
-	alone := &lonely{state: state}
-	store, err := config.NewStore(state, alone, config.StoreOptions{})
+	alone := newLonely()
+	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,6 +3,7 @@ package controller
 import (
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"net"
@@ -21,6 +22,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 var (
@@ -97,16 +100,13 @@ func (e *environment) certificate(hello *tls.ClientHelloInfo) (*tls.Certificate,
 func await(t *testing.T, within time.Duration, check func() string) time.Duration {
 	t.Helper()
 	began := time.Now()
-	for {
-		complaint := check()
-		if complaint == "" {
-			return time.Since(began)
+	harness.AwaitWithin(t, "the expected state", within, func() error {
+		if complaint := check(); complaint != "" {
+			return errors.New(complaint)
 		}
-		if time.Since(began) > within {
-			t.Fatalf("after %v still: %s", within, complaint)
-		}
-		time.Sleep(50 * time.Millisecond)
-	}
+		return nil
+	})
+	return time.Since(began)
 }
 
 // populate makes n RaftClusters, and all that isn't the operator's work.

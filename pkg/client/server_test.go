@@ -14,27 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
-// lonely replicates to nobody: a command is applied when it is proposed.
-type lonely struct {
-	state *config.State
-	mu    sync.Mutex
-	index uint64
-}
-
-func (l *lonely) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.index++
-	result := l.state.Apply(l.index, config.Stamp{}, config.Origin{}, command)
-	l.state.Publish()
-	return result, nil
-}
-
-func (l *lonely) ReadBarrier(ctx context.Context) error { return ctx.Err() }
-
-func (l *lonely) Leader() (string, bool) { return "node-0", true }
+// lonely is a cluster of one.
+type lonely struct{ *harness.Solo }
 
 // Cluster answers for a cluster of one.
 func (l *lonely) Cluster(context.Context) (httpapi.ClusterStatus, error) {
@@ -70,9 +54,8 @@ func realURL(t *testing.T) string {
 // startReal serves the API of nodes over a store that replicates to nobody, and
 // returns where, and what ends it.
 func startReal() (url string, stop func(), err error) {
-	state := config.NewState()
-	alone := &lonely{state: state}
-	store, err := config.NewStore(state, alone, config.StoreOptions{})
+	alone := &lonely{harness.NewSolo()}
+	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
 	if err != nil {
 		return "", nil, err
 	}

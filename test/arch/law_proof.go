@@ -55,6 +55,7 @@ var proof = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "the release is built from its own source"}},
 	},
+	"test/harness": {May: []string{"std", "./pkg/config"}},
 	"test/s3": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it only builds and starts an S3 server"}},

@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // fromRelease, unless nil, is tested in place of the work tree.
@@ -38,19 +38,6 @@ func skipNewer(t *testing.T, fixture string) {
 	if _, err := fmt.Sscanf(filepath.Base(fixture), "level%d", &level); err == nil && !knowsLevel(level) {
 		t.Skipf("%s lacks feature level %d", fromRelease.Version, level)
 	}
-}
-
-// programDir holds the programs that this run has built.
-var programDir string
-
-func TestMain(m *testing.M) {
-	var err error
-	if programDir, err = os.MkdirTemp("", "conclave-compat-"); err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(1)
-	}
-	defer os.RemoveAll(programDir)
-	m.Run()
 }
 
 func check(t *testing.T, err error) {
@@ -107,14 +94,5 @@ func program(t *testing.T, name string) string {
 	if fromRelease != nil {
 		return fromRelease.Program(t, name)
 	}
-	path := filepath.Join(programDir, name)
-	if _, err := os.Stat(path); err == nil {
-		return path
-	}
-	build := exec.Command("go", "build", "-ldflags", "-s -w", "-o", path, "./cmd/"+name)
-	build.Dir = sourceRoot(t)
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%s: %v\n%s", build, err, out)
-	}
-	return path
+	return harness.Program(t, name)
 }

@@ -35,6 +35,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 const (
@@ -63,11 +64,11 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	klog.SetSlogLogger(slog.New(slog.NewMultiHandler(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}),
 		slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))))
 	ctrl.SetLogger(klog.Background())
-	k := &kube{bin: t.TempDir(), log: log.Name(), env: &envtest.Environment{
+	k := &kube{bin: filepath.Dir(harness.Program(t, "node")), log: log.Name(), env: &envtest.Environment{
 		CRDDirectoryPaths:        []string{root + "config/crd/conclave.dev_raftclusters.yaml"},
 		ControlPlaneStartTimeout: 2 * time.Minute, ControlPlaneStopTimeout: time.Minute,
 	}}
-	output(t, "go", "build", "-ldflags=-s -w", "-o", k.bin, root+"cmd/node", root+"cmd/conclave")
+	harness.Program(t, "conclave")
 	must(t, v1.AddToScheme(scheme.Scheme))
 	admin, err := k.env.Start()
 	must(t, err)

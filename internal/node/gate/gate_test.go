@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"context"
 	"errors"
 	"testing"
 	"testing/synctest"
@@ -11,29 +10,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // The tests of internal/node/httpapi cover the gate through every route. These use it without HTTP.
 
-// singleMember applies each proposal at once.
-type singleMember struct {
-	state *config.State
-	index uint64
-}
-
-func (m *singleMember) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
-	m.index++
-	defer m.state.Publish()
-	return m.state.Apply(m.index, config.Stamp{}, config.Origin{}, command), nil
-}
-
-func (*singleMember) ReadBarrier(context.Context) error { return nil }
-
-func (*singleMember) Leader() (string, bool) { return "node-0", true }
-
 func newGate(t *testing.T) *Gate {
-	state := config.NewState()
-	store, err := config.NewStore(state, &singleMember{state: state}, config.StoreOptions{})
+	solo := harness.NewSolo()
+	store, err := config.NewStore(solo.State, solo, config.StoreOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // boundedServer serves a handler to at most limit connections at a time.
@@ -174,11 +175,4 @@ func TestAClientReadsToTheEndWhyItsHeadIsTooLong(t *testing.T) {
 }
 
 // waitFor waits for something that must come, a minute at most.
-func waitFor(t *testing.T, what string, is func() bool) {
-	t.Helper()
-	for end := time.Now().Add(time.Minute); !is(); time.Sleep(time.Millisecond) {
-		if time.Now().After(end) {
-			t.Fatalf("waited a minute for %s", what)
-		}
-	}
-}
+var waitFor = harness.Until

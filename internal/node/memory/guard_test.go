@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -39,14 +41,7 @@ func (b *ballast) Shed(_ time.Duration, critical bool) {
 	}
 }
 
-func await(t *testing.T, what string, done func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(time.Minute); !done(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("timeout: %s", what)
-		}
-	}
-}
+var await = harness.Until
 
 func TestPressureLastsUntilTheLoadIsShed(t *testing.T) {
 	g, load := newTestGuard(t, 128*mib), &ballast{}

@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -123,14 +124,7 @@ func (n *node) peer(id raft.MemberID) transport.PeerStats {
 }
 
 // eventually waits until condition holds.
-func eventually(t *testing.T, what string, condition func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(patience); !condition(); time.Sleep(2 * time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatalf("never happened: %s", what)
-		}
-	}
-}
+var eventually = harness.Until
 
 // deliver sends heartbeats from a to b until one arrives: each single message
 // may be lost. It returns the one that did.

@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // patience limits every wait. A test that reaches it has found a fault.
@@ -52,16 +54,7 @@ func newPort() int32 { return 19100 + lastPort.Add(1) }
 
 func newAddress() string { return fmt.Sprintf("%s:%d", host, newPort()) }
 
-func await(t *testing.T, what string, done func() error) {
-	t.Helper()
-	err := done()
-	for deadline := time.Now().Add(patience); err != nil && time.Now().Before(deadline); err = done() {
-		time.Sleep(20 * time.Millisecond)
-	}
-	if err != nil {
-		t.Fatalf("%s: not within %v: %v", what, patience, err)
-	}
-}
+var await = harness.Await
 
 func awaitText(t *testing.T, read func() string, want string) {
 	t.Helper()
@@ -94,10 +87,6 @@ func build(t *testing.T, name, dir, pkg string) string {
 	t.Helper()
 	program := filepath.Join(binDir, name)
 	once, _ := builds.LoadOrStore(name, sync.OnceValue(func() error {
-		sources, _ := filepath.Glob("../../../internal/*/*.go")
-		for _, source := range sources {
-			_, _ = os.Stat(source) // makes the test cache notice changes
-		}
 		if out, err := exec.Command("go", "build", "-C", dir, "-ldflags=-s -w", "-o", program, pkg).CombinedOutput(); err != nil {
 			return fmt.Errorf("build %s: %w\n%s", name, err, out)
 		}
@@ -107,7 +96,7 @@ func build(t *testing.T, name, dir, pkg string) string {
 	return program
 }
 
-func conclave(t *testing.T) string { return build(t, "conclave", "../../..", "./cmd/conclave") }
+func conclave(t *testing.T) string { return harness.Program(t, "conclave") }
 
 // process is a program that runs until the test ends.
 type process struct {

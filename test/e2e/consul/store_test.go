@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 const adminToken = "the-token-of-the-admin"
@@ -39,7 +40,7 @@ func startStore(t *testing.T, size int, flags ...string) *store {
 	for i := range size {
 		name, api, peer, ops := string(rune('a'+i)), newAddress(), newAddress(), newAddress()
 		peers, s.endpoints, s.ops = append(peers, name+"="+peer), append(s.endpoints, "http://"+api), append(s.ops, "http://"+ops)
-		s.args = append(s.args, append([]string{build(t, "conclave-node", "../../..", "./cmd/node"), "--name", name, "--data-dir", filepath.Join(dir, name),
+		s.args = append(s.args, append([]string{harness.Program(t, "node"), "--name", name, "--data-dir", filepath.Join(dir, name),
 			"--http", api, "--peer", peer, "--ops", ops, "--admin-token-file", writeFile(t, dir, "token", adminToken)}, flags...))
 	}
 	for i := range size {

@@ -13,9 +13,11 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
+	sideBySide(t)
 	released, issuer, flags := firstReleasedNode(t), identitytest.New(t), tokenFile(t)
 	c := newCluster(t, 3, flags...)
 	oldCLI, cli := c.commandLine(compat.V010.Program(t, "conclave")), c.commandLine(buildCLI(t), "--client-token-file", flags[1])
@@ -118,17 +120,7 @@ func (a *applications) awaitPasses() {
 	}
 }
 
-func buildCLI(t *testing.T) string {
-	t.Helper()
-	program := filepath.Join(workDir, "conclave")
-	if _, err := filepath.Glob("../../../internal/cli/*/*.go"); err != nil { // The test cache must see the sources.
-		t.Fatal(err)
-	}
-	if out, err := exec.Command("go", "build", "-o", program, "../../../cmd/conclave").CombinedOutput(); err != nil {
-		t.Fatalf("go build: %v\n%s", err, out)
-	}
-	return program
-}
+func buildCLI(t *testing.T) string { return harness.Program(t, "conclave") }
 
 // commandLine returns a function that runs a client program and returns its output.
 func (c *cluster) commandLine(program string, flags ...string) func(input string, args ...string) string {
@@ -146,6 +138,7 @@ func (c *cluster) commandLine(program string, flags ...string) func(input string
 }
 
 func TestAccessPageExamplesRun(t *testing.T) {
+	sideBySide(t)
 	if testing.Short() {
 		t.Skip("builds the client; runs without -short")
 	}

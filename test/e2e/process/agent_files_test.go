@@ -12,6 +12,7 @@ import (
 )
 
 func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	c.setKey("app/app.yaml", "db:\n  pool: 8\n  host: dev\n")
 	c.setKey("prod/app.yaml", "db: {pool: 32}\n")
@@ -36,6 +37,7 @@ func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
 }
 
 func TestAgentTemplatePrintsStoredBytes(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	c.setKey("app/a.bin", "\x00\xff")
 	c.setKey("app/n", "1")
@@ -55,6 +57,7 @@ func TestAgentTemplatePrintsStoredBytes(t *testing.T) {
 
 // strace kills the agent on entry to system calls before and after the rename of ..data.
 func TestAgentTreeSurvivesKills(t *testing.T) {
+	sideBySide(t)
 	strace := programOrSkip(t, "strace")
 	if out, err := exec.Command(strace, "true").CombinedOutput(); err != nil {
 		t.Skipf("strace can't trace here: %s", out)
@@ -98,6 +101,7 @@ func TestAgentTreeSurvivesKills(t *testing.T) {
 }
 
 func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
 	a := c.newAgent("--on-change=restart", "--", "sh", "-c", `trap 'echo script HUP >> $DIR/events' HUP; sh $DIR/server & while :; do wait; done`)
@@ -120,6 +124,7 @@ func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
 }
 
 func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
+	sideBySide(t)
 	script := programOrSkip(t, "script")
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
@@ -135,6 +140,7 @@ func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
 }
 
 func TestAgentNamesTheRemedyForAMountedFile(t *testing.T) {
+	sideBySide(t)
 	wrap := []string{programOrSkip(t, "unshare"), "--map-root-user", "--mount"}
 	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("can't create a mount namespace: %s", out)

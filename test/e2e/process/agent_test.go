@@ -37,6 +37,7 @@ func newNginxAgent(t *testing.T, c *cluster) (agentProcess, string) {
 }
 
 func TestAgentWithNginx(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 3)
 	a, nginx := newNginxAgent(t, c)
 	a.args = append(a.args, strings.Fields("-- "+nginx+"nginx.conf")...)
@@ -83,6 +84,7 @@ func TestAgentWithNginx(t *testing.T) {
 
 // strace kills the agent on entry to the system call that begins each step.
 func TestAgentKilledAtEveryStep(t *testing.T) {
+	sideBySide(t)
 	strace := programOrSkip(t, "strace")
 	if out, err := exec.Command(strace, "true").CombinedOutput(); err != nil {
 		t.Skipf("strace can't trace here: %s", out)
@@ -131,6 +133,7 @@ func TestAgentKilledAtEveryStep(t *testing.T) {
 }
 
 func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	c.setKey("app/a", "base")
 	c.setKey("prod/a", "prod")
@@ -167,6 +170,7 @@ func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
 }
 
 func TestAgentRotatesItsTokenAndUsesNoCopyAfterADenial(t *testing.T) {
+	sideBySide(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 1, append(tokenFile(t), "--identity-file", issuer.File)...)
 	c.setKey("app/a", "1")
@@ -207,6 +211,7 @@ func TestAgentRotatesItsTokenAndUsesNoCopyAfterADenial(t *testing.T) {
 }
 
 func TestAgentRestartsAProgramThatIgnoresSIGTERM(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	c.setKey("app/word", "it's\n$one")
 	a := c.newAgent("--on-change=restart", "--grace=200ms", "--spread=50ms", `--check=sh -c 'test "$WORD" != bad'`,
@@ -228,6 +233,7 @@ func TestAgentRestartsAProgramThatIgnoresSIGTERM(t *testing.T) {
 }
 
 func TestAgentAsProcessOne(t *testing.T) {
+	sideBySide(t)
 	wrap := []string{programOrSkip(t, "unshare"), "--map-root-user", "--pid", "--kill-child"}
 	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {
 		t.Skipf("can't create a PID namespace: %s", out)

@@ -14,6 +14,7 @@ import (
 )
 
 func TestAgentsOfAGuardedChannelRunOnlyApprovedValues(t *testing.T) {
+	sideBySide(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--identity-file", issuer.File)...)
 	c.setAccess("/v1/access/e2e", &access.Document{Mode: access.Enforced, Rules: []access.Rule{

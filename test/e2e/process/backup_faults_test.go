@@ -39,6 +39,7 @@ func withFlippedBit(file []byte, at int) []byte {
 }
 
 func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	stored := &dataset{cluster: c, size: 1 << 20}
@@ -115,6 +116,7 @@ func (c *cluster) refusesBadStreams(plain []byte) {
 }
 
 func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	stored := &dataset{cluster: c, size: 1 << 20}
@@ -153,6 +155,7 @@ func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
 }
 
 func TestBackupKilledBeforeItsReadBackIsNotListed(t *testing.T) {
+	sideBySide(t)
 	cli := newBackupCLI(startCluster(t, 1, tokenFile(t)...))
 	server, err := url.Parse(cli.s3.Endpoint)
 	mustSucceed(t, err)

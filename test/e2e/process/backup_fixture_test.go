@@ -17,6 +17,7 @@ import (
 const backupFixture = "testdata/backups/"
 
 func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
+	sideBySide(t)
 	for _, floor := range []struct {
 		flag, mode string
 		offline    bool

@@ -5,7 +5,6 @@ package process
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -13,10 +12,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/s3"
 )
 
@@ -25,14 +24,7 @@ const (
 	restoredClusterID = "0123456789abcdef0123456789abcdef"
 )
 
-var builtBackupCLI = sync.OnceValues(func() (string, error) {
-	program := filepath.Join(workDir, "conclave-backup")
-	_, _ = filepath.Glob("../../../internal/cli/*/*.go") // Makes the test cache notice changes there.
-	if out, err := exec.Command("go", "build", "-o", program, "../../../cmd/conclave").CombinedOutput(); err != nil {
-		return "", fmt.Errorf("%w\n%s", err, out)
-	}
-	return program, nil
-})
+func builtBackupCLI() (string, error) { return harness.Build("conclave") }
 
 func mustSucceed(t testing.TB, err error) {
 	t.Helper()

@@ -63,6 +63,7 @@ func (h heldCaller) expectHeld(n *node) {
 }
 
 func TestARestoredMemberHoldsReadersUntilItIsReleased(t *testing.T) {
+	sideBySide(t)
 	lost := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(lost)
 	lost.awaitPut(lost.nodes[0], "k", "old")

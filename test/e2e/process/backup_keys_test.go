@@ -12,6 +12,7 @@ import (
 )
 
 func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli, n := newBackupCLI(c), c.nodes[0]
 	early := c.awaitPut(n, "db/url", "early")
@@ -65,6 +66,7 @@ func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 }
 
 func TestBackupRestoreNeverOverwritesAConcurrentWrite(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli, n := newBackupCLI(c), c.nodes[0]
 	c.awaitPut(n, "changed", "saved")

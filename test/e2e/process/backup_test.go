@@ -25,6 +25,7 @@ import (
 var backupRounds = flag.Int("backup-rounds", 2, "rounds of TestBackupsHoldEveryWriteWhileMembersAreKilled")
 
 func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "500")...)
 	cli := newBackupCLI(c)
 	cli.save(backupBucket)
@@ -74,6 +75,7 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 }
 
 func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	first := c.awaitPut(c.nodes[0], "k", "first")
@@ -129,6 +131,7 @@ func (c *cluster) requireResync(n *node, cursor uint64) {
 }
 
 func TestBackupWithoutAQuorumNeedsLocalConsistency(t *testing.T) {
+	sideBySide(t)
 	if testing.Short() {
 		t.Skip("waits for a timeout; runs without -short")
 	}
@@ -143,6 +146,7 @@ func TestBackupWithoutAQuorumNeedsLocalConsistency(t *testing.T) {
 }
 
 func TestBackupAndRestoreTokensOpenOneRouteEach(t *testing.T) {
+	sideBySide(t)
 	dir := t.TempDir()
 	c := startCluster(t, 1, "--backup-token-file", dir+"/backup", "--restore-token-file", dir+"/restore")
 	routes := []string{"GET backup", "POST restore", "GET status", "POST members", "DELETE members/1", "POST members/1/promote",
@@ -171,6 +175,7 @@ func TestBackupAndRestoreTokensOpenOneRouteEach(t *testing.T) {
 }
 
 func TestBackupDrillRunsFromThePage(t *testing.T) {
+	sideBySide(t)
 	dir := t.TempDir()
 	program, err := builtBackupCLI()
 	mustSucceed(t, err)

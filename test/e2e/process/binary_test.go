@@ -5,12 +5,13 @@ package process
 import (
 	"encoding/json"
 	"fmt"
-	"io/fs"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"sync"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // nodeEnv names a node program to test in place of the one that is built here,
@@ -34,50 +35,32 @@ var builtNode = sync.OnceValues(func() (string, error) {
 	if path := os.Getenv(nodeEnv); path != "" {
 		return filepath.Abs(path)
 	}
-	return buildNode("node", nil)
+	return harness.Build("node")
 })
 
 // projectRoot returns the directory of go.mod.
 func projectRoot() (string, error) { return filepath.Abs("../../..") }
 
-// buildNode builds a node program under a name. With an alteration, its sources
-// are seen as that wants them; the files themselves stay as they are.
+// buildNode builds a node program from the sources as an alteration wants them. The files stay as they are.
 func buildNode(name string, a *alteration) (string, error) {
 	root, err := projectRoot()
 	if err != nil {
 		return "", err
 	}
-	if err := lookAtSources(root); err != nil {
+	if err := harness.ReadSources(root); err != nil {
 		return "", err
 	}
 	program := filepath.Join(workDir, name)
-	args := []string{"build", "-o", program}
-	if a != nil {
-		overlay, err := a.write(root, program+"-sources")
-		if err != nil {
-			return "", err
-		}
-		args = append(args, "-overlay", overlay)
+	overlay, err := a.write(root, program+"-sources")
+	if err != nil {
+		return "", err
 	}
-	build := exec.Command("go", append(args, "./cmd/node")...)
+	build := exec.Command("go", "build", "-ldflags=-s -w", "-o", program, "-overlay", overlay, "./cmd/node")
 	build.Dir = root
 	if out, err := build.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("go build ./cmd/node as %s: %w\n%s", name, err, out)
 	}
 	return program, nil
-}
-
-// lookAtSources reads the folders that the node is built from. The go command
-// keeps the results of tests as long as the files are unchanged that they looked
-// at, and can't see what the build in here looks at.
-func lookAtSources(root string) error {
-	for _, dir := range []string{"cmd/node", "internal", "pkg"} {
-		err := filepath.WalkDir(filepath.Join(root, dir), func(_ string, _ fs.DirEntry, err error) error { return err })
-		if err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // alteredNode returns the path of a node program with an alteration, built once

@@ -68,6 +68,7 @@ func (n *node) awaitKey(key diskkey.Key) {
 // TestKilledAtEachStepOfAKeyRotationLosesNothing rotates one member's key for each step.
 // Each rotation drops the key before the last, as the status allowed.
 func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
+	sideBySide(t)
 	if testing.Short() && *killPoints == 0 {
 		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
 	}
@@ -116,6 +117,7 @@ func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
 }
 
 func TestNodeRestoreEncryptsTheNewDirectory(t *testing.T) {
+	sideBySide(t)
 	keyFile, key := filepath.Join(t.TempDir(), "keys"), diskkey.Key{1}
 	writeKeyFile(t, keyFile, key)
 	c := newRestoreCluster(t, 1, "--plaintext-tokens=allowed", keyFileFlag, keyFile)

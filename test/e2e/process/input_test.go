@@ -72,6 +72,7 @@ var mistakes = []mistake{
 }
 
 func TestMistakesAreToldAndTouchNothing(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	for _, m := range mistakes {
 		t.Run(m.name, func(t *testing.T) {
@@ -159,6 +160,7 @@ func failToStart(t *testing.T, lines int, flags []string) string {
 }
 
 func TestMistakesWithExistingDataAreTold(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1)
 	owner := c.nodes[0]
 	c.put(owner, "kept", "value")

@@ -33,13 +33,13 @@ func shellExamples(t *testing.T, page string) []string {
 // TestExamplesOfTheNodesPageAndReadmeRun forms a cluster, adds a member and replaces
 // it. Then it runs the README's first example there.
 func TestExamplesOfTheNodesPageAndReadmeRun(t *testing.T) {
+	sideBySide(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
 	dir, host := t.TempDir(), loopback()
-	if out, err := exec.Command("go", "build", "-o", filepath.Join(dir, "bin", "conclave"), "../../../cmd/conclave").CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	mustSucceed(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
+	mustSucceed(t, os.Symlink(buildCLI(t), filepath.Join(dir, "bin", "conclave")))
 	if err := os.Symlink(nodeBinary(t), filepath.Join(dir, "bin", "node")); err != nil {
 		t.Fatal(err)
 	}

@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // patience bounds every wait for something that has to happen. It is far above
@@ -25,16 +27,7 @@ const pollPause = 5 * time.Millisecond
 
 // await waits until done returns nil, and fails the test with its last error when
 // that doesn't happen.
-func await(t testing.TB, what string, done func() error) {
-	t.Helper()
-	var err error
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(pollPause) {
-		if err = done(); err == nil {
-			return
-		}
-	}
-	t.Fatalf("%s: not within %v: %v", what, patience, err)
-}
+var await = harness.Await
 
 // A node is one place for a node process: name, directory and addresses stay
 // while processes come and go.

@@ -25,6 +25,7 @@ func recoverNode(t *testing.T, n *node, flags ...string) (string, error) {
 // TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain loses two disks of three,
 // and makes a cluster of the third.
 func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "100")...)
 	survivor, wiped, away := c.nodes[0], c.nodes[1], c.nodes[2]
 	var newest uint64

@@ -27,6 +27,7 @@ func (g *gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // The new cluster has the same name, address and cluster ID.
 func TestCacheDropsEntriesOfReplacedStore(t *testing.T) {
+	sideBySide(t)
 	for name, otherWrites := range map[string]int{"behind the cursor": 0, "at the cursor": 4, "past the cursor": 9} {
 		t.Run(name, func(t *testing.T) {
 			c := startCluster(t, 1)

@@ -13,6 +13,7 @@ import (
 )
 
 func TestRollingRestartLosesNothing(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 3)
 	l := startLoad(t, c, requestTimeout)
 	var stops []time.Duration
@@ -36,6 +37,7 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 const manyElections = 2 * time.Second
 
 func TestWipedMemberWaitsToBeAddedAndNeverVotes(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 3)
 	keeper, helper, wiped := c.nodes[0], c.nodes[1], c.nodes[2]
 	c.put(keeper, "kept", "before")
@@ -71,6 +73,7 @@ func TestWipedMemberWaitsToBeAddedAndNeverVotes(t *testing.T) {
 }
 
 func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
+	sideBySide(t)
 	for _, state := range []string{"existing", "new"} {
 		t.Run(state, func(t *testing.T) {
 			t.Parallel()
@@ -113,6 +116,7 @@ func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
 }
 
 func TestMemberOfAnotherClusterIsRefused(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 3)
 	own := c.nodes[2]
 	c.put(c.nodes[0], "kept", "value")

@@ -16,6 +16,7 @@ import (
 var fullRollouts = flag.Bool("full-rollouts", false, "run TestRolloutsProtectAFleet with every fault")
 
 func TestRolloutsProtectAFleet(t *testing.T) {
+	sideBySide(t)
 	f := startFleet(t, 20)
 	f.rollOutGood("good", func() {})
 	f.crashAtOnce()

@@ -158,6 +158,7 @@ func (m markerCLI) expectMaskedApproval() {
 }
 
 func TestASensitiveValueAppearsOnlyWhereItIsAskedFor(t *testing.T) {
+	sideBySide(t)
 	c := startCluster(t, 1, "--admin-token-file", backupTestFile(t, adminToken), "--log-level", "debug")
 	m := markerCLI{c, t.TempDir()}
 	first, second := m.fill()

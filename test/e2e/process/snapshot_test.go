@@ -10,6 +10,7 @@ import (
 )
 
 func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
+	sideBySide(t)
 	if testing.Short() {
 		t.Skip("writes over a thousand times; runs without -short")
 	}

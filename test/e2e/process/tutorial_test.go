@@ -17,6 +17,7 @@ import (
 // TestTheTutorialWorksAsWritten types each sh block into one shell, as a reader does.
 // It waits for the output that the page shows in the text block that follows.
 func TestTheTutorialWorksAsWritten(t *testing.T) {
+	sideBySide(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}

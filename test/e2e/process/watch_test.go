@@ -18,6 +18,7 @@ var watchRounds = flag.Int("watch-rounds", 0, "how often TestWatchersOfKilledMem
 const watchRepetitions = 25
 
 func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
+	sideBySide(t)
 	rounds := *watchRounds
 	if rounds == 0 {
 		rounds = 4
@@ -43,6 +44,7 @@ func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
 // TestWatchersOfCutMembersMissNothing cuts the links of one member after the
 // other; its watchers still reach it.
 func TestWatchersOfCutMembersMissNothing(t *testing.T) {
+	sideBySide(t)
 	if testing.Short() {
 		t.Skip("makes a network of three hosts; runs without -short")
 	}

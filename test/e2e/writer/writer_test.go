@@ -14,6 +14,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -68,14 +69,11 @@ func ask(t *testing.T, w *writer, method, path string, answer any) {
 // await asks for the count until it is as wanted.
 func await(t *testing.T, w *writer, wanted func(history.Count) bool) {
 	t.Helper()
-	for range 2000 {
+	harness.Until(t, "the wanted count", func() bool {
 		var count history.Count
-		if ask(t, w, "GET", "/count", &count); wanted(count) {
-			return
-		}
-		time.Sleep(5 * time.Millisecond)
-	}
-	t.Fatal("the count doesn't become what is wanted")
+		ask(t, w, "GET", "/count", &count)
+		return wanted(count)
+	})
 }
 
 func TestAHistoryTellsWhatTheStoreDid(t *testing.T) {

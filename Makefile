@@ -8,8 +8,10 @@ GOTEST  := $(TOOL) gotestsum --format pkgname --format-hide-empty-pkg
 export CGO_ENABLED := 0
 export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 
-# The packages that start goroutines, for make race.
-CONCURRENT := ./pkg/raft/... ./pkg/config/... ./pkg/client/... $(addsuffix /...,$(filter-out ./internal/controller,$(wildcard ./internal/*)))
+# make race runs all shipped packages but these. test/arch checks that none of them starts a goroutine.
+NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/exchange internal/sizing internal/textfile
+NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources cmd/operator
+CONCURRENT = $(filter-out $(addprefix ./,$(NO_GOROUTINES)),$(patsubst $(shell go list -m)/%,./%,$(shell go list ./cmd/... ./internal/... ./pkg/...)))
 # CPU-bound tests of pkg/config with one caller at a time. Only make evidence-race runs them under the race detector.
 SEQUENTIAL := RandomCopiesAre|RandomCommandsDo|ARestoredMemberGoesOn|ADamagedSnapshotIsRefusedAnd|TheScrubGoesOn|DamageToWhatever
 SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTooManyKept|AllSchemasTogether|CostlyValidations|RenderedDocumentsAreBounded
@@ -42,14 +44,24 @@ demo: bin/node bin/conclave ## roll out a good and a bad change to ten programs 
 image: build ## build the container image into bin/conclave.tar
 	test/e2e/image.sh conclave:$(VERSION) bin/conclave.tar
 
-.PHONY: check test
-check: fmt-check vet lint console-lint arch fresh unit ## run the linters and short tests (about 4 minutes)
-# The controller's tests mostly wait for API servers, so the other packages run beside them.
-test: fmt-check vet lint console-lint arch fresh ## run all tests that this machine supports, and list the skipped ones
-	$(MAKE) -j2 envtest unit-long
-	$(MAKE) race
-	$(MAKE) console-test
-	$(MAKE) e2e
+PHASES := MAKE='$(MAKE)' tools/phases.sh
+# make quick compares the work tree with this commit.
+BASE ?= HEAD
+.PHONY: quick check checks test release-check
+quick: fmt-check ## lint the packages that differ from BASE=HEAD, and run their short tests and their importers'
+	@changed=$$(tools/changed.sh '$(BASE)') && tested=$$(tools/changed.sh '$(BASE)' importers) && set -x \
+		&& { test -z "$$changed" || $(TOOL) golangci-lint run --allow-parallel-runners $$changed; } \
+		&& $(GOTEST) --hide-summary=skipped -- -short -vet=off -timeout 30m ./test/arch $$tested
+check: checks unit ## run the linters and all short tests (about 4 minutes)
+checks: fmt-check lint console-lint arch fresh
+# The tests of envtest and e2e-kube mostly wait, so busy ones run beside them.
+test: ## run all tests that this machine supports, and print each phase's time
+	@$(PHASES) checks envtest+unit-long e2e-programs race+e2e-kube console-test e2e-process
+# The work tree's content names the folder of passed steps, so a change starts over. RESUME=NAME keeps an earlier folder.
+RESUME ?= $(shell (git rev-parse 'HEAD^{tree}' && git diff HEAD) | git hash-object --stdin | cut -c 1-12)
+release-check: ## run every test in its full form (root, many hours); a second call runs only what hasn't passed
+	@echo "Passed steps are noted in bin/release-check/$(RESUME)."
+	@DONE='bin/release-check/$(RESUME)' SEEDS=5000 $(PHASES) test sim sim-mutants $(EVIDENCE_STEPS) evidence-operator evidence-model evidence-slow-clients fuzz
 
 .PHONY: fmt fmt-check vet lint arch
 fmt: ## format all Go source
@@ -124,7 +136,7 @@ dist: build ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
 	HELM=$${HELM:-$$(command -v helm || echo "$$(bin/kube env KUBEBUILDER_ASSETS)/helm")} \
 		DIST=dist VERSION='$(VERSION)' IMAGE='$(IMAGE)' PLATFORMS='$(PLATFORMS)' tools/dist.sh archives chart image checksums
 
-.PHONY: unit unit-long compat race evidence-race bench-go sim sim-mutants
+.PHONY: unit unit-long compat race race-packages evidence-race bench-go sim sim-mutants
 unit: ## run the short tests
 	$(GOTEST) --hide-summary=skipped -- -short -timeout 30m ./...
 unit-long: ## run short and long tests, one package at a time, except envtest and e2e
@@ -135,10 +147,12 @@ compat: ## test compatibility with the released versions
 RACE := -short -skip '^Test($(SEQUENTIAL))'
 race: ## run the short tests of concurrent packages with the race detector
 ifneq ($(shell command -v gcc 2>/dev/null),)
-	CGO_ENABLED=1 $(GOTEST) --hide-summary=skipped -- -race -timeout 30m $(RACE) $(CONCURRENT)
+	CGO_ENABLED=1 $(GOTEST) --hide-summary=skipped -- -race -vet=off -timeout 30m $(RACE) $(CONCURRENT)
 else
 	@echo "SKIPPED: race detector: needs a C compiler (Debian: gcc libc6-dev)"
 endif
+race-packages:
+	@echo $(CONCURRENT)
 evidence-race: ## run all tests of those packages with the race detector
 	$(MAKE) race RACE=
 SEEDS ?= 1000
@@ -180,7 +194,7 @@ endif
 bin/writer: FORCE
 	go build -o $@ ./test/e2e/writer
 
-.PHONY: envtest e2e
+.PHONY: envtest e2e e2e-programs e2e-process e2e-kube
 ifdef KUBE
 envtest: bin/kube ## test the controller against a real API server
 	cd test/kube && go test ./...
@@ -192,22 +206,40 @@ envtest:
 	@echo "SKIPPED: the controller on a real API server: needs Linux"
 	$(GOTEST) --hide-summary=skipped -- -short -timeout 30m ./internal/controller/...
 endif
-e2e: build bin/writer $(KUBE) ## run end-to-end tests on local processes, then on Kubernetes (root)
-	$(GOTEST) -- -timeout 45m -skip '^TestKube$$' ./test/e2e/...
+e2e: e2e-process e2e-kube ## run end-to-end tests on local processes, then on Kubernetes (root)
+e2e-programs: build bin/writer $(KUBE)
+e2e-process:
+	$(GOTEST) -- -timeout 45m -parallel 3 -skip '^TestKube$$' ./test/e2e/...
+e2e-kube: e2e-programs
 	test/e2e/kube.sh
 
 # The repetitions and long stories of make evidence.
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
 EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20
-.PHONY: evidence
-evidence: evidence-race evidence-consul build bin/writer $(KUBE) ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
-	@mkdir -p bin
+EVIDENCE_STEPS := evidence-race evidence-consul evidence-cache evidence-kube evidence-process evidence-encrypted
+.PHONY: evidence $(EVIDENCE_STEPS) evidence-model evidence-slow-clients fuzz
+evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
+	@$(PHASES) $(EVIDENCE_STEPS)
+evidence-cache:
 	go test ./internal/node/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
+evidence-kube: e2e-programs
 	RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh
-	go test -timeout 3h -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|TestBulk|Stalled|Clock|Membership|TestAccess|TestRollouts|TestTeams|Purged' ./test/e2e/process $(EVIDENCE) > bin/evidence.log; \
+evidence-process:
+	@mkdir -p bin
+	go test -timeout 3h -parallel 1 -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|TestBulk|Stalled|Clock|Membership|TestAccess|TestRollouts|TestTeams|Purged' ./test/e2e/process $(EVIDENCE) > bin/evidence.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence.log; exit $$status
-	go test -timeout 1h -v -run 'Killed|PowerCut|Damaged|Recover' ./test/e2e/process -encrypted > bin/evidence-encrypted.log; \
+evidence-encrypted:
+	@mkdir -p bin
+	go test -timeout 1h -parallel 1 -v -run 'Killed|PowerCut|Damaged|Recover' ./test/e2e/process -encrypted > bin/evidence-encrypted.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence-encrypted.log; exit $$status
+evidence-model:
+	go test ./pkg/config -count=1 -timeout 3h -run RandomCommands -steps 1000000
+evidence-slow-clients:
+	go test ./internal/node/httpapi -count=1 -timeout 1h -run AFloodOfSlow -flooding=30
+FUZZTIME ?= 1m
+fuzz: ## run each fuzz test; FUZZTIME=1m
+	@git grep -oE '^func Fuzz\w+' -- 'internal/*_test.go' 'pkg/*_test.go' | while IFS=': ' read -r file _ name; do \
+		echo "$$name in $$file"; go test "./$$(dirname "$$file")" -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) </dev/null || exit 1; done
 
 # Consul and Traefik come from the PATH, or from conda-forge if micromamba is installed.
 CONSUL_TOOLS := $(if $(shell command -v micromamba),bin/consul-tools)

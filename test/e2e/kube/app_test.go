@@ -1,0 +1,15 @@
+package kube
+
+import (
+	"path/filepath"
+	"testing"
+)
+
+// loadApp gives the nodes testdata/app, as /app in the images conclave-app:e2e and conclave-app:next.
+func (s *story) loadApp(t *testing.T) {
+	app := filepath.Join(t.TempDir(), "app")
+	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-o", app, "./testdata/app")
+	for _, tag := range []string{"e2e", "next"} {
+		s.run(t, "kube", "image", "conclave-app:"+tag, app+"=/app")
+	}
+}

@@ -22,6 +22,8 @@ type Channel struct {
 	Previous string `json:"previous,omitempty"`
 	// StableSince is the revision that last changed Stable. It also rises with an undo.
 	StableSince uint64 `json:"stableSince,omitempty"`
+	// Held, unless empty, says why readers get CodeChannelHeld. See HoldChannel.
+	Held string `json:"held,omitempty"`
 	// Rollout is the running or last rollout, or nil before the first.
 	Rollout *Rollout `json:"rollout,omitempty"`
 }
@@ -94,7 +96,8 @@ func (c *Client) Channels(ctx context.Context, namespace string, o ChannelOption
 }
 
 // SetChannel creates a channel or replaces its policy. An equal policy writes nothing, so
-// the call is safe to repeat. A running rollout continues under the new policy.
+// the call is safe to repeat. A running rollout continues under the new policy, but keeps
+// its steps. Below feature level 6, a change of those gives CodeChannelState.
 func (c *Client) SetChannel(ctx context.Context, namespace, name string, policy ChannelPolicy, o ChannelWriteOptions) (*Channel, error) {
 	return c.changeChannel(ctx, http.MethodPut, "/v1/channels", namespace, name, policy, o)
 }
@@ -158,3 +161,6 @@ func channelCall(method, path, prefix string, segments ...string) (call, error) 
 	}
 	return request, nil
 }
+
+// CodeChannelHeld means that the channel serves nothing until somebody chooses its release. Retry.
+const CodeChannelHeld Code = "channel_held"

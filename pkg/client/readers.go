@@ -32,6 +32,26 @@ type Reader struct {
 	Layers []string `json:"layers,omitempty"`
 	Keys   []string `json:"keys,omitempty"`
 	Format Format   `json:"format,omitempty"`
+	// FailsOnStable is set if the reader's last run on the stable release failed.
+	FailsOnStable bool `json:"failsOnStable,omitempty"`
+	// These repeat the reader's ReaderFacts.
+	Kind       ReaderKind `json:"kind,omitempty"`
+	Unverified bool       `json:"unverified,omitempty"`
+	Trial      bool       `json:"trial,omitempty"`
+	NoTrial    bool       `json:"noTrial,omitempty"`
+	Waiting    ReaderWait `json:"waiting,omitempty"`
+	Pods       []string   `json:"pods,omitempty"`
+}
+
+// DocumentReaders counts the readers of one document of a channel that haven't left.
+type DocumentReaders struct {
+	// Name is the document's last layer, followed by its files.
+	Name    string `json:"name"`
+	Readers int    `json:"readers"`
+	// Working readers accept what they run, and don't fail on the stable release. Failing
+	// readers fail on it; they also count while they are silent in a crash back-off.
+	Working int `json:"working"`
+	Failing int `json:"failing"`
 }
 
 // ReadersOptions select readers.
@@ -60,6 +80,9 @@ type ReaderPage struct {
 	Matching int      `json:"matching"`
 	Readers  []Reader `json:"readers"`
 	Next     string   `json:"next,omitempty"`
+	// Documents is set with ReadersOptions.Channel. It has up to 64 documents that the caller
+	// may read, beginning with those that have no working reader.
+	Documents []DocumentReaders `json:"documents,omitempty"`
 }
 
 // Readers returns a page of the readers that reported in the last 10 minutes. A member of

@@ -116,6 +116,8 @@ type Document struct {
 	// release may still be withdrawn. With a channel, Revision is the store's revision.
 	Release   string
 	Candidate bool
+	// Channel is set only by Report and Poll, for a verdict with facts.
+	Channel ChannelAdvice
 }
 
 // Render returns the keys under a prefix as one document, read at one revision. It returns
@@ -237,7 +239,7 @@ func (o RenderOptions) document(render call, reply *reply) (*Document, error) {
 	if d.Release, d.Candidate = release, strings.TrimSpace(mark) == "candidate"; o.Channel != "" && release == "" && !unchanged {
 		return nil, reply.unreadable(render, errNoReleaseHeader)
 	}
-	d.Warnings = reply.header.Values("Conclave-Warning")
+	d.Warnings, d.Channel = reply.header.Values("Conclave-Warning"), parseAdvice(reply.header.Get(adviceHeader))
 	return d, nil
 }
 

@@ -46,6 +46,7 @@ type Verdict struct {
 	State ReaderState
 	// Reason is optional, and only for ReaderRejected.
 	Reason RejectReason
+	Facts  ReaderFacts
 }
 
 // Report sends a verdict under the name o.Reader, and returns the current document without
@@ -103,6 +104,9 @@ func (v Verdict) call(namespace string, o RenderOptions) (call, error) {
 	if v.ETag != "" {
 		header.Set("If-None-Match", documentETag(v.ETag))
 		report.unchangedOK = true
+	}
+	if o.Reader != "" && v.Facts != (ReaderFacts{}) {
+		header.Set(factsHeader, v.Facts.String())
 	}
 	if o.Reader != "" && v.State != "" {
 		value := o.Reader + "; state=" + string(v.State)

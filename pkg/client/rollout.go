@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"errors"
 	"net/http"
 	"time"
 )
@@ -32,12 +33,19 @@ type Rollout struct {
 	By              string    `json:"by,omitempty"`
 	// Step counts from 1. At 0, no reader has the candidate yet.
 	Step int `json:"step"`
+	// Steps are the policy's steps from when the rollout began. A member of 0.3.0 omits them.
+	Steps []string `json:"steps,omitempty"`
 	// First is the reader of step "1". Expected is the number of readers that the current
 	// step selected.
 	First    string `json:"first,omitempty"`
 	Expected int    `json:"expected"`
 	// Reason says why the rollout ended.
 	Reason string `json:"reason,omitempty"`
+	// EndedBy is who withdrew, promoted or undid it. It is empty for the leader, and below level 6.
+	EndedBy string `json:"endedBy,omitempty"`
+	// Halted, unless empty, says why only readers that fail on the stable release get the
+	// candidate. The rollout still runs.
+	Halted string `json:"halted,omitempty"`
 	// Message and Now are the starter's StartOptions.Reason and StartOptions.Now.
 	Message string `json:"message,omitempty"`
 	Now     bool   `json:"now,omitempty"`
@@ -62,7 +70,12 @@ type RolloutProgress struct {
 	// BakeLeftMillis is 0 outside a bake.
 	BakeLeftMillis int64 `json:"bakeLeftMillis"`
 	// Readers names up to 100 readers that have accepted the candidate. Checks should judge them.
+	// An export appears as its pods.
 	Readers []string `json:"readers"`
+	// Rescued counts the readers that have accepted the candidate and fail on the stable release.
+	Rescued int `json:"rescued,omitempty"`
+	// Notes are sentences for people, such as which documents were dropped.
+	Notes []string `json:"notes,omitempty"`
 }
 
 // StartOptions say what StartRollout rolls out. The default is the live keys.
@@ -129,6 +142,30 @@ func (c *Client) UndoRollout(ctx context.Context, namespace, channel string, o R
 func (c *Client) PassCheck(ctx context.Context, namespace, channel, check string, step int, o RolloutOptions) error {
 	_, err := c.act(ctx, namespace, channel, rolloutAction{Action: "pass", RolloutOptions: o, Check: check, Step: step})
 	return err
+}
+
+// PendCheck records that a check runs, but has no result yet. The check is then not silent.
+// The step still times out without a pass. A member of 0.3.0 answers CodeMalformed.
+func (c *Client) PendCheck(ctx context.Context, namespace, channel, check string, step int, o RolloutOptions) error {
+	_, err := c.act(ctx, namespace, channel, rolloutAction{Action: "pending", RolloutOptions: o, Check: check, Step: step})
+	return err
+}
+
+// FailCheck is WithdrawRollout for a failed check. If readers need the candidate because they
+// fail on the stable release, it halts the rollout instead.
+func (c *Client) FailCheck(ctx context.Context, namespace, channel, reason string, o RolloutOptions) (*Channel, error) {
+	changed, err := c.act(ctx, namespace, channel, rolloutAction{Action: "fail", RolloutOptions: o, Reason: reason})
+	if errors.Is(err, CodeMalformed) { // A member of 0.3.0 lacks the action.
+		return c.WithdrawRollout(ctx, namespace, channel, reason, o)
+	}
+	return changed, err
+}
+
+// HoldChannel withdraws a running rollout, and answers every read through the channel with
+// CodeChannelHeld, so that readers keep what they run. A start with StartOptions.Now ends the
+// hold. The reason is one line of at most 512 bytes. It needs feature level 6.
+func (c *Client) HoldChannel(ctx context.Context, namespace, channel, reason string, o ChannelWriteOptions) (*Channel, error) {
+	return c.act(ctx, namespace, channel, rolloutAction{Action: "hold", RolloutOptions: RolloutOptions{ChannelWriteOptions: o}, Reason: reason})
 }
 
 type rolloutAction struct {

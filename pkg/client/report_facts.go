@@ -1,0 +1,141 @@
+package client
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const (
+	// RescueHold is how long a program must work before its reader forgets a failure on the
+	// stable release, and before other failing readers follow it to a candidate.
+	RescueHold = 30 * time.Second
+	// MaxReaderPods limits ReaderFacts.Pods.
+	MaxReaderPods = 20
+
+	factsHeader  = "Conclave-Reader-Facts"
+	adviceHeader = "Conclave-Channel"
+)
+
+// ReaderKind says what sends a reader's reports.
+type ReaderKind string
+
+// The kinds of readers.
+const (
+	KindAgent   ReaderKind = "agent"
+	KindProgram ReaderKind = "program"
+	KindExport  ReaderKind = "export"
+)
+
+// StableVerdict says how a reader did on the channel's stable release.
+type StableVerdict string
+
+const (
+	// StableWorked lets a new leader blame the candidate for the reader's failure at once.
+	StableWorked StableVerdict = "worked"
+	// StableFailed asks for the candidate. Keep sending it while the reader runs the candidate.
+	StableFailed StableVerdict = "failed"
+)
+
+// ReaderWait says why a reader has no verdict yet. No timeout runs meanwhile.
+type ReaderWait string
+
+const (
+	// WaitProgress means that an update of several pods makes progress.
+	WaitProgress ReaderWait = "progress"
+	// WaitRoom means that no pod can try the document now.
+	WaitRoom ReaderWait = "room"
+)
+
+// ReaderFacts help a rollout to interpret a verdict. Send them with every request of a
+// reader. Members of 0.3.0 ignore them.
+type ReaderFacts struct {
+	// Kind is required with any other fact.
+	Kind   ReaderKind
+	Stable StableVerdict
+	// Exited means that the program ended with status 0 by itself. It needs ReaderLeaving.
+	Exited bool
+	// Unverified means that nothing shows that the program has read the document.
+	Unverified bool
+	// NoTrial marks an export that can't try a candidate on extra pods. It gets the
+	// candidate in the last step.
+	NoTrial bool
+	// Trial means that an export's verdict covers only its trial pods.
+	Trial bool
+	// Waiting needs ReaderApplying.
+	Waiting ReaderWait
+	// Pods names an export's pods that run the document. JoinPods builds it.
+	Pods string
+}
+
+// JoinPods returns the first MaxReaderPods names in sorted order, for ReaderFacts.Pods.
+func JoinPods(names []string) string {
+	return strings.Join(slices.Sorted(slices.Values(names))[:min(len(names), MaxReaderPods)], ",")
+}
+
+// String returns the value of the header Conclave-Reader-Facts.
+func (f ReaderFacts) String() string {
+	var parts []string
+	add := func(set bool, part string) {
+		if set {
+			parts = append(parts, part)
+		}
+	}
+	add(f.Kind != "", "kind="+string(f.Kind))
+	add(f.Stable != "", "stable="+string(f.Stable))
+	add(f.Exited, "exit=0")
+	add(f.Unverified, "acceptance=unverified")
+	add(f.NoTrial, "trial=none")
+	add(f.Trial, "scope=trial")
+	add(f.Waiting != "", "waiting="+string(f.Waiting))
+	add(f.Pods != "", "pods="+f.Pods)
+	return strings.Join(parts, "; ")
+}
+
+// ChannelAdvice is what a channel tells a reader that sends ReaderFacts. It is zero from a
+// member of 0.3.0. It can change while the document's ETag stays.
+type ChannelAdvice struct {
+	// Level is the store's feature level.
+	Level int
+	// Rollout is the ID of the running rollout, or 0.
+	Rollout uint64
+	// Last means that the document is the candidate, and the rollout is in its last step.
+	Last bool
+	// Rescue means that the document is the candidate, and the reader fails on the stable release.
+	Rescue bool
+	// Uncounted means that the caller is not among the channel's reporters.
+	Uncounted bool
+	// These come from the channel's policy.
+	Bake, Timeout, Silence time.Duration
+	TolerancePercent       int
+}
+
+// parseAdvice skips unknown parts, which later versions may add.
+func parseAdvice(header string) (a ChannelAdvice) {
+	for part := range strings.SplitSeq(header, ";") {
+		key, value, _ := strings.Cut(strings.TrimSpace(part), "=")
+		number, _ := strconv.Atoi(value)
+		switch millis := time.Duration(number) * time.Millisecond; key {
+		case "level":
+			a.Level = number
+		case "rollout":
+			a.Rollout, _ = strconv.ParseUint(value, 10, 64)
+		case "last":
+			a.Last = true
+		case "rescue":
+			a.Rescue = true
+		case "uncounted":
+			a.Uncounted = true
+		case "bake-ms":
+			a.Bake = millis
+		case "timeout-ms":
+			a.Timeout = millis
+		case "silence-ms":
+			a.Silence = millis
+		case "tolerance":
+			a.TolerancePercent = number
+		}
+	}
+	return a
+}

@@ -16,7 +16,8 @@ import (
 )
 
 const consulHelp = `Serve Consul's KV API, so that Consul's clients and tools read and write the store.
-The path pay/db/url is the key db/url in the namespace pay. Sessions and locks get 501.
+The path pay/db/url is the key db/url in the namespace pay. With --root pay, that key's
+path is db/url. Sessions and locks get 501.
 
 By default, every caller gets the adapter's own identity, so it listens only on loopback.
 With --forward-tokens it has no identity, and sends each caller's token to the store.
@@ -38,6 +39,7 @@ func consulCommand(env *command.Env) *cobra.Command {
 	flags.StringSliceVar(&opts.Hosts, "hosts", nil, "host `names` that callers may use, besides localhost and IP addresses")
 	flags.StringVar(&opts.Datacenter, "datacenter", "dc1", "datacenter `name` that the adapter reports and accepts")
 	flags.StringVar(&opts.Channel, "channel", "", "serve the stable release of the channel with this `name`, and refuse writes")
+	flags.StringVar(&opts.Root, "root", "", "serve this `namespace`, or a folder such as pay/app, as Consul's root")
 	flags.BoolVar(&opts.ForwardTokens, "forward-tokens", false, "use each caller's token instead of an identity of the adapter")
 	flags.BoolVar(&opts.PlaintextTokens, "allow-plaintext-tokens", false, "allow --forward-tokens beyond loopback without TLS")
 	flags.StringVar(&opts.TLSCert, "tls-cert", "", "PEM `file` with the certificate for serving HTTPS")
@@ -47,7 +49,7 @@ func consulCommand(env *command.Env) *cobra.Command {
 
 func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) error {
 	env.WarnIgnored("the adapter only writes a log", "output")
-	if err := command.RefuseEmpty(env.GivenFlags("listen", "status", "datacenter", "channel", "tls-cert", "tls-key")); err != nil {
+	if err := command.RefuseEmpty(env.GivenFlags("listen", "status", "datacenter", "channel", "root", "tls-cert", "tls-key")); err != nil {
 		return err
 	}
 	if strings.Contains(opts.Channel, "/") {
@@ -55,6 +57,7 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 	}
 	opts.Timeout, opts.TLSCert, opts.TLSKey = env.Timeout, command.TidyPath(opts.TLSCert), command.TidyPath(opts.TLSKey)
 	opts.Listen, opts.Status = command.Trim(opts.Listen), command.Trim(opts.Status)
+	opts.Root = command.Trim(opts.Root)
 	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
 	adapter, err := consulapi.New(*opts, log)
 	if err != nil {

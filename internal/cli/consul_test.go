@@ -24,6 +24,10 @@ func TestConsulRefusesUnsafeFlags(t *testing.T) {
 		"--tls-cert none --tls-key none":             "--tls-cert, --tls-key: open none",
 		"--channel=":                                 "--channel is empty",
 		"--channel pay/live":                         "without a namespace",
+		"--root=":                                    "--root is empty",
+		"--root /":                                   "expected NAMESPACE",
+		"--root Pay":                                 "expected NAMESPACE",
+		"--root pay//app":                            "expected NAMESPACE",
 		"--timeout 0s":                               "positive duration",
 	} {
 		var out bytes.Buffer

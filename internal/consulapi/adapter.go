@@ -3,6 +3,7 @@ package consulapi
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"net/http"
 	"net/netip"
 	"net/url"
@@ -46,7 +47,7 @@ func (a *Adapter) handle(w http.ResponseWriter, r *http.Request) {
 		if refused.status >= http.StatusInternalServerError && refused.status != http.StatusNotImplemented {
 			a.warn("request failed", refused)
 		}
-		result = &reply{status: refused.status, mediaType: "text/plain; charset=utf-8", body: []byte(refused.text)}
+		result = &reply{status: refused.statusFor(r), mediaType: "text/plain; charset=utf-8", body: []byte(refused.text)}
 	}
 	a.countReply(result.status)
 	result.send(w)
@@ -87,7 +88,11 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 	}
 	switch r.Method {
 	case http.MethodGet:
-		return a.get(ctx, q)
+		result, err := a.get(ctx, q)
+		if err == nil && q.unread {
+			result.index = 1 // Spring ignores this reply's keys. Its next poll then finds them new, and refreshes.
+		}
+		return result, err
 	case http.MethodPut, http.MethodDelete:
 		return a.write(ctx, r, q)
 	}
@@ -130,8 +135,18 @@ func (a *Adapter) describe(ctx context.Context, r *http.Request, q *request) (*r
 		"without sessions, locks, transactions or services", r.Method, r.URL.Path)
 }
 
+// cluster describes the store. Health checks send no token, and Consul needs none for them. An
+// enforced store refuses such a caller, but its refusal says whether the member knows a leader.
 func (a *Adapter) cluster(ctx context.Context) (*client.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
-	return a.store.Cluster(ctx)
+	cluster, err := a.store.Cluster(ctx)
+	from, _ := ctx.Value(callerKey{}).(*caller)
+	if !a.options.ForwardTokens || from.token != "" || !errors.Is(err, client.CodeUnauthenticated) {
+		return cluster, err
+	}
+	if !from.leaderKnown.Load() {
+		return nil, refuse(http.StatusServiceUnavailable, "the store is unavailable: no leader is known")
+	}
+	return &client.Cluster{Leader: "conclave"}, nil
 }

@@ -3,7 +3,6 @@ package consulapi
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"net/http"
 	"strings"
 
@@ -45,15 +44,12 @@ func (s *snapshot) reply(q *request, index uint64) *reply {
 	return result
 }
 
-// read reads what the request names. Clients list pay/db without a slash, but a rule
-// or release for db/ doesn't cover that, and a sensitive db-secrets/ overlaps it. So read adds the slash after a refusal.
+// read reads what the request names.
 func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
 	found, err := a.readKeys(ctx, q, o)
-	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
-	if q.lists && !q.isFolder() && (denied || q.release != "" && errors.Is(err, client.CodeInvalid)) {
-		q.key += "/"
+	if q.narrow(err) {
 		found, err = a.readKeys(ctx, q, o)
 	}
 	if err != nil {
@@ -85,7 +81,7 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 	pairs := make([]pair, len(entries))
 	for i, entry := range entries {
 		found.newest = max(found.newest, entry.Revision)
-		pairs[i] = pair{Key: q.segment + "/" + entry.Key, CreateIndex: entry.CreateRevision + 1, ModifyIndex: entry.Revision + 1}
+		pairs[i] = pair{Key: q.nameOf(entry.Key), CreateIndex: entry.CreateRevision + 1, ModifyIndex: entry.Revision + 1}
 		if q.stableIndex != 0 {
 			pairs[i].CreateIndex, pairs[i].ModifyIndex = q.stableIndex, q.stableIndex
 		}
@@ -126,7 +122,7 @@ func (a *Adapter) readNames(ctx context.Context, q *request, o client.ReadOption
 			return err
 		}
 		found.newest = max(found.newest, entry.Revision)
-		name := q.segment + "/" + entry.Key
+		name := q.nameOf(entry.Key)
 		if at := strings.Index(strings.TrimPrefix(name, q.path), separator); separator != "" && at >= 0 {
 			name = name[:len(q.path)+at+len(separator)]
 		}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/remedy"
@@ -52,11 +53,24 @@ func explain(ctx context.Context, err error) *refusal {
 	return &refusal{http.StatusServiceUnavailable, "the store is unavailable: " + err.Error()}
 }
 
+// springAgents are the HTTP libraries that Spring's RestClient chooses from.
+var springAgents = regexp.MustCompile(`^(Java-http-client/|Java/|Apache-HttpClient/5|ReactorNetty/|Jetty/)`)
+
+// statusFor turns 503 into 429 for a read that may come from Spring Cloud Consul 5. That client takes
+// every 5xx for "no keys", and would start or refresh without its configuration. A 4xx with a text is an error to it.
+func (r *refusal) statusFor(request *http.Request) int {
+	readsKeys := request.Method == http.MethodGet && strings.HasPrefix(request.URL.Path, "/v1/kv/")
+	if r.status == http.StatusServiceUnavailable && readsKeys && springAgents.MatchString(request.UserAgent()) {
+		return http.StatusTooManyRequests
+	}
+	return r.status
+}
+
 // ownRemedies replace those of the nodes, whose routes and headers a caller of the adapter can't use.
 var ownRemedies = map[client.Code]string{
 	client.CodeUnauthenticated: "Start the adapter with --client-token-file, or with --forward-tokens and send X-Consul-Token.",
 	client.CodeForbidden:       "Ask an admin to add a rule with conclave access.",
-	client.CodeNoRelease:       "List the releases with conclave release list.",
+	client.CodeNoRelease:       "List the releases with conclave release list. A dot in a path's first segment names a release. " + useRoot,
 	client.CodeSchema:          "Fix the value, or change the schema with conclave schema set.",
 }
 

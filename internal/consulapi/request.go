@@ -2,13 +2,17 @@ package consulapi
 
 import (
 	"cmp"
+	"errors"
 	"math/rand/v2"
 	"net/http"
 	"net/url"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 const (
@@ -17,13 +21,18 @@ const (
 	tokenBytesMax = 8 << 10
 )
 
-// request is a parsed request. For pay.v42/db/url, segment is pay.v42, namespace is pay,
-// release is v42 and key is db/url.
+// useRoot ends the errors of clients whose paths don't start with a namespace.
+const useRoot = "To serve one namespace as Consul's root, start the adapter with --root NAMESPACE."
+
+var namespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+
+// request is a parsed request. If root and path together are pay.v42/db/url, segment is
+// pay.v42, namespace is pay, release is v42 and key is db/url.
 type request struct {
 	*caller
 	query url.Values
 
-	path, segment, namespace, release string
+	root, path, segment, namespace, release string
 	// key is a prefix if lists is set.
 	key string
 
@@ -32,6 +41,8 @@ type request struct {
 	// index is 0 unless the request blocks, at most until deadline.
 	index    uint64
 	deadline time.Time
+	// unread is set by index=-1, which Spring sends after a failed first read.
+	unread bool
 	// stableIndex replaces the entries' indexes in a read of a channel.
 	stableIndex uint64
 }
@@ -42,7 +53,8 @@ func (a *Adapter) parse(r *http.Request, from *caller) (*request, error) {
 	if err != nil { // Its text may quote a token.
 		return nil, invalid("the query is malformed; percent-encode its values")
 	}
-	q := &request{caller: from, query: query, lists: query.Has("recurse") || query.Has("keys"), namesOnly: query.Has("keys"), stale: query.Has("stale")}
+	q := &request{caller: from, query: query, root: a.options.Root, namesOnly: query.Has("keys"), stale: query.Has("stale")}
+	q.lists = q.namesOnly || query.Has("recurse")
 	if query.Has("acquire") || query.Has("release") {
 		return nil, refuse(http.StatusNotImplemented, "locks are not implemented: Conclave has no sessions; use a Kubernetes Lease")
 	}
@@ -79,6 +91,9 @@ func readToken(r *http.Request, query url.Values) (string, error) {
 }
 
 func (q *request) setWait() (err error) {
+	if q.unread = q.query.Get("index") == "-1"; q.unread {
+		return nil
+	}
 	if q.index, err = strconv.ParseUint(cmp.Or(q.query.Get("index"), "0"), 10, 64); err != nil {
 		return invalid("index %.40q is not a number; send the X-Consul-Index of the last reply", q.query.Get("index"))
 	}
@@ -98,11 +113,14 @@ func (q *request) setWait() (err error) {
 // setPath takes the decoded path after /v1/kv/. The nodes check the remaining rules for names.
 func (q *request) setPath(path string) error {
 	q.path = path
-	q.segment, q.key, _ = strings.Cut(path, "/")
+	q.segment, q.key, _ = strings.Cut(q.root+path, "/")
 	var dotted bool
 	q.namespace, q.release, dotted = strings.Cut(q.segment, ".")
-	if q.namespace == "" || dotted && q.release == "" {
-		return invalid("path %.100q: expected NAMESPACE/KEY or NAMESPACE.RELEASE/KEY, such as pay/db/url", path)
+	// Clients test their connection with one segment, and expect 404.
+	probes := q.namespace != "" && q.root == "" && path == q.segment && !q.lists
+	if !probes && !namespaceName.MatchString(q.namespace) || dotted && q.release == "" {
+		return invalid("path %.100q doesn't start with a namespace, which is a DNS label in lower case; "+
+			"give the client a prefix, as in pay/db/url. %s", path, useRoot)
 	}
 	segments := strings.Split(q.key, "/")
 	for i, segment := range segments {
@@ -116,3 +134,17 @@ func (q *request) setPath(path string) error {
 
 // isFolder reports whether the path is a namespace or ends in a slash. No key has such a name.
 func (q *request) isFolder() bool { return q.key == "" || strings.HasSuffix(q.key, "/") }
+
+// nameOf returns a key as the caller names it.
+func (q *request) nameOf(key string) string { return strings.TrimPrefix(q.segment+"/"+key, q.root) }
+
+// narrow adds a slash to a prefix after a refusal, and reports whether it did. Clients list pay/db
+// without one, but a rule or release for db/ doesn't cover that, and a sensitive db-secrets/ overlaps it.
+func (q *request) narrow(err error) bool {
+	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
+	if !q.lists || q.isFolder() || !denied && (q.release == "" || !errors.Is(err, client.CodeInvalid)) {
+		return false
+	}
+	q.key += "/"
+	return true
+}

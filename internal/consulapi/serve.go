@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"net/http"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -30,6 +31,8 @@ type Options struct {
 	Datacenter string
 	// Channel, if set, makes reads get that channel's stable release, and refuses writes.
 	Channel string
+	// Root, if set, goes before every path: a namespace or release, and perhaps a folder.
+	Root string
 	// ForwardTokens sends each caller's token to the store. The client must then have no identity.
 	ForwardTokens bool
 	// PlaintextTokens allows ForwardTokens beyond loopback without TLS.
@@ -55,8 +58,13 @@ type Adapter struct {
 
 // New checks the options. It opens no socket.
 func New(o Options, log *slog.Logger) (*Adapter, error) {
+	if o.Root != "" {
+		o.Root = strings.Trim(o.Root, "/") + "/"
+	}
 	address, err := net.ResolveTCPAddr("tcp", o.Listen)
 	switch {
+	case o.Root != "" && (&request{root: o.Root}).setPath("") != nil:
+		return nil, fmt.Errorf("--root %q: expected NAMESPACE, NAMESPACE.RELEASE or NAMESPACE/FOLDER, such as pay or pay/app", o.Root)
 	case err != nil || o.Listen == "":
 		return nil, fmt.Errorf("--listen %q: expected an address and a port, such as 127.0.0.1:8500", o.Listen)
 	case o.Timeout <= 0:
@@ -112,7 +120,7 @@ func (a *Adapter) Run(ctx context.Context, store *client.Client) error {
 		status := a.serve(listener, a.statusRoutes(), statusConnectionsMax, false, ended)
 		defer func() { _ = status.Close() }()
 	}
-	a.log.Info("serving the Consul KV API", "address", listener.Addr(), "forwardTokens", a.options.ForwardTokens, "channel", a.options.Channel)
+	a.log.Info("serving the Consul KV API", "address", listener.Addr(), "forwardTokens", a.options.ForwardTokens, "channel", a.options.Channel, "root", a.options.Root)
 	select {
 	case err = <-ended:
 	case <-ctx.Done():

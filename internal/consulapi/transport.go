@@ -20,6 +20,8 @@ type caller struct {
 	held     atomic.Int64
 	buffered *atomic.Int64
 	cancel   context.CancelCauseFunc
+	// leaderKnown is what the last reply of a node said.
+	leaderKnown atomic.Bool
 }
 
 type callerKey struct{}
@@ -66,6 +68,7 @@ func (t Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 	}
 	response, err := t.Transport.RoundTrip(r)
 	if ok && err == nil {
+		from.leaderKnown.Store(response.Header.Get("Conclave-Leader") == "known")
 		response.Body = meteredBody{response.Body, from}
 	}
 	return response, err

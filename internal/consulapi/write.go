@@ -1,6 +1,7 @@
 package consulapi
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -27,18 +28,20 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	switch {
 	case a.options.Channel != "":
 		return nil, invalid("an adapter with --channel only reads; write through one without it")
+	case q.release != "" && q.root != "":
+		return nil, invalid("--root names a release, which can't change; write through another adapter")
+	case q.root == "" && q.path == q.segment && !recursive:
+		return nil, invalid("%.100q names only a namespace; write NAMESPACE/KEY, such as pay/db/url. %s", q.path, useRoot)
 	case q.release != "":
-		return nil, invalid("a release can't change; write to %.100q instead", q.namespace+"/"+q.key)
+		return nil, invalid("%.100q names a release, which can't change; write to %.100q instead. %s", q.segment, q.namespace+"/"+q.key, useRoot)
 	case q.query.Has("cas") && err != nil:
 		return nil, invalid("cas %.40q is not a number; send the key's ModifyIndex, or 0 to create it", q.query.Get("cas"))
 	case q.query.Has("cas") && recursive:
 		return nil, invalid("use cas or recurse, not both")
 	case cmp.Or(q.query.Get("flags"), "0") != "0":
 		return nil, invalid("Conclave stores no flags; omit the parameter flags")
-	case q.path == q.segment && !recursive:
-		return nil, invalid("%.100q names only a namespace; write NAMESPACE/KEY, such as pay/db/url", q.path)
 	case q.isFolder() && !recursive:
-		return nil, invalid("%.100q is a folder, which Conclave doesn't store; name a key, such as pay/db/url", q.path)
+		return nil, invalid("%.100q is a folder, which Conclave doesn't store; name a key in it", q.path)
 	}
 	value, err := bounded.Read(meteredBody{r.Body, q.caller}, valueBytesMax)
 	if errors.Is(err, bounded.ErrTooLong) {
@@ -64,6 +67,7 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 }
 
 // put keeps a key's media type, and guesses that of a new key, as "conclave import" does.
+// An equal value takes no revision, because Terraform rewrites a whole prefix for one change.
 func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64) error {
 	o := client.PutOptions{Type: exchange.GuessType(q.key, value), IdempotencyKey: client.NewIdempotencyKey()}
 	switch {
@@ -77,6 +81,9 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 	old, err := a.store.Get(ctx, q.namespace, q.key, client.ReadOptions{})
 	if err == nil {
 		o.Type = old.Type
+		if bytes.Equal(old.Value, value) && (o.IfRevision == 0 || o.IfRevision == old.Revision) {
+			o.DryRun, o.IdempotencyKey = true, "" // The nodes still check the caller's rights and cas.
+		}
 	} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
 		return err
 	}
@@ -112,6 +119,9 @@ func (a *Adapter) deletePrefix(ctx context.Context, q *request) error {
 	for range 1 + deleteRetries {
 		txn := client.Txn{Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey()}
 		for entry, err := range a.store.Entries(ctx, q.namespace, client.ListOptions{Prefix: q.key}) {
+			if q.narrow(err) {
+				return a.deletePrefix(ctx, q)
+			}
 			if err != nil {
 				return err
 			}

@@ -16,7 +16,8 @@ func TestAccessRulesHoldThroughBothForms(t *testing.T) {
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
 	app, writer := s.cli("access", "token", "create", "app"), s.cli("access", "token", "create", "writer")
 	s.setRules(`{"who": ["token:app"], "may": ["read"], "keys": ["db/", "app.json"]},
-		{"who": ["token:app", "token:writer"], "may": ["write"], "keys": ["db/out/"]}`)
+		{"who": ["token:app", "token:writer"], "may": ["write"], "keys": ["db/out/"]},
+		{"who": ["token:owner"], "may": ["read", "write"], "keys": ["cache/"]}`)
 	for _, path := range []string{"pay/db/url", "pay/db2", "pay/app.json", "pay/app.json.old", "shop/key"} {
 		s.put(path, "1")
 	}
@@ -37,6 +38,12 @@ func TestAccessRulesHoldThroughBothForms(t *testing.T) {
 		s.put("pay/app.json", a.address)
 		result().expect(t, "200 "+a.address)
 	}
+
+	owner := "X-Consul-Token: " + s.cli("access", "token", "create", "owner")
+	s.put("pay/cache/size", "1")
+	s.put("pay/cache2", "1")
+	gateway.expect("DELETE pay/cache?recurse", "", "200 true", owner)
+	gateway.expect("GET pay/cache?keys&token="+adminToken, "", `200 ["pay/cache2"]`)
 
 	gateway.expect("GET pay/db/url?token="+app, "", "200")
 	gateway.expect("GET pay/db/url", "", "200", "Authorization: Bearer "+app)

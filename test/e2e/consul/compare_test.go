@@ -76,6 +76,8 @@ var alike = []exchange{
 	{"PUT kv/pay2/key", "x", "200 true"},
 	{"GET kv/pay/new", "", "200 indexed [pay/new=eA==]"},
 	{"PUT kv/pay/new", "x", "200 true"},
+	{"PUT kv/pay/new?cas=$MODIFY", "x", "200 true"},
+	{"GET kv/pay/new?index=$INDEX&wait=100ms", "", "200 same index [pay/new=eA==]"},
 }
 
 // different follows alike. Each has Consul's answer, and the start of its row in the manual.
@@ -83,7 +85,7 @@ var different = []struct {
 	exchange
 	consul, row string
 }{
-	{exchange{"GET kv/pay/new?index=$INDEX&wait=100ms", "", "200 indexed [pay/new=eA==]"}, "200 same index [pay/new=eA==]", "Rewriting the same value"},
+	{exchange{"GET kv/pay/new?raw&index=-1", "", "200 indexed x"}, "400", "`index=-1`"},
 	{exchange{"GET kv/pay?keys&separator=/", "", "200 indexed [pay/]"}, "200 indexed [pay/ pay2/]", "Listing `pay`"},
 	{exchange{"GET kv/?keys&separator=/", "", "400"}, "200 indexed [other/ pay/ pay2/]", "Listing the root"},
 	{exchange{"PUT kv/pay/key?flags=7", "x", "400"}, "200 true", "Non-zero `flags`"},

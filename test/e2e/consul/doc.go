@@ -3,7 +3,7 @@
 //
 // The clients run the snippets of docs/consul.md and docs/flags.md. make test runs Node.js,
 // Python and consul-template. make evidence-consul passes -all, which adds Consul, Traefik,
-// flagd and the loads. A test whose program is missing says SKIPPED.
+// Spring, flagd and the loads. A test whose program is missing says SKIPPED.
 //
-// The folders nodejs, template and flagd pin the clients, outside the main module.
+// The folders nodejs, template, spring, flagd and flagd-node pin the clients, outside the main module.
 package consul

@@ -55,3 +55,20 @@ func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestFlagdsNodeJSProviderReadsTheAgentsFile(t *testing.T) {
+	needAll(t)
+	npm := needProgram(t, "npm", "Debian: npm")
+	s, dir := startStore(t, 1), t.TempDir()
+	must(t, os.CopyFS(dir, os.DirFS("flagd-node")))
+	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).CombinedOutput(); err != nil {
+		t.Fatalf("npm ci: %v\n%s", err, out)
+	}
+	_, err := run(t, "", s.env(), "sh", "-ec", snippet(t, "flags.md", "put pay base/flags/"))
+	must(t, err)
+	writeFile(t, dir, "app.js", snippet(t, "flags.md", "FlagdProvider"))
+	app := start(t, dir, s.env(), "sh", "-ec", snippet(t, "flags.md", "conclave agent"))
+	awaitText(t, app.output, "new-checkout true\n")
+	s.remove("pay/prod/flags/new-checkout")
+	awaitText(t, app.output, "new-checkout false\n")
+}

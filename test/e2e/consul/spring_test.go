@@ -1,0 +1,158 @@
+//go:build linux
+
+package consul
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+)
+
+// springAgent is the User-Agent of Spring Cloud Consul 5 with its default HTTP library.
+const springAgent = "User-Agent: Java-http-client/17.0.15"
+
+// TestWhatSpringNeeds is the short form of TestSpringCloudConsul.
+func TestWhatSpringNeeds(t *testing.T) {
+	s := startStore(t, 3, "--initial-access-mode", "enforced")
+	a, token := s.startAdapter("--forward-tokens", "--timeout=3s"), "X-Consul-Token: "+adminToken
+	health := func(path string, headers ...string) answer {
+		return send(t, "GET http://"+a.address+"/v1/"+path, "", headers...)
+	}
+	index := s.put("pay/checkout/db/url", "one")
+	awaitText(t, func() string { return health("status/leader").String() }, `200 "conclave"`)
+	health("catalog/services").expect(t, "200 {}")
+	health("status/leader", "X-Consul-Token: wrong").expect(t, "403 Permission denied")
+	a.expect("GET pay/checkout/?recurse", "", "403 Permission denied")
+
+	// Spring refreshes when a second poll gives another index than the first.
+	a.expect("GET pay/checkout/?recurse&wait=55s&index=-1", "", "200 db/url", token).expectIndex(t, 1)
+	a.expect("GET pay/checkout/?recurse&wait=55s&index=1", "", "200 db/url", token).expectIndex(t, index)
+
+	s.nodes[1].kill()
+	s.nodes[2].kill()
+	awaitText(t, func() string { return health("status/leader").String() }, "503 the store is unavailable")
+	a.expect("GET pay/checkout/?recurse", "", "429 unavailable", token, springAgent)
+	a.expect("GET pay/checkout/?recurse", "", "503 unavailable", token)
+}
+
+// springApp is spring/App.java with the libraries of one version.
+type springApp struct {
+	*process
+	t              *testing.T
+	classPath, url string
+}
+
+func buildSpringApp(t *testing.T, boot, cloud string) *springApp {
+	maven, javac := needProgram(t, "mvn", "Debian: maven"), needProgram(t, "javac", "Debian: default-jdk-headless")
+	dir := t.TempDir()
+	libraries := filepath.Join(dir, "libraries")
+	if out, err := exec.Command(maven, "--batch-mode", "--quiet", "--file", "spring/pom.xml", "-Dboot="+boot, "-Dcloud="+cloud,
+		"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:build-classpath", "-Dmdep.outputFile="+libraries).CombinedOutput(); err != nil {
+		t.Fatalf("mvn: %v\n%s", err, out)
+	}
+	app := &springApp{t: t, classPath: dir + ":" + readFile(libraries)}
+	_, err := run(t, "", nil, javac, "-proc:none", "-cp", app.classPath, "-d", dir, "spring/App.java")
+	must(t, err)
+	return app
+}
+
+// start runs the application with the manual's settings, and reports whether it came up.
+func (app *springApp) start(adapter, token string) bool {
+	t, dir, address := app.t, app.t.TempDir(), newAddress()
+	adapterHost, adapterPort, _ := strings.Cut(adapter, ":")
+	_, port, _ := strings.Cut(address, ":")
+	writeFile(t, dir, "application.properties", snippet(t, "consul.md", "spring.config.import", "127.0.0.1", adapterHost, "8500", adapterPort))
+	app.url = "http://" + address
+	app.process = start(t, dir, nil, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", app.classPath, "app.App", "--server.address="+host,
+		"--server.port="+port, "--spring.cloud.consul.config.acl-token="+token, "--management.endpoints.web.exposure.include=health,refresh",
+		"--management.endpoint.health.show-components=always")
+	ended := make(chan error, 1)
+	go func(p *process) { ended <- p.ended() }(app.process)
+	for deadline := time.Now().Add(5 * patience); !strings.Contains(app.output(), "Started App"); time.Sleep(200 * time.Millisecond) {
+		if len(ended) > 0 {
+			return false
+		}
+		if time.Now().After(deadline) {
+			t.Fatal("the application neither started nor failed")
+		}
+	}
+	return true
+}
+
+func (app *springApp) values() string { return send(app.t, "GET "+app.url, "").String() }
+
+func TestSpringCloudConsul(t *testing.T) {
+	needAll(t)
+	for _, version := range [][3]string{{"4.3", "3.5.16", "2025.0.0"}, {"5.0", "4.0.10", "2025.1.5"}} {
+		t.Run(version[0], func(t *testing.T) {
+			app := buildSpringApp(t, version[1], version[2])
+			s := startStore(t, 1, "--initial-access-mode", "enforced")
+			token := s.cli("access", "token", "create", "checkout")
+			s.setRules(`{"who": ["token:checkout"], "may": ["read"], "keys": ["application", "checkout"]}`)
+			s.put("pay/application/region", "eu")
+			s.put("pay/checkout/db/url", "one")
+			a := s.startAdapter("--forward-tokens")
+
+			s.nodes[0].kill()
+			if app.start(a.address, token) {
+				t.Fatalf("the application started during an outage, with %s", app.values())
+			}
+			if a.metric(`requests_total{code="503"}`)+a.metric(`requests_total{code="429"}`) == 0 {
+				t.Fatal("the application failed before it asked the adapter")
+			}
+			s.startNode(0)
+			s.put("pay/checkout/db/url", "two")
+			if !app.start(a.address, token) {
+				t.Fatal("the application didn't start after the outage")
+			}
+			send(t, "GET "+app.url, "").expect(t, "200 [two eu]")
+			send(t, "GET "+app.url+"/actuator/health", "").expect(t, `200 "consul":{"status":"UP"}`)
+			began := time.Now()
+			s.put("pay/checkout/db/url", "three")
+			awaitText(t, app.values, "[three eu]")
+			refreshed := time.Since(began)
+
+			s.nodes[0].kill()
+			send(t, "POST "+app.url+"/actuator/refresh", "").expect(t, "500")
+			send(t, "GET "+app.url, "").expect(t, "200 [three eu]")
+			s.startNode(0)
+			s.put("pay/application/region", "us")
+			awaitText(t, app.values, "[three us]")
+			app.kill()
+			if version[0] == "5.0" {
+				recoverBehindAProxy(t, app, a, token)
+			}
+			t.Logf("EVIDENCE Spring Cloud Consul %s fails to start in an outage, starts after it, is UP behind an enforcing gateway, "+
+				"refreshes in %.1f s, and keeps its values in an outage", version[0], refreshed.Seconds())
+		})
+	}
+}
+
+// recoverBehindAProxy starts the application while a proxy answers 503, which Spring takes for "no keys".
+func recoverBehindAProxy(t *testing.T, app *springApp, a *adapter, token string) {
+	var up atomic.Bool
+	forward := httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: a.address})
+	forward.Transport = direct.Transport
+	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if !up.Load() {
+			http.Error(w, "no healthy upstream", http.StatusServiceUnavailable)
+			return
+		}
+		forward.ServeHTTP(w, r)
+	}))
+	t.Cleanup(proxy.Close)
+	if !app.start(strings.Replace(fmt.Sprint(proxy.Listener.Addr()), "127.0.0.1", "localhost", 1), token) {
+		t.Fatal("the application failed after a proxy's 503; the manual says that it starts")
+	}
+	send(t, "GET "+app.url, "").expect(t, "200 [none none]")
+	up.Store(true)
+	awaitText(t, app.values, "[three us]")
+}

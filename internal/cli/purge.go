@@ -22,9 +22,9 @@ const (
 )
 
 type purgeOptions struct {
-	namespace, key string
-	yes, status    bool
-	wait           time.Duration
+	namespace, key     string
+	yes, status, force bool
+	wait               time.Duration
 }
 
 func purgeCommand(env *command.Env) *cobra.Command {
@@ -34,8 +34,10 @@ func purgeCommand(env *command.Env) *cobra.Command {
 		Short: "Remove all past values of a namespace for good",
 		Long: `Remove the past values and reasons of all keys in a namespace, also from every member's
 disk. Current values, releases and earlier backups stay, so overwrite a leaked value
-first. It needs the right access. The exit status is 0 only if every member has rewritten
-its disk. --timeout applies to each request.`,
+first. The command names what stays. If you delete any of that, purge again.
+
+It needs the right access. The exit status is 0 only if every member has rewritten its
+disk. --timeout applies to each request.`,
 		Example: `  conclave purge pay --key secrets/db --admin
   conclave purge pay --status --admin`,
 		RunE: command.RunE(env, runPurge, &opts, &opts.namespace),
@@ -43,10 +45,12 @@ its disk. --timeout applies to each request.`,
 	flags := cmd.Flags()
 	flags.StringVar(&opts.key, "key", "", "the leaked key; refuse while a release holds an older version of it")
 	flags.BoolVar(&opts.yes, "yes", false, "skip the confirmation")
+	flags.BoolVar(&opts.force, "force", false, "purge even if the namespace or --key is unknown, as after pruned history")
 	flags.BoolVar(&opts.status, "status", false, "purge nothing; report on the disks after the namespace's last purge")
 	flags.DurationVar(&opts.wait, "wait", 5*time.Minute, "how long to wait for the members' disks")
 	cmd.MarkFlagsMutuallyExclusive("status", "key")
 	cmd.MarkFlagsMutuallyExclusive("status", "yes")
+	cmd.MarkFlagsMutuallyExclusive("status", "force")
 	command.CompleteFlag(cmd, "key", env.CompletePrefix)
 	return cmd
 }
@@ -80,6 +84,12 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 	}
 	if opts.status {
 		env.Notef("the history of %s starts at revision %d; values that were replaced later still exist", opts.namespace, status.Floor)
+	}
+	if slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == client.DiskOutdated }) {
+		env.Advise = func(error) string { return "Purge again: {command} " + arguments }
+	}
+	if err := nameRemains(ctx, env, c, opts.namespace); err != nil {
+		return fmt.Errorf("what the purge left is unknown: %w", err)
 	}
 	if err := env.Show(status, func() error {
 		return command.ShowTable(env, "MEMBER\tDISK", status.Members, func(d client.PurgedDisk) string { return d.Name + "\t" + string(d.State) })
@@ -149,6 +159,8 @@ func unfinishedPurge(status *client.PurgeStatus) error {
 		case d.State == client.DiskRewritten:
 		case d.State == client.DiskUnreachable:
 			reasons = append(reasons, d.Name+" is down or unreachable, and rewrites its disk when it is back")
+		case d.State == client.DiskOutdated:
+			reasons = append(reasons, d.Name+" may hold a release, schema, channel record, access rules or history that was removed after the purge")
 		case d.State == client.DiskLeftovers:
 			reasons = append(reasons, d.Name+" keeps earlier logs: "+d.Detail)
 		case d.Detail != "":

@@ -13,7 +13,7 @@ import (
 // checkReleases says what a purge would leave. With --key, an older version in a release is an error.
 func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	if opts.key == "" {
-		return warnOfNamespace(ctx, env, c, opts.namespace, opts.yes)
+		return checkNamespace(ctx, env, c, opts)
 	}
 	if err := refuseOlderVersions(ctx, env, c, opts); err != nil {
 		return err
@@ -29,36 +29,68 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 		}
 		return err
 	}
-	env.Warnf("%s has no key %q, now or in its history; check the spelling", opts.namespace, opts.key)
-	return warnOfNamespace(ctx, env, c, opts.namespace, opts.yes) // A release may hold the key that was meant.
+	if opts.force {
+		return nil
+	}
+	return fmt.Errorf("%s has no key %q, now, in its history or in a release; check the spelling, or add --force", opts.namespace, opts.key)
 }
 
-// warnOfNamespace names the releases that keep past values of any key, and warns of an unused
-// namespace. The disks can still hold its pruned history, so that is an error only if nobody confirms.
-func warnOfNamespace(ctx context.Context, env *command.Env, c *client.Client, namespace string, yes bool) error {
-	names, err := olderReleases(ctx, env, c, &purgeOptions{namespace: namespace})
-	switch {
-	case command.Denied(err):
-		env.Warnf("releases keep their values, and you may not read those of %s", namespace)
-		return nil
-	case err != nil:
-		return err
-	case len(names) > 0:
-		env.Warnf("these releases keep past values until you delete them: %s", strings.Join(names, ", "))
-		return nil
+// checkNamespace warns before the confirmation. The disks can still hold the pruned history
+// of an unused namespace, so that is an error only if nobody confirms.
+func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
+	if !opts.yes {
+		if err := warnOfReleases(ctx, env, c, opts.namespace); err != nil {
+			return err
+		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	// The purge itself reports a node that can't answer.
-	if usage, err := c.NamespaceUsage(ctx, namespace, client.ReadOptions{}); err == nil && usage.Keys == 0 {
-		if share, err := c.HistoryShare(ctx, namespace, client.ReadOptions{}); err == nil && share.Bytes == 0 {
-			if yes {
-				return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or omit --yes to rewrite the disks anyway", namespace)
+	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil && usage.Bytes == 0 && !opts.force {
+		if share, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && share.Bytes == 0 {
+			if opts.yes {
+				return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or add --force to rewrite the disks anyway", opts.namespace)
 			}
-			env.Warnf("namespace %s has no keys and no history; check the spelling", namespace)
+			env.Warnf("namespace %s has no keys and no history; check the spelling", opts.namespace)
 		}
 	}
 	return nil
+}
+
+// warnOfReleases names the releases that keep past values of any key.
+func warnOfReleases(ctx context.Context, env *command.Env, c *client.Client, namespace string) error {
+	names, err := olderReleases(ctx, env, c, &purgeOptions{namespace: namespace})
+	if command.Denied(err) {
+		env.Warnf("releases keep their values, and you may not read those of %s", namespace)
+		return nil
+	}
+	if len(names) > 0 {
+		env.Warnf("these releases keep past values until you delete them and purge again: %s", strings.Join(names, ", "))
+	}
+	return err
+}
+
+// nameRemains names every place in the store that keeps text of a namespace through a purge.
+func nameRemains(ctx context.Context, env *command.Env, c *client.Client, namespace string) error {
+	env.Notef("a purge keeps the current keys, releases, channels, schemas and access rules, with their authors, " +
+		"and the idempotency keys of recent writes")
+	if err := warnOfReleases(ctx, env, c, namespace); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
+	defer cancel()
+	channels, err := c.Channels(ctx, namespace, client.ChannelOptions{})
+	if command.Denied(err) {
+		env.Warnf("channels keep the records of their last rollouts, and you may not read those of %s", namespace)
+		return nil
+	}
+	for _, ch := range channels {
+		if ch.Rollout != nil {
+			env.Notef("channel %s keeps its last rollout's message, reasons and names, which may quote a value; "+
+				"read them with: %s channel get %s %[1]s --output json%[4]s", ch.Name, env.ProgramName(), namespace, command.ConnectionFlags(env))
+		}
+	}
+	return err
 }
 
 // refuseOlderVersions returns an error if a release holds an older version of --key.

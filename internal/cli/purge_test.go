@@ -31,11 +31,11 @@ func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 	g.want("channel set pay live", "", 0, "")
 	g.want("rollout start pay live --release v1", "", 0, "")
 	g.want("put pay db --value rotated", "", 0, "")
-	g.want("purge pay --admin", "n\n", 1, "these releases keep past values until you delete them: v1")
+	g.want("purge pay --admin", "n\n", 1, "these releases keep past values until you delete them and purge again: v1")
 	g.want("purge pay --admin --key db --yes", "", 1, "Channel live serves v1. Roll out the new value first: conclave rollout start pay live")
 	g.want("purge pay --admin --key db --yes", "", 1, "rollout start pay live --admin\nAdd --now if")
 	g.want("purge pay --admin --key db --yes", "", 1, "release delete pay v1 --admin")
-	g.want("purge pay --admin --key bd", "n\n", 1, "until you delete them: v1")
+	g.want("purge pay --admin --key bd --yes", "", 1, `nothing was purged: pay has no key "bd"`)
 	g.want("purge pya --admin", "n\n", 1, "pya has no keys and no history")
 	g.want("get pay db --revision 4", "", 0, "hunter2")
 
@@ -44,7 +44,7 @@ func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 	g.want("put pay dba --value 2", "", 0, "")
 	g.want("purge pay --admin --key db --yes", "", 1, "conclave release delete pay v1")
 	g.want("release delete pay v1", "", 0, "")
-	g.want("purge pay --admin --key bd", "n\n", 1, "check the spelling")
+	g.want("purge pay --admin --key bd", "y\n", 1, "check the spelling, or add --force")
 	g.want("purge pay --yes --client-token-file app", "", 7, "lacks access")
 	g.want("purge pay --admin --key db", "y\n", 0, "rewritten")
 	g.want("get pay db --revision 4", "", 1, "pruned")
@@ -56,4 +56,27 @@ func TestAPurgeNamesWhatWouldKeepTheLeakedValue(t *testing.T) {
 		lines, _ := os.ReadFile("audit")
 		return strings.Contains(string(lines), `"method":"purge","outcome":"ok"`)
 	})
+}
+
+func TestAPurgesStatusFailsAfterALaterRemoval(t *testing.T) {
+	g := newGuarded(t)
+	g.save("schema", "{}")
+	for _, line := range []string{"settings set --feature-level 5", "put pay db --value hunter2", "release create pay v1", "put pay db --value rotated",
+		"schema set pay app/ schema", "channel set pay live", "put shop db --value 1"} {
+		g.want(line, "", 0, "")
+	}
+	g.want("purge pay --admin --yes", "", 0, "until you delete them and purge again: v1")
+	for _, harmless := range []string{"put pay other --value 1", "release create pay v2", "release create shop v1", "release delete shop v1"} {
+		g.want(harmless, "", 0, "")
+		g.want("purge pay --admin --status", "", 0, "until you delete them and purge again: v1")
+	}
+	for _, removal := range []string{"release delete pay v1", "schema delete pay app/", "channel delete pay live"} {
+		g.want(removal, "", 0, "")
+		g.want("purge pay --admin --status", "", 1, "removed after the purge\nPurge again: conclave purge pay --admin")
+		g.want("purge pay --admin --key gone --force --yes", "", 0, "rewritten")
+		g.want("purge pay --admin --status", "", 0, "rewritten")
+	}
+	g.want("release delete pay v2", "", 0, "")
+	g.want("purge shop --admin --yes", "", 0, "")
+	g.want("purge pay --admin --status", "", 0, "rewritten")
 }

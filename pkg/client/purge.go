@@ -43,12 +43,15 @@ const (
 	DiskRewriting DiskState = "rewriting"
 	// DiskLeftovers means that only set-aside directories remain, which somebody must delete.
 	DiskLeftovers DiskState = "leftovers"
+	// DiskOutdated means that the member has finished, but its files may hold a release, schema,
+	// channel record, access rules or history that the namespace has lost since. Purge again.
+	DiskOutdated DiskState = "outdated"
 	// DiskUnreachable means that the member didn't answer. It rewrites its disk when it is back.
 	DiskUnreachable DiskState = "unreachable"
 )
 
 // Purge removes a namespace's history for good: its replaced and deleted values, and its
-// reasons. Current values and releases stay. It needs the right access and feature level 5.
+// reasons. Current values, releases and channels stay. It needs the right access and feature level 5.
 // The members rewrite their disks afterwards; see PurgeStatus. After an unknown outcome,
 // call it again.
 func (c *Client) Purge(ctx context.Context, namespace string) (*PurgeResult, error) {

@@ -3,6 +3,7 @@ package config
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/tidwall/btree"
 )
@@ -60,6 +61,28 @@ func (v *View) PurgeOf(namespace string) uint64 {
 	return v.Purged.Revision
 }
 
+// LastRemoval returns the last revision at which a namespace may have lost text that history
+// doesn't show: a release, a schema, access rules, a channel's record, or pruned history. The
+// files hold that text until a purge at or after that revision.
+func (v *View) LastRemoval(namespace string) uint64 {
+	last := v.Floor(namespace)
+	share, ok := v.shares.Get(namespace)
+	if !ok {
+		return last
+	}
+	releases := v.space(namespace).allReleases()
+	for r := range v.journal.from(share.first) {
+		if r.number > share.last {
+			break
+		}
+		made := func(release *Release) bool { return release.CreateRevision == r.number }
+		if r.changes == 0 && r.namespace() == namespace && !slices.ContainsFunc(releases, made) {
+			last = max(last, r.number)
+		}
+	}
+	return last
+}
+
 type purgeProgress struct {
 	Purged
 	// pending names the namespaces that still have revisions up to their own floors.
@@ -77,6 +100,18 @@ func (s *State) purge(f *purgeFields) Result {
 	s.mark()
 	h.purge.Purged = Purged{Revision: s.revision}
 	return Result{Outcome: OutcomeApplied, Revision: s.revision, Current: h.floor(f.Namespace)}
+}
+
+// scrubForgetsLevel is the feature level from which a purge also clears the scrub's cursor.
+const scrubForgetsLevel = 6
+
+// endPurge records that the state lacks all purged history. Snapshots hold the scrub's cursor,
+// which may name a purged key. Without it, the scrub repeats its namespace, revision or release.
+func (s *State) endPurge() {
+	s.history.purge.Index = s.index
+	if s.settings.FeatureLevel >= scrubForgetsLevel {
+		s.scrub.key = ""
+	}
 }
 
 // resumePurges finds the pending namespaces of a restored state.

@@ -33,7 +33,7 @@ func (s *State) prune() {
 	}
 	h.forgetFloors()
 	if h.purge.Pending() && h.purge.pending.Len() == 0 {
-		h.purge.Index = s.index
+		s.endPurge()
 	}
 }
 

@@ -13,6 +13,7 @@ const (
 	DiskRewritten   = "rewritten"
 	DiskRewriting   = "rewriting"
 	DiskLeftovers   = "leftovers"
+	DiskOutdated    = "outdated"
 	DiskUnreachable = "unreachable"
 )
 
@@ -30,7 +31,7 @@ type purgeBody struct {
 }
 
 type purgeStatusBody struct {
-	// Revision is config.View.PurgeOf.
+	// Revision is at least config.View.PurgeOf.
 	Revision uint64       `json:"revision"`
 	Floor    uint64       `json:"floor"`
 	Complete bool         `json:"complete"`
@@ -54,9 +55,17 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 		body.Revision, body.Floor = view.PurgeOf(to.namespace), view.Floor(to.namespace)
 	}
 	if body.Revision != 0 && h.Disks != nil {
+		// A later purge of any namespace also drops from the files what this one has removed since.
+		removal := view.LastRemoval(to.namespace)
+		body.Revision = max(body.Revision, min(removal, view.Purged.Revision))
 		var disks []PurgedDisk
 		disks, err = h.Disks(r.Context(), body.Revision)
-		body.Members = append(body.Members, disks...)
+		for _, d := range disks {
+			if d.State == DiskRewritten && removal > body.Revision {
+				d.State = DiskOutdated
+			}
+			body.Members = append(body.Members, d)
+		}
 	}
 	if err != nil {
 		return fmt.Errorf("get the status of the purge: %w", err)

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -73,10 +74,15 @@ func (s *devSettings) run(c *cobra.Command) error {
 		fmt.Fprintln(c.ErrOrStderr(), "The nodes finish their requests and stop.")
 	})()
 	g, ctx := errgroup.WithContext(c.Context())
+	// The last requests of one node, such as waiting reads, need the votes of the others.
+	var serving sync.WaitGroup
+	serving.Add(len(devNames))
 	for i, name := range devNames {
-		o := s.options(i)
+		o, served := s.options(i), sync.OnceFunc(serving.Done)
+		o.Linger = func() { served(); serving.Wait() }
 		o.AdminTokenFile, o.Logger, o.Audit = token, logger.With("node", name), c.OutOrStdout()
 		g.Go(func() error {
+			defer served()
 			return named(name, node.Run(ctx, o, nil))
 		})
 	}

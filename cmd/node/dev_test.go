@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"io"
 	"math/rand/v2"
 	"net"
 	"net/http"
@@ -125,5 +126,54 @@ func TestDevSpeaksTLSAndStillDoesAfterARestart(t *testing.T) {
 	after, err := os.ReadFile(authority)
 	if err != nil || !bytes.Equal(before, after) {
 		t.Errorf("the authority is another after a restart: %v", err)
+	}
+}
+
+func TestDevAnswersWaitingReadsWhenItStops(t *testing.T) {
+	ctx, stop := context.WithCancel(t.Context())
+	defer stop()
+	base, out, ended := freeBase(t), new(greeting), make(chan error, 1)
+	c := command()
+	c.SetArgs([]string{"dev", "--dir", t.TempDir(), "--base-port", fmt.Sprint(base)})
+	c.SetOut(out)
+	c.SetErr(out)
+	go func() { ended <- c.ExecuteContext(ctx) }()
+	client := &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}
+	get := func(port int, path, etag string) (header http.Header, text string) {
+		request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, fmt.Sprint("http://127.0.0.1:", port, path), nil)
+		if etag != "" {
+			request.Header.Set("If-None-Match", etag)
+		}
+		response, err := client.Do(request)
+		if err != nil {
+			return nil, err.Error()
+		}
+		defer response.Body.Close()
+		body, _ := io.ReadAll(response.Body)
+		return response.Header, response.Status + string(body)
+	}
+	await := func(read func() string, want string) {
+		for deadline := time.Now().Add(time.Minute); !strings.Contains(read(), want); time.Sleep(20 * time.Millisecond) {
+			if time.Now().After(deadline) {
+				t.Fatalf("no %q: %s", want, out)
+			}
+		}
+	}
+	await(out.String, "Ctrl-C")
+	header, _ := get(base, "/v1/render/pay", "")
+	// Each wait ends at a random moment, so with five some surely outlast the idle members.
+	replies := make(chan string, 5)
+	for range cap(replies) {
+		go func() { _, text := get(base, "/v1/render/pay?wait=5m", header.Get("ETag")); replies <- text }()
+	}
+	await(func() string { _, text := get(base+2, "/metrics", ""); return text }, "\nconclave_http_watches 5\n")
+	stop()
+	for range cap(replies) {
+		if got := <-replies; got != "304 Not Modified" {
+			t.Errorf("a waiting read got %s", got)
+		}
+	}
+	if err := <-ended; err != nil {
+		t.Error(err)
 	}
 }

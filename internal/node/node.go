@@ -168,7 +168,13 @@ func (n *node) run(ctx context.Context) error {
 	g, alive := errgroup.WithContext(context.WithoutCancel(ctx))
 	serving, stop := context.WithCancelCause(alive)
 	defer stop(errStopped)
-	g.Go(func() error { return n.ports.Serve(serving) })
+	g.Go(func() error {
+		err := n.ports.Serve(serving)
+		if ctx.Err() != nil && n.options.Linger != nil {
+			n.options.Linger()
+		}
+		return err
+	})
 	g.Go(func() error { return n.store.Run(alive) })
 	g.Go(func() error { return n.runReplica(alive) })
 	g.Go(func() error { n.network.Run(alive); return nil })

@@ -132,6 +132,9 @@ type Options struct {
 	// DrainPeriod is how long a node that was asked to stop goes on serving,
 	// not ready, while load balancers turn away. Default 0.
 	DrainPeriod time.Duration
+	// Linger, if set, runs during a requested stop, after the node's last request. The node
+	// keeps its vote until Linger returns.
+	Linger func()
 
 	// MemoryLimit is the memory that the node may use, in bytes. 0 means no limit.
 	MemoryLimit int64

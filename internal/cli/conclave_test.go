@@ -167,8 +167,36 @@ func TestListPrintsEveryEntry(t *testing.T) {
 	}
 }
 
+// withoutSurvey answers GET /v1/cluster as a node of 0.3.0 does.
+func withoutSurvey(t *testing.T, body string) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.RawQuery == "survey=1" {
+			refuse(http.StatusBadRequest, `"code":"unsupported"`)(w, r)
+			return
+		}
+		answer(t, "GET /v1/cluster", body)(w, r)
+	}
+}
+
+func TestStatusShowsTheSurveyOfTheMoment(t *testing.T) {
+	got := conclave(t, func(w http.ResponseWriter, r *http.Request) {
+		reachable := map[string]string{"": "true", "survey=1": "false"}[r.URL.RawQuery]
+		answer(t, "GET "+r.URL.String(), `{"name":"a","leader":"b","members":[{"memberID":"0a","name":"a","role":"Voter","reachable":true,"version":"0.4.0"},
+			{"memberID":"0b","name":"b","role":"Voter","reachable":`+reachable+`,"version":"0.3.0"},{"memberID":"0c","name":"c","role":"Learner"}]}`)(w, r)
+	}, "", "status")
+	want := `
+MEMBER   ROLE            ID   VERSION   STATE
+a        Voter           0a   0.4.0     reachable
+b        Voter, leader   0b   0.3.0     unreachable
+c        Learner         0c   -         -
+`
+	if !strings.HasSuffix(got.out, want) {
+		t.Errorf("got\n%s%s want at its end\n%s", got.out, got.err, want)
+	}
+}
+
 func TestStatusShowsLeaderAndMembers(t *testing.T) {
-	got := conclave(t, answer(t, "GET /v1/cluster", `{"clusterID":"3f0c","name":"cfg-0","version":"1.4.2","leader":"cfg-1","term":7,
+	got := conclave(t, withoutSurvey(t, `{"clusterID":"3f0c","name":"cfg-0","version":"1.4.2","leader":"cfg-1","term":7,
 		"revision":60,"commitIndex":90,"appliedIndex":89,"ready":false,"notReadyReason":"catching up","members":[
 		{"memberID":"000000000000000a","name":"cfg-0","role":"Voter","sinceContactMillis":12},{"memberID":"000000000000000b","name":"cfg-1","role":"Voter"}]}`), "", "status")
 	want := `Cluster:       3f0c
@@ -186,7 +214,7 @@ cfg-1    Voter, leader   000000000000000b   -
 }
 
 func TestStatusOfAFollowerSaysNothingOfContacts(t *testing.T) {
-	got := conclave(t, answer(t, "GET /v1/cluster", `{"clusterID":"3f0c","name":"cfg-0","leader":"cfg-1","ready":true,"members":[
+	got := conclave(t, withoutSurvey(t, `{"clusterID":"3f0c","name":"cfg-0","leader":"cfg-1","ready":true,"members":[
 		{"memberID":"000000000000000a","name":"cfg-0","role":"Voter"},{"memberID":"000000000000000b","name":"cfg-1","role":"Voter"}]}`), "", "status")
 	want := `
 MEMBER   ROLE            ID

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -15,8 +16,9 @@ func statusCommand(env *command.Env) *cobra.Command {
 	return &cobra.Command{
 		Use:   "status",
 		Short: "Show the cluster's leader and members",
-		Long: `Show the cluster as the responding node sees it. Only the leader reports when it last
-heard from each member.`,
+		Long: `Show the cluster as the responding node sees it. That node asks every member for its
+version, and calls it unreachable after two seconds without an answer. Only the leader
+reports when it last heard from each member.`,
 		Example: "  conclave status --output json",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runStatus(cmd.Context(), env) },
 	}
@@ -31,6 +33,10 @@ func runStatus(ctx context.Context, env *command.Env) error {
 	cluster, err := c.Cluster(ctx)
 	if err != nil {
 		return err
+	}
+	// With an older node or a short --timeout, the node's last periodic survey must do.
+	if surveyed, err := c.SurveyCluster(ctx); err == nil {
+		cluster = surveyed
 	}
 	return env.Show(cluster, func() error { return showCluster(env, cluster) })
 }
@@ -58,6 +64,10 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 	if known {
 		fmt.Fprint(table, "\tHEARD FROM")
 	}
+	surveyed := slices.ContainsFunc(c.Members, func(m client.Member) bool { return m.Reachable != nil })
+	if surveyed {
+		fmt.Fprint(table, "\tVERSION\tSTATE")
+	}
 	for _, m := range c.Members {
 		role, heard := m.Role, "-"
 		switch {
@@ -70,7 +80,20 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 		if known {
 			fmt.Fprint(table, "\t", heard)
 		}
+		if surveyed {
+			fmt.Fprint(table, "\t", cmp.Or(m.Version, "-"), "\t", memberState(m))
+		}
 	}
 	fmt.Fprintln(table)
 	return table.Flush()
+}
+
+func memberState(m client.Member) string {
+	switch {
+	case m.Reachable == nil:
+		return "-"
+	case *m.Reachable:
+		return "reachable"
+	}
+	return "unreachable"
 }

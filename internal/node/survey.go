@@ -9,6 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/node/peers"
@@ -66,6 +68,8 @@ type surveyor struct {
 	// bootstrap is set before the transport starts.
 	bootstrap *bootstrap
 	reports   reports
+	// asked is the survey that clients are waiting for.
+	asked singleflight.Group
 }
 
 func (s *surveyor) ownReport() report {
@@ -144,6 +148,11 @@ func (s *surveyor) survey(parent context.Context, members []raft.Member) map[raf
 		s.reports.noteAnswers(members, heard)
 	}
 	return heard
+}
+
+// surveyNow implements httpapi.Options.Survey. Concurrent callers share one survey.
+func (s *surveyor) surveyNow(ctx context.Context) {
+	_, _, _ = s.asked.Do("", func() (any, error) { return s.survey(context.WithoutCancel(ctx), s.replicator.members()), nil })
 }
 
 // smallest returns the smallest memory and volume that members last reported.

@@ -47,3 +47,16 @@ func TestEveryNodeDescribesEveryMember(t *testing.T) {
 	c.restart(2, 4<<30, 0)
 	await(0, -1)
 }
+
+func TestASurveyOnRequestFindsAStoppedMemberAtOnce(t *testing.T) {
+	c := newTrio(t)
+	c.alter = func(_ int, o *Options) { o.surveyInterval = time.Hour }
+	c.formed()
+	c.await(0, 0, "/v1/cluster?survey=1", http.StatusOK, `"reachable":true`)
+	c.stop(2)
+	_, body := ask(t, http.MethodGet, "http://"+c.at(0, 0)+"/v1/cluster?survey=1", "")
+	var status httpapi.ClusterStatus
+	if json.Unmarshal([]byte(body), &status) != nil || len(status.Members) != 3 || status.Members[2].Reachable == nil || *status.Members[2].Reachable {
+		t.Errorf("after the third member has stopped, the first answers %s", body)
+	}
+}

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"net/http"
+	"net/url"
 )
 
 // Cluster is one node's view of its cluster. A node answers even without a quorum, so the
@@ -46,11 +47,23 @@ type Member struct {
 	// SinceContactMillis is the time since the leader last heard from the member. It is nil
 	// unless the leader answered.
 	SinceContactMillis *int64 `json:"sinceContactMillis,omitempty"`
+	// Reachable says whether the member answered the node's last survey, and Version what it
+	// last reported. They are zero if the node doesn't know.
+	Reachable *bool  `json:"reachable,omitempty"`
+	Version   string `json:"version,omitempty"`
 }
 
 // Cluster returns one node's view of the cluster.
-func (c *Client) Cluster(ctx context.Context) (*Cluster, error) {
-	get := call{method: http.MethodGet, path: "/v1/cluster"}
+func (c *Client) Cluster(ctx context.Context) (*Cluster, error) { return c.cluster(ctx, nil) }
+
+// SurveyCluster is Cluster after the node has asked every member, which takes up to two
+// seconds. Nodes before 0.4.0 answer with CodeUnsupported.
+func (c *Client) SurveyCluster(ctx context.Context) (*Cluster, error) {
+	return c.cluster(ctx, url.Values{"survey": {"1"}})
+}
+
+func (c *Client) cluster(ctx context.Context, query url.Values) (*Cluster, error) {
+	get := call{method: http.MethodGet, path: "/v1/cluster", query: query}
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err

@@ -51,7 +51,14 @@ type ClusterMember struct {
 }
 
 // getCluster serves /v1/cluster.
-func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, _ target) error {
+func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, to target) error {
+	survey, err := flag(to.query, "survey")
+	if err != nil {
+		return err
+	}
+	if survey && h.Survey != nil {
+		h.Survey(r.Context())
+	}
 	status, err := h.Cluster.Cluster(r.Context())
 	if err != nil {
 		return fmt.Errorf("ask for the cluster's status: %w", err)

@@ -23,6 +23,8 @@ type Options struct {
 	Store gate.Store
 	// Cluster answers GET /v1/cluster.
 	Cluster Cluster
+	// Survey asks every member for the report that Cluster returns. By default it does nothing.
+	Survey func(ctx context.Context)
 	// Settings writes the store's settings. By default they go to Store unchecked.
 	Settings Settings
 	// Identity authenticates callers. By default all are anonymous.

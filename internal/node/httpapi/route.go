@@ -228,7 +228,7 @@ var routes = []route{
 	},
 	{methods: reading, path: "/v1/whoami", query: []string{"namespace"}, needs: on(anyIdentity), serve: (*Handler).getWhoami},
 	{methods: []string{http.MethodPost}, path: "/v1/can-i", body: jsonBody, needs: on(anyIdentity), serve: (*Handler).postCanI},
-	{methods: reading, path: "/v1/cluster", needs: on(anyIdentity), serve: (*Handler).getCluster},
+	{methods: reading, path: "/v1/cluster", query: []string{"survey"}, needs: on(anyIdentity), serve: (*Handler).getCluster},
 	{methods: reading, path: "/v1/login", needs: on(public), serve: (*Handler).getLogin},
 	{methods: reading, path: "/openapi.json", headers: conditions, needs: on(public), serve: (*Handler).getDocument},
 }

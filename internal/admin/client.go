@@ -130,6 +130,7 @@ func decode(response *http.Response, answer any) error {
 		return fmt.Errorf("read the reply: %w", err)
 	}
 	mediaType, _, _ := mime.ParseMediaType(response.Header.Get("Content-Type"))
+	target, _, _ := strings.Cut(response.Header.Get("Location"), "?") // The query may hold a login's secrets.
 	switch {
 	case mediaType == ProblemType:
 		problem := new(Problem)
@@ -140,6 +141,9 @@ func decode(response *http.Response, answer any) error {
 		return problem
 	case response.StatusCode == http.StatusBadRequest && bytes.HasPrefix(body, []byte("Client sent an HTTP request to an HTTPS server")):
 		return errors.New("the operations port uses TLS; use https://")
+	case response.StatusCode/100 == 3 && target != "":
+		return fmt.Errorf("a proxy redirects to %.200q, and the client follows no redirect; "+
+			"use that scheme and host, or exempt the operations port from the proxy's login", target)
 	case response.StatusCode != http.StatusOK:
 		return fmt.Errorf("HTTP %d without a Conclave error body: this is not the operations port of a node", response.StatusCode)
 	case mediaType != "application/json":

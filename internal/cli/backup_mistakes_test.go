@@ -32,4 +32,11 @@ func TestBackupExplainsCommonMistakes(t *testing.T) {
 	for _, location := range []string{"s3:/bucket/p/", "S3:bucket", "s3//bucket/", "arn:aws:s3:::bucket"} {
 		g.want("backup save "+location, "", exitUsage, "mistyped s3://")
 	}
+	for _, location := range []string{"backup@nas:/srv/", "backup@nas:cfg.gz", "backup@nas:", "nas:/srv/", "nas:~/cfg/", "sftp:nas:cfg/", "rclone:drive:cfg"} {
+		g.want("backup save "+location, "", exitUsage, "names another machine")
+		g.want("backup list "+location, "", exitUsage, "names another machine")
+	}
+	for _, location := range []string{"cfg-2026-01-02T03:04:05Z.gz", "cfg@03:04.gz", "./nas:/cfg.gz", "C:/cfg.gz"} {
+		g.want("backup verify "+location, "", exitNotFound, "no such backup")
+	}
 }

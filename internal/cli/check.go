@@ -130,7 +130,7 @@ func readCheckInput(env *command.Env, opts *checkOptions) ([]exchange.DeclaredSe
 		err = fmt.Errorf("%s has no ConfigSet; check the command that produced it, or name a directory of files", in.Name)
 	}
 	for i := range sets {
-		sets[i].Name = "ConfigSet " + sets[i].Name
+		sets[i].Name = "ConfigSet " + cmp.Or(sets[i].Name, fmt.Sprint("number ", i+1))
 	}
 	return sets, err
 }

@@ -58,3 +58,15 @@ func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
 		t.Errorf("the agent sent %d verdicts without a wait, want one for each of two documents, or its repeat", verdicts.Load())
 	}
 }
+
+func TestARedirectNamesItsTarget(t *testing.T) {
+	g := newGuarded(t)
+	ingress := httptest.NewServer(http.RedirectHandler("https://cfg.example/path?state=secret", http.StatusPermanentRedirect))
+	t.Cleanup(ingress.Close)
+	g.env["CONCLAVE_ENDPOINT"], g.env["CONCLAVE_OPS"] = ingress.URL, ingress.URL
+	for _, line := range []string{"get pay k", "watch pay", "export pay", "members list", "backup save cfg.gz"} {
+		if got := g.want(line, "", exitFailure, `a proxy redirects to "https://cfg.example/path"`); strings.Contains(got.err, "client port") {
+			t.Errorf("%s blames the port: %s", line, got.err)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -31,7 +32,10 @@ type DeclaredSet struct {
 type object struct {
 	APIVersion string `yaml:"apiVersion"`
 	Kind       string
-	Metadata   struct{ Name, Namespace string }
+	Metadata   struct {
+		Name, Namespace string
+		GenerateName    string `yaml:"generateName"`
+	}
 	Spec, Data yaml.Node
 	BinaryData yaml.Node `yaml:"binaryData"`
 	Items      yaml.Node
@@ -76,9 +80,11 @@ func ReadConfigSets(data []byte, name string) (sets []DeclaredSet, err error) {
 			continue
 		}
 		var spec declaredSpec
-		set := DeclaredSet{Name: o.Metadata.Name}
+		set := DeclaredSet{Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName)}
 		if o.APIVersion != "conclave.dev/v1" {
 			set.Err = fmt.Errorf("apiVersion %q is unknown; use conclave.dev/v1", shorten(o.APIVersion))
+		} else if err := o.checkName(); err != nil {
+			set.Err = err
 		} else if err := o.Spec.Decode(&spec); err != nil {
 			set.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
 		} else {
@@ -88,6 +94,19 @@ func ReadConfigSets(data []byte, name string) (sets []DeclaredSet, err error) {
 		sets = append(sets, set)
 	}
 	return sets, nil
+}
+
+var subdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+
+// checkName applies the API server's rule.
+func (o *object) checkName() error {
+	switch name := o.Metadata.Name; {
+	case name == "" && o.Metadata.GenerateName == "":
+		return errors.New("metadata.name is missing; add it, or check its indentation")
+	case name != "" && (len(name) > 253 || !subdomain.MatchString(name)):
+		return errors.New("metadata.name is invalid; use at most 253 of a-z, 0-9, and inner '-' and '.'")
+	}
+	return nil
 }
 
 // readObjects reads YAML or JSON documents, and the items of lists.

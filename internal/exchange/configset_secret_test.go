@@ -14,7 +14,7 @@ func TestKeysFromSecretsAreCheckedByNameOnly(t *testing.T) {
 		"secretData: {p: {secretName: db, key: p}}":         "takes exactly the name",
 		"secretData: {../p: {name: db, key: p}}":            "../p",
 	} {
-		sets, err := ReadConfigSets([]byte("{apiVersion: conclave.dev/v1, kind: ConfigSet, spec: {prefix: db/, "+spec+"}}"), "input")
+		sets, err := ReadConfigSets([]byte("{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: db}, spec: {prefix: db/, "+spec+"}}"), "input")
 		if err != nil || len(sets) != 1 {
 			t.Fatal(sets, err)
 		}

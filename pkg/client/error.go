@@ -65,8 +65,12 @@ type Error struct {
 	// Err is the reason why no reply could be read, such as the context's error.
 	Err error
 	// Cause says why a node refused the credentials, such as "missing", "expired" or "revoked".
+	// With CodePruned, it is CauseSessionLost or empty.
 	Cause string
 }
+
+// CauseSessionLost means that a restore or recovery may have lost ReadOptions.MinRevision.
+const CauseSessionLost = "session_lost"
 
 // Violation is a place in a value that doesn't satisfy a schema.
 type Violation struct {
@@ -139,6 +143,10 @@ func (e *Error) read(header http.Header, body []byte) {
 			e.Status == http.StatusServiceUnavailable || e.Status == http.StatusGatewayTimeout)
 		if wantsTLS(e.Status, body) {
 			e.Outcome, e.Err = Rejected, errors.New("the endpoint uses TLS; use https://")
+			return
+		}
+		if target := header.Get("Location"); e.Status/100 == 3 && target != "" {
+			e.Err = redirectError(target)
 			return
 		}
 		if e.Status == http.StatusRequestEntityTooLarge { // no node got the whole body

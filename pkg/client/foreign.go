@@ -6,6 +6,7 @@ import (
 	"mime"
 	"net/http"
 	"reflect"
+	"strings"
 )
 
 // checkOrigin returns an error unless a reply has the header that every node sends.
@@ -57,4 +58,11 @@ func foreignCause(status int) string {
 		return "check whether a proxy wants a login, and that the endpoint is a node's client port"
 	}
 	return "check that the endpoint is a node's client port"
+}
+
+// redirectError names the target of a redirect without its query, which may hold a login's secrets.
+func redirectError(target string) error {
+	target, _, _ = strings.Cut(target, "?")
+	return fmt.Errorf("a proxy redirects to %.200q, and the client follows no redirect; "+
+		"use that scheme and host as the endpoint, or exempt the API from the proxy's login", target)
 }

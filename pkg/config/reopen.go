@@ -1,6 +1,9 @@
 package config
 
-import "fmt"
+import (
+	"errors"
+	"fmt"
+)
 
 // reopenReason is the reason of the revision that Reopen makes.
 const reopenReason = "restored from a backup"
@@ -65,6 +68,9 @@ func (v *View) checkSkipped(revision uint64) error {
 	return nil
 }
 
+// ErrSessionLost accompanies the PrunedError of a session's minimum revision.
+var ErrSessionLost = errors.New("the store was restored or recovered")
+
 // checkSession returns a PrunedError if a restore or recovery may have lost the
 // revision that a session has seen. That is a skipped revision, or one so far before
 // history that such a jump lies between them.
@@ -74,8 +80,7 @@ func (v *View) checkSession(seen uint64) error {
 		err = &PrunedError{Revision: seen, Oldest: v.oldest}
 	}
 	if err != nil {
-		return fmt.Errorf("the store was restored or recovered and may have lost revision %d; "+
-			"start a new session without a minimum revision: %w", seen, err)
+		return fmt.Errorf("%w and may have lost revision %d; start a new session without a minimum revision: %w", ErrSessionLost, seen, err)
 	}
 	return nil
 }

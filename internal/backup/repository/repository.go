@@ -7,6 +7,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"regexp"
 	"strings"
 )
 
@@ -47,6 +48,10 @@ func mistypedS3(location string) bool {
 	return strings.HasPrefix(location, "s3:") || strings.HasPrefix(location, "s3//") || strings.HasPrefix(location, "arn:")
 }
 
+// remoteLocation matches the locations of scp, rsync and restic: USER@HOST:PATH, HOST:/PATH and
+// BACKEND:PATH. It matches neither a drive letter nor a time of day in a file's name.
+var remoteLocation = regexp.MustCompile(`^([^/\\:]+@[^/\\:]+:(\D|$)|[^/\\:]{2,}:[/~]|(?i:sftp|rest|rclone|b2|gs|azure|swift):)`)
+
 // New parses a location and contacts nobody. A local path is a folder if it is
 // one or ends in a slash. An S3 URL is a prefix unless it ends in .backup, .gz or .age.
 func New(location string, o S3Options) (*Repository, error) {
@@ -64,6 +69,9 @@ func New(location string, o S3Options) (*Repository, error) {
 		return nil, errors.New("the location looks like a mistyped s3://BUCKET/PREFIX; correct it, or start a local path with ./")
 	case location == "", location == "-", strings.Contains(location, "://"):
 		return nil, errors.New("the location must be a file, a folder or s3://BUCKET/PREFIX")
+	case remoteLocation.MatchString(location):
+		return nil, errors.New("the location names another machine, and only folders and s3://BUCKET/PREFIX are supported; " +
+			"use the location - with a pipe through ssh, or start a local path with ./")
 	}
 	info, err := os.Stat(location)
 	if err == nil && info.Mode()&os.ModeNamedPipe != 0 {

@@ -118,20 +118,20 @@ func refusalAdvice(called *cobra.Command, failure *client.Error) string {
 	switch {
 	case failure.Code == client.CodeSchema:
 		return violationLines(failure.Violations) + cmp.Or(typeHint(called), remedy)
-	case failure.Code == client.CodePruned && strings.Contains(failure.Detail, "start a new session"):
+	case failure.Code == client.CodePruned && failure.Cause == client.CauseSessionLost:
 		return "Run the command without --min-revision."
 	case hint(called, failure.Code) != "":
 		return hint(called, failure.Code)
 	case failure.Code == client.CodePruned && failure.OldestRevision != 0:
 		return fmt.Sprintf("The oldest readable revision is %d. %s", failure.OldestRevision, remedy)
-	case errors.Is(failure, client.CodeInvalid) && called.Flags().Changed("feature-level") && strings.Contains(failure.Detail, "feature level"):
-		return remedies[client.CodeFeatureLevel] // The member that answered is too old.
+	case failure.Code == "invalid_settings" && called.Flags().Changed("feature-level"): // The member that answered may be too old.
+		return remedies[client.CodeInvalid] + "\n" + remedies[client.CodeFeatureLevel]
 	case errors.Is(failure, client.CodeInvalid):
 		return remedies[client.CodeInvalid]
 	case failure.Retryable, errors.Is(failure, context.DeadlineExceeded):
 		return cmp.Or(remedy, useOtherNodes)
-	case failure.Code == "" && failure.Status == http.StatusRequestEntityTooLarge:
-		return "" // the error names the proxy's setting
+	case failure.Code == "" && (failure.Status == http.StatusRequestEntityTooLarge || failure.Status/100 == 3):
+		return "" // the error names the proxy's setting or target
 	case failure.Code == "":
 		return checkEndpoint
 	}

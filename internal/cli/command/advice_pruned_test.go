@@ -14,8 +14,7 @@ func TestAdviceAfterLostHistory(t *testing.T) {
 	if got := Advice(new(Env), watch, event); got != "Use --initial." {
 		t.Errorf("after a watch's event, the advice is %q", got)
 	}
-	session := &client.Error{Status: 410, Code: client.CodePruned, Outcome: client.Rejected, OldestRevision: 9,
-		Detail: "the store was restored or recovered and may have lost revision 5; start a new session without a minimum revision"}
+	session := &client.Error{Status: 410, Code: client.CodePruned, Outcome: client.Rejected, OldestRevision: 9, Cause: client.CauseSessionLost}
 	if got := Advice(new(Env), new(cobra.Command), session); got != "Run the command without --min-revision." {
 		t.Errorf("after a restore, the advice is %q", got)
 	}

@@ -49,7 +49,7 @@ type problemBody struct {
 	Code      string `json:"code"`
 	Outcome   string `json:"outcome"`
 	Retryable bool   `json:"retryable"`
-	// Cause is the reason for a 401.
+	// Cause is the reason for a 401 or 410.
 	Cause string `json:"cause,omitempty"`
 	// CurrentETag is what a failed precondition met.
 	CurrentETag string `json:"currentETag,omitempty"`
@@ -87,6 +87,9 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	p.challenge(header, err)
 	if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
 		p.OldestRevision = pruned.Oldest
+	}
+	if errors.Is(err, config.ErrSessionLost) {
+		p.Cause = "session_lost"
 	}
 	if invalid := (*config.InvalidError)(nil); k == problem.Invalid && errors.As(err, &invalid) {
 		p.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")

@@ -1,0 +1,16 @@
+package cli
+
+import "testing"
+
+func TestCheckAppliesTheAPIServersRuleForNames(t *testing.T) {
+	g := newGuarded(t)
+	check := func(metadata string, status int, says string) {
+		t.Helper()
+		g.want("check pay - --syntax-only", "{apiVersion: conclave.dev/v1, kind: ConfigSet, "+metadata+"spec: {prefix: a/, data: {a: b}}}", status, says)
+	}
+	check("", exitUsage, "ConfigSet number 1: metadata.name is missing")
+	check("metadata: {namespace: shop}, ", exitUsage, "metadata.name is missing")
+	check("metadata: {name: Pay_App}, ", exitUsage, "ConfigSet Pay_App: metadata.name is invalid")
+	check("metadata: {name: pay.app-1}, ", exitOK, "valid")
+	check("metadata: {generateName: pay-}, ", exitOK, "valid")
+}

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"go.uber.org/goleak"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -153,11 +155,7 @@ func TestDevAnswersWaitingReadsWhenItStops(t *testing.T) {
 		return response.Header, response.Status + string(body)
 	}
 	await := func(read func() string, want string) {
-		for deadline := time.Now().Add(time.Minute); !strings.Contains(read(), want); time.Sleep(20 * time.Millisecond) {
-			if time.Now().After(deadline) {
-				t.Fatalf("no %q: %s", want, out)
-			}
-		}
+		harness.Until(t, want, func() bool { return strings.Contains(read(), want) })
 	}
 	await(out.String, "Ctrl-C")
 	header, _ := get(base, "/v1/render/pay", "")

@@ -85,8 +85,8 @@ func nameRemains(ctx context.Context, env *command.Env, c *client.Client, namesp
 		return nil
 	}
 	for _, ch := range channels {
-		if ch.Rollout != nil {
-			env.Notef("channel %s keeps its last rollout's message, reasons and names, which may quote a value; "+
+		if ch.Rollout != nil || ch.Held != "" {
+			env.Notef("channel %s keeps its last message, reasons and names, which may quote a value; "+
 				"read them with: %s channel get %s %[1]s --output json%[4]s", ch.Name, env.ProgramName(), namespace, command.ConnectionFlags(env))
 		}
 	}

@@ -52,6 +52,8 @@ func TestASurveyOnRequestFindsAStoppedMemberAtOnce(t *testing.T) {
 	c := newTrio(t)
 	c.alter = func(_ int, o *Options) { o.surveyInterval = time.Hour }
 	c.formed()
+	defer c.stop(0)
+	defer c.stop(1)
 	c.await(0, 0, "/v1/cluster?survey=1", http.StatusOK, `"reachable":true`)
 	c.stop(2)
 	_, body := ask(t, http.MethodGet, "http://"+c.at(0, 0)+"/v1/cluster?survey=1", "")

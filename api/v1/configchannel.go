@@ -17,6 +17,11 @@ const KindConfigChannel = "ConfigChannel"
 // +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.spec.prefix`
 // +kubebuilder:printcolumn:name="Revision",type=integer,JSONPath=`.status.revision`
 // +kubebuilder:printcolumn:name="Status",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Step",type=string,JSONPath=`.status.step`
+// +kubebuilder:printcolumn:name="Stable",type=string,JSONPath=`.status.stable`
+// +kubebuilder:printcolumn:name="Readers",type=integer,JSONPath=`.status.readers`
+// +kubebuilder:printcolumn:name="Generation",type=integer,JSONPath=`.metadata.generation`
+// +kubebuilder:printcolumn:name="Observed",type=integer,JSONPath=`.status.observedGeneration`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,priority=1
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="the name must have at most 63 characters: it is the channel's name"
@@ -123,12 +128,30 @@ type ConfigChannelSpec struct {
 	// +kubebuilder:validation:items:MaxLength=340
 	Reporters []string `json:"reporters,omitempty"`
 
+	// whileRunning says what happens when the keys change during a rollout. Replace starts
+	// again with the new keys. Wait lets the rollout end, and then takes the newest keys.
+	// Keys that equal the stable release never wait.
+	// +optional
+	// +kubebuilder:default=Replace
+	WhileRunning WhileRunning `json:"whileRunning,omitempty"`
+
 	// reconcilePolicy Paused starts no rollout and leaves the policy alone. A running
-	// rollout continues, with its checks.
+	// rollout continues, with its checks. A restore can still hold the channel.
 	// +optional
 	// +kubebuilder:default=Managed
 	ReconcilePolicy ReconcilePolicy `json:"reconcilePolicy,omitempty"`
 }
+
+// WhileRunning says what a change of the keys does to a running rollout.
+//
+// +kubebuilder:validation:Enum=Replace;Wait
+type WhileRunning string
+
+// The values of WhileRunning.
+const (
+	WhileRunningReplace WhileRunning = "Replace"
+	WhileRunningWait    WhileRunning = "Wait"
+)
 
 // ChannelCheck is a Prometheus query that judges the readers of a candidate.
 type ChannelCheck struct {
@@ -137,8 +160,9 @@ type ChannelCheck struct {
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9][-._a-zA-Z0-9]*$`
 	Name string `json:"name"`
 
-	// query passes if it returns samples and all are 1. $readers becomes a regular
-	// expression for the names of up to 100 readers that run the candidate.
+	// query passes if it returns samples and all are 1. If they name readers, each reader needs
+	// one. $readers becomes a regular expression for the names of up to 100 readers that run the
+	// candidate. A range must span three scrapes, such as [3m].
 	// +kubebuilder:validation:MinLength=1
 	// +kubebuilder:validation:MaxLength=2048
 	Query string `json:"query"`
@@ -163,6 +187,18 @@ type ConfigChannelStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	Digest string `json:"digest,omitempty"`
 
+	// stable is the release that the channel serves outside a rollout. It is empty while the channel is held.
+	// +optional
+	Stable string `json:"stable,omitempty"`
+
+	// step is the progress of a running rollout, such as 2/4.
+	// +optional
+	Step string `json:"step,omitempty"`
+
+	// readers is the number of readers that report. It is absent while the leader doesn't know it.
+	// +optional
+	Readers *int32 `json:"readers,omitempty"`
+
 	// rollout is the running or last rollout. It outlives a restore of an earlier backup.
 	// +optional
 	Rollout *ChannelRollout `json:"rollout,omitempty"`
@@ -186,6 +222,10 @@ type ChannelRollout struct {
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
+	// endedBy is who withdrew, promoted or undid the rollout. It is empty for the leader, and below feature level 6.
+	// +optional
+	EndedBy string `json:"endedBy,omitempty"`
+
 	// stable is the release of all readers that don't get the candidate.
 	// +optional
 	Stable string `json:"stable,omitempty"`
@@ -202,6 +242,10 @@ type ChannelRollout struct {
 	// overrides is set if somebody chose a release that differs from those keys.
 	// +optional
 	Overrides bool `json:"overrides,omitempty"`
+
+	// replaced counts the rollouts in a row that were replaced before this one.
+	// +optional
+	Replaced int32 `json:"replaced,omitempty"`
 }
 
 // Reasons of ConfigChannel, for its condition Ready.
@@ -215,4 +259,7 @@ const (
 	ReasonNoKeys            = "NoKeys"
 	ReasonChannelTaken      = "ChannelTaken"
 	ReasonChecksUnavailable = "ChecksUnavailable"
+	ReasonHalted            = "Halted"
+	ReasonReadersFailing    = "ReadersFailing"
+	ReasonStableLost        = "StableLost"
 )

@@ -28,7 +28,9 @@ type StoreSpec struct {
 	// drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
 	// releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
 	// Level 5 adds channels, reasons, revert, sensitive prefixes, people in rules,
-	// shares of history and purges.
+	// shares of history and purges. Level 6 adds rollouts that try each document and
+	// rescue failing readers, trial pods for ConfigExports, and the hold of a channel
+	// after a restore.
 	// +optional
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535

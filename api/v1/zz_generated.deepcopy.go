@@ -317,6 +317,11 @@ func (in *ConfigChannelSpec) DeepCopy() *ConfigChannelSpec {
 func (in *ConfigChannelStatus) DeepCopyInto(out *ConfigChannelStatus) {
 	*out = *in
 	in.SyncStatus.DeepCopyInto(&out.SyncStatus)
+	if in.Readers != nil {
+		in, out := &in.Readers, &out.Readers
+		*out = new(int32)
+		**out = **in
+	}
 	if in.Rollout != nil {
 		in, out := &in.Rollout, &out.Rollout
 		*out = new(ChannelRollout)

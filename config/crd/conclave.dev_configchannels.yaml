@@ -29,6 +29,21 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Status
       type: string
+    - jsonPath: .status.step
+      name: Step
+      type: string
+    - jsonPath: .status.stable
+      name: Stable
+      type: string
+    - jsonPath: .status.readers
+      name: Readers
+      type: integer
+    - jsonPath: .metadata.generation
+      name: Generation
+      type: integer
+    - jsonPath: .status.observedGeneration
+      name: Observed
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -86,8 +101,9 @@ spec:
                       type: string
                     query:
                       description: |-
-                        query passes if it returns samples and all are 1. $readers becomes a regular
-                        expression for the names of up to 100 readers that run the candidate.
+                        query passes if it returns samples and all are 1. If they name readers, each reader needs
+                        one. $readers becomes a regular expression for the names of up to 100 readers that run the
+                        candidate. A range must span three scrapes, such as [3m].
                       maxLength: 2048
                       minLength: 1
                       type: string
@@ -139,7 +155,7 @@ spec:
                 default: Managed
                 description: |-
                   reconcilePolicy Paused starts no rollout and leaves the policy alone. A running
-                  rollout continues, with its checks.
+                  rollout continues, with its checks. A restore can still hold the channel.
                 enum:
                 - Managed
                 - Paused
@@ -197,6 +213,16 @@ spec:
                 maximum: 50
                 minimum: 0
                 type: integer
+              whileRunning:
+                default: Replace
+                description: |-
+                  whileRunning says what happens when the keys change during a rollout. Replace starts
+                  again with the new keys. Wait lets the rollout end, and then takes the newest keys.
+                  Keys that equal the stable release never wait.
+                enum:
+                - Replace
+                - Wait
+                type: string
             required:
             - cluster
             - prefix
@@ -292,6 +318,11 @@ spec:
                   describe.
                 format: int64
                 type: integer
+              readers:
+                description: readers is the number of readers that report. It is absent
+                  while the leader doesn't know it.
+                format: int32
+                type: integer
               revision:
                 description: revision is the store's revision at the last change that
                   the operator synced.
@@ -305,6 +336,10 @@ spec:
                     description: digest is a hash of the keys for which the operator
                       starts no further rollout.
                     maxLength: 64
+                    type: string
+                  endedBy:
+                    description: endedBy is who withdrew, promoted or undid the rollout.
+                      It is empty for the leader, and below feature level 6.
                     type: string
                   guarded:
                     description: guarded is set if the channel has approvers. After
@@ -324,6 +359,11 @@ spec:
                   release:
                     description: release is the candidate.
                     type: string
+                  replaced:
+                    description: replaced counts the rollouts in a row that were replaced
+                      before this one.
+                    format: int32
+                    type: integer
                   stable:
                     description: stable is the release of all readers that don't get
                       the candidate.
@@ -342,6 +382,13 @@ spec:
                 - startedTime
                 - state
                 type: object
+              stable:
+                description: stable is the release that the channel serves outside
+                  a rollout. It is empty while the channel is held.
+                type: string
+              step:
+                description: step is the progress of a running rollout, such as 2/4.
+                type: string
             type: object
         required:
         - spec

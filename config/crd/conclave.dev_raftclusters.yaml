@@ -40,6 +40,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Status
       type: string
+    - jsonPath: .metadata.generation
+      name: Generation
+      type: integer
+    - jsonPath: .status.observedGeneration
+      name: Observed
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -2283,7 +2289,9 @@ spec:
                       drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
                       releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
                       Level 5 adds channels, reasons, revert, sensitive prefixes, people in rules,
-                      shares of history and purges.
+                      shares of history and purges. Level 6 adds rollouts that try each document and
+                      rescue failing readers, trial pods for ConfigExports, and the hold of a channel
+                      after a restore.
                     format: int64
                     maximum: 65535
                     minimum: 1

@@ -2,7 +2,7 @@
 # readers that name the channel: add --channel=live to the agent of agent.yaml, and
 # channel: live to the source of its ConfigExport. The check needs the chart value
 # prometheus.url and a metric errors_total, which the program of agent.yaml doesn't export.
-# Without both, remove checks, or no rollout completes. Apply it beside configset.yaml, then:
+# Without both, remove checks, or no rollout starts. Apply it beside configset.yaml, then:
 #
 #   kubectl get configchannel live --output wide --watch
 apiVersion: conclave.dev/v1
@@ -13,9 +13,9 @@ spec:
   cluster: {name: cfg}
   prefix: app/
   steps: ["1", "10%", "50%", "100%"]
-  # Longer than the query's window, so that a pass covers only the new values.
+  # Longer than the query's window and one scrape, so that a pass covers only the new values.
   bake: 5m
   checks:
-  # $readers matches the pods that run the change. No data is a failure.
+  # $readers matches the pods that run the change. The window must span three scrapes.
   - name: errors
-    query: sum by (pod) (rate(errors_total{namespace="shop", pod=~"$readers"}[1m])) < bool 0.1
+    query: sum by (pod) (rate(errors_total{namespace="shop", pod=~"$readers"}[3m])) < bool 0.1

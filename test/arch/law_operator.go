@@ -43,6 +43,14 @@ var controlPlane = Law{
 			{"k8s.io/apimachinery/pkg/apis/meta/v1", "Now|NowMicro", noClock},
 		},
 	},
+	"internal/controller/configchannel/decision": {
+		May:       []string{"cmp", "fmt", "slices", "strings", "time", "unicode", "./api/v1", "./pkg/client", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
+	},
+	"internal/controller/configchannel": {
+		May:   slices.Concat(configKind.May, []string{"./internal/controller/configchannel/decision"}),
+		Never: configKind.Never,
+	},
 	"internal/controller": {
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
 			"./internal/controller/plan", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
@@ -51,10 +59,9 @@ var controlPlane = Law{
 			{badger, remoteOnly},
 		},
 	},
-	"internal/controller/configsync":    configKind,
-	"internal/controller/configset":     configKind,
-	"internal/controller/configexport":  configKind,
-	"internal/controller/configchannel": configKind,
+	"internal/controller/configsync":   configKind,
+	"internal/controller/configset":    configKind,
+	"internal/controller/configexport": configKind,
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",

@@ -4,24 +4,23 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-const (
-	channelLevel = 5
-	// maxActions bounds a pass. The longest sequence is setPolicy, withdraw, undo and start.
-	maxActions = 4
-)
+const channelLevel = 5
 
 // Setup adds the ConfigChannel controller to a manager. Checks go to prometheusURL, which may be empty.
 func Setup(mgr manager.Manager, options configsync.Options, prometheusURL string) error {
@@ -44,10 +43,14 @@ type controller struct {
 }
 
 // memory lasts between the passes of one resource. Losing it only restarts the wait for
-// quiet keys, and the count of failed checks.
+// quiet keys, and the checks' counts and timeouts.
 type memory struct {
 	keys   keys
 	checks checks
+	// readers was listed at readersAt, when the channel had the revision readersOf.
+	readers   store.ReaderPage
+	readersAt time.Time
+	readersOf uint64
 }
 
 // memoryOf returns a resource's memory, and forgets it if the resource is gone.
@@ -76,112 +79,163 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
 		return "", err
 	}
-	o := &observed{resource: resource, status: resource.Status, others: all.Items, quiet: d.Period, hasPrometheus: c.prometheus != nil}
-	s, err := d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix)
-	if err == nil {
-		err = o.read(ctx, s, m)
+	p := &pass{driver: d, Observed: decision.Observed{Resource: resource, Status: resource.Status, Others: all.Items, Quiet: d.Period, HasPrometheus: c.prometheus != nil}}
+	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
+		err = p.read(ctx, m)
 	}
-	o.failure = configsync.Explain(err)
-	next := decide(o)
-	for i := 0; i < maxActions && next.action != none; i++ {
-		o.status = next.status
-		if err := o.act(ctx, d, s, next); errors.Is(err, store.ErrChanged) {
+	p.Failure = decision.Why(configsync.Explain(err))
+	next := decision.Decide(&p.Observed)
+	for i := 0; i < decision.MaxActions && next.Action != decision.None; i++ {
+		p.Status = next.Status
+		if err := p.act(ctx, next); errors.Is(err, store.ErrChanged) {
 			d.Enqueue(key, 0) // Somebody else moved the channel.
 			return v1.ReasonProgressing, nil
 		} else if err != nil {
-			o.failure = configsync.Explain(err)
+			p.Failure = decision.Why(configsync.Explain(err))
 		}
-		next = decide(o)
+		next = decision.Decide(&p.Observed)
 	}
-	if next.query != nil {
-		m.checks.start(ctx, c.prometheus, *next.query, func() { d.Enqueue(key, 0) })
+	if next.Query != nil {
+		m.checks.start(ctx, c.prometheus, next.Query, p.Round, func() { d.Enqueue(key, 0) })
 	}
-	if len(next.passed) > 0 && o.postPasses(ctx, s, next.passed) == nil {
-		m.checks.markPosted(o.round)
+	if len(next.Passed)+len(next.Pending) > 0 && p.postChecks(ctx, next) == nil {
+		m.checks.markPosted(p.Round)
 	}
-	d.Enqueue(key, next.wait) // No watch reports a change of the channel.
-	return next.why.Reason, report(ctx, d, resource, next)
+	d.Enqueue(key, next.Wait) // No watch reports a change of the channel.
+	after := resource.DeepCopy()
+	after.Status = next.Status
+	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, bounded(next.Why)); err == nil {
+		p.record(next)
+	}
+	return next.Why.Reason, err
+}
+
+// pass is one reconciliation of a resource.
+type pass struct {
+	decision.Observed
+	driver *configsync.Driver
+	store  *configsync.Store
+}
+
+func bounded(why decision.Why) configsync.Why {
+	return configsync.Because(why.Reason, "%s", why.Message)
+}
+
+// record emits a decision's events.
+func (p *pass) record(next decision.Next) {
+	for _, why := range next.Notices {
+		p.driver.Record(p.Resource, nil, corev1.EventTypeNormal, bounded(why))
+	}
+	for _, why := range next.Warnings {
+		p.driver.Record(p.Resource, nil, corev1.EventTypeWarning, bounded(why))
+	}
 }
 
 // act carries out a decision, unless the channel has changed since it was read.
-func (o *observed) act(ctx context.Context, d *configsync.Driver, s *configsync.Store, next decision) (err error) {
-	name, channel, write := o.resource.Name, o.channel, store.ChannelWriteOptions{Prefix: o.resource.Spec.Prefix}
+func (p *pass) act(ctx context.Context, next decision.Next) (err error) {
+	s, name, channel, write := p.store, p.Resource.Name, p.Channel, store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}
 	if channel != nil {
 		write.IfRevision = channel.Revision
 	}
 	running := store.RolloutOptions{ChannelWriteOptions: write}
-	switch next.action {
-	case setPolicy:
-		policy := policyOf(&o.resource.Spec)
-		if channel != nil {
-			policy.Approvers = channel.Policy.Approvers
+	switch next.Action {
+	case decision.SetPolicy:
+		if channel, err = s.SetChannel(ctx, s.Namespace, name, next.Policy, write); err == nil {
+			p.Status.ClusterID = p.ClusterID
+		} else if errors.Is(err, store.CodeForbidden) && len(next.Policy.Approvers) > 0 {
+			err = configsync.Because(v1.ReasonForbidden, "The channel has approvers, so only the right access changes its policy. No rollout starts until the spec and the channel agree: "+
+				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.Arguments(), configsync.Explain(err).Message)
 		}
-		if channel, err = s.SetChannel(ctx, s.Namespace, name, policy, write); err == nil {
-			o.status.ClusterID = o.clusterID
-		} else if errors.Is(err, store.CodeForbidden) && len(policy.Approvers) > 0 {
-			err = o.guardedPolicy(err)
-		}
-	case start, startNow:
-		channel, err = s.StartRollout(ctx, s.Namespace, name, store.StartOptions{ChannelWriteOptions: write, Revision: o.keys.revision, Now: next.action == startNow})
+	case decision.Start, decision.StartNow:
+		channel, err = s.StartRollout(ctx, s.Namespace, name, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
 		if err == nil {
-			o.matches = true
-			d.Record(o.resource, nil, corev1.EventTypeNormal, configsync.Because("RolloutStarted", "Rollout %d of release %s started.",
-				channel.Rollout.ID, channel.Rollout.Release))
+			p.Matches = true
+			next.Notices = append(next.Notices, decision.Why{Reason: "RolloutStarted", Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release)})
 		}
-	case withdraw:
-		channel, err = s.WithdrawRollout(ctx, s.Namespace, name, next.reason, running)
-	case undo:
+	case decision.Promote:
+		channel, err = s.PromoteRollout(ctx, s.Namespace, name, running)
+	case decision.Withdraw:
+		channel, err = s.WithdrawRollout(ctx, s.Namespace, name, next.Reason, running)
+	case decision.FailCheck:
+		channel, err = s.FailCheck(ctx, s.Namespace, name, next.Reason, running)
+	case decision.Undo:
 		channel, err = s.UndoRollout(ctx, s.Namespace, name, running)
-	case none:
+	case decision.Hold:
+		channel, err = s.HoldChannel(ctx, s.Namespace, name, next.Reason, write)
+	case decision.None:
 	}
-	if err == nil {
-		o.channel = channel
+	if err != nil {
+		return err
+	}
+	if p.Channel != nil && channel.Stable != p.Channel.Stable {
+		p.MatchesStable, p.Readers = p.Matches && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
+	}
+	p.Channel = channel
+	p.record(next)
+	return nil
+}
+
+// postChecks tells the leader which checks passed, and which need more time. The next pass repeats it after an error.
+func (p *pass) postChecks(ctx context.Context, next decision.Next) (err error) {
+	s, options := p.store, store.RolloutOptions{ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}, ID: p.Round.Rollout}
+	for _, check := range next.Passed {
+		err = cmp.Or(err, s.PassCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step, options))
+	}
+	for _, check := range next.Pending {
+		if refusal := s.PendCheck(ctx, s.Namespace, p.Resource.Name, check, p.Round.Step, options); !errors.Is(refusal, store.CodeMalformed) {
+			err = cmp.Or(err, refusal) // A member of 0.3.0 doesn't know the action.
+		}
 	}
 	return err
 }
 
-// postPasses tells the leader which checks passed. The next pass repeats it after an error.
-func (o *observed) postPasses(ctx context.Context, s *configsync.Store, passed []string) error {
-	options := store.RolloutOptions{ChannelWriteOptions: store.ChannelWriteOptions{Prefix: o.resource.Spec.Prefix}, ID: o.round.rollout}
-	for _, check := range passed {
-		if err := s.PassCheck(ctx, s.Namespace, o.resource.Name, check, o.round.step, options); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func report(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel, next decision) error {
-	after := resource.DeepCopy()
-	after.Status = next.status
-	if err := d.Report(ctx, resource, after, &after.Status.SyncStatus, next.why); err != nil {
-		return err
-	}
-	old, now := cmp.Or(resource.Status.Rollout, new(v1.ChannelRollout)), next.status.Rollout
-	if now != nil && now.State == string(store.RolloutCompleted) && (old.ID != now.ID || old.State != now.State) {
-		d.Record(after, nil, corev1.EventTypeNormal, configsync.Because("RolloutCompleted", "Release %s is stable: %s.", now.Release, now.Reason))
-	}
-	return nil
-}
-
 // read observes the store. It reads the channel before the keys, so they are never older than its rollout.
-func (o *observed) read(ctx context.Context, s *configsync.Store, m *memory) (err error) {
-	prefix := o.resource.Spec.Prefix
-	o.clusterID, o.round = s.ClusterID, m.checks.last()
-	o.channel, err = s.Channel(ctx, s.Namespace, o.resource.Name, store.ChannelOptions{Prefix: prefix})
+func (p *pass) read(ctx context.Context, m *memory) (err error) {
+	s, prefix := p.store, p.Resource.Spec.Prefix
+	p.ClusterID, p.Level, p.Round = s.ClusterID, s.Level, m.checks.last()
+	p.Channel, err = s.Channel(ctx, s.Namespace, p.Resource.Name, store.ChannelOptions{Prefix: prefix})
 	if err != nil && !errors.Is(err, store.CodeNoChannel) {
 		return err
 	}
 	if m.keys, err = readKeys(ctx, s, prefix, m.keys); err != nil {
 		return err
 	}
-	o.keys, o.now = m.keys, time.Now()
-	if o.channel == nil || o.channel.Rollout == nil || o.channel.Rollout.ReleaseRevision == 0 || o.channel.Policy.Prefix != prefix {
+	p.Keys, p.Now = m.keys.Keys, time.Now()
+	if p.Channel == nil || p.Channel.Rollout == nil || p.Channel.Policy.Prefix != prefix {
 		return nil
 	}
-	for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{Prefix: prefix, FromRelease: o.channel.Rollout.Release, To: o.keys.revision}) {
-		return err
+	p.readReaders(ctx, m)
+	if r := p.Channel.Rollout; r.ReleaseRevision != 0 {
+		if p.Matches, err = p.hasKeys(ctx, r.Release); err != nil || r.Release == p.Channel.Stable {
+			p.MatchesStable = p.Matches
+			return err
+		}
 	}
-	o.matches = true
-	return nil
+	if p.Channel.Stable != "" {
+		p.MatchesStable, err = p.hasKeys(ctx, p.Channel.Stable)
+	}
+	return err
+}
+
+// readReaders lists the readers once a period, and after each change of the channel. An error
+// leaves them unknown, so that it can't stop the checks or the hold.
+func (p *pass) readReaders(ctx context.Context, m *memory) {
+	if m.readersOf != p.Channel.Revision || p.Now.Sub(m.readersAt) >= p.Quiet*9/10 {
+		options := store.ReadersOptions{Prefix: p.Resource.Spec.Prefix, Channel: p.Resource.Name, State: store.ReaderAccepted, Limit: decision.MaxReaders}
+		page, err := p.store.Readers(ctx, p.store.Namespace, options)
+		if err != nil {
+			log.FromContext(ctx).Error(err, "Could not list the channel's readers")
+			page = new(store.ReaderPage)
+		}
+		m.readers, m.readersAt, m.readersOf = *page, p.Now, p.Channel.Revision
+	}
+	p.Readers = m.readers
+}
+
+// hasKeys reports whether a release has the keys' content.
+func (p *pass) hasKeys(ctx context.Context, release string) (bool, error) {
+	for _, err := range p.store.Diff(ctx, p.store.Namespace, store.DiffOptions{Prefix: p.Resource.Spec.Prefix, FromRelease: release, To: p.Keys.Revision}) {
+		return false, err
+	}
+	return true, nil
 }

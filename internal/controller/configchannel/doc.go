@@ -7,9 +7,8 @@
 //
 //	controller.go  one pass: observe, decide, act, report
 //	keys.go        reading the keys, and timing their quiet
-//	decide.go      the decision, without clock or I/O
-//	messages.go    the reasons and messages of Ready
-//	checks.go      rounds of checks, and their verdicts
+//	decision/      the decision, without clock or I/O
+//	checks.go      running rounds of checks
 //	prometheus.go  one query
 //	metrics.go     the status metric
 //

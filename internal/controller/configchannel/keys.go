@@ -6,20 +6,17 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// keys describes the keys under a prefix, without their values.
+// keys describes the keys under a prefix, without their values. For a sensitive key, Digest
+// covers the revision, because a hash of the value could confirm a guess.
 type keys struct {
-	// revision is the store's revision at the read. newest is the last write of an existing key.
-	revision, newest uint64
-	count            int
-	// writes is a hash of the keys' revisions, and digest of their content. For a sensitive key,
-	// digest covers the revision instead, because a hash of the value could confirm a guess.
-	writes, digest string
-	// changed is when the operator first saw these writes.
-	changed time.Time
+	decision.Keys
+	// writes is a hash of the keys' revisions.
+	writes string
 }
 
 // readKeys reads the values only if a key was written or deleted since known.
@@ -29,13 +26,13 @@ func readKeys(ctx context.Context, s *configsync.Store, prefix string, known key
 		return known, err
 	}
 	if now.writes == known.writes {
-		known.revision = now.revision
+		known.Revision = now.Revision
 		return known, nil
 	}
 	if now, err = scan(ctx, s, prefix, true); err != nil {
 		return known, err
 	}
-	now.changed = time.Now()
+	now.Changed = time.Now()
 	return now, nil
 }
 
@@ -47,7 +44,7 @@ func scan(ctx context.Context, s *configsync.Store, prefix string, values bool) 
 		if err != nil {
 			return k, err
 		}
-		k.count, k.newest = k.count+1, max(k.newest, entry.Revision)
+		k.Count, k.Newest = k.Count+1, max(k.Newest, entry.Revision)
 		sensitive := seen.Covers(s.Namespace, entry.Key)
 		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)
 		if sensitive {
@@ -56,7 +53,7 @@ func scan(ctx context.Context, s *configsync.Store, prefix string, values bool) 
 			_, _ = fmt.Fprintf(content, "%q %q %d %s\n", entry.Key, entry.Type, len(entry.Value), entry.Value)
 		}
 	}
-	k.revision, k.digest = standing.Revision, fmt.Sprintf("%x", content.Sum(nil))
+	k.Revision, k.Digest = standing.Revision, fmt.Sprintf("%x", content.Sum(nil))
 	k.writes = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
 	return k, nil
 }

@@ -9,7 +9,11 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 )
 
 const (
@@ -36,6 +40,9 @@ func newPrometheus(address string) *prometheus {
 // expand replaces $readers by a regular expression that matches exactly these names. It
 // has no backslash or quote, so it means the same in each kind of PromQL string.
 func expand(query string, readers []string) string {
+	if len(readers) == 0 {
+		readers = []string{"none"} // An empty expression would match every series without the label.
+	}
 	var names []string
 	for _, name := range readers {
 		var quoted strings.Builder
@@ -54,32 +61,35 @@ func expand(query string, readers []string) string {
 	return strings.ReplaceAll(query, "$readers", "("+strings.Join(names, "|")+")")
 }
 
-// ask runs an instant query. A failure names no label, value or address, because a
-// ConfigChannel's readers may have no access to Prometheus.
-func (p *prometheus) ask(ctx context.Context, query string) result {
-	if len(query) > maxQueryBytes {
-		return result{failure: "the query exceeds 256 KiB with the readers' names; use $readers less often"}
+// ask runs an instant query about readers, at a time or else now. A problem names no label,
+// value or address, because a ConfigChannel's readers may have no access to Prometheus.
+func (p *prometheus) ask(ctx context.Context, query string, readers []string, at time.Time) decision.Answer {
+	if query = expand(query, readers); len(query) > maxQueryBytes {
+		return decision.Answer{Problem: "the query exceeds 256 KiB with the readers' names; use $readers less often"}
 	}
 	// Thanos would otherwise answer from the stores that it reaches. Prometheus ignores the parameter.
 	form := url.Values{"query": {query}, "partial_response": {"false"}}
+	if !at.IsZero() {
+		form.Set("time", at.UTC().Format(time.RFC3339Nano))
+	}
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, p.queryURL, strings.NewReader(form.Encode()))
 	if err != nil {
-		return result{failure: "the chart value prometheus.url is not a URL"}
+		return decision.Answer{Problem: "the chart value prometheus.url is not a URL"}
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 	response, err := p.client.Do(request)
 	if err != nil {
-		return result{failure: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url"}
+		return decision.Answer{Problem: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url"}
 	}
 	defer func() { _ = response.Body.Close() }()
 	body, err := io.ReadAll(io.LimitReader(response.Body, maxReplyBytes+1))
 	switch {
 	case err != nil:
-		return result{failure: "Prometheus broke off its answer"}
+		return decision.Answer{Problem: "Prometheus broke off its answer"}
 	case len(body) > maxReplyBytes:
-		return result{failure: "the answer exceeds 1 MiB; aggregate the series, as with max by (pod)"}
+		return decision.Answer{Problem: "the answer exceeds 1 MiB; aggregate the series, as with max by (pod)"}
 	}
-	return evaluate(response.StatusCode, body)
+	return evaluate(response.StatusCode, body, readers)
 }
 
 // causeOf returns a network error without addresses.
@@ -93,44 +103,76 @@ func causeOf(err error) string {
 	return err.Error()
 }
 
-// evaluate passes an answer that has samples, if all of them are 1.
-func evaluate(status int, body []byte) result {
+type sample struct {
+	Metric map[string]string
+	Value  [2]any
+}
+
+// evaluate reads the reply to a query about readers.
+func evaluate(status int, body []byte, readers []string) decision.Answer {
 	var reply struct {
 		Status, ErrorType, Error string
+		Warnings                 []string
 		Data                     struct {
 			ResultType string
 			Result     json.RawMessage
 		}
 	}
 	err := json.Unmarshal(body, &reply)
-	var samples []struct{ Value [2]any }
+	var samples []sample
 	switch {
 	case reply.ErrorType == "bad_data":
-		return result{failure: "Prometheus refuses the query: " + reply.Error}
+		return decision.Answer{Problem: "Prometheus refuses the query: " + reply.Error}
 	case reply.ErrorType != "":
-		return result{failure: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType)}
+		return decision.Answer{Problem: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType)}
 	case err != nil || status != http.StatusOK || reply.Status != "success":
-		return result{failure: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status)}
+		return decision.Answer{Problem: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status)}
+	// Prometheus 2 lists its hints on style among the warnings.
+	case slices.ContainsFunc(reply.Warnings, func(text string) bool { return !strings.HasPrefix(text, "PromQL info:") }):
+		return decision.Answer{Problem: "Prometheus adds a warning, so the answer may be incomplete; run the query there to see it"}
 	case reply.Data.ResultType == "vector":
 		err = json.Unmarshal(reply.Data.Result, &samples)
 	case reply.Data.ResultType == "scalar":
-		samples = make([]struct{ Value [2]any }, 1)
+		samples = make([]sample, 1)
 		err = json.Unmarshal(reply.Data.Result, &samples[0].Value)
 	default:
-		return result{failure: fmt.Sprintf("the query returns a %.20s; it must return an instant vector or a scalar", reply.Data.ResultType)}
+		return decision.Answer{Problem: fmt.Sprintf("the query returns a %.20s; it must return an instant vector or a scalar", reply.Data.ResultType)}
 	}
 	if err != nil {
-		return result{failure: "the answer's samples are malformed"}
+		return decision.Answer{Problem: "the answer's samples are malformed"}
 	}
+	return byReader(samples, readers)
+}
+
+// byReader assigns each sample to the reader that one of its labels names. If no sample
+// names a reader, they are aggregates, and no single reader can be lacking.
+func byReader(samples []sample, readers []string) (answer decision.Answer) {
 	if len(samples) == 0 {
-		return result{answered: true, failure: "the query returned no data"}
+		return decision.Answer{Lacking: []string{""}}
 	}
+	lacking := slices.Clone(readers)
 	for _, sample := range samples {
-		if sample.Value[1] == "0" {
-			return result{answered: true, failure: "the query returned 0"}
-		} else if sample.Value[1] != "1" {
-			return result{answered: true, failure: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
+		name := ""
+		for _, value := range sample.Metric {
+			if value > name && slices.Contains(readers, value) {
+				name = value
+			}
+		}
+		lacking = slices.DeleteFunc(lacking, func(reader string) bool { return reader == name })
+		switch sample.Value[1] {
+		case "1":
+		case "0":
+			answer.Failing = append(answer.Failing, name)
+		case "NaN":
+			return decision.Answer{Problem: "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests"}
+		default:
+			return decision.Answer{Problem: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
 		}
 	}
-	return result{answered: true}
+	if len(lacking) < len(readers) {
+		answer.Lacking = lacking
+	}
+	slices.Sort(answer.Failing)
+	answer.Failing = slices.Compact(answer.Failing)
+	return answer
 }

@@ -1,51 +1,67 @@
 package configchannel
 
 import (
+	"cmp"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestOnlySamplesOfOnePass(t *testing.T) {
 	success := func(kind, result string) string {
 		return fmt.Sprintf(`{"status": "success", "data": {"resultType": %q, "result": %s}}`, kind, result)
 	}
-	one := success("vector", `[{"value": [1, "1"]}]`)
+	vector := func(samples ...string) string {
+		for i, sample := range samples {
+			pod, value, _ := strings.Cut(sample, "=")
+			samples[i] = fmt.Sprintf(`{"metric": {"pod": %q, "team": "private"}, "value": [1, %q]}`, pod, value)
+		}
+		return success("vector", "["+strings.Join(samples, ",")+"]")
+	}
+	one := vector("a=1", "b=1")
+	const passes = `lacking [], failing []`
 	for _, c := range []struct {
-		status        int
-		body, failure string
-		answered      bool
+		status     int
+		body, want string
 	}{
-		{200, one, "", true},
-		{200, success("scalar", `[1, "1"]`), "", true},
-		{200, success("vector", `[{"value": [1, "1"]}, {"value": [1, "0"]}]`), "returned 0", true},
-		{200, success("vector", `[]`), "no data", true},
-		{200, success("vector", `null`), "no data", true},
-		{200, success("vector", `[{"value": [1, "NaN"]}]`), "neither", true},
-		{200, success("vector", `[{"histogram": [1, {}]}]`), "neither", true},
-		{200, success("vector", `{}`), "malformed", false},
-		{200, success("matrix", `[]`), "instant vector", false},
-		{200, success("string", `[1, "1"]`), "instant vector", false},
-		{200, "<html>", "no query result", false},
-		{200, one + strings.Repeat(" ", maxReplyBytes), "exceeds 1 MiB", false},
-		{302, one, "status 302", false},
-		{400, `{"status": "error", "errorType": "bad_data", "error": "1:3: parse error"}`, "1:3: parse error", false},
-		{422, `{"status": "error", "errorType": "execution", "error": "duplicate series {team=private}"}`, `"execution"`, false},
+		{200, one, passes},
+		{200, vector("=1"), passes},
+		{200, success("scalar", `[1, "1"]`), passes},
+		{200, vector("a=1", "b=0", "b=0"), `lacking [], failing ["b"]`},
+		{200, vector("other=0"), `lacking [], failing [""]`},
+		{200, vector("a=1"), `lacking ["b"], failing []`},
+		{200, vector(), `lacking [""], failing []`},
+		{200, success("vector", `null`), `lacking [""], failing []`},
+		{200, `{"warnings": ["remote read of private failed"], ` + one[1:], "adds a warning"},
+		{200, `{"warnings": ["PromQL info: metric might not be a counter"], ` + one[1:], passes},
+		{200, vector("a=NaN"), "NaN, as a ratio does without traffic"},
+		{200, vector("a=0.5"), "neither"},
+		{200, success("vector", `[{"histogram": [1, {}]}]`), "neither"},
+		{200, success("vector", `{}`), "malformed"},
+		{200, success("matrix", `[]`), "instant vector"},
+		{200, success("string", `[1, "1"]`), "instant vector"},
+		{200, "<html>", "no query result"},
+		{200, one + strings.Repeat(" ", maxReplyBytes), "exceeds 1 MiB"},
+		{302, one, "status 302"},
+		{400, `{"status": "error", "errorType": "bad_data", "error": "1:3: parse error"}`, "1:3: parse error"},
+		{422, `{"status": "error", "errorType": "execution", "error": "duplicate series {team=private}"}`, `"execution"`},
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/base/api/v1/query" || r.PostFormValue("query") != "a+b&c" {
+			if r.URL.Path != "/base/api/v1/query" || r.PostFormValue("query") != "a+b&c(a|b)" || r.PostFormValue("time") != "2001-09-09T01:46:40Z" {
 				t.Errorf("got %s with %v", r.URL, r.PostForm)
 			}
 			w.Header().Set("Location", "/elsewhere")
 			w.WriteHeader(c.status)
 			_, _ = w.Write([]byte(c.body))
 		}))
-		got := newPrometheus(server.URL+"/base/").ask(t.Context(), "a+b&c")
+		answer := newPrometheus(server.URL+"/base/").ask(t.Context(), "a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
 		server.Close()
-		if got.answered != c.answered || !strings.Contains(got.failure, c.failure) || (got.failure == "") != (c.failure == "") || strings.Contains(got.failure, "private") {
+		got := cmp.Or(answer.Problem, fmt.Sprintf("lacking %q, failing %q", answer.Lacking, answer.Failing))
+		if !strings.Contains(got, c.want) || strings.Contains(got, "private") {
 			t.Errorf("%d %.100s: got %+v", c.status, c.body, got)
 		}
 	}

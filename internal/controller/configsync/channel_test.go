@@ -73,8 +73,10 @@ func (k *kube) channelChecks(t *testing.T) {
 		if query := r.PostFormValue("query"); query == "typo(" {
 			http.Error(w, `{"status": "error", "errorType": "bad_data", "error": "unclosed parenthesis"}`, http.StatusBadRequest)
 			return
-		} else if query != `up{pod=~"(pod[.]1)"}` || strings.Contains(running.Load().Load().(string), "mute") {
+		} else if query != `up{pod=~"(pod[.]1)"}` {
 			samples = ""
+		} else if r.PostFormValue("time") == "" && strings.Contains(running.Load().Load().(string), "slow") {
+			samples = `{"value": [1, "0"]}`
 		}
 		_, _ = fmt.Fprintf(w, `{"status": "success", "data": {"resultType": "vector", "result": [%s]}}`, samples)
 	}))
@@ -92,8 +94,10 @@ func (k *kube) channelChecks(t *testing.T) {
 	}
 	s.commit(live, "one", "Synced")
 	running.Store(s.follow(t))
-	s.commit(live, "mute", "ChecksUnavailable", "unclosed parenthesis")
-	live = s.await(s.channel(s.pay, `checks: [{name: up, query: 'up{pod=~"$readers"}'}]`), "Withdrawn", "check up failed 2 times in a row: the query returned no data")
+	eventually(t, "1", func() string { return s.field(live, "status.readers") })
+	s.commit(live, "slow", "ChecksUnavailable", "unclosed parenthesis")
+	s.await(s.channel(s.pay, `checks: [{name: up, query: "other"}]`), "ChecksUnavailable", `no data for the readers ["pod.1"]`)
+	live = s.await(s.channel(s.pay, `checks: [{name: up, query: 'up{pod=~"$readers"}'}]`), "Withdrawn", "check up failed 2 times in a row: the query returned 0")
 	for _, export := range exports {
 		s.awaitData(s.await(export, "Synced"), "one")
 		s.equal("changes of the export", s.field(export, "status.changes"), 1)
@@ -203,6 +207,17 @@ func (k *kube) channelMemory(t *testing.T) {
 	restore(live, "4", "Synced")
 	s.equal("the last rollout", s.storedChannel().Rollout.Reason, "the starter skipped the steps")
 	s.awaitChannelMetric("Synced")
+
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
+	s.commit(live, "bad-at-last", "Withdrawn")
+	restore(live, "5", "StableLost")
+	held := s.storedChannel()
+	if !strings.Contains(held.Held, s.field(live, "status.rollout.stable")) {
+		t.Errorf("the channel is %+v, want it held for the lost release", held)
+	}
+	_, err = s.store.StartRollout(t.Context(), s.pay, "live", store.StartOptions{Release: held.Stable, Now: true})
+	must(t, err)
+	s.await(live, "Overridden", "Readers get release "+held.Stable)
 	s.remove(live)
 	s.awaitChannelMetric("")
 }

@@ -1,0 +1,376 @@
+package decision
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// storeState is what a backup holds. A release has the name of its content.
+type storeState struct {
+	channel           store.Channel
+	rollout           store.Rollout
+	keys              string
+	revision, written uint64
+}
+
+// world is a store, a resource and git, with one content under the prefix.
+type world struct {
+	storeState
+	o      Observed
+	git    string
+	backup storeState
+	// starts lists the operator's starts. One without steps ends in "!".
+	starts []string
+	last   Next
+	// events lists the reasons of all warnings.
+	events []string
+}
+
+func newWorld() *world {
+	w := &world{o: Observed{ClusterID: "1", Level: 6, Quiet: 10 * time.Second, Now: time.Unix(1e9, 0), HasPrometheus: true}}
+	w.o.Resource = &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "live"}, Spec: v1.ConfigChannelSpec{Prefix: "app/"}}
+	return w
+}
+
+func (w *world) start(release, by string, now bool) {
+	if w.channel.Held != "" && !now {
+		panic("a held channel refuses a start with steps")
+	}
+	w.revision, w.o.Now = w.revision+1, w.o.Now.Add(time.Millisecond)
+	w.rollout = store.Rollout{ID: w.revision, State: store.RolloutRunning, Release: release, ReleaseRevision: 1, By: by, Started: w.o.Now}
+	w.rollout.Now, w.rollout.AwaitsApproval = now, len(w.channel.Policy.Approvers) > 0 && w.channel.Stable != release
+	if now || w.channel.Stable == "" || w.channel.Stable == release {
+		w.do("complete")
+	}
+}
+
+// do applies events. A word that is no event is a commit of that content.
+func (w *world) do(events string) {
+	for event := range strings.FieldsSeq(events) {
+		switch running := w.rollout.State == store.RolloutRunning; {
+		case event == "pass":
+			w.pass()
+		case event == "wait":
+			w.o.Now = w.o.Now.Add(w.o.Quiet)
+			w.pass()
+		case event == "guard":
+			w.channel.Policy.Approvers = []string{"team:pay"}
+		case event == "approve":
+			if w.rollout.AwaitsApproval = false; w.rollout.Now {
+				w.do("complete")
+			}
+		case event == "complete" && running && !w.rollout.AwaitsApproval && (w.channel.Held == "" || w.rollout.Now):
+			if w.rollout.State, w.channel.Held = store.RolloutCompleted, ""; w.channel.Stable != w.rollout.Release {
+				w.channel.Previous, w.channel.Stable = w.channel.Stable, w.rollout.Release
+			}
+		case event == "withdraw" && running:
+			w.rollout.State, w.rollout.AwaitsApproval = store.RolloutWithdrawn, false
+		case event == "undo" && !running && w.channel.Held == "" && w.channel.Previous != "":
+			w.rollout.State, w.channel.Stable, w.channel.Previous = store.RolloutUndone, w.channel.Previous, ""
+		case event == "complete" || event == "withdraw" || event == "undo":
+		case event == "restart":
+			w.o.Keys.Changed = w.o.Now
+		case event == "recreate":
+			w.o.Status = v1.ConfigChannelStatus{}
+		case event == "backup":
+			w.backup = w.storeState
+		case event == "restore": // The operator may run before the ConfigSet catches up.
+			w.storeState, w.o.ClusterID, w.o.Keys.Changed = w.backup, w.o.ClusterID+"1", w.o.Now
+			w.pass()
+			w.write(w.git)
+		case event == "prune":
+			w.rollout.ReleaseRevision = 0
+		case event == "pause":
+			w.o.Resource.Spec.ReconcilePolicy = v1.ReconcilePaused
+		case event == "level5":
+			w.o.Level = 5
+		case event == "level6":
+			w.o.Level = 6
+		case event == "patient":
+			w.o.Resource.Spec.WhileRunning = v1.WhileRunningWait
+		case event == "halt":
+			w.rollout.Halted = "reader old rejected the candidate"
+		case event == "failing":
+			w.o.Readers = store.ReaderPage{Complete: true, Documents: []store.DocumentReaders{{Name: "app/ + worker/", Readers: 2, Failing: 2}, {Name: "app/", Readers: 2, Working: 1, Failing: 1}}}
+		case event == "working":
+			w.o.Readers = store.ReaderPage{Complete: true, Counts: map[store.ReaderState]int{store.ReaderAccepted: 3, store.ReaderLeaving: 1},
+				Readers: []store.Reader{{Name: "pod", State: store.ReaderAccepted}}}
+		case event == "election":
+			w.o.Readers = store.ReaderPage{}
+		case event == "empty":
+			w.write("")
+		case strings.HasPrefix(event, "manual="):
+			w.start(event[len("manual="):], "admin", true)
+		default:
+			w.git = event
+			w.write(event)
+		}
+	}
+}
+
+func (w *world) write(keys string) {
+	if w.keys != keys {
+		w.revision++
+		w.keys, w.written, w.o.Keys.Changed = keys, w.revision, w.o.Now
+	}
+}
+
+func (w *world) observe() *Observed {
+	o := &w.o
+	o.Keys = Keys{Revision: w.revision, Newest: w.written, Count: len(w.keys), Digest: "sum-" + w.keys, Changed: o.Keys.Changed}
+	o.MatchesStable = w.channel.Stable == w.keys && w.keys != ""
+	o.Channel, o.Matches = nil, w.rollout.ReleaseRevision != 0 && w.rollout.Release == w.keys
+	if w.channel.Name != "" {
+		if o.Channel = new(w.channel); w.rollout.ID != 0 {
+			o.Channel.Rollout = new(w.rollout)
+		}
+	}
+	return o
+}
+
+func (w *world) pass() {
+	for range MaxActions + 1 {
+		w.last = Decide(w.observe())
+		for _, warning := range w.last.Warnings {
+			w.events = append(w.events, warning.Reason)
+		}
+		switch w.o.Status = w.last.Status; w.last.Action {
+		case None:
+			w.o.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: w.last.Why.Reason, Message: w.last.Why.Message}}
+			return
+		case SetPolicy:
+			w.channel.Name, w.channel.Policy, w.o.Status.ClusterID = "live", w.last.Policy, w.o.ClusterID
+		case Start:
+			w.starts = append(w.starts, w.keys)
+			w.start(w.keys, "configchannel:pay/live", false)
+		case StartNow:
+			w.starts = append(w.starts, w.keys+"!")
+			w.start(w.keys, "configchannel:pay/live", true)
+		case Promote:
+			w.do("complete")
+		case Hold:
+			w.do("withdraw")
+			w.channel.Held = w.last.Reason
+		case Withdraw, FailCheck:
+			w.rollout.Reason = w.last.Reason
+			w.do("withdraw")
+		case Undo:
+			w.do("undo")
+		}
+	}
+	panic("the decision keeps acting")
+}
+
+func TestDecide(t *testing.T) {
+	// Each story follows "a wait", which makes release a stable, and ends with two waits.
+	for story, want := range map[string]string{
+		"":                                      "Synced, stable a, starts [a]",
+		"b pass c pass":                         "Progressing, stable a, starts [a c]",
+		"b pass a":                              "Synced, stable a, starts [a]",
+		"b wait c":                              "Progressing, stable a, starts [a b c]",
+		"b wait complete":                       "Synced, stable b, starts [a b]",
+		"empty":                                 "NoKeys, stable a, starts [a]",
+		"pause b":                               "SyncPaused, stable a, starts [a]",
+		"b wait withdraw":                       "Withdrawn, stable a, starts [a b]",
+		"b wait withdraw restart":               "Withdrawn, stable a, starts [a b]",
+		"b wait withdraw recreate":              "Withdrawn, stable a, starts [a b]",
+		"b wait withdraw prune recreate":        "Withdrawn, stable a, starts [a b]",
+		"b wait withdraw prune c":               "Progressing, stable a, starts [a b c]",
+		"b wait withdraw c pass b":              "Withdrawn, stable a, starts [a b]",
+		"b wait withdraw a":                     "Synced, stable a, starts [a b a]",
+		"b wait withdraw a wait b":              "Progressing, stable a, starts [a b a b]",
+		"b wait withdraw pass manual=b":         "Synced, stable b, starts [a b]",
+		"b wait complete undo recreate":         "Undone, stable a, starts [a b]",
+		"manual=x":                              "Overridden, stable x, starts [a]",
+		"manual=x recreate":                     "Overridden, stable x, starts [a]",
+		"manual=x pass b pass a":                "Overridden, stable x, starts [a]",
+		"manual=x b":                            "Progressing, stable x, starts [a b]",
+		"backup restore":                        "Synced, stable a, starts [a]",
+		"backup b wait restore":                 "Progressing, stable a, starts [a b b]",
+		"b wait complete pass restore":          "Synced, stable b, starts [a b b!]",
+		"backup b wait complete pass restore":   "Synced, stable b, starts [a b b!]",
+		"b wait backup complete pass restore":   "Synced, stable b, starts [a b]",
+		"backup b wait withdraw pass restore":   "Withdrawn, stable a, starts [a b]",
+		"b wait backup withdraw pass restore":   "Withdrawn, stable a, starts [a b]",
+		"backup b wait withdraw pass restore c": "Progressing, stable a, starts [a b c]",
+		"b wait backup withdraw c wait withdraw pass restore":      "Withdrawn, stable a, starts [a b c]",
+		"backup b wait complete undo pass restore":                 "Undone, stable a, starts [a b]",
+		"b wait backup complete undo pass restore":                 "Withdrawn, stable a, starts [a b]",
+		"b wait complete backup undo pass restore":                 "Undone, stable a, starts [a b]",
+		"b wait complete backup c wait withdraw undo pass restore": "Undone, stable a, starts [a b c]",
+
+		// The backup lacks the stable release.
+		"backup b wait complete c wait restore":                             "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait withdraw pass restore":               "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait withdraw pass restore d":             "StableLost, stable a, starts [a b c]",
+		"backup b wait complete pass c restore":                             "StableLost, stable a, starts [a b]",
+		"backup b wait complete c wait pause restore":                       "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait restore wait recreate":               "StableLost, stable a, starts [a b c]",
+		"backup b wait complete c wait restore wait manual=c":               "Synced, stable c, starts [a b c]",
+		"backup b wait complete c wait restore wait manual=a":               "Overridden, stable a, starts [a b c]",
+		"backup manual=x pass restore":                                      "StableLost, stable a, starts [a]",
+		"b wait restore":                                                    "StableLost, stable , starts [a b]",
+		"b wait withdraw pass restore c":                                    "StableLost, stable , starts [a b]",
+		"b wait backup complete c wait restore":                             "Progressing, stable b, starts [a b c c]",
+		"b wait complete backup undo c wait restore":                        "Progressing, stable a, starts [a b c c]",
+		"guard backup b wait approve complete pass restore":                 "StableLost, stable a, starts [a b b!]",
+		"guard backup b wait approve complete pass restore wait approve":    "Synced, stable b, starts [a b b!]",
+		"guard b wait backup approve complete pass restore wait approve":    "Synced, stable b, starts [a b b!]",
+		"backup guard b wait approve complete pass restore":                 "StableLost, stable a, starts [a b]",
+		"level5 backup b wait complete c wait restore":                      "Progressing, stable a, starts [a b c c]",
+		"level5 backup b wait complete c wait withdraw pass restore level6": "Withdrawn, stable a, starts [a b c]",
+		"level5 backup manual=x pass restore":                               "Synced, stable a, starts [a]",
+		"level5 b wait withdraw pass restore":                               "Withdrawn, stable , starts [a b]",
+		"level5 b wait withdraw pass restore c":                             "Synced, stable c, starts [a b c]",
+
+		"patient b wait c":                      "Progressing, stable a, starts [a b]",
+		"patient b wait c wait d wait complete": "Progressing, stable b, starts [a b d]",
+		"patient b wait c wait withdraw":        "Progressing, stable a, starts [a b c]",
+		"patient b wait c wait b wait complete": "Synced, stable b, starts [a b]",
+		"patient b wait a":                      "Synced, stable a, starts [a b a]",
+		"patient b wait halt c":                 "Progressing, stable a, starts [a b c]",
+		"patient b wait failing c":              "Progressing, stable a, starts [a b c]",
+
+		"b wait halt":                        "Halted, stable a, starts [a b]",
+		"failing":                            "ReadersFailing, stable a, starts [a]",
+		"failing pass election":              "ReadersFailing, stable a, starts [a]",
+		"failing pass election pass working": "Synced, stable a, starts [a]",
+
+		"guard b wait":          "AwaitingApproval, stable a, starts [a b]",
+		"guard b wait c":        "AwaitingApproval, stable a, starts [a b c]",
+		"guard b wait approve":  "Progressing, stable a, starts [a b]",
+		"guard b wait withdraw": "Withdrawn, stable a, starts [a b]",
+		"level5 guard backup b wait approve complete pass restore":   "AwaitingApproval, stable a, starts [a b b!]",
+		"level5 guard b wait backup approve complete pass restore":   "AwaitingApproval, stable a, starts [a b]",
+		"backup guard b wait restore":                                "ApproversLost, stable a, starts [a b]",
+		"level5 backup guard b wait approve complete pass restore c": "ApproversLost, stable a, starts [a b]",
+		"backup guard b wait restore wait guard":                     "AwaitingApproval, stable a, starts [a b b]",
+		"backup guard b wait restore wait manual=b":                  "Synced, stable b, starts [a b]",
+	} {
+		w := newWorld()
+		w.do("a wait " + story + " wait wait")
+		if got := fmt.Sprintf("%s, stable %s, starts %v", w.last.Why.Reason, w.channel.Stable, w.starts); got != want {
+			t.Errorf("%q:\n got %s (%s)\nwant %s", story, got, w.last.Why.Message, want)
+		}
+	}
+}
+
+// TestRefusedKeysNeverReturn loses the store or the status at random, with a pass between two losses.
+func TestRefusedKeysNeverReturn(t *testing.T) {
+	events := strings.Fields("commit commit wait wait wait complete complete withdraw undo restart recreate backup backup restore")
+	for seed := range uint64(5000) {
+		random, w, story := rand.New(rand.NewPCG(seed, 0)), newWorld(), []string{}
+		w.o.Level = int64(5 + seed%2)
+		w.do("first wait")
+		// A status that knows more than the store is the only record.
+		refused := ""
+		for step := range 30 {
+			event := events[random.IntN(len(events))]
+			if event == "commit" {
+				event = fmt.Sprint("v", step)
+			} else if event == "recreate" && w.observe().storeIsBehind() {
+				continue
+			}
+			before, served, wasHeld := len(w.starts), w.channel.Stable, w.channel.Held != ""
+			story = append(story, event)
+			w.do(event + " pass")
+			if event == "restore" && w.o.Level == 6 && !wasHeld && w.channel.Held == "" && w.channel.Stable != served {
+				t.Fatalf("%v: readers of %s get %+v", story, served, w.storeState)
+			}
+			if w.channel.Held != "" {
+				continue // Readers get nothing.
+			}
+			if refused == w.git && (len(w.starts) > before && strings.TrimSuffix(w.starts[len(w.starts)-1], "!") == refused ||
+				w.rollout.Release == refused && w.rollout.State == store.RolloutRunning || w.channel.Stable == refused) {
+				t.Fatalf("%v: %s is back: %+v", story, refused, w.storeState)
+			}
+			if w.last.Why.Reason == v1.ReasonSynced && w.channel.Stable != w.keys {
+				t.Fatalf("%v: Synced with %+v", story, w.storeState)
+			}
+			if w.rollout.Release == w.git && (w.rollout.State == store.RolloutWithdrawn || w.rollout.State == store.RolloutUndone) {
+				refused = w.git
+			}
+		}
+	}
+}
+
+func TestReadersWaitUntilTheStableKeysAreBack(t *testing.T) {
+	w := newWorld()
+	w.do("level5 a wait backup b wait complete pass")
+	w.storeState, w.o.ClusterID = w.backup, "2"
+	if w.do("pass"); w.o.Status.CaughtUpClusterID != "1" {
+		t.Errorf("caught up with stable release %s", w.channel.Stable)
+	}
+	if w.do("b pass"); w.o.Status.CaughtUpClusterID != "2" || w.channel.Stable != "b" {
+		t.Errorf("stable release %s, and status %+v", w.channel.Stable, w.o.Status)
+	}
+}
+
+func TestOneResourceOwnsAChannel(t *testing.T) {
+	for _, c := range []struct{ namespace, ownsIn, story, want string }{
+		{"shop", "1", "recreate", v1.ReasonChannelTaken},
+		{"shop", "", "recreate", v1.ReasonSynced},
+		{"shop", "1", "", v1.ReasonSynced},
+		{"ads", "1", "", v1.ReasonChannelTaken},
+	} {
+		w := newWorld()
+		w.do("a wait")
+		w.o.Others = []v1.ConfigChannel{{
+			ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: "live"},
+			Spec:       v1.ConfigChannelSpec{Namespace: "pay"}, Status: v1.ConfigChannelStatus{ClusterID: c.ownsIn},
+		}}
+		if w.do(c.story + " pass"); w.last.Why.Reason != c.want {
+			t.Errorf("%+v: got %+v", c, w.last.Why)
+		}
+	}
+}
+
+func TestMessagesAndWarnings(t *testing.T) {
+	for _, c := range []struct{ story, says, warnings string }{
+		{"backup b wait complete c wait withdraw pass restore", "lacks release b, which was stable. Readers keep what they run, and new pods without a fallback wait. " +
+			"The keys were not stable before the restore (release c: withdrawn), so check them first. " +
+			"To give all readers the keys, run: conclave rollout start pay live --now ; for the backup's values, add: --release a", ""},
+		{"level5 backup b wait complete c wait withdraw pass restore", "The store lacks release b, which was stable, so readers may have older values. At feature level 6", "StableLost"},
+		{"level5 backup b wait complete c wait restore", "Release c is at step", "StableLost"},
+		{"level5 backup b wait complete pass c restore", "Release c is at step", "StableLost"},
+		{"level5 backup b wait complete pass restore", "Release b has the keys, and is stable.", ""},
+		{"b wait c wait d wait", "Release d is at step", ""},
+		{"b wait c wait d wait e wait", "replaced 3 rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.", "RolloutsReplaced"},
+		{"b wait c wait d wait complete pass e wait f wait", "Release f is at step", ""},
+		{"patient b wait c", "The keys have changed since, and wait for its end.", ""},
+		{"patient b wait c wait withdraw", "Release c is at step", "Withdrawn"},
+		{"failing", `no reader of ["app/ + worker/"] works with it`, ""},
+		{"b wait withdraw failing", `No reader of ["app/ + worker/"] works with the stable release. Release b was withdrawn`, ""},
+	} {
+		w := newWorld()
+		if w.do("a wait " + c.story + " wait wait"); !strings.Contains(w.last.Why.Message, c.says) || strings.Join(w.events, " ") != c.warnings {
+			t.Errorf("%q: got %q and the warnings %q, want %q and %q", c.story, w.last.Why.Message, w.events, c.says, c.warnings)
+		}
+	}
+}
+
+func TestColumnsAndAnEditOfTheSteps(t *testing.T) {
+	for level, want := range map[int64][]string{5: {"1", "100%"}, 6: {"1"}} {
+		w := newWorld()
+		w.o.Level, w.o.Resource.Spec.Steps = level, []string{"1", "100%"}
+		w.do("a wait working b wait")
+		w.rollout.Step, w.rollout.Steps, w.o.Resource.Spec.Steps = 2, []string{"1", "100%"}, []string{"1"}
+		w.do("pass")
+		if s := w.o.Status; s.Step != "2/2" || s.Stable != "a" || *s.Readers != 3 || !slices.Equal(w.channel.Policy.Steps, want) {
+			t.Errorf("level %d: the status is %+v with the steps %q", level, s, w.channel.Policy.Steps)
+		}
+		w.do("complete election pass")
+		if s := w.o.Status; s.Step != "" || s.Stable != "b" || s.Readers != nil || len(w.channel.Policy.Steps) != 1 {
+			t.Errorf("level %d: afterwards, the status is %+v with the steps %q", level, s, w.channel.Policy.Steps)
+		}
+	}
+}

@@ -209,7 +209,7 @@ endif
 e2e: e2e-process e2e-kube ## run end-to-end tests on local processes, then on Kubernetes (root)
 e2e-programs: build bin/writer $(KUBE)
 e2e-process:
-	$(GOTEST) -- -timeout 45m -parallel 3 -skip '^TestKube$$' ./test/e2e/...
+	$(GOTEST) -- -timeout 45m -parallel 4 -skip '^TestKube$$' ./test/e2e/...
 e2e-kube: e2e-programs
 	test/e2e/kube.sh
 

@@ -17,7 +17,6 @@ import (
 )
 
 func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
-	sideBySide(t)
 	released, issuer, flags := firstReleasedNode(t), identitytest.New(t), tokenFile(t)
 	c := newCluster(t, 3, flags...)
 	oldCLI, cli := c.commandLine(compat.V010.Program(t, "conclave")), c.commandLine(buildCLI(t), "--client-token-file", flags[1])

@@ -16,7 +16,6 @@ import (
 )
 
 func TestAccessWithdrawnWhileMembersAreKilled(t *testing.T) {
-	sideBySide(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--identity-file", issuer.File, "--snapshot-entries", "200", "--log-level", "debug")...)
 	var tokens []string

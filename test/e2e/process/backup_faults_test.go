@@ -116,7 +116,6 @@ func (c *cluster) refusesBadStreams(plain []byte) {
 }
 
 func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
-	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	stored := &dataset{cluster: c, size: 1 << 20}
@@ -155,7 +154,6 @@ func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
 }
 
 func TestBackupKilledBeforeItsReadBackIsNotListed(t *testing.T) {
-	sideBySide(t)
 	cli := newBackupCLI(startCluster(t, 1, tokenFile(t)...))
 	server, err := url.Parse(cli.s3.Endpoint)
 	mustSucceed(t, err)

@@ -25,7 +25,6 @@ import (
 var backupRounds = flag.Int("backup-rounds", 2, "rounds of TestBackupsHoldEveryWriteWhileMembersAreKilled")
 
 func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
-	sideBySide(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "500")...)
 	cli := newBackupCLI(c)
 	cli.save(backupBucket)

@@ -29,7 +29,6 @@ var (
 // the last writes, and the other of the two is down. If it came back without
 // knowing what it has lost, the third would make a majority with it.
 func TestDamagedFilesLoseNothing(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() && *flips == 0 {
 		t.Skip("damages a file of each kind; runs without -short, or with -flips")
 	}

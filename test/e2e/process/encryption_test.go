@@ -68,7 +68,6 @@ func (n *node) awaitKey(key diskkey.Key) {
 // TestKilledAtEachStepOfAKeyRotationLosesNothing rotates one member's key for each step.
 // Each rotation drops the key before the last, as the status allowed.
 func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() && *killPoints == 0 {
 		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
 	}

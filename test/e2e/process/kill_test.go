@@ -19,7 +19,6 @@ var faultRepeats = flag.Int("repeats", 1, "how often the tests of pauses, cut li
 const wholeRound = 5
 
 func TestKilledMembersLoseNothing(t *testing.T) {
-	sideBySide(t)
 	rounds := *killRounds
 	if rounds == 0 {
 		rounds = 6

@@ -21,8 +21,8 @@ func TestMain(m *testing.M) {
 	}))
 }
 
-// sideBySide lets a test that mostly waits run beside others of its kind. Tests that measure
-// memory, fill or freeze disks, or count writes or elections run alone, before all of these.
+// sideBySide lets a test that mostly waits run beside others of its kind. Tests that put load
+// on a cluster, measure memory or fill disks run alone, before all of these.
 func sideBySide(t *testing.T) { t.Parallel() }
 
 // prepare, unless nil, is called before all tests, and what it returns after them.

@@ -38,7 +38,6 @@ func tokenFile(t testing.TB) []string {
 // TestMembershipGrowsAndShrinksUnderLoad takes a cluster from one member to five
 // and back, while clients use it.
 func TestMembershipGrowsAndShrinksUnderLoad(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() {
 		t.Skip("runs up to five nodes; runs without -short")
 	}

@@ -16,7 +16,6 @@ var retries = flag.Int("retries", 0, "how many requests of TestRetriesPastKilled
 const retriesPerRound = 25
 
 func TestRetriesPastKilledLeadersAreDoneOnce(t *testing.T) {
-	sideBySide(t)
 	wanted := *retries
 	if wanted == 0 {
 		wanted = 500

@@ -14,7 +14,6 @@ import (
 // TestPartitionPlaysScenes20To25 plays the scenes of a partition on five real
 // processes: nodes a and b, one of them the leader, are cut off from c, d and e.
 func TestPartitionPlaysScenes20To25(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() {
 		t.Skip("makes a network of five hosts; runs without -short")
 	}
@@ -141,7 +140,6 @@ func refuses(t *testing.T, c *cluster, n *node, cut time.Time) {
 // TestCutMembersLoseNothing cuts one member off after the other, and then one
 // leader after the other, under load.
 func TestCutMembersLoseNothing(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() {
 		t.Skip("makes a network of three hosts; runs without -short")
 	}

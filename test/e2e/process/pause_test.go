@@ -21,12 +21,10 @@ const pauseTimeout = 20 * time.Second
 const pauseMin = 500 * time.Millisecond
 
 func TestPausedLeaderServesNothingStale(t *testing.T) {
-	sideBySide(t)
 	testPauses(t, func(c *cluster) *node { return c.awaitLeader(c.nodes) })
 }
 
 func TestPausedFollowerServesNothingStale(t *testing.T) {
-	sideBySide(t)
 	testPauses(t, func(c *cluster) *node { return c.without(c.awaitLeader(c.nodes).name)[0] })
 }
 

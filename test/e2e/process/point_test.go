@@ -141,7 +141,6 @@ func (n *node) live() {
 func (n *node) pointFile() string { return n.dir + ".point" }
 
 func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
-	sideBySide(t)
 	passes := max(*killPoints, 1)
 	if testing.Short() && *killPoints == 0 {
 		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
@@ -175,7 +174,6 @@ func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
 }
 
 func TestKilledWhileItFormsAClusterStillForms(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() && *killPoints == 0 {
 		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
 	}

@@ -77,7 +77,6 @@ func requireMarker(t *testing.T, cli backupCLI, marker string) {
 }
 
 func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
-	sideBySide(t)
 	const marker = "marker-7f3a9c51e0"
 	c := startCluster(t, 3, tokenFile(t)...)
 	cli, down := newBackupCLI(c), c.nodes[2]
@@ -143,7 +142,6 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 }
 
 func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {
-	sideBySide(t)
 	if *killPoints == 0 {
 		t.Skip("runs with -kill-points")
 	}

@@ -46,7 +46,6 @@ func markEveryText(cli backupCLI) (remove func()) {
 }
 
 func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
-	sideBySide(t)
 	const release, channel = "until you delete them and purge again: mk-release-x", "channel mk-channel-x keeps its"
 	// namedBy has the words that name each place while its text is current. The purge removes the others.
 	namedBy := map[string]string{

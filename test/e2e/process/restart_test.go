@@ -13,7 +13,6 @@ import (
 )
 
 func TestRollingRestartLosesNothing(t *testing.T) {
-	sideBySide(t)
 	c := startCluster(t, 3)
 	l := startLoad(t, c, requestTimeout)
 	var stops []time.Duration

@@ -12,7 +12,6 @@ import (
 )
 
 func TestReleasedMembersApplyFittedSettingsAndCleanupAlike(t *testing.T) {
-	sideBySide(t)
 	released := firstReleasedNode(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	current, old := c.nodes[0], c.nodes[1]

@@ -10,7 +10,6 @@ import (
 )
 
 func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() {
 		t.Skip("writes over a thousand times; runs without -short")
 	}

@@ -12,7 +12,6 @@ import (
 )
 
 func TestRollingUpgradeAndDowngradeLoseNothing(t *testing.T) {
-	sideBySide(t)
 	for _, r := range compat.All {
 		t.Run(r.Version, func(t *testing.T) { upgradeAndDowngrade(t, r) })
 	}
@@ -51,7 +50,6 @@ func upgradeAndDowngrade(t *testing.T, r compat.Release) {
 }
 
 func TestMixedVersionsFormAClusterAndExchangeSnapshots(t *testing.T) {
-	sideBySide(t)
 	current, mixes := nodeBinary(t), map[string][]string{}
 	for _, r := range compat.All {
 		released := releasedNode(t, r)

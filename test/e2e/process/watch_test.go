@@ -18,7 +18,6 @@ var watchRounds = flag.Int("watch-rounds", 0, "how often TestWatchersOfKilledMem
 const watchRepetitions = 25
 
 func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
-	sideBySide(t)
 	rounds := *watchRounds
 	if rounds == 0 {
 		rounds = 4
@@ -44,7 +43,6 @@ func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
 // TestWatchersOfCutMembersMissNothing cuts the links of one member after the
 // other; its watchers still reach it.
 func TestWatchersOfCutMembersMissNothing(t *testing.T) {
-	sideBySide(t)
 	if testing.Short() {
 		t.Skip("makes a network of three hosts; runs without -short")
 	}

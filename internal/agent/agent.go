@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/agent/verdict"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -56,11 +57,11 @@ type Agent struct {
 	nextApply, nextNotify schedule
 	nextUpkeep            <-chan time.Time
 
-	// newest is the ETag of the store's newest document, and rejection the last one of a document.
-	newest    string
-	rejection client.Verdict
-	health    health
-	verdicts  verdicts
+	// unsignalled is set while --pid-file has named no process since the last change.
+	unsignalled bool
+	health      health
+	judge       verdict.Judge
+	verdicts    verdicts
 }
 
 // New validates the options and reads the template. It changes no file.
@@ -92,15 +93,34 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 		return nil, err
 	}
 	a.warnOfShellSyntax()
+	a.status.leave = a.verdicts.leave
 	return a, nil
+}
+
+// open reads what the last run left beside the copy.
+func (a *Agent) open() error {
+	if err := a.copies.open(); err != nil {
+		return fmt.Errorf("--copy: %w", err)
+	}
+	setup := verdict.Setup{
+		Channel: a.options.Render.Channel != "", Supervises: len(a.options.Program) > 0,
+		Unverified: a.destination != nil && !a.action.restart && a.action.signal == nil && a.action.command == nil,
+	}
+	if setup.Channel && setup.Unverified && !a.options.Once {
+		a.log.Warn("with --on-change nothing, the agent can't know that the program read a change, and rollouts will say so; " +
+			"if the program reads only at its start, run it with --on-change restart, or use a ConfigExport with rollout")
+	}
+	a.judge = verdict.Start(a.copies.memory, setup)
+	a.verdicts.set(a.judge)
+	return nil
 }
 
 // Run follows the store until ctx ends, a stop signal arrives or the program exits. With
 // Options.Once, it returns after the first document.
 // It returns the program's exit code, or 0 without a program. Subscribe signals to Signals.
 func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Signal) (int, error) {
-	if err := a.copies.open(); err != nil {
-		return 0, fmt.Errorf("--copy: %w", err)
+	if err := a.open(); err != nil {
+		return 0, err
 	}
 	if a.destination != nil {
 		a.destination.removeStaged()
@@ -118,7 +138,6 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 	defer cancel(nil)
 	readings, done := make(chan reading), make(chan struct{})
 	defer close(done)
-	a.announceStart()
 	tasks.Go(func() { follow(ctx, c, a.request, &a.verdicts, readings) })
 	tasks.Go(func() { a.forward(signals, cancel, done) })
 
@@ -134,7 +153,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		defer a.terminal.lend(a.program.Load)()
 	}
 	if err := a.startProgram(); err != nil {
-		a.reject(a.newest, client.ReasonAction)
+		a.failToStart()
 		return 0, err
 	}
 	a.watchHealth()
@@ -147,7 +166,11 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 
 func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 	for ctx.Err() == nil {
-		a.verdicts.set(a.verdict())
+		a.observe()
+		var look <-chan time.Time
+		if at := a.judge.NextLook(); !at.IsZero() {
+			look = time.After(time.Until(at))
+		}
 		var exited <-chan struct{}
 		program := a.program.Load()
 		if program != nil {
@@ -155,9 +178,9 @@ func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 		}
 		select {
 		case <-ctx.Done():
+		case <-look:
 		case <-exited:
 			a.programEnded(ctx, program.code)
-			a.endTrial()
 			return a.stopProgram(ctx)
 		case r := <-readings:
 			_ = a.receive(ctx, r) // The status has the error.
@@ -171,15 +194,16 @@ func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 			a.finishProbe(err)
 		case <-a.nextNotify.due:
 			err := a.notify(ctx)
-			a.status.report("on-change", err)
+			a.reportAction(err)
 			a.nextNotify.retryIf(err != nil)
 			if a.watchHealth(); err != nil && a.action.restart {
-				a.reject(a.accepted.etag, client.ReasonAction)
+				a.failToStart()
 				return 1
 			}
 		}
 	}
-	a.endTrial()
+	a.judge.Leave()
+	a.publish()
 	return a.stopProgram(ctx)
 }
 
@@ -194,14 +218,14 @@ func (a *Agent) receive(ctx context.Context, r reading) error {
 		return r.err
 	}
 	a.copies.allow()
-	if a.newest = r.etag; r.candidate && r.etag == a.copies.crashed {
+	document := version{r.document, fromStore, r.etag, r.candidate}
+	if !a.judge.Offer(document.judged()) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
-		a.reject(r.etag, client.ReasonCrash)
+		a.publish()
 		a.status.report("document", errCrashed)
 		return errCrashed
 	}
-	a.copies.crashed = ""
-	a.pending, a.nextApply = version{r.document, fromStore, r.etag, r.candidate}, schedule{}
+	a.pending, a.nextApply = document, schedule{}
 	if a.options.Settle == 0 || a.current == nil {
 		return a.applyPending(ctx)
 	}
@@ -221,10 +245,9 @@ func (a *Agent) applyPending(ctx context.Context) error {
 		a.status.report("copy", saveErr)
 	})
 	a.status.report("document", err)
-	if err != nil && ctx.Err() == nil {
-		a.reject(a.pending.etag, client.ReasonCheck)
-	} else if a.pending.origin == fromStore {
-		a.rejection = client.Verdict{}
+	if err != nil && ctx.Err() == nil && a.pending.origin == fromStore {
+		a.judge.Refuse(a.pending.etag)
+		a.publish()
 	}
 	a.nextApply.retryIf(err != nil || saveErr != nil)
 	if a.nextApply.due == nil {

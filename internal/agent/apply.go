@@ -39,6 +39,7 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	if changed {
 		a.watchHealth()
 	}
+	a.judge.Use(document.judged())
 	if a.current, a.accepted = next, document; !document.candidate {
 		a.had = layersOf(document.Copy)
 	}

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/agent/verdict"
 	"github.com/conclave-dev/conclave/pkg/atomicfile"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -22,8 +23,8 @@ const maxClockSkew = time.Minute
 // deniedSuffix names the marker that makes a denial outlive the process.
 const deniedSuffix = ".denied"
 
-// trialSuffix names the marker that holds the ETag of a candidate in use.
-const trialSuffix = ".trial"
+// These name the markers that hold the fields of verdict.Memory.
+const trialSuffix, failedSuffix = ".trial", ".failed"
 
 // copies are the agent's own copy and the fallback. Either path may be empty.
 type copies struct {
@@ -32,9 +33,8 @@ type copies struct {
 	own, fallback string
 	// denial forbids a start from either, until the store allows a read again.
 	denial error
-	// trial is the content of the marker. crashed is what the marker held at the start:
-	// the last run ended badly with that candidate.
-	trial, crashed string
+	// memory is what the markers hold.
+	memory verdict.Memory
 }
 
 type loadedCopy struct {
@@ -63,9 +63,9 @@ func (c *copies) open() error {
 		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
 			client.CodeForbidden, c.own+deniedSuffix)
 	}
-	if etag, err := os.ReadFile(c.own + trialSuffix); err == nil {
-		c.trial, c.crashed = string(etag), string(etag)
-	}
+	trial, _ := os.ReadFile(c.own + trialSuffix) // A missing marker is empty.
+	failed, _ := os.ReadFile(c.own + failedSuffix)
+	c.memory = verdict.Memory{Trial: string(trial), Failed: string(failed)}
 	return os.MkdirAll(filepath.Dir(c.own), 0o700)
 }
 
@@ -106,26 +106,26 @@ func (c *copies) save(document *client.Copy) error {
 	return document.WriteFile(c.own)
 }
 
-func (c *copies) markTrial(etag string) error {
-	if c.own == "" || c.trial == etag {
-		return nil
-	}
-	if err := atomicfile.Write(c.own+trialSuffix, []byte(etag)); err != nil {
-		return err
-	}
-	c.trial = etag
-	return nil
+// remember writes Failed first: a crash in between must not excuse a candidate.
+func (c *copies) remember(m verdict.Memory) error {
+	return cmp.Or(c.mark(failedSuffix, &c.memory.Failed, m.Failed), c.mark(trialSuffix, &c.memory.Trial, m.Trial))
 }
 
-func (c *copies) endTrial() error {
-	if c.trial == "" {
-		return nil
+// mark changes a marker from held to text. An empty text removes it.
+func (c *copies) mark(suffix string, held *string, text string) (err error) {
+	switch {
+	case c.own == "" || *held == text:
+	case text != "":
+		err = atomicfile.Write(c.own+suffix, []byte(text))
+	default:
+		if err = os.Remove(c.own + suffix); errors.Is(err, fs.ErrNotExist) {
+			err = nil
+		}
 	}
-	if err := os.Remove(c.own + trialSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	if err == nil {
+		*held = text
 	}
-	c.trial = ""
-	return nil
+	return err
 }
 
 // deny records a 401 or 403. Only a withdrawn right or credential is recorded on disk:

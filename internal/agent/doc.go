@@ -13,7 +13,7 @@
 //	upkeep.go                 repairing the destination and rereading the template
 //	notify.go                 --on-change
 //	program.go, process.go    supervising the program; system_*.go has the system calls
-//	verdict.go, probe.go      what the agent reports to the store; --probe
+//	report.go, probe.go       feeding package verdict, which decides what the agent reports; --probe
 //	copies.go                 --copy and --fallback
-//	status.go, metrics.go     --status
+//	status.go, metrics.go     --status; leave.go has its route for a pod that drains
 package agent

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/agent/verdict"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -16,8 +17,9 @@ const (
 	readPauseMin     = 200 * time.Millisecond
 	readPauseMax     = 5 * time.Second
 	clusterIDTimeout = 250 * time.Millisecond
-	// lastReportTimeout is the longest that a report delays the exit.
-	lastReportTimeout = 2 * time.Second
+	// These are the longest that a report delays the exit. On a channel, it must outlast an
+	// election: a drain may take the leader too, and a silent reader withdraws a rollout.
+	lastReportTimeout, lastChannelReportTimeout = 2 * time.Second, 5 * time.Second
 )
 
 // formatWithFiles is the format of a document for a template that calls .Files.Get: the
@@ -51,7 +53,7 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 	if err != nil || !q.withFiles || files.ETag == v.ETag {
 		return files, err
 	}
-	if v.State != "" { // Without a state, the request names no reader.
+	if v.Reason = ""; v.State != "" && v.State != client.ReaderLeaving {
 		v.State = client.ReaderApplying
 	}
 	for {
@@ -60,7 +62,8 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 			return document, err
 		}
 		// Once the channel has moved on, unapproved content can take the release's name.
-		again, err := c.Report(ctx, q.namespace, q.polled(), client.Verdict{ETag: files.ETag, State: v.State})
+		v.ETag = files.ETag
+		again, err := c.Report(ctx, q.namespace, q.polled(), v)
 		switch {
 		case err != nil:
 			return nil, err
@@ -87,7 +90,7 @@ func (q request) withDocument(ctx context.Context, c *client.Client, files *clie
 		return nil, err
 	}
 	document.ETag, document.Bytes = files.ETag, slices.Concat(document.Bytes, []byte(filesSeparator), files.Bytes)
-	document.Revision, document.Release, document.Candidate = files.Revision, files.Release, files.Candidate
+	document.Revision, document.Release, document.Candidate, document.Channel = files.Revision, files.Release, files.Candidate, files.Channel
 	return document, nil
 }
 
@@ -113,12 +116,16 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts
 	var held client.Document
 	var pause time.Duration
 	var interrupted bool
-	defer func() { q.leave(ctx, c, verdicts.on(held.ETag, nil), pause > 0) }()
+	defer func() { q.leave(ctx, c, verdicts.get(nil), held.ETag, pause > 0) }()
 	for ctx.Err() == nil {
 		poll, interrupt := context.WithCancel(ctx)
 		// A node may record an interrupted poll after the next one. So that one returns at
 		// once, and the poll after it repeats the new verdict.
-		got, err := q.poll(poll, c, verdicts.on(held.ETag, interrupt), pause == 0 && !interrupted)
+		judge := verdicts.get(interrupt)
+		got, err := q.poll(poll, c, judge.On(held.ETag), pause == 0 && !interrupted)
+		if err == nil && held.ETag == "" {
+			got = q.awaitRescue(poll, c, judge, got)
+		}
 		interrupted = err != nil && poll.Err() != nil
 		if interrupt(); interrupted {
 			continue
@@ -150,15 +157,37 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts
 	}
 }
 
-// leave sends the agent's last report: the rejection that ends it, or else that it leaves.
-func (q request) leave(ctx context.Context, c *client.Client, v client.Verdict, outage bool) {
-	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || v.State != client.ReaderRejected {
-		v.State, v.Reason = client.ReaderLeaving, ""
+// awaitRescue gives the leader a moment to replace a first document on which the program failed.
+func (q request) awaitRescue(ctx context.Context, c *client.Client, judge *verdict.Judge, first *client.Document) *client.Document {
+	if first.Channel.Rollout == 0 || !judge.AwaitsRescue(verdict.Document{ETag: first.ETag, Candidate: first.Candidate}) {
+		return first
 	}
-	if q.render.Reader == "" || v.ETag == "" || outage && v.State == client.ReaderLeaving {
+	ctx, cancel := context.WithTimeout(ctx, verdict.RescueWait)
+	defer cancel()
+	for {
+		next, err := q.poll(ctx, c, judge.On(first.ETag), true)
+		if err != nil {
+			return first
+		}
+		if next.ETag != first.ETag {
+			return next
+		}
+	}
+}
+
+// leave sends the agent's last report: the rejection that ends it, or else that it leaves.
+func (q request) leave(ctx context.Context, c *client.Client, judge *verdict.Judge, etag string, outage bool) {
+	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped || judge.On(etag).State != client.ReaderRejected {
+		judge.Leave()
+	}
+	v, timeout := judge.On(etag), lastReportTimeout
+	if q.render.Channel != "" {
+		timeout, outage = lastChannelReportTimeout, false
+	}
+	if q.render.Reader == "" || etag == "" || outage && v.State == client.ReaderLeaving {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	_, _ = c.Report(ctx, q.namespace, q.polled(), v) // Otherwise the reader falls silent.
 }

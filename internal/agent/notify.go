@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -78,7 +79,7 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 	case a.action.command != nil:
 		err = a.runCommand(ctx, withPath(a.action.command, a.destination.path()), nil)
 	case a.options.PIDFile != "":
-		err = a.signalPIDFile()
+		err = a.signalPIDFile(a.action.signal)
 	case a.action.signal != nil:
 		err = a.program.Load().Signal(a.action.signal)
 	}
@@ -88,11 +89,21 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 	return err
 }
 
-func (a *Agent) signalPIDFile() error {
+// errNoProcess is no failure of the action, because a program reads the file when it starts.
+var errNoProcess = errors.New("no signal sent: the PID file is missing or empty; the agent accepts the change once --pid-file names a process")
+
+// reportAction shows the result of --on-change in the status.
+func (a *Agent) reportAction(err error) {
+	if err == nil && a.unsignalled {
+		err = errNoProcess
+	}
+	a.status.report("on-change", err)
+}
+
+// signalPIDFile sets unsignalled if the program hasn't started. "nginx -t" creates an empty PID file.
+func (a *Agent) signalPIDFile(s os.Signal) error {
 	text, err := os.ReadFile(a.options.PIDFile)
-	// The program will read the file when it starts. "nginx -t" creates an empty PID file.
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0 {
-		a.log.Warn("no signal sent: the PID file is missing or empty", "file", a.options.PIDFile)
+	if a.unsignalled = errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0; a.unsignalled {
 		return nil
 	}
 	if err != nil {
@@ -105,10 +116,20 @@ func (a *Agent) signalPIDFile() error {
 	}
 	p, err := os.FindProcess(int(pid))
 	if err == nil {
-		err = errors.Join(p.Signal(a.action.signal), p.Release())
+		err = errors.Join(p.Signal(s), p.Release())
 	}
 	if err != nil {
 		return fmt.Errorf("--pid-file %s: process %d: %w", a.options.PIDFile, pid, err)
 	}
 	return nil
+}
+
+// lookForProgram notices a program that started after the last change, and so has read it.
+func (a *Agent) lookForProgram() {
+	if !a.unsignalled {
+		return
+	}
+	err := a.signalPIDFile(syscall.Signal(0)) // It only checks that the process exists.
+	a.unsignalled = a.unsignalled || err != nil
+	a.reportAction(err)
 }

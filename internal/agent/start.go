@@ -55,6 +55,9 @@ func (a *Agent) finishOnce(ctx context.Context) error {
 	if err := a.notify(ctx); err != nil {
 		return fmt.Errorf("--on-change: %w", err)
 	}
+	if a.unsignalled {
+		a.log.Warn("no signal sent: the PID file is missing or empty", "file", a.options.PIDFile)
+	}
 	return nil
 }
 

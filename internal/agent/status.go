@@ -22,6 +22,9 @@ const (
 type status struct {
 	log *slog.Logger
 	mu  sync.Mutex
+	// leave is called for PUT /leave, which sets Leaving.
+	leave   func()
+	Leaving bool `json:"leaving,omitempty"`
 	// Ready stays true after the start: an outage of the store must not take pods out of service.
 	Ready    bool      `json:"ready"`
 	From     string    `json:"from,omitempty"`
@@ -84,6 +87,7 @@ func (s *status) serve(address string) (stop func(), err error) {
 	routes.HandleFunc("GET /readyz", s.answer)
 	routes.HandleFunc("GET /status", s.answer)
 	routes.HandleFunc("GET /metrics", s.metrics)
+	routes.HandleFunc("PUT /leave", s.answerLeave)
 	server := httpserver.New(routes, s.log)
 	listener = httpserver.NewConnections(statusConnectionsMax).Listen(server, listener)
 	go func() { _ = server.Serve(listener) }()

@@ -16,6 +16,7 @@ const (
 // upkeep notices changes on disk, and schedules its next round.
 func (a *Agent) upkeep(ctx context.Context) {
 	a.rereadTemplate(ctx)
+	a.lookForProgram()
 	started := time.Now()
 	held := a.destination.holds(a.current)
 	pause := min(max(upkeepPauseRatio*time.Since(started), upkeepPauseMin), upkeepPauseMax)

@@ -39,8 +39,9 @@ var clientSide = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "nodes and the command line share these texts"}},
 	},
+	"internal/agent/verdict": {May: []string{"cmp", "time", "./pkg/client"}},
 	"internal/agent": {
-		May: []string{"std", "./pkg/atomicfile", "./internal/httpserver", "./internal/textfile", "./pkg/client", "./pkg/config/document",
+		May: []string{"std", "./internal/agent/verdict", "./pkg/atomicfile", "./internal/httpserver", "./internal/textfile", "./pkg/client", "./pkg/config/document",
 			"go.yaml.in/yaml/v3", "golang.org/x/sys/unix"},
 		Never: []Ban{{kubernetes, "the agent runs anywhere, in little memory"}},
 	},

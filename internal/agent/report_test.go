@@ -5,12 +5,18 @@ package agent
 import (
 	"context"
 	"errors"
+	"fmt"
+	"log/slog"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/agent/verdict"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -19,7 +25,7 @@ func onChannel(t *testing.T, o Options) *Agent {
 	o.Render = client.RenderOptions{Channel: "live", Reader: "a"}
 	a, err := build(o)
 	must(t, err)
-	must(t, a.copies.open())
+	must(t, a.open())
 	return a
 }
 
@@ -31,7 +37,9 @@ func offerTagged(t *testing.T, a *Agent, value string, candidate bool) error {
 
 func expectVerdict(t *testing.T, a *Agent, etag string, state client.ReaderState, reason client.RejectReason) {
 	t.Helper()
-	if got, want := a.verdict(), (client.Verdict{ETag: etag, State: state, Reason: reason}); got != want {
+	a.observe()
+	got := a.verdicts.get(nil).Verdict()
+	if want := (client.Verdict{ETag: etag, State: state, Reason: reason, Facts: got.Facts}); got != want {
 		t.Errorf("verdict %+v, want %+v", got, want)
 	}
 }
@@ -50,7 +58,8 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 	expectVerdict(t, a, "new", client.ReaderAccepted, "")
 	expectCopy("old")
 
-	a.endTrial() // A stop in good order.
+	a.judge.Leave() // A stop in good order.
+	a.publish()
 	a = onChannel(t, o)
 	must(t, offerTagged(t, a, "new", true))
 
@@ -59,13 +68,14 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 		t.Fatalf("after a crash: %v", err)
 	}
 	expectVerdict(t, a, "new", client.ReaderRejected, client.ReasonCrash)
-	a.endTrial()
-	if a = onChannel(t, o); a.copies.crashed != "new" {
+	a.judge.Leave()
+	a.publish()
+	if a = onChannel(t, o); a.copies.memory.Trial != "new" {
 		t.Error("a start from the copy removed the marker")
 	}
 	must(t, offerTagged(t, a, "new", false)) // Somebody promoted it.
 	expectCopy("new")
-	if a = onChannel(t, o); a.copies.crashed != "" {
+	if a = onChannel(t, o); a.copies.memory.Trial != "" {
 		t.Error("the marker outlived the rollout")
 	}
 }
@@ -135,10 +145,10 @@ func TestTheFirstPollAnnouncesAStartUnlessItRejectsTheCandidate(t *testing.T) {
 	o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir()}
 	for _, want := range []client.ReaderState{client.ReaderApplying, ""} {
 		a := onChannel(t, o)
-		if a.announceStart(); a.verdicts.on("", nil).State != want {
-			t.Errorf("the first verdict is %+v, want %q", a.verdicts.on("", nil), want)
+		if got := a.verdicts.get(nil).On(""); got.State != want {
+			t.Errorf("the first verdict is %+v, want %q", got, want)
 		}
-		must(t, a.copies.markTrial("new"))
+		must(t, os.WriteFile(a.copies.own+".trial", []byte("new"), 0o600)) // as 0.3.0 writes it
 	}
 }
 
@@ -182,7 +192,65 @@ func TestAVerdictIsRepeatedAfterItInterruptsAPoll(t *testing.T) {
 	first := <-readings
 	must(t, first.err)
 	expectReport("a; state=applying")
-	v.set(client.Verdict{ETag: first.etag, State: client.ReaderAccepted})
+	var judge verdict.Judge
+	judge.Offer(verdict.Document{ETag: first.etag})
+	judge.Use(verdict.Document{ETag: first.etag})
+	judge.See(verdict.Works, time.Now())
+	v.set(judge)
 	expectReport("a; state=accepted")
 	expectReport("a; state=accepted") // The node may have recorded "applying" in between.
+	v.leave()
+	expectReport("a; state=leaving")
+}
+
+func TestAFailureOnStableOutlivesTheAgent(t *testing.T) {
+	o := Options{To: filepath.Join(t.TempDir(), "out"), Copy: t.TempDir(), OnChange: "restart", Program: []string{"true"}}
+	a := onChannel(t, o)
+	must(t, offerTagged(t, a, "old", false))
+	a.programEnded(t.Context(), 1)
+	if first := onChannel(t, o).verdicts.get(nil).On(""); first.Facts.Stable != client.StableFailed || first.Facts.Unverified {
+		t.Errorf("the first request says %+v", first)
+	}
+}
+
+func TestOnChangeNothingIsUnverified(t *testing.T) {
+	var log strings.Builder
+	a := onChannel(t, Options{To: filepath.Join(t.TempDir(), "out")})
+	a.log = slog.New(slog.NewTextHandler(&log, nil))
+	must(t, a.open())
+	if !a.judge.Verdict().Facts.Unverified || !strings.Contains(log.String(), "can't know that the program read") {
+		t.Errorf("verdict %+v, log %q", a.judge.Verdict(), log.String())
+	}
+}
+
+func TestASignalThatReachedNobodyIsNoAcceptance(t *testing.T) {
+	pidFile := filepath.Join(t.TempDir(), "pid")
+	a := onChannel(t, Options{To: filepath.Join(t.TempDir(), "out"), OnChange: "signal:TERM", PIDFile: pidFile})
+	must(t, offerTagged(t, a, "new", true))
+	must(t, a.notify(t.Context()))
+	a.nextNotify.retryIf(false)
+	for _, text := range []string{"", "no number", fmt.Sprint(os.Getpid())} {
+		expectVerdict(t, a, "new", client.ReaderApplying, "")
+		must(t, os.WriteFile(pidFile, []byte(text), 0o600))
+		a.upkeep(t.Context()) // A signal would end this test.
+		if problem := a.status.Problems["on-change"]; (problem == "") != (text == fmt.Sprint(os.Getpid())) {
+			t.Errorf("with %q in the PID file, the problem is %q", text, problem)
+		}
+	}
+	expectVerdict(t, a, "new", client.ReaderAccepted, "")
+}
+
+func TestOnlyTheAgentsOwnHostMakesItLeave(t *testing.T) {
+	a := onChannel(t, Options{To: filepath.Join(t.TempDir(), "out")})
+	must(t, offerTagged(t, a, "new", true))
+	own := context.WithValue(t.Context(), http.LocalAddrContextKey, &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	foreign := httptest.NewRecorder()
+	if a.status.answerLeave(foreign, httptest.NewRequestWithContext(own, http.MethodPut, "/leave", nil)); foreign.Code != http.StatusForbidden {
+		t.Errorf("another host got status %d", foreign.Code)
+	}
+	expectVerdict(t, a, "new", client.ReaderAccepted, "")
+	server := httptest.NewServer(http.HandlerFunc(a.status.answerLeave))
+	defer server.Close()
+	must(t, Leave(t.Context(), strings.TrimPrefix(server.URL, "http://127.0.0.1")))
+	expectVerdict(t, a, "new", client.ReaderLeaving, "")
 }

@@ -23,17 +23,18 @@ With --key, the document is that stored file, merged across the layers.
 The agent writes each change beside --to, runs --check, renames the file and does --on-change.
 --to-dir keeps one file per key, and changes all of them at once. Without either, the document
 becomes the program's variables. A rejected change or an outage of the store leaves files and
-program as they are. Commands run without a shell, for up to --timeout.
+program as they are. --check and run:COMMAND run without a shell, for up to --timeout.
 
 The agent reports whether it accepted each document; see "conclave readers". With --channel,
-its rejection or the program's crash withdraws a rollout.
+its rejection or the program's crash withdraws a rollout. With --copy too, it remembers a failure
+on the stable release, so that a rollout can give it the cure first.
 
 The exit status is the program's. If the agent has no document after --wait, the status is
 75 (store unavailable), 7 (access denied), 3 (no such release or key) or 1 (document rejected).`
 
 func agentCommand(env *command.Env) *cobra.Command {
 	var opts agent.Options
-	var overlays, keys []string
+	var collect func()
 	cmd := &cobra.Command{
 		Use:   "agent NAMESPACE [flags] [-- PROGRAM [ARGUMENT...]]",
 		Short: "Keep a file or a program's variables up to date",
@@ -51,17 +52,12 @@ func agentCommand(env *command.Env) *cobra.Command {
 			if err := command.ExactArgs(1, "NAMESPACE; a program goes after --")(cmd, args); err != nil {
 				return err
 			}
-			opts.Namespace, opts.Render.Overlays, opts.Timeout = args[0], client.Overlay(overlays...), env.Timeout
-			opts.Render.Keys, opts.GraceGiven = client.Keys(keys...), cmd.Flags().Changed("grace")
+			collect()
+			opts.Namespace, opts.Timeout, opts.GraceGiven = args[0], env.Timeout, cmd.Flags().Changed("grace")
 			return runAgent(cmd.Context(), env, opts)
 		},
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&opts.Render.Prefix, "prefix", "", "only keys with this prefix")
-	flags.StringArrayVar(&overlays, "overlay", nil, "merge this `prefix` over --prefix; up to 8, later ones win")
-	flags.StringArrayVar(&keys, "key", nil, "deliver this stored `file`, merged across the layers; up to 8, later ones win")
-	flags.StringVar(&opts.Render.Profile, "profile", "", "Spring `profiles` that select the documents of a YAML file, such as prod,eu")
-	flags.StringVar(&opts.Render.Separator, "separator", "", "`text` between the levels of a variable's name, with --key (default _)")
 	flags.Var((*command.ReleaseName)(&opts.Render.Release), "release", "read this release instead of the current keys")
 	flags.StringVar(&opts.Render.Channel, "channel", "", "read the release that this `channel` gives the agent, and take part in its rollouts")
 	flags.StringVar(&opts.Render.Reader, "reader", "", "unique `name` under which the agent reports (default: the host name)")
@@ -69,13 +65,12 @@ func agentCommand(env *command.Env) *cobra.Command {
 	flags.DurationVar(&opts.ProbeInterval, "probe-interval", 5*time.Second, "time between two probes")
 	flags.DurationVar(&opts.ProbeGrace, "probe-grace", 30*time.Second, "time after a start or change in which failures count only once a probe has passed")
 	flags.StringVar((*string)(&opts.Render.Format), "format", "", "json, yaml, toml, env, dotenv, env-file or properties (default: env without --to, else the --key's format or json)")
-	flags.StringVar((*string)(&opts.Render.Names), "names", "", "letter case of variable names: upper (default) or keep")
 	flags.StringVar(&opts.Template, "template", "", "`file` with a Go template over the JSON document")
 	flags.StringVar(&opts.To, "to", "", "`file` to keep up to date")
 	flags.StringVar(&opts.ToDir, "to-dir", "", "`directory` to keep up to date, with one file per key")
 	flags.BoolVar(&opts.Once, "once", false, "write --to or --to-dir once, and exit")
 	flags.StringVar(&opts.Mode, "mode", "", "octal permissions of each file (default: those of the existing file, else 0640)")
-	flags.StringVar(&opts.Check, "check", "", "`command` that must accept each change; {} is the new file or directory")
+	flags.StringVar(&opts.Check, "check", "", "`command` that must accept each change, run without a shell; {} is the new file or directory")
 	flags.StringVar(&opts.OnChange, "on-change", "nothing", "nothing, restart, signal:NAME or run:COMMAND")
 	flags.StringVar(&opts.PIDFile, "pid-file", "", "`file` with the ID of the process to signal, if the agent doesn't start it")
 	flags.BoolVar(&opts.ShowOutput, "show-output", false, "show the output of --check and run:COMMAND, which may contain values")
@@ -83,11 +78,15 @@ func agentCommand(env *command.Env) *cobra.Command {
 	flags.DurationVar(&opts.Spread, "spread", 0, "delay --on-change by a random time up to this")
 	flags.DurationVar(&opts.Grace, "grace", 25*time.Second, "time for the program to exit before it is killed; after a stop signal, it applies only if given")
 	flags.DurationVar(&opts.Wait, "wait", 10*time.Second, "time to wait for a good document at the start, before using a copy")
-	flags.StringVar(&opts.Copy, "copy", "", "`directory` for the last good copy")
+	flags.StringVar(&opts.Copy, "copy", "", "`directory` for the last good copy, and for the memory of what failed")
 	flags.StringVar(&opts.Fallback, "fallback", "", "`file` with a read-only copy, such as a ConfigExport's fallback")
 	flags.StringVar(&opts.Status, "status", "", "serve /readyz, /status and /metrics at this `address`, such as :8403")
-	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
-	command.CompleteFlag(cmd, "overlay", env.CompletePrefix)
+	collect = documentFlags(env, cmd, &opts.Render)
+	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "profile", "release", "format", "names", "separator", "template")
+	command.GroupFlags(cmd, "Destination", "to", "to-dir", "mode", "once")
+	command.GroupFlags(cmd, "Change", "check", "on-change", "pid-file", "show-output", "settle", "spread", "grace")
+	command.GroupFlags(cmd, "Rollout", "channel", "reader", "probe", "probe-interval", "probe-grace", "status")
+	command.GroupFlags(cmd, "Outage", "wait", "copy", "fallback")
 	return cmd
 }
 

@@ -46,10 +46,10 @@ or yaml wraps the document in an object with its media type and ETag.`
 
 type renderOptions struct {
 	client.RenderOptions
-	namespace      string
-	overlays, keys []string
-	schema         string
-	explain        bool
+	namespace string
+	schema    string
+	explain   bool
+	collect   func()
 }
 
 func renderCommand(env *command.Env) *cobra.Command {
@@ -67,20 +67,10 @@ func renderCommand(env *command.Env) *cobra.Command {
 		RunE: command.RunE(env, runRender, &opts, &opts.namespace),
 	}
 	flags := cmd.Flags()
-	flags.StringVar(&opts.Prefix, "prefix", "", "only keys with this prefix")
 	flags.StringVar((*string)(&opts.Format), "format", string(client.FormatJSON), "json, yaml, env, dotenv, env-file, properties, toml or tree; with --key, the first file's format unless given")
-	flags.StringVar((*string)(&opts.Names), "names", "", "letter case of variable names: upper (default) or keep")
-	flags.StringArrayVar(&opts.overlays, "overlay", nil, "merge this prefix over the earlier ones; repeat for up to 8")
-	flags.StringArrayVar(&opts.keys, "key", nil, "print this file of each layer, merged; repeat for up to 8, later ones win")
-	flags.StringVar(&opts.Profile, "profile", "", "with --key, select YAML documents by these Spring profiles, such as prod,eu")
-	flags.StringVar(&opts.Separator, "separator", "", "with --key, join the levels of a variable's name with this instead of _")
 	flags.StringVar(&opts.schema, "schema", "", "print nothing and fail unless the document satisfies the JSON Schema in this `file`")
 	flags.BoolVar(&opts.explain, "explain", false, "print the key, revision and author of each field instead")
-	command.CompleteFlag(cmd, "overlay", env.CompletePrefix)
-	command.CompleteFlag(cmd, "names", cobra.FixedCompletions([]string{"upper", "keep"}, cobra.ShellCompDirectiveNoFileComp))
-	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
-	command.CompleteFlag(cmd, "format", cobra.FixedCompletions(
-		[]string{"json", "yaml", "env", "dotenv", "env-file", "properties", "toml", "tree"}, cobra.ShellCompDirectiveNoFileComp))
+	opts.collect = documentFlags(env, cmd, &opts.RenderOptions, "tree")
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
 	flags.StringVar(&opts.Channel, "channel", "", "read this channel's stable release instead of the live keys")
 	cmd.MarkFlagsMutuallyExclusive("channel", "release")
@@ -91,7 +81,9 @@ func renderCommand(env *command.Env) *cobra.Command {
 }
 
 func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error {
-	if opts.Keys = client.Keys(opts.keys...); len(opts.keys) > 0 && !env.Changed("format") {
+	opts.collect()
+	keys := opts.Keys.Names()
+	if len(keys) > 0 && !env.Changed("format") {
 		opts.Format = ""
 	}
 	for name, value := range map[string]string{"profile": opts.Profile, "separator": opts.Separator, "schema": opts.schema, "channel": opts.Channel} {
@@ -99,14 +91,14 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 			return fmt.Errorf("--%s is empty; give it a value or omit it", name)
 		}
 	}
-	if len(opts.keys) == 0 && opts.Format != client.FormatTree && (opts.Profile != "" || opts.Separator != "" || opts.Format == client.FormatTOML) {
+	if len(keys) == 0 && opts.Format != client.FormatTree && (opts.Profile != "" || opts.Separator != "" || opts.Format == client.FormatTOML) {
 		return errors.New("--profile, --separator and --format toml apply only to files; name the file with --key")
 	}
 	if slices.Contains([]client.Format{client.FormatJSON, client.FormatYAML, client.FormatProperties, client.FormatTOML, client.FormatTree}, opts.Format) {
 		env.WarnIgnored("it applies only to --format env, dotenv and env-file", "names")
 		opts.Names = ""
 	}
-	if env.Output == command.OutputYAML && !env.Changed("format") && !opts.explain && len(opts.keys) == 0 {
+	if env.Output == command.OutputYAML && !env.Changed("format") && !opts.explain && len(keys) == 0 {
 		env.Warnf("--output yaml wraps a JSON document in YAML; for a YAML document, use --format yaml instead")
 	}
 	ctx, cancel, c, err := env.Connect(ctx)
@@ -114,7 +106,6 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 		return err
 	}
 	defer cancel()
-	opts.Overlays = client.Overlay(opts.overlays...)
 	if opts.schema != "" {
 		if err := checkRender(ctx, env, c, opts); err != nil {
 			return err

@@ -44,7 +44,7 @@ func TestChannelsFromSetToDelete(t *testing.T) {
 	run("rollout wait pay live --timeout 1s --check errors=$PROBE", 1, " --check 'errors=$PROBE'")
 	run("channel list pay", 0, "live-r9")
 	run("channel delete pay live --prefix web/", exitNotFound, "no such channel")
-	run("channel delete pay live", 0, "")
+	run("channel delete pay live", 0, "readers that got it keep it; to return them to live-r9, run: conclave channel set pay live --prefix app/")
 	for deadline := time.Now().Add(time.Minute); !strings.Contains(g.load("audit"), `"channel":"live","method":"DELETE"`) && time.Now().Before(deadline); {
 		time.Sleep(10 * time.Millisecond)
 	}

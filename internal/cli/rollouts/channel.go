@@ -72,8 +72,8 @@ func channelSetCommand(env *command.Env) *cobra.Command {
 		Use:   "set NAMESPACE CHANNEL",
 		Short: "Create a channel or change its policy",
 		Long: `Create a channel or change its policy, and print the channel's revision. An omitted flag keeps
-its value; the defaults apply to a new channel. A running rollout continues under the new
-policy. A new channel serves nothing until its first "rollout start".
+its value; the defaults apply to a new channel. A running rollout keeps its steps, and
+follows the rest of the new policy. A new channel serves nothing until its first "rollout start".
 
 With --approvers, no reader gets a release before a second person has run "rollout approve".
 The namespace must have the mode enforced. To set approvers, and to change or delete such a
@@ -200,8 +200,9 @@ func channelDeleteCommand(env *command.Env) *cobra.Command {
 	return opts.addFlag(env, &cobra.Command{
 		Use:   "delete NAMESPACE CHANNEL",
 		Short: "Delete a channel",
-		Long: `Delete a channel and print the new revision. Its readers can no longer read. Its releases
-stay, also the generated ones, until you delete them.`,
+		Long: `Delete a channel and print the new revision. Its readers can no longer read, and keep
+what they run, so withdraw a running rollout first. The channel's releases stay, also the
+generated ones, until you delete them.`,
 		Example: "  conclave channel delete pay live",
 		RunE:    command.RunE(env, runChannelDelete, &opts, &opts.namespace, &opts.name),
 	})
@@ -209,6 +210,13 @@ stay, also the generated ones, until you delete them.`,
 
 func runChannelDelete(ctx context.Context, env *command.Env, opts *channelTarget) error {
 	return env.Write(ctx, func(w command.Conn) (uint64, error) {
-		return w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.write())
+		old, _ := opts.read(w.Ctx, w.Client) // It serves only the warning.
+		revision, err := w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.write())
+		if err == nil && old != nil && old.Rollout != nil && old.Rollout.State == client.RolloutRunning && old.Stable != "" {
+			target := (&channelTarget{opts.namespace, opts.name, old.Policy.Prefix}).arguments(env)
+			env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s && %[3]s rollout start %[4]s --release %[2]s",
+				old.Rollout.Release, old.Stable, env.ProgramName(), target)
+		}
+		return revision, err
 	})
 }

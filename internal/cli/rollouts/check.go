@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"os/exec"
-	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -68,12 +67,20 @@ func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]str
 // runCheck runs a check until ctx ends, and reports its results to the leader.
 func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 	t, o := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.write(), ID: w.rollout.ID}
-	for failures, pause := 0, time.Duration(0); bounded.Sleep(ctx, pause); {
+	var due time.Time
+	for failures, hurried := 0, false; bounded.Sleep(ctx, progressInterval/5); {
 		channel := w.latest.Load()
-		if pause = progressInterval; !w.runs(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
+		if !w.runs(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
 			continue
 		}
-		interval, began := channel.Policy.CheckInterval(), time.Now()
+		// A step needs a pass after its bake, so the check runs early once, unless it is failing.
+		awaited := strings.HasPrefix(channel.Rollout.Progress.Waiting, "check ")
+		hurry := awaited && !hurried && failures == 0
+		if hurried = awaited; !hurry && time.Now().Before(due) {
+			continue
+		}
+		interval := channel.Policy.CheckInterval()
+		due = time.Now().Add(interval)
 		output, failure := execCheck(ctx, line, channel.Rollout, 2*interval)
 		if ctx.Err() != nil {
 			return
@@ -87,24 +94,19 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 			failures, err = 0, w.client.PassCheck(report, t.namespace, t.name, name, channel.Rollout.Step, o)
 		} else if failures >= maxCheckFailures {
 			// The reason holds no output, because that may quote values.
-			_, err = w.client.WithdrawRollout(report, t.namespace, t.name, fmt.Sprintf("check %s failed %d times in a row", name, failures), o)
+			_, err = w.client.FailCheck(report, t.namespace, t.name, fmt.Sprintf("check %s failed %d times in a row", name, failures), o)
 		}
 		cancel()
 		if err != nil && ctx.Err() == nil && !errors.Is(err, client.CodeChannelState) {
 			w.printf("can't report check %s: %s", name, command.Message(err))
 		}
-		pause = interval - time.Since(began)
 	}
 }
 
 func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time.Duration) (output string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	shell := []string{"/bin/sh", "-c"}
-	if runtime.GOOS == "windows" {
-		shell = []string{"cmd", "/C"}
-	}
-	cmd := exec.CommandContext(ctx, shell[0], shell[1], line)
+	cmd := shellCommand(ctx, line)
 	cmd.Env = append(os.Environ(), "CONCLAVE_READERS="+strings.Join(r.Progress.Readers, ","), "CONCLAVE_RELEASE="+r.Release)
 	var head headWriter
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &head, &head, time.Second

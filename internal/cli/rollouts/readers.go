@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -20,11 +21,12 @@ func ReadersCommand(env *command.Env) *cobra.Command {
 	return command.Group(&cobra.Command{
 		Use:   "readers",
 		Short: "Show which programs run which revision",
-		Long: `Show the readers of a namespace. Each agent, and each program that calls Client.Follow,
-reports whether it accepted its document. Plain reads and watches aren't listed.`,
+		Long: `Show the readers of a namespace. Each agent, each program that calls Client.Follow and each
+ConfigExport with rollout reports whether it accepted its document. Plain reads and watches
+aren't listed.`,
 		Example: `  conclave readers list pay --prefix app/
   conclave readers wait pay --prefix app/ --revision 473 --at-least 10`,
-	}, readersListCommand(env), readersWaitCommand(env))
+	}, readersListCommand(env), readersWaitCommand(env), readersLeaveCommand(env))
 }
 
 func readersFlags(env *command.Env, cmd *cobra.Command, prefix, channel *string) {
@@ -44,7 +46,8 @@ func readersListCommand(env *command.Env) *cobra.Command {
 		Use:   "list NAMESPACE",
 		Short: "List readers with their revision and verdict",
 		Long: `List the readers that reported in the last 10 minutes. A reader is silent after 75 s without
-a report. A warning says when readers may be missing, such as for 45 s after an election.`,
+a report. A warning says when readers may be missing, such as for 45 s after an election.
+An export is one reader, and up to 20 of its pods follow it.`,
 		Example: "  conclave readers list pay --prefix app/\n  conclave readers list pay --state rejected",
 		RunE:    command.RunE(env, runReadersList, &opts, &opts.namespace),
 	}
@@ -81,9 +84,7 @@ func readerRow(r client.Reader) string {
 	if r.Revision != 0 {
 		revision = fmt.Sprint(r.Revision)
 	}
-	if r.Reason != "" {
-		state += " (" + string(r.Reason) + ")"
-	}
+	state += aside("", strings.Join(readerFacts(&r), ", "))
 	if r.Candidate {
 		channel += " (candidate)"
 	}
@@ -91,7 +92,50 @@ func readerRow(r client.Reader) string {
 		r.Layers[0] = cmp.Or(r.Layers[0], "''")
 		layers = strings.Join(r.Layers, " + ")
 	}
-	return fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%ds ago\t%s", r.Name, revision, state, channel, layers, r.AgeMillis/1000, cmp.Or(r.Identity, "-"))
+	rows := []string{fmt.Sprintf("%s\t%s\t%s\t%s\t%s\t%ds ago\t%s", r.Name, revision, state, channel, layers, r.AgeMillis/1000, cmp.Or(r.Identity, "-"))}
+	for _, pod := range r.Pods {
+		rows = append(rows, "  pod "+pod+"\t\t\t\t\t\t") // Empty cells keep the columns of later rows aligned.
+	}
+	return strings.Join(rows, "\n")
+}
+
+// readerFacts returns what qualifies a reader's state.
+func readerFacts(r *client.Reader) (facts []string) {
+	add := func(holds bool, fact string) {
+		if holds {
+			facts = append(facts, fact)
+		}
+	}
+	add(r.Reason != "", string(r.Reason))
+	add(r.FailsOnStable, "fails on stable")
+	add(r.Unverified && r.State == client.ReaderAccepted && r.Channel != "", "unverified")
+	add(r.Trial, "trial")
+	add(r.NoTrial, "no trial")
+	add(r.Waiting != "", "waits for "+string(r.Waiting))
+	return facts
+}
+
+func readersLeaveCommand(env *command.Env) *cobra.Command {
+	var address string
+	cmd := &cobra.Command{
+		Use:   "leave",
+		Short: "Tell a sidecar agent that its pod is about to stop",
+		Long: `Make the agent in this pod or on this host report that it leaves. It goes on delivering, but
+judges nothing until it restarts. Run this as a sidecar's preStop hook: the kubelet stops a
+sidecar last, so its --probe would fail while the program drains, and withdraw a rollout.`,
+		Example: "  conclave readers leave --status :8403",
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			ctx, cancel := context.WithTimeout(cmd.Context(), env.Timeout)
+			defer cancel()
+			env.Connected = true
+			if err := agent.Leave(ctx, command.Trim(address)); err != nil {
+				return fmt.Errorf("no agent left at %s; run this beside an agent of 0.4.0 or later, with the same --status: %w", address, err)
+			}
+			return nil
+		},
+	}
+	cmd.Flags().StringVar(&address, "status", ":8403", "the agent's --status `address`")
+	return cmd
 }
 
 type readersWaitOptions struct {

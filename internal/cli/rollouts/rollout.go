@@ -17,7 +17,8 @@ func Command(env *command.Env) *cobra.Command {
 		Use:   "rollout",
 		Short: "Move a channel's readers to a release in steps",
 		Long: `Manage a channel's rollout. The leader gives the candidate to a growing share of the readers,
-and withdraws it if they reject it, crash or fall silent, or if a check fails.`,
+and withdraws it if a check fails, or if readers that worked before reject it, crash or fall
+silent. Readers that fail on the stable release get the candidate early.`,
 		Example: "  conclave rollout start pay live\n  conclave rollout undo pay live",
 	}, rolloutStartCommand(env), rolloutStatusCommand(env), rolloutWaitCommand(env),
 		rolloutApproveCommand(env), rolloutPromoteCommand(env), rolloutWithdrawCommand(env), rolloutUndoCommand(env))
@@ -101,7 +102,7 @@ func rolloutStatusCommand(env *command.Env) *cobra.Command {
 }
 
 func runRolloutStatus(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.show(ctx, env, opts.read, func(channel *client.Channel) string { return describeRollout(channel) + describeBake(channel) })
+	return opts.show(ctx, env, opts.read, describeStatus)
 }
 
 func rolloutPromoteCommand(env *command.Env) *cobra.Command {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -25,9 +25,10 @@ withdrawn, undone or replaced. It waits through outages, and without a limit unl
 
 --check NAME=COMMAND runs COMMAND in a shell for a check that the channel's policy names.
 It runs every 15 s (a fifth of the policy's silence) once a reader has accepted the
-candidate. CONCLAVE_READERS lists up to 100 of those readers, separated by commas, and
-CONCLAVE_RELEASE names the candidate. Exit status 0 passes. A run fails after twice the
-interval. Two failures in a row withdraw the rollout, and so does a check that stops running.`
+candidate, and at the end of each bake. CONCLAVE_READERS lists up to 100 of those readers,
+separated by commas, and CONCLAVE_RELEASE names the candidate. Exit status 0 passes. After
+twice the interval, a run is killed with its children, and fails. Two failures in a row
+withdraw the rollout, and so does a check that stops running.`
 
 // progressInterval is the time between two reads of a rollout.
 const progressInterval = 500 * time.Millisecond
@@ -39,7 +40,7 @@ type rolloutWaitOptions struct {
 
 func (o *rolloutWaitOptions) addFlags(env *command.Env, cmd *cobra.Command) {
 	o.addFlag(env, cmd)
-	cmd.Flags().StringArrayVar(&o.checks, "check", nil, "run a check of the channel, as `NAME=COMMAND`; repeat for each")
+	cmd.Flags().StringArrayVar(&o.checks, "check", nil, "run a check of the channel in a shell, as `NAME=COMMAND`; repeat for each")
 }
 
 // follow reads the channel, calls begin, and then waits for the rollout that begin returns.
@@ -111,11 +112,19 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 	for name, line := range checks {
 		running.Go(func() { w.runCheck(ctx, name, line) })
 	}
-	shown, outage := "", false
+	shown, outage, notes := "", false, []string(nil)
 	for channel := w.latest.Load(); w.runs(channel); channel = w.latest.Load() {
 		if line := describeRollout(channel); line != shown && (shown == "" || channel.Rollout.Progress != nil) {
 			shown = line
 			w.printf("%s%s", line, describeBake(channel))
+		}
+		if progress := channel.Rollout.Progress; progress != nil {
+			for _, note := range progress.Notes {
+				if !slices.Contains(notes, note) {
+					w.printf("note: %s", note)
+				}
+			}
+			notes = progress.Notes
 		}
 		if !bounded.Sleep(ctx, progressInterval) {
 			return fmt.Errorf("stopped waiting, but the rollout of %s continues; follow it with: %s rollout wait %s%s",
@@ -155,50 +164,8 @@ func (w *rolloutWaiter) showResult() error {
 	if w.env.Output != command.OutputText {
 		w.printf("%s", line)
 	}
-	if !replaced {
+	if !replaced && channel.Held == "" {
 		w.target.showRollback(w.env, channel)
 	}
 	return ErrWithdrawn
 }
-
-// describeRollout returns one line about a channel's running or last rollout.
-func describeRollout(channel *client.Channel) string {
-	r, steps := channel.Rollout, channel.Policy.Steps
-	switch {
-	case r == nil:
-		return "none yet"
-	case r.State != client.RolloutRunning:
-		return fmt.Sprintf("%s %s: %s", r.Release, r.State, r.Reason) + describeApprover(r)
-	case r.AwaitsApproval:
-		return fmt.Sprintf("%s waits for approval by %s", r.Release, strings.Join(channel.Policy.Approvers, " or "))
-	}
-	line := r.Release + " started" + describeApprover(r)
-	if r.Step > 0 {
-		share := steps[min(r.Step, len(steps))-1]
-		if share == "1" {
-			share = r.First
-		}
-		line = fmt.Sprintf("%s step %d/%d (%s)", r.Release, r.Step, max(r.Step, len(steps)), share)
-	}
-	if r.Progress != nil {
-		line += ": waiting for " + r.Progress.Waiting
-	}
-	return line
-}
-
-func describeApprover(r *client.Rollout) string {
-	if r.ApprovedBy == "" {
-		return ""
-	}
-	return " (approved by " + r.ApprovedBy + ")"
-}
-
-// describeBake returns the end of describeRollout's line during a bake, which changes every second.
-func describeBake(channel *client.Channel) string {
-	if r := channel.Rollout; r != nil && r.Progress != nil && r.Progress.BakeLeftMillis > 0 {
-		return fmt.Sprintf(" (%d accepted, %v left)", r.Progress.Accepted, duration(&r.Progress.BakeLeftMillis).Round(time.Second))
-	}
-	return ""
-}
-
-// sleepFor reports whether the time passed before ctx ended.

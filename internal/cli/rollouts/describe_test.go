@@ -1,0 +1,45 @@
+package rollouts
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+func TestEachStateOfARolloutIsDescribed(t *testing.T) {
+	const running = client.RolloutRunning
+	for want, r := range map[string]client.Rollout{
+		"v2 step 2/3 (10%)":                   {State: running, Step: 2, Steps: []string{"1", "10%", "100%"}},
+		"v2 step 2/2 (100%)":                  {State: running, Step: 2},
+		"v2 step 1/2 (a), halted: b rejected": {State: running, Step: 1, First: "a", Halted: "b rejected"},
+		"v2 withdrawn: slow (by user:dev)":    {State: client.RolloutWithdrawn, Reason: "slow", EndedBy: "user:dev"},
+		"v2 step 1/2 (a): waiting for the bake to end (3 accepted, 2 rescued, 4s left)\nnote: web/ was dropped": {
+			State: running, Step: 1, First: "a", Progress: &client.RolloutProgress{
+				Waiting: "the bake to end", Accepted: 3, Rescued: 2, BakeLeftMillis: 4000, Notes: []string{"web/ was dropped"},
+			},
+		},
+	} {
+		r.Release = "v2"
+		if got := describeStatus(&client.Channel{Policy: client.ChannelPolicy{Steps: []string{"1", "100%"}}, Rollout: &r}); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	if got := describeRollout(&client.Channel{Held: "v2 is lost"}); !strings.Contains(got, "held") || !strings.Contains(got, "v2 is lost") {
+		t.Errorf("a held channel: %q", got)
+	}
+}
+
+func TestAReadersRowShowsItsFactsAndPods(t *testing.T) {
+	for want, r := range map[string]client.Reader{
+		"accepted (fails on stable)":    {State: client.ReaderAccepted, FailsOnStable: true},
+		"accepted (unverified)":         {State: client.ReaderAccepted, Unverified: true, Channel: "live"},
+		"rejected (crash, trial)":       {State: client.ReaderRejected, Reason: client.ReasonCrash, Trial: true},
+		"applying (waits for room)":     {State: client.ReaderApplying, Waiting: client.WaitRoom},
+		"\n  pod web-1\t\t\t\t\t\t\n  ": {Pods: []string{"web-1", "web-2"}},
+	} {
+		if got := readerRow(r); !strings.Contains(got, want) {
+			t.Errorf("got %q, want %q in it", got, want)
+		}
+	}
+}

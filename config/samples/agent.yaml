@@ -5,6 +5,9 @@
 # Apply it in namespace shop, beside RaftCluster cfg. If access is enforced, give
 # the ServiceAccount reader the right to read app/.
 #
+# A sidecar suits a program that rereads its file. For one that reads only at its
+# start, see agent-program.yaml or configexport.yaml.
+#
 #   kubectl logs deployment/reader
 apiVersion: v1
 kind: ServiceAccount
@@ -35,7 +38,6 @@ spec:
       labels: {app.kubernetes.io/name: reader}
     spec:
       serviceAccountName: reader
-      terminationGracePeriodSeconds: 2
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -63,6 +65,11 @@ spec:
           httpGet: {path: /readyz, port: 8403}
           periodSeconds: 1
           failureThreshold: 60
+        # The kubelet stops a sidecar last. Without this hook, --probe fails while the
+        # application drains, and a rollout blames its change.
+        lifecycle:
+          preStop:
+            exec: {command: [/conclave, readers, leave, --status=:8403]}
         resources:
           requests: {cpu: 50m, memory: 32Mi}
           limits: {memory: 128Mi}
@@ -82,6 +89,7 @@ spec:
         - sh
         - -c
         - |
+          trap exit TERM
           while new=$(cat /config/app.yaml); do
             [ "$new" = "$old" ] || echo "$new"
             old=$new

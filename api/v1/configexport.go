@@ -15,6 +15,8 @@ const (
 	// LabelDigestPrefix and a ConfigExport's name form the label on a workload that
 	// records which content its pods run. The label is outside the pod template.
 	LabelDigestPrefix = "digest.conclave.dev/"
+	// LabelTrial holds the ConfigExport's name on the ReplicaSet, the pods and the copy of a trial.
+	LabelTrial = "conclave.dev/trial"
 	// AnnotationDigest holds status.digest on a ConfigExport's Secret.
 	AnnotationDigest = "conclave.dev/digest"
 	// FallbackKey is the ConfigMap key of the copy for conclave agent --fallback.
@@ -30,6 +32,8 @@ const (
 // +kubebuilder:printcolumn:name="Prefix",type=string,JSONPath=`.spec.source.prefix`
 // +kubebuilder:printcolumn:name="Revision",type=integer,JSONPath=`.status.revision`
 // +kubebuilder:printcolumn:name="Status",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].reason`
+// +kubebuilder:printcolumn:name="Generation",type=integer,JSONPath=`.metadata.generation`
+// +kubebuilder:printcolumn:name="Observed",type=integer,JSONPath=`.status.observedGeneration`
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,priority=1
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="the name must have at most 63 characters: a label and an annotation contain it"
@@ -64,6 +68,9 @@ type ConfigExportList struct {
 // +kubebuilder:validation:XValidation:rule="self.format != 'TOML' || has(self.source.keys)",message="format TOML needs source.keys; name the files to merge"
 // +kubebuilder:validation:XValidation:rule="!has(self.fileName) || !(self.format in ['Files', 'Env']) && !(has(self.fallback) && self.fallback)",message="fileName has no effect with Files, Env or fallback; remove it"
 // +kubebuilder:validation:XValidation:rule="!has(self.names) || self.format in ['Env', 'Dotenv', 'EnvFile']",message="names applies only to Env, Dotenv and EnvFile; remove it"
+// +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.source.channel)",message="rollout needs a channel; create a ConfigChannel, and name it in source.channel"
+// +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.restart) && self.restart.exists(w, w.kind != 'Rollout')",message="rollout needs pods to judge a change; name a Deployment, StatefulSet or DaemonSet in restart"
+// +kubebuilder:validation:XValidation:rule="!has(self.rollout) || !has(self.fallback) || !self.fallback",message="a fallback holds only the stable release; remove rollout, and give the agent --channel"
 type ConfigExportSpec struct {
 	// cluster is the RaftCluster to read from.
 	Cluster ClusterReference `json:"cluster"`
@@ -110,10 +117,26 @@ type ConfigExportSpec struct {
 	// +kubebuilder:validation:MaxItems=16
 	Restart []Workload `json:"restart,omitempty"`
 
-	// reconcilePolicy Paused stops all changes to the copy, and all restarts.
+	// rollout tries each change on extra pods, watches the workloads' update, and returns
+	// to the stable content if either fails. It needs source.channel, restart and feature level 6.
+	// +optional
+	Rollout *ExportRollout `json:"rollout,omitempty"`
+
+	// reconcilePolicy Paused stops all changes to the copy and all restarts, and ends a trial.
 	// +optional
 	// +kubebuilder:default=Managed
 	ReconcilePolicy ReconcilePolicy `json:"reconcilePolicy,omitempty"`
+}
+
+// ExportRollout makes a ConfigExport a reader of its channel, whose pods judge each change.
+type ExportRollout struct {
+	// trialPods is the number of extra pods of each Deployment that try a change first.
+	// With 0, the operator only watches the update.
+	// +optional
+	// +kubebuilder:default=1
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=10
+	TrialPods *int32 `json:"trialPods,omitempty"`
 }
 
 // ExportSource selects keys of a store.
@@ -167,7 +190,7 @@ type ExportSource struct {
 	Release string `json:"release,omitempty"`
 
 	// channel names a channel whose stable release to read instead of the current keys.
-	// The export gets a change within 10 s after its rollout's last step.
+	// Without rollout, the export gets a change within 10 s after its rollout's last step.
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
 	// +kubebuilder:validation:Pattern=`^[a-zA-Z0-9][-._a-zA-Z0-9]*$`
@@ -202,8 +225,8 @@ const (
 
 // Workload names an object with a pod template.
 type Workload struct {
-	// kind is the workload's kind in apps/v1.
-	// +kubebuilder:validation:Enum=Deployment;StatefulSet;DaemonSet
+	// kind is the workload's kind in apps/v1, or Argo's Rollout, which is only restarted.
+	// +kubebuilder:validation:Enum=Deployment;StatefulSet;DaemonSet;Rollout
 	Kind string `json:"kind"`
 
 	// name is the workload's name.
@@ -220,6 +243,12 @@ type ConfigExportStatus struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Digest string `json:"digest,omitempty"`
+
+	// previousDigest is the digest before the last change, for an export of a channel.
+	// The export may return to that content even if it lacks a file or an overlay.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	PreviousDigest string `json:"previousDigest,omitempty"`
 
 	// secretName names the Secret that the export has written, while it exists.
 	// +optional
@@ -248,4 +277,91 @@ type ConfigExportStatus struct {
 	// restartedTime is when the operator last restarted a workload.
 	// +optional
 	RestartedTime *metav1.Time `json:"restartedTime,omitempty"`
+
+	// rollout describes the running or last candidate. It is set while spec.rollout is in effect.
+	// +optional
+	Rollout *ExportRolloutStatus `json:"rollout,omitempty"`
 }
+
+// ExportPhase says how far a candidate has come in one ConfigExport.
+type ExportPhase string
+
+// The phases of a candidate.
+const (
+	// ExportTrial means that only trial pods get the candidate.
+	ExportTrial ExportPhase = "Trial"
+	// ExportUpdating means that the workloads are restarting with it.
+	ExportUpdating ExportPhase = "Updating"
+	// ExportUpdated means that all their pods have been ready with it.
+	ExportUpdated ExportPhase = "Updated"
+	// ExportRejected means that the export has returned to the stable content.
+	ExportRejected ExportPhase = "Rejected"
+)
+
+// ExportRolloutStatus is what the operator remembers of a candidate across its restarts.
+type ExportRolloutStatus struct {
+	// id is the revision that started the rollout.
+	// +optional
+	ID int64 `json:"id,omitempty"`
+
+	// release is the candidate.
+	// +optional
+	Release string `json:"release,omitempty"`
+
+	// digest is a hash of the candidate's content, like status.digest.
+	// +optional
+	Digest string `json:"digest,omitempty"`
+
+	// phase is Trial, Updating, Updated or Rejected. It is empty while no pod gets a candidate.
+	// +optional
+	Phase ExportPhase `json:"phase,omitempty"`
+
+	// failure says why the export rejected the candidate. It stays until the next rollout.
+	// +optional
+	Failure string `json:"failure,omitempty"`
+
+	// reason is the kind of that failure: check, crash or probe.
+	// +optional
+	Reason string `json:"reason,omitempty"`
+
+	// failsOnStable is set if a workload's current template fails on the stable content.
+	// +optional
+	FailsOnStable bool `json:"failsOnStable,omitempty"`
+
+	// excused lists the trials that failed while no pod of their template worked on the stable content.
+	// +optional
+	// +listType=atomic
+	Excused []string `json:"excused,omitempty"`
+
+	// retries counts how often the operator has replaced excused trials.
+	// +optional
+	Retries int32 `json:"retries,omitempty"`
+
+	// sharedTime is when the workloads were given a candidate. It stays until that is
+	// stable, or no pod runs it any more.
+	// +optional
+	SharedTime *metav1.Time `json:"sharedTime,omitempty"`
+
+	// progress is the last progress of the workloads' update.
+	// +optional
+	Progress *ExportProgress `json:"progress,omitempty"`
+}
+
+// ExportProgress records how far an update has come.
+type ExportProgress struct {
+	// templates is a hash of the workloads' pod templates.
+	Templates string `json:"templates"`
+
+	// ready is the most pods of those templates that were ready together.
+	Ready int32 `json:"ready"`
+
+	// time is when that number was reached.
+	Time metav1.Time `json:"time"`
+}
+
+// Reasons of ConfigExport that come from spec.rollout. It also uses ReasonProgressing.
+const (
+	ReasonRolloutUnavailable = "RolloutUnavailable"
+	ReasonCandidateBlocked   = "CandidateBlocked"
+	ReasonWorkloadFailing    = "WorkloadFailing"
+)

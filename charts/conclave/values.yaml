@@ -33,8 +33,9 @@ rbac:
   create: true
   # Let the built-in admin and edit roles change the four kinds, and view read them.
   aggregateToDefaultRoles: true
-  # Let ConfigExports restart workloads of their own namespace. The operator may
-  # then patch Deployments, StatefulSets and DaemonSets.
+  # Let ConfigExports restart workloads of their own namespace, and try changes on extra pods.
+  # The operator may then patch Deployments, StatefulSets, DaemonSets and Argo's Rollouts,
+  # and create and delete ReplicaSets.
   restartWorkloads: false
 
 serviceAccount:

@@ -51,7 +51,7 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	flags.StringVar(&o.ownNamespace, "own-namespace", "", "namespace of the operator's pods, which the members' NetworkPolicies allow; empty outside Kubernetes")
 	flags.StringVar(&ownLabels, "own-labels", "", "labels of the operator's pods, as name=value,name=value; requires --own-namespace")
 	flags.IntVar(&o.concurrency, "concurrency", 10, "number of RaftClusters reconciled concurrently, 1 to 100")
-	flags.BoolVar(&o.restarts, "restart-workloads", false, "let ConfigExports restart Deployments, StatefulSets and DaemonSets of their namespace")
+	flags.BoolVar(&o.restarts, "restart-workloads", false, "let ConfigExports restart workloads of their namespace, and run trial pods")
 	flags.StringVar(&o.jwksURL, "jwks-url", "", "https URL of the keys that sign ServiceAccount tokens; empty to ask the API server, then the issuer")
 	flags.StringVar(&o.prometheusURL, "prometheus-url", "", "URL of the Prometheus that runs the checks of all ConfigChannels, such as http://prometheus.monitoring:9090")
 	flags.StringVar(&o.logFormat, "log-format", "json", "log format: json or text")

@@ -23,6 +23,10 @@ nameReference:
   kind: DaemonSet
   fieldSpecs:
   - {group: conclave.dev, kind: ConfigExport, path: spec/restart/name}
+- group: argoproj.io
+  kind: Rollout
+  fieldSpecs:
+  - {group: conclave.dev, kind: ConfigExport, path: spec/restart/name}
 - version: v1
   kind: Secret
   fieldSpecs:

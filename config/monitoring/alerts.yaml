@@ -222,6 +222,13 @@ spec:
       annotations:
         summary: "The {{ $labels.kind }} {{ $labels.namespace }}/{{ $labels.name }} delivers no changes"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#configuration-is-not-synced
+    - alert: ConclaveExportNeedsAttention
+      expr: 'conclave_configexport_rollout{reason!="Progressing"} == 1'
+      for: 10m
+      labels: {severity: warning}
+      annotations:
+        summary: "ConfigExport {{ $labels.namespace }}/{{ $labels.name }} can't protect its workloads: {{ $labels.reason }}"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#an-export-needs-attention
     - alert: ConclaveChannelNotSynced
       expr: 'conclave_configchannel_status{reason!~"Synced|Progressing|AwaitingApproval"} == 1'
       for: 15m

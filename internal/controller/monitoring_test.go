@@ -18,6 +18,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
+	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/test/promql"
 )
@@ -60,6 +61,10 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 	configchannel.StatusMetric.WithLabelValues(namespace, "live", v1.ReasonSynced).Set(1)
 	configchannel.StatusMetric.WithLabelValues(namespace, "next", v1.ReasonProgressing).Set(1)
 	configchannel.StatusMetric.WithLabelValues(namespace, "guarded", v1.ReasonAwaitingApproval).Set(1)
+	for _, reason := range []string{v1.ReasonProgressing, v1.ReasonCandidateBlocked} {
+		configexport.RolloutMetric.WithLabelValues(namespace, "web", reason).Set(1)
+	}
+	registry.MustRegister(configexport.RolloutMetric)
 	registry.MustRegister(conditionCollector{shelf{clusters: clusters}, elected}, configsync.SyncedMetric, configchannel.StatusMetric)
 	ofClusters, err := registry.Gather()
 	noError(t, err)

@@ -59,9 +59,21 @@ var controlPlane = Law{
 			{badger, remoteOnly},
 		},
 	},
-	"internal/controller/configsync":   configKind,
-	"internal/controller/configset":    configKind,
-	"internal/controller/configexport": configKind,
+	"internal/controller/configsync": configKind,
+	"internal/controller/configset":  configKind,
+	"internal/controller/configexport": {
+		May: append([]string{"./internal/controller/configexport/trial"}, configKind.May...), Never: configKind.Never,
+	},
+	"internal/controller/configexport/trial": {
+		May: []string{"cmp", "crypto/sha256", "encoding/json", "fmt", "maps", "slices", "strings", "time", "./api/v1", "./pkg/client",
+			"k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...", "k8s.io/utils/ptr"},
+		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},
+		NeverUses: []NameBan{
+			{"./pkg/client", "Client|New", decidesOnly},
+			{"time", "Now|Since|Until|Sleep|After|AfterFunc|Tick|NewTicker|NewTimer", noClock},
+			{"k8s.io/apimachinery/pkg/apis/meta/v1", "Now|NowMicro", noClock},
+		},
+	},
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",

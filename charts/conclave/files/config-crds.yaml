@@ -400,6 +400,12 @@ spec:
     - jsonPath: .status.conditions[?(@.type=="Ready")].reason
       name: Status
       type: string
+    - jsonPath: .metadata.generation
+      name: Generation
+      type: integer
+    - jsonPath: .status.observedGeneration
+      name: Observed
+      type: integer
     - jsonPath: .metadata.creationTimestamp
       name: Age
       type: date
@@ -489,8 +495,8 @@ spec:
                 type: string
               reconcilePolicy:
                 default: Managed
-                description: reconcilePolicy Paused stops all changes to the copy,
-                  and all restarts.
+                description: reconcilePolicy Paused stops all changes to the copy
+                  and all restarts, and ends a trial.
                 enum:
                 - Managed
                 - Paused
@@ -503,11 +509,13 @@ spec:
                   description: Workload names an object with a pod template.
                   properties:
                     kind:
-                      description: kind is the workload's kind in apps/v1.
+                      description: kind is the workload's kind in apps/v1, or Argo's
+                        Rollout, which is only restarted.
                       enum:
                       - Deployment
                       - StatefulSet
                       - DaemonSet
+                      - Rollout
                       type: string
                     name:
                       description: name is the workload's name.
@@ -524,13 +532,28 @@ spec:
                 - kind
                 - name
                 x-kubernetes-list-type: map
+              rollout:
+                description: |-
+                  rollout tries each change on extra pods, watches the workloads' update, and returns
+                  to the stable content if either fails. It needs source.channel, restart and feature level 6.
+                properties:
+                  trialPods:
+                    default: 1
+                    description: |-
+                      trialPods is the number of extra pods of each Deployment that try a change first.
+                      With 0, the operator only watches the update.
+                    format: int32
+                    maximum: 10
+                    minimum: 0
+                    type: integer
+                type: object
               source:
                 description: source selects the keys.
                 properties:
                   channel:
                     description: |-
                       channel names a channel whose stable release to read instead of the current keys.
-                      The export gets a change within 10 s after its rollout's last step.
+                      Without rollout, the export gets a change within 10 s after its rollout's last step.
                     maxLength: 63
                     pattern: ^[a-zA-Z0-9][-._a-zA-Z0-9]*$
                     type: string
@@ -622,6 +645,16 @@ spec:
                 && !(has(self.fallback) && self.fallback)'
             - message: names applies only to Env, Dotenv and EnvFile; remove it
               rule: '!has(self.names) || self.format in [''Env'', ''Dotenv'', ''EnvFile'']'
+            - message: rollout needs a channel; create a ConfigChannel, and name it
+                in source.channel
+              rule: '!has(self.rollout) || has(self.source.channel)'
+            - message: rollout needs pods to judge a change; name a Deployment, StatefulSet
+                or DaemonSet in restart
+              rule: '!has(self.rollout) || has(self.restart) && self.restart.exists(w,
+                w.kind != ''Rollout'')'
+            - message: a fallback holds only the stable release; remove rollout, and
+                give the agent --channel
+              rule: '!has(self.rollout) || !has(self.fallback) || !self.fallback'
           status:
             default:
               observedGeneration: -1
@@ -717,11 +750,13 @@ spec:
                   description: Workload names an object with a pod template.
                   properties:
                     kind:
-                      description: kind is the workload's kind in apps/v1.
+                      description: kind is the workload's kind in apps/v1, or Argo's
+                        Rollout, which is only restarted.
                       enum:
                       - Deployment
                       - StatefulSet
                       - DaemonSet
+                      - Rollout
                       type: string
                     name:
                       description: name is the workload's name.
@@ -734,6 +769,12 @@ spec:
                   type: object
                 type: array
                 x-kubernetes-list-type: atomic
+              previousDigest:
+                description: |-
+                  previousDigest is the digest before the last change, for an export of a channel.
+                  The export may return to that content even if it lacks a file or an overlay.
+                maxLength: 64
+                type: string
               restartedTime:
                 description: restartedTime is when the operator last restarted a workload.
                 format: date-time
@@ -743,6 +784,76 @@ spec:
                   the operator synced.
                 format: int64
                 type: integer
+              rollout:
+                description: rollout describes the running or last candidate. It is
+                  set while spec.rollout is in effect.
+                properties:
+                  digest:
+                    description: digest is a hash of the candidate's content, like
+                      status.digest.
+                    type: string
+                  excused:
+                    description: excused lists the trials that failed while no pod
+                      of their template worked on the stable content.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  failsOnStable:
+                    description: failsOnStable is set if a workload's current template
+                      fails on the stable content.
+                    type: boolean
+                  failure:
+                    description: failure says why the export rejected the candidate.
+                      It stays until the next rollout.
+                    type: string
+                  id:
+                    description: id is the revision that started the rollout.
+                    format: int64
+                    type: integer
+                  phase:
+                    description: phase is Trial, Updating, Updated or Rejected. It
+                      is empty while no pod gets a candidate.
+                    type: string
+                  progress:
+                    description: progress is the last progress of the workloads' update.
+                    properties:
+                      ready:
+                        description: ready is the most pods of those templates that
+                          were ready together.
+                        format: int32
+                        type: integer
+                      templates:
+                        description: templates is a hash of the workloads' pod templates.
+                        type: string
+                      time:
+                        description: time is when that number was reached.
+                        format: date-time
+                        type: string
+                    required:
+                    - ready
+                    - templates
+                    - time
+                    type: object
+                  reason:
+                    description: 'reason is the kind of that failure: check, crash
+                      or probe.'
+                    type: string
+                  release:
+                    description: release is the candidate.
+                    type: string
+                  retries:
+                    description: retries counts how often the operator has replaced
+                      excused trials.
+                    format: int32
+                    type: integer
+                  sharedTime:
+                    description: |-
+                      sharedTime is when the workloads were given a candidate. It stays until that is
+                      stable, or no pod runs it any more.
+                    format: date-time
+                    type: string
+                type: object
               secretName:
                 description: secretName names the Secret that the export has written,
                   while it exists.

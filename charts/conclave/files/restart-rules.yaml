@@ -1,4 +1,12 @@
-# Only rbac.restartWorkloads grants this.
+# Only rbac.restartWorkloads grants these.
 - apiGroups: [apps]
   resources: [deployments, statefulsets, daemonsets]
   verbs: [get, patch]
+- apiGroups: [argoproj.io]
+  resources: [rollouts]
+  verbs: [get, patch]
+# A ConfigExport's trial is a ReplicaSet. It owns the copy of the candidate, so
+# the operator needs no right to delete ConfigMaps or Secrets.
+- apiGroups: [apps]
+  resources: [replicasets]
+  verbs: [list, create, patch, delete]

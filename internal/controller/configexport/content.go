@@ -50,6 +50,18 @@ func layersOf(source *v1.ExportSource) []string {
 	return append([]string{source.Prefix}, source.Overlays...)
 }
 
+func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
+	options := store.RenderOptions{
+		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix, Overlays: store.Overlay(spec.Source.Overlays...),
+		Format: documents[spec.Format].format, Names: store.Names(strings.ToLower(spec.Names)),
+		Keys: store.Keys(spec.Source.Keys...), Profile: spec.Source.Profile, Separator: spec.Source.Separator, Channel: spec.Source.Channel,
+	}
+	if spec.Fallback && spec.Format == v1.ExportFiles {
+		options.Format = "" // That of the first source, as for an agent without --format.
+	}
+	return options
+}
+
 // read makes a linearizable read of the source.
 func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (content, error) {
 	if spec.Format == v1.ExportFiles && len(spec.Source.Keys) == 0 {
@@ -59,14 +71,7 @@ func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (
 	if !known {
 		return content{}, configsync.Because(v1.ReasonRenderFailed, "This operator doesn't know format %s. Upgrade it.", spec.Format)
 	}
-	options := store.RenderOptions{
-		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix, Overlays: store.Overlay(spec.Source.Overlays...),
-		Format: form.format, Names: store.Names(strings.ToLower(spec.Names)),
-		Keys: store.Keys(spec.Source.Keys...), Profile: spec.Source.Profile, Separator: spec.Source.Separator, Channel: spec.Source.Channel,
-	}
-	if spec.Fallback && spec.Format == v1.ExportFiles {
-		options.Format = "" // That of the first source, as for an agent without --format.
-	}
+	options := renderOptions(spec)
 	rendered, err := render(ctx, s, options)
 	if errors.Is(err, store.CodeNotFound) && len(spec.Source.Keys) > 0 {
 		return content{keys: make([]int, 1+len(spec.Source.Overlays))}, nil

@@ -3,6 +3,8 @@ package configexport
 import (
 	"cmp"
 	"context"
+	"strings"
+	"sync"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -22,69 +24,168 @@ import (
 // before the export reads. Either would otherwise cause extra restarts.
 const settleTime = 250 * time.Millisecond
 
-// Setup adds the ConfigExport controller to a manager. mayRestart enables spec.restart.
+// Setup adds the ConfigExport controller to a manager. mayRestart enables spec.restart and spec.rollout.
 func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) error {
-	exported, err := labels.Parse(v1.LabelExport)
-	if err != nil {
+	if err := registerMetrics(); err != nil {
 		return err
 	}
-	configMaps := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"}}
+	cached := map[client.Object]cache.ByObject{}
+	for kind, label := range map[string]string{"ConfigMap": v1.LabelExport, "Pod": v1.LabelTrial} {
+		labeled, err := labels.Parse(label)
+		if err != nil {
+			return err
+		}
+		cached[&metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}}] = cache.ByObject{Label: labeled}
+	}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigExports, Object: &v1.ConfigExport{}, Pass: controller{mayRestart}.pass, Delay: settleTime,
+		Plural: access.ConfigExports, Object: &v1.ConfigExport{}, Pass: (&controller{mayRestart: mayRestart}).pass, Delay: settleTime,
 		NewList: func() client.ObjectList { return new(v1.ConfigExportList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigExport).Spec.Cluster },
-		Cached:  map[client.Object]cache.ByObject{configMaps: {Label: exported}},
+		Cached:  cached, NameLabel: v1.LabelTrial, Measure: measure,
 	})
 }
 
-type controller struct{ mayRestart bool }
+type controller struct {
+	mayRestart bool
+	// readers maps the key of each export that reports to its *reader.
+	readers sync.Map
+}
 
-func (c controller) pass(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
+// source is an export's way to its store.
+type source interface {
+	// read returns the export's content in a release, or for "" the one that the spec names.
+	read(ctx context.Context, release string) (content, error)
+	report(ctx context.Context, v store.Verdict) (*store.Document, error)
+	// undone reports whether the channel is known to have returned to its previous release.
+	undone(ctx context.Context) bool
+}
+
+// pass is one reconciliation of one export.
+type pass struct {
+	*controller
+	*configsync.Driver
+	observed
+	// source is nil if the store can't be opened, and openErr says why.
+	source  source
+	openErr error
+	level   int64
+	// seen collects the sensitive prefixes of all reads.
+	seen store.Sensitive
+}
+
+func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	export := new(v1.ConfigExport)
-	if err := d.Live.Get(ctx, key, export); err != nil || export.DeletionTimestamp != nil {
-		return "", client.IgnoreNotFound(err)
-	}
-	o := &observed{export: export, now: time.Now(), mayRestart: c.mayRestart, restartPeriod: d.Period}
-	if err := o.readTargets(ctx, d.Live); err != nil {
+	if err := d.Live.Get(ctx, key, export); client.IgnoreNotFound(err) != nil {
 		return "", err
+	} else if err != nil || export.DeletionTimestamp != nil {
+		c.leave(ctx, key)
+		return "", nil
 	}
-	managed := export.Spec.ReconcilePolicy != v1.ReconcilePaused
+	p := &pass{controller: c, Driver: d, observed: observed{export: export, now: time.Now(), mayRestart: c.mayRestart, restartPeriod: d.Period}}
 	var followed []string
-	if managed && export.Spec.Source.Release == "" && export.Spec.Source.Channel == "" {
+	if p.managed() && export.Spec.Source.Release == "" && export.Spec.Source.Channel == "" {
 		followed = layersOf(&export.Spec.Source)
 	}
 	s, err := d.Open(ctx, export, export.Spec.Source.Namespace, followed...)
-	if o.toSecret() {
+	if p.toSecret() {
 		var keyErr error
-		o.digestKey, keyErr = d.DigestKey(ctx, export)
+		p.digestKey, keyErr = d.DigestKey(ctx, export)
 		err = cmp.Or(err, keyErr)
 	}
-	var seen store.Sensitive
-	if managed && err == nil {
-		o.content, err = read(store.WithSensitive(ctx, &seen), s, &export.Spec)
+	if p.openErr = err; err == nil {
+		p.source, p.level = &storeSource{s, export.Spec, "configexport:" + key.String()}, s.Level
 	}
-	o.sensitive, o.failure = seen.Prefixes(), explain(err, &export.Spec.Source, seen.Any())
-	if managed && err == nil && c.mayRestart {
-		o.workloads = readWorkloads(ctx, d.Live, export)
+	reason, wait, err := p.sync(ctx)
+	if wait != never {
+		d.Enqueue(key, wait)
 	}
+	return reason, err
+}
+
+// never is the time until the next pass if only an event needs one.
+const never = time.Duration(1<<63 - 1)
+
+func (o *observed) managed() bool { return o.export.Spec.ReconcilePolicy != v1.ReconcilePaused }
+
+// sync observes, decides and writes. It returns the reason of Ready, and the time until the next pass.
+func (p *pass) sync(ctx context.Context) (reason string, wait time.Duration, _ error) {
+	o, export := &p.observed, p.export
+	if err := o.readTargets(ctx, p.Live); err != nil {
+		return "", never, err
+	}
+	if p.managed() && p.openErr == nil && o.mayRestart {
+		o.workloads = readWorkloads(ctx, p.Live, export)
+	}
+	r, err := p.observeRollout(ctx)
+	if err != nil {
+		return "", never, err
+	}
+	p.readContent(ctx, o, "")
+	r.decide(ctx)
 	next := decide(o)
-	switch err := writeTarget(ctx, d.Client, o.object, next.object); {
+	switch err := writeTarget(ctx, p.Client, o.object, next.object); {
 	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
-		return "", err
+		return "", never, err
 	case err != nil:
 		o.failure = configsync.Because(o.target().refused, "%v", err)
 		next = decide(o)
 	}
-	updateWorkloads(ctx, d, o, &next)
+	updateWorkloads(ctx, p.Driver, o, &next)
+	wait = never
+	note, soon := o.unavailable(&next.status)
+	if next.why.Reason == v1.ReasonSyncing {
+		wait = next.wait
+	} else if p.managed() && export.Spec.Source.Channel != "" || o.toSecret() || soon {
+		wait = p.Period // No watch reports a change of a channel, a Secret or a workload.
+	}
+	notes := r.describe(&next)
+	if note != "" && next.why.Reason == v1.ReasonSynced {
+		notes = append(notes, note)
+	}
+	next.why = configsync.Because(next.why.Reason, "%s", strings.Join(append([]string{next.why.Message}, notes...), " "))
 	after := export.DeepCopy()
 	after.Status = next.status
-	if err := d.Report(ctx, export, after, &after.Status.SyncStatus, next.why); err != nil {
-		return "", err
+	if err := p.Report(ctx, export, after, &after.Status.SyncStatus, next.why); err != nil {
+		return "", never, err
 	}
-	if next.why.Reason == v1.ReasonSyncing {
-		d.Enqueue(key, next.wait)
-	} else if managed && export.Spec.Source.Channel != "" || o.toSecret() {
-		d.Enqueue(key, d.Period) // No watch reports a change of a channel or a Secret.
+	again, err := r.act(ctx)
+	return next.why.Reason, min(wait, again), err
+}
+
+// readContent reads a release into o, or for "" the content that the spec names.
+func (p *pass) readContent(ctx context.Context, o *observed, release string) {
+	err := p.openErr
+	if p.managed() && err == nil {
+		o.content, err = p.source.read(store.WithSensitive(ctx, &p.seen), release)
 	}
-	return next.why.Reason, nil
+	p.sensitive, o.failure, o.undone = p.seen.Prefixes(), explain(err, &p.export.Spec.Source, p.seen.Any()), false
+	if p.managed() && err == nil && release == "" && p.export.Spec.Source.Channel != "" && o.missingSource().Reason != "" {
+		o.undone = p.source.undone(ctx)
+	}
+}
+
+// storeSource is the source of one version of an export's spec.
+type storeSource struct {
+	*configsync.Store
+	spec   v1.ConfigExportSpec
+	reader string
+}
+
+func (s *storeSource) read(ctx context.Context, release string) (content, error) {
+	spec := s.spec
+	if release != "" {
+		spec.Source.Release, spec.Source.Channel = release, ""
+	}
+	return read(ctx, s.Store, &spec)
+}
+
+func (s *storeSource) report(ctx context.Context, v store.Verdict) (*store.Document, error) {
+	options := renderOptions(&s.spec)
+	options.Reader = s.reader
+	return s.Report(ctx, s.Namespace, options, v)
+}
+
+func (s *storeSource) undone(ctx context.Context) bool {
+	channel, err := s.Channel(ctx, s.Namespace, s.spec.Source.Channel, store.ChannelOptions{})
+	return err == nil && channel.Rollout != nil && channel.Rollout.State == store.RolloutUndone
 }

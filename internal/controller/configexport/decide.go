@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -25,6 +26,8 @@ type observed struct {
 	// content is void after a failure.
 	content content
 	failure configsync.Why
+	// undone is set if the content is a channel's stable release after an undo.
+	undone bool
 	// workloads has the entries of spec.restart, unless restarts are off.
 	workloads map[v1.Workload]workload
 
@@ -53,7 +56,9 @@ func decide(o *observed) decision {
 		// Pods may start on manual changes, so undoing those must restart them.
 		d.status.Digest = o.digest(filesOf(o.object))
 	case d.why.Reason == v1.ReasonSensitiveKeys && o.object == nil:
-		d.status.Digest = "" // It could confirm a guess of the deleted ConfigMap's values.
+		d.status.Digest, d.status.PreviousDigest = "", "" // They could confirm a guess of the deleted ConfigMap's values.
+	case d.why.Reason == "" && o.missedCandidate():
+		d.status.Digest = o.digest(filesOf(o.object))
 	}
 	if d.status.SecretName = ""; o.toSecret() && (d.why.Reason == "" || o.owns(o.object)) || !o.toSecret() && o.oldTargetRemains {
 		d.status.SecretName = o.export.Name
@@ -71,6 +76,10 @@ func decide(o *observed) decision {
 		// No pod has read an object that never existed.
 		if status.Digest != "" || o.object != nil && filesOf(o.object).digest() != o.content.files.digest() {
 			status.PendingRestarts = slices.Clone(spec.Restart)
+		}
+		// A Secret's status must not keep the plain digest of its former ConfigMap.
+		if status.PreviousDigest = ""; spec.Source.Channel != "" && (!o.toSecret() || strings.HasPrefix(status.Digest, digest[:keyIDLength])) {
+			status.PreviousDigest = status.Digest
 		}
 		status.Digest, status.Revision, status.Changes = digest, int64(o.content.revision), status.Changes+1
 	}
@@ -97,6 +106,13 @@ func decide(o *observed) decision {
 		d.why = trouble
 	}
 	return d
+}
+
+// missedCandidate reports whether the operator died after it wrote a candidate that is now
+// withdrawn. Pods may have started with it, so they need a restart.
+func (o *observed) missedCandidate() bool {
+	r := o.export.Status.Rollout
+	return r != nil && r.SharedTime != nil && o.object != nil && filesOf(o.object).digest() != o.content.files.digest()
 }
 
 // compareWorkloads updates the pending restarts and the missing records. It returns
@@ -126,6 +142,14 @@ func (o *observed) compareWorkloads(d *decision) (trouble configsync.Why) {
 
 // obstacle returns why the object must stay unchanged, or the zero value.
 func (o *observed) obstacle() configsync.Why {
+	if why := o.stopped(); why.Reason != "" {
+		return why
+	}
+	return o.unusable()
+}
+
+// stopped returns why the export may write no content at all, or the zero value.
+func (o *observed) stopped() configsync.Why {
 	switch {
 	case o.export.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return configsync.Paused()
@@ -133,7 +157,13 @@ func (o *observed) obstacle() configsync.Why {
 		return o.sensitiveKeys()
 	case o.object != nil && !o.owns(o.object):
 		return configsync.Because(o.target().taken, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", o.target().kind, o.export.Name)
-	case o.failure.Reason != "":
+	}
+	return configsync.Why{}
+}
+
+// unusable returns why the content can't be exported, or the zero value.
+func (o *observed) unusable() configsync.Why {
+	if o.failure.Reason != "" {
 		return o.failure
 	}
 	return cmp.Or(o.missingSource(), o.content.files.check(o.target().kind))

@@ -75,3 +75,40 @@ func TestASecretsDigestIsKeyedAndOutlivesItsKey(t *testing.T) {
 		t.Errorf("paused without a key: the digest became %s", d.status.Digest)
 	}
 }
+
+func TestAChannelMayGoBackToContentWithFewerFiles(t *testing.T) {
+	one := content{files: files{"a": "1"}, keys: []int{1}, sources: []string{"a"}}
+	two := content{files: files{"a": "1", "b": "2"}, keys: []int{2}, sources: []string{"a", "b"}}
+	other := content{files: files{"a": "3"}, keys: []int{1}, sources: []string{"a"}}
+	for _, c := range []struct {
+		name, channel string
+		contents      []content
+		undone        bool
+		want          string
+	}{
+		{"to its previous content", "live", []content{one, two, one}, false, v1.ReasonSynced},
+		{"by an undo", "live", []content{two, one}, true, v1.ReasonSynced},
+		{"not on to other content", "live", []content{one, two, other}, false, v1.ReasonSourceEmpty},
+		{"not without a channel", "", []content{one, two, one}, false, v1.ReasonSourceEmpty},
+	} {
+		o := &observed{export: &v1.ConfigExport{Spec: v1.ConfigExportSpec{Source: v1.ExportSource{Channel: c.channel, Keys: []string{"a", "b"}}}}, undone: c.undone}
+		var d decision
+		for _, o.content = range c.contents {
+			d = decide(o)
+			o.export.Status = d.status
+		}
+		if d.why.Reason != c.want {
+			t.Errorf("%s: got %#v, want %s", c.name, d.why, c.want)
+		}
+	}
+}
+
+func TestASecretKeepsNoPlainDigestOfItsConfigMap(t *testing.T) {
+	o := &observed{digestKey: []byte("key"), content: content{files: files{"a": "1"}, keys: []int{1}}, export: new(v1.ConfigExport)}
+	o.export.Spec.Source.Channel = "live"
+	o.export.Status = decide(o).status
+	o.export.Spec.Target = v1.TargetSecret
+	if status := decide(o).status; status.PreviousDigest != "" {
+		t.Errorf("the status keeps %s", status.PreviousDigest)
+	}
+}

@@ -7,6 +7,10 @@
 // even if the operator crashes. A label on each workload records the content that it
 // runs, and outlives the ConfigExport.
 //
+// With spec.rollout, the export also reports to its channel, and package trial chooses
+// between the stable content and the candidate. The export owns each trial's ReplicaSet,
+// and that owns the copy of the candidate, so Kubernetes removes both.
+//
 // Sensitive keys go only to a Secret. No message quotes them, and their digest is keyed.
 //
 // cmd/operator calls Setup.

@@ -34,6 +34,23 @@ func filesOf(object client.Object) files {
 	return all
 }
 
+// fill replaces the data of a ConfigMap or Secret.
+func (f files) fill(object client.Object, immutable bool) {
+	switch object := object.(type) {
+	case *corev1.ConfigMap:
+		if object.Data, object.BinaryData = f.split(); immutable {
+			object.Immutable = &immutable
+		}
+	case *corev1.Secret:
+		if object.Data = map[string][]byte{}; immutable {
+			object.Immutable = &immutable
+		}
+		for name, value := range f {
+			object.Data[name] = []byte(value)
+		}
+	}
+}
+
 func (f files) split() (data map[string]string, binaryData map[string][]byte) {
 	data, binaryData = map[string]string{}, map[string][]byte{}
 	for name, value := range f {

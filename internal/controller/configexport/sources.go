@@ -9,7 +9,7 @@ import (
 )
 
 // missingSource returns why the content is incomplete, or the zero value. Losing an
-// overlay must not start production on the base's values. A release never loses a key.
+// overlay must not start production on the base's values.
 func (o *observed) missingSource() configsync.Why {
 	source := &o.export.Spec.Source
 	if len(source.Keys) > 0 {
@@ -19,11 +19,18 @@ func (o *observed) missingSource() configsync.Why {
 		return configsync.Because(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.", source.Prefix)
 	}
 	for _, overlay := range o.overlays(false) {
-		if source.Release == "" && slices.Contains(o.export.Status.FilledOverlays, overlay) {
+		if slices.Contains(o.export.Status.FilledOverlays, overlay) && !o.mayShrink() {
 			return configsync.Because(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or remove it from spec.source.overlays.", overlay)
 		}
 	}
 	return configsync.Why{}
+}
+
+// mayShrink reports whether the content may lack a file or an overlay that the export has had.
+// That is so for a named release, and for a channel that goes back.
+func (o *observed) mayShrink() bool {
+	source, status := &o.export.Spec.Source, &o.export.Status
+	return source.Release != "" || source.Channel != "" && (o.undone || slices.Contains([]string{status.Digest, status.PreviousDigest}, o.digest(o.content.files)))
 }
 
 // missingFile is missingSource for an export with source.keys.
@@ -31,7 +38,7 @@ func (o *observed) missingFile() configsync.Why {
 	source := &o.export.Spec.Source
 	for _, layer := range layersOf(source) {
 		for _, name := range source.Keys {
-			if key := layer + name; source.Release == "" && slices.Contains(o.export.Status.Sources, key) && !slices.Contains(o.content.sources, key) {
+			if key := layer + name; slices.Contains(o.export.Status.Sources, key) && !slices.Contains(o.content.sources, key) && !o.mayShrink() {
 				return configsync.Because(v1.ReasonSourceEmpty, "Key %q was deleted. Write it again, if only as a file without fields, "+
 					"or remove its name or its layer from spec.source.", key)
 			}

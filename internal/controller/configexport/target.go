@@ -11,6 +11,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -104,25 +106,22 @@ func (o *observed) desired(digest string) client.Object {
 	if o.object != nil {
 		object, _ = o.object.DeepCopyObject().(client.Object)
 	} else {
-		owner := metav1.NewControllerRef(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport))
-		owner.BlockOwnerDeletion = nil // It would need a right to the export's finalizers.
 		object.SetName(o.export.Name)
 		object.SetNamespace(o.export.Namespace)
-		object.SetOwnerReferences([]metav1.OwnerReference{*owner})
+		object.SetOwnerReferences(ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport)))
 	}
-	switch object := object.(type) {
-	case *corev1.ConfigMap:
-		metav1.SetMetaDataLabel(&object.ObjectMeta, v1.LabelExport, o.export.Name)
-		object.Data, object.BinaryData = o.content.files.split()
-	case *corev1.Secret:
-		metav1.SetMetaDataLabel(&object.ObjectMeta, v1.LabelExport, o.export.Name)
-		metav1.SetMetaDataAnnotation(&object.ObjectMeta, v1.AnnotationDigest, digest)
-		object.Data = map[string][]byte{}
-		for name, value := range o.content.files {
-			object.Data[name] = []byte(value)
-		}
+	object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{v1.LabelExport: o.export.Name}))
+	if secret, ok := object.(*corev1.Secret); ok {
+		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}
+	o.content.files.fill(object, false)
 	return object
+}
+
+func ownedBy(owner client.Object, kind schema.GroupVersionKind) []metav1.OwnerReference {
+	reference := metav1.NewControllerRef(owner, kind)
+	reference.BlockOwnerDeletion = nil // It would need a right to the owner's finalizers.
+	return []metav1.OwnerReference{*reference}
 }
 
 func writeTarget(ctx context.Context, c client.Client, current, desired client.Object) error {

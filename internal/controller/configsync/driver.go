@@ -53,8 +53,10 @@ type Kind struct {
 	NewList func() client.ObjectList
 	// Cluster returns a resource's spec.cluster.
 	Cluster func(client.Object) v1.ClusterReference
-	// Cached selects further objects to watch. Each triggers the resource of the same name.
-	Cached map[client.Object]cache.ByObject
+	// Cached selects further objects to watch. Each triggers the resource of the same name,
+	// or the one that its label NameLabel names.
+	Cached    map[client.Object]cache.ByObject
+	NameLabel string
 	// Delay is the time from a change in the store to the pass.
 	Delay time.Duration
 	// Level is the feature level that the kind needs, if that is above 4.
@@ -163,7 +165,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 		source.Kind(mgr.GetCache(), &v1.RaftCluster{}, handler.TypedEnqueueRequestsFromMapFunc(d.clusterChanged), affectsResources),
 	}
 	for object := range d.kind.Cached {
-		sources = append(sources, source.Kind(own, object, &handler.EnqueueRequestForObject{}))
+		sources = append(sources, source.Kind(own, object, handler.EnqueueRequestsFromMapFunc(d.triggered)))
 	}
 	for _, s := range sources {
 		if err := c.Watch(s); err != nil {
@@ -175,6 +177,11 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	err = c.Start(ctx)
 	cancel()
 	return cmp.Or(err, <-stopped)
+}
+
+func (d *Driver) triggered(_ context.Context, object client.Object) []reconcile.Request {
+	key := client.ObjectKey{Namespace: object.GetNamespace(), Name: cmp.Or(object.GetLabels()[d.kind.NameLabel], object.GetName())}
+	return []reconcile.Request{{NamespacedName: key}}
 }
 
 func (d *Driver) close() {

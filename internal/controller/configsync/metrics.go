@@ -27,7 +27,12 @@ func (k Kind) measure(key client.ObjectKey, reason string, err error) {
 		k.Measure(key, reason, err)
 		return
 	}
-	labels := []string{k.singular(), key.Namespace, key.Name}
+	MeasureSynced(k.singular(), key, reason, err)
+}
+
+// MeasureSynced records the result of a pass in SyncedMetric.
+func MeasureSynced(kind string, key client.ObjectKey, reason string, err error) {
+	labels := []string{kind, key.Namespace, key.Name}
 	switch {
 	case err == nil && reason == "":
 		SyncedMetric.DeleteLabelValues(labels...)

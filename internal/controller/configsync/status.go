@@ -70,7 +70,7 @@ func Explain(err error) Why {
 	case !ok:
 	case refusal.Code == store.CodeForbidden || refusal.Cause == "revoked":
 		return Because(v1.ReasonForbidden, "%s", refusal.Detail)
-	case refusal.Code == store.CodeNotReady:
+	case refusal.Code == store.CodeNotReady || refusal.Code == store.CodeChannelHeld:
 		return Because(v1.ReasonStoreUnavailable, "%s", cmp.Or(refusal.Detail, refusal.Title))
 	case refusal.Code == store.CodeSchema:
 		return Because(v1.ReasonSchemaViolation, "%s", refusal.Detail)

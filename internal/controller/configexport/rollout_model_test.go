@@ -1,0 +1,484 @@
+package configexport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	tick, bake, timeout, silence = 5 * time.Second, time.Minute, 100 * time.Second, 75 * time.Second
+	replicas                     = 3
+)
+
+// stage runs the real pass against the model of Kubernetes, and a channel with the steps 1
+// and 100% whose only reader is the export. A release is named after its mode.
+type stage struct {
+	*cluster
+	t          *testing.T
+	controller *controller
+	workload   string
+
+	stable, candidate, result string
+	id                        uint64
+	last, storeDown           bool
+	verdict                   store.Verdict
+	heard, accepted           time.Time
+
+	// writes counts the operator's writes and new verdicts. It dies at killAt, for downtime.
+	writes, killAt int
+	downtime       time.Duration
+	downUntil      time.Time
+	// held is set once a trial pod has been ready with the candidate for a bake, or for a rescue.
+	held   bool
+	events []string
+}
+
+func newStage(t *testing.T, kind string, target v1.ExportTarget) *stage {
+	s := &stage{t: t, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good"}
+	s.cluster = &cluster{now: time.Unix(1e9, 0), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: s.admit}
+	s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{
+		Target: target, Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{{Kind: kind, Name: "web"}}, Rollout: &v1.ExportRollout{},
+	}})
+	name, own := corev1.LocalObjectReference{Name: "web"}, map[string]string{"app": "web"}
+	from := corev1.EnvFromSource{ConfigMapRef: &corev1.ConfigMapEnvSource{LocalObjectReference: name}}
+	if target == v1.TargetSecret {
+		from = corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: name}}
+	}
+	template := corev1.PodTemplateSpec{ObjectMeta: metav1.ObjectMeta{Labels: own}, Spec: corev1.PodSpec{
+		Containers: []corev1.Container{{Name: "app", Image: "plain", EnvFrom: []corev1.EnvFromSource{from}, ReadinessProbe: &corev1.Probe{}}},
+	}}
+	metadata := metav1.ObjectMeta{Name: "web", Labels: map[string]string{"git": "prune"}, Annotations: map[string]string{"git": "prune"}}
+	if selector := (&metav1.LabelSelector{MatchLabels: own}); kind == "Deployment" {
+		s.add(&appsv1.Deployment{ObjectMeta: metadata, Spec: appsv1.DeploymentSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template}})
+	} else {
+		s.add(&appsv1.StatefulSet{ObjectMeta: metadata, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template}})
+	}
+	s.run(time.Minute)
+	s.writes = 0
+	return s
+}
+
+func (s *stage) require(ok bool, rule string) {
+	s.t.Helper()
+	if !ok {
+		s.t.Fatalf("%s\nkilled at write %d for %v; result %q; pods %v; Ready %s", rule, s.killAt, s.downtime, s.result, s.modes(), s.ready())
+	}
+}
+
+func (s *stage) export() *v1.ConfigExport { return s.objects["ConfigExport/web"].(*v1.ConfigExport) }
+
+func (s *stage) deployment() *appsv1.Deployment { return s.objects[s.workload].(*appsv1.Deployment) }
+
+func templateOf(workload client.Object) *corev1.PodTemplateSpec {
+	if set, ok := workload.(*appsv1.StatefulSet); ok {
+		return &set.Spec.Template
+	}
+	return &workload.(*appsv1.Deployment).Spec.Template
+}
+
+func (s *stage) setImage(image string) {
+	templateOf(s.objects[s.workload]).Spec.Containers[0].Image = image
+}
+
+func (s *stage) shared() string {
+	return filesOf(cmp.Or(s.objects["ConfigMap/web"], s.objects["Secret/web"]))["mode"]
+}
+
+func (s *stage) ready() string {
+	c := cmp.Or(meta.FindStatusCondition(s.export().Status.Conditions, v1.ConditionReady), &metav1.Condition{})
+	return c.Reason + ": " + c.Message
+}
+
+// modes lists the mode of each pod, with "!" if it is unready and "?" if it is on trial.
+func (s *stage) modes() (modes []string) {
+	for _, pod := range all[*corev1.Pod](s.cluster) {
+		modes = append(modes, s.runs[pod.UID]+map[bool]string{true: "?"}[onTrial(pod)]+map[bool]string{false: "!"}[isReady(pod)])
+	}
+	slices.Sort(modes)
+	return modes
+}
+
+func (s *stage) Eventf(_, _ runtime.Object, _, reason, _, _ string, _ ...any) {
+	s.events = append(s.events, reason)
+}
+
+func (s *stage) start(mode string) {
+	s.id, s.candidate, s.result, s.last, s.accepted, s.held = s.id+1, mode, "", false, time.Time{}, false
+}
+
+func (s *stage) end(result string) {
+	if s.result = result; result == "completed" {
+		s.stable = s.candidate
+	}
+	s.candidate = ""
+}
+
+func (s *stage) read(_ context.Context, release string) (content, error) {
+	if release == "invalid" {
+		return content{files: files{"a/b": release}, keys: []int{1}}, nil
+	}
+	return content{files: files{"mode": cmp.Or(release, s.stable)}, keys: []int{1}}, nil
+}
+
+func (*stage) undone(context.Context) bool { return false }
+
+func (s *stage) report(_ context.Context, v store.Verdict) (*store.Document, error) {
+	if s.storeDown || s.now.Before(s.downUntil) || v != s.verdict && s.write() != nil {
+		return nil, errKilled
+	}
+	s.verdict, s.heard = v, s.now
+	if s.candidate != "" && v.ETag == s.candidate && v.State == store.ReaderRejected {
+		s.end("rejected")
+	}
+	release, running := cmp.Or(s.candidate, s.stable), s.candidate != ""
+	d := &store.Document{ETag: release, Release: release, Candidate: running, Channel: store.ChannelAdvice{Level: 6, Bake: bake, Timeout: timeout, Silence: silence}}
+	if running {
+		d.Channel.Rollout, d.Channel.Last, d.Channel.Rescue = s.id, s.last || v.Facts.NoTrial, v.Facts.Stable == store.StableFailed
+	}
+	return d, nil
+}
+
+// lead is the leader. It begins the last step at the first acceptance, so only the export guards its bake.
+func (s *stage) lead() {
+	switch v := s.verdict; {
+	case s.candidate == "" || s.storeDown || v.State == store.ReaderLeaving:
+	case s.now.Sub(s.heard) > silence:
+		s.end("silent")
+	case v.ETag != s.candidate || v.State != store.ReaderAccepted:
+		s.accepted = time.Time{}
+	case v.Facts.Trial:
+		s.last = true
+	case s.accepted.IsZero():
+		s.accepted = s.now
+	case s.now.Sub(s.accepted) >= bake:
+		s.end("completed")
+	}
+}
+
+func (s *stage) write() error {
+	if s.now.Before(s.downUntil) {
+		return errKilled
+	}
+	if s.writes++; s.writes == s.killAt {
+		s.downUntil, s.controller = s.now.Add(s.downtime), &controller{mayRestart: true}
+		return errKilled
+	}
+	return nil
+}
+
+// admit checks what the operator must never do.
+func (s *stage) admit(old, object client.Object) error {
+	if err := s.write(); err != nil {
+		return err
+	}
+	switch o := object.(type) {
+	case nil:
+		pod, isPod := old.(*corev1.Pod)
+		s.require(onTrial(old) || isPod && !isReady(pod), "the operator deletes only trials and unready pods")
+	case *corev1.ConfigMap, *corev1.Secret:
+		mode := filesOf(o)["mode"]
+		s.require(kindOf(o) == string(cmp.Or(s.export().Spec.Target, v1.TargetConfigMap)), "a Secret's content stays in Secrets")
+		s.require(onTrial(o) || mode == s.stable || mode == s.candidate && (s.held || s.verdict.Facts.NoTrial), "the shared object gets a candidate only after its trial")
+	case *appsv1.ReplicaSet:
+		s.require(o.Labels["git"]+o.Annotations["git"] == "", "a trial has none of the Deployment's own metadata")
+		s.require(*o.Spec.Replicas == 0 || cmp.Or(s.objects["ConfigMap/"+o.Name], s.objects["Secret/"+o.Name]) != nil, "the copy exists before the pod")
+		declared, encoded := s.deployment().Spec.Template.Spec, strings.ReplaceAll(o.Spec.Template.Spec.String(), o.Name, "web")
+		s.require(encoded == declared.String(), "a trial pod is one that the Deployment declares")
+	case *appsv1.Deployment, *appsv1.StatefulSet:
+		before, after := clone(old), clone(o)
+		for _, workload := range []client.Object{before, after} {
+			delete(workload.GetLabels(), v1.LabelDigestPrefix+"web")
+			delete(templateOf(workload).Annotations, v1.AnnotationExportPrefix+"web")
+			workload.SetGeneration(0)
+		}
+		s.require(equality.Semantic.DeepEqual(before, after), "a workload gets only the annotation and the label")
+	}
+	if s.export().Spec.Target == v1.TargetSecret && s.candidate != "" && object != nil {
+		s.require(!strings.Contains(fmt.Sprint(object, s.export().Status.Rollout), files{"mode": s.candidate}.digest()[8:16]), "nothing holds a plain digest of a Secret")
+	}
+	return nil
+}
+
+func (s *stage) run(d time.Duration) {
+	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(tick) {
+		for again := 0; again < 4 && !s.now.Before(s.downUntil); again++ {
+			p := &pass{
+				controller: s.controller, Driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, source: s, level: 6,
+				observed: observed{export: s.export().DeepCopy(), now: s.now, mayRestart: true, digestKey: []byte("key")},
+			}
+			p.Period = 10 * time.Second
+			_, wait, err := p.sync(s.t.Context())
+			s.require(err == nil || s.now.Before(s.downUntil), fmt.Sprint("a pass failed: ", err))
+			if wait > settleTime {
+				break
+			}
+		}
+		s.step()
+		s.lead()
+		for _, pod := range all[*corev1.Pod](s.cluster) {
+			if onTrial(pod) && isReady(pod) && s.runs[pod.UID] == s.candidate {
+				ready := s.now.Sub(pod.Status.Conditions[0].LastTransitionTime.Time)
+				s.held = s.held || ready >= bake || ready >= store.RescueHold && pod.Spec.Containers[0].Image == "needy"
+			}
+		}
+	}
+}
+
+func (s *stage) until(what string, done func() bool) {
+	s.t.Helper()
+	for end := s.now.Add(20 * time.Minute); !done(); s.run(tick) {
+		s.require(s.now.Before(end), "waited for "+what)
+	}
+}
+
+func (s *stage) untilReady(part string) {
+	s.t.Helper()
+	s.until("Ready to say "+part, func() bool { return strings.Contains(s.ready(), part) })
+}
+
+func (s *stage) trials() []string {
+	return slices.DeleteFunc(slices.Collect(maps.Keys(s.objects)), func(key string) bool { return !onTrial(s.objects[key]) })
+}
+
+// settle waits for the rollout's end, and checks that all pods run the stable release, nothing remains, and nothing is written.
+func (s *stage) settle() {
+	s.t.Helper()
+	s.until("the rollout's end", func() bool { return s.candidate == "" })
+	s.until("all pods to run the stable release", func() bool {
+		return slices.Equal(s.modes(), slices.Repeat([]string{s.stable}, replicas)) && !s.now.Before(s.downUntil) && strings.HasPrefix(s.ready(), "Synced") &&
+			s.verdict.State == store.ReaderAccepted && s.verdict.ETag == s.stable
+	})
+	s.until("no trial or copy to remain", func() bool { return len(s.trials()) == 0 })
+	if s.require(s.shared() == s.stable, "the shared object is stable"); s.killAt == 0 {
+		s.run(3 * tick)
+		writes := s.writes
+		s.run(8 * tick)
+		s.require(s.writes == writes, "nothing is written at rest")
+	}
+}
+
+// ran counts the pods outside trials that have started with a mode. It is called after each step.
+func (s *stage) ran(mode string, seen map[types.UID]bool) int {
+	for _, pod := range all[*corev1.Pod](s.cluster) {
+		if s.runs[pod.UID] == mode && !onTrial(pod) {
+			seen[pod.UID] = true
+		}
+	}
+	return len(seen)
+}
+
+func TestTheOperatorIsKilledAtEachWrite(t *testing.T) {
+	for _, c := range []struct {
+		kind, mode, image string
+		target            v1.ExportTarget
+		result, message   string
+		// reached is the most pods outside the trial that may start with the candidate.
+		reached int
+	}{
+		{"Deployment", "crash", "plain", "", "rejected", "exited with code 3 (Error)", 0},
+		{"Deployment", "late", "plain", v1.TargetSecret, "rejected", "exited with code 3", 0},
+		{"Deployment", "unready", "plain", "", "rejected", "didn't become ready within 1m40s", 0},
+		{"Deployment", "fading", "plain", "", "rejected", "was ready, and then unready for 30s", 0},
+		{"Deployment", "invalid", "plain", "", "rejected", "is not a ConfigMap key", 0},
+		{"Deployment", "better", "plain", v1.TargetSecret, "completed", "is current.", replicas},
+		{"Deployment", "outside", "plain", "", "rejected", "exited with code 3", 1},
+		{"Deployment", "stuck", "plain", "", "rejected", "no progress for 1m40s, with 0 of 3 new pods ready; pod web-", 1},
+		{"Deployment", "cure", "needy", "", "completed", "is current.", replicas},
+		{"StatefulSet", "crash", "plain", "", "rejected", "pod web-2 failed", 1},
+		{"StatefulSet", "unready", "plain", "", "rejected", "pod web-2 isn't", 1},
+		{"StatefulSet", "cure", "needy", "", "completed", "without a trial", replicas + 1},
+	} {
+		t.Run(c.kind+" "+c.mode, func(t *testing.T) {
+			t.Parallel()
+			play := func(killAt int, downtime time.Duration) *stage {
+				s, seen := newStage(t, c.kind, c.target), map[types.UID]bool{}
+				s.killAt, s.downtime = killAt, downtime
+				s.setImage(c.image)
+				s.run(3 * tick)
+				s.start(c.mode)
+				s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.reached || s.candidate == "" })
+				s.require(len(seen) <= c.reached, "the candidate reached too many pods")
+				s.require(s.result == c.result || s.result == "silent" && downtime > silence, "the result is "+c.result)
+				if s.result == "silent" && c.image == "needy" {
+					s.start(c.mode) // Nothing works without it.
+					s.heard = s.downUntil
+				}
+				s.settle()
+				s.require(s.result == "silent" || strings.Contains(s.ready(), c.message), "Ready says "+c.message)
+				return s
+			}
+			writes := play(0, 0).writes
+			for killAt := 1; killAt <= writes; killAt++ {
+				play(killAt, tick)
+				play(killAt, silence+4*tick)
+			}
+			t.Logf("killed at each of %d writes", writes)
+		})
+	}
+}
+
+func TestTheTableOfFailures(t *testing.T) {
+	trialIsReady := func(s *stage) {
+		s.start("better")
+		s.untilReady("is on trial in web-trial-")
+	}
+	for name, play := range map[string]func(*stage){
+		"no node is no evidence": func(s *stage) {
+			s.full = true
+			s.start("better")
+			s.run(10 * time.Minute)
+			s.require(s.candidate != "" && s.verdict.Facts.Waiting == store.WaitRoom, "the rollout waits")
+			s.untilReady("CandidateBlocked: The trial of release better can't run: pod web-trial-")
+			s.untilReady("finds no node: 0/3 nodes are available. Remove that cause, or set spec.rollout.trialPods to 0.")
+			s.export().Spec.Rollout.TrialPods = new(int32(0))
+		},
+		"a trial that failed in a common outage starts again": func(s *stage) {
+			trialIsReady(s)
+			before := maps.Clone(s.runs)
+			for uid := range s.runs {
+				s.runs[uid] = "unready"
+			}
+			s.untilReady("That is no verdict")
+			for _, pod := range all[*corev1.Pod](s.cluster) {
+				if !onTrial(pod) {
+					s.runs[pod.UID] = before[pod.UID]
+				}
+			}
+		},
+		"a refused ReplicaSet is no evidence": func(s *stage) {
+			s.cluster.admit = func(old, object client.Object) error {
+				if _, ok := object.(*appsv1.ReplicaSet); ok {
+					return fmt.Errorf("exceeded quota")
+				}
+				return s.admit(old, object)
+			}
+			s.start("better")
+			s.untilReady("CandidateBlocked: The trial of release better can't run: exceeded quota")
+			s.cluster.admit = s.admit
+		},
+		"a broken image doesn't blame the change": func(s *stage) {
+			s.setImage("broken")
+			s.start("better")
+			s.run(10 * time.Minute)
+			s.untilReady("That is no verdict on release better")
+			s.setImage("fixed")
+		},
+		"an evicted trial pod is replaced, and bakes again": func(s *stage) {
+			trialIsReady(s)
+			s.run(bake - 4*tick)
+			maps.DeleteFunc(s.objects, func(key string, object client.Object) bool { return strings.HasPrefix(key, "Pod/") && onTrial(object) })
+		},
+		"a new template starts a new trial": func(s *stage) {
+			trialIsReady(s)
+			s.run(bake - 4*tick)
+			s.setImage("next")
+			s.run(bake - 2*tick)
+			s.require(s.shared() == "good" && len(all[*appsv1.ReplicaSet](s.cluster)) == 3, "the new trial replaces the old, and bakes again")
+		},
+		"a slow update has no timeout": func(s *stage) {
+			began := s.now
+			s.start("slow")
+			s.until("the end", func() bool { return s.candidate == "" })
+			s.require(s.now.Sub(began) > 4*timeout, "the update is slow")
+		},
+		"nothing changes while the store is down": func(s *stage) {
+			trialIsReady(s)
+			s.storeDown = true
+			s.untilReady("StoreUnavailable")
+			writes := s.writes
+			s.run(5 * time.Minute)
+			s.require(s.writes == writes && len(s.trials()) == 3, "nothing changes")
+			s.storeDown = false
+		},
+		"a new rollout replaces a trial": func(s *stage) {
+			s.start("late")
+			s.untilReady("is on trial")
+			s.start("better")
+		},
+		"a new rollout in the last step waits for the stable content": func(s *stage) {
+			s.start("other")
+			s.untilReady("1 of 3 new pods")
+			s.start("better")
+			s.until("the next trial", func() bool { return slices.Contains(s.modes(), "better?") })
+			s.require(!slices.Contains(s.modes(), "other"), "no pod runs the replaced candidate")
+		},
+		"a pause ends the trial": func(s *stage) {
+			trialIsReady(s)
+			s.export().Spec.ReconcilePolicy = v1.ReconcilePaused
+			s.run(3 * tick)
+			s.require(len(s.trials()) == 0 && s.verdict.State == store.ReaderLeaving, "nothing remains, and the export has left")
+			s.export().Spec.ReconcilePolicy = v1.ReconcileManaged
+		},
+		"no replicas end the trial": func(s *stage) {
+			trialIsReady(s)
+			*s.deployment().Spec.Replicas = 0
+			s.run(3 * tick)
+			s.require(len(s.trials()) == 0 && s.verdict.State == store.ReaderLeaving, "nothing remains, and the export has left")
+			s.untilReady("Deployment web gives no verdict, because it has no replicas.")
+			*s.deployment().Spec.Replicas = replicas
+		},
+		"a paused Deployment gives no verdict": func(s *stage) {
+			s.deployment().Spec.Paused = true
+			s.start("better")
+			s.untilReady("RolloutUnavailable: ConfigMap web is current. Deployment web gives no verdict, because it is paused.")
+			s.deployment().Spec.Paused = false
+		},
+		"removing spec.rollout ends the trial": func(s *stage) {
+			trialIsReady(s)
+			s.export().Spec.Rollout = nil
+			s.run(3 * tick)
+			s.require(len(s.trials()) == 0 && s.export().Status.Rollout == nil && s.verdict.State == store.ReaderLeaving, "nothing remains")
+			s.export().Spec.Rollout = &v1.ExportRollout{TrialPods: new(int32(2))}
+			s.until("two trial pods", func() bool { return strings.Contains(fmt.Sprint(s.modes()), "better? better?") })
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t, "Deployment", "")
+			play(s)
+			s.settle()
+			s.require(s.result == "completed", "the good change completes")
+		})
+	}
+}
+
+func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {
+	s := newStage(t, "Deployment", "")
+	s.setImage("broken")
+	s.untilReady("WorkloadFailing: Deployment web fails on the stable content: pod web-")
+	s.require(s.verdict.State == store.ReaderRejected && s.verdict.Facts.Stable == store.StableFailed, "the channel knows it")
+}
+
+func TestAPlainExportNamesARestartedWorkloadThatIsNotAvailable(t *testing.T) {
+	s := newStage(t, "Deployment", "")
+	s.export().Spec.Rollout, s.stable = nil, "crash"
+	s.untilReady("Synced: ConfigMap web is current. Warning: Deployment web is not fully available after its restart.")
+	s.stable = "better"
+	s.run(2 * time.Minute)
+	s.require(s.ready() == "Synced: ConfigMap web is current.", "the warning ends")
+}
+
+func TestEachPhaseHasAnEvent(t *testing.T) {
+	s := newStage(t, "Deployment", "")
+	s.start("outside")
+	s.settle()
+	s.require(fmt.Sprint(s.events) == "[TrialStarted Updating Restarted Rejected Restarted]", fmt.Sprint("the events are ", s.events))
+}

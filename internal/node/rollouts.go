@@ -13,6 +13,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -22,15 +23,18 @@ import (
 const (
 	callProgress callKind = 16
 	callPass     callKind = 17
+	callPending  callKind = 18
 )
 
 const (
-	// decideInterval is the time between two decisions on a rollout.
-	decideInterval = time.Second
+	// lookInterval is the time between two looks for a rollout whose decision is due.
+	lookInterval = 200 * time.Millisecond
 	// compareBudget limits the renders of one round, so that they can't delay a withdrawal for long.
 	compareBudget = 500 * time.Millisecond
 	// withdrawalShown is how long a withdrawal counts in the metrics.
 	withdrawalShown = 15 * time.Minute
+	// maxConditions limits the series of conclave_channel_condition.
+	maxConditions = 100
 )
 
 // rollouts moves the channels while this member leads.
@@ -51,16 +55,13 @@ type runningRollout struct {
 	// Only the loop uses these.
 	timers  rollout.Timers
 	effects map[rollout.Request]rollout.Effect
+	// due is the time of the next decision. reverts is nil before the first.
+	due     time.Time
+	reverts *bool
 
 	// rollouts.mu guards these.
 	passes   map[string]rollout.Pass
 	progress *rollout.Progress
-}
-
-// passCall is the question of callPass.
-type passCall struct {
-	Start, Step uint64
-	Check       string
 }
 
 func (n *node) newRollouts() *rollouts {
@@ -72,11 +73,19 @@ func (n *node) newRollouts() *rollouts {
 		r.with(start, func(one *runningRollout) { progress = one.progress })
 		return progress, nil
 	})
-	handleCall(n.leader, callPass, func(_ context.Context, p passCall) (struct{}, error) {
+	handleCall(n.leader, callPass, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
 		r.with(p.Start, func(one *runningRollout) {
 			if p.Step >= one.passes[p.Check].Step {
 				one.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
 			}
+		})
+		return struct{}{}, nil
+	})
+	handleCall(n.leader, callPending, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
+		r.with(p.Start, func(one *runningRollout) {
+			pass := one.passes[p.Check]
+			pass.Pending = time.Now()
+			one.passes[p.Check] = pass
 		})
 		return struct{}{}, nil
 	})
@@ -89,8 +98,12 @@ func (r *rollouts) Progress(ctx context.Context, start uint64) (*rollout.Progres
 }
 
 // Pass implements gate.Rollouts.
-func (r *rollouts) Pass(ctx context.Context, start, step uint64, check string) error {
-	_, err := askLeader[struct{}](ctx, r.calls, callPass, passCall{start, step, check})
+func (r *rollouts) Pass(ctx context.Context, result gate.CheckResult) error {
+	kind := callPass
+	if result.Pending { // It has its own kind, so that a leader of 0.3.0 can't take it for a pass.
+		kind = callPending
+	}
+	_, err := askLeader[struct{}](ctx, r.calls, kind, result)
 	return err
 }
 
@@ -108,9 +121,9 @@ func (r *rollouts) with(start uint64, use func(*runningRollout)) *runningRollout
 	return one
 }
 
-// run decides on every running rollout once a second, until ctx ends.
+// run decides on every running rollout whose decision is due, until ctx ends.
 func (r *rollouts) run(ctx context.Context) {
-	for bounded.Sleep(ctx, decideInterval) {
+	for bounded.Sleep(ctx, lookInterval) {
 		view, seen := r.store.Current(), map[uint64]bool{}
 		if r.calls.replicator.leads() && view.Settings.FeatureLevel >= config.ChannelLevel {
 			comparing, cancel := context.WithTimeout(ctx, compareBudget)
@@ -129,22 +142,31 @@ func (r *rollouts) run(ctx context.Context) {
 }
 
 func (r *rollouts) decide(ctx, comparing context.Context, view *config.View, namespace string, c *config.Channel) {
+	in := rollout.Input{Channel: c, Level: view.Settings.FeatureLevel}
+	one := r.with(c.Rollout.Start, func(one *runningRollout) { in.Passes = maps.Clone(one.passes) })
+	if time.Until(one.due) > 0 {
+		return
+	}
 	readers, leads := r.readers.channel(namespace, c.Name)
 	if !leads {
 		return
 	}
-	in := rollout.Input{Channel: c, Readers: readers, Now: time.Now()}
+	if one.reverts == nil {
+		one.reverts = new(rollout.Reverts(view, namespace, c))
+	}
+	in.Readers, in.Reverts, in.Now = readers, *one.reverts, time.Now()
 	in.Readers.Rows = counted(readers.Rows, c.Policy.Reporters, view.Access())
-	one := r.with(c.Rollout.Start, func(one *runningRollout) { in.Passes = maps.Clone(one.passes) })
 	one.effects = r.addEffects(comparing, view, &in, one.effects)
 	decision := rollout.Decide(in, one.timers)
-	if decision.Next == nil {
-		one.timers = decision.Timers
-		r.with(c.Rollout.Start, func(one *runningRollout) { one.progress = &decision.Progress })
-	} else if r.propose(ctx, namespace, c, decision.Next) {
-		one.timers = decision.Timers
-		r.with(c.Rollout.Start, func(one *runningRollout) { one.progress = nil })
+	if one.due = in.Now.Add(decision.Again - lookInterval/2); decision.Next != nil && !r.propose(ctx, namespace, c, decision.Next) {
+		return
 	}
+	one.timers = decision.Timers
+	r.with(c.Rollout.Start, func(one *runningRollout) {
+		if one.progress = &decision.Progress; decision.Progress.Waiting == "" { // It describes the step before.
+			one.progress = nil
+		}
+	})
 }
 
 // counted returns the rows of a policy's reporters. It changes rows.
@@ -197,7 +219,11 @@ func (r *rollouts) propose(ctx context.Context, namespace string, old, next *con
 		log.Warn("rollout withdrawn", "reason", now.Reason)
 	case now.State == config.RolloutCompleted:
 		log.Info("rollout completed", "reason", now.Reason)
-	default:
+	case next.Fleet.Halted != "" && old.Fleet.Halted == "":
+		log.Warn("rollout halted", "reason", next.Fleet.Halted)
+	case next.Fleet.Halted == "" && old.Fleet.Halted != "":
+		log.Info("rollout continues")
+	case now.Step != old.Rollout.Step || next.Fleet.Wide != old.Fleet.Wide:
 		log.Info("rollout step began", "step", now.Step, "readers", now.Expected)
 	}
 	return err == nil
@@ -207,17 +233,29 @@ var (
 	runningRolloutsSample   = metric.Gauge("conclave_rollouts_running", "Channels whose rollout is running.")
 	overdueRolloutsSample   = metric.Gauge("conclave_rollouts_overdue", "Running rollouts that are older than all their steps may take.")
 	withdrawnRolloutsSample = metric.Gauge("conclave_rollouts_withdrawn", "Channels whose last rollout was withdrawn in the past 15 minutes.")
+	channelConditionSample  = metric.Gauge("conclave_channel_condition", "1 for each channel that is withdrawn, overdue, halted or held; at most 100 series.",
+		"store_namespace", "channel", "condition")
 )
 
 // collectRollouts counts the channels of a view. Every member reports the same numbers,
 // so a change of leader loses no withdrawal.
 func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Time) {
 	var running, overdue, withdrawn float64
-	for _, c := range view.AllChannels {
+	series := 0
+	for namespace, c := range view.AllChannels {
+		is := func(condition string, holds bool) float64 {
+			if holds && series < maxConditions {
+				series++
+				channelConditionSample.Emit(ch, 1, namespace, c.Name, condition)
+			}
+			return metric.Bool(holds)
+		}
 		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
-		overdue += metric.Bool(rollout.Overdue(c, now))
+		overdue += is("overdue", rollout.Overdue(c, now))
 		ended := time.UnixMilli(int64(c.Rollout.EndMillis)) //nolint:gosec // a wall clock
-		withdrawn += metric.Bool(c.Rollout.State == config.RolloutWithdrawn && now.Sub(ended) < withdrawalShown)
+		withdrawn += is("withdrawn", c.Rollout.State == config.RolloutWithdrawn && now.Sub(ended) < withdrawalShown)
+		is("halted", c.Fleet.Halted != "")
+		is("held", c.Held != "")
 	}
 	runningRolloutsSample.Emit(ch, running)
 	overdueRolloutsSample.Emit(ch, overdue)

@@ -113,6 +113,7 @@ func TestLeaderWithdrawsBadValuesAndCompletesGoodOnes(t *testing.T) {
 	rollOut("bad", client.RolloutWithdrawn, "rejected the candidate")
 	await("old", "old", "old bad old")
 	c.await(1, 2, "/metrics", http.StatusOK, "conclave_rollouts_withdrawn 1")
+	c.await(1, 2, "/metrics", http.StatusOK, `conclave_channel_condition{channel="live",condition="withdrawn",store_namespace="pay"} 1`)
 	rollOut("new", client.RolloutCompleted, "every step passed")
 	await("old bad old new", "old new", "old new")
 }

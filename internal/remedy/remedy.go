@@ -39,6 +39,7 @@ var ByCode = map[string]string{
 	"overloaded":             "Wait for Retry-After, and send fewer requests at once.",
 	"stopping":               "Retry at another member.",
 	"parked":                 "Retry at another member.",
+	"channel_held":           "Somebody must choose the channel's release. Keep what you have, and retry.",
 	"not_ready":              "Retry at another member.",
 	"too_stale":              "Retry at another member, or raise max-staleness.",
 	"schema_race":            "Retry. To attach a schema, pause writes under its prefix.",

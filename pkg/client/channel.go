@@ -161,6 +161,3 @@ func channelCall(method, path, prefix string, segments ...string) (call, error) 
 	}
 	return request, nil
 }
-
-// CodeChannelHeld means that the channel serves nothing until somebody chooses its release. Retry.
-const CodeChannelHeld Code = "channel_held"

@@ -79,4 +79,6 @@ const (
 	// CodeChannelState: the channel's state doesn't allow the change, such as a withdrawal
 	// when no rollout runs.
 	CodeChannelState Code = "channel_state"
+	// CodeChannelHeld: the channel serves nothing until somebody chooses its release. Retry.
+	CodeChannelHeld Code = "channel_held"
 )

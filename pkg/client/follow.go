@@ -40,10 +40,10 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 	if _, err := o.call(namespace); err != nil {
 		return err
 	}
-	verdict := Verdict{State: ReaderApplying}
+	verdict := Verdict{State: ReaderApplying, Facts: ReaderFacts{Kind: KindProgram}}
 	last := Verdict{State: ReaderRejected, Reason: ReasonCrash} // unless the loop ends without a panic
 	defer func() {
-		if last.ETag = verdict.ETag; last.ETag != "" {
+		if last.ETag, last.Facts = verdict.ETag, verdict.Facts; last.ETag != "" {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
 			defer cancel()
 			_, _ = c.Report(ctx, namespace, o.RenderOptions, last) // Otherwise the reader falls silent.
@@ -63,13 +63,17 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 			failures++
 			continue
 		}
-		if failures = 0; document.ETag == verdict.ETag {
-			continue
+		if failures = 0; document.ETag != verdict.ETag {
+			verdict.ETag, verdict.State, verdict.Reason = document.ETag, ReaderApplying, ""
+			err = c.whileReporting(ctx, namespace, o.RenderOptions, verdict, func() error { return apply(ctx, document) })
+			if verdict.State = ReaderAccepted; err != nil {
+				verdict.State, verdict.Reason = ReaderRejected, ReasonCheck
+			}
 		}
-		verdict = Verdict{ETag: document.ETag, State: ReaderApplying}
-		err = c.whileReporting(ctx, namespace, o.RenderOptions, verdict, func() error { return apply(ctx, document) })
-		if verdict.State = ReaderAccepted; err != nil {
-			verdict.State, verdict.Reason = ReaderRejected, ReasonCheck
+		if document.Release != "" && !document.Candidate {
+			if verdict.Facts.Stable = StableWorked; verdict.State == ReaderRejected {
+				verdict.Facts.Stable = StableFailed
+			}
 		}
 	}
 	last = Verdict{State: ReaderLeaving}

@@ -44,6 +44,15 @@ type Channel struct {
 	StableSince uint64
 	// Rollout is the running or last rollout. It is zero before the first.
 	Rollout Rollout
+
+	// The other fields need FleetLevel.
+
+	// Held, unless empty, says why the channel serves no reader.
+	Held string
+	// StableThrough is a revision after the stable release's at which the keys had the same values, or 0.
+	StableThrough uint64
+	// Fleet belongs to Rollout.
+	Fleet Fleet
 }
 
 // ReleaseRef identifies a release. A name alone doesn't, because it can be reused.
@@ -115,7 +124,8 @@ func (r *Rollout) Hash(reader string) uint64 {
 	return binary.BigEndian.Uint64(sum[:]) >> 1
 }
 
-// Selects reports whether a reader gets the candidate. A reader without a name never does.
+// Selects reports whether First and Cut give a reader the candidate. A reader without a name
+// never gets it. Channel.Fleet adds and removes single readers.
 func (r *Rollout) Selects(reader string) bool {
 	return r.State == RolloutRunning && reader != "" && (reader == r.First || r.Cut > 0 && r.Hash(reader) < r.Cut)
 }
@@ -162,7 +172,7 @@ func WatchChannel(namespace, name string) Scope { return WatchKey(channelTopics(
 func channelTopics(namespace string) string { return namespace + "/channels" }
 
 // SetChannel replaces or removes a channel as one revision, which changes no key. It
-// needs ChannelLevel.
+// needs ChannelLevel, and FleetLevel for the fields of that level.
 type SetChannel struct {
 	Namespace, Name string
 	// IfRevision must be the channel's Revision, or 0 if it doesn't exist.
@@ -183,7 +193,11 @@ func (s *SetChannel) Encode() ([]byte, error) {
 	if err := fields.check(); err != nil {
 		return nil, err
 	}
-	return encodeCommand(kindSetChannel, &fields, len(fields.Record))
+	command, err := encodeCommand(kindSetChannel, &fields, len(fields.Record))
+	if err == nil && !s.Channel.needsFleetLevel() {
+		command[1] = 1 // Members of 0.3.0 can read it.
+	}
+	return command, err
 }
 
 // SetChannel changes a channel. A change that doesn't enlarge the policy also passes when

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"time"
@@ -53,9 +54,13 @@ func appendNumbers(out []byte, numbers ...uint64) []byte {
 	return out
 }
 
+func appendSteps(out []byte, steps []Step) []byte {
+	return appendList(out, steps, func(out []byte, s Step) []byte { return appendNumbers(out, uint64(s)) })
+}
+
 func encodeChannel(c *Channel) []byte {
 	p, r := &c.Policy, &c.Rollout
-	out := appendList(appendText(nil, p.Prefix), p.Steps, func(out []byte, s Step) []byte { return appendNumbers(out, uint64(s)) })
+	out := appendSteps(appendText(nil, p.Prefix), p.Steps)
 	out = appendNumbers(out, uint64(p.Bake.Milliseconds()), uint64(p.Timeout.Milliseconds()), uint64(p.Silence.Milliseconds()), p.TolerancePercent)
 	out = appendNames(appendNames(out, p.Checks), p.Reporters)
 	for _, ref := range []ReleaseRef{c.Stable, c.Previous, r.Release} {
@@ -63,11 +68,7 @@ func encodeChannel(c *Channel) []byte {
 	}
 	out = appendNumbers(out, c.StableSince, uint64(r.State), r.Start, r.StartMillis, r.EndMillis, r.Step, r.Replaced, r.Cut, r.Expected)
 	out = appendText(appendText(appendText(appendText(out, r.Starter), r.First), r.Reason), r.Message)
-	now := uint64(0)
-	if r.Now {
-		now = 1
-	}
-	return appendNumbers(appendText(appendNames(out, p.Approvers), r.ApprovedBy), r.ApprovedMillis, now)
+	return appendFleet(appendNumbers(appendText(appendNames(out, p.Approvers), r.ApprovedBy), r.ApprovedMillis, packFlags(&r.Now)), c)
 }
 
 // channelReader reads the parts of a record. Its strings share no memory with the input.
@@ -81,9 +82,15 @@ func (in *channelReader) duration() time.Duration {
 
 func (in *channelReader) ref() ReleaseRef { return ReleaseRef{in.text(), in.number()} }
 
-// channelList reads a list. It stops after one element too many, which checkLimits refuses.
-func channelList[T any](in *channelReader, element func() T) (list []T) {
-	for range min(in.number(), MaxChannelItems+1) {
+func (in *channelReader) names() []string { return channelList(in, MaxChannelItems, in.text) }
+
+func (in *channelReader) steps() []Step {
+	return channelList(in, MaxChannelItems, func() Step { return Step(in.number()) }) //nolint:gosec // decodeChannel compares the bytes
+}
+
+// channelList reads a list. It stops after one element too many, which the caller refuses.
+func channelList[T any](in *channelReader, limit uint64, element func() T) (list []T) {
+	for range min(in.number(), limit+1) {
 		list = append(list, element())
 	}
 	return list
@@ -92,15 +99,15 @@ func channelList[T any](in *channelReader, element func() T) (list []T) {
 func decodeChannel(data []byte) (*Channel, error) {
 	in, c := &channelReader{fieldReader{rest: data}}, new(Channel)
 	p, r := &c.Policy, &c.Rollout
-	p.Prefix, p.Steps = in.text(), channelList(in, func() Step { return Step(in.number()) }) //nolint:gosec // compared below
+	p.Prefix, p.Steps = in.text(), in.steps()
 	p.Bake, p.Timeout, p.Silence, p.TolerancePercent = in.duration(), in.duration(), in.duration(), in.number()
-	p.Checks, p.Reporters = channelList(in, in.text), channelList(in, in.text)
+	p.Checks, p.Reporters = in.names(), in.names()
 	c.Stable, c.Previous, r.Release, c.StableSince = in.ref(), in.ref(), in.ref(), in.number()
 	r.State, r.Start, r.StartMillis, r.EndMillis = RolloutState(in.number()), in.number(), in.number(), in.number() //nolint:gosec // compared below
 	r.Step, r.Replaced, r.Cut, r.Expected = in.number(), in.number(), in.number(), in.number()
 	r.Starter, r.First, r.Reason, r.Message = in.text(), in.text(), in.text(), in.text()
-	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = channelList(in, in.text), in.text(), in.number(), in.number() == 1
-	if err := p.checkLimits(); err != nil {
+	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = in.names(), in.text(), in.number(), in.number() == 1
+	if err := cmp.Or(p.checkLimits(), in.fleet(c)); err != nil {
 		return nil, err
 	}
 	switch {
@@ -154,7 +161,7 @@ func (r *frameReader) channels(c *contents, section sectionFields) error {
 		others := r.unclaimedChannels[f.Namespace]
 		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.Name > last.Name
 		if channel == nil || !ordered || f.IfRevision == 0 || f.IfRevision > c.revision || len(others) == MaxChannels ||
-			!channel.coveredBy(r.unclaimed[f.Namespace]) {
+			!channel.coveredBy(r.unclaimed[f.Namespace]) || channel.needsFleetLevel() && c.settings.FeatureLevel < FleetLevel {
 			return fmt.Errorf("%w: channel %s of %s, changed at revision %d of %d, is out of order, over the limits or without its releases",
 				ErrBadSnapshot, f.Name, f.Namespace, f.IfRevision, c.revision)
 		}

@@ -113,10 +113,8 @@ func (p *ChannelPolicy) checkLimits() error {
 	case slices.ContainsFunc(slices.Concat(p.Reporters, p.Approvers), func(who string) bool { return len(who) > MaxAuthorBytes }):
 		return invalid("channel", "a reporter or approver has more than %d bytes", MaxAuthorBytes)
 	}
-	for i, step := range p.Steps {
-		if step > 100 || i > 0 && step <= p.Steps[i-1] {
-			return invalid("channel", "the steps %v must grow up to at most 100%%, as in 1,10%%,50%%,100%%", p.Steps)
-		}
+	if err := checkSteps(p.Steps); err != nil {
+		return err
 	}
 	for i, check := range p.Checks {
 		if err := checkChannelWord("a check's name", check); err != nil {
@@ -127,6 +125,15 @@ func (p *ChannelPolicy) checkLimits() error {
 		}
 	}
 	return CheckPrefix(p.Prefix)
+}
+
+func checkSteps(steps []Step) error {
+	for i, step := range steps {
+		if step > 100 || i > 0 && step <= steps[i-1] {
+			return invalid("channel", "the steps %v must grow up to at most 100%%, as in 1,10%%,50%%,100%%", steps)
+		}
+	}
+	return nil
 }
 
 // CheckChannelName returns an InvalidError unless s has 1 to 63 ASCII letters, digits,

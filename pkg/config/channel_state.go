@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// channelOverheadBytes is what a channel counts beside the texts of its policy. It covers
-// the longest names and reasons, so no step of a rollout can exceed a quota. It includes a
+// channelOverheadBytes is what a channel counts beside the texts of its policy. It is
+// fixed, so no step of a rollout can exceed a quota. It includes a
 // namespace's overhead, because a channel keeps its namespace alive.
 const channelOverheadBytes = 4096
 

@@ -46,6 +46,38 @@ func TestChannelsNeedLevel5(t *testing.T) {
 	}))
 }
 
+func TestTheFleetNeedsLevel6AndSurvivesASnapshot(t *testing.T) {
+	store, fake := channelStore(t)
+	fake.apply(rollingChannel(store.Current()))
+	change := changeChannel(store, func(c *config.Channel) {
+		c.Held, c.StableThrough = "why", 3
+		c.Fleet = config.Fleet{Steps: []config.Step{100}, Wide: true, Round: 1, Halted: "h", HaltedBy: 2, EndedBy: "e", Suspects: []uint64{3}, Retries: []uint64{4}}
+		c.Fleet.Documents = slices.Repeat([]config.RolloutDocument{{ID: 5, Name: "n", Trier: 6, Rescuer: 7, Exits: 8, Ended: true, Rescued: true}}, config.MaxRolloutDocuments)
+	})
+	fails(t, config.ErrFeatureLevel)(store.SetChannel(t.Context(), change))
+	disguised := encode(t, &change)
+	disguised[1] = 1
+	if fake.state.Apply(7, config.Stamp{}, config.Origin{}, disguised); store.Current().Channel("pay", "live").Held != "" {
+		t.Error("a command of level 5 set a field of level 6")
+	}
+
+	store, fake = newStore(t, config.StoreOptions{})
+	fake.apply(&config.FirstLevel{Level: config.FleetLevel}, put("a/k", "1"), makeRelease("v1", "a/", 0), put("a/k", "2"), makeRelease("v2", "a/", 0))
+	fake.apply(rollingChannel(store.Current()))
+	fails(t, nil)(store.SetChannel(t.Context(), change))
+	restored := config.NewState()
+	if err := restored.Restore(bytes.NewReader(snapshot(t, fake.state))); err != nil {
+		t.Fatal(err)
+	}
+	if got := restored.View().Channel("pay", "live"); got.Held != "why" || got.StableThrough != 3 || !got.Fleet.Equal(&change.Channel.Fleet) {
+		t.Errorf("restored %+v", got)
+	}
+	change.Channel.Fleet.Documents = append(change.Channel.Fleet.Documents, config.RolloutDocument{})
+	if _, err := change.Encode(); err == nil {
+		t.Error("a record with too many documents was encoded")
+	}
+}
+
 func TestFullStoreWithdrawsButAddsNoChannel(t *testing.T) {
 	store, fake := channelStore(t)
 	fake.apply(rollingChannel(store.Current()), quota("pay", 1024))

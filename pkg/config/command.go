@@ -136,6 +136,9 @@ func decodeCommand(data, room []byte, level, maxLevel uint64) (commandFields, er
 	} else {
 		err = decodeFields(array, layout.length, fields)
 	}
+	if channel, ok := fields.(*channelFields); ok && err == nil {
+		err = channel.checkLayout(layout.level)
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrMalformedCommand, err)
 	}

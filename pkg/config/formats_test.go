@@ -58,6 +58,12 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	rolling := rollingChannel(level5.state.View())
 	rolling.Channel.Policy.Checks, rolling.Channel.Rollout.First = []string{"c"}, "p"
 	written["set channel"] = encode(t, rolling)
+	fleet := *rolling.Channel
+	fleet.Fleet = config.Fleet{
+		Wide: true, Round: 2, Halted: "h", HaltedBy: 7, Suspects: []uint64{9},
+		Documents: []config.RolloutDocument{{ID: 7, Name: "a/", Trier: 8, Exits: 1, Several: true, Passed: true}},
+	}
+	written["set channel at level 6"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
 	level5.apply(rolling)
 	frames = payloads(snapshot(t, level5.state))
 	written["level 5 payloads"] = bytes.Join(frames[9:11], nil)

@@ -17,8 +17,15 @@ import (
 type Rollouts interface {
 	// Progress returns the last decision's progress, or nil if there is none yet.
 	Progress(ctx context.Context, start uint64) (*rollout.Progress, error)
-	// Pass records that a check passed during a step.
-	Pass(ctx context.Context, start, step uint64, check string) error
+	// Pass records a check's result.
+	Pass(context.Context, CheckResult) error
+}
+
+// CheckResult says that a check passed during a step or, if Pending is set, has no result yet.
+type CheckResult struct {
+	Start, Step uint64
+	Check       string
+	Pending     bool `json:"-"`
 }
 
 // progressTimeout limits the question for a rollout's progress, which a reply can do without.
@@ -57,43 +64,81 @@ func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.
 	return progress, nil
 }
 
-// Pass tells the leader that a check passed. The call's needs must cover the channel's prefix.
-func (c *Call) Pass(ctx context.Context, channel *config.Channel, step uint64, check string) error {
+// pass tells the leader a check's result.
+func (c *Call) pass(ctx context.Context, result CheckResult) error {
 	if err := c.confirm(nil); err != nil || c.gate.options.Rollouts == nil {
 		return err
 	}
-	return problem.Harmless(c.gate.options.Rollouts.Pass(ctx, channel.Rollout.Start, step, check))
+	return problem.Harmless(c.gate.options.Rollouts.Pass(ctx, result))
 }
 
-// RenderChannel is Render for the release that a channel gives a reader. The standing has
-// the store's revision, and the document the release's. A failed render still returns the choice.
+// Served is what a channel gave a reader.
+type Served struct {
+	rollout.Choice
+	// Channel is the record that made the choice, and Level the store's feature level.
+	Channel *config.Channel
+	Level   uint64
+	// Candidate is set if the document is the candidate's, and differs from the stable one.
+	Candidate bool
+}
+
+// RenderChannel is Render for the release that a channel gives a reader, which may be nil. The
+// standing has the store's revision, and the document the release's. A failed render still returns the choice.
 func (c *Call) RenderChannel(
-	ctx context.Context, key rendercache.Key, fresh config.ReadOptions, name, reader string,
-) (*rendercache.Document, config.Standing, rollout.Choice, error) {
-	var choice rollout.Choice
+	ctx context.Context, key rendercache.Key, fresh config.ReadOptions, name string, reader *rollout.Report,
+) (*rendercache.Document, config.Standing, Served, error) {
+	var served Served
 	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
 		view, standing, err := c.View(ctx, fresh)
 		if err != nil {
-			return nil, standing, choice, fmt.Errorf("render channel %s of %s: %w", name, key.Namespace, err)
+			return nil, standing, served, fmt.Errorf("render channel %s of %s: %w", name, key.Namespace, err)
 		}
 		channel := view.Channel(key.Namespace, name)
-		if channel == nil || !covers(channel, key.Layers) {
+		switch {
+		case channel == nil || !covers(channel, key.Layers):
 			// One answer for both, because the caller may lack rights on the channel's prefix.
-			return nil, standing, choice, fmt.Errorf("%w: namespace %s has no channel %s whose prefix contains the requested prefix and overlays",
+			return nil, standing, served, fmt.Errorf("%w: namespace %s has no channel %s whose prefix contains the requested prefix and overlays",
 				config.ErrNoChannel, key.Namespace, name)
+		case channel.Held != "":
+			return nil, standing, served, problem.ChannelHeld.Because("channel %s is held (%s); %s", name, channel.Held, endHold(channel))
 		}
-		if choice = rollout.Choose(channel, reader); choice.Release == "" {
-			return nil, standing, choice, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
+		if served = (Served{Choice: rollout.Choose(channel, reader), Channel: channel, Level: view.Settings.FeatureLevel}); served.Release == "" {
+			return nil, standing, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
 		}
-		doc, err := c.gate.renderRelease(ctx, deadline, key, view, choice.Release)
+		stable := ""
+		if served.Rollout != 0 { // After an error, the document counts as changed.
+			stable, _ = c.gate.tagOf(ctx, deadline, key, view, channel.Stable.Name)
+		}
+		doc, err := c.gate.renderRelease(ctx, deadline, key, view, served.Release)
 		if errors.Is(err, rendercache.ErrAbandoned) {
 			continue
 		}
 		if err != nil {
-			return nil, standing, choice, c.confirm(err)
+			return nil, standing, served, c.confirm(err)
 		}
-		return doc, standing, choice, nil
+		served.Candidate = served.Rollout != 0 && (doc.Absent || doc.Plain.Tag[0] != stable)
+		return doc, standing, served, nil
 	}
+}
+
+// Reports says whether the caller's reports count for a channel.
+func (c *Call) Reports(channel *config.Channel) bool {
+	return len(channel.Policy.Reporters) == 0 || c.policy.Matches(channel.Policy.Reporters, c.caller)
+}
+
+// tagOf returns the ETag of a release's document, or "" if it doesn't render. After an error, try again.
+func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (string, error) {
+	doc, err := g.renderRelease(ctx, deadline, key, view, release)
+	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
+		return "", err
+	} else if err != nil {
+		return "", nil //nolint:nilerr // the answer is that it doesn't render
+	}
+	defer doc.Release()
+	if doc.Absent {
+		return "", nil
+	}
+	return doc.Plain.Tag[0], nil
 }
 
 func covers(channel *config.Channel, layers string) bool {
@@ -124,17 +169,11 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 		Namespace: r.Namespace, Layers: r.Layers, Files: r.Keys, Profile: r.Profile, Separator: r.Separator,
 		Format: config.RenderFormat(r.Format), KeepCase: r.KeepCase,
 	}
-	var tags [2]string // empty if the release doesn't render
+	var tags [2]string
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
-		doc, err := g.renderRelease(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release)
-		if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
+		var err error
+		if tags[i], err = g.tagOf(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release); err != nil {
 			return rollout.Uncompared, err
-		}
-		if err == nil {
-			if !doc.Absent {
-				tags[i] = doc.Plain.Tag[0]
-			}
-			doc.Release()
 		}
 	}
 	switch {
@@ -149,7 +188,7 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 // ChannelWait returns the longest poll of a channel's named readers, by the local state.
 func (c *Call) ChannelWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
-		return rollout.Choose(channel, "").MaxWait
+		return rollout.Choose(channel, nil).MaxWait
 	}
 	return rollout.MaxPoll
 }

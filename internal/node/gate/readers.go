@@ -18,8 +18,8 @@ type Readers interface {
 
 // Report passes on a reader's report under the caller's identity. It drops the report
 // unless the newest rules admit the call. A reader of a release gets the revision of the
-// release's keys, however far the store has moved on.
-func (c *Call) Report(r rollout.Report, release string) {
+// release's keys, however far the store has moved on, or through if that is later.
+func (c *Call) Report(r rollout.Report, release string, through uint64) {
 	if c.gate.options.Readers == nil || c.confirm(nil) != nil {
 		return
 	}
@@ -28,7 +28,7 @@ func (c *Call) Report(r rollout.Report, release string) {
 		if err != nil {
 			return
 		}
-		r.Revision = view.Pinned().Revision
+		r.Revision = max(view.Pinned().Revision, through)
 	}
 	if r.Identity, r.Teams = "", ""; c.caller.Name != access.Anonymous && c.invalid == nil {
 		r.Identity, r.Teams = c.caller.Name, strings.Join(c.caller.Teams.Names(), "\n")

@@ -2,23 +2,25 @@ package httpapi
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/url"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
-	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-var varyReader = []string{"Accept-Encoding, Conclave-Reader"}
+var varyReader = []string{"Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts"}
 
 // channelRead is the part of a render that reads through a channel.
 type channelRead struct {
 	name string
-	// choice is that of the last render.
-	choice rollout.Choice
+	// served is the result of the last render.
+	served gate.Served
+	// advises is set for a reader with facts, and uncounted if its reports don't count.
+	advises, uncounted bool
 	// moved is set once a named reader must poll again, even if its document is unchanged.
 	moved bool
 }
@@ -40,7 +42,7 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
 		return gate.WaitOptions{Scopes: q.Scopes(), Longest: q.wait.longest, Fresh: q.fresh}
 	}
-	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != "" && limit < q.wait.longest {
+	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.longest {
 		q.wait = wait{longest: limit}
 	}
 	return gate.WaitOptions{Scopes: []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)}, Longest: q.wait.longest, Fresh: q.fresh}
@@ -52,10 +54,12 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, fresh config.R
 	if c == nil {
 		return call.Render(ctx, q.Key, fresh)
 	}
-	doc, standing, choice, err := call.RenderChannel(ctx, q.Key, fresh, c.name, q.reader)
+	doc, standing, served, err := call.RenderChannel(ctx, q.Key, fresh, c.name, q.reader)
 	// A reader reports only at the start of a poll, and must learn that its candidate became stable.
-	c.moved = q.reader != "" && (c.choice.Release != "" && choice != c.choice || choice.MaxWait < q.wait.longest)
-	c.choice = choice
+	c.moved = q.reader != nil && (c.served.Release != "" && served.Choice != c.served.Choice || served.MaxWait < q.wait.longest)
+	if c.served, c.advises = served, err == nil && q.reader != nil && q.reader.Facts.Kind != ""; c.advises {
+		c.uncounted = !call.Reports(served.Channel)
+	}
 	return doc, standing, err
 }
 
@@ -67,9 +71,31 @@ func (c *channelRead) setHeaders(header http.Header) {
 	if c == nil {
 		return
 	}
-	release := c.choice.Release
-	if c.choice.Rollout != 0 {
-		release += "; candidate"
+	release := c.served.Channel.Stable.Name
+	if c.served.Candidate {
+		release = c.served.Release + "; candidate"
 	}
-	header["Conclave-Release"], header["Vary"] = []string{release}, varyReader
+	if header["Conclave-Release"], header["Vary"] = []string{release}, varyReader; c.advises {
+		header["Conclave-Channel"] = []string{c.advice()}
+	}
+}
+
+// advice returns the value of the header Conclave-Channel.
+func (c *channelRead) advice() string {
+	s, p := &c.served, &c.served.Channel.Policy
+	advice := fmt.Appendf(nil, "level=%d; bake-ms=%d; timeout-ms=%d; silence-ms=%d; tolerance=%d",
+		s.Level, p.Bake.Milliseconds(), p.Timeout.Milliseconds(), p.Silence.Milliseconds(), p.TolerancePercent)
+	if r := &s.Channel.Rollout; r.State == config.RolloutRunning {
+		advice = fmt.Appendf(advice, "; rollout=%d", r.Start)
+	}
+	if s.Candidate && s.Last {
+		advice = append(advice, "; last"...)
+	}
+	if s.Candidate && s.Rescue {
+		advice = append(advice, "; rescue"...)
+	}
+	if c.uncounted {
+		advice = append(advice, "; uncounted"...)
+	}
+	return string(advice)
 }

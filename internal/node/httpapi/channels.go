@@ -45,6 +45,7 @@ type channelBody struct {
 	Stable      string       `json:"stable,omitempty"`
 	Previous    string       `json:"previous,omitempty"`
 	StableSince uint64       `json:"stableSince,omitempty"`
+	Held        string       `json:"held,omitempty"`
 	Rollout     *rolloutBody `json:"rollout,omitempty"`
 }
 
@@ -53,19 +54,22 @@ type rolloutBody struct {
 	State   string `json:"state"`
 	Release string `json:"release"`
 	// ReleaseRevision is omitted once the release is deleted.
-	ReleaseRevision uint64 `json:"releaseRevision,omitempty"`
-	Started         string `json:"started"`
-	Ended           string `json:"ended,omitempty"`
-	By              string `json:"by,omitempty"`
-	Step            uint64 `json:"step"`
-	First           string `json:"first,omitempty"`
-	Expected        uint64 `json:"expected"`
-	Reason          string `json:"reason,omitempty"`
-	Message         string `json:"message,omitempty"`
-	Now             bool   `json:"now,omitempty"`
-	AwaitsApproval  bool   `json:"awaitsApproval,omitempty"`
-	ApprovedBy      string `json:"approvedBy,omitempty"`
-	Approved        string `json:"approved,omitempty"`
+	ReleaseRevision uint64   `json:"releaseRevision,omitempty"`
+	Started         string   `json:"started"`
+	Ended           string   `json:"ended,omitempty"`
+	By              string   `json:"by,omitempty"`
+	Step            uint64   `json:"step"`
+	Steps           []string `json:"steps"`
+	First           string   `json:"first,omitempty"`
+	Expected        uint64   `json:"expected"`
+	Reason          string   `json:"reason,omitempty"`
+	EndedBy         string   `json:"endedBy,omitempty"`
+	Halted          string   `json:"halted,omitempty"`
+	Message         string   `json:"message,omitempty"`
+	Now             bool     `json:"now,omitempty"`
+	AwaitsApproval  bool     `json:"awaitsApproval,omitempty"`
+	ApprovedBy      string   `json:"approvedBy,omitempty"`
+	Approved        string   `json:"approved,omitempty"`
 	// Only a read of one channel has these.
 	CannotApprove string            `json:"cannotApprove,omitempty"`
 	Progress      *rollout.Progress `json:"progress,omitempty"`
@@ -109,18 +113,15 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 	body := channelBody{Name: c.Name, Revision: c.Revision, Stable: c.Stable.Name, StableSince: c.StableSince, Previous: c.Previous.Name, Policy: policyBody{
 		Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),
 		TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...), Reporters: append([]string{}, p.Reporters...),
-		Approvers: append([]string{}, p.Approvers...),
+		Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps),
 	}}
-	for _, step := range p.Steps {
-		body.Policy.Steps = append(body.Policy.Steps, step.String())
-	}
-	if r.State == config.RolloutNone {
+	if body.Held = c.Held; r.State == config.RolloutNone {
 		return body
 	}
 	body.Rollout = &rolloutBody{
 		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: clock(r.StartMillis), By: r.Starter,
 		Step: r.Step, First: r.First, Expected: r.Expected, Reason: r.Reason, Message: r.Message, Now: r.Now,
-		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy,
+		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy, Steps: stepNames(c.Steps()), EndedBy: c.Fleet.EndedBy, Halted: c.Fleet.Halted,
 	}
 	if r.ApprovedBy != "" {
 		body.Rollout.Approved = clock(r.ApprovedMillis)
@@ -132,6 +133,13 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 		body.Rollout.ReleaseRevision = release.Revision
 	}
 	return body
+}
+
+func stepNames(steps []config.Step) (names []string) {
+	for _, step := range steps {
+		names = append(names, step.String())
+	}
+	return names
 }
 
 // findChannel returns the path's channel, if it lies within the query's prefix.
@@ -257,7 +265,7 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 		if old == nil && view.Channel(to.namespace, to.name) != nil {
 			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first", to.name, within)
 		}
-		return rollout.SetPolicy(old, policy)
+		return rollout.SetPolicy(old, policy, view.Settings.FeatureLevel)
 	})
 	if errors.Is(err, rollout.ErrState) {
 		return problem.ChannelState.Because("this policy for channel %s is %v", to.name, err)

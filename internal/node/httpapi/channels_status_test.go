@@ -65,6 +65,16 @@ func channelAnswers() (list []documented) {
 	add(404, "no_release", act(`{"action":"start","release":"v2"}`))
 	add(404, "key_not_found", jsonPost("/v1/rollouts/pay/empty", start))[0].prepare = func(a *api) { a.do(jsonPut("/v1/channels/pay/empty", `{"prefix":"none/"}`)) }
 	add(409, "channel_state", act(`{"action":"promote"}`), act(`{"action":"withdraw"}`), act(`{"action":"undo"}`), jsonPut(liveChannel, `{"prefix":"a"}`))
+	const hold = `{"action":"hold","reason":"a restore"}`
+	add(409, "feature_level", act(hold))
+	add(400, "malformed", act(`{"action":"hold"}`), act(`{"action":"fail"}`), act(`{"action":"pending"}`))
+	held := func(a *api) {
+		a.do(jsonPut("/v1/settings", `{"featureLevel":6}`))
+		a.do(act(hold))
+	}
+	add(409, "channel_state", act(start))[0].prepare = held
+	list = append(list, failure("a held channel", nil, getOf("/v1/render/pay?channel=live"), 503, "channel_held", "rejected", true))
+	list[len(list)-1].prepare = held
 	add(409, "release_in_use", deleteOf("/v1/releases/pay/first"))
 	add(409, "release_exists", act(`{"action":"start","revision":6}`))[0].prepare = func(a *api) { a.do(jsonPut("/v1/releases/pay/live-r6", `{"prefix":"a"}`)) }
 	add(410, "pruned", act(`{"action":"start","revision":1}`))[0].prepare = forget

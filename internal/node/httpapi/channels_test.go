@@ -46,7 +46,7 @@ func TestOnlySelectedReadersGetTheCandidate(t *testing.T) {
 	for reader, release := range map[string]string{"X-Plain: curl": "live-r3", "Conclave-Reader: other": "live-r3", "Conclave-Reader: first": "live-r6; candidate"} {
 		got := a.do(getOf(liveRender, reader))
 		got.wantHeader(t, map[string]string{
-			"Conclave-Release": release, "Conclave-Revision": fmt.Sprint(a.store.Revision()), "Vary": "Accept-Encoding, Conclave-Reader",
+			"Conclave-Release": release, "Conclave-Revision": fmt.Sprint(a.store.Revision()), "Vary": "Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts",
 		})
 		if strings.Contains(got.body, "2") != strings.Contains(release, "candidate") {
 			t.Errorf("%s got %s from %s", reader, got.body, release)
@@ -96,6 +96,40 @@ func TestChannelWaits(t *testing.T) {
 		time.Sleep(2 * time.Second)
 		want(first, 304, "live-r6")
 	})
+}
+
+func TestAReaderWithFactsGetsAdvice(t *testing.T) {
+	a := rollingOut(t)
+	a.keepReaders()
+	a.giveCandidate("first")
+	const reader, policy = "Conclave-Reader: first", "level=5; bake-ms=300000; timeout-ms=300000; silence-ms=75000; tolerance=1; rollout=8"
+	a.do(getOf(liveRender, reader)).wantHeader(t, map[string]string{"Conclave-Channel": ""})
+	a.do(getOf(liveRender, reader, "Conclave-Reader-Facts: kind=agent; stable=failed")).wantHeader(t, map[string]string{"Conclave-Channel": policy + "; rescue"})
+	if got := a.do(getOf("/v1/readers/pay?channel=live")).body; !strings.Contains(got, `"failsOnStable":true,"kind":"agent"`) ||
+		!strings.Contains(got, `"documents":[{"name":"app/","readers":1,"working":0,"failing":1}]`) {
+		t.Errorf("the readers are %s", got)
+	}
+	a.do(getOf(liveRender, "Conclave-Reader-Facts: kind=agent")).wantProblem(t, 400, "malformed")
+	a.do(getOf(liveRender, reader, "Conclave-Reader-Facts: kind=agent; exit=1")).wantProblem(t, 400, "malformed")
+}
+
+func TestADocumentThatEqualsTheStableOneIsNoCandidate(t *testing.T) {
+	a := rollingOut(t)
+	a.giveCandidate("first")
+	a.do(getOf("/v1/render/pay?channel=live&prefix=app/unchanged/", "Conclave-Reader: first")).wantHeader(t, map[string]string{"Conclave-Release": "live-r3"})
+}
+
+func TestOnlyAStartWithoutStepsEndsAHold(t *testing.T) {
+	a := rollingOut(t)
+	a.do(jsonPut("/v1/settings", `{"featureLevel":6}`))
+	a.do(jsonPost(liveRollout, `{"action":"hold","reason":"a restore"}`))
+	a.do(jsonPut(liveChannel, `{"prefix":"app/","bakeMillis":1}`))
+	a.do(getOf(liveRender)).wantProblem(t, 503, "channel_held")
+	if c := a.store.Current().Channel("pay", "live"); c.Rollout.State != config.RolloutWithdrawn || c.Stable.Name != "live-r3" {
+		t.Errorf("the held channel is %+v", c)
+	}
+	a.do(jsonPost(liveRollout, `{"action":"start","release":"live-r3","now":true}`))
+	a.do(getOf(liveRender)).wantHeader(t, map[string]string{"Conclave-Release": "live-r3"})
 }
 
 func TestStartReusesAndPrunesReleases(t *testing.T) {

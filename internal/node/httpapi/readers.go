@@ -20,10 +20,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// readReader reads the Conclave-Reader header of a render, if it has one.
+// readReader reads the headers Conclave-Reader and Conclave-Reader-Facts of a render, if it has them.
 func (q *renderRead) readReader(header http.Header) error {
-	lines := header["Conclave-Reader"]
+	lines, facts := header["Conclave-Reader"], header["Conclave-Reader-Facts"]
 	switch {
+	case len(lines) == 0 && len(facts) > 0:
+		return problem.Malformed.Because("Conclave-Reader-Facts needs Conclave-Reader, which names the reader")
 	case len(lines) == 0:
 		return nil
 	case len(lines) > 1:
@@ -33,8 +35,19 @@ func (q *renderRead) readReader(header http.Header) error {
 	if err != nil {
 		return problem.Malformed.Because("Conclave-Reader: %v", err)
 	}
+	if len(facts) > 0 {
+		if report.Facts, err = rollout.ParseFacts(strings.Join(facts, ";"), report.State); err != nil {
+			return problem.Malformed.Because("Conclave-Reader-Facts: %v", err)
+		}
+	}
 	report.Started = report.Started && q.known == nil
-	q.reader, q.unreported = report.Name, &report
+	report.Request = rollout.Request{
+		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
+		Format: string(q.Format), Profile: q.Profile, Separator: q.Separator, KeepCase: q.KeepCase,
+	}
+	if q.reader = &report; q.channel != nil {
+		report.Request.Channel = q.channel.name
+	}
 	if q.wait.longest > rollout.MaxPoll {
 		if q.wait.longest = rollout.MaxPoll; q.wait.applied != "" {
 			q.wait.applied = fmt.Sprint("wait=", rollout.MaxPoll.Seconds())
@@ -43,32 +56,32 @@ func (q *renderRead) readReader(header http.Header) error {
 	return nil
 }
 
-// report passes on the reader's verdict with the result of the request's first render.
-// Later renders of a wait prove nothing: the reader may be dead by then.
+// report passes on the reader's verdict with the result of the request's first render. Later
+// renders of a wait prove nothing, because the reader may be dead by then. They only tell the
+// leader that the reader was sent a candidate.
 func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRender, err error) {
-	r := q.unreported
-	q.unreported = nil
-	// A reader whose keys don't render is behind. Other errors say nothing about it.
-	if r == nil || q.Explain || err != nil && !errors.Is(err, config.ErrRender) && !errors.Is(err, config.ErrTooLarge) {
+	later, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
+	if q.reported = true; q.reader == nil || q.Explain || err != nil && !unrenderable {
 		return
 	}
-	if ctx.Err() != nil && r.State != rollout.Rejected {
+	r, current, release, choice := *q.reader, false, q.fresh.Release, rollout.Choice{}
+	if q.channel != nil {
+		choice = q.channel.served.Choice
+		release = choice.Release
+	}
+	switch {
+	case ctx.Err() != nil && (later || r.State != rollout.Rejected):
 		return // The reader has moved on to a newer verdict.
+	case later && (choice.Rollout == 0 || found.doc == nil || r.State == rollout.Leaving):
+		return
+	case later:
+		r.Sent = true
+	case unrenderable && r.State != rollout.Leaving:
+		r.State, r.Reason, current = rollout.Rejected, "check", true
+	case err == nil && found.doc == nil && !found.missing && q.known != nil && len(q.known.tags) == 1:
+		current = true
 	}
-	r.Request = rollout.Request{
-		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
-		Format: string(q.Format), Profile: q.Profile, Separator: q.Separator, KeepCase: q.KeepCase,
-	}
-	if err == nil && found.doc == nil && !found.missing && q.known != nil && len(q.known.tags) == 1 {
-		r.Revision = found.standing.Revision
-	} else if r.State != rollout.Leaving {
-		r.State, r.Reason = rollout.Applying, ""
-	}
-	release := q.fresh.Release
-	if c := q.channel; c != nil {
-		r.Request.Channel, r.Rollout, release = c.name, c.choice.Rollout, c.choice.Release
-	}
-	call.Report(*r, release)
+	call.Report(choice.Stamp(r, current, found.standing.Revision), release, choice.StableThrough())
 }
 
 // readersParameters are the query parameters of /v1/readers.
@@ -84,17 +97,32 @@ type readersBody struct {
 	Matching   int                   `json:"matching"`
 	Readers    []readerBody          `json:"readers"`
 	Next       string                `json:"next,omitempty"`
+	Documents  []documentReaders     `json:"documents,omitempty"`
+}
+
+type documentReaders struct {
+	Name    string `json:"name"`
+	Readers int    `json:"readers"`
+	Working int    `json:"working"`
+	Failing int    `json:"failing"`
 }
 
 type readerBody struct {
-	Name      string        `json:"name"`
-	Identity  string        `json:"identity,omitempty"`
-	State     rollout.State `json:"state"`
-	Reason    string        `json:"reason,omitempty"`
-	Revision  uint64        `json:"revision,omitempty"`
-	AgeMillis int64         `json:"ageMillis"`
-	Channel   string        `json:"channel,omitempty"`
-	Candidate bool          `json:"candidate,omitempty"`
+	Name          string        `json:"name"`
+	Identity      string        `json:"identity,omitempty"`
+	State         rollout.State `json:"state"`
+	Reason        string        `json:"reason,omitempty"`
+	Revision      uint64        `json:"revision,omitempty"`
+	AgeMillis     int64         `json:"ageMillis"`
+	Channel       string        `json:"channel,omitempty"`
+	Candidate     bool          `json:"candidate,omitempty"`
+	FailsOnStable bool          `json:"failsOnStable,omitempty"`
+	Kind          string        `json:"kind,omitempty"`
+	Unverified    bool          `json:"unverified,omitempty"`
+	Trial         bool          `json:"trial,omitempty"`
+	NoTrial       bool          `json:"noTrial,omitempty"`
+	Waiting       string        `json:"waiting,omitempty"`
+	Pods          []string      `json:"pods,omitempty"`
 	// Layers and Keys are omitted unless the caller may read all layers.
 	Layers []string `json:"layers,omitempty"`
 	Keys   []string `json:"keys,omitempty"`
@@ -107,9 +135,12 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
-	_, standing, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
+	view, standing, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
 	var page rollout.Page
 	if err == nil {
+		if c := view.Channel(to.namespace, query.Channel); c != nil {
+			query.Stable = c.StableSince
+		}
 		page, err = to.call.Readers(r.Context(), query)
 	}
 	if err != nil {
@@ -126,28 +157,41 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 		body.Readers[i] = readerOf(to.call, &page.Rows[i])
 		body.Readers[i].AgeMillis = page.Now.Sub(page.Rows[i].Seen).Milliseconds()
 	}
+	for _, d := range page.Documents {
+		if mayRead(to.call, d.Request) {
+			body.Documents = append(body.Documents, documentReaders{d.Request.Name(), d.Readers, d.Working, d.Failing})
+		}
+	}
 	if page.Next != nil {
 		body.Next = fmt.Sprint(page.Next.Request, ".", base64.RawURLEncoding.EncodeToString([]byte(page.Next.Who)))
 	}
 	return writeJSON(w, standing, body)
 }
 
-func readerOf(call *gate.Call, row *rollout.Row) readerBody {
-	request := row.Request
+func readerOf(call *gate.Call, row *rollout.Listed) readerBody {
+	request, f := row.Request, &row.Facts
 	body := readerBody{
 		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, Revision: row.Revision,
-		Channel: request.Channel, Candidate: row.Rollout != 0, Format: request.Format,
+		Channel: request.Channel, Candidate: row.Rollout != 0, Format: request.Format, FailsOnStable: row.FailsOnStable,
+		Kind: f.Kind, Unverified: f.Unverified, Trial: f.Trial, NoTrial: f.NoTrial, Waiting: f.Waiting,
 	}
-	layers := strings.Split(request.Layers, rendercache.LayerSeparator)
-	for _, layer := range layers {
-		if !call.May(access.Need{Right: access.Read, Namespace: request.Namespace, Name: layer, Prefix: true}) {
-			return body
-		}
+	if f.Pods != "" {
+		body.Pods = strings.Split(f.Pods, ",")
 	}
-	if body.Layers = layers; request.Keys != "" {
+	if !mayRead(call, request) {
+		return body
+	}
+	if body.Layers = strings.Split(request.Layers, rendercache.LayerSeparator); request.Keys != "" {
 		body.Keys = strings.Split(request.Keys, rendercache.LayerSeparator)
 	}
 	return body
+}
+
+// mayRead reports whether the caller may read all layers of a request.
+func mayRead(call *gate.Call, request *rollout.Request) bool {
+	return !slices.ContainsFunc(strings.Split(request.Layers, rendercache.LayerSeparator), func(layer string) bool {
+		return !call.May(access.Need{Right: access.Read, Namespace: request.Namespace, Name: layer, Prefix: true})
+	})
 }
 
 func readReadersQuery(namespace string, query url.Values) (q rollout.Query, err error) {

@@ -63,8 +63,9 @@ func TestAVerdictCountsOnlyForTheCurrentDocument(t *testing.T) {
 	check(200, applying, getOf(render, accepted, tag))
 	check(200, "leaving <nil> <nil>", getOf(render, "Conclave-Reader: r; state=leaving", tag))
 	a.put("app/a/b", "conflict")
-	check(409, applying, getOf(render, accepted, tag))
-	check(400, applying, getOf(render, "Conclave-Reader: r; state=fine", tag))
+	unrenderable := fmt.Sprint("rejected ", a.store.Revision(), " check")
+	check(409, unrenderable, getOf(render, accepted, tag))
+	check(400, unrenderable, getOf(render, "Conclave-Reader: r; state=fine", tag))
 }
 
 func TestAWaitReportsOnceAndEndsWithinThirtySeconds(t *testing.T) {

@@ -31,9 +31,9 @@ type renderRead struct {
 	gzip  bool
 	// channel is nil unless the render reads through one.
 	channel *channelRead
-	// reader is the name in Conclave-Reader. unreported is its verdict, until the first render.
-	reader     string
-	unreported *rollout.Report
+	// reader is nil without Conclave-Reader. reported is set after the first render.
+	reader   *rollout.Report
+	reported bool
 	// found is the last result.
 	found foundRender
 }
@@ -179,7 +179,7 @@ type foundRender struct {
 func (q *renderRead) find(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (found foundRender, changed bool, err error) {
 	doc, standing, err := q.render(ctx, call, fresh)
 	if err != nil {
-		return found, false, err
+		return foundRender{standing: standing}, false, err
 	}
 	standing.Level = q.fresh.Level // A wait keeps the requested level; see gate.Wait.
 	if doc.Absent {

@@ -57,6 +57,7 @@ var (
 	Internal             = declare(Kind{Status: 500, Code: "internal", Title: "Internal error", Unknown: true})
 	NoLeader             = declare(Kind{Status: 503, Code: "no_leader", Title: "No leader is known", Retryable: true, Elsewhere: true})
 	Overloaded           = declare(Kind{Status: 503, Code: "overloaded", Title: "The server is overloaded", Retryable: true})
+	ChannelHeld          = declare(Kind{Status: 503, Code: "channel_held", Title: "The channel is held", Retryable: true})
 	Stopping             = declare(Kind{Status: 503, Code: "stopping", Title: "The server is shutting down", Retryable: true, Elsewhere: true})
 	Parked               = declare(Kind{Status: 503, Code: "parked", Title: "This member is parked and can't serve", Retryable: true, Elsewhere: true})
 	NotReady             = declare(Kind{Status: 503, Code: "not_ready", Title: "This member has not caught up since its start", Retryable: true, Elsewhere: true})

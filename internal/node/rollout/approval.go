@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -11,8 +12,8 @@ import (
 // and releases that were approved since. This file holds the rules that need no credentials.
 
 // SetPolicy returns a channel with a policy. It creates the channel if c is nil, and
-// returns c itself if the policy is equal.
-func SetPolicy(c *config.Channel, policy config.ChannelPolicy) (*config.Channel, error) {
+// returns c itself if the policy is equal. A rollout keeps the steps that it began with.
+func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*config.Channel, error) {
 	if c == nil {
 		return &config.Channel{Policy: policy}, nil
 	}
@@ -22,6 +23,13 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy) (*config.Channel,
 	next := *c
 	next.Policy = policy
 	running := c.Rollout.State == config.RolloutRunning
+	if running && c.Rollout.Step > 0 && !slices.Equal(policy.Steps, c.Policy.Steps) {
+		if level < config.FleetLevel {
+			return nil, fmt.Errorf("%w: release %s is rolling out in the steps %v; change steps after it ends, or raise the feature level to %d",
+				ErrState, c.Rollout.Release.Name, c.Policy.Steps, config.FleetLevel)
+		}
+		next.Fleet.Steps = c.Steps()
+	}
 	switch {
 	case !next.Guarded():
 	case !c.Guarded() && running:

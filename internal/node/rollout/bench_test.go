@@ -27,6 +27,7 @@ func fleetBatches(b *testing.B, readers int, r *config.Rollout) [][]byte {
 	batches := make([]rollout.Batch, rollout.MaxPoll/time.Second)
 	for i := range readers {
 		report := verdictOf("pay", fmt.Sprintf("checkout-7f9c6d5b8-%05d", i), rollout.Accepted)
+		report.Facts, report.Stable = rollout.Facts{Kind: "agent", Stable: "worked"}, 400
 		if report.Identity, report.Revision = "serviceaccount:pay/checkout", 473; r.Selects(report.Name) {
 			report.Rollout = r.Start
 		}
@@ -47,7 +48,7 @@ func fleetBatches(b *testing.B, readers int, r *config.Rollout) [][]byte {
 // is CPU time per simulated second, with garbage collection.
 func BenchmarkLeaderSecond(b *testing.B) {
 	const readers = 100_000
-	channel := &config.Channel{Policy: config.DefaultChannelPolicy("app/")}
+	channel := &config.Channel{Policy: config.DefaultChannelPolicy("app/"), StableSince: 400}
 	channel.Policy.Bake = 7 * 24 * time.Hour
 	channel.Rollout = config.Rollout{State: config.RolloutRunning, Start: 474, Step: 3, Cut: config.CutAll / 2, Expected: readers * 49 / 100}
 	batches := fleetBatches(b, readers, &channel.Rollout)
@@ -70,9 +71,11 @@ func BenchmarkLeaderSecond(b *testing.B) {
 			before := cpuTime(b)
 			for b.Loop() {
 				if now := receive(); name == "rollout" {
-					in := rollout.Input{Channel: channel, Readers: table.Channel("pay", "live"), Now: now}
+					in := rollout.Input{Channel: channel, Level: config.FleetLevel, Readers: table.Channel("pay", "live"), Now: now}
 					in.Effects = map[*rollout.Request]rollout.Effect{in.Readers.Requests()[0]: rollout.Changed}
-					decision = rollout.Decide(in, decision.Timers)
+					if decision = rollout.Decide(in, decision.Timers); decision.Next != nil {
+						channel = decision.Next
+					}
 				}
 			}
 			b.ReportMetric((cpuTime(b)-before).Seconds()/float64(b.N), "cores")

@@ -20,21 +20,26 @@ func accepts(*fleet, string) rollout.State { return rollout.Accepted }
 // withCandidate accepts the stable release, and reports state for the candidate.
 func withCandidate(state rollout.State) behaviour {
 	return func(f *fleet, name string) rollout.State {
-		if f.channel.Rollout.Selects(name) {
+		if f.selects(name) {
 			return state
 		}
 		return rollout.Accepted
 	}
 }
 
-// play runs the rollout for up to 300 s, and returns each step's expected readers.
+// play runs the rollout for up to 600 s, and returns each step's expected readers.
 func (f *fleet) play(readers int, behave behaviour) (expected []uint64) {
-	for i := 0; i < 300 && f.running(); i++ {
+	had := map[string]bool{}
+	for i := 0; i < 600 && f.running(); i++ {
 		f.now = f.now.Add(time.Second)
 		for i := range readers {
 			if name := fmt.Sprint("pod-", i); behave(f, name) != "" {
 				f.deliver(f.stamp(name, behave(f, name)))
+			} else if sent := f.stamp(name, rollout.Applying); sent.Rollout != 0 && !had[name] { // Its last poll ends with the candidate.
+				sent.Sent = true
+				f.deliver(sent)
 			}
+			had[fmt.Sprint("pod-", i)] = f.selects(fmt.Sprint("pod-", i))
 		}
 		if f.apply(f.decide()); f.channel.Rollout.Step > uint64(len(expected)) {
 			expected = append(expected, f.channel.Rollout.Expected)
@@ -47,7 +52,7 @@ func (f *fleet) play(readers int, behave behaviour) (expected []uint64) {
 func leavesOnce(after rollout.State) behaviour {
 	left := map[string]time.Time{}
 	return func(f *fleet, name string) rollout.State {
-		if left[name].IsZero() && f.channel.Rollout.Selects(name) {
+		if left[name].IsZero() && f.selects(name) {
 			left[name] = f.now
 		}
 		if left[name].IsZero() {
@@ -57,6 +62,14 @@ func leavesOnce(after rollout.State) behaviour {
 		}
 		return after
 	}
+}
+
+// keepsRestarting is stopped every 5 s while it has the candidate, as by a liveness probe.
+func keepsRestarting(f *fleet, name string) rollout.State {
+	if f.selects(name) && f.now.Unix()%5 == 0 {
+		return rollout.Leaving
+	}
+	return rollout.Accepted
 }
 
 func TestRolloutEnds(t *testing.T) {
@@ -74,22 +87,23 @@ func TestRolloutEnds(t *testing.T) {
 		{"withdrawn: the candidate doesn't render", 3, accepts, func(f *fleet) { f.effect = rollout.Broken }, nil},
 		{"rejected the candidate", 9, withCandidate(rollout.Rejected), nil, []uint64{1}},
 		{"was silent for 20s", 9, withCandidate(""), nil, []uint64{1}},
-		{"timed out after 40s waiting for readers to accept the candidate (0 of 1 did", 9, withCandidate(rollout.Applying), nil, []uint64{1}},
-		{"restarted with the candidate", 9, leavesOnce(rollout.Accepted), nil, []uint64{1}},
-		{"withdrawn: 3 readers in a row left", 9, leavesOnce(""), nil, []uint64{1}},
-		{"withdrawn: check errors didn't pass for 20s", 9, accepts, func(f *fleet) { f.channel.Policy.Checks = []string{"errors"} }, []uint64{1}},
+		{"timed out: it didn't accept the candidate within 40s", 9, withCandidate(rollout.Applying), nil, []uint64{1}},
+		{"completed: every step passed", 1, leavesOnce(rollout.Accepted), nil, []uint64{1, 1, 1, 1}},
+		{"restarted with the candidate", 9, keepsRestarting, nil, []uint64{1}},
+		{"withdrawn: inconclusive: 3 readers in a row left", 9, leavesOnce(""), nil, []uint64{1}},
+		{"withdrawn: inconclusive: check errors didn't pass for 20s", 9, accepts, func(f *fleet) { f.channel.Policy.Checks = []string{"errors"} }, []uint64{1}},
 		{"running: a silent reader", 0, accepts, func(f *fleet) {
 			f.deliver(f.stamp("frozen", rollout.Accepted))
 			f.now = f.now.Add(time.Minute)
 		}, nil},
 		{"completed: every step passed", 3, func(f *fleet, name string) rollout.State { // The rollout fixes a rejected release.
-			if f.channel.Rollout.Selects(name) {
+			if f.selects(name) {
 				return rollout.Accepted
 			}
 			return rollout.Rejected
-		}, nil, []uint64{1, 1, 2, 3}},
+		}, nil, []uint64{1, 1, 1, 1}},
 	} {
-		f := newFleet(t, config.StepOne, 10, 50, 100)
+		f := newFleet(config.StepOne, 10, 50, 100)
 		if c.prepare != nil {
 			c.prepare(f)
 		}
@@ -102,7 +116,7 @@ func TestRolloutEnds(t *testing.T) {
 
 func TestToleranceRoundsDown(t *testing.T) {
 	for readers, want := range map[int]config.RolloutState{99: config.RolloutWithdrawn, 100: config.RolloutCompleted} {
-		f := newFleet(t, 100)
+		f := newFleet(100)
 		f.play(readers, func(f *fleet, name string) rollout.State {
 			if name == "pod-7" {
 				return withCandidate(rollout.Rejected)(f, name)
@@ -115,8 +129,8 @@ func TestToleranceRoundsDown(t *testing.T) {
 	}
 }
 
-func TestNewLeaderNoticesVanishedReaders(t *testing.T) {
-	f, elected := newFleet(t, 100), false
+func TestReadersThatVanishDuringAnElectionDontCount(t *testing.T) {
+	f, elected := newFleet(100), false
 	f.play(10, func(f *fleet, name string) rollout.State {
 		if f.progress.BakeLeftMillis > 0 && !elected {
 			f.elect()
@@ -127,13 +141,71 @@ func TestNewLeaderNoticesVanishedReaders(t *testing.T) {
 		}
 		return rollout.Accepted
 	})
-	if r := f.channel.Rollout; r.State != config.RolloutWithdrawn || !strings.Contains(r.Reason, "5 of 10") {
+	if r := f.channel.Rollout; r.State != config.RolloutCompleted {
 		t.Errorf("the rollout ended as %+v", r)
 	}
 }
 
+func TestARolloutKeepsItsSteps(t *testing.T) {
+	f := newFleet(config.StepOne, 50, 100)
+	f.channel.Rollout.Step = 1
+	policy := f.channel.Policy
+	policy.Steps = []config.Step{100}
+	if _, err := rollout.SetPolicy(f.channel, policy, config.ChannelLevel); !errors.Is(err, rollout.ErrState) {
+		t.Errorf("at level 5, the edit gave %v", err)
+	}
+	edited, err := rollout.SetPolicy(f.channel, policy, config.FleetLevel)
+	if err != nil || len(edited.Steps()) != 3 || len(rollout.Start(edited, config.ReleaseRef{Name: "v3"}, false).Steps()) != 1 {
+		t.Errorf("at level 6, the edit gave %+v, %v", edited, err)
+	}
+}
+
+func TestTheResultNamesWhatLimitsTheEvidence(t *testing.T) {
+	f := newFleet(100)
+	for ; f.running(); f.apply(f.decide()) {
+		f.now = f.now.Add(time.Second)
+		for i := range 100 {
+			r := f.stamp(fmt.Sprint("pod-", i), rollout.Accepted)
+			if r.Facts = (rollout.Facts{Kind: "agent", Unverified: true}); i == 7 && r.Rollout != 0 {
+				r.State = rollout.Rejected
+			}
+			f.deliver(r)
+		}
+		if f.channel.Rollout.Step == 0 {
+			gone := f.stamp("batch-0", rollout.Rejected)
+			gone.Request.Layers += "\x00app/batch/"
+			f.deliver(gone)
+		}
+	}
+	for _, want := range []string{"every step passed", "1 of 100 readers, such as pod-7", "without a working reader: app/batch/", "--on-change nothing"} {
+		if got := f.channel.Rollout.Reason; !strings.Contains(got, want) {
+			t.Errorf("the reason %q lacks %q", got, want)
+		}
+	}
+}
+
+func TestEveryChannelCanKeepGeneratingReleases(t *testing.T) {
+	var channels []*config.Channel
+	var releases []*config.Release
+	for revision := uint64(1); len(channels) < config.MaxChannels; {
+		name := fmt.Sprint("c", len(channels))
+		channels = append(channels, &config.Channel{Name: name, Policy: config.DefaultChannelPolicy(name + "/")})
+		for range 6 {
+			for _, c := range channels {
+				surplus := rollout.Surplus(c, "", releases, channels)
+				releases = slices.DeleteFunc(releases, func(r *config.Release) bool { return slices.Contains(surplus, r) })
+				if revision++; len(releases) == config.MaxReleases {
+					t.Fatalf("with %d channels, %s finds the namespace full", len(channels), c.Name)
+				}
+				made := &config.Release{Name: rollout.GeneratedName(c.Name, revision), Prefix: c.Policy.Prefix, Revision: revision, CreateRevision: revision}
+				releases, c.Previous, c.Stable = append(releases, made), c.Stable, made.Ref()
+			}
+		}
+	}
+}
+
 func TestUndoNeedsTheSamePreviousRelease(t *testing.T) {
-	running := newFleet(t, 100).channel
+	running := newFleet(100).channel
 	done, v1 := rollout.Complete(running, ""), []*config.Release{{Name: "v1", CreateRevision: 1}}
 	undone, err := rollout.Undo(done, v1)
 	if err != nil || undone.Stable.Name != "v1" {
@@ -147,14 +219,14 @@ func TestUndoNeedsTheSamePreviousRelease(t *testing.T) {
 }
 
 func TestOverdue(t *testing.T) {
-	c := newFleet(t, config.StepOne, 100).channel
+	c := newFleet(config.StepOne, 100).channel
 	if plan := time.Unix(2*(40+10+20), 0); rollout.Overdue(c, plan) || !rollout.Overdue(c, plan.Add(time.Second)) || rollout.Overdue(rollout.Withdraw(c, ""), plan.Add(time.Hour)) {
 		t.Error("only a running rollout past 140 s is overdue")
 	}
 }
 
 func BenchmarkDecideFor100000Readers(b *testing.B) {
-	f := newFleet(nil, 50, 100)
+	f := newFleet(50, 100)
 	f.now = f.now.Add(time.Minute)
 	for range 2 { // The first decision begins the step, and the second its bake.
 		for i := range 100_000 {
@@ -168,14 +240,14 @@ func BenchmarkDecideFor100000Readers(b *testing.B) {
 }
 
 func TestReaderWithTwoRequestsMustAcceptBoth(t *testing.T) {
-	f := newFleet(t, 100)
+	f := newFleet(100)
 	expected := f.play(2, func(f *fleet, name string) rollout.State {
-		second := f.stamp("pod-0", rollout.Applying)
+		second := f.stamp("pod-0", withCandidate(rollout.Applying)(f, "pod-0"))
 		second.Request.Format = "yaml"
 		f.deliver(second)
 		return rollout.Accepted
 	})
-	if r := f.channel.Rollout; !slices.Equal(expected, []uint64{2}) || !strings.Contains(r.Reason, "1 of 2 did; pod-0 didn't") {
+	if r := f.channel.Rollout; len(expected) != 1 || !strings.Contains(r.Reason, "pod-0") {
 		t.Errorf("the rollout ended as %+v after steps of %v readers", r, expected)
 	}
 }
@@ -186,7 +258,7 @@ func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
 		// The reader announces a start this long after its first report on the candidate.
 		after time.Duration
 	}{{"withdrawn: reader a restarted with the candidate", 3 * time.Second}, {"completed", time.Millisecond}} {
-		f := newFleet(t, config.StepOne)
+		f := newFleet(config.StepOne)
 		for held := false; f.running(); f.apply(f.decide()) {
 			f.now = f.now.Add(time.Second)
 			accepted := f.stamp("a", rollout.Accepted)
@@ -205,15 +277,15 @@ func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
 }
 
 func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
-	f := newFleet(t, config.StepOne)
+	f := newFleet(config.StepOne)
 	f.now = f.now.Add(time.Minute)
 	other := f.stamp("other", rollout.Accepted)
 	other.Request.Layers = "app/other/"
 	f.deliver(other)
 	f.deliver(f.stamp("restarting", rollout.Leaving))
-	in := rollout.Input{Channel: f.channel, Readers: f.table.Channel("pay", "live"), Now: f.now}
+	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Now: f.now}
 	in.Effects = map[*rollout.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
-	if d := rollout.Decide(in, rollout.Timers{}); d.Next != nil || !strings.Contains(d.Progress.Waiting, "restarting has left") {
+	if d := rollout.Decide(in, rollout.Timers{}); d.Next != nil && d.Next.Rollout != f.channel.Rollout || !strings.Contains(d.Progress.Waiting, "restarting has left") {
 		t.Errorf("decided %+v, waiting for %s", d.Next, d.Progress.Waiting)
 	}
 }

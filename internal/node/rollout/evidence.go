@@ -5,10 +5,18 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// MaxCompared is the number of a channel's requests whose documents the leader compares.
-const MaxCompared = 64
+const (
+	// MaxCompared is the number of a channel's requests whose documents the leader compares.
+	MaxCompared = config.MaxRolloutDocuments - 1
+	// maxBackOff is how long a crashed reader may stay away. The kubelet waits up to 5 minutes.
+	maxBackOff = 6 * time.Minute
+	// earlyExit is how soon after its acceptance a program's exit still counts as caused by the candidate.
+	earlyExit = 10 * time.Second
+)
 
 // Effect is what the candidate does to the document of one request.
 type Effect uint8
@@ -30,157 +38,214 @@ func (r *Readers) Requests() []*Request {
 	for i := range r.Rows {
 		uses[r.Rows[i].Request]++
 	}
-	list := slices.SortedFunc(maps.Keys(uses), func(a, b *Request) int {
-		return cmp.Or(uses[b]-uses[a], cmp.Compare(a.Layers, b.Layers), cmp.Compare(a.Keys, b.Keys), cmp.Compare(a.Format, b.Format))
-	})
+	list := slices.SortedFunc(maps.Keys(uses), func(a, b *Request) int { return cmp.Or(uses[b]-uses[a], a.compare(b)) })
 	return list[:min(len(list), MaxCompared)]
 }
 
-// standing is what a reader means for a rollout. A reader with several rows has the highest.
+func (r *Request) compare(other *Request) int {
+	return cmp.Or(cmp.Compare(r.Layers, other.Layers), cmp.Compare(r.Keys, other.Keys), cmp.Compare(r.Format, other.Format))
+}
+
+// standing is what a reader means for a rollout.
 type standing uint8
 
 const (
-	// absent readers left before the step began.
-	absent standing = iota
-	// mute readers were silent before the step began, and never had the candidate.
+	left standing = iota
+	// mute readers are silent, and no member sent them the candidate.
 	mute
-	// left readers left during the step.
-	left
-	accepted
-	// pending readers report, but haven't accepted the candidate.
+	// idle readers report, and aren't selected.
+	idle
+	// pending readers are selected, and haven't accepted the candidate.
 	pending
-	failed
+	accepted
+	// excused readers failed on both releases.
+	excused
+	// suspect readers failed on the candidate, and may yet show that they work on the stable release.
+	suspect
+	// blamed readers count against the candidate.
+	blamed
 )
 
-// reader sums up the rows of one name whose documents the candidate changes.
+// The failures that no report names.
+const (
+	failureSilent  = "silent"
+	failureTimeout = "timeout"
+)
+
+// reader is a row whose document the candidate changes.
 type reader struct {
-	// row has the reader's standing. Among several, it is the one with the oldest report.
-	row      *Row
+	*Row
+	document *document
+	hash     uint64
+	// seen is Row.Seen on the table's clock.
+	seen     time.Duration
 	standing standing
-	selected bool
-	// changed is set if a comparison showed the change.
-	changed bool
+	// live is set unless the reader has left or is silent. sent is set if it has the candidate.
+	live, selected, sent bool
+	// stable is its health on the stable release.
+	stable health
 }
 
-func (r *reader) live() bool { return r.standing == accepted || r.standing == pending }
+func (r *reader) isExport() bool { return r.past.kind == kindExport }
+
+// failing reports whether the reader fails on the stable release, and may still return.
+func (r *reader) failing() bool { return r.stable == fails && r.standing > mute }
+
+// document is an entry of the record with its readers.
+type document struct {
+	config.RolloutDocument
+	group
+	// recent is set if a reader reports, or did so lately.
+	recent bool
+}
 
 // evidence is what the rows say about a rollout.
 type evidence struct {
-	readers []reader
+	readers   []reader
+	documents []*document
+	all       group
 	// unchanged counts the live rows whose documents stay the same.
 	unchanged int
-	// broken is a live row whose document doesn't render, or nil.
-	broken *Row
+	// others counts the requests that have no entry of their own.
+	others int
+	// broken is a live reader whose document doesn't render, or nil.
+	broken *reader
 }
 
-// reportDelay is how much later than its true time a report may seem to the leader.
-const reportDelay = time.Second
-
-func gather(in *Input, stepSince time.Time) evidence {
-	e := evidence{readers: make([]reader, 0, len(in.Readers.Rows))}
-	rollout, rows := &in.Channel.Rollout, in.Readers.Rows
-	// places finds a name's reader. Rows with one request and one identity have distinct names, and need none.
-	var places map[string]int
-	if slices.ContainsFunc(rows, func(row Row) bool { return row.Request != rows[0].Request || row.Identity != rows[0].Identity }) {
-		places = make(map[string]int, len(rows))
+// gather judges every row.
+func (d *decider) gather() {
+	rows, triers, rescuers := d.Readers.Rows, map[uint64]bool{}, map[uint64]bool{}
+	for _, entry := range d.fleet.Documents {
+		d.documents = append(d.documents, &document{RolloutDocument: entry, recent: true})
+		triers[entry.Trier], rescuers[entry.Rescuer] = true, true
 	}
-	for i := range in.Readers.Rows {
-		row := &in.Readers.Rows[i]
-		effect, live := in.Effects[row.Request], row.State != Leaving && !in.silent(row)
-		if effect == Broken && live {
-			e.broken = row
+	d.readers = make([]reader, 0, len(rows))
+	documents := map[*Request]*document{}
+	for i := range rows {
+		row := &rows[i]
+		r := reader{Row: row, seen: row.Seen.Sub(d.Readers.start), stable: row.past.healthOn(d.Channel.StableSince)}
+		r.live, r.sent = row.State != Leaving && d.now-r.seen <= d.policy.Silence, row.Rollout == d.rollout.Start
+		var known bool
+		if r.document, known = documents[row.Request]; !known {
+			r.document = d.documentOf(row.Request)
+			documents[row.Request] = r.document
 		}
-		if effect == Unchanged {
-			if live {
-				e.unchanged++
-			}
+		if r.document == nil {
+			d.unchanged += count(r.live)
 			continue
 		}
-		at, known := places[row.Name]
-		if !known {
-			if at = len(e.readers); places != nil {
-				places[row.Name] = at
-			}
-			// The cut only grows, so only a replaced first reader loses the candidate. This saves most hashes.
-			selected := row.Rollout == rollout.Start && rollout.Replaced == 0 || rollout.Selects(row.Name)
-			e.readers = append(e.readers, reader{selected: selected, row: row})
-		}
-		r := &e.readers[at]
-		if s := in.standing(row, r.selected, stepSince); s > r.standing || s == r.standing && row.Seen.Before(r.row.Seen) {
-			r.standing, r.row = s, row
-		}
-		r.changed = r.changed || effect == Changed && live
+		r.hash = d.rollout.Hash(row.Name)
+		who := asker{row.Name, r.hash, row.past.traits, triers[r.hash], rescuers[r.hash], r.document.Rescued}
+		r.selected = who.selected(d.Channel)
+		r.standing = d.judge(&r)
+		r.document.recent = r.document.recent || d.now-r.seen <= d.policy.Silence || r.failing()
+		d.readers = append(d.readers, r)
 	}
-	return e
+	for i := range d.readers {
+		r := &d.readers[i]
+		if d.broken == nil && r.live && d.Effects[r.Request] == Broken {
+			d.broken = r
+		}
+		d.add(&d.all, r)
+		d.add(&r.document.group, r)
+	}
+	d.documents = slices.DeleteFunc(d.documents, func(doc *document) bool { return !doc.recent })
 }
 
-func (in *Input) silent(row *Row) bool { return in.Now.Sub(row.Seen) > in.Channel.Policy.Silence }
+// documentOf returns the entry for a request, or nil if its document doesn't change.
+func (d *decider) documentOf(request *Request) *document {
+	effect, id := d.Effects[request], request.id()
+	find := func(id uint64) int {
+		return slices.IndexFunc(d.documents, func(doc *document) bool { return doc.ID == id })
+	}
+	if effect == Unchanged {
+		return nil
+	} else if at := find(id); at >= 0 {
+		return d.documents[at]
+	}
+	entry, other := config.RolloutDocument{ID: id, Name: request.Name()}, find(otherDocuments)
+	if effect == Uncompared || len(d.documents)-count(other >= 0) >= MaxCompared {
+		if d.others++; other >= 0 {
+			return d.documents[other]
+		}
+		entry = config.RolloutDocument{ID: otherDocuments, Name: "other documents"}
+	}
+	d.documents = append(d.documents, &document{RolloutDocument: entry})
+	return d.documents[len(d.documents)-1]
+}
 
-func (in *Input) standing(row *Row, selected bool, stepSince time.Time) standing {
-	start := in.Channel.Rollout.Start
+// failure returns how a reader failed on the candidate and when, or false.
+func (d *decider) failure(r *reader) (how string, at time.Duration, failed bool) {
+	p := &r.past
+	recovered := p.stableThen == fails && (r.stable == works || r.sent && p.accepts)
 	switch {
-	case row.Failed == start:
-		return failed
-	case row.State == Leaving && stepSince.Sub(row.Seen) > reportDelay:
-		return absent
-	case row.State == Leaving:
-		return left
-	case !in.silent(row) && row.State == Accepted && row.Rollout == start:
-		return accepted
-	case !in.silent(row):
-		return pending
-	case row.Rollout == start || selected && stepSince.Sub(row.Seen) <= in.Channel.Policy.Silence:
+	case r.Failed == d.rollout.Start && p.failedAt >= d.timers.resumed && !recovered:
+		return r.Failure, p.failedAt, true
+	case r.State == Leaving || r.seen < d.timers.resumed:
+	case !r.live && (r.sent || r.selected && !p.exact && d.timers.stepSince-r.seen <= d.policy.Silence):
 		// The candidate may have killed the reader before it could report.
-		return failed
+		return failureSilent, r.seen + d.policy.Silence, true
+	case r.sent && r.State == Applying && p.waiting == 0 && d.now-p.since > d.policy.Timeout:
+		return failureTimeout, p.since + d.policy.Timeout, true
 	}
-	return mute
+	return "", 0, false
 }
 
-// tally counts the readers of a step.
-type tally struct {
-	accepted, pending, failed, left int
-	// firstFailed and firstPending are examples, or nil.
-	firstFailed, firstPending *Row
+// judge returns a reader's standing.
+func (d *decider) judge(r *reader) standing {
+	how, _, failed := d.failure(r)
+	p, before := &r.past, r.stable
+	if failed && how != failureSilent && how != failureTimeout {
+		before = p.stableThen
+	}
+	spared := slices.Contains(d.fleet.Suspects, r.hash)
+	switch {
+	case failed && before == works && !spared:
+		return blamed
+	case r.State == Leaving && (!failed || d.Level >= config.FleetLevel):
+		return left
+	case r.stable == fails && d.now-r.seen > maxBackOff:
+		return mute
+	case failed && (before == fails || r.stable == fails):
+		return excused
+	case failed && d.Level < config.FleetLevel:
+		return blamed
+	case (failed || spared) && r.stable != fails:
+		return d.judgeSuspect(r)
+	case !r.live && r.stable != fails:
+		return mute
+	case !r.selected:
+		return idle
+	case r.live && r.sent && r.State == Accepted && !(p.trial && d.last):
+		return accepted
+	}
+	return pending
 }
 
-// count counts the selected readers. An acceptance before notBefore counts as pending.
-func (e *evidence) count(notBefore time.Time) (t tally) {
-	for i := range e.readers {
-		switch r := &e.readers[i]; {
-		case r.standing == failed:
-			t.failed, t.firstFailed = t.failed+1, cmp.Or(t.firstFailed, r.row)
-		case !r.selected:
-		case r.standing == left:
-			t.left++
-		case r.standing == accepted && !r.row.Seen.Before(notBefore):
-			t.accepted++
-		case r.live():
-			t.pending, t.firstPending = t.pending+1, cmp.Or(t.firstPending, r.row)
-		}
+// judgeSuspect judges a new reader that failed on the candidate, by how it does on the stable release.
+func (d *decider) judgeSuspect(r *reader) standing {
+	p := &r.past
+	switch {
+	case !r.live && d.now-r.seen > d.policy.Silence+min(d.policy.Timeout, ForgetAfter-maxBackOff):
+		return mute // It never returned; see lost.
+	case r.sent:
+	case p.accepts && r.seen-p.acceptedAt >= min(rescueHold, d.policy.Bake):
+		return blamed
+	case r.live && r.State == Applying && d.now-p.since > d.policy.Timeout:
+		return excused
 	}
-	return t
+	return suspect
 }
 
-// chooseFirst returns the reader that should try the candidate, or "". It prefers one whose
-// document is known to change, then one that accepts the stable release, then the newest report.
-func (e *evidence) chooseFirst() string {
-	var best *reader
-	rank := func(r *reader) (n int) {
-		if r.changed {
-			n = 2
-		}
-		if r.row.State == Accepted {
-			n++
-		}
-		return n
+// exited reports whether the reader's program ended by itself as soon as it had the candidate.
+func (r *reader) exited() bool {
+	p := &r.past
+	return r.State == Leaving && r.sent && p.exited && r.stable != fails && (!p.accepts || r.stable == works && p.since-p.acceptedAt < earlyExit)
+}
+
+func count(condition bool) int {
+	if condition {
+		return 1
 	}
-	for i := range e.readers {
-		if r := &e.readers[i]; r.live() && (best == nil || cmp.Or(rank(r)-rank(best), r.row.Seen.Compare(best.row.Seen)) > 0) {
-			best = r
-		}
-	}
-	if best == nil {
-		return ""
-	}
-	return best.row.Name
+	return 0
 }

@@ -3,6 +3,7 @@ package rollout
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ type Query struct {
 	Prefix string
 	// Channel, unless empty, selects the readers of one channel.
 	Channel string
+	// Stable is that channel's StableSince.
+	Stable uint64
 
 	// The other fields narrow the page, not the counts. Behind, unless 0, omits the
 	// readers that have left, or have accepted that revision or a later one.
@@ -48,10 +51,59 @@ type Page struct {
 	// Matching is the number of rows on all pages.
 	Matching int
 	// Rows have the state Silent where it applies. Now is the leader's time.
-	Rows []Row
+	Rows []Listed
 	Now  time.Time
 	// Next is nil on the last page.
 	Next *Cursor
+	// Documents has up to MaxCompared documents of the query's channel. Those without a
+	// working reader come first, and then the largest.
+	Documents []DocumentReaders
+}
+
+// Listed is a row of a page.
+type Listed struct {
+	Row
+	Facts         Facts
+	FailsOnStable bool
+}
+
+// DocumentReaders counts the readers of a document that report, or are in a crash back-off.
+type DocumentReaders struct {
+	Request                   *Request
+	Readers, Working, Failing int
+}
+
+type documentCounts map[*request]*DocumentReaders
+
+func (c documentCounts) add(r *row, state State, failing bool) {
+	if state == Leaving || state == Silent && !failing {
+		return
+	}
+	d := c[r.request]
+	if d == nil {
+		d = &DocumentReaders{Request: &r.request.Request}
+		c[r.request] = d
+	}
+	if d.Readers++; failing {
+		d.Failing++
+	} else if state == Accepted {
+		d.Working++
+	}
+}
+
+// first returns Page.Documents. They take at most pageBytes/4.
+func (c documentCounts) first() (list []DocumentReaders) {
+	broken := func(d *DocumentReaders) int { return min(d.Failing, 1) - min(d.Working, 1) }
+	size := int64(0)
+	for _, d := range slices.SortedFunc(maps.Values(c), func(a, b *DocumentReaders) int {
+		return cmp.Or(broken(b)-broken(a), b.Readers-a.Readers, a.Request.compare(b.Request))
+	}) {
+		if size += d.Request.textBytes(); len(list) == MaxCompared || size > pageBytes/4 {
+			break
+		}
+		list = append(list, *d)
+	}
+	return list
 }
 
 // List answers a query.
@@ -62,13 +114,15 @@ func (t *Table) List(q *Query, now time.Time) Page {
 		page.Incomplete = fmt.Sprintf("%s; all readers will have reported in %v at the earliest", cause, (RefillTime - now.Sub(since)).Round(time.Second))
 	}
 	silent := now.Sub(t.start) - SilentAfter
-	first := firstRows{limit: max(q.Limit, 1) + 1}
+	first, documents := firstRows{limit: max(q.Limit, 1) + 1}, documentCounts{}
 	for r := range n.each {
 		if !q.selects(&r.request.Request) {
 			continue
 		}
 		state := q.stateOf(r, silent)
-		page.Counts[state]++
+		if page.Counts[state]++; q.Channel != "" {
+			documents.add(r, state, r.healthOn(q.Stable) == fails && now.Sub(t.start)-r.seen < maxBackOff)
+		}
 		if q.State != "" && q.State != state || q.Behind > 0 && (state == Leaving || state == Accepted && r.revision >= q.Behind) {
 			continue
 		}
@@ -77,14 +131,17 @@ func (t *Table) List(q *Query, now time.Time) Page {
 		}
 	}
 	first.trim()
+	page.Documents = documents.first()
 	size := int64(0)
 	for i, r := range first.rows {
-		if size += rowBytes + int64(len(r.who)+len(t.teams[r])) + r.request.textBytes(); i == first.limit-1 || i > 0 && size > pageBytes {
+		if size += rowBytes + int64(len(r.who)) + t.texts[r].bytes() + r.request.textBytes(); i == first.limit-1 || i > 0 && size > pageBytes {
 			page.Next = new(first.rows[i-1].cursor())
 			break
 		}
-		page.Rows = append(page.Rows, t.expand(r))
-		page.Rows[i].State = q.stateOf(r, silent)
+		listed := Listed{Facts: r.facts(t.texts[r].pods), FailsOnStable: r.request.Channel != "" && r.healthOn(q.Stable) == fails}
+		t.expand(r, &listed.Row)
+		listed.State = q.stateOf(r, silent)
+		page.Rows = append(page.Rows, listed)
 	}
 	return page
 }

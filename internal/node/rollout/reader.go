@@ -1,6 +1,13 @@
 package rollout
 
-import "time"
+import (
+	"hash/fnv"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
 
 // State is a reader's verdict on the document that it has.
 type State string
@@ -26,6 +33,32 @@ type Request struct {
 	Layers, Keys               string
 	Format, Profile, Separator string
 	KeepCase                   bool
+}
+
+// id identifies the request's document in a channel's record.
+func (r *Request) id() uint64 {
+	sum := fnv.New64a()
+	for _, part := range []string{r.Layers, r.Keys, r.Format, r.Profile, r.Separator, strconv.FormatBool(r.KeepCase)} {
+		_, _ = sum.Write([]byte(part + "\xff"))
+	}
+	return max(sum.Sum64(), otherDocuments+1)
+}
+
+// Name names the request's document for people: its last layer, followed by its files.
+func (r *Request) Name() string {
+	name := r.Layers[strings.LastIndexByte(r.Layers, 0)+1:] + strings.ReplaceAll(r.Keys, "\x00", ",")
+	if name == "" {
+		return "/"
+	}
+	return clip(name, config.MaxDocumentNameBytes)
+}
+
+// clip shortens a text to a number of bytes.
+func clip(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-3], "") + "..."
 }
 
 // Row is what the leader knows about one reader and request.
@@ -55,9 +88,14 @@ type Row struct {
 	// don't clear them, so a decision can't miss a failure between two reports.
 	Failed  uint64
 	Failure string
+
+	past past
+	// pods is Facts.Pods.
+	pods string
 }
 
-// ReasonRestarted is the Failure of a reader that had a candidate, and then left or died and returned.
+// ReasonRestarted is the Failure of a reader that had a candidate, and then died and returned, or
+// left and returned too often.
 const ReasonRestarted = "restarted"
 
 // Readers are the rows of one channel at one moment.
@@ -66,4 +104,6 @@ type Readers struct {
 	// Since is when the table began to collect reports, or last lost a row of the
 	// namespace for lack of room. A reader that hasn't reported since then is missing.
 	Since time.Time
+	// start is the zero of the times in the rows' past.
+	start time.Time
 }

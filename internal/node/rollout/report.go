@@ -37,6 +37,12 @@ type Report struct {
 	Reason   string `json:",omitempty"`
 	Revision uint64 `json:",omitempty"`
 	Rollout  uint64 `json:",omitempty"`
+	Facts    Facts  `json:",omitzero"`
+	// Step is the rollout's step, and Stable the channel's StableSince. Members of 0.3.0 omit them.
+	Step   uint8  `json:",omitempty"`
+	Stable uint64 `json:",omitempty"`
+	// Sent marks a report that the member makes by itself, when it ends a poll with a candidate.
+	Sent bool `json:",omitempty"`
 	// Started is set if the reader says that it is applying, and has no document yet.
 	Started bool `json:",omitempty"`
 	// Age is how long the report waited in the node. Members' clocks may differ.
@@ -50,7 +56,7 @@ type Report struct {
 func ParseReport(header string) (Report, error) {
 	name, parameters, _ := strings.Cut(header, ";")
 	r := Report{Name: strings.TrimSpace(name), State: Applying}
-	if r.Name == "" || len(r.Name) > MaxNameBytes || strings.ContainsFunc(r.Name, outsideNames) {
+	if invalidName(r.Name) {
 		return r, fmt.Errorf("the name %.80q must have 1 to %d letters, digits and characters of . _ - : @ /", r.Name, MaxNameBytes)
 	}
 	seen := map[string]bool{}
@@ -78,6 +84,10 @@ func ParseReport(header string) (Report, error) {
 		return r, fmt.Errorf("a reason needs state=rejected, not %s", r.State)
 	}
 	return r, nil
+}
+
+func invalidName(name string) bool {
+	return name == "" || len(name) > MaxNameBytes || strings.ContainsFunc(name, outsideNames)
 }
 
 func outsideNames(c rune) bool {

@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"slices"
 	"strings"
 	"time"
 )
@@ -9,7 +8,7 @@ import (
 // The memory that the table counts for each part, besides its text. A row's includes
 // part of the copy that Channel makes.
 const (
-	rowBytes       = 224
+	rowBytes       = 272
 	requestBytes   = 768
 	namespaceBytes = 256
 )
@@ -28,11 +27,15 @@ type Table struct {
 	rows       map[rowKey]*row
 	requests   map[Request]*request
 	namespaces map[string]*namespace
-	// teams is apart from the rows, because few readers are people.
-	teams map[*row]string
+	// texts is apart from the rows, because few readers are people or exports.
+	texts map[*row]texts
 	// lastID is the id of the newest request.
 	lastID uint64
 }
+
+type texts struct{ teams, pods string }
+
+func (t texts) bytes() int64 { return int64(len(t.teams) + len(t.pods)) }
 
 type rowKey struct {
 	request *request
@@ -46,13 +49,12 @@ type row struct {
 	older, newer              *row
 	seen                      time.Duration
 	revision, rollout, failed uint64
-	// heldSince is when the reader first had the candidate of rollout, if holds is set.
-	heldSince time.Duration
-	holds     bool
+	past
 	// from and number identify the last report.
 	from, number           uint32
 	state, reason, failure uint8
 	nameBytes              uint8
+	hasTexts               bool
 }
 
 type request struct {
@@ -73,7 +75,7 @@ type namespace struct {
 func NewTable(maxBytes int64, now time.Time) *Table {
 	return &Table{
 		maxBytes: maxBytes, start: now, since: now, gap: "the leader is new",
-		rows: map[rowKey]*row{}, requests: map[Request]*request{}, namespaces: map[string]*namespace{}, teams: map[*row]string{},
+		rows: map[rowKey]*row{}, requests: map[Request]*request{}, namespaces: map[string]*namespace{}, texts: map[*row]texts{},
 	}
 }
 
@@ -112,9 +114,7 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 	}
 	seen := now.Sub(t.start) - max(report.Age, 0)
 	r, n, known := t.find(report)
-	// A state or reason of a later version becomes the first of its list.
-	state, reason := uint8(max(slices.Index(states, report.State), 0)), uint8(max(slices.Index(reasons, report.Reason), 0))
-	late, left := known && seen < r.seen, states[r.state] == Leaving
+	late := known && seen < r.seen
 	if known && from != 0 && from == r.from {
 		// One node's order is exact. Times are not, because batches take time to arrive.
 		if late = false; int32(uint32(report.Number)-r.number) <= 0 {
@@ -122,36 +122,24 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 		}
 	}
 	switch {
-	case report.State == Rejected:
-		r.fail(report.Rollout, reason)
-	case !late && left && report.State != Leaving:
-		r.fail(r.rollout, uint8(len(reasons)-1))
-	case late && !left && report.State == Leaving: // The return overtook the leave, through another node.
-		r.fail(report.Rollout, uint8(len(reasons)-1))
-	case report.Started && r.holds && seen-r.heldSince > reportDelay: // It died without a report.
-		r.fail(r.rollout, uint8(len(reasons)-1))
-	}
-	if late {
+	case !known:
+		r.born, r.since = seen, seen
+	case late && report.State == Rejected:
+		r.fail(report.Rollout, report.Reason, seen)
+		return
+	case late, report.Sent && (states[r.state] == Leaving || r.rollout == report.Rollout): // That poll may be an abandoned one.
 		return
 	}
-	if !r.holds || r.rollout != report.Rollout {
-		r.holds, r.heldSince = report.Rollout != 0 && report.Revision != 0, seen
-	}
-	r.seen, r.state, r.reason, r.revision, r.rollout = seen, state, reason, report.Revision, report.Rollout
-	t.setTeams(n, r, report.Teams)
+	r.note(report, seen)
+	// A state or reason of a later version becomes the first of its list.
+	r.seen, r.state, r.reason, r.revision, r.rollout = seen, index(states, report.State), index(reasons, report.Reason), report.Revision, report.Rollout
+	t.setTexts(n, r, texts{report.Teams, report.Facts.Pods})
 	r.from, r.number = from, uint32(report.Number)
 	if known {
 		r.unlink()
 	}
 	r.older, r.newer = n.ring.older, &n.ring
 	r.older.newer, n.ring.older = r, r
-}
-
-// fail records the first failure in a rollout. Later rollouts have larger numbers.
-func (r *row) fail(rollout uint64, reason uint8) {
-	if rollout > r.failed {
-		r.failed, r.failure = rollout, reason
-	}
 }
 
 func (r *row) unlink() { r.older.newer, r.newer.older = r.newer, r.older }
@@ -182,12 +170,15 @@ func (t *Table) find(report *Report) (r *row, n *namespace, known bool) {
 	return r, n, false
 }
 
-func (t *Table) setTeams(n *namespace, r *row, teams string) {
-	t.charge(n, int64(len(teams)-len(t.teams[r])))
-	if teams == "" {
-		delete(t.teams, r)
+func (t *Table) setTexts(n *namespace, r *row, next texts) {
+	if !r.hasTexts && next == (texts{}) {
+		return
+	}
+	t.charge(n, next.bytes()-t.texts[r].bytes())
+	if r.hasTexts = next != (texts{}); r.hasTexts {
+		t.texts[r] = next
 	} else {
-		t.teams[r] = teams
+		delete(t.texts, r)
 	}
 }
 
@@ -205,7 +196,7 @@ func (t *Table) drop(name string, while func(*row) bool) (gone bool) {
 			return false
 		}
 		r.unlink()
-		t.setTeams(n, r, "")
+		t.setTexts(n, r, texts{})
 		delete(t.rows, r.rowKey)
 		t.charge(n, -rowBytes-int64(len(r.who)))
 		if r.request.rows--; r.request.rows == 0 {
@@ -262,11 +253,14 @@ func (t *Table) gapOf(n *namespace) (time.Time, string) {
 	return t.since, t.gap
 }
 
-func (t *Table) expand(r *row) Row {
-	return Row{
-		Name: r.who[:r.nameBytes], Identity: r.who[int(r.nameBytes)+1:], Teams: t.teams[r], Request: &r.request.Request,
+func (t *Table) expand(r *row, into *Row) {
+	*into = Row{
+		Name: r.who[:r.nameBytes], Identity: r.who[int(r.nameBytes)+1:], Request: &r.request.Request,
 		State: states[r.state], Reason: reasons[r.reason], Seen: t.start.Add(r.seen),
-		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure],
+		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure], past: r.past,
+	}
+	if r.hasTexts {
+		into.Teams, into.pods = t.texts[r].teams, t.texts[r].pods
 	}
 }
 
@@ -278,11 +272,12 @@ func (t *Table) Channel(namespace, channel string) Readers {
 			count += q.rows
 		}
 	}
-	readers := Readers{Rows: make([]Row, 0, count)}
+	readers := Readers{Rows: make([]Row, 0, count), start: t.start}
 	readers.Since, _ = t.gapOf(n)
 	for r := range n.each {
 		if r.request.Channel == channel {
-			readers.Rows = append(readers.Rows, t.expand(r))
+			readers.Rows = readers.Rows[:len(readers.Rows)+1]
+			t.expand(r, &readers.Rows[len(readers.Rows)-1])
 		}
 	}
 	return readers

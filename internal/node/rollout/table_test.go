@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 var tableStart = time.Unix(1_000_000, 0)
@@ -36,6 +37,25 @@ func TestParseReport(t *testing.T) {
 	}
 }
 
+func TestParseFacts(t *testing.T) {
+	sent := client.ReaderFacts{
+		Kind: client.KindExport, Stable: client.StableFailed, Unverified: true, NoTrial: true, Trial: true, Waiting: client.WaitRoom, Pods: client.JoinPods([]string{"b", "a"}),
+	}
+	want := rollout.Facts{Kind: "export", Stable: "failed", Unverified: true, NoTrial: true, Trial: true, Waiting: "room", Pods: "a,b"}
+	if got, err := rollout.ParseFacts(sent.String()+"; x-later=1", rollout.Applying); err != nil || got != want {
+		t.Errorf("got %+v, %v", got, err)
+	}
+	for header, field := range map[string]string{
+		"": "kind", "kind=pod": "kind", "kind=agent; kind=agent": "kind", "kind=agent; stabel=failed": "stabel", "kind=agent; stable": "stable",
+		"kind=agent; exit=1": "exit", "kind=agent; exit=0": "exit", "kind=export; waiting=room": "waiting", "kind=agent; trial=none": "trial",
+		"kind=export; pods=": "pods", "kind=export; pods=a b": "pods", "kind=export; pods=a" + strings.Repeat(",a", client.MaxReaderPods): "pods",
+	} {
+		if _, err := rollout.ParseFacts(header, rollout.Accepted); err == nil || !strings.Contains(err.Error(), field) {
+			t.Errorf("%q gave %v, want an error about %s", header, err, field)
+		}
+	}
+}
+
 func TestTableKeepsFailuresAndIgnoresLateVerdicts(t *testing.T) {
 	type event struct {
 		state   rollout.State
@@ -50,8 +70,9 @@ func TestTableKeepsFailuresAndIgnoresLateVerdicts(t *testing.T) {
 		"rejection":         {[]event{{rollout.Rejected, 7, 0}, {rollout.Accepted, 0, 0}}, "accepted 7 "},
 		"late rejection":    {[]event{{rollout.Applying, 7, 0}, {rollout.Rejected, 7, late}}, "applying 7 "},
 		"late acceptance":   {[]event{{rollout.Applying, 7, 0}, {rollout.Accepted, 7, late}}, "applying 0 "},
-		"return":            {[]event{{rollout.Leaving, 7, 0}, {rollout.Applying, 7, 0}}, "applying 7 restarted"},
-		"overtaking return": {[]event{{rollout.Applying, 7, 0}, {rollout.Leaving, 7, late}}, "applying 7 restarted"},
+		"return":            {[]event{{rollout.Leaving, 7, 0}, {rollout.Applying, 7, 0}}, "applying 0 "},
+		"third return":      {slices.Repeat([]event{{rollout.Leaving, 7, 0}, {rollout.Applying, 7, 0}}, 3), "applying 7 restarted"},
+		"overtaking return": {[]event{{rollout.Applying, 7, 0}, {rollout.Leaving, 7, late}}, "applying 0 "},
 		"repeated leave":    {[]event{{rollout.Leaving, 7, 0}, {rollout.Leaving, 7, 0}, {rollout.Accepted, 7, late}}, "leaving 0 "},
 		"return on stable":  {[]event{{rollout.Leaving, 0, 0}, {rollout.Accepted, 7, 0}}, "accepted 0 "},
 	} {

@@ -1,0 +1,130 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// RolloutAction is a request to a channel's rollout.
+type RolloutAction struct {
+	Action string `json:"action"`
+	// Release or Revision is what a start rolls out. The default is the live keys.
+	Release  string `json:"release"`
+	Revision uint64 `json:"revision"`
+	Now      bool   `json:"now"`
+	// Rollout, unless 0, is the ID that the channel's rollout must have.
+	Rollout uint64 `json:"rollout"`
+	Reason  string `json:"reason"`
+	// Check ran during Step.
+	Check string `json:"check"`
+	Step  uint64 `json:"step"`
+}
+
+// Act returns a view's channel after an action, for SetChannel. A start may make and delete
+// releases under the prefix within, which the call's needs must cover.
+func (c *Call) Act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+	next, err := c.act(ctx, view, within, channel, a)
+	if err == nil && next != channel && view.Settings.FeatureLevel >= config.FleetLevel &&
+		next.Rollout.State > config.RolloutRunning && next.Rollout.State != channel.Rollout.State && a.Action != "start" && a.Action != ActionApprove {
+		next.Fleet.EndedBy = c.author()
+	}
+	return next, err
+}
+
+func (c *Call) act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+	r, namespace := &channel.Rollout, c.request.Namespace
+	switch {
+	case channel.Held != "" && (a.Action == "start" && !a.Now || a.Action == "undo"):
+		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, endHold(channel))
+	case a.Action == "start":
+		return c.start(ctx, view, within, channel, a)
+	case a.Action == "hold":
+		return rollout.Hold(channel, a.Reason), nil
+	case a.Rollout != 0 && a.Rollout != r.Start:
+		return nil, fmt.Errorf("%w: its rollout is %d, not %d", rollout.ErrState, r.Start, a.Rollout)
+	case a.Action == "undo":
+		return rollout.Undo(channel, view.Releases(namespace))
+	case r.State == config.RolloutCompleted && a.Action == "withdraw" && channel.Previous != config.ReleaseRef{}:
+		return nil, fmt.Errorf("%w: release %s is already stable; undo returns to the previous one", rollout.ErrState, r.Release.Name)
+	case r.State != config.RolloutRunning:
+		return nil, fmt.Errorf("%w: no rollout is running (last state: %v)", rollout.ErrState, r.State)
+	case a.Action == ActionApprove:
+		return c.Approve(view, namespace, channel)
+	case a.Action == "promote" && channel.AwaitsApproval():
+		return nil, fmt.Errorf("%w: release %s must first be approved by %s", rollout.ErrState, r.Release.Name, strings.Join(channel.Policy.Approvers, " or "))
+	case a.Action == "promote":
+		return rollout.Complete(channel, "it was promoted on request"), nil
+	case a.Action == "withdraw":
+		return rollout.Withdraw(channel, cmp.Or(a.Reason, "it was withdrawn on request")), nil
+	case a.Action == "fail":
+		return rollout.Fail(channel, a.Reason), nil
+	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > r.Step:
+		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q", rollout.ErrState, r.Step, channel.Policy.Checks)
+	}
+	return channel, c.pass(ctx, CheckResult{Start: r.Start, Step: a.Step, Check: a.Check, Pending: a.Action == "pending"})
+}
+
+// endHold names the ways on from a held channel.
+func endHold(channel *config.Channel) string {
+	return "run conclave rollout start with --now to serve the live keys, or with --now --release " + cmp.Or(channel.Stable.Name, "NAME") + " to serve that release"
+}
+
+func (c *Call) start(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+	if err := c.CheckNamed(c.request.Namespace, channel); err != nil { // A refused start must leave no release.
+		return nil, err
+	}
+	release, err := c.releaseFor(ctx, view, within, channel, a)
+	if err != nil {
+		return nil, err
+	}
+	if r := &channel.Rollout; r.State == config.RolloutRunning && r.Release == release && (!a.Now || r.Now) {
+		return channel, nil // A repeated request joins the rollout.
+	}
+	next := rollout.Start(channel, release, a.Now)
+	next.Rollout.Message = a.Reason
+	if release == channel.Stable && a.Release == "" && view.Settings.FeatureLevel >= config.FleetLevel {
+		next.StableThrough = max(next.StableThrough, cmp.Or(a.Revision, view.Revision))
+	}
+	return next, nil
+}
+
+// releaseFor returns the release that a start names. For keys, it reuses the candidate or the
+// stable release if that has the same values, and otherwise generates one.
+func (c *Call) releaseFor(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (config.ReleaseRef, error) {
+	namespace, none := c.request.Namespace, config.ReleaseRef{}
+	if a.Release != "" {
+		release, err := view.Release(namespace, a.Release)
+		if errors.Is(err, config.ErrNoRelease) || err == nil && !strings.HasPrefix(release.Prefix, within) {
+			return none, fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, a.Release, namespace, within)
+		} else if err != nil {
+			return none, err
+		}
+		return release.Ref(), nil
+	}
+	revision := cmp.Or(a.Revision, view.Revision)
+	if err := view.CheckRevisionIn(namespace, revision); err != nil {
+		return none, err
+	}
+	name, prefix := rollout.GeneratedName(channel.Name, revision), channel.Policy.Prefix
+	for _, release := range slices.Backward(view.Releases(namespace)) {
+		if release.Prefix == prefix && (channel.Serves(release.Name) || release.Name == name) &&
+			rollout.NoDifference(view, namespace, config.DiffOptions{Prefix: prefix, FromRelease: release.Name, To: revision}) {
+			return release.Ref(), nil
+		}
+	}
+	for _, old := range rollout.Surplus(channel, within, view.Releases(namespace), view.Channels(namespace)) {
+		_, err := c.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: old.Name, Within: old.Prefix})
+		if err != nil && !errors.Is(err, config.ErrNoRelease) && !errors.Is(err, config.ErrReleaseInUse) {
+			return none, err
+		}
+	}
+	made, err := c.MakeRelease(ctx, config.MakeRelease{Namespace: namespace, Name: name, Prefix: prefix, Revision: revision})
+	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
+}

@@ -1,0 +1,66 @@
+package rollout_test
+
+import (
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// fleet is a rollout with its leader and the real table. test/fleet adds real readers and faults.
+type fleet struct {
+	level   uint64
+	now     time.Time
+	channel *config.Channel
+	request rollout.Request
+
+	table    *rollout.Table
+	timers   rollout.Timers
+	passes   map[string]rollout.Pass
+	effect   rollout.Effect
+	progress rollout.Progress
+}
+
+func newFleet(steps ...config.Step) *fleet {
+	policy := config.DefaultChannelPolicy("app/")
+	policy.Steps, policy.Bake, policy.Timeout, policy.Silence = steps, 10*time.Second, 40*time.Second, 20*time.Second
+	f := &fleet{level: config.FleetLevel, now: time.Unix(1e9, 0), effect: rollout.Changed, request: rollout.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
+	stable := &config.Channel{Name: "live", Policy: policy, StableSince: 1, Stable: config.ReleaseRef{Name: "v1", CreateRevision: 1}}
+	f.channel = rollout.Start(stable, config.ReleaseRef{Name: "v2", CreateRevision: 2}, false)
+	f.channel.Rollout.Start = 3
+	f.elect()
+	return f
+}
+
+// elect forgets all that only the leader knew.
+func (f *fleet) elect() {
+	f.table, f.timers, f.passes = rollout.NewTable(1<<30, f.now), rollout.Timers{}, map[string]rollout.Pass{}
+}
+
+// stamp returns a report as a node makes it.
+func (f *fleet) stamp(name string, state rollout.State) rollout.Report {
+	r := rollout.Report{Name: name, Request: f.request, State: state}
+	return rollout.Choose(f.channel, &r).Stamp(r, true, 2)
+}
+
+func (f *fleet) selects(name string) bool { return f.stamp(name, rollout.Applying).Rollout != 0 }
+
+func (f *fleet) deliver(r rollout.Report) {
+	f.table.Add(&rollout.Batch{Reports: []rollout.Report{r}}, f.now)
+}
+
+func (f *fleet) decide() rollout.Decision {
+	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Passes: f.passes, Now: f.now, Effects: map[*rollout.Request]rollout.Effect{}}
+	for _, request := range in.Readers.Requests() {
+		in.Effects[request] = f.effect
+	}
+	return rollout.Decide(in, f.timers)
+}
+
+func (f *fleet) apply(d rollout.Decision) {
+	if f.timers, f.progress = d.Timers, d.Progress; d.Next != nil {
+		f.channel = d.Next
+	}
+}
+
+func (f *fleet) running() bool { return f.channel.Rollout.State == config.RolloutRunning }

@@ -79,7 +79,7 @@ func requireMarker(t *testing.T, cli backupCLI, marker string) {
 func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 	const marker = "marker-7f3a9c51e0"
 	c := startCluster(t, 3, tokenFile(t)...)
-	cli, down := newBackupCLI(c), c.nodes[2]
+	cli, down := newPurgeCLI(c), c.nodes[2]
 	cli.expect(1, "never purged", "purge", "pay", "--admin", "--status")
 	l := startLoad(t, c, requestTimeout)
 	kept := c.floodCall("PUT /v1/kv/shop/db", `"old"`).revision
@@ -151,7 +151,7 @@ func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {
 	}
 	c.start()
 	c.awaitReady()
-	cli, l, kills := newBackupCLI(c), startLoad(t, c, requestTimeout), 0
+	cli, l, kills := newPurgeCLI(c), startLoad(t, c, requestTimeout), 0
 	for i, p := range allKillPoints {
 		if !p.rotating || strings.HasPrefix(p.name, "watermark") { // Only a new key changes the watermark.
 			continue

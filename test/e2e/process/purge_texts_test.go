@@ -7,7 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/s3"
 )
+
+// newPurgeCLI starts no S3 server.
+func newPurgeCLI(c *cluster) backupCLI { return backupCLI{t: c.t, cluster: c, s3: new(s3.Server)} }
 
 // markEveryText writes the marker mk-PLACE-x into every kind of text that the store keeps.
 func markEveryText(cli backupCLI) (remove func()) {
@@ -56,7 +61,7 @@ func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
 		"idempotency": "idempotency keys", "reason": "", "refused": "",
 	}
 	c := startCluster(t, 3, tokenFile(t)...)
-	cli := newBackupCLI(c)
+	cli := newPurgeCLI(c)
 	remove := markEveryText(cli)
 	expect := func(output string, named func(place string) bool) (remaining int) {
 		t.Helper()

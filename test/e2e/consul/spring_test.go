@@ -96,7 +96,7 @@ func TestSpringCloudConsul(t *testing.T) {
 			app := buildSpringApp(t, version[1], version[2])
 			s := startStore(t, 1, "--initial-access-mode", "enforced")
 			token := s.cli("access", "token", "create", "checkout")
-			s.setRules(`{"who": ["token:checkout"], "may": ["read"], "keys": ["application", "checkout"]}`)
+			s.setRules(`{"who": ["token:checkout"], "may": ["read"], "keys": ["application/", "checkout/", "application,default/", "checkout,default/"]}`)
 			s.put("pay/application/region", "eu")
 			s.put("pay/checkout/db/url", "one")
 			a := s.startAdapter("--forward-tokens")

@@ -96,7 +96,14 @@ func build(t *testing.T, name, dir, pkg string) string {
 	return program
 }
 
-func conclave(t *testing.T) string { return harness.Program(t, "conclave") }
+// conclave also puts the program on the snippets' PATH. Its own folder would hide Node.js behind our node.
+func conclave(t *testing.T) string {
+	program := harness.Program(t, "conclave")
+	if err := os.Symlink(program, filepath.Join(binDir, "conclave")); !errors.Is(err, os.ErrExist) {
+		must(t, err)
+	}
+	return program
+}
 
 // process is a program that runs until the test ends.
 type process struct {

@@ -23,9 +23,12 @@ func markEveryText(cli backupCLI) (remove func()) {
 		return filepath.Join(dir, name)
 	}
 	admin := func(args ...string) string { return cli.expect(0, "", append(args, "--admin")...) }
-	secret, err := cli.command("access", "token", "create", mk("author")).Output()
-	mustSucceed(cli.t, err)
-	token := file("token", string(secret))
+	newToken := func(place string) string {
+		secret, err := cli.command("access", "token", "create", mk(place)).Output()
+		mustSucceed(cli.t, err)
+		return file(place, string(secret))
+	}
+	token := newToken("author")
 	author := func(args ...string) { cli.expect(0, "", append(args, "--client-token-file", token)...) }
 	prefix, channel := mk("prefix")+"/", mk("channel")
 	admin("access", "set", "pay", file("rules", `{"rules":[{"who":["token:`+mk("subject")+`"],"may":["read"],"keys":["`+mk("rule")+`/"]}]}`))
@@ -37,8 +40,10 @@ func markEveryText(cli backupCLI) (remove func()) {
 	author("put", "pay", prefix+mk("key"), "--value", mk("value"), "--type", "text/"+mk("type"), "--reason", mk("reason"), "--idempotency-key", mk("idempotency"))
 	author("release", "create", "pay", mk("candidate"), "--prefix", prefix)
 	author("rollout", "start", "pay", channel, "--release", mk("candidate"), "--no-wait", "--reason", mk("message"))
-	author("rollout", "withdraw", "pay", channel, "--reason", mk("withdrawal"))
+	cli.expect(0, "", "rollout", "withdraw", "pay", channel, "--reason", mk("withdrawal"), "--client-token-file", newToken("ender"))
+	cli.cluster.floodCall("POST /v1/rollouts/pay/"+channel, `{"action":"hold","reason":"`+mk("hold")+`"}`)
 	cli.expect(4, "", "put", "pay", prefix+mk("key"), "--value", mk("refused"), "--if-absent")
+	admin("access", "token", "delete", mk("ender")) // Only history and the channel keep this name.
 	return func() {
 		admin("channel", "delete", "pay", channel)
 		admin("release", "delete", "pay", mk("release"))
@@ -56,7 +61,7 @@ func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
 	namedBy := map[string]string{
 		"key": "current keys", "value": "current keys", "type": "current keys", "prefix": "current keys", "author": "their authors",
 		"released": release, "releasedtype": release, "release": release, "candidate": "releases",
-		"channel": channel, "message": channel, "withdrawal": channel, "check": "channels", "reporter": "channels",
+		"channel": channel, "message": channel, "withdrawal": channel, "ender": channel, "hold": channel, "check": "channels", "reporter": "channels",
 		"schema": "schemas", "checked": "schemas", "subject": "access rules", "rule": "access rules",
 		"idempotency": "idempotency keys", "reason": "", "refused": "",
 	}

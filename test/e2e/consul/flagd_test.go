@@ -69,6 +69,6 @@ func TestFlagdsNodeJSProviderReadsTheAgentsFile(t *testing.T) {
 	writeFile(t, dir, "app.js", snippet(t, "flags.md", "FlagdProvider"))
 	app := start(t, dir, s.env(), "sh", "-ec", snippet(t, "flags.md", "conclave agent"))
 	awaitText(t, app.output, "new-checkout true\n")
-	s.remove("pay/prod/flags/new-checkout")
+	s.cli("put", "pay", "prod/flags/new-checkout", "--type", "application/json", "--value", `{"defaultVariant": "off"}`)
 	awaitText(t, app.output, "new-checkout false\n")
 }

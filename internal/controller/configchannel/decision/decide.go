@@ -105,6 +105,7 @@ type Next struct {
 func Decide(o *Observed) Next {
 	n := Next{Status: *o.Status.DeepCopy(), Why: o.Failure, Wait: o.Quiet}
 	if n.Why.Reason != "" {
+		n.Status.Readers = nil
 		return n
 	}
 	if owner := o.owner(); owner != nil {

@@ -234,7 +234,7 @@ spec:
       for: 15m
       labels: {severity: warning}
       annotations:
-        summary: "The readers of ConfigChannel {{ $labels.namespace }}/{{ $labels.name }} don't get its keys: {{ $labels.reason }}"
+        summary: "The readers of ConfigChannel {{ $labels.namespace }}/{{ $labels.name }} don't run its keys: {{ $labels.reason }}"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#a-configchannel-is-not-synced
     - alert: ConclaveIdentityNotReady
       expr: 'conclave_raftcluster_condition{condition="IdentityReady"} == 0'
@@ -271,17 +271,43 @@ spec:
         summary: "{{ $labels.pod }} drops audit log lines"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_audit_dropped_total
     - alert: ConclaveRolloutWithdrawn
-      expr: 'max by (namespace, job) (conclave_rollouts_withdrawn) > 0'
+      expr: 'max by (namespace, job, store_namespace, channel) (conclave_channel_condition{condition="withdrawn"}) > 0'
       labels: {severity: warning}
+      annotations:
+        summary: "The rollout of channel {{ $labels.store_namespace }}/{{ $labels.channel }} in {{ $labels.namespace }}/{{ $labels.job }} was withdrawn"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_rollouts_withdrawn
+    - alert: ConclaveRolloutWithdrawn # for members of 0.3.0, which name no channel
+      expr: 'max by (namespace, job) (conclave_rollouts_withdrawn) > 0 unless max by (namespace, job) (conclave_channel_condition{condition="withdrawn"})'
+      labels: {severity: warning, channel: unknown}
       annotations:
         summary: "A rollout in {{ $labels.namespace }}/{{ $labels.job }} was withdrawn"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_rollouts_withdrawn
     - alert: ConclaveRolloutOverdue
-      expr: 'max by (namespace, job) (conclave_rollouts_overdue) > 0'
+      expr: 'max by (namespace, job, store_namespace, channel) (conclave_channel_condition{condition="overdue"}) > 0'
       labels: {severity: warning}
+      annotations:
+        summary: "The rollout of channel {{ $labels.store_namespace }}/{{ $labels.channel }} in {{ $labels.namespace }}/{{ $labels.job }} takes longer than its steps may"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_rollouts_overdue
+    - alert: ConclaveRolloutOverdue # for members of 0.3.0, which name no channel
+      expr: 'max by (namespace, job) (conclave_rollouts_overdue) > 0 unless max by (namespace, job) (conclave_channel_condition{condition="overdue"})'
+      labels: {severity: warning, channel: unknown}
       annotations:
         summary: "A rollout in {{ $labels.namespace }}/{{ $labels.job }} takes longer than its steps may"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_rollouts_overdue
+    - alert: ConclaveRolloutHalted
+      expr: 'max by (namespace, job, store_namespace, channel) (conclave_channel_condition{condition="halted"}) > 0'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "The rollout of channel {{ $labels.store_namespace }}/{{ $labels.channel }} in {{ $labels.namespace }}/{{ $labels.job }} is halted, because its readers need different releases"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#a-rollout-is-halted
+    - alert: ConclaveChannelHeld
+      expr: 'max by (namespace, job, store_namespace, channel) (conclave_channel_condition{condition="held"}) > 0'
+      for: 1m
+      labels: {severity: critical}
+      annotations:
+        summary: "Channel {{ $labels.store_namespace }}/{{ $labels.channel }} in {{ $labels.namespace }}/{{ $labels.job }} is held, so new pods wait. Run conclave rollout start --now, with --release for the values of the backup"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#a-channel-is-held
     - alert: ConclaveAgentStale
       expr: 'conclave_agent_stale_seconds > 300'
       labels: {severity: warning}

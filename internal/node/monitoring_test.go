@@ -20,6 +20,9 @@ func TestDashboardAndAlertsQueryWhatNodesExport(t *testing.T) {
 	for i := range 3 {
 		c.stop(i)
 	}
+	for _, condition := range []string{"withdrawn", "overdue", "halted", "held"} { // Only a channel in trouble has a series.
+		scrapes += `conclave_channel_condition{channel="live",condition="` + condition + `",store_namespace="pay"} 1` + "\n"
+	}
 	if err := promql.CheckShipped("../../config/monitoring", promql.Node, scrapes); err != nil {
 		t.Error(err)
 	}

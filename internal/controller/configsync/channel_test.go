@@ -200,7 +200,7 @@ func (k *kube) channelMemory(t *testing.T) {
 
 	s.commit(live, "bad-again", "Withdrawn")
 	restore(live, "3", "Withdrawn")
-	s.equal("the last rollout", s.storedChannel().Rollout.State, store.RolloutCompleted)
+	s.equal("stable after a later withdrawal and a restore", s.storedChannel().Stable, withdrawn.Stable)
 	s.awaitChannelMetric("Withdrawn")
 
 	s.commit(live, "three", "Synced")

@@ -157,6 +157,8 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		return 0, err
 	}
 	a.watchHealth()
+	a.unsignalled = a.options.PIDFile != "" && a.nextNotify.due == nil // The last run's signal may have reached nobody.
+	a.lookForProgram()
 	a.status.update(func() { a.status.Ready = true })
 	if a.destination != nil {
 		a.nextUpkeep = time.After(upkeepPauseMin)

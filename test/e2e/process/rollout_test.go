@@ -133,3 +133,22 @@ func (f *fleet) freezeFirst() {
 	f.awaitRuns()
 	f.t.Log("EVIDENCE rollout with a frozen first agent: withdrawn in step 1; no other agent ran the value")
 }
+
+// A new image crashes on the stable release, and needs the candidate, although another reader is the first.
+func TestARolloutRescuesAProgramThatNeedsIt(t *testing.T) {
+	sideBySide(t)
+	f := startFleet(t, 2)
+	a := f.newAgent("--channel=live", "--reader=new-image", "--copy=DIR/copy", "--on-change=restart", "--",
+		"sh", "-c", `echo "$MODE" > "$DIR/mode"; [ "$MODE" = cure ] && exec sleep 3600`)
+	a.start()
+	a.expectExit(1)
+	f.startRollout("cure", time.Hour)
+	f.want[f.awaitFirst("cure")] += "cure\n"
+	f.awaitRuns()
+	a.start()
+	f.agents = append(f.agents, a)
+	f.awaitChannel("the rescue", func(r *client.Rollout) bool { return r.Progress != nil && r.Progress.Rescued == 1 && r.Step == 1 })
+	a.awaitFile("mode", "cure\n")
+	f.agents = f.agents[:2]
+	f.awaitRuns()
+}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA files, and a sign-in provider has a public certificate.
 
 	"github.com/conclave-dev/conclave/internal/buildinfo"
 	"github.com/conclave-dev/conclave/internal/node"

@@ -32,7 +32,7 @@ var clientSide = Law{
 		Never: []Ban{{slices.Concat(consensus, ownConfig, []string{"./internal/..."}), remoteOnly}},
 	},
 	"internal/backup/repository": {
-		May:   []string{"std", "./pkg/atomicfile", "./internal/backup", "github.com/minio/minio-go/v7/...", "golang.org/x/crypto/x509roots/..."},
+		May:   []string{"std", "./pkg/atomicfile", "./internal/backup", "github.com/minio/minio-go/v7/..."},
 		Never: []Ban{{consensus, remoteOnly}},
 	},
 	"internal/remedy": {
@@ -50,7 +50,7 @@ var clientSide = Law{
 		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}), "the adapter stores nothing and judges no rights"}},
 	},
 	"cmd/conclave": {
-		May:   []string{"os", "./internal/buildinfo", "./internal/cli"},
+		May:   []string{"os", "./internal/buildinfo", "./internal/cli", "golang.org/x/crypto/x509roots/fallback"},
 		Never: []Ban{{commands, "commands belong in internal/cli, where tests can run them"}},
 	},
 	"internal/cli/...": {

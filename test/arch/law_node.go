@@ -136,7 +136,7 @@ var dataPlane = Law{
 	},
 	"cmd/node": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/node/memory", "./internal/sizing", "./internal/textfile",
-			"./internal/backup"},
+			"./internal/backup", "golang.org/x/crypto/x509roots/fallback"},
 			commands, yaml, goroutines), // dev runs three nodes
 		Never: []Ban{{kubernetes, notKube}},
 	},

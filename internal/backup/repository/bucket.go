@@ -15,7 +15,6 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
-	"golang.org/x/crypto/x509roots/fallback/bundle"
 )
 
 // S3Options say how to reach an S3 server.
@@ -87,27 +86,14 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 func (o S3Options) roots() (*x509.CertPool, error) {
 	pool := x509.NewCertPool()
 	if o.CA == nil || o.CloudRole { // A role's token service has a public certificate.
-		system, _ := x509.SystemCertPool() // The bundle replaces unreadable roots.
-		pool = orBundled(system)
+		if system, err := x509.SystemCertPool(); err == nil { // The program has built-in roots for a system without any.
+			pool = system
+		}
 	}
 	if o.CA != nil && !pool.AppendCertsFromPEM(o.CA) {
 		return nil, errors.New("--s3-ca: the file holds no PEM certificate")
 	}
 	return pool, nil
-}
-
-// orBundled returns the system's roots, or Mozilla's on a system without any, such as the image.
-func orBundled(system *x509.CertPool) *x509.CertPool {
-	pool := x509.NewCertPool()
-	if system != nil && !system.Equal(pool) {
-		return system
-	}
-	for root := range bundle.Roots() {
-		if certificate, err := x509.ParseCertificate(root.Certificate); err == nil {
-			pool.AddCertWithConstraint(certificate, root.Constraint)
-		}
-	}
-	return pool
 }
 
 func (b *bucket) locate(name string) string { return "s3://" + b.name + "/" + b.prefix + name }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"crypto/x509"
 	"errors"
 	"io"
 	"io/fs"
@@ -187,14 +186,5 @@ func TestS3ErrorsNameTheRemedy(t *testing.T) {
 			_, err = r.Save(t.Context(), stream(ours, 1, 1, 100, 0), nil)
 		}
 		wantError(t, err, want)
-	}
-}
-
-func TestASystemWithoutRootsGetsThePublicOnes(t *testing.T) {
-	subjects := orBundled(x509.NewCertPool()).Subjects() //nolint:staticcheck // It is not a system pool.
-	for _, name := range []string{"Amazon Root CA 1", "ISRG Root X1"} {
-		if !bytes.Contains(bytes.Join(subjects, nil), []byte(name)) {
-			t.Errorf("%s is missing among %d roots", name, len(subjects))
-		}
 	}
 }

@@ -53,6 +53,9 @@ func answer(method, path, status, code string) string {
 
 func newContract(t testing.TB) *contract {
 	t.Helper()
+	for _, stream := range []string{"application/x-ndjson", "text/event-stream"} {
+		openapi3filter.RegisterBodyDecoder(stream, openapi3filter.FileBodyDecoder) // check validates their lines.
+	}
 	served := newAPI(t, nil).do(request{method: "GET", target: "/openapi.json"})
 	document, err := openapi3.NewLoader().LoadFromData([]byte(served.body))
 	if err != nil {

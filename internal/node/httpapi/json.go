@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"reflect"
 	"strings"
 	"unicode/utf8"
 
@@ -113,6 +114,9 @@ func jsonError(data []byte, err error) error {
 	}
 	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return fmt.Errorf("field %.200q, near byte %d: %w", wrong.JSONPointer, wrong.ByteOffset, corrupt)
+	}
+	if t := wrong.GoType; wrong.JSONKind == jsontext.KindNumber && t != nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
+		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent", wrong.JSONPointer, wrong.ByteOffset)
 	}
 	return fmt.Errorf("field %.200q, near byte %d: unexpected %s", wrong.JSONPointer, wrong.ByteOffset, jsonKinds[wrong.JSONKind])
 }

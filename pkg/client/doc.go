@@ -41,4 +41,7 @@
 //
 // The package depends only on the standard library and pkg/access. None of its goroutines
 // outlives the call that started it.
+//
+// The package shares its go.mod with the operator. Your program links no Kubernetes code
+// because of it, but if it uses k8s.io/client-go, go get raises that to the operator's version.
 package client

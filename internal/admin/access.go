@@ -30,7 +30,7 @@ type Access struct {
 	SignIn *SignInStatus `json:"signIn,omitempty"`
 }
 
-// IdentityFile is the content of a node's --identity-file. Nodes ignore unknown fields.
+// IdentityFile is the content of a node's --identity-file. Nodes log unknown fields, and ignore them.
 type IdentityFile struct {
 	Audience string   `json:"audience"`
 	Issuers  []Issuer `json:"issuers"`

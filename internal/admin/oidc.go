@@ -21,7 +21,7 @@ type OIDC struct {
 	ClientID string `json:"clientID"`
 	// Scopes always get openid. The default is email, profile, groups and offline_access, as far as the provider lists them.
 	Scopes []string `json:"scopes,omitempty"`
-	// NameClaim is email by default.
+	// NameClaim is email by default. Like GroupsClaim, it may be a path such as realm_access.roles.
 	NameClaim string `json:"nameClaim,omitempty"`
 	// GroupsClaim is groups by default.
 	GroupsClaim string `json:"groupsClaim,omitempty"`
@@ -70,7 +70,7 @@ func (o *OIDC) Check() error {
 	case len(o.Scopes) > maxScopes || slices.ContainsFunc(o.Scopes, invalid):
 		return fmt.Errorf("scopes is a list of at most %d single words, such as email and groups", maxScopes)
 	case o.NameClaim != "" && invalid(o.NameClaim), o.GroupsClaim != "" && invalid(o.GroupsClaim):
-		return errors.New("nameClaim and groupsClaim must each be the name of one claim, such as email or groups")
+		return errors.New("nameClaim and groupsClaim must each be the name or path of one claim, such as email or realm_access.roles")
 	case o.CA != "" && !x509.NewCertPool().AppendCertsFromPEM([]byte(o.CA)):
 		return errors.New("ca has no certificate; give the CA in PEM")
 	}

@@ -70,8 +70,11 @@ func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 	if err := store.Save(ctx, login.Session{Targets: env.SessionTargets(), Provider: config, Tokens: tokens}); err != nil {
 		return fmt.Errorf("save your tokens: %w", err)
 	}
+	if me.Warning != "" {
+		env.Warnf("%s", me.Warning)
+	}
 	if tokens.Refresh == "" {
-		env.Warnf("the provider gave no refresh token, so this sign-in ends at %s; an admin can allow the scope offline_access", command.FormatTime(tokens.Expires))
+		env.Warnf("the provider gave no refresh token, so this sign-in ends at %s; it needs the scope offline_access, a client that may use refresh tokens, and your consent", command.FormatTime(tokens.Expires))
 	}
 	for _, variable := range []string{"CONCLAVE_CLIENT_TOKEN", "CONCLAVE_CLIENT_TOKEN_FILE", "CONCLAVE_CERT"} {
 		if env.Getenv(variable) != "" {
@@ -105,7 +108,8 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 	}
 	offer, err := askAs(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) { return c.Login(ctx) })
 	if errors.Is(err, client.CodeNoEndpoint) || err == nil && offer.Issuer == "" {
-		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, or oidc in the identity file")
+		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, "+
+			"or oidc in the identity file; the node's log names any mistake in that file")
 	} else if err != nil {
 		return config, err
 	}

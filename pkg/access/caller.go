@@ -21,6 +21,8 @@ type Caller struct {
 	Name string
 	// Teams are a person's groups at the OpenID Connect provider.
 	Teams Teams
+	// MissingClaim names the claim that should list the Teams, if the ID token lacks it.
+	MissingClaim string
 	// TokenID identifies the credential without revealing it.
 	TokenID string
 	// UID is the ServiceAccount's. Pod and PodUID are set for a token that is bound to a pod.

@@ -88,11 +88,13 @@ func (p *Policy) Token(sum [32]byte) (Caller, bool) {
 	return caller, ok
 }
 
-// Revoked reports whether a revocation matches the caller's credential.
+// Revoked reports whether a revocation matches the caller's credential. It ignores the
+// letter case of people and teams, because an admin may not know the provider's spelling.
 func (p *Policy) Revoked(c Caller) bool {
+	person := strings.HasPrefix(c.Name, PersonPrefix)
 	for i := range p.store.Revocations {
 		r := &p.store.Revocations[i]
-		if (r.Who == "" || names(r.Who, &c)) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
+		if (r.Who == "" || names(r.Who, &c) || person && namesInAnyCase(r.Who, &c)) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
 			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
 			return true
 		}

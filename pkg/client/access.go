@@ -23,6 +23,8 @@ type Identity struct {
 	// Mode and Grants apply to the requested namespace, or to the store.
 	Mode   access.Mode    `json:"mode"`
 	Grants []access.Grant `json:"grants"`
+	// Warning says why a person has no teams.
+	Warning string `json:"warning,omitempty"`
 }
 
 // WhoAmI returns the caller and its rights in a namespace, or on the store for "".

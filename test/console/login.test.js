@@ -8,7 +8,7 @@ import { startCluster, until } from './harness/cluster.js';
 import { User } from './harness/command.js';
 import { enforce, put } from './harness/data.js';
 import { click, see } from './harness/page.js';
-import { enterName, startProvider } from './harness/provider.js';
+import { consent, enterName, signInAs, startProvider } from './harness/provider.js';
 
 const browser = await launch();
 const provider = await startProvider();
@@ -26,12 +26,15 @@ function outdate(user) {
   writeFileSync(user.file, JSON.stringify([{ ...user.session, renew: new Date(0), expires: new Date(0) }]));
 }
 
-async function logIn(t, user, name, options = { input: 'y\n' }) {
-  const command = user.start(['login'], options);
+async function logIn(t, user, name, answer) {
+  const command = user.start(['login'], { input: 'y\n' });
   const [address] = await command.match(/^http\S+(?=\n)/m);
   assert.match(address, /code_challenge_method=S256/);
   assert.equal((await fetch(`${new URL(address).searchParams.get('redirect_uri')}?state=old&code=old`)).status, 400);
-  await enterName(await open(t, browser, address, { failedRequests: /400|ERR_CONNECTION/ }), name);
+  assert.doesNotMatch(address, /prompt=/, 'Entra refuses the prompt to most users');
+  const page = await open(t, browser, address, { failedRequests: /400|ERR_CONNECTION/ });
+  await enterName(page, name);
+  await consent(page, answer);
   return command.ended;
 }
 
@@ -77,6 +80,41 @@ test('a person signs in with a device code', async (t) => {
   assert.match(await carol.run(['whoami']), /anonymous/);
   writeFileSync(carol.file, JSON.stringify([{ ...carol.session, idToken: 'old', refreshToken }]));
   assert.match(await carol.run(['put', 'open', 'key', '--value', '1'], { status: 7 }), /sign-in has ended.*run: conclave login --endpoint/);
+});
+
+test('a person who refuses offline access is signed in until the ID token expires', async (t) => {
+  const bob = new User(cluster);
+  assert.match((await logIn(t, bob, 'bob', '[ Cancel ]')).output, /no refresh token.*your consent.*Signed in as person:bob@example.com/s);
+  outdate(bob);
+  assert.match(await bob.run(['whoami'], { status: 7 }), /run: conclave login/);
+});
+
+test("with the provider's default settings, each missing claim is named, and a person signs in by subject", async (t) => {
+  const strict = await startProvider({});
+  const own = await startCluster(1, strict.flags);
+  t.after(() => Promise.all([own.stop(), strict.stop()]));
+  strict.allow(own);
+  await enforce(own, 'pay', { who: ['person:alice', 'person:Bob'], may: ['read', 'write'], keys: [''] });
+  const user = new User(own);
+  const refused = await logIn(t, user, 'alice');
+  assert.equal(refused.status, 7);
+  assert.match(refused.output, /lacks the claim email; .*conformIdTokenClaims: false.*or change scopes or nameClaim/);
+
+  strict.writeIdentityFile({ oidc: { nameClaim: 'sub' } });
+  await until('the node reloads', () => own.members[0].output.split('loaded the identity file').length > 2);
+  assert.match((await logIn(t, user, 'alice')).output, /lacks the claim groups; .*conformIdTokenClaims: false.*Signed in as person:alice/s);
+  outdate(user);
+  await user.run(['put', 'pay', 'pool', '--value', 'thirty-two']);
+  assert.equal(strict.grants.at(-1), 'refresh_token');
+  const bob = { CONCLAVE_CLIENT_TOKEN: strict.token('bob', { groups: undefined }) };
+  assert.match(await user.run(['get', 'pay', 'pool'], { env: bob, status: 7 }), /name "person:Bob", which differs in letter case.*lacks the claim groups/);
+
+  const page = await open(t, browser, `${own.url}/console/#/keys/pay/pool`, { failedRequests: /401/ });
+  await signInAs(page, 'alice', 'person:alice');
+  await see(page, 'thirty-two');
+  await page.getByRole('button', { name: 'person:alice' }).click();
+  await see(page, 'lacks the claim groups');
+  await page.close(); // before its node stops
 });
 
 test('login asks again if the cluster names another client', async () => {
@@ -146,7 +184,7 @@ test('each refused token gets a cause and a remedy', async (t) => {
 
   const bob = provider.token('bob');
   await cluster.request('GET', '/v1/kv/pay/pool', { token: bob });
-  await user.run(['access', 'revoke', 'person:bob@example.com'], { env: { CONCLAVE_ADMIN_TOKEN: cluster.adminToken } });
+  await user.run(['access', 'revoke', 'person:Bob@Example.com'], { env: { CONCLAVE_ADMIN_TOKEN: cluster.adminToken } });
   assert.equal(await refusal(bob), 'revoked');
 });
 

@@ -10,6 +10,7 @@ import { signInAs, startProvider } from './harness/provider.js';
 const browser = await launch();
 const provider = await startProvider();
 const cluster = await startCluster(1, provider.flags);
+provider.allow(cluster);
 after(() => Promise.all([browser.close(), cluster.stop(), provider.stop()]));
 const visit = (t, hash) => open(t, browser, `${cluster.url}/console/${hash}`, { failedRequests: /401|ERR_(EMPTY_RESPONSE|CONNECTION_RESET)/ });
 const stored = (page) => page.evaluate(() => JSON.stringify([sessionStorage, localStorage]));

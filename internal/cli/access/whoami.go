@@ -40,6 +40,9 @@ func runWhoami(ctx context.Context, env *command.Env, opts *whoamiOptions) error
 	if err != nil {
 		return err
 	}
+	if me.Warning != "" {
+		env.Warnf("%s", me.Warning)
+	}
 	return env.Show(me, func() error { return showIdentity(env, me, opts.namespace) })
 }
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"os"
 	"regexp"
-	"strings"
 
 	"github.com/spf13/pflag"
 
@@ -176,8 +175,8 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 	case failure.Code == client.CodeForbidden && failure.Detail == "": // the end of a watch names no cause
 		return "Your credential was revoked or removed, or the rules changed. Find out which with: {conclave} whoami NAMESPACE\n" +
 			"Then ask an admin for a new credential or a rule."
-	case failure.Code == client.CodeForbidden && needsPrefix(env) && !strings.Contains(failure.Detail, " lacks access "): // access has no prefix
-		return "If your rights cover only a prefix, pass it with --prefix. Show your rights with: {conclave} whoami NAMESPACE"
+	case failure.Code == client.CodeForbidden && needsPrefix(env):
+		return "If your right to read or write covers only a prefix, pass it with --prefix. Show your rights with: {conclave} whoami NAMESPACE"
 	case failure.Code == client.CodeForbidden:
 		return "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
 	case failure.Code == client.CodeUnknownKey:
@@ -188,7 +187,7 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 		return fmt.Sprintf("Pass --service-account or --client-token-file. The admin token is unavailable: %v", env.Kube.secretErr)
 	case failure.Cause == "missing" && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
 		return "Add --admin to use the admin token from the environment, or pass --client-token-file."
-	case failure.Cause != "missing" && strings.Contains(failure.Detail, "; "):
+	case failure.Cause != "missing" && failure.Cause != "":
 		return "" // the detail ends with the remedy for its cause
 	}
 	return "Pass a valid token with --client-token-file or CONCLAVE_CLIENT_TOKEN, or the admin token with --admin-token-file.\n" +

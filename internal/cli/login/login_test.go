@@ -149,3 +149,16 @@ func TestLockHasOneHolder(t *testing.T) {
 	check(t, err)
 	unlock()
 }
+
+func TestOnlyADeadRefreshTokenEndsTheSignIn(t *testing.T) {
+	for _, c := range []struct {
+		status int
+		code   string
+		ended  bool
+	}{{400, "invalid_grant", true}, {400, "invalid_request", true}, {500, "invalid_request", false}, {400, "temporarily_unavailable", false}} {
+		session := Session{Provider: fakeProvider(t, c.status, `{"error":"`+c.code+`"}`, ""), Tokens: Tokens{Refresh: "r"}}
+		if err := session.renew(t.Context()); err == nil || errors.Is(err, ErrEnded) != c.ended {
+			t.Errorf("%d %s: %v", c.status, c.code, err)
+		}
+	}
+}

@@ -89,13 +89,19 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 
 func (p *Provider) refresh(ctx context.Context, refreshToken string) (Tokens, error) {
 	reply, err := p.config.TokenSource(p.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token()
-	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode == "invalid_grant" {
+	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && endsSignIn(refusal) {
 		return Tokens{}, fmt.Errorf("%w: %w", ErrEnded, describe(err))
 	}
 	if err == nil && reply.Extra("id_token") == nil {
 		return Tokens{}, fmt.Errorf("%w: the provider doesn't renew ID tokens", ErrEnded)
 	}
 	return p.tokensOf(reply, err, "")
+}
+
+// endsSignIn reports whether a refusal means that the refresh token is dead. Dex
+// says that with invalid_request, which it also uses, with status 500, for its own failures.
+func endsSignIn(refusal *oauth2.RetrieveError) bool {
+	return refusal.ErrorCode == "invalid_grant" || refusal.ErrorCode == "invalid_request" && refusal.Response.StatusCode == http.StatusBadRequest
 }
 
 // Revoke asks the provider to invalidate the refresh token, if it offers that.

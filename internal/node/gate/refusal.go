@@ -36,7 +36,8 @@ func (c *Call) refusal() error {
 	return problem.Forbidden.Because("%s", detail)
 }
 
-// DescribeLack names unmet needs. It also lists the keys on which the caller has the first need's right.
+// DescribeLack names unmet needs. It also lists the keys on which the caller has the first need's
+// right, and says why a rule that seems to name the caller doesn't.
 func DescribeLack(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
 	text := caller.Name + " lacks " + nameSome(unmet, access.Need.String)
 	var held []string
@@ -47,6 +48,12 @@ func DescribeLack(policy *access.Policy, caller access.Caller, unmet ...access.N
 	}
 	if len(held) > 0 {
 		text += fmt.Sprintf("; it has %s on %s", unmet[0].Right, nameSome(held, strconv.Quote))
+	}
+	if subject := policy.Misspelled(caller, unmet[0]); subject != "" {
+		text += fmt.Sprintf("; the rules name %q, which differs in letter case; an admin must spell it as conclave whoami does", subject)
+	}
+	if caller.MissingClaim != "" {
+		text += fmt.Sprintf("; it has no teams, because its ID token lacks the claim %s", caller.MissingClaim)
 	}
 	return text
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/go-json-experiment/json/jsontext"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -37,6 +38,7 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 	return writeJSON(w, standing, client.Identity{
 		Who: caller.Name, Groups: groups, Expires: caller.Expires.UTC(), Pod: caller.Pod,
 		TokenID: caller.TokenID, Mode: policy.Mode(namespace), Grants: policy.GrantsFor(caller, namespace),
+		Warning: identity.Warning(caller),
 	})
 }
 

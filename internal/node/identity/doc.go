@@ -10,11 +10,11 @@
 //	credentials.go     what a request presents
 //	identity.go        Identify, and bearer tokens
 //	signed.go          JWTs, which go to the verifier of their issuer
-//	person.go          ID tokens; provider.go fetches their signing keys
+//	person.go          ID tokens; claims.go reads the name and teams, provider.go fetches the signing keys
 //	serviceaccount.go  ServiceAccount tokens; keys.go has their signing keys, cache.go the verified ones
 //	certificate.go     client certificates
 //	assertion.go       the operator acting for a ConfigSet or ConfigExport
 //	connection.go      work that the requests of one connection share
-//	trust.go           reloading the node's files
+//	trust.go           reloading the node's files; mistakes.go names those in the identity file
 //	error.go           why a credential is refused
 package identity

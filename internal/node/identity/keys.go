@@ -35,6 +35,8 @@ type keySet struct {
 	cache cache
 	// skipped says why each unusable key is not in byID.
 	skipped []string
+	// unknown describes the fields that have no effect.
+	unknown []string
 }
 
 type publicKey interface{ Equal(crypto.PublicKey) bool }
@@ -68,9 +70,12 @@ func readKeys(path string, current *keySet) (*keySet, error) {
 func parseKeys(raw []byte) (*keySet, error) {
 	s := &keySet{raw: raw}
 	if err := json.Unmarshal(raw, &s.file); err != nil {
-		return nil, fmt.Errorf("expected a JSON object with audience, issuers and keys: %w", err)
+		return nil, notAnIdentityFile(raw, err)
 	}
-	if err := checkFile(&s.file); err != nil {
+	s.unknown = unknownFields(raw)
+	if err := checkFile(&s.file); err != nil && len(s.unknown) > 0 {
+		return nil, fmt.Errorf("%w; the field %s", err, s.unknown[0])
+	} else if err != nil {
 		return nil, err
 	}
 	s.file.TokenLifetimeMaxSeconds = cmp.Or(s.file.TokenLifetimeMaxSeconds, defaultLifetimeSeconds)
@@ -132,7 +137,7 @@ func checkFile(f *admin.IdentityFile) error {
 	case f.OIDC != nil && slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == f.OIDC.Issuer }):
 		return errors.New("oidc: issuer is also in issuers; people and ServiceAccounts need different issuers")
 	case f.Audience == "" && (f.OIDC == nil || len(f.Issuers) > 0):
-		return errors.New("audience is required")
+		return errors.New("audience is required, unless the file has only oidc")
 	case len(f.Issuers) == 0 && len(f.Keys) > 0, slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == "" }):
 		return errors.New(`issuers needs entries like {"name": "https://kubernetes.default.svc"}`)
 	case len(f.Issuers) > maxIssuers || len(f.Keys) > maxKeys:

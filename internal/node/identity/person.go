@@ -14,7 +14,6 @@ import (
 )
 
 const (
-	maxTeams = 200
 	// maxIDTokenSeconds admits the ID tokens of providers that issue them for a day.
 	maxIDTokenSeconds = 90_000
 	// personWeight is how many ServiceAccounts take the memory of one cached person with teams.
@@ -73,43 +72,11 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 		return anonymous, fail(Expired, "the ID token expired at %s and the node's time is %s; %s", stamp(expires), stamp(now), signInAgain)
 	}
 	name, badName := personName(all, cmp.Or(config.NameClaim, "email"))
-	teams, badTeams := teamsOf(all, cmp.Or(config.GroupsClaim, "groups"))
-	return access.Caller{Name: name, Teams: teams, TokenID: hex.EncodeToString(token.sum[:6]), Issued: issued, Expires: expires}, cmp.Or(badName, badTeams)
-}
-
-func personName(claims map[string]any, claim string) (string, *Error) {
-	name, _ := claims[claim].(string)
-	if name == "" {
-		return "", fail(Name, "the ID token has no text in the claim %s; have the provider add it, or change scopes or nameClaim", claim)
+	groupsClaim := cmp.Or(config.GroupsClaim, "groups")
+	teams, badTeams := teamsOf(all, groupsClaim)
+	caller := access.Caller{Name: name, Teams: teams, TokenID: hex.EncodeToString(token.sum[:6]), Issued: issued, Expires: expires}
+	if claimAt(all, groupsClaim) == nil {
+		caller.MissingClaim = groupsClaim
 	}
-	if err := access.CheckSubject(access.PersonPrefix + name); err != nil {
-		return "", fail(Name, "%v; correct the claim %s at the provider, or change nameClaim", err, claim)
-	}
-	// Some providers send a string.
-	if verified := claims["email_verified"]; claim == "email" && verified != true && verified != "true" {
-		return "", fail(UnverifiedEmail, "the provider hasn't verified the address %s; verify it there, or change nameClaim", name)
-	}
-	return access.PersonPrefix + name, nil
-}
-
-// teamsOf omits the groups that no rule can name. Rules only allow, so that gives nobody a right.
-func teamsOf(claims map[string]any, claim string) (access.Teams, *Error) {
-	sources, _ := claims["_claim_names"].(map[string]any)
-	list, isList := claims[claim].([]any)
-	switch {
-	case claims[claim] == nil && (sources[claim] != nil || claim == "groups" && claims["hasgroups"] != nil):
-		return access.Teams{}, fail(Groups, "the ID token names a source instead of listing the claim %s; filter the groups at the provider", claim)
-	case len(list) > maxTeams:
-		return access.Teams{}, fail(Groups, "the ID token lists %d groups and the limit is %d; filter the groups at the provider", len(list), maxTeams)
-	case !isList && claims[claim] != nil:
-		list = []any{claims[claim]}
-	}
-	names := make([]string, len(list))
-	for i, item := range list {
-		var ok bool
-		if names[i], ok = item.(string); !ok {
-			return access.Teams{}, fail(Groups, "the claim %s is not a list of strings; correct it at the provider, or change groupsClaim", claim)
-		}
-	}
-	return access.NewTeams(names...), nil
+	return caller, cmp.Or(badName, badTeams)
 }

@@ -61,17 +61,11 @@ func (a *Authenticator) Reload() {
 	next := &trust{keys: old.keys, provider: old.provider, userCAs: pool(o.UserCAs), adminCAs: pool(o.AdminCAs), changed: make(chan struct{})}
 	if keys, err := readKeys(o.File, old.keys); err != nil {
 		if next.keysError = "identity file " + o.File + ": " + err.Error(); next.keysError != old.keysError {
-			o.Logger.Warn("the identity file is unusable; keeping the current keys", "error", next.keysError, "keys", len(old.keys.byID))
+			logUnusable(o.Logger, next.keysError, old.keys)
 		}
 	} else if keys != old.keys {
 		next.keys, next.provider = keys, a.providerFor(keys.file.OIDC, old.provider)
-		o.Logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID), "skipped", len(keys.skipped))
-		for _, reason := range keys.skipped {
-			o.Logger.Warn("skipped a key of the identity file; tokens that it signed are refused", "reason", reason)
-		}
-		if count := keys.sharingIssuers(); count > 1 {
-			o.Logger.Warn("several issuers of the identity file share their keys; give each its keyIDs", "issuers", count)
-		}
+		logLoaded(o.Logger, keys)
 	}
 	var err error
 	if next.admins, err = readTokens(o.AdminTokenFile); err != nil {

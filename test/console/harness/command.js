@@ -13,7 +13,8 @@ export class User {
   printed = '';
 
   constructor(cluster) {
-    this.endpoint = cluster.url;
+    this.connection = cluster.connection ?? ['--endpoint', cluster.url];
+    this.env = cluster.env;
     this.home = mkdtempSync(join(cluster.directory, 'home-'));
     this.file = join(this.home, '.config/conclave/logins.json');
   }
@@ -24,8 +25,8 @@ export class User {
 
   /** Starts a command. `ended` gives its status and output, and `match` waits for output. */
   start(args, { input = '', env } = {}) {
-    const child = spawn(program, [...args, '--endpoint', this.endpoint, '--timeout', '1m'], {
-      env: { HOME: this.home, PATH: process.env.PATH, BROWSER: 'true', ...env },
+    const child = spawn(program, [...args, ...this.connection, '--timeout', '1m'], {
+      env: { HOME: this.home, PATH: process.env.PATH, BROWSER: 'true', ...this.env, ...env },
     });
     const stop = () => child.kill();
     process.once('exit', stop);

@@ -7,7 +7,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import Provider from 'oidc-provider';
 import { createMemoryAdapter } from 'oidc-provider/lib/adapters/memory_adapter.js';
-import { click } from './page.js';
+import { click, see } from './page.js';
 
 if (!URL.parse) {
   console.log('SKIPPED: sign-in and approval: the test provider needs Node.js 20.18 or later');
@@ -38,6 +38,14 @@ class Server {
   flags = ['--identity-file', this.identityFile];
   adapter = createMemoryAdapter();
 
+  /** The redirect URIs of consoles. The provider allows their origins to fetch tokens. */
+  consoles = [];
+
+  /** @param {object} settings those that differ from the provider's defaults, besides the client, the accounts and the lifetimes */
+  constructor(settings) {
+    this.settings = settings;
+  }
+
   async start() {
     this.http = createServer((request, response) => {
       this.requests.push(request.url.split('?')[0]);
@@ -50,29 +58,36 @@ class Server {
     return this;
   }
 
-  writeIdentityFile(fields = {}) {
-    writeFileSync(this.identityFile, JSON.stringify({ oidc: { issuer: this.issuer, clientID: CLIENT }, ...fields }));
+  writeIdentityFile({ oidc, ...fields } = {}) {
+    writeFileSync(this.identityFile, JSON.stringify({ oidc: { issuer: this.issuer, clientID: CLIENT, ...oidc }, ...fields }));
   }
 
   /** Restarts the provider with a new signing key, and withdraws the old one. Sessions survive. */
   rotateKey() {
     this.key = newKey();
+    this.restart();
+  }
+
+  /** Registers the console of a cluster. */
+  allow(cluster) {
+    this.consoles.push(`${cluster.url}/console/`);
+    this.restart();
+  }
+
+  restart() {
     const provider = new Provider(this.issuer, {
       // A native client may use any port of 127.0.0.1.
       clients: [{
         client_id: CLIENT, application_type: 'native', token_endpoint_auth_method: 'none',
-        redirect_uris: ['http://127.0.0.1/callback', 'http://127.0.0.1/console/'],
-        grant_types: ['authorization_code', 'refresh_token', 'urn:ietf:params:oauth:grant-type:device_code'],
+        redirect_uris: ['http://127.0.0.1/callback', ...this.consoles],
+        grant_types: ['authorization_code', 'refresh_token', ...this.settings.features ? ['urn:ietf:params:oauth:grant-type:device_code'] : []],
       }],
       jwks: { keys: [{ ...this.key.privateKey.export({ format: 'jwk' }), kid: this.key.kid }] },
       adapter: this.adapter,
       cookies: { keys: [this.directory] },
       claims: { email: ['email', 'email_verified'], groups: ['groups'] },
-      conformIdTokenClaims: false,
-      features: { deviceFlow: { enabled: true }, revocation: { enabled: true, allowedPolicy: () => true } },
       ttl: { IdToken: () => this.tokenSeconds, AccessToken: DAY, DeviceCode: 600, Grant: DAY, Interaction: DAY, RefreshToken: DAY, Session: DAY },
-      clientBasedCORS: (_, origin) => origin.startsWith('http://127.0.0.1:'),
-      issueRefreshToken: () => true,
+      ...this.settings,
       findAccount: (_, name) => this.people[name] && {
         accountId: name, claims: () => ({ sub: name, email: `${name}@example.com`, email_verified: true, ...this.people[name] }),
       },
@@ -84,7 +99,7 @@ class Server {
     });
     provider.on('grant.success', ({ oidc, body }) => {
       this.grants.push(oidc.params.grant_type);
-      this.tokens.push(body.id_token, body.refresh_token);
+      this.tokens.push(...[body.id_token, body.refresh_token].filter(Boolean));
     });
     this.handle = provider.callback();
   }
@@ -105,8 +120,11 @@ class Server {
   }
 }
 
+/** What docs/sign-in.md says to change. */
+const MANUAL = { conformIdTokenClaims: false, features: { deviceFlow: { enabled: true }, revocation: { enabled: true } } };
+
 /** Starts the server. Pass its `flags` to startCluster. */
-export const startProvider = () => new Server().start();
+export const startProvider = (settings = MANUAL) => new Server(settings).start();
 
 /** Fills in the provider's login and consent pages. */
 export async function enterName(page, name) {
@@ -116,10 +134,18 @@ export async function enterName(page, name) {
   await click(page, 'Continue');
 }
 
-/** Signs in from a page of the console. Each person needs a browser profile of their own. */
-export async function signInAs(page, name) {
+/** Answers the provider's page that asks for offline access. */
+export async function consent(page, answer = 'Continue') {
+  await see(page, 'is asking to have offline access');
+  await click(page, answer);
+}
+
+/** Signs in from a page of the console, and stays signed in. Each person needs a browser profile of their own. */
+export async function signInAs(page, name, who = `person:${name}@example.com`) {
   await click(page, 'Sign in');
   await page.getByRole('button', { name: 'Continue with 127.0.0.1' }).click();
   await enterName(page, name);
-  await page.getByRole('button', { name: `person:${name}@example.com` }).waitFor();
+  await click(page, 'Stay signed in');
+  await consent(page);
+  await page.getByRole('button', { name: who }).waitFor();
 }

@@ -4,13 +4,12 @@ import { joinTabs, setToken } from './lib/credential.js';
 import { byID, fill, h, refill } from './lib/dom.js';
 import { on } from './lib/events.js';
 import { Problem } from './lib/http.js';
-import { finishLogin } from './lib/login.js';
 import { currentRoute } from './lib/route.js';
 import { identify, session } from './lib/session.js';
 import { restoreScroll, trackScroll } from './lib/visit.js';
 import { showPage } from './ui/page.js';
 import { emptyState, linkButton, loading, problemNotice } from './ui/parts.js';
-import { signInFailed, signInPrompt } from './ui/signin.js';
+import { finishSignIn, signInPrompt } from './ui/signin.js';
 import { STORE_PAGES } from './views/pages.js';
 import { focusContent, markPlace, startShell } from './views/shell.js';
 import { inWorkspace, workspace } from './views/workspace.js';
@@ -85,7 +84,7 @@ function restart() {
 }
 
 takeToken();
-await finishLogin().catch(signInFailed);
+await finishSignIn();
 await joinTabs();
 startShell();
 trackScroll();

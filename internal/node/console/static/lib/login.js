@@ -12,28 +12,34 @@ import { base64url } from './value.js';
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 4000;
 const MARGIN_MS = 90_000;
+const ENDED = 'the sign-in has ended';
 const REDIRECT = new URL('./', location.href).href;
 
 const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
-/** Leaves for the provider's page. It needs a secure context. @param {Provider} provider */
-export async function startLogin(provider) {
-  const attempt = { provider, state: random(), nonce: random(), verifier: random(), hash: location.hash };
+/**
+ * Leaves for the provider's page. It needs a secure context.
+ * @param {Provider} provider @param {boolean} [offline] asks for consent to a refresh token that outlives the session at the provider
+ */
+export async function startLogin(provider, offline = false) {
+  const attempt = { provider, offline, state: random(), nonce: random(), verifier: random(), hash: location.hash };
   if (!remember('login', attempt)) throw new Error('Signing in needs session storage. Allow site data for this page.');
   const url = new URL(provider.authorizationEndpoint ?? '');
   for (const [name, value] of Object.entries({
     response_type: 'code', client_id: provider.clientID, redirect_uri: REDIRECT, state: attempt.state, nonce: attempt.nonce,
-    // A browser gets no token that outlives the session at the provider.
-    scope: provider.scopes.filter((scope) => scope !== 'offline_access').join(' '),
+    scope: provider.scopes.filter((scope) => offline || scope !== 'offline_access').join(' '), ...(offline && { prompt: 'consent' }),
     code_challenge_method: 'S256', code_challenge: base64url(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(attempt.verifier))),
   })) url.searchParams.set(name, value);
   location.assign(url);
 }
 
-/** Completes a sign-in if the address holds the provider's answer, and returns to the page where it began. */
+/**
+ * Completes a sign-in if the address holds the provider's answer, and returns to the page where it began.
+ * @returns {Promise<Provider | undefined>} the provider, if it gave no refresh token but may with offline access
+ */
 export async function finishLogin() {
   const answer = new URLSearchParams(location.search);
-  if (!answer.has('state')) return;
+  if (!answer.has('state')) return undefined;
   const attempt = recall('login');
   remember('login', null);
   history.replaceState(null, '', REDIRECT + (attempt?.hash ?? ''));
@@ -42,23 +48,27 @@ export async function finishLogin() {
   }
   if (answer.has('error')) throw refusal(Object.fromEntries(answer));
   const grant = { grant_type: 'authorization_code', code: answer.get('code') ?? '', redirect_uri: REDIRECT, code_verifier: attempt.verifier };
-  share(await redeem(attempt.provider, grant, attempt.nonce));
+  const next = await redeem(attempt.provider, grant, attempt.nonce);
+  share(next);
+  return !next.renewal && !attempt.offline && attempt.provider.scopes.includes('offline_access') ? attempt.provider : undefined;
 }
 
-/** @param {Record<string, string>} reply */
-function refusal({ error, error_description: description }) {
-  return new Error(`The provider refused: ${`${description ?? error}`.slice(0, 300)}`, { cause: error });
+/** @param {Record<string, string>} reply @param {number} [status] */
+function refusal({ error, error_description: description }, status) {
+  // Dex answers a dead refresh token with invalid_request, which it also uses, with status 500, for its own failures.
+  const ended = error === 'invalid_grant' || (error === 'invalid_request' && status === 400);
+  return new Error(`The provider refused: ${`${description ?? error}`.slice(0, 300)}`, { cause: ended && ENDED });
 }
 
 /** @param {Provider} provider @param {Record<string, string>} grant @param {string} [nonce] */
 async function redeem(provider, grant, nonce) {
-  const reply = await fetch(provider.tokenEndpoint ?? '', {
+  const [reply, status] = await fetch(provider.tokenEndpoint ?? '', {
     method: 'POST', body: new URLSearchParams({ ...grant, client_id: provider.clientID }), redirect: 'error', credentials: 'omit',
     signal: AbortSignal.timeout(TIMEOUT_MS),
-  }).then((response) => response.json()).catch(() => {
+  }).then(async (response) => [await response.json(), response.status]).catch(() => {
     throw new Error(`No usable reply from ${provider.issuer}. Check that the provider is up and allows the web origin ${location.origin}.`);
   });
-  if (reply.error) throw refusal(reply);
+  if (reply.error) throw refusal(reply, status);
   const claims = claimsOf(reply.id_token);
   if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce)) throw new Error('The provider sent no ID token for this sign-in. Try again.');
   // The lifetime corrects for a local clock that is behind. The floor stops a clock that is ahead from renewing without pause.
@@ -104,7 +114,7 @@ async function renew({ provider, refreshToken }, stamp) {
       await sleep(MARGIN_MS);
     } catch (error) {
       failed = true; // The node says when the token has expired, and the page then offers a new sign-in.
-      if (current() && error instanceof Error && error.cause === 'invalid_grant') share({ ...credential, renewal: undefined });
+      if (current() && error instanceof Error && error.cause === ENDED) share({ ...credential, renewal: undefined });
     }
   });
   for (const end = Date.now() + TIMEOUT_MS; current() && !failed && Date.now() < end;) await sleep(50);

@@ -1,7 +1,7 @@
 // Decides what the page offers. The node decides what it allows.
 import { isPrefix } from './route.js';
 
-/** @typedef {{who: string, groups?: string[], expires?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller */
+/** @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller */
 
 /** @param {string} scope a rule's key or prefix @param {string} path */
 export const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope) : path === scope);

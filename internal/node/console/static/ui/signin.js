@@ -1,7 +1,7 @@
 import { setToken } from '../lib/credential.js';
 import { fill, h } from '../lib/dom.js';
 import { get, request } from '../lib/http.js';
-import { startLogin } from '../lib/login.js';
+import { finishLogin, startLogin } from '../lib/login.js';
 import { openDialog } from './dialog.js';
 import { button, emptyState, field, notice } from './parts.js';
 /** @import {Provider} from '../lib/login.js' */
@@ -11,9 +11,12 @@ export function signIn() {
   openSignIn('');
 }
 
-/** Shows why a sign-in at the provider failed. @param {Error} error */
-export function signInFailed(error) {
-  openSignIn(error.message);
+/** Completes a sign-in at the provider. It shows why one failed, and offers to extend one that can't be renewed. */
+export async function finishSignIn() {
+  const provider = await finishLogin().catch((error) => openSignIn(error.message));
+  if (!provider) return;
+  const text = `${new URL(provider.issuer).host} renews your sign-in only if you allow offline access. Without that, you sign in again when your token expires.`;
+  openDialog('Stay signed in?', h('p', {}, text), { label: 'Stay signed in', run: () => startLogin(provider, true) });
 }
 
 /** @param {string} failure */

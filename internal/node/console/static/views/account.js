@@ -31,10 +31,11 @@ export function refusalNotice() {
 }
 
 function showIdentity() {
-  const { who, groups, expires } = session.caller ?? {};
+  const { who, groups, expires, warning } = session.caller ?? {};
   const unsaved = drafts.size + trayItems().length;
   const dialog = openDialog('Signed in', [
     facts([['Identity', isolated(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]]),
+    warning && notice('warn', 'You have no teams.', h('p', {}, warning)),
     session.caller && rights(session.caller),
     button('Use another token', () => {
       dialog.close();

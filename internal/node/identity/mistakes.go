@@ -1,0 +1,91 @@
+package identity
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"reflect"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+)
+
+// maxUnknownFields limits the unknown fields that are named.
+const maxUnknownFields = 10
+
+// notAnIdentityFile adds the line to an error of the JSON decoder.
+func notAnIdentityFile(raw []byte, err error) error {
+	line := func(offset int64) int { return 1 + bytes.Count(raw[:min(offset, int64(len(raw)))], []byte("\n")) }
+	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
+		err = fmt.Errorf("line %d: %w", line(max(syntax.Offset-1, 0)), err)
+	} else if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
+		return fmt.Errorf("line %d: %s has the JSON type %s; expected %s", line(wrong.Offset), wrong.Field, wrong.Value, jsonType(wrong.Type))
+	}
+	return fmt.Errorf("expected a JSON object with oidc, or with audience, issuers and keys: %w", err)
+}
+
+func jsonType(t reflect.Type) string {
+	return map[reflect.Kind]string{reflect.String: "a string", reflect.Int64: "a whole number", reflect.Slice: "a list", reflect.Struct: "an object"}[t.Kind()]
+}
+
+// unknownFields describes the fields of a valid JSON text that an identity file doesn't have.
+// They are no error, because a newer operator may write them.
+func unknownFields(raw []byte) []string {
+	var file any
+	_ = json.Unmarshal(raw, &file) // The caller has decoded it.
+	found := unknownIn(file, reflect.TypeFor[admin.IdentityFile](), "")
+	return found[:min(len(found), maxUnknownFields)]
+}
+
+func unknownIn(value any, t reflect.Type, path string) (found []string) {
+	if t.Kind() == reflect.Pointer {
+		t = t.Elem()
+	}
+	if list, ok := value.([]any); ok && t.Kind() == reflect.Slice {
+		for i, item := range list[:min(len(list), maxIssuers)] {
+			found = append(found, unknownIn(item, t.Elem(), fmt.Sprintf("%s[%d].", strings.TrimSuffix(path, "."), i))...)
+		}
+	}
+	object, ok := value.(map[string]any)
+	if !ok || t.Kind() != reflect.Struct {
+		return found
+	}
+	known := make([]string, t.NumField())
+	for i := range known {
+		known[i], _, _ = strings.Cut(t.Field(i).Tag.Get("json"), ",")
+	}
+	for _, name := range slices.Sorted(maps.Keys(object)) {
+		// The decoder ignores letter case too.
+		if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 {
+			found = append(found, unknownIn(object[name], t.Field(i).Type, path+known[i]+".")...)
+		} else if len(found) < maxUnknownFields {
+			found = append(found, fmt.Sprintf("%.80q is none of %s", path+name, strings.Join(known, ", ")))
+		}
+	}
+	return found
+}
+
+func logUnusable(logger *slog.Logger, problem string, current *keySet) {
+	if current.raw == nil {
+		logger.Warn("the identity file is unusable; nobody can sign in or use a ServiceAccount token until it is fixed", "error", problem)
+	} else {
+		logger.Warn("the identity file is unusable; keeping the last good one", "error", problem, "keys", len(current.byID))
+	}
+}
+
+func logLoaded(logger *slog.Logger, keys *keySet) {
+	logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID), "skipped", len(keys.skipped), "signIn", keys.file.OIDC != nil)
+	for _, reason := range keys.unknown {
+		logger.Warn("ignored a field of the identity file; correct or remove it", "reason", reason)
+	}
+	for _, reason := range keys.skipped {
+		logger.Warn("skipped a key of the identity file; tokens that it signed are refused", "reason", reason)
+	}
+	if count := keys.sharingIssuers(); count > 1 {
+		logger.Warn("several issuers of the identity file share their keys; give each its keyIDs", "issuers", count)
+	}
+}

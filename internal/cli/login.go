@@ -108,7 +108,7 @@ func trustedProvider(ctx context.Context, env *command.Env, store login.Store, o
 	}
 	offer, err := askAs(ctx, env, "", func(ctx context.Context, c *client.Client) (*client.Login, error) { return c.Login(ctx) })
 	if errors.Is(err, client.CodeNoEndpoint) || err == nil && offer.Issuer == "" {
-		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, "+
+		return config, errors.New("this cluster offers no sign-in; an admin can set spec.access.oidc in the RaftCluster, " +
 			"or oidc in the identity file; the node's log names any mistake in that file")
 	} else if err != nil {
 		return config, err

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -22,59 +23,115 @@ import (
 )
 
 var channelRows = []row{
-	{name: "withdraw a change that raises the error rate", needs: anOperator | cables, tell: (*story).withdrawOnErrorRate, rare: true},
+	{name: "check and restore channels", needs: anOperator | cables, tell: (*story).checkAndRestoreChannels, rare: true},
 }
 
-// withdrawOnErrorRate runs the samples of ConfigSet, ConfigChannel and the agent. The
-// application survives the bad value, so only Prometheus can notice it.
-func (s *story) withdrawOnErrorRate(t *testing.T) {
-	if _, err := exec.LookPath("prometheus"); err != nil {
+// checkAndRestoreChannels runs its stories side by side, because they mostly wait for bakes and scrapes.
+func (s *story) checkAndRestoreChannels(t *testing.T) {
+	s.allowRestarts(t)
+	targets := ""
+	if _, err := exec.LookPath("prometheus"); err == nil {
+		s.loadApp(t)
+		targets = (&site{story: s, t: t}).startPrometheus()
+	}
+	var stories sync.WaitGroup
+	for name, tell := range map[string]func(*testing.T){
+		"a good change passes":                func(t *testing.T) { s.passTheCheck(t, targets) },
+		"a bad change is withdrawn and fixed": func(t *testing.T) { s.withdrawOnErrorRate(t, targets) },
+		"a restore lacks the stable release":  s.restoreWithoutStable,
+		"a restore lacks the key Secret":      s.loseKeySecret,
+	} {
+		stories.Go(func() { t.Run(name, tell) })
+	}
+	stories.Wait()
+}
+
+// sampleChannel is the sample ConfigChannel, with two steps and a bake of 80 s.
+func (p *site) sampleChannel() string {
+	return p.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 80s")
+}
+
+// newCheckedSite runs the samples of ConfigSet, ConfigChannel and the agent, with four pods that Prometheus doesn't scrape yet.
+func (s *story) newCheckedSite(t *testing.T, name, targets string) *site {
+	if targets == "" {
 		t.Skip("SKIPPED: needs prometheus in the PATH (Debian: prometheus)")
 	}
-	app := filepath.Join(t.TempDir(), "app")
-	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-o", app, "./testdata/app")
-	s.run(t, "kube", "image", "conclave-app:e2e", app+"=/app")
-	p := s.newConfigSite(t, "channel", 1)
-	targets := p.startPrometheus()
-	channel := p.configSample("configchannel.yaml", `"10%", "50%", `, "", "bake: 5m", "bake: 15s\n  silence: 40s", "[1m]", "[10s]")
-	agent := p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live", "{prefix: app/}", "{prefix: app/, channel: live}",
-		"  selector:", "  replicas: 3\n  selector:", "curlimages/curl:8.17.0", "conclave-app:e2e", "- sh\n", "- /app\n")
-	p.create(channel, agent)
+	p := s.newConfigSite(t, name, 1)
+	p.create(p.sampleChannel())
 	p.awaitChannel(v1.ReasonSynced, "1")
-	const hello, welcome = "true greeting: hello", "true greeting: welcome"
-	p.awaitPods("reader", hello, hello, hello)
-	p.scrapeReaders(targets)
+	p.create(p.configSample("agent.yaml", "- --prefix=app/", "- --prefix=app/\n        - --channel=live", "{prefix: app/}", "{prefix: app/, channel: live}",
+		"  selector:", "  replicas: 4\n  selector:", "curlimages/curl:8.17.0", "conclave-app:e2e", "- sh\n", "- /app\n"))
+	p.awaitPods("reader", slices.Repeat([]string{"true greeting: hello"}, 4)...)
+	p.awaitField("configchannel/live", ".status.readers", "4")
+	return p
+}
 
+// passTheCheck commits before Prometheus has data. The change waits for it, and then passes.
+func (s *story) passTheCheck(t *testing.T, targets string) {
+	p := s.newCheckedSite(t, "good", targets)
+	p.create(p.configSample("configset.yaml", "hello", "welcome"))
+	p.awaitChannel(v1.ReasonChecksUnavailable, "2")
+	p.scrapeReaders(targets)
 	began := time.Now()
+	p.awaitChannel(v1.ReasonSynced, "2")
+	t.Logf("targets added -> Synced, in two steps of 80 s: %v", time.Since(began))
+	p.expectGreetings("hello welcome", "hello welcome", "hello welcome", "hello welcome")
+	p.awaitField("configmap/reader-fallback", ".data", "welcome")
+	t.Log(p.ctl("get", "configchannel", "--output=wide"), p.ctl("get", "events", "--field-selector=involvedObject.kind=ConfigChannel"))
+}
+
+// withdrawOnErrorRate commits a value that the application survives, so only Prometheus can notice it.
+// The fix follows while the query's window still has the errors.
+func (s *story) withdrawOnErrorRate(t *testing.T, targets string) {
+	p := s.newCheckedSite(t, "bad", targets)
+	p.scrapeReaders(targets)
 	p.create(p.configSample("configset.yaml", "hello", "broken"))
-	if message := p.awaitChannel(v1.ReasonWithdrawn, "2"); !strings.Contains(message, "check errors failed 2 times in a row: the query returned 0") {
+	if message := p.awaitChannel(v1.ReasonWithdrawn, "2"); !strings.Contains(message, ": check errors failed 2 times in a row: the query returned 0 for reader") ||
+		strings.Contains(message, "inconclusive") {
 		t.Errorf("the status says: %s", message)
 	}
-	s.measured("bad commit -> Withdrawn", time.Since(began))
-	p.awaitPods("reader", hello, hello, hello)
+	p.expectGreetings("hello", "hello", "hello", "hello broken hello")
 	p.awaitField("events", ".items[*].reason", v1.ReasonWithdrawn)
 	if got := p.ctl("get", "configexport/reader-fallback", "--output=jsonpath={.status.changes}"); got != "1" {
 		t.Errorf("the fallback had %s contents, want only the first", got)
 	}
 	p.ctl("delete", "configchannel/live")
-	p.create(channel)
+	p.create(p.sampleChannel())
 	p.awaitChannel(v1.ReasonWithdrawn, "2")
 
-	began = time.Now()
+	began := time.Now()
 	p.create(p.configSample("configset.yaml", "hello", "welcome"))
 	p.awaitChannel(v1.ReasonSynced, "3")
-	s.measured("good commit -> Synced, in two steps of 15 s", time.Since(began))
-	p.awaitPods("reader", welcome, welcome, welcome)
-	p.awaitField("configmap/reader-fallback", ".data", "welcome")
-	var histories []string
-	for _, pod := range p.readerPods() {
-		greetings := regexp.MustCompile(`hello|broken|welcome`).FindAllString(p.ctl("logs", pod.Name, "--container=app"), -1)
-		histories = append(histories, strings.Join(greetings, " "))
-	}
-	if slices.Sort(histories); !slices.Equal(histories, []string{"hello broken hello welcome", "hello welcome", "hello welcome"}) {
-		t.Errorf("the pods ran %q", histories)
-	}
-	t.Log(p.ctl("get", "configchannel", "--output=wide"), p.ctl("get", "events", "--field-selector=involvedObject.kind=ConfigChannel"))
+	t.Logf("the fix -> Synced: %v", time.Since(began))
+	p.expectGreetings("hello broken hello welcome", "hello welcome", "hello welcome", "hello welcome")
+	t.Log(p.ctl("get", "events", "--field-selector=involvedObject.kind=ConfigChannel"))
+}
+
+func (p *site) expectGreetings(want ...string) {
+	p.t.Helper()
+	p.awaitHistories("reader", `greeting: (\w+)`, want)
+}
+
+// awaitHistories waits until the sorted list of what each pod of an application has printed is want.
+func (p *site) awaitHistories(application, pattern string, want []string) {
+	p.t.Helper()
+	p.await(p.t, fmt.Sprintf("pods of %s to have run %q", application, want), siteTimeout, func(ctx context.Context) (bool, any) {
+		time.Sleep(20 * storyPause)
+		var histories []string
+		for _, pod := range p.podsOf(application) {
+			log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app"}).DoRaw(ctx)
+			var values []string
+			for _, match := range regexp.MustCompile(pattern).FindAllSubmatch(log, -1) {
+				values = append(values, string(match[1]))
+			}
+			if slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.RestartCount > 0 }) {
+				values = append(values, "(the container restarted)")
+			}
+			histories = append(histories, strings.Join(values, " "))
+		}
+		slices.Sort(histories)
+		return slices.Equal(histories, want), histories
+	})
 }
 
 // awaitChannel waits until the ConfigChannel has a reason for a generation of the ConfigSet, and returns its message.
@@ -83,8 +140,8 @@ func (p *site) awaitChannel(reason, generation string) (message string) {
 	p.awaitField("configset/app", ".status.appliedGeneration", generation)
 	var set v1.ConfigSet
 	p.must(p.client.Get(p.t.Context(), client.ObjectKey{Namespace: p.namespace, Name: "app"}, &set))
-	p.await(p.t, "the ConfigChannel to be "+reason, siteTimeout, func(ctx context.Context) (bool, any) {
-		time.Sleep(10 * storyPause)
+	p.await(p.t, "the ConfigChannel to be "+reason, 2*siteTimeout, func(ctx context.Context) (bool, any) {
+		time.Sleep(20 * storyPause)
 		var live v1.ConfigChannel
 		err := p.client.Get(ctx, client.ObjectKey{Namespace: p.namespace, Name: "live"}, &live)
 		ready := meta.FindStatusCondition(live.Status.Conditions, v1.ConditionReady)
@@ -92,23 +149,24 @@ func (p *site) awaitChannel(reason, generation string) (message string) {
 			return false, fmt.Sprint(live.Status, err)
 		}
 		if ready.Message != message {
-			p.t.Log(ready.Reason, ready.Message)
+			p.t.Log(time.Now().Format(time.TimeOnly), ready.Reason, ready.Message)
 		}
-		message = ready.Message
+		if message = ready.Message; ready.Reason == v1.ReasonWithdrawn && reason != v1.ReasonWithdrawn && live.Status.Rollout.ID > set.Status.Revision {
+			p.t.Fatalf("want %s", reason)
+		}
 		return ready.Reason == reason, ready
 	})
 	return message
 }
 
-// startPrometheus runs Prometheus beside the API server, and gives the operator its
-// address. It returns the file that lists the targets.
+// startPrometheus runs Prometheus with its default intervals beside the API server, and gives
+// the operator its address. It returns the folder for files that list targets.
 func (p *site) startPrometheus() (targets string) {
 	listener, err := net.Listen("tcp", controlPlaneIP+":0")
 	p.must(err)
 	p.must(listener.Close())
 	dir, address := p.t.TempDir(), listener.Addr().String()
-	p.must(os.WriteFile(dir+"/config.yaml", []byte(`{global: {scrape_interval: 1s},
-  scrape_configs: [{job_name: app, file_sd_configs: [{files: [targets.yaml], refresh_interval: 1s}]}]}`), 0o600))
+	p.must(os.WriteFile(dir+"/config.yaml", []byte(`{scrape_configs: [{job_name: app, file_sd_configs: [{files: ["*.yml"]}]}]}`), 0o600))
 	server := exec.CommandContext(p.t.Context(), "prometheus", "--config.file="+dir+"/config.yaml", "--storage.tsdb.path="+dir+"/data",
 		"--web.listen-address="+address, "--log.level=warn")
 	server.Stderr = os.Stderr
@@ -116,19 +174,19 @@ func (p *site) startPrometheus() (targets string) {
 	p.t.Cleanup(func() { _ = server.Wait() })
 	p.run(p.t, "helm", "upgrade", release, cmp.Or(os.Getenv(variableChart), "../../../charts/conclave"), "--namespace", operatorNamespace,
 		"--reuse-values", "--set", "prometheus.url=http://"+address, "--wait", "--timeout", "100s")
-	return dir + "/targets.yaml"
+	return dir
 }
 
-func (p *site) readerPods() []corev1.Pod {
+func (p *site) podsOf(application string) []corev1.Pod {
 	var pods corev1.PodList
-	p.must(p.client.List(p.t.Context(), &pods, client.InNamespace(p.namespace), client.MatchingLabels{"app.kubernetes.io/name": "reader"}))
+	p.must(p.client.List(p.t.Context(), &pods, client.InNamespace(p.namespace), client.MatchingLabels{"app.kubernetes.io/name": application}))
 	return pods.Items
 }
 
 func (p *site) scrapeReaders(targets string) {
 	var list []byte
-	for _, pod := range p.readerPods() {
+	for _, pod := range p.podsOf("reader") {
 		list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {namespace: %s, pod: %s}}\n", pod.Status.PodIP, p.namespace, pod.Name)
 	}
-	p.must(os.WriteFile(targets, list, 0o600))
+	p.must(os.WriteFile(filepath.Join(targets, p.namespace+".yml"), list, 0o600))
 }

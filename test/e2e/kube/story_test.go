@@ -31,9 +31,9 @@ const (
 	variableNextImage = "CONCLAVE_NEXT_IMAGE"
 	// variableChart names a packaged chart. Default: the chart's directory.
 	variableChart = "CONCLAVE_CHART"
-	// variableReleasedChart names the packaged chart of 0.2.0. The nodes then have its
-	// image, and conclave-shell:0.2.0 with its agent and a shell.
-	variableReleasedChart = "CONCLAVE_RELEASED_CHART"
+	// variableReleasedCharts names a folder with VERSION/conclave-VERSION.tgz for releases. The
+	// nodes then have their images, and conclave-shell:VERSION with their agent and a shell.
+	variableReleasedCharts = "CONCLAVE_RELEASED_CHARTS"
 	// variableKube is set by `kube exec` of test/kube. It means that the command
 	// kube is in the PATH and can cut nodes off.
 	variableKube = "CONCLAVE_KUBE_NAME"

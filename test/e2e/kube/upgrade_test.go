@@ -19,11 +19,14 @@ import (
 
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
 var upgradeRows = []row{{
-	name: "upgrade from 0.2.0", needs: aWriter | cables, tell: (*story).upgradeFromRelease, rare: true,
+	name: "upgrade from 0.2.0", needs: aWriter | cables, tell: (*story).upgradeFrom020, rare: true,
 	must: "no application restarts through the upgrade and level 5; old agents and exports follow the next change; a rollout completes; no write fails",
+}, {
+	name: "upgrade from 0.3.0", needs: aWriter | cables, tell: (*story).upgradeFrom030, rare: true,
+	must: "no application restarts through the upgrade and level 6; a running rollout completes, with agents of both versions; no write fails",
 }}
 
-// runnerPod runs a program under the agent of 0.2.0. The program prints a line at each start.
+// runnerPod runs a program under the agent of a release. The program prints a line at each start.
 const runnerPod = `
 apiVersion: v1
 kind: Pod
@@ -34,7 +37,7 @@ spec:
   securityContext: {runAsNonRoot: true, runAsUser: 65532, seccompProfile: {type: RuntimeDefault}}
   containers:
   - name: app
-    image: conclave-shell:0.2.0
+    image: conclave-shell:VERSION
     command: [/conclave, agent, ` + storyNamespace + `, --prefix=app/, --on-change=restart, "--endpoint=` + storyEndpoint + `",
       --ca=/credentials/ca.crt, --client-token-file=/credentials/token, --, sh, -c, 'echo "started with $GREETING"; exec sleep 3600']
     securityContext: {allowPrivilegeEscalation: false, capabilities: {drop: [ALL]}}
@@ -47,20 +50,66 @@ spec:
       - configMap: {name: cfg-ca}
 `
 
-// installation is the story's namespace with the samples of 0.2.0.
+// installation is the story's namespace with the samples of a release.
 type installation struct {
 	*site
-	// source is the source tree of 0.2.0.
-	source string
+	from releases.Release
+	// source and chart are the release's source tree and packaged chart.
+	source, chart string
 	// greetings are the values that the ConfigSet has had, oldest first.
 	greetings []string
 }
 
-// upgradeFromRelease follows the upgrade steps of the changelog and docs/operations.md under load.
-func (s *story) upgradeFromRelease(t *testing.T) {
-	u := &installation{site: &site{story: s, t: t, namespace: storyNamespace}, source: releases.V020.Source(t)}
-	if os.Getenv(variableReleasedChart) == "" {
-		t.Skipf("needs %s; RARE=1 test/e2e/kube.sh provides it", variableReleasedChart)
+func (s *story) upgradeFrom020(t *testing.T) {
+	u := s.installRelease(t, releases.V020)
+	w := u.upgradeUnderLoad(func() {})
+	u.change("howdy")
+	w.mark(t, "changed")
+	u.rollOut("ahoy")
+	s.wantNoneFailed(t, "upgrade from 0.2.0", w.stop(t))
+}
+
+// upgradeFrom030 upgrades during a step that selects three of four readers, so agents of both
+// versions have the candidate. A long bake keeps the rollout in that step.
+func (s *story) upgradeFrom030(t *testing.T) {
+	u := s.installRelease(t, releases.V030)
+	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`, `"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
+	u.applyAll(channel)
+	u.awaitChannel(v1.ReasonSynced, "2")
+	u.applyAll(u.stagedPods("old", "0.3.0", 2), u.stagedPods("new", "e2e", 2), u.stagedExport())
+	u.awaitStarts("welcome", "welcome", "welcome", "welcome")
+	u.awaitPods("exported", `true welcome {"size": 8}`)
+	u.awaitReaders(4)
+	u.change("howdy")
+	midway := []string{"welcome", "welcome howdy", "welcome howdy", "welcome howdy"}
+	u.awaitStarts(midway...)
+	u.awaitField("configchannel/live", ".status.conditions", "the bake to end")
+	rollout := u.ctl("get", "configchannel/live", "--output=jsonpath={.status.rollout.id}")
+
+	w := u.upgradeUnderLoad(func() {
+		u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200", `"id":`+rollout+",", `"state":"running"`, `"step":1`)
+		u.awaitStarts(midway...)
+	})
+	began := time.Now()
+	u.ctl("patch", "configchannel/live", "--type=merge", `--patch={"spec": {"bake": "10s"}}`)
+	u.awaitChannel(v1.ReasonSynced, "3")
+	s.measured("  bake lowered to 10 s -> rolled out", time.Since(began))
+	u.expect(0, u.adminToken, "GET /v1/channels/"+u.namespace+"/live", "", "200", `"id":`+rollout+",", `"state":"completed"`, "every step passed")
+	u.awaitStarts("welcome howdy", "welcome howdy", "welcome howdy", "welcome howdy")
+	u.awaitPods("exported", `true howdy {"size": 8}`)
+	if got := u.ctl("get", "deployment/exported", "--output=jsonpath={.metadata.generation}"); got != "2" {
+		t.Errorf("the channel's export left its Deployment at generation %s, want one restart", got)
+	}
+	u.expectOneStartPerGreeting()
+	s.wantNoneFailed(t, "upgrade from 0.3.0", w.stop(t))
+}
+
+// installRelease starts a release with its applications, and delivers one change.
+func (s *story) installRelease(t *testing.T, from releases.Release) *installation {
+	u := &installation{site: &site{story: s, t: t, namespace: storyNamespace, keys: []string{newKey()}}, from: from, source: from.Source(t)}
+	u.chart = fmt.Sprintf("%s/%s/conclave-%[2]s.tgz", os.Getenv(variableReleasedCharts), from.Version)
+	if _, err := os.Stat(u.chart); err != nil {
+		t.Skipf("needs %s; RARE=1 test/e2e/kube.sh provides it: %v", variableReleasedCharts, err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -71,11 +120,18 @@ func (s *story) upgradeFromRelease(t *testing.T) {
 		s.createNamespaces(t)
 	})
 	u.install()
-	u.change("welcome") // The Deployment now has a restart annotation of 0.2.0.
+	u.change("welcome") // The Deployment now has a restart annotation of the release.
+	return u
+}
+
+// upgradeUnderLoad follows the upgrade steps of the changelog and docs/operations.md, and raises
+// the feature level by one. It calls check after the upgrade and after the raise.
+func (u *installation) upgradeUnderLoad(check func()) *witness {
+	t, level := u.t, fmt.Sprint(u.from.Level+1)
 	before := u.applications()
 	t.Log(before)
 	// A busy machine can stall a write for the default timeout. The table has the longest pause.
-	w := s.startWitness(t, "while-leaving-0-2-0", "", "--attempts=2", "--timeout=5s")
+	w := u.startWitness(t, "while-upgrading", "", "--attempts=2", "--timeout=5s")
 	w.mark(t, "asked")
 
 	u.backUpNow("before-upgrade")
@@ -85,19 +141,17 @@ func (s *story) upgradeFromRelease(t *testing.T) {
 	w.mark(t, "upgraded")
 	w.awaitWrites(t, enoughWrites)
 	u.expectUndisturbed("the upgrade", before)
+	check()
 
 	began := time.Now()
-	u.patch(`{"store": {"featureLevel": 5}}`)
-	u.awaitField("raftcluster/cfg", ".status.store.featureLevel", "5")
-	s.measured("  featureLevel set -> level 5", time.Since(began))
-	w.mark(t, "level 5")
+	u.patch(`{"store": {"featureLevel": ` + level + `}}`)
+	u.awaitField("raftcluster/cfg", ".status.store.featureLevel", level)
+	u.measured("  featureLevel set -> level "+level, time.Since(began))
+	w.mark(t, "level "+level)
 	w.awaitWrites(t, enoughWrites)
-	u.expectUndisturbed("level 5", before)
-
-	u.change("howdy")
-	w.mark(t, "changed")
-	u.rollOut("ahoy")
-	s.wantNoneFailed(t, "upgrade from 0.2.0", w.stop(t))
+	u.expectUndisturbed("level "+level, before)
+	check()
+	return w
 }
 
 func (u *installation) applyAll(documents ...string) {
@@ -105,20 +159,20 @@ func (u *installation) applyAll(documents ...string) {
 	u.must(u.apply(u.t, strings.Join(documents, "\n---\n")))
 }
 
-// install starts 0.2.0 with its production sample, and the applications.
+// install starts the release with its production sample, and the applications.
 func (u *installation) install() {
-	u.run(u.t, "helm", "install", release, os.Getenv(variableReleasedChart), "--namespace", operatorNamespace,
+	u.run(u.t, "helm", "install", release, u.chart, "--namespace", operatorNamespace,
 		"--set", "rbac.restartWorkloads=true", "--wait", "--timeout", "100s")
-	location, secrets := u.startS3()
 	cluster, _, _ := strings.Cut(u.sampleFrom(u.source, "production.yaml", "17 3 * * *", "17 3 29 2 *",
-		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, location), "\n---")
-	u.applyAll(secrets, cluster)
-	u.expectMembers(u.connect(), "conclave:0.2.0")
+		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, "claimName: backups"), "\n---")
+	u.applyAll(backupClaim, secretManifest("cfg-keys", "keys: "+u.keys[0]), cluster)
+	u.expectMembers(u.connect(), "conclave:"+u.from.Version)
 	u.put("/v1/access/"+witnessNamespace, `{"rules": [{"who": ["anonymous"], "may": ["read", "write"], "keys": [""]}]}`)
 	u.put("/v1/access/"+u.namespace, `{"rules": [{"who": ["serviceaccount:`+u.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	u.commit("hello")
 	u.ctl("wait", "--for=condition=Ready", "--timeout=100s", "configset/app")
-	u.applyAll(u.sampleFrom(u.source, "configexport.yaml"), u.sampleFrom(u.source, "agent.yaml", "conclave:dev", "conclave:0.2.0"), runnerPod)
+	u.applyAll(u.sampleFrom(u.source, "configexport.yaml"), u.sampleFrom(u.source, "agent.yaml", "conclave:dev", "conclave:"+u.from.Version),
+		u.edit(runnerPod, "VERSION", u.from.Version))
 	u.awaitDelivery("true greeting: hello")
 }
 
@@ -127,19 +181,18 @@ func (u *installation) upgradeChart() {
 	_, tag, _ := splitImage(u.image)
 	began := time.Now()
 	u.run(u.t, "helm", "upgrade", release, os.Getenv(variableChart), "--namespace", operatorNamespace, "--reset-then-reuse-values", "--set", "image.tag="+tag)
-	var status v1.RaftClusterStatus
 	u.await(u.t, "AllGood with the new version", siteTimeout, func(context.Context) (bool, any) {
-		status = u.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
-		return status.CurrentVersion != releases.V020.Version, status.CurrentVersion
+		status := u.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
+		return status.CurrentVersion != u.from.Version, status.CurrentVersion
 	})
-	u.settled("helm upgrade from 0.2.0 -> AllGood with the new version", began)
-	u.expectMembers(status, u.image)
+	u.settled("helm upgrade from "+u.from.Version+" -> AllGood with the new version", began)
+	u.expectMembers(u.connect(), u.image)
 	u.awaitReason(v1.ConditionCapacityAtRisk, v1.ReasonCapacitySufficient, "")
-	// Only the new operator writes this label, so it has seen the export.
+	// The operator of 0.2.0 doesn't write this label, so the new one has seen the export.
 	u.awaitField("deployment/app", ".metadata.labels", v1.LabelDigestPrefix+"app")
 }
 
-// expectMembers checks that all members run an image, at the feature level of 0.2.0.
+// expectMembers checks that all members run an image, at the feature level of the release.
 func (u *installation) expectMembers(status v1.RaftClusterStatus, image string) {
 	u.t.Helper()
 	for _, pod := range u.memberPods(u.t, sampleCluster) {
@@ -147,8 +200,8 @@ func (u *installation) expectMembers(status v1.RaftClusterStatus, image string) 
 			u.t.Fatalf("the status says AllGood with version %s, but %s has %+v; want %s, ready and never restarted", status.CurrentVersion, pod.Name, got, image)
 		}
 	}
-	if status.Store == nil || status.Store.FeatureLevel != int64(releases.V020.Level) {
-		u.t.Fatalf("with %s, the store is %+v, want feature level %d", image, status.Store, releases.V020.Level)
+	if status.Store == nil || status.Store.FeatureLevel != int64(u.from.Level) {
+		u.t.Fatalf("with %s, the store is %+v, want feature level %d", image, status.Store, u.from.Level)
 	}
 }
 
@@ -197,7 +250,7 @@ func (u *installation) applications() string {
 	u.must(u.client.List(u.t.Context(), &pods, client.InNamespace(u.namespace)))
 	var text strings.Builder
 	for _, pod := range pods.Items {
-		if !slices.Contains([]string{"app", "reader", "runner"}, pod.Labels["app.kubernetes.io/name"]) {
+		if !slices.Contains([]string{"app", "reader", "runner", "staged", "exported"}, pod.Labels["app.kubernetes.io/name"]) {
 			continue
 		}
 		for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {

@@ -170,9 +170,20 @@ func (w *world) pass() {
 	panic("the decision keeps acting")
 }
 
+// tell runs each story after "a wait", which makes release a stable, and ends it with two waits.
+func tell(t *testing.T, stories map[string]string) {
+	t.Helper()
+	for story, want := range stories {
+		w := newWorld()
+		w.do("a wait " + story + " wait wait")
+		if got := fmt.Sprintf("%s, stable %s, starts %v", w.last.Why.Reason, w.channel.Stable, w.starts); got != want {
+			t.Errorf("%q:\n got %s (%s)\nwant %s", story, got, w.last.Why.Message, want)
+		}
+	}
+}
+
 func TestDecide(t *testing.T) {
-	// Each story follows "a wait", which makes release a stable, and ends with two waits.
-	for story, want := range map[string]string{
+	tell(t, map[string]string{
 		"":                                      "Synced, stable a, starts [a]",
 		"b pass c pass":                         "Progressing, stable a, starts [a c]",
 		"b pass a":                              "Synced, stable a, starts [a]",
@@ -207,8 +218,11 @@ func TestDecide(t *testing.T) {
 		"b wait backup complete undo pass restore":                 "Withdrawn, stable a, starts [a b]",
 		"b wait complete backup undo pass restore":                 "Undone, stable a, starts [a b]",
 		"b wait complete backup c wait withdraw undo pass restore": "Undone, stable a, starts [a b c]",
+	})
+}
 
-		// The backup lacks the stable release.
+func TestARestoreThatLacksTheStableRelease(t *testing.T) {
+	tell(t, map[string]string{
 		"backup b wait complete c wait restore":                             "StableLost, stable a, starts [a b c]",
 		"backup b wait complete c wait withdraw pass restore":               "StableLost, stable a, starts [a b c]",
 		"backup b wait complete c wait withdraw pass restore d":             "StableLost, stable a, starts [a b c]",
@@ -231,7 +245,11 @@ func TestDecide(t *testing.T) {
 		"level5 backup manual=x pass restore":                               "Synced, stable a, starts [a]",
 		"level5 b wait withdraw pass restore":                               "Withdrawn, stable , starts [a b]",
 		"level5 b wait withdraw pass restore c":                             "Synced, stable c, starts [a b c]",
+	})
+}
 
+func TestWaitingReadersAndApprovers(t *testing.T) {
+	tell(t, map[string]string{
 		"patient b wait c":                      "Progressing, stable a, starts [a b]",
 		"patient b wait c wait d wait complete": "Progressing, stable b, starts [a b d]",
 		"patient b wait c wait withdraw":        "Progressing, stable a, starts [a b c]",
@@ -255,13 +273,7 @@ func TestDecide(t *testing.T) {
 		"level5 backup guard b wait approve complete pass restore c": "ApproversLost, stable a, starts [a b]",
 		"backup guard b wait restore wait guard":                     "AwaitingApproval, stable a, starts [a b b]",
 		"backup guard b wait restore wait manual=b":                  "Synced, stable b, starts [a b]",
-	} {
-		w := newWorld()
-		w.do("a wait " + story + " wait wait")
-		if got := fmt.Sprintf("%s, stable %s, starts %v", w.last.Why.Reason, w.channel.Stable, w.starts); got != want {
-			t.Errorf("%q:\n got %s (%s)\nwant %s", story, got, w.last.Why.Message, want)
-		}
-	}
+	})
 }
 
 // TestRefusedKeysNeverReturn loses the store or the status at random, with a pass between two losses.

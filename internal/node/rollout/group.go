@@ -22,6 +22,8 @@ type group struct {
 	failing, rescued, hopeless int
 	// blamed readers count against the candidate, and lost are suspects that never returned.
 	blamed, lost, suspects, exited int
+	// restarting readers have left and returned with the candidate more than once.
+	restarting int
 	// firstBlamed is an example of blamed, and firstLost of lost.
 	firstBlamed, firstLost *reader
 	// own is the evidence of the readers that don't fail on the stable release, and other that of those that do.
@@ -54,6 +56,7 @@ func (d *decider) mayTry(r *reader) bool {
 func (d *decider) add(g *group, r *reader) {
 	p := &r.past
 	g.exited += count(r.exited())
+	g.restarting += count(r.sent && p.restarts >= maxRestarts && !r.isExport())
 	switch r.standing {
 	case left:
 		return

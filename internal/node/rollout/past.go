@@ -67,11 +67,17 @@ func (r *row) note(report *Report, seen time.Duration) {
 	case left && report.State != Leaving:
 		r.returned(seen)
 	case report.Started && now.kind != kindExport && r.holds && seen-r.heldAt > reportDelay: // It died without a report.
-		r.fail(r.rollout, ReasonRestarted, seen)
+		if r.rollout != 0 || r.seen-r.heldAt < rescueHold {
+			r.fail(r.rollout, ReasonRestarted, seen)
+		} else if r.stable == works { // After a long run on the stable release, its machine is the likelier cause.
+			r.stable = untried
+		}
 	}
 	if now.needsRescue {
-		r.stable = fails
-	} else if report.Facts.Stable != "" && r.stable == untried {
+		if r.stable = fails; !r.needsRescue {
+			r.failedOnStableAt = seen
+		}
+	} else if report.Facts.Stable != "" && (r.stable == untried || now.kind == kindExport) { // An export sees both releases at once.
 		r.stable = works
 	}
 	if r.stable == fails && r.stableThen == untried {
@@ -83,7 +89,7 @@ func (r *row) note(report *Report, seen time.Duration) {
 	if report.Revision == 0 && report.State != Leaving || now.kind == kindExport && (report.State == Applying || now.trial != r.trial) {
 		r.accepts = false // It has another document now, or other pods.
 	}
-	if !r.holds || report.Started {
+	if !r.holds || report.Revision == 0 {
 		r.holds, r.heldAt = report.Revision != 0, seen
 	}
 	r.traits, r.exact = now, report.Stable != 0

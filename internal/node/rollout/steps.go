@@ -25,7 +25,7 @@ func (d *decider) updateDocuments() {
 			doc.Exits = max(doc.Exits, uint64(doc.exited)) //nolint:gosec // a count of rows
 		}
 		doc.Several = doc.Several || doc.present > 1
-		doc.Ended = doc.Ended || doc.Exits > 0 || doc.blamed+doc.lost > 0
+		doc.Ended = doc.Ended || doc.Exits > 0 || doc.blamed+doc.lost+doc.restarting > 0
 		since, idle := d.timers.idle[doc.ID]
 		switch {
 		case doc.working > 0:
@@ -253,13 +253,13 @@ func (d *decider) holdsUp(r *reader) bool {
 }
 
 // laggard returns a reader that the step waits for, and their number. It returns nil if the
-// policy tolerates them, unless any is wanted. An acceptance before a time doesn't count.
-func (d *decider) laggard(notBefore time.Duration, any bool) (first *reader, n int) { //nolint:predeclared // reads best
-	required := any
+// policy tolerates them, unless anyone is wanted. An acceptance before a time doesn't count.
+func (d *decider) laggard(notBefore time.Duration, anyone bool) (first *reader, n int) {
+	required := anyone
 	for i := range d.readers {
 		r := &d.readers[i]
 		behind := r.standing == pending || r.standing == accepted && r.seen < notBefore
-		if behind && (any && r.live || d.holdsUp(r)) || r.standing == suspect || r.standing == mute && r.selected && r.isExport() {
+		if behind && (anyone && r.live || d.holdsUp(r)) || r.standing == suspect || r.standing == mute && r.selected && r.isExport() {
 			if n++; first == nil || r.isExport() {
 				first = r
 			}

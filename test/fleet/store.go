@@ -1,0 +1,199 @@
+package fleet
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// store is the cluster: a channel's record, its members and its leader.
+type store struct {
+	channel, backup *config.Channel
+	level, revision uint64
+	clusterID       string
+	// downUntil is when a lost quorum returns, and lateUntil when reports stop being late.
+	downUntil, lateUntil int
+	// queue holds the reports on their way to the leader, in order.
+	queue []delivery
+
+	table    *rollout.Table
+	timers   rollout.Timers
+	passes   map[string]rollout.Pass
+	progress rollout.Progress
+}
+
+type delivery struct {
+	report    rollout.Report
+	made, due int
+}
+
+func release(version string) config.ReleaseRef {
+	return config.ReleaseRef{Name: version, CreateRevision: 1}
+}
+
+func (w *world) setUpStore(policy config.ChannelPolicy) {
+	w.channel, w.clusterID, w.revision = &config.Channel{Name: "live", Policy: policy}, "1", w.random.Uint64N(1<<20)
+	w.keys = oldVersion
+	w.start("configchannel:pay/live", false)
+	w.elect()
+}
+
+// write does what Apply does to a record.
+func (w *world) write(next *config.Channel, by string) {
+	command, err := (&config.SetChannel{Namespace: "pay", Name: "live", Channel: next}).Encode()
+	if err != nil || command[1] > 1 && w.level < config.FleetLevel {
+		w.fail("the store refuses the record %+v at level %d: %v", next, w.level, err)
+	}
+	old, r := w.channel, &next.Rollout
+	w.revision++
+	if next.Revision = w.revision; next.Stable != old.Stable {
+		next.StableSince = w.revision
+	}
+	if r.Start == 0 {
+		r.Start, r.StartMillis, r.Starter = w.revision, uint64(w.time().UnixMilli()), by //nolint:gosec // after 1970
+		w.passes, w.progress = map[string]rollout.Pass{}, rollout.Progress{}
+		w.began()
+	}
+	w.channel = next
+	w.log("record: %v %s step %d first %q cut %x %q held %q fleet %+v", r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Fleet)
+}
+
+func (w *world) start(by string, now bool) {
+	w.write(rollout.Start(w.channel, release(w.keys), now), by)
+}
+
+// elect forgets all that only the leader knew.
+func (w *world) elect() {
+	w.table, w.timers, w.passes, w.shaken = rollout.NewTable(1<<30, w.time()), rollout.Timers{}, map[string]rollout.Pass{}, w.now
+}
+
+func (w *world) restore() {
+	if w.backup == nil {
+		return
+	}
+	w.lostStable = w.channel.Stable.Name
+	w.channel, w.backup, w.clusterID, w.queue, w.restored, w.changedAt = w.backup, nil, w.clusterID+"1", nil, true, w.time()
+	w.elect()
+}
+
+// serves reports whether readers get an answer. Those of a restored store wait for the ConfigChannel.
+func (w *world) serves() bool {
+	return w.now >= w.downUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
+}
+
+// document returns what a choice gives an app.
+func (w *world) document(a *app, choice rollout.Choice) client.Document {
+	p, r := &w.channel.Policy, &w.channel.Rollout
+	d := client.Document{ETag: a.versionIn(choice.Release), Release: choice.Release}
+	d.Candidate = choice.Rollout != 0 && d.ETag != a.versionIn(w.channel.Stable.Name)
+	d.Channel = client.ChannelAdvice{
+		Level: int(w.level), Last: d.Candidate && choice.Last, Rescue: d.Candidate && choice.Rescue, //nolint:gosec // small
+		Bake: p.Bake, Timeout: p.Timeout, Silence: p.Silence, TolerancePercent: int(p.TolerancePercent), //nolint:gosec // small
+	}
+	if r.State == config.RolloutRunning {
+		d.Channel.Rollout = r.Start
+	}
+	if w.restored && w.lostStable == newVersion && a.changed && d.ETag == oldVersion {
+		w.fail("no harm: after the restore, %s got values older than the lost stable release", a.name)
+	}
+	return d
+}
+
+// poll is a reader's open request.
+type poll struct {
+	report rollout.Report
+	choice rollout.Choice
+	// revision is that of the channel at the last look, and ends the time of the next request.
+	revision uint64
+	ends     int
+	verdict  client.Verdict
+}
+
+// ask is a member's answer to a request with a verdict.
+func (w *world) ask(a *app, name string, p *poll, v client.Verdict) client.Document {
+	f := v.Facts
+	p.verdict, p.report = v, rollout.Report{
+		Name: name, Request: a.request, State: rollout.State(cmp.Or(v.State, client.ReaderApplying)), Reason: string(v.Reason),
+		Started: v.ETag == "" && v.State == client.ReaderApplying,
+		Facts: rollout.Facts{
+			Kind: string(f.Kind), Stable: string(f.Stable), Waiting: string(f.Waiting), Pods: f.Pods,
+			Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial,
+		},
+	}
+	p.choice, p.revision = rollout.Choose(w.channel, &p.report), w.channel.Revision
+	p.ends = w.now + seconds(min(p.choice.MaxWait, rollout.MaxPoll)) - w.random.IntN(3)
+	d := w.document(a, p.choice)
+	w.send(p.choice.Stamp(p.report, d.ETag == v.ETag, w.revision))
+	return d
+}
+
+// wake ends a poll whose choice has changed.
+func (w *world) wake(a *app, p *poll) (d client.Document, ended bool) {
+	if p.revision == w.channel.Revision || p.ends <= w.now {
+		return d, false
+	}
+	choice := rollout.Choose(w.channel, &p.report)
+	if p.revision = w.channel.Revision; choice == p.choice {
+		return d, false
+	}
+	if d, p.ends = w.document(a, choice), 0; choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != rollout.Leaving {
+		sent := choice.Stamp(p.report, false, 0)
+		sent.Sent = true
+		w.send(sent)
+	}
+	return d, true
+}
+
+func (w *world) send(r rollout.Report) {
+	due := w.now
+	if w.now < w.lateUntil {
+		due += w.random.IntN(4)
+	}
+	w.queue = append(w.queue, delivery{r, w.now, due})
+}
+
+func (w *world) runLeader() {
+	if w.now < w.downUntil {
+		return
+	} else if w.now == w.downUntil && w.now > 0 {
+		w.elect()
+	}
+	n := 0
+	for ; n < len(w.queue) && w.queue[n].due <= w.now; n++ {
+		d := &w.queue[n]
+		d.report.Age = time.Duration(w.now-d.made) * time.Second
+		w.table.Add(&rollout.Batch{Reports: []rollout.Report{d.report}}, w.time())
+	}
+	w.queue = slices.Delete(w.queue, 0, n)
+	if w.now%10 == 0 {
+		w.table.Forget(w.time())
+	}
+	if w.channel.Rollout.State == config.RolloutRunning {
+		w.decide()
+	}
+}
+
+func (w *world) decide() {
+	c := w.channel
+	in := rollout.Input{
+		Channel: c, Level: w.level, Readers: w.table.Channel("pay", "live"), Effects: map[*rollout.Request]rollout.Effect{},
+		Reverts: c.Previous == c.Rollout.Release, Passes: w.passes, Now: w.time(),
+	}
+	for _, request := range in.Readers.Requests() {
+		if in.Effects[request] = rollout.Unchanged; w.apps[slices.IndexFunc(w.apps, func(a *app) bool { return a.request.Layers == request.Layers })].changed {
+			in.Effects[request] = rollout.Changed
+		}
+	}
+	d := rollout.Decide(in, w.timers)
+	if d.Progress.Waiting != w.progress.Waiting {
+		w.log("waiting for %s", d.Progress.Waiting)
+	}
+	if w.timers, w.progress = d.Timers, d.Progress; d.Next != nil {
+		w.write(d.Next, "")
+		w.checkEnd()
+	}
+}

@@ -161,6 +161,13 @@ sim: ## run the simulator; SEEDS=1000 FIRST=1
 	go test ./test/sim -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
 sim-mutants: ## check that the simulator catches each planted bug (10 minutes or more); MUTANTS=10,13
 	go test ./test/sim/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -hunt -only '$(MUTANTS)' $(if $(MUTANTS),,-into RESULTS.md)
+.PHONY: fleet fleet-mutants evidence-fleet
+fleet: ## simulate rollouts in a fleet; SEEDS=1000 FIRST=1
+	go test ./test/fleet -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
+fleet-mutants: ## check that the fleet simulator catches each planted bug
+	go test ./test/fleet -count=1 -timeout 0 -v -run '^TestPlantedBugs$$' -hunt
+evidence-fleet: fleet-mutants
+	$(MAKE) fleet SEEDS=20000
 bench-go: ## run the Go benchmarks
 	go test -run '^$$' -bench . ./pkg/... ./internal/node/httpapi ./internal/node/rollout
 
@@ -216,7 +223,7 @@ e2e-kube: e2e-programs
 # The repetitions and long stories of make evidence.
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
 EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20
-EVIDENCE_STEPS := evidence-race evidence-signin evidence-consul evidence-cache evidence-kube evidence-process evidence-encrypted
+EVIDENCE_STEPS := evidence-fleet evidence-race evidence-signin evidence-consul evidence-cache evidence-kube evidence-process evidence-encrypted
 .PHONY: evidence $(EVIDENCE_STEPS) evidence-model evidence-slow-clients fuzz
 evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
 	@$(PHASES) $(EVIDENCE_STEPS)

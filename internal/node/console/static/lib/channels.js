@@ -6,11 +6,11 @@ import { listAround } from './releases.js';
 
 /**
  * @typedef {{prefix: string, steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
- * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number}} Progress
+ * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number, notes?: string[]}} Progress
  * @typedef {{id: number, state: string, release: string, started: string, ended?: string, by?: string, step: number, first?: string,
  *   reason?: string, message?: string, now?: boolean, awaitsApproval?: boolean, cannotApprove?: string, approvedBy?: string,
- *   approved?: string, progress?: Progress}} Rollout
- * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, rollout?: Rollout}} Channel
+ *   approved?: string, steps?: string[], halted?: string, progress?: Progress}} Rollout
+ * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, held?: string, rollout?: Rollout}} Channel
  */
 
 /** @param {Place} place @returns {Promise<Channel[]>} */

@@ -19,6 +19,9 @@ export function progressCard({ namespace, path }, channel, rollout) {
       h('span', { class: 'row muted small' }, avatar(by), byline(by, started))),
     message && h('p', {}, h('q', {}, isolated(message))),
     h('ol', { class: 'steps' }, steps(channel, rollout)),
+    channel.held && h('div', { role: 'alert' }, notice('danger', 'Held', h('p', {}, 'Readers get no release, because ', isolated(channel.held), '. Start a rollout and skip the steps.'))),
+    rollout.halted && h('div', { role: 'alert' }, notice('danger', 'Halted', h('p', {}, 'Only readers that fail on the stable release get it: ', isolated(rollout.halted)))),
+    (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', isolated(note))),
     state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', 'Withdrawn', h('p', {}, isolated(sentence))))
       : h('p', { class: 'muted' }, running(channel) ? waiting(channel, rollout) : isolated(`${sentence}.`)));
 }
@@ -32,10 +35,10 @@ function waiting({ policy }, { awaitsApproval, progress }) {
 }
 
 /** @param {Channel} channel @param {Rollout} rollout */
-function steps({ policy }, { state, step, first, progress, awaitsApproval, approvedBy }) {
+function steps({ policy }, { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy }) {
   const current = state === 'withdrawn' ? 'failed' : 'current';
   const finished = state === 'completed' || state === 'undone';
-  const list = policy.steps.map((share, i) => {
+  const list = shares.map((share, i) => {
     const label = share === '1' ? 'One reader' : share;
     if (i + 1 > step) return stepItem(label, 'ahead', finished && 'skipped');
     if (i + 1 < step || finished) return stepItem(label, 'done', share === '1' && first);

@@ -20,7 +20,8 @@ export const channelLink = (namespace, { name, policy }) => link('rollouts', nam
 export function stateBadge({ rollout, policy }) {
   if (!rollout) return badge('No release yet');
   if (rollout.awaitsApproval) return badge('Needs approval', 'warn dot');
-  if (rollout.state === 'running') return badge(rollout.step ? `Step ${rollout.step} of ${Math.max(rollout.step, policy.steps.length)}` : 'Starting', 'accent dot');
+  if (rollout.halted) return badge('Halted', 'danger');
+  if (rollout.state === 'running') return badge(rollout.step ? `Step ${rollout.step} of ${Math.max(rollout.step, (rollout.steps ?? policy.steps).length)}` : 'Starting', 'accent dot');
   const [label, tone] = { completed: ['Completed', 'ok'], withdrawn: ['Withdrawn', 'danger'], undone: ['Undone', 'warn'] }[rollout.state] ?? [rollout.state, ''];
   return badge(label, `${tone} dot`);
 }

@@ -61,6 +61,7 @@ type app struct {
 func newApp(w *world, number int, k kind) *app {
 	a := &app{w: w, name: fmt.Sprint("app", number), kind: k, startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40)}
 	a.strategy, a.shared = oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), oldVersion
+	a.restarts = map[string]int{}
 	a.request = rollout.Request{Namespace: "pay", Channel: "live", Layers: "app/base/\x00app/" + a.name + "/"}
 	return a
 }

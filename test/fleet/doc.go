@@ -13,9 +13,10 @@
 //     shows within the bake, and at most 64 documents. It doesn't count replacements, readers
 //     that failed on the stable release, or exports that allow no trial.
 //  2. Evidence. A rollout completes only if a reader of each changed document ran it for a whole
-//     bake, or the result names the document as dropped.
+//     bake, or the result names the document as dropped. A new leader may drop one whose only reader
+//     ended on the candidate unseen.
 //  3. Blame. A good change completes. Ambiguous evidence may withdraw it: a reader vanishes or an
-//     outage begins while it has the candidate, readers without facts leave three times, or a
+//     outage begins while it has the candidate, one name or readers without facts leave three times, or a
 //     broken image arrives in an export's last step. During a rescue, such evidence halts the rollout.
 //  4. No harm. A reader that fails without the candidate gets it, and keeps it. That needs an agent
 //     with --copy, or an export.

@@ -232,6 +232,9 @@ func (p *pod) end(how faultKind) {
 	if p.kind == export && p.image == brokenImage && p.shared == newVersion {
 		w.excuse = "a broken image in an export's last step"
 	}
+	if (p.kind == follow || p.kind == script) && p.image == brokenImage && p.candidate {
+		w.excuse = "a reader vanished" // It dies before it can report on either release.
+	}
 	p.setReady(false)
 	p.backOff = min(max(10, 2*p.backOff), 300)
 	p.up, p.startAt, p.crash, p.wasReady = false, w.now+p.backOff, "exited", false
@@ -250,6 +253,11 @@ func (p *pod) remove() {
 	w.log("%s is deleted", p.name)
 	p.removed, p.stopsAt = true, w.now+p.drain
 	p.judge.Leave()
+	if p.strategy == statefulSet && p.poll.choice.Rollout != 0 {
+		if p.restarts[p.name]++; p.restarts[p.name] >= 3 {
+			w.excuse = "a third restart"
+		}
+	}
 	if p.kind == oldAgent && p.candidate {
 		p.leftWithoutFacts++
 	}

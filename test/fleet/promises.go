@@ -21,7 +21,9 @@ type witness struct {
 	// present is set if the app had a working reader when the rollout began. fullLevel is set if that was at level 6.
 	present, fullLevel bool
 	scaled, hadSickPod bool
-	leftWithoutFacts   int
+	// restarts counts how often each name was deleted with the candidate.
+	restarts         map[string]int
+	leftWithoutFacts int
 }
 
 func (s *witness) see(p *pod) {
@@ -110,7 +112,7 @@ func (w *world) checkEvidence(r *config.Rollout) {
 		w.fail("truth: no program read the change, but the result is: %s", r.Reason)
 	}
 	for _, a := range w.apps {
-		dropped := strings.Contains(r.Reason, "dropped") && (a.scaled || a.hadSickPod || a.image == brokenImage || a.generation > 0 || w.outageUntil > 0)
+		dropped := strings.Contains(r.Reason, "dropped") && (a.scaled || a.hadSickPod || a.image == brokenImage || a.generation > 0 || w.outageUntil > 0 || a.victim && w.shaken > commitAt)
 		if a.changed && a.present && !dropped && w.coversDocuments() && !w.restored && a.longestRun < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, a.longestRun, r.Reason)
 		}
@@ -132,7 +134,7 @@ func (p *pod) starve() {
 // checkStatus checks promise 5 for the ConfigChannel.
 func (w *world) checkStatus(reason string) {
 	if a := w.apps[0]; reason == v1.ReasonSynced && w.change == reverted && w.keys == newVersion && !a.scaled &&
-		w.now-max(a.lastWorked, a.disturbed, w.downUntil) > 60 && (w.shaken == 0 || w.now-w.shaken > 360) {
+		w.now-max(a.lastWorked, a.disturbed, w.downUntil) > seconds(rollout.SilentAfter)+10 && (w.shaken == 0 || w.now-w.shaken > 360) {
 		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.lastWorked)
 	}
 }

@@ -75,7 +75,7 @@ func (w *world) restore() {
 	if w.backup == nil {
 		return
 	}
-	w.lostStable = w.channel.Stable.Name
+	w.lostStable = w.status.Rollout.Stable // The operator can protect only a release that it has seen.
 	w.channel, w.backup, w.clusterID, w.queue, w.restored, w.changedAt = w.backup, nil, w.clusterID+"1", nil, true, w.time()
 	w.elect()
 }

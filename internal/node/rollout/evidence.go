@@ -177,7 +177,8 @@ func (d *decider) documentOf(request *Request) *document {
 // failure returns how a reader failed on the candidate and when, or false.
 func (d *decider) failure(r *reader) (how string, at time.Duration, failed bool) {
 	p := &r.past
-	recovered := p.stableThen == fails && (r.stable == works || r.sent && p.accepts)
+	// A reader that left after its failure, and now fails on the stable release, has another image.
+	recovered := p.stableThen == fails && (r.stable == works || r.sent && p.accepts) || r.stable == fails && p.born > p.failedAt
 	switch {
 	case r.Failed == d.rollout.Start && p.failedAt >= d.timers.resumed && !recovered:
 		return r.Failure, p.failedAt, true

@@ -134,6 +134,10 @@ func (d *decider) begin() *config.Channel {
 		return d.wait("a silent reader whose document would change")
 	case len(d.readers) > 0: // It may be restarting, and would get the candidate untried.
 		return d.wait("a reader whose document would change; " + d.readers[0].Name + " has left")
+	case len(d.documents) > 0 && (d.unchanged == 0 || d.now-d.timers.stepSince < dropAfter): // An earlier leader saw its readers.
+		return d.wait("a reader of " + d.documents[0].Name)
+	case len(d.documents) > 0:
+		return Complete(d.Channel, fmt.Sprintf("it changes no remaining reader's document; dropped after %v without a working reader: %s", dropAfter, d.documents[0].Name))
 	case d.unchanged > 0:
 		return Complete(d.Channel, "it changes no reader's document")
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -29,8 +30,8 @@ func (l eagerLeader) Progress(ctx context.Context, _ uint64) (*rollout.Progress,
 	return &rollout.Progress{Waiting: "the bake to end", Accepted: 2, BakeLeftMillis: 3000, Readers: []string{"pod-1", "pod-2"}}, nil
 }
 
-func (l eagerLeader) Pass(ctx context.Context, _, _ uint64, check string) error {
-	return l.change(ctx, rollout.Complete(l.store.Current().Channel("pay", "live"), check+" passed"))
+func (l eagerLeader) Pass(ctx context.Context, result gate.CheckResult) error {
+	return l.change(ctx, rollout.Complete(l.store.Current().Channel("pay", "live"), result.Check+" passed"))
 }
 
 func TestChecksPassAndWithdraw(t *testing.T) {

@@ -12,7 +12,6 @@ import (
 )
 
 func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
-	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli, n := newBackupCLI(c), c.nodes[0]
 	early := c.awaitPut(n, "db/url", "early")

@@ -21,6 +21,7 @@ var configRows = []row{
 	{name: "deliver files from kustomize", needs: anOperator, tell: (*story).deliverFiles},
 	{name: "undo a bad release", needs: anOperator | cables, tell: (*story).undoBadRelease},
 	{name: "deliver through drains and a total loss", needs: anOperator | cables, tell: (*story).deliverThroughLosses},
+	{name: "roll out in a changing fleet", needs: anOperator | cables, tell: (*story).rollOutInChangingFleets, rare: true},
 }
 
 // newConfigSite starts the production sample's cluster, without backups, and applies configset.yaml.

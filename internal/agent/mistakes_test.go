@@ -30,7 +30,7 @@ func TestTemplateMistakesNameTheRemedy(t *testing.T) {
 	for text, want := range map[string]string{
 		"": "is empty", "\ufeff\r\n": "is empty",
 		"{{.max-conn}}": "{{index", "{{.db/url}}": "{{index",
-		"{{ db.host }}": "{{.db.url}}", "{{.a | upper}}": "has, json",
+		"{{ db.host }}": "{{.db.url}}", "{{.a | now}}": "has, json",
 	} {
 		must(t, os.WriteFile(name, []byte(text), 0o600))
 		_, err := readTemplate(name)

@@ -42,10 +42,9 @@ var notJSON = map[string]string{
 	".ini": "--template", ".toml": "--template", ".xml": "--template",
 }
 
-// formatsByExtension has the file types that a render with --key can read and write.
-var formatsByExtension = map[string]client.Format{
-	".json": client.FormatJSON, ".yaml": client.FormatYAML, ".yml": client.FormatYAML,
-	".toml": client.FormatTOML, ".properties": client.FormatProperties, ".env": client.FormatDotenv,
+// formatByName returns the format that a file's name implies, or "".
+func formatByName(name string) client.Format {
+	return client.Format(document.FileFormat(document.Part{Key: filepath.Base(name)}))
 }
 
 func extension(name string) string { return strings.ToLower(filepath.Ext(name)) }
@@ -101,7 +100,7 @@ func (o *Options) completeFormat() error {
 	case o.Template != "":
 		r.Format = client.FormatJSON
 	case len(keys) > 0:
-		from, to := formatsByExtension[extension(keys[0])], formatsByExtension[extension(o.To)]
+		from, to := formatByName(keys[0]), formatByName(o.To)
 		if from != "" && to != "" && from != to {
 			return fmt.Errorf("--to %s would get %s, the format of %s; pass --format %s", o.To, from, keys[0], to)
 		}

@@ -100,7 +100,7 @@ func readTemplateText(name string) ([]byte, error) {
 }
 
 func parseTemplate(name string, text []byte) (parsed *template.Template, readsFiles bool, err error) {
-	parsed, err = template.New(filepath.Base(name)).Option("missingkey=error").Funcs(functions).Parse(string(text))
+	parsed, err = template.New(filepath.Base(name)).Option("missingkey=error").Funcs(helmFunctions()).Funcs(functions).Parse(string(text))
 	if err != nil {
 		return nil, false, withSyntaxHint(err)
 	}
@@ -117,8 +117,8 @@ func withSyntaxHint(err error) error {
 	case strings.Contains(text, "bad character"):
 		return fmt.Errorf(`%w; read the key db/max-conn with {{index . "db" "max-conn"}}`, err)
 	case strings.HasSuffix(text, "not defined"):
-		return fmt.Errorf("%w; read the key db/url with {{.db.url}}; the functions are has, json, default, required, join, split, splitList, "+
-			"indent, nindent, quote, toJson, toYaml, b64enc, b64dec, .Files.Get and those of Go's text/template", err)
+		return fmt.Errorf("%w; read the key db/url with {{.db.url}}; the functions are has, json, .Files.Get, those of Go's text/template, "+
+			"and most of Helm's, such as default, toYaml and upper; docs/agent.md lists them", err)
 	}
 	return err
 }

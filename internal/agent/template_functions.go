@@ -27,7 +27,7 @@ const (
 	errVerb    advice = "the format of printf doesn't fit its arguments; use one verb for each: %d for an integer, %v for anything else"
 )
 
-// functions has those of Helm, and replaces each built-in function that could print Go's debug text.
+// functions has those of Helm that the library would run differently, and replaces each built-in function that could print Go's debug text.
 var functions = template.FuncMap{
 	"index": index, "has": has, "json": toJSON, "toJson": toJSON, "toYaml": toYAML,
 	"default": defaultTo, "required": required, "join": join, "split": split, "splitList": splitList,

@@ -37,8 +37,9 @@ directory as import reads it, or a file of Kubernetes manifests with ConfigSets 
 ConfigMaps. NAMESPACE applies to a ConfigSet only if its manifest names none.
 
 Every JSON, YAML, TOML, properties and dotenv file must parse. Every value must satisfy
-the store's schemas, which needs the right read on the whole namespace. Quotas, the right
-to write and the merging of layers are not checked.
+the store's schemas, which needs the right read on the whole namespace. An overlay that
+breaks the schema of its key in base/ gets a warning. Quotas and the right to write are
+not checked.
 
 Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 1 or 7 the schemas could not be read.`,
@@ -94,9 +95,19 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 		defer cancel()
 	}
 	var status error
-	for _, set := range sets {
+	declared := map[[2]string]document.Part{}
+	for i := range sets {
+		set := &sets[i]
 		set.Namespace = cmp.Or(set.Namespace, opts.namespace)
+		for _, item := range set.Items {
+			declared[[2]string{set.Namespace, set.Prefix + item.Key}] = document.Part{Key: set.Prefix + item.Key, MediaType: item.Type, Value: item.Value}
+		}
+	}
+	for _, set := range sets {
 		result, err := checkSet(ctx, env, c, set)
+		if err == nil && c != nil && len(result.Problems) == 0 {
+			err = warnOfOverlays(ctx, env, c, set, declared)
+		}
 		if err != nil {
 			return fmt.Errorf("%s was not checked: %w", set.Name, err)
 		}
@@ -173,7 +184,7 @@ func checkSet(ctx context.Context, env *command.Env, c *client.Client, set excha
 	}
 	var schemas []prefixSchema
 	if c != nil {
-		if schemas, err = readSchemasOf(ctx, c, set); err != nil {
+		if schemas, err = readSchemasOf(ctx, c, set, strings.HasPrefix); err != nil {
 			return result, err
 		}
 		result.WithSchema = new(int)
@@ -214,13 +225,13 @@ type prefixSchema struct {
 
 // readSchemasOf compiles the schemas that cover a key of the set. A dry run of each write would
 // need the right to write, which a pull request's pipeline should not have.
-func readSchemasOf(ctx context.Context, c *client.Client, set exchange.DeclaredSet) (schemas []prefixSchema, err error) {
+func readSchemasOf(ctx context.Context, c *client.Client, set exchange.DeclaredSet, covers func(key, prefix string) bool) (schemas []prefixSchema, err error) {
 	listed, err := c.Schemas(ctx, set.Namespace, client.ReadOptions{})
 	if err != nil {
 		return nil, err
 	}
 	for _, entry := range listed {
-		if !slices.ContainsFunc(set.Items, func(i exchange.Item) bool { return strings.HasPrefix(set.Prefix+i.Key, entry.Prefix) }) {
+		if !slices.ContainsFunc(set.Items, func(i exchange.Item) bool { return covers(set.Prefix+i.Key, entry.Prefix) }) {
 			continue
 		}
 		stored, err := c.Schema(ctx, set.Namespace, entry.Prefix, client.ReadOptions{})
@@ -237,7 +248,7 @@ func readSchemasOf(ctx context.Context, c *client.Client, set exchange.DeclaredS
 }
 
 func (s prefixSchema) problems(part document.Part, sensitive bool) (problems []string) {
-	err := s.Validate(part.Value, part.MediaType)
+	err := s.Validate(part.Value, document.TypeOf(part.Key, part.MediaType))
 	failure, ok := errors.AsType[*document.SchemaError](err)
 	if !ok && err != nil {
 		return []string{fmt.Sprintf("key %q: %v", part.Key, err)}

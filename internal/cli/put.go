@@ -50,9 +50,10 @@ func putCommand(env *command.Env) *cobra.Command {
 		Short:   "Write the value of a key, from a file, standard input (-) or --value",
 		Long: `Write the value of a key, byte for byte, and print the new revision.
 
-Without --type, --value is plain text, and the extensions .json, .yaml, .yml and .txt set
-the media type. Standard input and other files keep the key's current media type; a new
-key gets application/octet-stream.
+Without --type, the extensions .json, .yaml, .yml and .txt set the media type. Standard
+input and other files keep the key's current media type; a new key gets
+application/octet-stream. --value is plain text, unless the key is JSON or YAML and the
+value parses as that.
 
 put warns about JSON or YAML that render can't read, and about scalars that YAML 1.1 and
 1.2 read differently, such as no and 0755. --strict refuses such a value with exit status 2.
@@ -88,7 +89,7 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 	switch byName, known := exchange.TypeByExtension(p.source.Name); {
 	case p.Type != "":
 	case env.Changed("value"):
-		p.Type = textType
+		p.Type, p.KeepType = textType, true
 	case known:
 		p.Type = byName
 	case p.IfAbsent:

@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/flatfile"
 	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 var (
@@ -25,12 +26,12 @@ var (
 func formatByName(name string, head []byte) Format {
 	base := strings.TrimSuffix(strings.ToLower(filepath.Base(name)), ".txt") // Notepad appends it
 	_, isDocument := TypeByExtension(base)
-	switch {
+	switch format := document.FileFormat(document.Part{Key: base}); {
 	case isDocument, jsonStart.Match(bytes.TrimLeftFunc(head, flatfile.IsBlank)):
 		return Auto
-	case strings.HasSuffix(base, ".properties"):
+	case format == document.Properties:
 		return Properties
-	case strings.HasSuffix(base, ".env"), strings.Contains(base, ".env."):
+	case format == document.Dotenv, strings.Contains(base, ".env."): // also app.env.example
 		return Dotenv
 	}
 	return Auto

@@ -35,8 +35,8 @@ func (s *Source) flatReader(name string) flatfile.Reader {
 		Assign: func(a flatfile.Assignment) error {
 			return s.set(Item{Key: a.Name, Value: []byte(a.Value), Origin: at(a.Line)})
 		},
-		NextDocument: func(line int) {
-			s.warn(at(line), "Spring Boot starts another document here, but import merges them; use one file per profile")
+		NextDocument: func(separator flatfile.Separator) {
+			s.warn(at(separator.Line), "Spring Boot starts another document here, but import merges them; use one file per profile")
 		},
 		Warn: func(line int, message string) { s.warn(at(line), message) },
 	}

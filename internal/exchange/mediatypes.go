@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 const (
@@ -29,13 +30,11 @@ const (
 
 // TypeByExtension returns the media type that a file name implies, in any letter case.
 func TypeByExtension(name string) (mediaType string, known bool) {
-	switch strings.ToLower(path.Ext(name)) {
-	case ".json":
-		return jsonType, true
-	case ".yaml", ".yml":
-		return yamlType, true
-	case ".txt":
+	switch format, extension := document.FileFormat(document.Part{Key: name}), strings.ToLower(path.Ext(name)); {
+	case extension == ".txt":
 		return plainText, true
+	case format == document.YAML, format == document.JSON && extension != ".jsonc": // Comments aren't application/json.
+		return format.MediaType(), true
 	}
 	return "", false
 }

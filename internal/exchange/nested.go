@@ -91,7 +91,7 @@ func (s *Source) split(object map[string]any, prefix, name string) error {
 func (s *Source) addField(key string, value any, name string) error {
 	switch value := value.(type) {
 	case nil:
-		s.warn(name, fmt.Sprintf(`key %q is null, which render writes as the word null; write "" for an empty value, or remove the field`, shorten(key)))
+		s.warn(name, fmt.Sprintf(`key %q is null, which deletes the field in an overlay, and is otherwise rendered as null; write "" for an empty value, or remove the field`, shorten(key)))
 	case string:
 		if !strings.HasPrefix(value, "\ufeff") { // in text, render would drop it as a byte order mark
 			return s.add(Item{Key: key, Value: []byte(value), Type: plainText, Origin: name})

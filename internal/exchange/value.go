@@ -19,7 +19,7 @@ func CheckValue(value []byte, mediaType string) []textfile.Warning {
 		return warnings
 	}
 	var refusal *document.DecodeError
-	if _, err := document.Decode(value, mediaType); errors.As(err, &refusal) {
+	if err := new(document.Workspace).CheckSyntax(document.Part{MediaType: mediaType, Value: value}); errors.As(err, &refusal) {
 		warnings = append(warnings, textfile.Warning{Line: max(1, refusal.Line), Message: "render as JSON or YAML will refuse this value: " + refusal.Reason})
 	}
 	return warnings

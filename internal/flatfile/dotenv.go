@@ -56,7 +56,8 @@ func (r Reader) readVariables(text string, cutValue func(text string, at int) (v
 			return &Error{number, errors.New(`the line has no "="; write NAME=value, or start a comment with #`)}
 		}
 		words := strings.FieldsFunc(left, IsBlank)
-		if len(words) == 2 && strings.EqualFold(words[0], "export") {
+		exported := len(words) == 2 && strings.EqualFold(words[0], "export")
+		if exported {
 			words = words[1:]
 		}
 		if len(words) != 1 || !variableName.MatchString(words[0]) {
@@ -67,7 +68,9 @@ func (r Reader) readVariables(text string, cutValue func(text string, at int) (v
 			return &Error{number, err}
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
-		if err := r.Assign(Assignment{words[0], value, raw, number}); err != nil {
+		disputed := exported && (strings.HasPrefix(raw, value) && strings.Contains(value, " ") || raw == " "+value && line[len(left)-1] != ' ') ||
+			strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t")
+		if err := r.Assign(Assignment{words[0], value, raw, number, exported, disputed}); err != nil {
 			return err
 		}
 		text, number = rest, number+strings.Count(text[:len(text)-len(rest)], "\n")

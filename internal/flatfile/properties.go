@@ -13,17 +13,23 @@ import (
 func (r Reader) Properties(text []byte) error {
 	var logical []byte
 	var at int
+	var separator Separator
+	var comment byte // starts the previous line, if that is a comment
 	number := 0
-	for line := range bytes.SplitSeq(bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), []byte("\n")) {
+	for whole := range bytes.SplitSeq(bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), []byte("\n")) {
 		number++
-		if line = bytes.TrimLeft(line, " \t\f\ufeff"); len(logical) == 0 {
-			at = number
-			if string(line) == "#---" || string(line) == "!---" {
-				r.NextDocument(at)
-			}
-			if len(line) == 0 || line[0] == '#' || line[0] == '!' {
+		line := bytes.TrimLeft(whole, " \t\f\ufeff")
+		if len(logical) == 0 {
+			if at = number; len(line) > 0 && (line[0] == '#' || line[0] == '!') {
+				comment = separator.add(whole, line, number, comment)
+				continue
+			} else if comment = 0; len(line) == 0 {
 				continue
 			}
+			if separator.Spring || separator.Exact {
+				r.NextDocument(separator)
+			}
+			separator = Separator{}
 		}
 		if propertyLosesBackslash(string(line)) {
 			r.warn(number, `a backslash is read as an escape, as in Java; write \\ to keep it`)
@@ -41,6 +47,18 @@ func (r Reader) Properties(text []byte) error {
 		return nil
 	}
 	return r.addProperty(logical, at)
+}
+
+// add notes a comment line, and returns the mark that a separator on the next line must not have.
+func (s *Separator) add(whole, line []byte, number int, previous byte) byte {
+	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
+	if s.Spring = dashes && len(whole) == len(line) && previous != line[0]; s.Spring || dashes && len(line) == 4 {
+		s.Line, s.Exact = number, s.Exact || len(line) == 4
+	}
+	if s.Spring {
+		return previous
+	}
+	return line[0]
 }
 
 // endsInEscape reports whether a line ends in an odd number of backslashes.

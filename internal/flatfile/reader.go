@@ -12,14 +12,25 @@ type Assignment struct {
 	Raw string
 	// Line counts from 1.
 	Line int
+	// Exported is set if the line of a .env file starts with export. Disputed is set for an unquoted
+	// value that a shell ends at a space, or after which Node.js keeps a tab.
+	Exported, Disputed bool
+}
+
+// Separator is a "#---" or "!---" between two assignments of a properties file.
+type Separator struct {
+	Line int
+	// Spring is set if Spring Boot starts another document there. It ignores a separator that
+	// is indented or next to a comment. Exact is set if no white space follows.
+	Spring, Exact bool
 }
 
 // Reader passes what it reads to its functions.
 type Reader struct {
 	// Assign gets each assignment in order. Its error ends the reading and is returned as it is.
 	Assign func(Assignment) error
-	// NextDocument gets the line of each "#---", where Spring Boot starts another document.
-	NextDocument func(line int)
+	// NextDocument gets a separator before the assignment that follows it.
+	NextDocument func(Separator)
 	// Warn, if not nil, gets each probable mistake with its remedy.
 	Warn func(line int, message string)
 }

@@ -30,6 +30,9 @@ func (c *Client) Get(ctx context.Context, namespace, key string, o ReadOptions) 
 type PutOptions struct {
 	// Type is the media type of the value; default application/octet-stream.
 	Type string
+	// KeepType prefers the key's current media type if that is JSON or YAML and the value parses
+	// as it. Nodes before 0.4.0 ignore it.
+	KeepType bool
 	// IfRevision, if not 0, requires the key to have that revision. IfAbsent requires that
 	// the key doesn't exist, and IfExists that it does. Set at most one. A failed condition
 	// gives ErrChanged.
@@ -50,6 +53,9 @@ func (c *Client) Put(ctx context.Context, namespace, key string, value []byte, o
 	header := http.Header{"Content-Type": {"application/octet-stream"}}
 	if o.Type != "" {
 		header.Set("Content-Type", o.Type)
+	}
+	if o.KeepType {
+		header.Set("Prefer", "keep-type")
 	}
 	nameWrite(header, o.IdempotencyKey)
 	put := call{method: http.MethodPut, header: header, body: value}

@@ -160,6 +160,9 @@ func (s *Store) inspectValue(ctx context.Context, v *View, namespace string, val
 			return err
 		}
 	}
+	if value.written && syntax == nil {
+		s.inspectOverlay(v, namespace, e, in)
+	}
 	_, err := s.validate(ctx, v, namespace, slices.Values([]*Entry{e}))
 	if !errors.Is(err, ErrSchema) {
 		return err

@@ -7,6 +7,8 @@ import (
 	"iter"
 	"math"
 	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 const (
@@ -127,7 +129,7 @@ func (s *Store) offending(ctx context.Context, schema *Schema, entries iter.Seq[
 			return errTooLongToValidate
 		}
 		var wrong *SchemaError
-		err := s.Workspace().Validate(schema, e.Value, e.MediaType)
+		err := s.Workspace().Validate(schema, e.Value, document.TypeOf(e.Key, e.MediaType))
 		if err == nil {
 			continue
 		}
@@ -166,7 +168,7 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 				// Another release attached what this one doesn't take.
 				return 0, fmt.Errorf("%w: this member can't compile the schema of prefix %q; upgrade the member or replace the schema: %w", ErrSchema, a.Prefix, err)
 			}
-			if err := s.Workspace().Validate(schema, e.Value, e.MediaType); err != nil {
+			if err := s.Workspace().Validate(schema, e.Value, document.TypeOf(e.Key, e.MediaType)); err != nil {
 				return 0, fmt.Errorf("key %q, schema of prefix %q: %w", e.Key, a.Prefix, err)
 			}
 		}

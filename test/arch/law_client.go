@@ -42,7 +42,7 @@ var clientSide = Law{
 	"internal/agent/verdict": {May: []string{"cmp", "time", "./pkg/client"}},
 	"internal/agent": {
 		May: []string{"std", "./internal/agent/verdict", "./pkg/atomicfile", "./internal/httpserver", "./internal/textfile", "./pkg/client", "./pkg/config/document",
-			"go.yaml.in/yaml/v3", "golang.org/x/sys/unix"},
+			"go.yaml.in/yaml/v3", "golang.org/x/sys/unix", "github.com/go-task/slim-sprig/v3"},
 		Never: []Ban{{kubernetes, "the agent runs anywhere, in little memory"}},
 	},
 	"internal/consulapi": {

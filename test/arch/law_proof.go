@@ -47,6 +47,10 @@ var proof = Law{
 		May:   []string{"std", "./pkg/client", "./test/e2e/history"},
 		Never: []Ban{{kubernetes, "the writer is an application like any other"}},
 	},
+	"test/readers": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "it holds only tests"}},
+	},
 	"test/compat": {
 		May:   []string{"std"},
 		Never: []Ban{{slices.Concat(consensus, ownConfig), "a compatibility test sees what a user sees"}},

@@ -107,7 +107,7 @@ func (c *Call) RenderChannel(
 		}
 		stable := ""
 		if served.Rollout != 0 { // After an error, the document counts as changed.
-			stable, _ = c.gate.tagOf(ctx, deadline, key, view, channel.Stable.Name)
+			stable, _, _ = c.gate.tagOf(ctx, deadline, key, view, channel.Stable.Name)
 		}
 		doc, err := c.gate.renderRelease(ctx, deadline, key, view, served.Release)
 		if errors.Is(err, rendercache.ErrAbandoned) {
@@ -127,18 +127,18 @@ func (c *Call) Reports(channel *config.Channel) bool {
 }
 
 // tagOf returns the ETag of a release's document, or "" if it doesn't render. After an error, try again.
-func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (string, error) {
+func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (tag string, breaksSchema bool, err error) {
 	doc, err := g.renderRelease(ctx, deadline, key, view, release)
 	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
-		return "", err
+		return "", false, err
 	} else if err != nil {
-		return "", nil //nolint:nilerr // the answer is that it doesn't render
+		return "", false, nil //nolint:nilerr // the answer is that it doesn't render
 	}
 	defer doc.Release()
 	if doc.Absent {
-		return "", nil
+		return "", false, nil
 	}
-	return doc.Plain.Tag[0], nil
+	return doc.Plain.Tag[0], doc.BreaksSchema, nil
 }
 
 func covers(channel *config.Channel, layers string) bool {
@@ -170,16 +170,17 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 		Format: config.RenderFormat(r.Format), KeepCase: r.KeepCase,
 	}
 	var tags [2]string
+	var breaksSchema [2]bool
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
 		var err error
-		if tags[i], err = g.tagOf(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release); err != nil {
+		if tags[i], breaksSchema[i], err = g.tagOf(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release); err != nil {
 			return rollout.Uncompared, err
 		}
 	}
 	switch {
 	case tags[0] == tags[1]:
 		return rollout.Unchanged, nil
-	case tags[1] == "":
+	case tags[1] == "", tags[0] != "" && !breaksSchema[0] && breaksSchema[1]:
 		return rollout.Broken, nil
 	}
 	return rollout.Changed, nil

@@ -72,8 +72,10 @@ func New(o Options) (*Gate, error) {
 		o.PutSettings = store.PutSettings
 	}
 	parsers := semaphore.NewWeighted(int64(o.MaxDocuments))
+	renders := rendercache.New(store.Workspace(), parsers, o.MaxRenderedBytes)
+	renders.Schemas = store.SchemasOf
 	return &Gate{
-		options: o, store: store, renders: rendercache.New(store.Workspace(), parsers, o.MaxRenderedBytes),
+		options: o, store: store, renders: renders,
 		bodies: semaphore.NewWeighted(o.MaxBodyBytes), replies: semaphore.NewWeighted(o.MaxReplyBytes), parsers: parsers,
 		catchUps: catchUps{lock: make(chan struct{}, 1)}, decisions: decisionCounts{causes: map[string]uint64{}},
 		requestIDs: requestIDs{boot: rand.Uint64()}, draining: make(chan struct{}), largeReads: semaphore.NewWeighted(MaxLargeReads),

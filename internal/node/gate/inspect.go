@@ -79,8 +79,8 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	if read.Name = f.OtherKey; f.OtherKey == "" || c.May(read) {
 		return f, true
 	}
-	// A conditional write would show as well that the other key exists.
-	shown = c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
+	// A conditional write would show as well that the other key exists, but nothing of its value.
+	shown = !strings.HasPrefix(f.Message, config.OverlayFinding) && c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
 	f.OtherKey, f.Message = "", "the key collides with one that you may not read; rename it (renders of their folder would fail)"
 	return f, shown
 }

@@ -3,9 +3,11 @@ package httpapi
 import (
 	"context"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -136,6 +138,11 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 	}
 	defer body.Release()
 	put.Value = body.Bytes
+	if slices.Contains(r.Header["Prefer"], "keep-type") {
+		if put.MediaType, err = to.call.KeptType(r.Context(), put); err != nil {
+			return problem.Harmless(err)
+		}
+	}
 
 	if dryRun {
 		return tryPut(r.Context(), w, to.call, put)

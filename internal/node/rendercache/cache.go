@@ -20,6 +20,8 @@ import (
 type Cache struct {
 	// Compressors are shared with other replies. Their memory counts against the limit.
 	Compressors Compressors
+	// Schemas, if not nil, returns the schemas that judge a namespace's merged values.
+	Schemas func(view *config.View, namespace string) document.SchemasOf
 
 	workspace *document.Workspace
 	// parsers limits concurrent renders, and gathering the listings that precede them.
@@ -47,6 +49,8 @@ const (
 	entryBytes = 40
 	// maxGathering limits the concurrent listings, of up to 10 MB each.
 	maxGathering = 2
+	// correctionsLevel is the feature level from which files merge with document.FileOptions.Corrected.
+	correctionsLevel = 6
 )
 
 var (
@@ -76,6 +80,10 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 // Get returns the document at a revision of the view, or a newer one. The caller must
 // release it. Errors: those of a render, config.ErrOverloaded and ErrAbandoned.
 func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64) (*Document, error) {
+	key.corrected = view.Settings.FeatureLevel >= correctionsLevel
+	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
+		key.schemaRevision = view.SchemaRevision(key.Namespace)
+	}
 	doc, isNew, err := c.acquireOrShed(ctx, key, view.Generation(), revision)
 	for err == nil && !isNew && !doc.serves(view, revision) {
 		c.forget(doc)
@@ -89,10 +97,11 @@ func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *conf
 	case <-doc.done:
 		err = doc.err
 	default:
+		caller := ctx
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		if isNew {
-			c.build(ctx, doc, view)
+			c.build(ctx, doc, job{view, caller.Done()})
 		} else {
 			select {
 			case <-doc.done:

@@ -29,6 +29,10 @@ type Key struct {
 	// At is a past revision, and Release the revision that created a release. Both are 0
 	// for the newest keys.
 	At, Release uint64
+
+	// Get sets these from the view.
+	corrected      bool
+	schemaRevision uint64
 }
 
 // LayerSeparator can't be part of a prefix.
@@ -47,6 +51,8 @@ type Document struct {
 	Type, Sources, Warnings []string
 	// Absent is set if none of Key.Files exists. Plain is then empty.
 	Absent bool
+	// BreaksSchema is set if a merged value violates the schema of its first layer's key.
+	BreaksSchema bool
 
 	cache    *Cache
 	key      Key
@@ -109,8 +115,15 @@ func (doc *Document) serves(view *config.View, revision uint64) bool {
 	return !doc.outdated
 }
 
+// job is what a render reads, and the end of its request. A render outlasts its deadline,
+// so that a retry finds it, but not its caller: another waiting request starts it again.
+type job struct {
+	view *config.View
+	left <-chan struct{}
+}
+
 // build gathers and renders a new document. It caches no error that a retry may cure.
-func (c *Cache) build(ctx context.Context, doc *Document, view *config.View) {
+func (c *Cache) build(ctx context.Context, doc *Document, j job) {
 	doc.err = ErrAbandoned
 	defer func() {
 		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) || errors.Is(doc.err, config.ErrMemoryFull) {
@@ -119,12 +132,12 @@ func (c *Cache) build(ctx context.Context, doc *Document, view *config.View) {
 		close(doc.done)
 	}()
 	if doc.sources != nil {
-		doc.err = c.buildFiles(ctx, doc, view)
+		doc.err = c.buildFiles(ctx, doc, j)
 		return
 	}
-	references, listBytes, err := c.gather(ctx, doc, view)
+	references, listBytes, err := c.gather(ctx, doc, j.view)
 	if err == nil {
-		err = c.render(ctx, doc, func() (layers []document.Layer) {
+		err = c.render(ctx, doc, j, func() (layers []document.Layer) {
 			for i, entries := range references {
 				layers = append(layers, config.LayerOf(doc.prefixes[i], entries))
 			}
@@ -170,13 +183,17 @@ func (c *Cache) gather(ctx context.Context, doc *Document, view *config.View) (l
 }
 
 // render waits for a parser before it calls layers, whose result may be large.
-func (c *Cache) render(ctx context.Context, doc *Document, layers func() []document.Layer) error {
+func (c *Cache) render(ctx context.Context, doc *Document, j job, layers func() []document.Layer) error {
 	if c.parsers.Acquire(ctx, 1) != nil {
 		return ErrAbandoned
 	}
 	defer c.parsers.Release(1)
 	c.renderCount.Add(1)
-	result, err := doc.key.render(&document.Workspace{Reserve: c.workspace.Reserve}, layers())
+	workspace := &document.Workspace{Reserve: c.reserveUntil(j.left)}
+	if c.Schemas != nil && doc.key.schemaRevision != 0 {
+		workspace.Schemas = c.Schemas(j.view, doc.key.Namespace)
+	}
+	result, err := doc.key.render(workspace, layers())
 	if errors.Is(err, config.ErrTooLarge) {
 		return problem.ReplyTooLarge.Because("%v", err)
 	} else if err != nil {
@@ -186,7 +203,8 @@ func (c *Cache) render(ctx context.Context, doc *Document, layers func() []docum
 	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
 		return err
 	}
-	doc.Type, doc.Warnings = []string{strings.Clone(result.MediaType)}, result.Warnings
+	doc.Type, doc.BreaksSchema = []string{strings.Clone(result.MediaType)}, result.BreaksSchema
+	doc.Warnings = fitWarnings(result.Warnings, maxListedBytes-len(strings.Join(doc.Sources, "")))
 	sum := sha256.New()
 	if doc.Sources != nil { // A reader must learn that a source is gone, even if the bytes stay.
 		_, _ = fmt.Fprintf(sum, "%q%q", doc.Sources, doc.Type) // A hash never fails.
@@ -194,6 +212,21 @@ func (c *Cache) render(ctx context.Context, doc *Document, layers func() []docum
 	sum.Write(result.Bytes)
 	doc.Plain = newEncoded(result.Bytes, fmt.Sprintf(`"%.16x"`, sum.Sum(nil)), nil)
 	return nil
+}
+
+// reserveUntil refuses each further step of a render once its caller has left.
+func (c *Cache) reserveUntil(left <-chan struct{}) document.Reserve {
+	return func(bytes int64) (func(), error) {
+		select {
+		case <-left:
+			return nil, ErrAbandoned
+		default:
+		}
+		if c.workspace.Reserve == nil {
+			return func() {}, nil
+		}
+		return c.workspace.Reserve(bytes)
+	}
 }
 
 func (k Key) render(w *document.Workspace, layers []document.Layer) (document.Result, error) {

@@ -32,6 +32,21 @@ func (k Key) Sources() (sources []string) {
 // whose headers exceed 4 KiB.
 const maxSourcesBytes = 3 << 10
 
+// maxListedBytes limits Conclave-Sources and Conclave-Warning together, for the same reason.
+const maxListedBytes = maxSourcesBytes + 128
+
+// fitWarnings replaces the warnings that exceed room with their number.
+func fitWarnings(warnings []string, room int) []string {
+	const header, summary = len("Conclave-Warning: \r\n"), "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
+	room -= header + len(summary)
+	for i, warning := range warnings {
+		if room -= header + len(warning); room < 0 {
+			return append(warnings[:i:i], fmt.Sprintf(summary, len(warnings)-i))
+		}
+	}
+	return warnings
+}
+
 // CheckSources refuses sources whose list would be too long if all of them existed. So a
 // request that works today keeps working when a further source is written.
 func CheckSources(sources []string) error {
@@ -61,7 +76,7 @@ func (k Key) Scopes() (scopes []config.Scope) {
 
 // FileOptions returns the options for a file or tree.
 func (k Key) FileOptions() document.FileOptions {
-	return document.FileOptions{Format: k.Format, KeepCase: k.KeepCase, Separator: k.Separator, Profile: k.Profile, Explain: k.Explain}
+	return document.FileOptions{Format: k.Format, KeepCase: k.KeepCase, Separator: k.Separator, Profile: k.Profile, Explain: k.Explain, Corrected: k.corrected}
 }
 
 // unchanged reports whether the document's keys are the same at a revision as at an
@@ -83,12 +98,12 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 }
 
 // buildFiles reads the sources and renders those that exist.
-func (c *Cache) buildFiles(ctx context.Context, doc *Document, view *config.View) error {
+func (c *Cache) buildFiles(ctx context.Context, doc *Document, j job) error {
 	layers, written := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sources))
 	var found, counts []string
 	size := 0
 	for i, source := range doc.sources {
-		entry, err := view.GetAt(doc.key.Namespace, source, doc.Revision)
+		entry, err := j.view.GetAt(doc.key.Namespace, source, doc.Revision)
 		if err != nil {
 			return err
 		} else if entry == nil {
@@ -113,7 +128,7 @@ func (c *Cache) buildFiles(ctx context.Context, doc *Document, view *config.View
 		return problem.ReplyTooLarge.Because("the sources hold more than %d bytes; use fewer keys or overlays", config.MaxRenderBytes)
 	}
 	doc.Sources = []string{strings.Join(found, ",")}
-	return c.render(ctx, doc, func() []document.Layer { return layers })
+	return c.render(ctx, doc, j, func() []document.Layer { return layers })
 }
 
 // escapeSource percent-encodes what a list in a header can't hold.

@@ -28,7 +28,7 @@ const (
 	Unchanged
 	// Changed means that the candidate gives other bytes.
 	Changed
-	// Broken means that only the stable release renders.
+	// Broken means that only the stable release renders, or satisfies its schemas once merged.
 	Broken
 )
 

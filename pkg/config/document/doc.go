@@ -1,10 +1,12 @@
-// Package document reads values as JSON or YAML. It validates them against JSON
-// Schemas, applies merge patches, and renders many values as one file.
+// Package document reads JSON, YAML, TOML, properties and dotenv. It merges files, renders
+// many values as one file, validates values against JSON Schemas, and applies merge patches.
 //
 // What it promises
 //   - Results depend only on the arguments. Numbers keep all their digits.
 //   - Size, depth and validation steps are limited, and a Workspace limits memory.
 //   - A value that a format can't carry is refused by key, never altered.
+//   - Where a framework would read a merged file unlike its sources, the render warns.
+//     test/readers checks this against the frameworks.
 //
 // What it never does: it does no I/O, loads no remote schema, and quotes no value
 // in an error.

@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,6 +28,9 @@ type FileOptions struct {
 	Profile string
 	// Explain returns JSON with the key, revision and author of each field instead.
 	Explain bool
+	// Corrected applies the corrections of feature level 6. Without it, a render has the bytes
+	// of 0.3.0, and warns where a correction would apply.
+	Corrected bool
 }
 
 var (
@@ -51,38 +53,6 @@ func (o FileOptions) Check() error {
 	return nil
 }
 
-// formatByName returns the format that a file's name implies, or "".
-func formatByName(key string) Format {
-	name := strings.ToLower(path.Base(key))
-	switch path.Ext(name) {
-	case ".json", ".jsonc":
-		return JSON
-	case ".yaml", ".yml":
-		return YAML
-	case ".toml":
-		return TOML
-	case ".properties":
-		return Properties
-	case ".env":
-		return Dotenv
-	}
-	if strings.HasPrefix(name, ".env.") {
-		return Dotenv
-	}
-	return ""
-}
-
-// formatOf returns how a source is read, or "" if it has no fields.
-func formatOf(source Part) Format {
-	switch syntaxOf(source.MediaType) {
-	case syntaxJSON:
-		return JSON
-	case syntaxYAML:
-		return YAML
-	}
-	return formatByName(source.Key)
-}
-
 // RenderFile merges files field by field, later ones over earlier ones. Objects merge,
 // null deletes, and a list replaces a list. Fields keep the order in which they first appear.
 //
@@ -96,7 +66,8 @@ func (w *Workspace) RenderFile(sources []Part, o FileOptions) (Result, error) {
 	if len(sources) == 0 || o.Format == Tree {
 		return Result{}, errors.New("render: a file needs a source and a format other than tree")
 	}
-	f := &fileMerge{workspace: w, options: o, notes: new(warnings)}
+	notes := new(warnings)
+	f := &fileMerge{workspace: w, options: o, notes: notes, judge: &judge{workspace: w, notes: notes}}
 	return f.render(sources)
 }
 
@@ -112,6 +83,13 @@ type fileMerge struct {
 	indexed int
 	// yamlBytes is the length of all YAML scalars. An alias counts each time it is used.
 	yamlBytes int
+	// inTree is set for a file of RenderTree, and judge is shared by its files.
+	inTree bool
+	judge  *judge
+	reader reader
+	// remembered has the sources' values by their relaxed names; see remember.
+	remembered      map[string]origination
+	rememberedBytes int
 }
 
 func (f *fileMerge) render(sources []Part) (Result, error) {
@@ -141,20 +119,52 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 			return Result{}, err
 		}
 	}
-	if asStored && len(f.sections) <= 1 && !slices.ContainsFunc(f.sections, isConditional) {
+	f.checkConditions()
+	if asStored && !slices.ContainsFunc(f.sections, isConditional) &&
+		(len(f.sections) <= 1 || f.inTree && f.corrects(f.sections[1].root, fixDocuments)) {
 		return f.stored(last)
 	}
+	body, err := f.combine(sources)
+	return result(body, o.Format, o.Explain, f.notes), err
+}
+
+// combine merges and writes the sections.
+func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
+	o := f.options
+	if o.Format == Dotenv && o.Separator == "" && !o.Explain && !slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
+		if lines := f.orderVariables(); lines != nil {
+			return f.writeVariables(lines)
+		}
+	}
+	f.reader, f.remembered = f.guessReader(&sources[0]), map[string]origination{}
 	root, err := f.merge(&sources[0])
 	if err != nil {
-		return Result{}, err
+		return nil, err
 	}
-	body, err := f.write(root)
-	return result(body, o.Format, o.Explain, f.notes), err
+	if len(f.sections) > 1 || f.reader == spring {
+		err = f.leaves(root, func(fields []flatField) error {
+			err := f.reconcile(fields)
+			for i := 0; err == nil && f.reader == spring && i < len(fields); i++ {
+				f.checkSpringValues(fields[i].name, fields[i].node)
+			}
+			return err
+		})
+	}
+	if err == nil && len(sources) > 1 {
+		err = f.judge.checkFile(sources[0].Key, root)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if o.Format != Dotenv { // A dotenv result keeps the spelling, and leaves the choice to its reader.
+		f.checkVariables(root)
+	}
+	return f.write(root)
 }
 
 func (f *fileMerge) stored(source *Part) (Result, error) {
 	if !f.options.Explain {
-		return Result{source.Value, source.MediaType, f.notes.lines()}, nil
+		return Result{Bytes: source.Value, MediaType: source.MediaType, Warnings: f.notes.lines()}, nil
 	}
 	body, err := f.workspace.explain(slices.Values([]field{fieldOf("", source, false)}))
 	return result(body, JSON, true, f.notes), err
@@ -181,13 +191,14 @@ func (f *fileMerge) parse(source *Part) error {
 		return err
 	}
 	err = f.workspace.Run(parseBytes(text, format), func() error {
+		rawUTF8 := format == Properties && utf8.Valid(text) && utf8.RuneCount(text) < len(text)
 		if format == Properties {
 			text, _ = flatfile.FromLatin1(text)
 		}
 		if text, err = textfile.Decode(source.Key, text); err != nil {
 			return err
 		}
-		p := &parser{file: f, source: source, format: format}
+		p := &parser{file: f, source: source, format: format, rawUTF8: rawUTF8}
 		return p.parse(text)
 	})
 	if encoding, ok := errors.AsType[*textfile.Error](err); ok {
@@ -206,19 +217,24 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range active {
+	for i, s := range active {
+		if imports := s.root.property("spring.config.import"); len(imports) > 0 && (i < len(active)-1 || f.options.Format.HasVariables()) {
+			f.warn(imports[0], warnImport)
+		}
 		if lineFormats[s.format] != nil {
-			if err := f.nest(s, root); err != nil {
-				return nil, err
-			}
+			err = f.nest(s, root)
+		}
+		if err == nil {
+			err = f.remember(s)
 		}
 		switch {
+		case err != nil:
 		case root == nil:
 			root = s.root
 		case (root.kind == kindObject) != (s.root.kind == kindObject):
 			return nil, &RenderError{[]string{root.from.part.Key, s.part.Key}, "can't be merged, because only one is an object; give both fields at the top"}
 		default:
-			f.notes.checkEmptyValues(root, s.root)
+			f.checkNulls(root, s.root)
 			err = f.workspace.Run(s.root.count()*nodeBytes, func() error { return mergeNodes(root, s.root) })
 		}
 		if err != nil {
@@ -240,9 +256,6 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 	}
 	if lineFormats[format] != nil {
 		return f.writeFlat(root, size)
-	}
-	if err := f.checkDottedNames(root); err != nil {
-		return nil, err
 	}
 	if f.options.Explain {
 		return f.workspace.explain(func(yield func(field) bool) { root.fields(nil, yield) })

@@ -1,13 +1,44 @@
 package document
 
+import (
+	"path"
+	"strings"
+)
+
+// formatsByExtension is the one table of formats by file name.
+var formatsByExtension = map[string]Format{
+	".json": JSON, ".jsonc": JSON, ".yaml": YAML, ".yml": YAML, ".toml": TOML, ".properties": Properties, ".env": Dotenv,
+}
+
+// formatByName returns the format that a file's name implies, or "".
+func formatByName(key string) Format {
+	name := strings.ToLower(path.Base(key))
+	format := formatsByExtension[path.Ext(name)]
+	if format == "" && strings.HasPrefix(name, ".env.") {
+		return Dotenv
+	}
+	return format
+}
+
+// formatOf returns how a source is read, or "" if it has no fields.
+func formatOf(source Part) Format {
+	switch syntaxOf(source.MediaType) {
+	case syntaxJSON:
+		return JSON
+	case syntaxYAML:
+		return YAML
+	}
+	return formatByName(source.Key)
+}
+
 // FileFormat returns the format in which RenderFile reads a source, or "" if it has no fields.
 func FileFormat(source Part) Format { return formatOf(source) }
 
-// CheckFile returns a RenderError if RenderFile can't parse a source. A source without
-// fields is always valid.
-func (w *Workspace) CheckFile(source Part) error {
-	if formatOf(source) == "" {
-		return nil
+// TypeOf returns the media type with which a schema reads a key. As in RenderFile, the name
+// decides unless the media type is JSON or YAML.
+func TypeOf(key, mediaType string) string {
+	if format := formatByName(key); (format == JSON || format == YAML) && syntaxOf(mediaType) == syntaxOther {
+		return format.MediaType()
 	}
-	return w.newFile().read(&source)
+	return mediaType
 }

@@ -70,12 +70,12 @@ func (f *flattener) add(name string, n *node, expand bool) {
 		if n.own != nil {
 			f.fields = append(f.fields, flatField{name, n.own})
 		}
-		for _, member := range n.children {
-			f.add(f.names.member(name, member), member, expand)
+		for i := 0; i < len(n.children) && f.nameBytes <= MaxRenderBytes; i++ {
+			f.add(f.names.member(name, n.children[i]), n.children[i], expand)
 		}
 	case n.kind == kindList && expand && len(n.children) > 0:
-		for i, item := range n.children {
-			f.add(f.names.item(name, i), item, true)
+		for i := 0; i < len(n.children) && f.nameBytes <= MaxRenderBytes; i++ {
+			f.add(f.names.item(name, i), n.children[i], true)
 		}
 	default:
 		f.fields = append(f.fields, flatField{name, n})
@@ -171,7 +171,9 @@ func (f *fileMerge) writeFlat(root *node, size extent) ([]byte, error) {
 			if err != nil {
 				return err
 			}
-			if out.add(line); line != "" {
+			if out.add(line); out.full {
+				break
+			} else if line != "" {
 				f.notes.checkVariable(field.from.part.Key, field.name, format)
 			}
 		}
@@ -214,35 +216,11 @@ func (f flatField) assignment(format Format) (string, error) {
 // letter case and a separator, as .NET does, looks them up exactly.
 func (f *fileMerge) checkExactNames(parent *node) {
 	for n := range parent.present() {
-		if !n.indexed && !n.variable && variableName("_"+n.name, true)[1:] != n.name {
-			f.notes.add(n.from.part.Key, warnRenamed)
+		if !n.indexed && !n.variable && (variableName("_"+n.name, true)[1:] != n.name || f.reader == dotnet && strings.Contains(n.name, "__")) {
+			f.warn(n, warnRenamed)
+		} else if n.kind == kindNull && f.reader == dotnet {
+			f.warn(n, "null becomes an empty text in a variable; remove the field, or deliver the file")
 		}
 		f.checkExactNames(n)
 	}
-}
-
-// checkDottedNames warns if one source has "a.b" and another has b in a. They are one
-// property to Spring, but two fields to most other readers.
-func (f *fileMerge) checkDottedNames(root *node) error {
-	if len(f.sections) < 2 || !root.hasDottedName() {
-		return nil
-	}
-	return f.workspace.Run(root.flatBytes(0), func() error {
-		var list flattener
-		list.add("", root, false)
-		seen := make(map[string]*section, len(list.fields))
-		for _, field := range list.fields {
-			if other := seen[field.name]; other != nil && other.rank > field.from.rank {
-				f.notes.add(other.part.Key, warnSamePath)
-			} else if other != nil && other != field.from {
-				f.notes.add(field.from.part.Key, warnSamePath)
-			}
-			seen[field.name] = field.from
-		}
-		return nil
-	})
-}
-
-func (n *node) hasDottedName() bool {
-	return strings.Contains(n.name, ".") || slices.ContainsFunc(n.children, (*node).hasDottedName)
 }

@@ -3,6 +3,7 @@ package document
 import (
 	"bytes"
 	"fmt"
+	"maps"
 	"path"
 	"regexp"
 	"slices"
@@ -12,6 +13,7 @@ import (
 // Warnings of files that are valid, but probably don't say what their author meant.
 const (
 	warnEmptyValue = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
+	warnDropped    = "this null has no earlier field to delete, so the result lacks it; remove it, or put it into the first source"
 	warnNoProfile  = "has documents for other profiles only; check the spelling of profile"
 )
 
@@ -26,45 +28,71 @@ func (w *warnings) addAt(key string, line int, cause string) {
 	w.add(key, fmt.Sprintf("line %d: %s", line, cause))
 }
 
-// checkEmptyValues warns of "db:" in a later YAML source. It is what remains when the
-// fields below db are commented out or lose their indentation.
-func (w *warnings) checkEmptyValues(base, over *node) {
-	if base.kind != kindObject || over.kind != kindObject || over.from.format != YAML {
+// checkNulls decides what each null of a later document does. base is nil under a new name.
+// A name without a value is what remains of "db:" when the fields below it are commented out.
+func (f *fileMerge) checkNulls(base, over *node) {
+	if over.kind != kindObject || over.from.format != YAML {
 		return
 	}
+	format := f.options.Format
 	for member := range over.present() {
-		switch old := base.member(member.name); {
-		case old == nil || old.kind == kindNull || old.kind == kindDeleted:
-		case member.kind == kindNull && member.spelling == "" && member.tag == "":
-			w.addAt(over.from.part.Key, int(member.line), warnEmptyValue)
+		var old *node
+		if base != nil && base.kind == kindObject {
+			old = base.member(member.name)
+		}
+		bare, springs := member.spelling == "" && member.tag == "", f.reader == spring && format != TOML
+		switch {
+		case member.kind != kindNull:
+			f.checkNulls(old, member)
+		case old != nil && (old.kind == kindNull || old.kind == kindDeleted && !springs):
+		case old == nil && (springs || bare && (format == YAML || format == JSON)):
+			member.stays = f.corrects(member, fixNewName)
+		case old == nil && (bare || format == YAML || format == JSON):
+			f.warn(member, warnDropped)
+		case f.reader == helm:
+			f.warn(member, warnChartDefault)
+		case !bare:
+		case !springs:
+			f.warn(member, warnEmptyValue)
+		case !f.corrects(member, fixEmpty):
+		case old.kind == kindObject:
+			member.kind = kindDeleted // The merge skips it.
 		default:
-			w.checkEmptyValues(old, member)
+			member.stays = true
 		}
 	}
 }
 
-// checkProfiles warns if documents have conditions, and no condition or file name
-// mentions an active profile.
-func (f *fileMerge) checkProfiles(active map[string]bool) {
-	first := slices.IndexFunc(f.sections, isConditional)
-	if first < 0 || active["default"] {
-		return
+// checkProfiles warns if no condition or file name mentions any active profile, but a condition
+// has a similar one, such as production for prod. It also warns of an added profile that none mentions.
+func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
+	mentioned, similar, starts := map[string]bool{}, false, map[string]bool{}
+	start := func(name string) string { return strings.ToLower(name[:min(2, len(name))]) }
+	for name := range active {
+		starts[start(name)] = true
 	}
-	for _, s := range f.sections {
+	for i, s := range f.sections {
 		name := path.Base(s.part.Key)
-		names := []string{}
-		for rest, more := strings.TrimSuffix(name, path.Ext(name)), true; more; {
+		for rest, more := strings.TrimSuffix(name, path.Ext(name)), i == 0 || s.part != f.sections[i-1].part; more; {
 			_, rest, more = strings.Cut(rest, "-") // application-prod.yml
-			names = append(names, rest)
+			mentioned[rest] = true
 		}
 		for _, expression := range words(s.conditions()...) {
-			names = append(names, profileToken.FindAllString(expression, -1)...)
-		}
-		if slices.ContainsFunc(names, func(name string) bool { return active[name] }) {
-			return
+			for _, token := range profileToken.FindAllString(expression, -1) {
+				mentioned[token], similar = true, similar || starts[start(token)]
+			}
 		}
 	}
-	f.notes.add(f.sections[first].part.Key, warnNoProfile)
+	if first := slices.IndexFunc(f.sections, isConditional); similar && !active["default"] &&
+		!slices.ContainsFunc(slices.Collect(maps.Keys(active)), func(name string) bool { return mentioned[name] }) {
+		f.notes.add(f.sections[first].part.Key, warnNoProfile)
+	}
+	named := words(&node{text: f.options.Profile})
+	for _, value := range added {
+		if !f.inTree && slices.ContainsFunc(words(value), func(name string) bool { return !mentioned[name] && !slices.Contains(named, name) }) {
+			f.warn(value, warnAddedName)
+		}
+	}
 }
 
 // yamlMistakes are the usual causes of a syntax error, by the look of its line.

@@ -22,7 +22,8 @@ func TestProbableMistakesInFilesCauseOneWarning(t *testing.T) {
 		{files("a.yaml", base, "b.yaml", "x: 1\ndb:\n#  pool: 3\n"), env, `key "b.yaml" line 2: a name without a value deletes`},
 		{files("a.yaml", base, "b.yaml", "db:\n  pool:\n  password:\n"), env, `key "b.yaml" line 2: a name without a value deletes`},
 		{files("a.yaml", base, "b.yaml", "db:\n  pool:\n", "c.yaml", "db:\n"), env, `key "b.yaml" (and 1 more) line 2: `},
-		{files("a.yaml", base, "b.yaml", "db: {pool: null, password: ~}\nproxy:\nnew:\n"), env, ""},
+		{files("a.yaml", base, "b.yaml", "db: {pool: null, password: ~}\nproxy:\n"), env, ""},
+		{files("a.yaml", base, "b.yaml", "x: 1\nnew:\n"), env, `key "b.yaml" line 2: this null has no earlier field to delete`},
 		{files("a.yaml", base, "b.json", `{"db": null}`), env, ""},
 
 		{files(".env", "A=1\nCOLOR=#fff\nB=a#b\n"), env, `key ".env" line 2: # stays in the value, but Node.js`},

@@ -21,9 +21,14 @@ const (
 func (p *parser) parseFlat() error {
 	var root *node
 	reader := flatfile.Reader{
-		NextDocument: func(int) {
+		NextDocument: func(s flatfile.Separator) {
+			if root == nil || !s.Exact && (p.file.options.Profile == "" || !p.file.corrects(&node{from: p.section, line: int32(s.Line)}, fixSeparator)) { //nolint:gosec // a value has at most 2 MiB
+				return
+			}
 			p.end(root)
-			root = nil
+			if root = nil; !s.Spring {
+				p.section.ignoredSplit = int32(s.Line) //nolint:gosec // as above
+			}
 		},
 		Assign: func(a flatfile.Assignment) error {
 			if len(a.Name) > maxFlatNameBytes {
@@ -34,16 +39,16 @@ func (p *parser) parseFlat() error {
 				return err
 			}
 			if root == nil {
-				root = &node{kind: kindObject, line: n.line, from: p.section}
+				root, p.section.exported = &node{kind: kindObject, line: n.line, from: p.section}, true
+			}
+			p.section.exported = p.section.exported && a.Exported
+			if a.Disputed {
+				p.file.warn(n, "readers disagree on white space in this value; quote the value")
 			}
 			n.name, n.text, n.spelling = a.Name, a.Value, a.Raw
 			root.children = append(root.children, n)
 			return nil
 		},
-	}
-	// Readers of dotenv disagree. A dotenv result keeps the spelling, and leaves the choice to its reader.
-	if p.format == Dotenv && p.file.options.Format != Dotenv {
-		reader.Warn = func(line int, cause string) { p.file.notes.addAt(p.source.Key, line, cause) }
 	}
 	read := reader.Dotenv
 	if p.format == Properties {
@@ -106,9 +111,9 @@ func (f *fileMerge) nest(s *section, base *node) error {
 		for _, a := range assignments {
 			path, old := t.resolve(a.name)
 			if old != nil {
-				a.keepType(old)
-			} else if base != nil && path[0].variable && len(path) == 1 && base.hasFields() && lineFormats[f.options.Format] == nil {
-				f.notes.add(s.part.Key, warnNoField)
+				f.keepType(a, old)
+			} else if base != nil && path[0].variable && len(path) == 1 && base.hasFields() && !f.options.Format.HasVariables() {
+				f.warn(a, warnNoField)
 			}
 			if err := t.insert(root, path, a); err != nil {
 				return err
@@ -135,7 +140,9 @@ func (t *nester) index(name string, at *place) {
 		t.places[key] = at
 	}
 	for i, child := range at.node.children {
-		if at.node.kind == kindList {
+		if t.nameBytes > MaxRenderBytes {
+			return
+		} else if at.node.kind == kindList {
 			t.index(t.names.item(name, i), &place{indexStep(strconv.Itoa(i)), at, child})
 		} else {
 			t.index(t.names.member(name, child), &place{step{child.name, child.indexed, child.variable}, at, child})
@@ -261,9 +268,11 @@ var (
 func isIndex(digits string) bool { return validIndex.MatchString(digits) }
 
 // keepType makes text a number or boolean if it looks like one and overrides one.
-func (n *node) keepType(old *node) {
+func (f *fileMerge) keepType(n, old *node) {
 	if old.kind == kindNumber && jsonNumber.MatchString(n.text) || old.kind == kindBool && (n.text == "true" || n.text == "false") {
 		n.kind = old.kind
+	} else if (old.kind == kindNumber || old.kind == kindBool) && (f.reader == anyReader || f.reader == helm) && lineFormats[f.options.Format] == nil {
+		f.warn(n, warnNewText)
 	}
 }
 

@@ -10,6 +10,7 @@ type parser struct {
 	source  *Part
 	format  Format
 	section *section
+	rawUTF8 bool
 	// line is the number of the line at offset in text.
 	text         []byte
 	offset, line int
@@ -31,7 +32,7 @@ func (p *parser) parse(text []byte) error {
 
 // begin starts a document.
 func (p *parser) begin() {
-	p.section = &section{part: p.source, format: p.format, rank: len(p.file.sections)}
+	p.section = &section{part: p.source, format: p.format, rank: len(p.file.sections), rawUTF8: p.rawUTF8}
 }
 
 // end keeps the document, unless it is empty, and starts the next one.

@@ -9,9 +9,10 @@ import (
 
 // The properties with which Spring Boot selects documents. Versions before 2.4 use oldOnProfile.
 const (
-	onProfile    = "spring.config.activate.on-profile"
+	activate     = "spring.config.activate."
+	onProfile    = activate + "on-profile"
 	oldOnProfile = "spring.profiles"
-	onPlatform   = "spring.config.activate.on-cloud-platform"
+	onPlatform   = activate + "on-cloud-platform"
 )
 
 // visitProperty visits the scalars and lists whose flat name starts with a prefix, in any
@@ -44,7 +45,53 @@ func (s *section) conditions() []*node {
 	if s.format != YAML && s.format != Properties {
 		return nil
 	}
-	return slices.Concat(s.root.property(onProfile), s.root.property(oldOnProfile))
+	return slices.Concat(s.activation(onProfile), s.root.property(oldOnProfile))
+}
+
+// activation returns the values of onProfile or onPlatform.
+func (s *section) activation(name string) (values []*node) {
+	if !s.relaxed {
+		return s.root.property(name)
+	}
+	s.root.visitProperty(activate, func(rest string, value *node) {
+		if rest, _, _ = strings.Cut(rest, "["); relaxed(activate+rest) == relaxed(name) {
+			values = append(values, value)
+		}
+	})
+	return values
+}
+
+// effective returns the conditions that count. In properties, that is the last line of a name.
+func (s *section) effective() []*node {
+	conditions, last := s.conditions(), map[string]*node{}
+	for _, c := range conditions {
+		last[c.name] = c
+	}
+	return slices.DeleteFunc(conditions, func(c *node) bool { return s.relaxed && s.format == Properties && last[c.name] != c })
+}
+
+// checkConditions finds the conditions that 0.3.0 read unlike Spring Boot.
+func (f *fileMerge) checkConditions() {
+	for _, s := range f.sections {
+		if s.format != YAML && s.format != Properties {
+			continue
+		}
+		before, platforms := s.effective(), len(s.activation(onPlatform))
+		s.relaxed = true
+		found := slices.Concat(s.conditions(), s.activation(onPlatform))
+		switch {
+		case len(found) == 0, slices.Equal(before, s.effective()) && platforms == len(s.activation(onPlatform)):
+			s.relaxed = false
+		case f.options.Profile == "":
+			s.relaxed = false
+			f.warn(found[0], "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
+		default:
+			s.relaxed = f.corrects(found[0], fixCondition)
+			if own := s.activation(onProfile); slices.ContainsFunc(own, func(c *node) bool { return c.name != own[0].name && !strings.Contains(c.name, "[") }) {
+				f.warn(own[0], "the document has two conditions, and Spring Boot would use only one; check the #--- between them")
+			}
+		}
+	}
 }
 
 func isConditional(s *section) bool { return len(s.conditions()) > 0 }
@@ -77,11 +124,20 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 	if err := f.checkProfileBytes(); err != nil {
 		return nil, err
 	}
-	profiles := f.profiles()
-	f.checkProfiles(profiles)
+	for i, s := range f.sections {
+		if f.inTree && i > 0 && f.sections[0].part != f.sections[len(f.sections)-1].part && s.part == f.sections[i-1].part {
+			if !slices.ContainsFunc(f.sections, isConditional) {
+				f.warn(s.root, "the documents of this file become one; keep the file in one layer, or split it")
+			}
+			break
+		}
+	}
+	profiles, added := f.profiles()
+	f.checkProfiles(profiles, added)
+	var above struct{ matches, conditional bool }
 	for _, s := range f.sections {
 		conditions := s.conditions()
-		expressions := words(conditions...)
+		expressions := words(s.effective()...)
 		matches := len(expressions) == 0
 		for _, expression := range expressions {
 			match, ok := matchProfiles(expression, profiles)
@@ -90,10 +146,14 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 			}
 			matches = matches || match
 		}
-		if !matches {
+		// To Spring Boot, the two are one document.
+		if s.ignoredSplit > 0 && (matches || above.matches) && (len(conditions) > 0 || above.conditional) {
+			f.warn(&node{from: s, line: s.ignoredSplit}, warnNotASplit)
+		}
+		if above.matches, above.conditional = matches, len(conditions) > 0; !matches {
 			continue
 		}
-		if platform := s.root.property(onPlatform); len(platform) > 0 {
+		if platform := s.activation(onPlatform); len(platform) > 0 {
 			return nil, platform[0].fault("only the program knows its cloud platform; use on-profile instead")
 		}
 		s.root.remove(conditions)
@@ -108,7 +168,7 @@ const maxConditionBytes = 64 << 10
 func (f *fileMerge) checkProfileBytes() (err error) {
 	var size extent
 	for _, s := range f.sections {
-		for _, prefix := range []string{onProfile, oldOnProfile, oldOnProfile + ".", oldOnProfile + ".group."} {
+		for _, prefix := range []string{activate, oldOnProfile, oldOnProfile + ".", oldOnProfile + ".group."} {
 			s.root.visitProperty(prefix, func(_ string, value *node) {
 				if err == nil && (value.measure(YAML, &size, 0) != nil || size.textBytes > maxConditionBytes) {
 					err = value.fault("the names of profiles exceed %d bytes together; use fewer", maxConditionBytes)
@@ -120,28 +180,28 @@ func (f *fileMerge) checkProfileBytes() (err error) {
 }
 
 // profiles returns the named profiles, and those that spring.profiles.include and
-// spring.profiles.group add in documents without a condition.
-func (f *fileMerge) profiles() map[string]bool {
-	pending, groups := words(&node{text: f.options.Profile}), map[string][]string{}
+// spring.profiles.group add in documents without a condition. added has the fields that do so.
+func (f *fileMerge) profiles() (active map[string]bool, added []*node) {
+	groups := map[string][]*node{}
 	for _, s := range f.sections {
 		if isConditional(s) {
 			continue
 		}
-		pending = append(pending, words(s.root.property("spring.profiles.include")...)...)
-		own := map[string][]string{}
+		added = append(added, s.root.property("spring.profiles.include")...)
+		own := map[string][]*node{}
 		s.root.visitProperty("spring.profiles.group.", func(rest string, value *node) {
 			name, _, _ := strings.Cut(rest, "[")
-			own[name] = append(own[name], words(value)...)
+			own[name] = append(own[name], value)
 			groups[name] = own[name]
 		})
 	}
-	active := map[string]bool{}
-	for ; len(pending) > 0; pending = pending[1:] {
+	active = map[string]bool{}
+	for pending := append(words(&node{text: f.options.Profile}), words(added...)...); len(pending) > 0; pending = pending[1:] {
 		if name := pending[0]; !active[name] {
-			active[name], pending = true, append(pending, groups[name]...)
+			active[name], pending, added = true, append(pending, words(groups[name]...)...), append(added, groups[name]...)
 		}
 	}
-	return active
+	return active, added
 }
 
 // remove deletes nodes under an object, and the objects that are then empty.
@@ -224,7 +284,7 @@ func (e *profileExpression) operand() bool {
 // DecodeProfile is Decode for the merged documents that Spring profiles select.
 // profile lists them, separated by commas.
 func DecodeProfile(value []byte, mediaType, profile string) (any, error) {
-	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{Format: JSON, Profile: profile})
+	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{Format: JSON, Profile: profile, Corrected: true})
 	if refusal, ok := errors.AsType[*RenderError](err); ok {
 		return nil, badDocument("%s", refusal.Reason)
 	} else if err != nil {

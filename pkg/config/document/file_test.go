@@ -77,8 +77,8 @@ var mergedFiles = map[string]struct {
 		"b.properties", "c.d=8\na=9\nh[0]=z\ncors[/api/**].o=10\n"), fileOptions{},
 		"a.b=1\nc=2\na.b.c=3\ncors.[/api/**].o=10\nm[x.y]=5\nh[0]=z\nodd..name=6\ncodes[404]=7\nc.d=8\na=9\n"},
 	"a dotted list replaces a nested one": {files("a.yaml", "a: {h: [p, q]}\n", "b.yaml", "a.h: [x]\n"), fileOptions{Format: document.Properties}, "a.h[0]=x\n"},
-	"dotenv keeps quotes and case": {files("a.env", "export A=1\nhttp_proxy=a\nHTTP_PROXY=b\nU=${A}/x\n", "b.env", "A=\"2 3\" # c\nhttp_proxy='$c'\n"), fileOptions{},
-		"A=\"2 3\" # c\nhttp_proxy='$c'\nHTTP_PROXY=b\nU=${A}/x\n"},
+	"dotenv keeps quotes and case": {files("a.env", "export A=1\nhttp_proxy=a\nHTTP_PROXY=b\nU=${B}/x\n", "b.env", "A=\"2 3\" # c\nhttp_proxy='$c'\n"), fileOptions{},
+		"A=\"2 3\" # c\nhttp_proxy='$c'\nHTTP_PROXY=b\nU=${B}/x\n"},
 	"TOML": {files("a.toml", "z = 1_000\nd = 2026-01-02\n[s.t]\nm = 0o755\n[[r]]\np = 'a'\n[r.o]\nq = [1, {x = inf}]\n[[r]]\np = 'b'\n", "b.toml", "s.t.'a b' = true\nz = 1e3\n"), fileOptions{},
 		"z = 1e3\nd = 2026-01-02\n\n[s]\n\n[s.t]\nm = 0o755\n\"a b\" = true\n\n[[r]]\np = \"a\"\n\n[r.o]\nq = [1, {x = inf}]\n\n[[r]]\np = \"b\"\n"},
 	"TOML as YAML":        {files("a.toml", "n = 0x10\ns = 'no'\n"), fileOptions{Format: document.YAML}, "\"n\": 16\ns: \"no\"\n"},
@@ -168,9 +168,9 @@ func TestFileErrorsNameKeyLineAndRemedy(t *testing.T) {
 
 func TestFileWarnings(t *testing.T) {
 	for want, sources := range map[string][]document.Part{
-		`key "b/x.conf" replaces the earlier sources whole`:   files("a/x.conf", "1", "b/x.conf", "2"),
-		`key "b.env" has a variable that matches no field`:    files("a.yaml", "db: {host: a}", "b.env", "DB_USER=b"),
-		`key "b.yaml" has a field that another source spells`: files("a.yaml", "c: {}\na.b: 1", "b.yaml", "a: {b: 2}"),
+		`key "b/x.conf" replaces the earlier sources whole`:     files("a/x.conf", "1", "b/x.conf", "2"),
+		`key "b.env" line 1: the variable matches no field`:     files("a.yaml", "db: {host: a}", "b.env", "DB_USER=b"),
+		`key "b.yaml" line 1: another source spells this field`: files("a.yaml", "c: {}\na.b: 1", "b.yaml", "a: {b: 2}"),
 	} {
 		if got, err := renderFile(sources, fileOptions{}); err != nil || len(got.Warnings) != 1 || !strings.HasPrefix(got.Warnings[0], want) {
 			t.Errorf("got %q, %v; want %s", got.Warnings, err, want)

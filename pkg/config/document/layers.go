@@ -2,6 +2,7 @@ package document
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 )
 
@@ -57,25 +58,35 @@ func isBlankYAML(part namedPart) bool {
 }
 
 // renderNested nests each layer and applies the overlays to the base as merge patches.
-func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, notes *warnings) ([]byte, error) {
+func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, judge *judge) ([]byte, error) {
 	var root any
 	var origins []origin
-	nodes := 0
+	nodes, overlaid := 0, map[string]string{}
 	for i, parts := range layers {
 		if err := w.convertParts(parts); err != nil {
 			return nil, err
 		}
-		tree, err := w.nest(parts, &nodes, notes)
+		tree, err := w.nest(parts, &nodes, judge.notes)
 		if err != nil {
 			return nil, err
 		}
 		if o.Explain {
 			origins = append(origins, rootOrigin(tree, parts))
 		}
+		if w.Schemas != nil {
+			judge.overlaid(layers[:i], tree, overlaid)
+		}
 		if i == 0 {
 			root = tree
 		} else if root, err = w.patch(root, tree); err != nil {
 			return nil, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(overlaid)) {
+		if value, present := lookUp(root, name); present {
+			if err := judge.check(overlaid[name], value); err != nil {
+				return nil, err
+			}
 		}
 	}
 	if o.Explain {

@@ -32,8 +32,10 @@ type node struct {
 	indexed bool
 	// variable marks a name from a .env file, which keeps its spelling as a variable.
 	variable bool
-	opened   opening
-	style    yaml.Style
+	// stays marks a null that deletes nothing.
+	stays  bool
+	opened opening
+	style  yaml.Style
 	// line is the place in the source, and order counts the nodes of all sources.
 	line, order int32
 	// name is that of a member of an object.
@@ -60,6 +62,13 @@ type section struct {
 	// rank is higher for later documents.
 	rank int
 	root *node
+	// rawUTF8 marks properties with unescaped characters beyond ASCII, and exported a .env
+	// file with export on every line.
+	rawUTF8, exported bool
+	// ignoredSplit is the line of the separator above, if Spring Boot doesn't take it for one.
+	ignoredSplit int32
+	// relaxed makes conditions follow Spring Boot; see fixCondition.
+	relaxed bool
 }
 
 // yamlExtra is what only merged YAML keeps.
@@ -181,7 +190,7 @@ func (n *node) measure(format Format, size *extent, depth int) error {
 func mergeNodes(base, over *node) error {
 	flat := lineFormats[over.from.format] != nil
 	switch {
-	case over.kind == kindNull && base.kind == kindNull: // An overlay that repeats the base changes nothing.
+	case over.kind == kindNull && (base.kind == kindNull || over.stays): // An overlay that repeats the base changes nothing.
 		base.replace(over)
 	case over.kind == kindNull:
 		base.replace(over)

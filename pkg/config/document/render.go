@@ -112,6 +112,8 @@ type Result struct {
 	// Warnings say where the document loses or changes meaning. Each is one line of
 	// ASCII that names a key and a remedy. There is at most one for each cause.
 	Warnings []string
+	// BreaksSchema is set if a merged value violates a schema. The first warning says where.
+	BreaksSchema bool
 }
 
 // mediaTypes has no charset for Env, whose variables may hold bytes of any encoding.
@@ -129,7 +131,7 @@ func result(body []byte, format Format, explained bool, notes *warnings) Result 
 	if explained {
 		format = JSON
 	}
-	return Result{body, format.MediaType(), notes.lines()}
+	return Result{body, format.MediaType(), notes.lines(), notes.breaksSchema()}
 }
 
 // RenderKeys is Render with warnings.
@@ -149,8 +151,12 @@ func (w *Workspace) render(entries []Part, o RenderOptions, notes *warnings) (do
 		return nil, err
 	}
 	notes.checkLayers(layers, format)
+	if err := w.checkOverlayNames(layers, o, notes); err != nil {
+		return nil, err
+	}
+	judge := &judge{workspace: w, notes: notes}
 	if lineFormats[format] == nil {
-		return w.renderNested(layers, o, notes)
+		return w.renderNested(layers, o, judge)
 	}
 	if len(layers) == 1 && !o.Explain {
 		return w.renderLines(layers[0], o, notes)
@@ -160,6 +166,9 @@ func (w *Workspace) render(entries []Part, o RenderOptions, notes *warnings) (do
 		return nil, err
 	}
 	merged.overrideNames(o)
+	if err := judge.checkKeys(layers, merged); err != nil {
+		return nil, err
+	}
 	if document, err = w.renderLines(merged.parts(), o, notes); err != nil || !o.Explain {
 		return document, err
 	}

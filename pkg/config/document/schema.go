@@ -125,10 +125,16 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	}); err != nil {
 		return err
 	}
+	return w.validateDecoded(s, document, new(int))
+}
+
+// validateDecoded adds the steps that it takes to spent.
+func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	s.turn.Lock()
 	defer s.turn.Unlock()
 	var satisfies bool
-	if !s.steps.enough(maxSchemaSteps, func() { satisfies = s.opposite.Validate(document) != nil }) {
+	enough := s.steps.enough(maxSchemaSteps, func() { satisfies = s.opposite.Validate(document) != nil })
+	if *spent += maxSchemaSteps - s.steps.left; !enough {
 		return &SchemaError{Violations: []Violation{{Message: "takes too many steps to validate; simplify the schema or split the value"}}}
 	}
 	if satisfies {
@@ -140,6 +146,7 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 		enough := false
 		if err := w.Run(int64(limit)*violationStepBytes, func() error {
 			enough = s.steps.enough(limit, func() { found = violations(s.root.Validate(document)) })
+			*spent += limit - s.steps.left
 			return nil
 		}); err != nil || enough {
 			break

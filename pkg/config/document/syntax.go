@@ -41,6 +41,15 @@ func (w *Workspace) CheckSyntax(p Part) error {
 	})
 }
 
+// CheckFile returns a RenderError if RenderFile can't parse a source. Unlike CheckSyntax, it
+// accepts what only a render with a key can read, such as comments in JSON.
+func (w *Workspace) CheckFile(source Part) error {
+	if formatOf(source) == "" {
+		return nil
+	}
+	return w.newFile().read(&source)
+}
+
 func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, notes: new(warnings)} }
 
 // locateJSON moves a syntax error to the first character that the grammar refuses.

@@ -32,11 +32,13 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 	names, notes := slices.Sorted(maps.Keys(sources)), new(warnings)
 	files, size := make([][]byte, len(names)), 0
 	var fields []field
+	judge := &judge{workspace: w, notes: notes}
 	for i, name := range names {
 		if err := checkFileName(name, sources); err != nil {
 			return Result{}, err
 		}
-		merge := &fileMerge{workspace: w, options: FileOptions{Profile: o.Profile, Separator: o.Separator}, notes: notes}
+		merge := &fileMerge{workspace: w, options: FileOptions{Profile: o.Profile, Separator: o.Separator, Corrected: o.Corrected},
+			notes: notes, judge: judge, inTree: true}
 		file, err := merge.render(sources[name])
 		if err != nil {
 			return Result{}, err

@@ -4,7 +4,9 @@ import (
 	"bytes"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 )
 
 // The causes of warnings. Each completes a sentence that starts with the key.
@@ -19,9 +21,10 @@ const (
 	warnSlash     = "has a slash in brackets, which becomes a dot; store the whole file and use key"
 	warnUnmerged  = "replaces an earlier layer's file whole; to merge their fields, use key"
 	warnReplaces  = "replaces the earlier sources whole, because only JSON, YAML, TOML, properties and dotenv files merge; put all that it needs into it"
-	warnNoField   = "has a variable that matches no field, so it is added at the top level; add the field to the base, or set separator"
-	warnRenamed   = "has a name with a character such as . or -, which becomes _ in a variable; if the program needs the exact name, deliver the file"
-	warnSamePath  = "has a field that another source spells with other dots, so both stay; nest it the same way in both"
+	warnNoField   = "the variable matches no field, so it is added at the top level; add the field to the base, or set separator"
+	warnRenamed   = "the name has a character such as . or -, which becomes _ in a variable; if the program needs the exact name, deliver the file"
+	warnListTail  = "is an item of a list that an overlay starts again, so the result mixes both; override every item, or store the whole file and use key"
+	warnOtherName = "has a name that an earlier layer spells differently, so both stay; spell it alike in all layers"
 )
 
 // warningKeyBytes shortens keys, so that the warnings fit a proxy's buffer for headers.
@@ -104,6 +107,42 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 			}
 		}
 	}
+}
+
+// checkOverlayNames warns of keys that an overlay probably means to replace, but doesn't.
+func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, notes *warnings) error {
+	if len(layers) == 1 {
+		return nil
+	}
+	rename, size := func(name string) string { return name }, int64(0)
+	if lineFormats[o.Format] != nil {
+		_, rename = o.naming()
+	}
+	for _, parts := range layers[1:] {
+		for _, part := range parts {
+			size += 2 * (itemBytes + int64(len(part.name)))
+		}
+	}
+	return w.Run(size, func() error {
+		later, lists := map[string]*namedPart{}, map[string]bool{}
+		for layer, parts := range slices.Backward(layers) {
+			for _, part := range parts {
+				list, _, isItem := strings.Cut(part.name, "[")
+				if over := later[relaxed(part.name)]; over == nil && isItem && lists[list] {
+					notes.add(part.Key, warnListTail)
+				} else if over != nil && over.name != part.name && rename(over.name) != rename(part.name) {
+					notes.add(over.Key, warnOtherName)
+				}
+			}
+			for i := 0; layer > 0 && i < len(parts); i++ {
+				if list, _, isFirst := strings.Cut(parts[i].name, "[0]"); isFirst {
+					lists[list] = true
+				}
+				later[relaxed(parts[i].name)] = &parts[i]
+			}
+		}
+		return nil
+	})
 }
 
 func (w *warnings) checkAssignment(part namedPart, format, byName Format, layer int) {

@@ -16,7 +16,9 @@ const unreservedBytes = 1 << 20
 // Workspace runs the steps of one validation, patch or render within the memory
 // that Reserve grants. The zero value grants everything.
 type Workspace struct {
-	Reserve    Reserve
+	Reserve Reserve
+	// Schemas, if not nil, judge each value that a render merges, by its first layer's key.
+	Schemas    SchemasOf
 	unreserved int64
 }
 

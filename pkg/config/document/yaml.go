@@ -118,9 +118,14 @@ func firstYAMLError(text []byte) (err error) {
 	return err
 }
 
+// maxAliasedBytes bounds the time that aliases of long scalars take.
+const maxAliasedBytes = 2 * MaxRenderBytes
+
 // yamlDecoder builds a document from the library's nodes.
 type yamlDecoder struct {
 	budget budget
+	// textBytes is the length of all names and scalars. An alias counts each time it is used.
+	textBytes int
 	// These record what the decoded form loses: that it is a list of documents, the
 	// order of a mapping, and the spelling of a number such as 0755.
 	several, unsorted, respelled bool
@@ -136,6 +141,9 @@ func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 	}
 	if err := d.budget.node(depth); err != nil {
 		return nil, err
+	}
+	if d.textBytes += len(n.Value); d.textBytes > maxAliasedBytes {
+		return nil, badDocument("with its aliases expanded, it has more than %d bytes", maxAliasedBytes)
 	}
 	tag := n.ShortTag()
 	switch {
@@ -198,6 +206,7 @@ func (d *yamlDecoder) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 		if err != nil {
 			return nil, err
 		}
+		d.textBytes += len(name)
 		if _, twice := object[name]; twice {
 			return nil, badLine(n.Content[i].Line, "duplicate name in a mapping")
 		}

@@ -24,6 +24,7 @@
 //     if nothing read the change.
 //
 // At feature level 5, the first two hold only for a channel with one document, and the fourth doesn't.
+// After an outage, a good change may then wait for a person.
 //
 // # Running it
 //

@@ -142,6 +142,9 @@ func (w *world) checkStatus(reason string) {
 // checkStuck judges a rollout that still runs long after the last event. It may wait for a
 // document that has no working reader, or whose readers ended on the candidate.
 func (w *world) checkStuck() {
+	if w.level < config.FleetLevel && w.outageUntil > 0 {
+		return // Only level 6 can give the stable release back to readers that failed on both.
+	}
 	if !w.running() && w.restored && w.excuse != "" {
 		return // The restore lost a withdrawal, which the operator doesn't retry.
 	}

@@ -223,10 +223,17 @@ e2e-kube: e2e-programs
 # The repetitions and long stories of make evidence.
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
 EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20
-EVIDENCE_STEPS := evidence-fleet evidence-race evidence-signin evidence-consul evidence-cache evidence-kube evidence-process evidence-encrypted
+EVIDENCE_STEPS := evidence-fleet evidence-race evidence-signin evidence-consul evidence-files evidence-cache evidence-kube evidence-process evidence-encrypted
 .PHONY: evidence $(EVIDENCE_STEPS) evidence-model evidence-slow-clients fuzz
 evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
 	@$(PHASES) $(EVIDENCE_STEPS)
+# Helm comes from the PATH or from test/kube. The tests install the other readers into bin/readers.
+evidence-files: $(KUBE) ## compare merged files with Spring Boot, SmallRye Config, .NET, Helm and readers of .env files
+	@mkdir -p bin
+	$(if $(KUBE),command -v helm >/dev/null || bin/kube build helm)
+	HELM=$$(command -v helm $(if $(KUBE),|| echo "$$(bin/kube env KUBEBUILDER_ASSETS)/helm")) \
+		go test -count=1 -timeout 1h -v -run Real ./test/readers -real $(READERS) > bin/evidence-files.log; \
+		status=$$?; grep -oE 'EVIDENCE.*|SKIPPED.*|^--- .*|^FAIL.*' bin/evidence-files.log; exit $$status
 evidence-cache:
 	go test ./internal/node/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
 evidence-kube: e2e-programs

@@ -1,0 +1,104 @@
+package configsync_test
+
+import (
+	"fmt"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+const webSpec = `selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: app, image: app, envFrom: [{configMapRef: {name: web}}]}]}}`
+
+// release writes pay's keys, given as pairs, and starts their rollout on the channel live.
+func (s *site) release(now bool, pairs ...string) {
+	s.t.Helper()
+	for i := 0; i < len(pairs); i += 2 {
+		s.put(s.pay, pairs[i], pairs[i+1])
+	}
+	_, err := s.store.StartRollout(s.t.Context(), s.pay, "live", store.StartOptions{Now: now})
+	must(s.t, err)
+}
+
+func (s *site) setReporters(reporters ...string) {
+	s.t.Helper()
+	policy := store.ChannelPolicy{Prefix: "app/", Steps: []string{"1", "100%"}, SilenceMillis: new(int64(10_000)), Reporters: reporters}
+	_, err := s.store.SetChannel(s.t.Context(), s.pay, "live", policy, store.ChannelWriteOptions{})
+	must(s.t, err)
+}
+
+// rolloutNeeds supplies one need after the other, until a trial starts with the chart's rights.
+func (k *kube) rolloutNeeds(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.operate(quick, true)
+	s.setReporters("serviceaccount:other/app")
+	s.release(true, "app/a", "one")
+	s.apply(s.pay, `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {`+webSpec+`}}`)
+	export := s.export(s.pay, "web", "format: Env, source: {prefix: app/, channel: live}, restart: [{kind: Deployment, name: web}], rollout: {}")
+	s.awaitData(s.await(export, "RestartFailed", "spec.rollout has no effect", "rbac.restartWorkloads"), "A:one")
+	s.grant("restart-rules.yaml")
+	s.await(export, "RolloutUnavailable", "feature level 6")
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
+	s.await(export, "RolloutUnavailable", "Add configexports:"+s.pay+" to the channel's reporters")
+	s.release(true, "app/a", "two")
+	s.awaitData(export, "A:two")
+	s.setReporters("configexports:" + s.pay)
+	s.awaitRest(s.await(export, "Synced", "Deployment web has no readiness probe"))
+	s.release(false, "app/a", "three")
+	trials := func() string {
+		var sets appsv1.ReplicaSetList
+		must(t, s.api.List(t.Context(), &sets, client.InNamespace(s.pay)))
+		var found []string
+		for _, set := range sets.Items {
+			copied := configMapOf(export)
+			copied.SetName(set.Spec.Template.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name)
+			found = append(found, fmt.Sprint(*set.Spec.Replicas, " ", s.field(copied, "data"), " ", s.field(copied, "immutable")))
+		}
+		return fmt.Sprint("trials: ", found)
+	}
+	eventually(t, "trials: [1 map[A:three] true]", trials)
+	s.awaitData(s.await(export, "Progressing", "waits for its pods"), "A:two")
+	_, err := s.store.WithdrawRollout(t.Context(), s.pay, "live", "enough", store.RolloutOptions{})
+	must(t, err)
+	eventually(t, "trials: []", trials)
+	s.awaitData(s.await(export, "Synced"), "A:two")
+}
+
+func (k *kube) undoneFile(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.operate(quick, false)
+	s.setReporters()
+	s.release(true, "app/a.yaml", "a: 1")
+	s.release(true, "app/b.yaml", "b: 2")
+	export := s.export(s.pay, "web", "source: {prefix: app/, keys: [a.yaml, b.yaml], channel: live}, format: Env")
+	s.awaitData(s.await(export, "Synced"), "map[A:1 B:2]")
+	_, err := s.store.UndoRollout(t.Context(), s.pay, "live", store.RolloutOptions{})
+	must(t, err)
+	s.awaitData(export, "map[A:1]")
+	s.await(export, "Synced")
+}
+
+// argoRollout uses a CRD with the name of Argo's, and no schema.
+func (k *kube) argoRollout(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.grant("restart-rules.yaml")
+	s.operate(quick, true)
+	s.put(s.pay, "app/a", "1")
+	export := s.await(s.export(s.pay, "web", "source: {prefix: app/}, restart: [{kind: Rollout, name: web}]"), "WorkloadMissing")
+	crd := s.apply("", `{apiVersion: apiextensions.k8s.io/v1, kind: CustomResourceDefinition, metadata: {name: rollouts.argoproj.io}, spec: {
+		group: argoproj.io, scope: Namespaced, names: {kind: Rollout, plural: rollouts},
+		versions: [{name: v1alpha1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]}}`)
+	eventually(t, "status:True type:Established", func() string { return s.field(crd, "status.conditions") })
+	const head = `{apiVersion: argoproj.io/v1alpha1, kind: Rollout, metadata: {name: web}, spec: {`
+	eventually(t, "<nil>", func() string {
+		_, err := s.try(s.pay, head+`workloadRef: {kind: Deployment, name: web}}}`)
+		return fmt.Sprint(err)
+	})
+	s.await(export, "RestartFailed", "spec.workloadRef")
+	rollout := s.apply(s.pay, head+webSpec+`}}`)
+	s.await(export, "Synced")
+	s.put(s.pay, "app/a", "2")
+	eventually(t, "export.conclave.dev/web:2-", func() string { return s.field(rollout, "spec.template.metadata.annotations") })
+}

@@ -75,6 +75,7 @@ var rows = slices.Concat(
 	productionRows,
 	configRows,
 	channelRows,
+	exportRows,
 	limitRows,
 	[]row{
 		{name: "uninstall the chart and keep the type", needs: anOperator, tell: (*story).uninstallChart},

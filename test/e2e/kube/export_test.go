@@ -1,0 +1,316 @@
+package kube
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	conclave "github.com/conclave-dev/conclave/pkg/client"
+)
+
+var exportScenes = flag.Int("export-scenes", 5, "on Kubernetes: how many scenes of ConfigExports run side by side")
+
+// exportRows has the full form. The short one is "deliver files from kustomize".
+var exportRows = []row{{name: "protect unmodified workloads", needs: anOperator | cables, tell: (*story).protectWorkloads, rare: true}}
+
+type webScene struct {
+	name string
+	play func(*webSite)
+}
+
+// protectWorkloads plays the longest scenes first.
+func (s *story) protectWorkloads(t *testing.T) {
+	s.allowRestarts(t)
+	web := filepath.Join(t.TempDir(), "web")
+	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", web, "./testdata/web")
+	s.run(t, "kube", "image", "conclave-web:v1", web+"=/web")
+	s.run(t, "kube", "image", "conclave-web:v2", web+"=/web")
+	w := &webSite{site: s.newSite(t, "exports")}
+	if _, err := exec.LookPath("prometheus"); err == nil {
+		w.targets = w.startPrometheus()
+	}
+	w.create(w.configSample("raftcluster.yaml", "replicas: 3", "replicas: 1\n  configFrom: {namespaces: ['*']}"))
+	w.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
+	w.store, w.member = w.namespace, w.pod(t, w.namespace, "cfg-0").Status.PodIP
+	scenes := []webScene{
+		{"helm upgrade and a budget", (*webSite).upgradeDuringTrial},
+		{"good", (*webSite).passGood},
+		{"with its image", (*webSite).rescueNewImage},
+		{"crash", (*webSite).stopCrash},
+		{"errors", (*webSite).stopErrors},
+		{"two exports", (*webSite).stopAtSecondExport},
+		{"outside", (*webSite).returnFromLastStep},
+		{"unready", (*webSite).stopUnready},
+		{"late", (*webSite).stopLateCrash},
+		{"StatefulSet unready", func(w *webSite) { w.repairStatefulSet("unready", "no progress") }},
+		{"StatefulSet crash", func(w *webSite) { w.repairStatefulSet("crash", "exited with code 3") }},
+		{"a Secret, a quota, a pause and a deletion", (*webSite).endTrials},
+	}
+	for _, mode := range []string{"crash", "unready", "late", "errors", "better"} {
+		scenes = append(scenes, webScene{"plain " + mode, func(w *webSite) { w.observePlain(mode) }})
+	}
+	w.playBeside(t, scenes)
+}
+
+func (w *webSite) deployProtected(channel string) {
+	w.t.Helper()
+	w.deploy(8, w.channel(channel), w.export("Deployment", "web", ""), webWorkload("Deployment", "web", 8, ""))
+}
+
+// expectStopped checks that only a trial pod has had the change.
+func (w *webSite) expectStopped(deleted int, message ...string) {
+	w.t.Helper()
+	w.awaitExport("web", append(message, v1.ReasonSynced)...)
+	w.awaitNoTrial()
+	w.awaitModes("good", 8)
+	w.expectUntouched(8, deleted)
+}
+
+func (w *webSite) stopCrash() {
+	w.deployProtected("")
+	w.commit("web/mode: crash")(conclave.RolloutWithdrawn, "rejected")
+	w.expectStopped(0, "trial pod web-trial-", "exited with code 3 (Error)")
+	w.awaitField("events", ".items[*].reason", "Rejected")
+	w.deletePods(4)
+	w.awaitModes("good", 8)
+	w.expectNoFailedRequest()
+}
+
+func (w *webSite) stopUnready() {
+	w.deployProtected("timeout: 60s")
+	ended := w.commit("web/mode: unready")
+	w.awaitTrialPod(false, "")
+	w.expectUntouched(8, 0)
+	w.deletePods(4)
+	ended(conclave.RolloutWithdrawn, "rejected")
+	w.expectStopped(4, "didn't become ready within 1m0s")
+	w.expectNoFailedRequest()
+}
+
+// stopLateCrash can't name the pod of a request without an answer. The eight others never stopped.
+func (w *webSite) stopLateCrash() {
+	w.deployProtected("")
+	w.commit("web/mode: late")(conclave.RolloutWithdrawn, "rejected")
+	w.expectStopped(0, "exited with code 4")
+	if total, failed, failures := w.requests(); failed != failures["no answer"] || failed > total/9 {
+		w.t.Errorf("of %d requests, these failed: %v", total, failures)
+	}
+}
+
+func (w *webSite) stopErrors() {
+	if w.targets == "" {
+		w.t.Skip("SKIPPED: needs prometheus in the PATH (Debian: prometheus)")
+	}
+	var listing sync.WaitGroup
+	w.t.Cleanup(listing.Wait)
+	w.deployProtected(`checks: [{name: errors, query: 'sum by (pod) (rate(errors_total{pod=~"$readers"}[15s])) < bool 0.1'}]`)
+	listing.Go(func() {
+		for ; w.t.Context().Err() == nil; time.Sleep(time.Second) {
+			var list []byte
+			for _, pod := range w.pods(func(pod *corev1.Pod, live bool) bool { return live && pod.Status.PodIP != "" }) {
+				list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {pod: %s}}\n", pod.Status.PodIP, pod.Name)
+			}
+			if os.WriteFile(w.targets+".new", list, 0o600) == nil {
+				_ = os.Rename(w.targets+".new", w.targets)
+			}
+		}
+	})
+	w.commit("web/mode: errors")(conclave.RolloutWithdrawn, "check errors failed")
+	w.expectStopped(0)
+	_, failed, failures := w.requests()
+	if trial := w.pods(func(pod *corev1.Pod, _ bool) bool { return isTrialPod(pod) }); len(trial) != 1 || failed == 0 || failures["500 errors "+trial[0].Name] != failed {
+		w.t.Errorf("with %d trial pods, these requests failed: %v", len(trial), failures)
+	}
+}
+
+func (w *webSite) passGood() {
+	w.deployProtected("")
+	ended := w.commit("web/mode: better")
+	trial := w.awaitTrialPod(true, "")
+	w.until("conclave readers to name the trial pod", func() (bool, any) {
+		time.Sleep(2 * time.Second)
+		list, err := w.try(w.t.Context(), "", "../../../bin/conclave", "readers", "list", w.namespace, "--endpoint=http://"+w.member+":8400")
+		return strings.Contains(list, trial.Name) || w.rollout().Step > 1, fmt.Sprint(list, err)
+	})
+	if w.rollout().Step > 1 {
+		w.t.Error("conclave readers didn't name the trial pod")
+	}
+	ended(conclave.RolloutCompleted, "")
+	w.expectBaked(trial)
+	w.awaitModes("better", 8)
+	w.awaitNoTrial()
+	w.awaitExport("web", v1.ReasonSynced)
+	w.expectNoFailedRequest()
+	versions := func() string {
+		return w.ctl("get", "configexport/web", "configmap/web", "deployment/web", "--output=jsonpath={.items[*].metadata.resourceVersion}")
+	}
+	before := versions()
+	if time.Sleep(25 * time.Second); versions() != before {
+		w.t.Errorf("at rest, the versions went from %s to %s", before, versions())
+	}
+}
+
+// expectBaked checks that the workload got the change a whole bake after a trial pod's creation.
+func (w *webSite) expectBaked(trial *corev1.Pod) {
+	w.t.Helper()
+	shared := strings.Split(w.ctl("get", "deployment/web", `--output=jsonpath={.spec.template.metadata.annotations.export\.conclave\.dev/web}`), "-")[0]
+	if shared != "2" {
+		w.t.Errorf("the Deployment was restarted for change %q, want 2", shared)
+	}
+	for _, pod := range w.newPods() {
+		if after := pod.CreationTimestamp.Sub(trial.CreationTimestamp.Time); pod.Annotations[v1.AnnotationExportPrefix+"web"] != "" && after < exportBake {
+			w.t.Errorf("pod %s got the change %v after the trial began", pod.Name, after)
+		}
+	}
+}
+
+func (w *webSite) returnFromLastStep() {
+	w.deployProtected("")
+	w.commit("web/mode: outside")(conclave.RolloutWithdrawn, "rejected")
+	w.awaitExport("web", v1.ReasonSynced, "exited with code 3")
+	w.awaitModes("good", 8)
+	w.awaitNoTrial()
+	w.awaitField("configmap/web", ".data.MODE", "good")
+}
+
+func (w *webSite) rescueNewImage() {
+	w.deployProtected("")
+	began := time.Now()
+	ended := w.commit("web/mode: better, web/token: new", w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:v2\n        env: [{name: NEEDS, value: TOKEN}]"))
+	trial := w.awaitTrialPod(true, "")
+	w.awaitField("events", ".items[*].reason", "Rescued")
+	w.note("from the trial pod's creation to the rescue: %.0f s", time.Since(trial.CreationTimestamp.Time).Seconds())
+	w.awaitModes("better", 8)
+	w.note("from the commit to eight new pods: %.0f s", time.Since(began).Seconds())
+	ended(conclave.RolloutCompleted, "")
+	w.awaitExport("web", v1.ReasonSynced)
+	w.awaitNoTrial()
+	w.expectNoFailedRequest()
+}
+
+func (w *webSite) repairStatefulSet(mode, message string) {
+	w.deploy(8, w.channel("timeout: 60s"), w.export("StatefulSet", "web", ""), webWorkload("StatefulSet", "web", 8, "serviceName: web"))
+	w.awaitExport("web", "StatefulSet web gets changes without a trial")
+	w.commit("web/mode: "+mode)(conclave.RolloutWithdrawn, "rejected")
+	w.awaitExport("web", v1.ReasonSynced, message)
+	w.awaitModes("good", 8)
+	ran := w.pods(func(pod *corev1.Pod, _ bool) bool {
+		return strings.HasPrefix(pod.Annotations[v1.AnnotationExportPrefix+"web"], "2-")
+	})
+	if len(ran) != 1 {
+		w.t.Errorf("%d pods ran the change", len(ran))
+	}
+}
+
+func (w *webSite) stopAtSecondExport() {
+	w.deploy(8+2, w.keys("web/mode: good, worker/mode: good"), w.channel(""), w.export("Deployment", "web", ""), webWorkload("Deployment", "web", 8, ""),
+		w.export("Deployment", "worker", ""), webWorkload("Deployment", "worker", 2, ""))
+	// The leader chooses the first reader, so each export is the bad one in turn, until one was second.
+	for _, bad := range []string{"worker", "web", "worker", "web"} {
+		good, began := map[string]string{"web": "worker", "worker": "web"}[bad], time.Now().Truncate(time.Second)
+		w.remember()
+		r := w.commit(bad+"/mode: late, "+good+"/mode: better")(conclave.RolloutWithdrawn, "/"+bad+" rejected")
+		w.awaitExport(bad, v1.ReasonSynced, "exited with code 4")
+		w.awaitNoTrial()
+		w.expectUntouched(8+2, 0)
+		if len(w.pods(func(pod *corev1.Pod, _ bool) bool {
+			return pod.Labels[v1.LabelTrial] == good && !pod.CreationTimestamp.Time.Before(began)
+		})) > 0 {
+			w.note("%s was first, and the change stopped at the trial pod of %s", r.First, bad)
+			return
+		}
+	}
+	w.t.Error("the bad export was always the first")
+}
+
+func (w *webSite) upgradeDuringTrial() {
+	chart := w.t.TempDir()
+	w.must(os.Mkdir(chart+"/templates", 0o700))
+	w.must(os.WriteFile(chart+"/Chart.yaml", []byte("{apiVersion: v2, name: web, version: 1.0.0}"), 0o600))
+	w.must(os.WriteFile(chart+"/templates/web.yaml", []byte(w.edit(webWorkload("Deployment", "web", 8, ""), "web:v1", "web:{{ .Values.tag }}")+
+		"\n---\napiVersion: policy/v1\nkind: PodDisruptionBudget\nmetadata: {name: web}\nspec: {maxUnavailable: 25%, selector: {matchLabels: {app: web}}}"), 0o600))
+	install := func(tag string) {
+		w.run(w.t, "helm", "upgrade", "--install", "web", chart, "--namespace", w.namespace, "--set", "tag="+tag)
+	}
+	w.create()
+	install("v1")
+	w.deploy(8, w.channel(""), w.export("Deployment", "web", ""))
+	ended := w.commit("web/mode: better")
+	first := w.awaitTrialPod(true, "")
+	w.until("the budget to allow the trial pod's eviction", func() (bool, any) {
+		err := w.clientset.PolicyV1().Evictions(w.namespace).Evict(w.t.Context(), &policyv1.Eviction{ObjectMeta: metav1.ObjectMeta{Namespace: w.namespace, Name: first.Name}})
+		return err == nil, err
+	})
+	second := w.awaitTrialPod(true, first.UID)
+	install("v2")
+	third := w.awaitTrialPod(true, second.UID)
+	if image := third.Spec.Containers[0].Image; image != "conclave-web:v2" {
+		w.t.Errorf("the new trial runs %s", image)
+	}
+	ended(conclave.RolloutCompleted, "")
+	w.expectBaked(third)
+	w.awaitModes("better", 8)
+	w.awaitNoTrial()
+	w.expectNoFailedRequest()
+}
+
+func (w *webSite) endTrials() {
+	const quota = "apiVersion: v1\nkind: ResourceQuota\nmetadata: {name: pods}\nspec: {hard: {pods: 3}}"
+	w.deploy(2, w.channel(""), w.export("Deployment", "web", "target: Secret"), w.edit(webWorkload("Deployment", "web", 2, ""), "configMapRef", "secretRef"))
+	w.create(quota)
+	w.commit("web/mode: better")
+	w.awaitExport("web", v1.ReasonCandidateBlocked, "exceeded quota", "trialPods")
+	w.ctl("delete", "resourcequota/pods")
+	first := w.awaitTrialPod(true, "")
+	if got := w.fetch("http://" + first.Status.PodIP + ":8080/"); !strings.HasPrefix(got, "better ") {
+		w.t.Errorf("the trial pod answers %q", got)
+	}
+	if copies := w.ctl("get", "configmaps,secrets", "--selector="+v1.LabelTrial, "--output=name"); !strings.HasPrefix(copies, "secret/web-trial-") {
+		w.t.Errorf("the copies are %s", copies)
+	}
+	w.create(w.export("Deployment", "web", "target: Secret, reconcilePolicy: Paused"))
+	w.awaitNoTrial()
+	w.create(w.export("Deployment", "web", "target: Secret, reconcilePolicy: Managed"))
+	w.awaitTrialPod(true, first.UID)
+	w.ctl("delete", "configexport/web")
+	w.awaitNoTrial()
+	w.expectUntouched(2, 0)
+	if r := w.rollout(); r.State != conclave.RolloutRunning {
+		w.t.Errorf("the rollout is %s, because %s", r.State, r.Reason)
+	}
+}
+
+// observePlain measures what a change does without a rollout, for the manual's comparison.
+func (w *webSite) observePlain(mode string) {
+	w.deploy(8, w.edit(w.export("Deployment", "web", ""), ", channel: live", "", "rollout: {}, ", ""), webWorkload("Deployment", "web", 8, ""))
+	w.create(w.keys("web/mode: " + mode))
+	switch mode {
+	case "crash", "unready":
+		w.awaitExport("web", v1.ReasonSynced, "Deployment web is not fully available after its restart")
+		w.note("the pods' modes: %v", w.modes())
+		w.deletePods(4)
+		time.Sleep(15 * time.Second)
+		w.note("after four were deleted: %v", w.modes())
+	case "late":
+		time.Sleep(2 * time.Minute)
+		crashed := w.pods(func(pod *corev1.Pod, live bool) bool {
+			return live && len(pod.Status.ContainerStatuses) > 0 && pod.Status.ContainerStatuses[0].RestartCount > 0
+		})
+		w.note("after 2 minutes, %d pods have crashed", len(crashed))
+	default:
+		w.awaitModes(mode, 8)
+		w.note("all eight pods got it")
+	}
+	w.awaitField("configmap/web", ".data.MODE", mode)
+}

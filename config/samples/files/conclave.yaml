@@ -1,8 +1,7 @@
-# One ConfigSet holds both layers, so a change to both is one revision and one restart.
+# One ConfigSet holds both layers, so a change to both is one rollout.
 apiVersion: conclave.dev/v1
 kind: ConfigSet
-metadata:
-  name: web
+metadata: {name: web}
 spec:
   cluster: {name: cfg}
   prefix: web/
@@ -11,15 +10,20 @@ spec:
   - {configMapName: web-prod, prefix: prod/}
 ---
 apiVersion: conclave.dev/v1
-kind: ConfigExport
-metadata:
-  name: web # also the ConfigMap's name
+kind: ConfigChannel
+metadata: {name: web}
 spec:
   cluster: {name: cfg}
-  source:
-    prefix: web/base/
-    overlays: [web/prod/]
-    keys: [application.yaml]
-  # This needs the chart value rbac.restartWorkloads=true.
-  restart:
-  - {kind: Deployment, name: web}
+  prefix: web/
+  steps: ["1", "100%"]
+  bake: 1m
+---
+apiVersion: conclave.dev/v1
+kind: ConfigExport
+metadata: {name: web} # also the ConfigMap's name
+spec:
+  cluster: {name: cfg}
+  source: {prefix: web/base/, overlays: [web/prod/], keys: [application.yaml], channel: web}
+  # These two need the chart value rbac.restartWorkloads=true.
+  restart: [{kind: Deployment, name: web}]
+  rollout: {trialPods: 1}

@@ -3,6 +3,7 @@ kind: Deployment
 metadata:
   name: web
 spec:
+  replicas: 3
   selector:
     matchLabels: {app.kubernetes.io/name: web}
   template:
@@ -18,7 +19,17 @@ spec:
       containers:
       - name: app
         image: curlimages/curl:8.17.0
-        command: [sh, -c, 'cat /config/application.yaml; while sleep 3600; do :; done']
+        # The program prints its file, and can't start with a pool of 0.
+        command:
+        - sh
+        - -c
+        - |
+          cat /config/application.yaml
+          case $(cat /config/application.yaml) in *'pool: 0'*) exit 1; esac
+          while sleep 3600; do :; done
+        readinessProbe:
+          exec: {command: [cat, /config/application.yaml]}
+          timeoutSeconds: 5
         volumeMounts:
         - {name: config, mountPath: /config, readOnly: true}
         resources:

@@ -16,9 +16,10 @@ func (s *site) configMap(name, content string) *unstructured.Unstructured {
 	return s.apply(s.pay, "{apiVersion: v1, kind: ConfigMap, metadata: {name: "+name+"}, "+content+"}")
 }
 
-// filesSample applies config/samples/files as kustomize builds it.
+// filesSample applies config/samples/files as kustomize builds it. No pod runs here, so it promotes the change.
 func (k *kube) filesSample(t *testing.T) {
 	s, dir := k.newSite(t, 1), t.TempDir()
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	must(t, os.CopyFS(dir, os.DirFS(root+"config")))
@@ -38,6 +39,10 @@ func (k *kube) filesSample(t *testing.T) {
 	s.await(objects["ConfigExport"], "Synced")
 	must(t, os.WriteFile(dir+"/samples/files/prod/application.yaml", []byte("db: {pool: 64}\n"), 0o600))
 	apply()
+	eventually(t, "<nil>", func() string {
+		_, err := s.store.PromoteRollout(t.Context(), s.home, "web", store.RolloutOptions{})
+		return fmt.Sprint(err)
+	})
 	s.awaitData(objects["ConfigExport"], "greeting: Hello\ndb:\n  host: localhost\n  pool: 64\n]")
 	s.awaitRestarts(objects["Deployment"], 1)
 	s.awaitRest(s.await(objects["ConfigExport"], "Synced"), objects["ConfigSet"])

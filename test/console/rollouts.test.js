@@ -172,3 +172,14 @@ test('an approval covers only the whole diff that the page showed', async (t) =>
   await see(bob.locator('.notice.danger'), MARKUP);
   await until('the channel has served nothing', async () => !(await channel('pay')).stable);
 });
+
+test('an export is listed with its pods', async (t) => {
+  await put(cluster, 'trial/web/pool', '8', 'text/plain');
+  const headers = { 'Conclave-Reader': 'configexport:trial/web; state=applying', 'Conclave-Reader-Facts': 'kind=export; scope=trial; pods=web-trial-a,web-trial-b' };
+  await cluster.request('GET', '/v1/render/trial?prefix=web/', { headers });
+  const admin = await openAs(t, 'admin');
+  await see(admin, 'admin');
+  await go(admin, '#/readers/trial/web/');
+  await see(admin.locator('.reader'), 'Pods: web-trial-a, web-trial-b');
+  await checkAccessible(admin);
+});

@@ -8,7 +8,7 @@ import { badge, button, isolated, loading } from '../ui/parts.js';
 
 /**
  * @typedef {{name: string, identity?: string, state: string, reason?: string, revision?: number, ageMillis: number,
- *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[]}} Reader
+ *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[]}} Reader
  * @typedef {{incomplete?: string, counts: Record<string, number>, matching: number, readers: Reader[]}} Readers
  */
 
@@ -73,14 +73,14 @@ export function readerList({ namespace, signal }, selection) {
 
 /** @param {Reader} reader @param {boolean} short */
 function row(reader, short) {
-  const { name, identity, state, revision, ageMillis, channel, candidate, layers, keys } = reader;
+  const { name, identity, state, revision, ageMillis, channel, candidate, layers, keys, pods } = reader;
   const source = channel ? `${short ? '' : `channel ${channel}, `}${candidate ? 'candidate' : 'stable'}` : 'no channel';
   const details = short ? [source] : [
     layers?.map((layer) => layer || 'the whole namespace').join(' + '), keys?.join(', '), source, revision && `revision ${revision}`, identity,
     ['silent', 'leaving'].includes(state) && `last seen ${ago(new Date(Date.now() - ageMillis).toISOString())}`,
   ];
   return h('li', { class: short ? 'reader short' : 'reader' },
-    h('span', { class: 'mono' }, name),
+    h('span', { class: 'mono' }, name, pods && h('div', { class: 'small muted' }, `Pods: ${pods.join(', ')}`)),
     h('span', { class: candidate ? 'small candidate' : 'small muted' }, isolated(details.filter(Boolean).join(' · '))),
     verdict(reader));
 }

@@ -175,10 +175,12 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 	case failure.Code == client.CodeForbidden && failure.Detail == "": // the end of a watch names no cause
 		return "Your credential was revoked or removed, or the rules changed. Find out which with: {conclave} whoami NAMESPACE\n" +
 			"Then ask an admin for a new credential or a rule."
-	case failure.Code == client.CodeForbidden && needsPrefix(env):
-		return "If your right to read or write covers only a prefix, pass it with --prefix. Show your rights with: {conclave} whoami NAMESPACE"
 	case failure.Code == client.CodeForbidden:
-		return "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
+		const rules = "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
+		if needsPrefix(env) {
+			return "If your right to read or write covers only a prefix, pass it with --prefix. " + rules
+		}
+		return rules
 	case failure.Code == client.CodeUnknownKey:
 		return "A new signing key reaches the nodes within minutes. Wait longer with --timeout, or check that the token is from this Kubernetes cluster."
 	case failure.Cause == "no_keys" && env.Kube.Account != "":

@@ -37,6 +37,7 @@ var remedies = map[client.Code]string{
 	client.CodeReleaseExists:        "List the taken names with: {conclave} release list NAMESPACE",
 	client.CodeReleaseInUse:         "See which channel serves it with: {conclave} channel list NAMESPACE",
 	client.CodeNoChannel:            "List the channels with: {conclave} channel list NAMESPACE",
+	client.CodeChannelHeld:          "Show why, and the ways on, with: {conclave} rollout status NAMESPACE CHANNEL",
 	client.CodeChannelState:         "Show the channels' states with: {conclave} channel list NAMESPACE",
 	client.CodeRenderConflict:       "Choose another --format or a narrower --prefix, or correct the key with: {conclave} edit NAMESPACE KEY",
 	client.CodeNotPatchable:         "Replace the whole value with: {conclave} put NAMESPACE KEY FILE --type application/json",

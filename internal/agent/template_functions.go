@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"text/template"
@@ -118,7 +119,13 @@ func optional(value any, path ...any) any {
 	return null(nil)
 }
 
+// has tests for a key, as in "has OBJECT KEY". Helm's form, "has ITEM LIST", tests for an item.
 func has(value any, path ...any) bool {
+	if len(path) == 1 {
+		if list, ok := path[0].([]any); ok {
+			return slices.ContainsFunc(list, func(item any) bool { return fmt.Sprint(item) == fmt.Sprint(value) })
+		}
+	}
 	_, err := index(value, path...)
 	return err == nil
 }

@@ -19,6 +19,8 @@ func TestHelmFunctions(t *testing.T) {
 		`{{regexSplit "-" "a-b" -1 | join ","}} {{range until 2}}{{.}}{{end}}`: "a,b 01",
 		`{{coalesce .none .rate}} {{first list}} {{dig "db" "x" "no" .}}`:      "2.50 null no",
 		`{{dict "a" (list 1 .none) | toJson}} {{repeat .db.a "ab"}}`:           `{"a":[1,null]} abab`,
+		`{{has "a" .hosts}} {{has "c" .hosts}} {{list 8080 | has .port}}`:      "true false true",
+		`{{coalesce .gone .db.x "a"}} {{empty .gone}} {{.gone | empty}}`:       "a true true",
 		`{{int .secret}}`:          "error: the value is not a number",
 		`{{fromJson .secret}}`:     "error: not valid JSON",
 		`{{toString .db}}`:         "error: is an object",

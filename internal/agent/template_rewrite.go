@@ -16,7 +16,7 @@ const (
 // A rewriter changes a parsed template in three ways, for which text/template has no hooks:
 //
 //	{{.a}}                 {{.a | output}}                 refuses objects and lists
-//	{{.a | default 1}}     {{optional . "a" | default 1}}  allows a missing key; also for required
+//	{{.a | default 1}}     {{optional . "a" | default 1}}  allows a missing key; also for required, coalesce and empty
 //	{{.Files.Get "a"}}     {{filesGet "a"}}                leaves the name Files free for a key
 type rewriter struct {
 	readsFiles bool
@@ -67,14 +67,25 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 		switch last := len(command.Args) - 1; {
 		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0):
 			command.Args[0], r.readsFiles = parse.NewIdentifier(fileFunction).SetPos(command.Pos), true
+		case calls(command, "coalesce"), calls(command, "empty"):
+			if allowMissingIn(command.Args[1:]); i > 0 {
+				allowMissing(pipe.Cmds[i-1])
+			}
 		case !calls(command, "default") && !calls(command, "required"):
 		case i > 0:
 			allowMissing(pipe.Cmds[i-1])
 		case last == 2:
-			value := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: command.Pos, Args: []parse.Node{command.Args[last]}}
-			allowMissing(value)
-			command.Args[last] = &parse.PipeNode{NodeType: parse.NodePipe, Pos: command.Pos, Cmds: []*parse.CommandNode{value}}
+			allowMissingIn(command.Args[last:])
 		}
+	}
+}
+
+// allowMissingIn applies allowMissing to each argument.
+func allowMissingIn(arguments []parse.Node) {
+	for i, argument := range arguments {
+		value := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: argument.Position(), Args: []parse.Node{argument}}
+		allowMissing(value)
+		arguments[i] = &parse.PipeNode{NodeType: parse.NodePipe, Pos: value.Pos, Cmds: []*parse.CommandNode{value}}
 	}
 }
 

@@ -89,7 +89,9 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 	switch byName, known := exchange.TypeByExtension(p.source.Name); {
 	case p.Type != "":
 	case env.Changed("value"):
-		p.Type, p.KeepType = textType, true
+		if p.Type, p.KeepType = textType, true; p.strict {
+			return env.Write(ctx, p.sendStrictValue)
+		}
 	case known:
 		p.Type = byName
 	case p.IfAbsent:
@@ -120,6 +122,21 @@ func (p *putter) send(w command.Conn, o client.PutOptions) (uint64, error) {
 		return revision, err
 	}
 	return p.WithKey(&o.IdempotencyKey, put)(w)
+}
+
+// sendStrictValue refuses a value that isn't valid for the key's JSON or YAML type. The node would store it as text.
+func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
+	o := p.PutOptions
+	switch entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{}); {
+	case err == nil && textfile.SyntaxOf(entry.Type) != textfile.Other:
+		if err := p.CheckValue(p.source.Name, p.source.Data, entry.Type, true); err != nil {
+			return 0, err
+		}
+		p.checkedType = o.Type
+	case err != nil && !errors.Is(err, client.ErrNotFound) && !command.Denied(err):
+		return 0, err
+	}
+	return p.send(w, o)
 }
 
 // checkRenders returns ErrStrict if the put would break a render. Its dry run has printed why.

@@ -59,3 +59,12 @@ func TestPutFromStandardInputCanBeRepeated(t *testing.T) {
 		succeed(t, real, "", "put", "pay", "k", "--value", "another type")
 	}
 }
+
+func TestAStrictValueMustFitTheKeysType(t *testing.T) {
+	url := node(t)
+	wantRun(t, url, "", "put pay k --type application/json --value [1]", exitOK)
+	wantRun(t, url, "", "put pay k --value [2 --strict", exitUsage)
+	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[1]")
+	wantRun(t, url, "", "put pay k --value [2] --strict", exitOK)
+	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[2]")
+}

@@ -11,11 +11,6 @@ var configKind = Rule{
 
 // controlPlane is the operator.
 var controlPlane = Law{
-	"test/fleet": {
-		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision", "./internal/controller/configexport/trial",
-			"./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/apimachinery/..."},
-		Never: []Ban{{network, "a simulated fleet meets nothing that isn't simulated"}},
-	},
 	"api/v1": {
 		May: []string{"std", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{

@@ -23,6 +23,11 @@ var proof = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "it patches source and runs the simulator; what it links would not be what it patched"}},
 	},
+	"test/fleet": {
+		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision", "./internal/controller/configexport/trial",
+			"./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/apimachinery/..."},
+		Never: []Ban{{network, "a simulated fleet meets nothing that isn't simulated"}},
+	},
 	"test/e2e": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only the folders of the end-to-end tests"}},

@@ -276,6 +276,49 @@ func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
 	}
 }
 
+// The reader's first report after a restart goes through a slow member, and its second overtakes it.
+func TestAnOvertakenStartCountsUnlessTheReaderLeft(t *testing.T) {
+	for _, left := range []bool{false, true} {
+		f := newFleet(config.StepOne)
+		for !f.selects("a") {
+			f.now = f.now.Add(time.Second)
+			f.deliver(f.stamp("a", rollout.Accepted))
+			f.apply(f.decide())
+		}
+		f.deliver(f.stamp("a", rollout.Accepted))
+		f.now = f.now.Add(8 * time.Second)
+		f.deliver(f.stamp("a", rollout.Applying))
+		leaving, started := f.stamp("a", rollout.Leaving), f.stamp("a", rollout.Applying)
+		leaving.Age, started.Age, started.Started, started.Revision = 3*time.Second, time.Second, true, 0
+		if left {
+			f.deliver(leaving)
+		}
+		f.deliver(started)
+		if f.apply(f.decide()); f.running() != left {
+			t.Errorf("left is %v, but the rollout is %+v", left, f.channel.Rollout)
+		}
+	}
+}
+
+// One kill soon after a start must not earn a healthy reader the candidate. A crash loop must.
+func TestOnlyRepeatedEarlyDeathsAreAFailureOnTheStableRelease(t *testing.T) {
+	for lives, want := range map[[3]int]bool{{60, 60, 10}: false, {10, 60, 10}: false, {60, 10, 10}: true} {
+		f := newFleet(config.StepOne)
+		started := f.stamp("a", rollout.Applying)
+		started.Started, started.Revision = true, 0
+		for _, seconds := range lives {
+			f.deliver(f.stamp("a", rollout.Accepted))
+			f.now = f.now.Add(time.Duration(seconds) * time.Second)
+			f.deliver(f.stamp("a", rollout.Accepted))
+			f.deliver(started)
+		}
+		f.apply(f.decide())
+		if got := f.selects("a") && f.channel.Fleet.Documents[0].Rescuer != 0; got != want {
+			t.Errorf("after lives of %v s: rescued is %v, want %v", lives, got, want)
+		}
+	}
+}
+
 func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 	f := newFleet(config.StepOne)
 	f.now = f.now.Add(time.Minute)

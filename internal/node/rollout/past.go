@@ -34,6 +34,8 @@ type past struct {
 	holds bool
 	// exact is set if the reader's member reports when it sends a candidate. Those of 0.3.0 don't.
 	exact bool
+	// diedEarly is set if the reader's last death without a report came within rescueHold.
+	diedEarly bool
 	// restarts counts the orderly restarts with the candidate during step.
 	step, restarts uint8
 	stableSince    uint32
@@ -66,12 +68,8 @@ func (r *row) note(report *Report, seen time.Duration) {
 	switch {
 	case left && report.State != Leaving:
 		r.returned(seen)
-	case report.Started && now.kind != kindExport && r.holds && seen-r.heldAt > reportDelay: // It died without a report.
-		if r.rollout != 0 || r.seen-r.heldAt < rescueHold {
-			r.fail(r.rollout, ReasonRestarted, seen)
-		} else if r.stable == works { // After a long run on the stable release, its machine is the likelier cause.
-			r.stable = untried
-		}
+	case r.showsDeath(report, seen):
+		r.died(seen)
 	}
 	if now.needsRescue {
 		if r.stable = fails; !r.needsRescue {
@@ -110,6 +108,38 @@ func (r *row) noteVerdict(report *Report, seen time.Duration, left bool) {
 	case report.State == Leaving && !left, r.waiting != 0:
 		r.since = seen
 	}
+}
+
+// noteLate records a report that a newer one overtook on its way through another member. Its
+// verdict is outdated, but a failure or a restart must not be lost.
+func (r *row) noteLate(report *Report, seen time.Duration) {
+	switch {
+	case report.State == Rejected:
+		r.fail(report.Rollout, report.Reason, seen)
+	case report.State == Leaving && states[r.state] != Leaving && r.holds && seen > r.heldAt:
+		r.returned(r.seen)
+	case r.showsDeath(report, seen):
+		r.died(seen)
+		r.accepts, r.holds = false, false
+	}
+}
+
+// showsDeath reports whether a reader announces a start although it held a document before.
+func (r *row) showsDeath(report *Report, seen time.Duration) bool {
+	return report.Started && report.Facts.Kind != kinds[kindExport] && r.holds && seen-r.heldAt > reportDelay
+}
+
+// died records that a reader started again without a report of its end. On the stable release,
+// only two early deaths in a row are a failure: one may be a kill, and a rescue would give a
+// healthy reader an untried candidate.
+func (r *row) died(seen time.Duration) {
+	early := r.seen-r.heldAt < rescueHold
+	if r.rollout != 0 || early && r.diedEarly {
+		r.fail(r.rollout, ReasonRestarted, seen)
+	} else if r.stable == works {
+		r.stable = untried
+	}
+	r.diedEarly = early
 }
 
 // returned records that a reader came back after it left. It may run another image now.

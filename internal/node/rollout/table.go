@@ -124,10 +124,10 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 	switch {
 	case !known:
 		r.born, r.since = seen, seen
-	case late && report.State == Rejected:
-		r.fail(report.Rollout, report.Reason, seen)
+	case late:
+		r.noteLate(report, seen)
 		return
-	case late, report.Sent && (states[r.state] == Leaving || r.rollout == report.Rollout): // That poll may be an abandoned one.
+	case report.Sent && (states[r.state] == Leaving || r.rollout == report.Rollout): // That poll may be an abandoned one.
 		return
 	}
 	r.note(report, seen)

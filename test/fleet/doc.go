@@ -1,5 +1,5 @@
 // Package fleet simulates rollouts in a fleet whose pods come, go and crash. One seed drives every
-// choice, and a simulated clock ticks once a second.
+// choice, and a simulated clock ticks once a second. Reports may be late, repeated or out of order.
 //
 // It runs the real table, decision and choice (internal/node/rollout), the agent's verdicts
 // (internal/agent/verdict), and the decisions of the ConfigChannel and the ConfigExport. Follow,
@@ -9,22 +9,16 @@
 //
 // promises.go checks them against what the programs really did:
 //
-//  1. Small blast. One reader at a time runs a bad change. That needs the step "1", a fault that
-//     shows within the bake, and at most 64 documents. It doesn't count replacements, readers
-//     that failed on the stable release, or exports that allow no trial.
+//  1. Small blast. One reader at a time runs a bad change.
 //  2. Evidence. A rollout completes only if a reader of each changed document ran it for a whole
-//     bake, or the result names the document as dropped. A new leader may drop one whose only reader
-//     ended on the candidate unseen.
-//  3. Blame. A good change completes. Ambiguous evidence may withdraw it: a reader vanishes or an
-//     outage begins while it has the candidate, one name or readers without facts leave three times, or a
-//     broken image arrives in an export's last step. During a rescue, such evidence halts the rollout.
-//  4. No harm. A reader that fails without the candidate gets it, and keeps it. That needs an agent
-//     with --copy, or an export.
+//     bake, or the result names the document as dropped.
+//  3. Blame. A good change completes, unless the evidence is ambiguous.
+//  4. No harm. A reader that fails without the candidate gets it, and keeps it.
 //  5. Truth. The ConfigChannel isn't Synced while no reader of a document works, and a result says
 //     if nothing read the change.
 //
-// At feature level 5, the first two hold only for a channel with one document, and the fourth doesn't.
-// After an outage, a good change may then wait for a person.
+// "Limits of the promises" in docs/rollouts.md lists every exception that the checks allow. Add a
+// new exception there too.
 //
 // # Running it
 //

@@ -4,6 +4,7 @@ import (
 	"flag"
 	"maps"
 	"os"
+	"runtime/debug"
 	"slices"
 	"testing"
 
@@ -24,6 +25,7 @@ func TestSeeds(t *testing.T) {
 		}
 		return
 	}
+	defer debug.SetGCPercent(debug.SetGCPercent(800)) // A run keeps little, so the default collects all the time.
 	outcomes := map[string]int{}
 	for seed := *first; seed < *first+*seeds; seed++ {
 		report := fleet.Run(seed, nil)

@@ -17,8 +17,9 @@ type store struct {
 	clusterID       string
 	// downUntil is when a lost quorum returns, and lateUntil when reports stop being late.
 	downUntil, lateUntil int
-	// queue holds the reports on their way to the leader, in order.
+	// queue holds the reports on their way to the leader. sent counts all reports.
 	queue []delivery
+	sent  uint64
 
 	table    *rollout.Table
 	timers   rollout.Timers
@@ -29,6 +30,8 @@ type store struct {
 type delivery struct {
 	report    rollout.Report
 	made, due int
+	// member took a report that comes late, and is otherwise 0.
+	member uint32
 }
 
 func release(version string) config.ReleaseRef {
@@ -148,12 +151,44 @@ func (w *world) wake(a *app, p *poll) (d client.Document, ended bool) {
 	return d, true
 }
 
+// send queues a report. While reports come late, each goes through any of three members.
 func (w *world) send(r rollout.Report) {
-	due := w.now
-	if w.now < w.lateUntil {
-		due += w.random.IntN(4)
+	w.sent++
+	d := delivery{report: r, made: w.now, due: w.now}
+	if d.report.Number = w.sent; w.now < w.lateUntil {
+		d.due, d.member = w.now+w.random.IntN(4), 1+w.random.Uint32N(3)
 	}
-	w.queue = append(w.queue, delivery{r, w.now, due})
+	w.queue = append(w.queue, d)
+}
+
+// deliver gives the leader the reports that are due. A member keeps its own order, but overtakes
+// the others. It repeats a report whose acknowledgement was lost, perhaps to the next leader.
+func (w *world) deliver() {
+	var blocked [4]bool
+	var repeats []delivery
+	waiting := w.queue[:0]
+	for _, d := range w.queue {
+		if blocked[d.member] = blocked[d.member] || d.due > w.now; blocked[d.member] {
+			waiting = append(waiting, d)
+			continue
+		}
+		if d.report.Started && slices.ContainsFunc(waiting, func(earlier delivery) bool {
+			return earlier.report.Name == d.report.Name && earlier.report.State == rollout.Leaving && earlier.report.Rollout != 0
+		}) {
+			w.excuse = "a reader vanished" // The leader hears of its successor first, as after a kill.
+		}
+		now := w.time()
+		if d.member != 0 { // Real clocks tell the reports of one second apart.
+			now = now.Add(time.Duration(d.report.Number)) //nolint:gosec // far below a second
+		}
+		d.report.Age = time.Duration(w.now-d.made) * time.Second
+		w.table.Add(&rollout.Batch{From: d.member, Reports: []rollout.Report{d.report}}, now)
+		if d.member != 0 && w.now < w.lateUntil && w.chance(30) {
+			d.due = w.now + w.between(1, 3)
+			repeats = append(repeats, d)
+		}
+	}
+	w.queue = append(waiting, repeats...) //nolint:gocritic // waiting is the queue's own memory
 }
 
 func (w *world) runLeader() {
@@ -162,13 +197,7 @@ func (w *world) runLeader() {
 	} else if w.now == w.downUntil && w.now > 0 {
 		w.elect()
 	}
-	n := 0
-	for ; n < len(w.queue) && w.queue[n].due <= w.now; n++ {
-		d := &w.queue[n]
-		d.report.Age = time.Duration(w.now-d.made) * time.Second
-		w.table.Add(&rollout.Batch{Reports: []rollout.Report{d.report}}, w.time())
-	}
-	w.queue = slices.Delete(w.queue, 0, n)
+	w.deliver()
 	if w.now%10 == 0 {
 		w.table.Forget(w.time())
 	}

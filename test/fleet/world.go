@@ -248,7 +248,7 @@ func (w *world) planStoreEvent(at int) {
 		w.at(w.between(commitAt-20, at+20), "backup", func() { w.backup = new(*w.channel) })
 		w.at(at+w.between(30, 300), "restore", w.restore)
 	default:
-		w.at(at, "reports come late", func() { w.lateUntil = w.now + 120 })
+		w.at(at, "reports come late, twice and out of order", func() { w.lateUntil = w.now + 120 })
 	}
 }
 

@@ -46,7 +46,7 @@ func HuntIn(ctx context.Context, root, dir, simulator string, bug Bug, budget in
 		return Catch{}, fmt.Errorf("%s: %w", bug.Name, err)
 	}
 	binary := filepath.Join(dir, "sim.test")
-	if out, err := command(ctx, root, "go", "test", "-c", "-overlay", overlay, "-o", binary, simulator); err != nil {
+	if out, err := command(ctx, root, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, simulator); err != nil {
 		return Catch{}, fmt.Errorf("%s: build: %w\n%s", bug.Name, err, out)
 	}
 	out, err := command(ctx, root, binary, "-test.run", "^TestSeeds$", "-test.timeout", "0",

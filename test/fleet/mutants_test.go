@@ -1,10 +1,20 @@
 package fleet_test
 
 import (
+	"encoding/json"
 	"flag"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"testing"
 
+	"github.com/conclave-dev/conclave/test/fleet"
 	"github.com/conclave-dev/conclave/test/sim/mutants"
 )
 
@@ -16,26 +26,104 @@ func TestPlantedBugs(t *testing.T) {
 	if err != nil || len(bugs) == 0 {
 		t.Fatalf("%d bugs, %v", len(bugs), err)
 	}
+	root, err := filepath.Abs("../..")
+	must(t, err)
+	overlay := plant(t, root, bugs)
+	if !*hunt {
+		return
+	}
+	binary := filepath.Join(t.TempDir(), "fleet.test")
+	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary).CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
 	for _, bug := range bugs {
 		t.Run(bug.Name, func(t *testing.T) {
-			if err := bug.Fits("../.."); err != nil {
-				t.Fatal(err)
-			} else if !*hunt {
-				return
-			}
 			t.Parallel()
-			catch, err := mutants.HuntIn(t.Context(), module(t), t.TempDir(), "./test/fleet", bug, budget)
-			if t.Logf("seed %d: %s", catch.Seed, catch.Oracle); err != nil || catch.Seed == 0 {
-				t.Errorf("not caught within %d seeds: %v", budget, err)
+			run := exec.CommandContext(t.Context(), binary, "-test.run", "^TestSeeds$", "-seeds", strconv.Itoa(budget), "-stop-at-first-failure")
+			run.Env = append(os.Environ(), "PLANTED_BUG="+bug.Name)
+			out, err := run.CombinedOutput()
+			catch := regexp.MustCompile(`FAILED seed=(\d+): .*`).FindSubmatch(out)
+			if catch == nil {
+				t.Fatalf("not caught within %d seeds: %v\n%s", budget, err, out)
+			}
+			t.Logf("%s: %s", bug.Name, catch[0])
+			seed, err := strconv.ParseUint(string(catch[1]), 10, 64)
+			if must(t, err); fleet.Run(seed, nil).Failure != "" {
+				t.Errorf("seed %d fails without the bug too", seed)
 			}
 		})
 	}
 }
 
-func module(t *testing.T) string {
-	root, err := filepath.Abs("../..")
+// plant writes an overlay with all bugs, so that one build serves them all. Each patched function
+// starts with its patched body, which runs if PLANTED_BUG names the bug.
+func plant(t *testing.T, root string, bugs []mutants.Bug) (overlay string) {
+	sources, guards := map[string]string{}, map[string]map[int]string{}
+	for _, bug := range bugs {
+		changed, err := bug.Apply(root)
+		must(t, err)
+		planted := false
+		for name, text := range changed {
+			path := filepath.Join(root, name)
+			source, err := os.ReadFile(path)
+			if must(t, err); guards[path] == nil {
+				sources[path], guards[path] = string(source), map[int]string{}
+			}
+			pkg, before := bodies(t, string(source))
+			_, after := bodies(t, text)
+			sources[filepath.Join(filepath.Dir(path), "planted.go")] = "package " + pkg + "\nimport \"os\"\nvar plantedBug = os.Getenv(\"PLANTED_BUG\")\n"
+			for i, old := range before {
+				if after[i].text != old.text {
+					guards[path][old.at] += fmt.Sprintf("\nif plantedBug == %q {%s}\n", bug.Name, after[i].text)
+					planted = true
+				}
+			}
+		}
+		if !planted {
+			t.Fatalf("%s changes no function's body", bug.Name)
+		}
+	}
+	dir, replace := t.TempDir(), map[string]string{}
+	for path, text := range sources {
+		for at := len(text); at > 0; at-- {
+			if guard := guards[path][at]; guard != "" {
+				text = text[:at] + guard + text[at:]
+			}
+		}
+		replace[path] = filepath.Join(dir, fmt.Sprint(len(replace), ".go"))
+		must(t, os.WriteFile(replace[path], []byte(text), 0o600))
+	}
+	encoded, err := json.Marshal(map[string]any{"Replace": replace})
+	must(t, err)
+	overlay = filepath.Join(dir, "overlay.json")
+	must(t, os.WriteFile(overlay, encoded, 0o600))
+	return overlay
+}
+
+// body is a function's statements, which end with a return, and their offset in the file.
+type body struct {
+	text string
+	at   int
+}
+
+func bodies(t *testing.T, source string) (pkg string, list []body) {
+	file, err := parser.ParseFile(token.NewFileSet(), "", source, parser.SkipObjectResolution)
+	must(t, err)
+	for _, declaration := range file.Decls {
+		if f, ok := declaration.(*ast.FuncDecl); ok {
+			b := body{at: int(f.Body.Lbrace-file.FileStart) + 1}
+			if b.text = source[b.at : f.Body.Rbrace-file.FileStart]; f.Type.Results == nil {
+				b.text += "\nreturn\n"
+			}
+			list = append(list, b)
+		}
+	}
+	return file.Name.Name, list
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
-	return root
 }

@@ -29,24 +29,13 @@ var failure = regexp.MustCompile(`FAILED seed=(\d+): ([^\n]*)`)
 // Hunt builds the simulator with the bug and plays seeds 1 to budget until one fails.
 // The module lies in root; dir is for files that may be thrown away afterwards.
 func Hunt(ctx context.Context, root, dir string, bug Bug, budget int) (Catch, error) {
-	return HuntIn(ctx, root, dir, "./test/sim", bug, budget)
-}
-
-// Fits returns an error unless the bug's patch applies to the module in root.
-func (b Bug) Fits(root string) error {
-	_, err := b.patch.apply(root)
-	return err
-}
-
-// HuntIn is Hunt for the simulator in another package, whose TestSeeds has the same flags.
-func HuntIn(ctx context.Context, root, dir, simulator string, bug Bug, budget int) (Catch, error) {
 	began := time.Now()
 	overlay, err := bug.patch.overlay(root, dir)
 	if err != nil {
 		return Catch{}, fmt.Errorf("%s: %w", bug.Name, err)
 	}
 	binary := filepath.Join(dir, "sim.test")
-	if out, err := command(ctx, root, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, simulator); err != nil {
+	if out, err := command(ctx, root, "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary, "./test/sim"); err != nil {
 		return Catch{}, fmt.Errorf("%s: build: %w\n%s", bug.Name, err, out)
 	}
 	out, err := command(ctx, root, binary, "-test.run", "^TestSeeds$", "-test.timeout", "0",
@@ -78,6 +67,9 @@ func HuntIn(ctx context.Context, root, dir, simulator string, bug Bug, budget in
 	}
 	return catch, nil
 }
+
+// Apply returns the files that the bug's patch changes in the module in root, by their paths.
+func (b Bug) Apply(root string) (map[string]string, error) { return b.patch.apply(root) }
 
 // command runs a program in root and returns all that it wrote.
 func command(ctx context.Context, root, name string, args ...string) ([]byte, error) {

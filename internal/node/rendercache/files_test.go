@@ -1,0 +1,36 @@
+package rendercache
+
+import (
+	"errors"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+func TestWarningsFitBesideTheSources(t *testing.T) {
+	warnings := slices.Repeat([]string{strings.Repeat("w", 300)}, 20)
+	for sources, kept := range map[int]int{0: 9, maxSourcesBytes: 0} {
+		got := fitWarnings(warnings, maxListedBytes-sources)
+		size := sources + len(strings.Join(got, "")) + len(got)*len("Conclave-Warning: \r\n")
+		if len(got) != kept+1 || size > maxListedBytes || !strings.Contains(got[kept], "more warnings") {
+			t.Errorf("beside %d bytes: got %d warnings with %d bytes", sources, len(got), size)
+		}
+	}
+}
+
+func TestARenderStopsWhenItsCallerLeaves(t *testing.T) {
+	left, steps := make(chan struct{}), 0
+	c := New(&document.Workspace{Reserve: func(int64) (func(), error) {
+		if steps++; steps == 1 {
+			close(left)
+		}
+		return func() {}, nil
+	}}, nil, 0)
+	source := document.Part{Key: "a.json", Value: []byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`)}
+	_, err := Key{Files: "a.json"}.render(&document.Workspace{Reserve: c.reserveUntil(left)}, []document.Layer{{Parts: []document.Part{source, source}}})
+	if !errors.Is(err, ErrAbandoned) || steps != 1 {
+		t.Errorf("got %v after %d steps", err, steps)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/url"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -12,10 +13,9 @@ import (
 // Members of two versions answer in turn during an upgrade. If their bytes or
 // ETags differed, agents would restart their programs in a loop.
 func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
-	fill := func(t *testing.T, dir string) *node {
+	fill := func(n *node, dir string) *node {
 		var writes []request
-		check(t, json.Unmarshal([]byte(readFile(t, dir, "writes.json")), &writes))
-		n := startNode(t, t.TempDir())
+		check(n.t, json.Unmarshal([]byte(readFile(n.t, dir, "writes.json")), &writes))
 		for _, w := range writes {
 			w.Body = strings.ReplaceAll(w.Body, binaryMark, "\x00\xff\xfe")
 			n.expect(201, w)
@@ -25,10 +25,46 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 	eachFixture(t, "renders", func(t *testing.T, dir string) {
 		writes, reads := renderStory()
 		writeFile(t, filepath.Join(dir, "writes.json"), compact(writes))
-		fill(t, dir).recordReads(dir, reads)
+		fill(startNode(t, t.TempDir()), dir).recordReads(dir, reads)
 	}, func(t *testing.T, dir string) {
-		fill(t, dir).expectRecordedReads(dir, 300)
+		// The recorded store uses the namespace pay itself.
+		for _, name := range []string{"writes.json", "reads.json"} {
+			writeFile(t, filepath.Join(dir, name), namespacePay.ReplaceAllString(readFile(t, dir, name), "$1/renders"))
+		}
+		n := fill(openLevel5(t), dir)
+		n.expectRecordedReads(dir, 300)
+		raiseToLevel6(n)
+		n.expectRecordedReads(dir, 300) // None of them has a kind that level 6 corrects.
 	})
+}
+
+var namespacePay = regexp.MustCompile(`(/v1/\w+)/pay`)
+
+// openLevel5 opens a store that 0.3.0 began.
+func openLevel5(t *testing.T) *node {
+	dir, _ := unpack(t, filepath.Join("testdata", "stores", "level5-log.zip"))
+	n := openStore(t, dir)
+	if level := object(n.send(n.client, request{"GET", "/v1/settings", nil, ""}).Document)["featureLevel"]; level != 5.0 {
+		t.Fatalf("the store is at level %v", level)
+	}
+	return n
+}
+
+func raiseToLevel6(n *node) { n.expect(200, request{"PUT", "/v1/settings", nil, `{"featureLevel":6}`}) }
+
+func TestACorrectedRenderChangesWithTheLevel(t *testing.T) {
+	if fromRelease != nil {
+		t.Skip("no release has level 6")
+	}
+	n := openLevel5(t)
+	n.expect(201, request{"PUT", "/v1/kv/renders/a.yaml", nil, "db: {host: a}\n"})
+	n.expect(201, request{"PUT", "/v1/kv/renders/b.yaml", nil, "db:\n"})
+	read := request{"GET", "/v1/render/renders?key=a.yaml&key=b.yaml&profile=prod&format=properties", nil, ""}
+	before := n.expect(200, read)
+	raiseToLevel6(n)
+	if after := n.expect(200, read); len(before.Bytes) > 0 || string(after.Bytes) != "db.host=a\n" {
+		t.Errorf("got %q at level 5 and %q at level 6", before.Bytes, after.Bytes)
+	}
 }
 
 // binaryMark stands for bytes that JSON can't hold.

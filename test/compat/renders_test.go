@@ -40,25 +40,30 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 
 var namespacePay = regexp.MustCompile(`(/v1/\w+)/pay`)
 
+// The recorded store has access rules, so its settings need the admin.
+var asAdmin = headers{"Authorization": "Bearer " + adminToken}
+
 // openLevel5 opens a store that 0.3.0 began.
 func openLevel5(t *testing.T) *node {
 	dir, _ := unpack(t, filepath.Join("testdata", "stores", "level5-log.zip"))
 	n := openStore(t, dir)
-	if level := object(n.send(n.client, request{"GET", "/v1/settings", nil, ""}).Document)["featureLevel"]; level != 5.0 {
+	if level := object(n.expect(200, request{"GET", "/v1/settings", asAdmin, ""}).Document)["featureLevel"]; level != 5.0 {
 		t.Fatalf("the store is at level %v", level)
 	}
 	return n
 }
 
-func raiseToLevel6(n *node) { n.expect(200, request{"PUT", "/v1/settings", nil, `{"featureLevel":6}`}) }
+func raiseToLevel6(n *node) {
+	n.expect(200, request{"PUT", "/v1/settings", asAdmin, `{"featureLevel":6}`})
+}
 
 func TestACorrectedRenderChangesWithTheLevel(t *testing.T) {
 	if fromRelease != nil {
 		t.Skip("no release has level 6")
 	}
 	n := openLevel5(t)
-	n.expect(201, request{"PUT", "/v1/kv/renders/a.yaml", nil, "db: {host: a}\n"})
-	n.expect(201, request{"PUT", "/v1/kv/renders/b.yaml", nil, "db:\n"})
+	n.expect(201, request{"PUT", "/v1/kv/renders/a.yaml", headers{"Content-Type": yamlType}, "db: {host: a}\n"})
+	n.expect(201, request{"PUT", "/v1/kv/renders/b.yaml", headers{"Content-Type": yamlType}, "db:\n"})
 	read := request{"GET", "/v1/render/renders?key=a.yaml&key=b.yaml&profile=prod&format=properties", nil, ""}
 	before := n.expect(200, read)
 	raiseToLevel6(n)

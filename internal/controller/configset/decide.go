@@ -176,7 +176,8 @@ func decideKeys(o *observed) decision {
 		d.txn = o.correct(append(slices.Sorted(maps.Keys(o.declared)), o.strays...))
 		d.why = configsync.Because(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.", prefix, storeNamespace(set))
 		if keys := o.invalidJSON(); len(keys) > 0 {
-			d.why = configsync.Because(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports may fail; only source.keys accepts comments. Correct them, or set spec.mediaTypes.",
+			d.why = configsync.Because(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
+				"Format Files without overlays copies them as they are, and source.keys accepts comments. Otherwise correct them, or set spec.mediaTypes.",
 				d.why.Message, configsync.NameSome(keys))
 		}
 	}

@@ -1,11 +1,33 @@
 package client
 
 import (
+	"strings"
 	"context"
+	"encoding/json"
 	"errors"
 	"net/http"
 	"time"
 )
+
+// StepList is steps joined by commas, such as "1,10%,100%". Its JSON is a list. A slice would
+// make Rollout incomparable.
+type StepList string
+
+// List returns the steps.
+func (s StepList) List() []string {
+	return strings.FieldsFunc(string(s), func(r rune) bool { return r == ',' })
+}
+
+// MarshalJSON implements json.Marshaler.
+func (s StepList) MarshalJSON() ([]byte, error) { return json.Marshal(s.List()) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (s *StepList) UnmarshalJSON(data []byte) error {
+	var steps []string
+	err := json.Unmarshal(data, &steps)
+	*s = StepList(strings.Join(steps, ","))
+	return err
+}
 
 // RolloutState says whether a rollout runs, or how it ended.
 type RolloutState string
@@ -34,7 +56,7 @@ type Rollout struct {
 	// Step counts from 1. At 0, no reader has the candidate yet.
 	Step int `json:"step"`
 	// Steps are the policy's steps from when the rollout began. A member of 0.3.0 omits them.
-	Steps []string `json:"steps,omitempty"`
+	Steps StepList `json:"steps,omitempty"`
 	// First is the reader of step "1". Expected is the number of readers that the current
 	// step selected.
 	First    string `json:"first,omitempty"`

@@ -30,8 +30,8 @@ func describeRollout(channel *client.Channel) string {
 // describeStep uses the policy's steps if the member is too old to name the rollout's.
 func describeStep(r *client.Rollout, steps []string) string {
 	line := r.Release + " started" + aside("approved by ", r.ApprovedBy)
-	if len(r.Steps) > 0 {
-		steps = r.Steps
+	if r.Steps != "" {
+		steps = r.Steps.List()
 	}
 	if r.Step > 0 {
 		share := steps[min(r.Step, len(steps))-1]

@@ -10,7 +10,7 @@ import (
 func TestEachStateOfARolloutIsDescribed(t *testing.T) {
 	const running = client.RolloutRunning
 	for want, r := range map[string]client.Rollout{
-		"v2 step 2/3 (10%)":                   {State: running, Step: 2, Steps: []string{"1", "10%", "100%"}},
+		"v2 step 2/3 (10%)":                   {State: running, Step: 2, Steps: "1,10%,100%"},
 		"v2 step 2/2 (100%)":                  {State: running, Step: 2},
 		"v2 step 1/2 (a), halted: b rejected": {State: running, Step: 1, First: "a", Halted: "b rejected"},
 		"v2 withdrawn: slow (by user:dev)":    {State: client.RolloutWithdrawn, Reason: "slow", EndedBy: "user:dev"},

@@ -375,7 +375,7 @@ func TestColumnsAndAnEditOfTheSteps(t *testing.T) {
 		w := newWorld()
 		w.o.Level, w.o.Resource.Spec.Steps = level, []string{"1", "100%"}
 		w.do("a wait working b wait")
-		w.rollout.Step, w.rollout.Steps, w.o.Resource.Spec.Steps = 2, []string{"1", "100%"}, []string{"1"}
+		w.rollout.Step, w.rollout.Steps, w.o.Resource.Spec.Steps = 2, "1,100%", []string{"1"}
 		w.do("pass")
 		if s := w.o.Status; s.Step != "2/2" || s.Stable != "a" || *s.Readers != 3 || !slices.Equal(w.channel.Policy.Steps, want) {
 			t.Errorf("level %d: the status is %+v with the steps %q", level, s, w.channel.Policy.Steps)

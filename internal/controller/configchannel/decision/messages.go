@@ -119,7 +119,7 @@ func (o *Observed) describeRunning(r *store.Rollout) Why {
 }
 
 func (o *Observed) steps(r *store.Rollout) int {
-	return cmp.Or(len(r.Steps), len(o.Channel.Policy.Steps))
+	return cmp.Or(len(r.Steps.List()), len(o.Channel.Policy.Steps))
 }
 
 // replacements returns the warning for a rollout that follows many replaced ones, or "".

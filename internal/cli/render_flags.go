@@ -15,7 +15,7 @@ func documentFlags(env *command.Env, cmd *cobra.Command, o *client.RenderOptions
 	overlays := flags.StringArray("overlay", nil, "merge this `prefix` over --prefix; repeat for up to 8, later ones win")
 	keys := flags.StringArray("key", nil, "take this stored `file`, merged across the layers; repeat for up to 8, later ones win")
 	flags.StringVar(&o.Profile, "profile", "", "Spring `profiles` that select the documents of a YAML file, such as prod,eu")
-	flags.StringVar(&o.Separator, "separator", "", "with --key, join the levels of a variable's name with this `text` instead of _")
+	flags.StringVar(&o.Separator, "separator", "", "with --key, join the levels of a variable's name with this `text` (default _)")
 	flags.StringVar((*string)(&o.Names), "names", "", "letter case of variable names: upper (default) or keep")
 	formats = append([]string{"json", "yaml", "env", "dotenv", "env-file", "properties", "toml"}, formats...)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)

@@ -1,11 +1,11 @@
 package client
 
 import (
-	"strings"
 	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
+	"strings"
 	"time"
 )
 

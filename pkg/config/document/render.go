@@ -327,6 +327,9 @@ func embed(e Part, of syntax, notes *warnings) (any, error) {
 		}
 		document, err := decode(e.Value)
 		notes.checkYAML(e.Key, &d)
+		if d.textBytes > maxAliasedBytes {
+			return nil, fmt.Errorf("%w: %q: %s", ErrTooLarge, e.Key, err.Error())
+		}
 		if err != nil {
 			return nil, &RenderError{[]string{e.Key}, fmt.Sprintf("doesn't match its media type: %v", err)}
 		}

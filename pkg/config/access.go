@@ -10,9 +10,6 @@ import (
 // SensitiveLevel is the feature level that adds sensitive prefixes.
 const SensitiveLevel = 5
 
-// sensitiveLayout is the layout of a SetAccess whose document has sensitive prefixes.
-const sensitiveLayout = 2
-
 // SetAccess replaces an access document as one revision, which changes no key.
 // It needs AccessLevel, or SensitiveLevel if the document has sensitive prefixes.
 type SetAccess struct {

@@ -70,7 +70,7 @@ var commands = [256]commandRow{
 	kindDetachSchema:      {fields: empty[detachFields], layouts: []commandLayout{{4, 1, 0}}},
 	kindFirstLevel:        {fields: empty[firstLevelFields], layouts: []commandLayout{{1, 1, 0}}},
 	kindPermitted:         {fields: empty[permittedFields], layouts: []commandLayout{{5, AccessLevel, 0}}},
-	kindSetAccess:         {fields: empty[accessFields], layouts: []commandLayout{{4, AccessLevel, 0}, {4, SensitiveLevel, 0}}},
+	kindSetAccess:         {fields: empty[accessFields], layouts: []commandLayout{{4, AccessLevel, 0}, {4, SensitiveLevel, 0}}}, // 2 has sensitive prefixes
 	kindMakeRelease:       {fields: empty[makeReleaseFields], layouts: []commandLayout{{4, ReleaseLevel, MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes}}, bulk: true},
 	kindDeleteRelease:     {fields: empty[deleteReleaseFields], layouts: []commandLayout{{3, ReleaseLevel, 0}}},
 	kindReleaseRollback:   {fields: empty[releaseRollbackFields], layouts: []commandLayout{{6, ReleaseLevel, MaxRevisionBytes}}, bulk: true},

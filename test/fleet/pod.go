@@ -97,7 +97,7 @@ func (p *pod) tick() {
 	}
 	if p.kind == export {
 		if p.version == "" {
-			p.run(cmp.Or(p.exporter.trialVersion(p), p.shared), p.trial != "")
+			p.run(cmp.Or(p.trialVersion(p), p.shared), p.trial != "")
 		}
 		p.live()
 		return
@@ -199,7 +199,7 @@ func (p *pod) live() bool {
 	}
 	p.setReady(condition == verdict.Works)
 	p.judge.See(condition, p.w.time())
-	p.witness.see(p)
+	p.see(p)
 	return true
 }
 

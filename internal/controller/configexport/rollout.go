@@ -284,7 +284,8 @@ func (r *rollout) announce() {
 	if m.Phase == before.Phase && m.ID == before.ID {
 		return
 	}
-	eventType, why := corev1.EventTypeNormal, configsync.Why{}
+	var why configsync.Why
+	eventType := corev1.EventTypeNormal
 	switch {
 	case m.Phase == v1.ExportRejected:
 		RejectionsMetric.WithLabelValues(r.export.Namespace, r.export.Name).Inc()

@@ -18,7 +18,7 @@ func statusCommand(env *command.Env) *cobra.Command {
 		Short: "Show the cluster's leader and members",
 		Long: `Show the cluster as the responding node sees it. That node asks every member for its
 version, and calls it unreachable after two seconds without an answer. Only the leader
-reports when it last heard from each member.`,
+reports when it last heard from each member. A lost quorum gives a warning, not a failure.`,
 		Example: "  conclave status --output json",
 		RunE:    func(cmd *cobra.Command, _ []string) error { return runStatus(cmd.Context(), env) },
 	}
@@ -38,7 +38,26 @@ func runStatus(ctx context.Context, env *command.Env) error {
 	if surveyed, err := c.SurveyCluster(ctx); err == nil {
 		cluster = surveyed
 	}
+	warnOfLostVoters(env, cluster.Members)
 	return env.Show(cluster, func() error { return showCluster(env, cluster) })
+}
+
+// warnOfLostVoters says what unreachable voters mean for the quorum. A node stays ready without one.
+func warnOfLostVoters(env *command.Env, members []client.Member) {
+	voters, lost := 0, 0
+	for _, m := range members {
+		if m.Role == "Voter" {
+			if voters++; m.Reachable != nil && !*m.Reachable {
+				lost++
+			}
+		}
+	}
+	switch spare := voters - lost - (voters/2 + 1); {
+	case lost > 0 && spare < 0:
+		env.Warnf("%d of %d voters are unreachable, so this node sees no quorum; start or reconnect them", lost, voters)
+	case lost > 0 && spare == 0:
+		env.Warnf("%d of %d voters are unreachable, and one more failure loses the quorum; start or reconnect them", lost, voters)
+	}
 }
 
 // showCluster prints the cluster, then its members.

@@ -24,7 +24,7 @@ const (
 // It also returns the document at fault, or 0 for a check.
 func (d *decider) fault() (reason string, document uint64) {
 	if r := d.broken; r != nil {
-		return fmt.Sprintf("the candidate doesn't render for reader %s, or breaks a schema once merged; render the release with that reader's options to see why", r.Name), r.document.ID
+		return fmt.Sprintf("the candidate doesn't render for reader %s, or breaks a schema once merged; to see why, run conclave render with --release %s and that reader's options", r.Name, d.rollout.Release.Name), r.document.ID
 	}
 	if r := cmp.Or(d.all.firstBlamed, d.all.firstLost); r != nil && (d.failed() > d.tolerated() || d.all.blamed > 0 && r.isExport()) {
 		if d.failed() > 1 {

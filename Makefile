@@ -11,10 +11,12 @@ export GOFLAGS     := -trimpath $(filter-out -trimpath,$(shell go env GOFLAGS))
 # make race runs all shipped packages but these. test/arch checks that none of them starts a goroutine.
 NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/exchange internal/sizing internal/textfile
 NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources cmd/operator
+NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial internal/controller/configexport internal/controller/configset
 CONCURRENT = $(filter-out $(addprefix ./,$(NO_GOROUTINES)),$(patsubst $(shell go list -m)/%,./%,$(shell go list ./cmd/... ./internal/... ./pkg/...)))
-# CPU-bound tests of pkg/config with one caller at a time. Only make evidence-race runs them under the race detector.
+# CPU-bound tests of pkg/config and the operator, with one caller at a time. Only make evidence-race runs them under the race detector.
 SEQUENTIAL := RandomCopiesAre|RandomCommandsDo|ARestoredMemberGoesOn|ADamagedSnapshotIsRefusedAnd|TheScrubGoesOn|DamageToWhatever
 SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTooManyKept|AllSchemasTogether|CostlyValidations|RenderedDocumentsAreBounded
+SEQUENTIAL := $(SEQUENTIAL)|.*FaultsOfEveryCall|OperatorKilledAt|OperationsEndWith|RandomEditsNever
 # Debian packages that tests need besides Go, make and git; .ci/run installs them. gcc is for the race detector,
 # openssl for docs/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
@@ -144,17 +146,18 @@ unit-long: ## run short and long tests, one package at a time, except envtest an
 compat: ## test compatibility with the released versions
 	$(GOTEST) -- ./test/compat
 	$(GOTEST) -- -run 'RollingUpgrade|MixedVersions' ./test/e2e/process
+RACE_TIMEOUT := 30m
 RACE := -short -skip '^Test($(SEQUENTIAL))'
 race: ## run the short tests of concurrent packages with the race detector
 ifneq ($(shell command -v gcc 2>/dev/null),)
-	CGO_ENABLED=1 $(GOTEST) --hide-summary=skipped -- -race -vet=off -timeout 30m $(RACE) $(CONCURRENT)
+	CGO_ENABLED=1 $(GOTEST) --hide-summary=skipped -- -race -vet=off -timeout $(RACE_TIMEOUT) $(RACE) $(CONCURRENT)
 else
 	@echo "SKIPPED: race detector: needs a C compiler (Debian: gcc libc6-dev)"
 endif
 race-packages:
 	@echo $(CONCURRENT)
 evidence-race: ## run all tests of those packages with the race detector
-	$(MAKE) race RACE=
+	$(MAKE) race RACE= RACE_TIMEOUT=3h
 SEEDS ?= 1000
 FIRST ?= 1
 sim: ## run the simulator; SEEDS=1000 FIRST=1

@@ -17,6 +17,7 @@ CONCURRENT = $(filter-out $(addprefix ./,$(NO_GOROUTINES)),$(patsubst $(shell go
 SEQUENTIAL := RandomCopiesAre|RandomCommandsDo|ARestoredMemberGoesOn|ADamagedSnapshotIsRefusedAnd|TheScrubGoesOn|DamageToWhatever
 SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTooManyKept|AllSchemasTogether|CostlyValidations|RenderedDocumentsAreBounded
 SEQUENTIAL := $(SEQUENTIAL)|.*FaultsOfEveryCall|OperatorKilledAt|OperationsEndWith|RandomEditsNever
+SEQUENTIAL := $(SEQUENTIAL)|NoVoteIsGivenOr|ClaimWithoutALabel|RefusedExpansionIs|RefusedServiceIs|ObjectThatIsKept|WrongStorageClassIs
 # Debian packages that tests need besides Go, make and git; .ci/run installs them. gcc is for the race detector,
 # openssl for docs/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace

@@ -19,7 +19,7 @@ SEQUENTIAL := $(SEQUENTIAL)|ALongHistory|AListingOverManyAbsent|ANamespaceWithTo
 SEQUENTIAL := $(SEQUENTIAL)|.*FaultsOfEveryCall|OperatorKilledAt|OperationsEndWith|RandomEditsNever
 SEQUENTIAL := $(SEQUENTIAL)|NoVoteIsGivenOr|ClaimWithoutALabel|RefusedExpansionIs|RefusedServiceIs|ObjectThatIsKept|WrongStorageClassIs
 # Debian packages that tests need besides Go, make and git; .ci/run installs them. gcc is for the race detector,
-# openssl for docs/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
+# openssl for docs/operate/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
 # The programs that read rendered files back in tests. An installed one is left alone.
 PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
@@ -95,18 +95,18 @@ console-lint console-test:
 endif
 console-bench: bin/node $(JS_TOOLS) ## measure the console's size and load time at 100 and 100,000 keys
 	$(NPM) run measure
-screenshot: bin/node $(JS_TOOLS) ## update the screenshots in docs/ (Debian: fonts-inter fonts-jetbrains-mono)
+screenshot: bin/node $(JS_TOOLS) ## update the screenshots in docs/use/ (Debian: fonts-inter fonts-jetbrains-mono)
 	$(NPM) run screenshot
 
 CONFIG_CRDS := config/crd/conclave.dev_configsets.yaml config/crd/conclave.dev_configexports.yaml config/crd/conclave.dev_configchannels.yaml
-# generate-into writes the generated files below the directory $(1). A test writes and checks docs/commands.md.
+# generate-into writes the generated files below the directory $(1). A test writes and checks docs/reference/commands.md.
 generate-into = $(TOOL) controller-gen object crd paths=./api/... output:object:dir=$(1)/api/v1 output:crd:dir=$(1)/config/crd \
-	&& mkdir -p $(1)/charts/conclave/files $(1)/docs && cp $(1)/config/crd/conclave.dev_raftclusters.yaml $(1)/charts/conclave/files/crd.yaml \
+	&& mkdir -p $(1)/charts/conclave/files $(1)/docs/reference && cp $(1)/config/crd/conclave.dev_raftclusters.yaml $(1)/charts/conclave/files/crd.yaml \
 	&& cat $(addprefix $(1)/,$(CONFIG_CRDS)) > $(1)/charts/conclave/files/config-crds.yaml \
 	&& cp config/monitoring/*.yaml config/monitoring/grafana/dashboard.json $(1)/charts/conclave/files \
 	&& $(TOOL) crd-ref-docs --log-level=ERROR --source-path=api/v1 --config=config/reference.yaml --max-depth=20 --renderer=markdown \
-		--templates-dir=config/reference --output-path=$(1)/docs/raftcluster.md
-GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftclusters.yaml charts/conclave/files/crd.yaml docs/raftcluster.md
+		--templates-dir=config/reference --output-path=$(1)/docs/reference/raftcluster.md
+GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftclusters.yaml charts/conclave/files/crd.yaml docs/reference/raftcluster.md
 GENERATED += $(CONFIG_CRDS) charts/conclave/files/config-crds.yaml
 GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashboard.json)
 
@@ -180,10 +180,10 @@ BENCH ?=
 .PHONY: bench soak bench-quick profile
 bin/bench: FORCE
 	cd test/bench && go build -o ../../$@ .
-bench: bin/node bin/conclave bin/bench ## measure performance into docs/performance.md (idle Linux, 22 minutes); BENCH='--only=R1,W2' prints a part
+bench: bin/node bin/conclave bin/bench ## measure performance into docs/understand/performance.md (idle Linux, 22 minutes); BENCH='--only=R1,W2' prints a part
 	cd test/bench && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go test .
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
-		--conclave bin/conclave --write docs/performance.md $(BENCH)
+		--conclave bin/conclave --write docs/understand/performance.md $(BENCH)
 soak: bin/node bin/bench ## run a 45-minute soak test at 70 % load into bin/soak.md (idle Linux, 70 minutes in all)
 	bin/bench soak --node bin/node --dir bin/bench-data --write bin/soak.md
 bench-quick: ## print a short benchmark
@@ -241,7 +241,7 @@ evidence-files: $(KUBE) ## compare merged files with Spring Boot, SmallRye Confi
 evidence-cache:
 	go test ./internal/node/httpapi -run TestACachedAnswerEqualsAFreshOne -cache-seeds 100
 evidence-kube: e2e-programs
-	RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh
+	RARE=1 FAILURES=docs/contribute/testing.md test/e2e/kube.sh
 evidence-process:
 	@mkdir -p bin
 	go test -timeout 3h -parallel 1 -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|TestBulk|Stalled|Clock|Membership|TestAccess|TestRollouts|TestTeams|Purged' ./test/e2e/process $(EVIDENCE) > bin/evidence.log; \

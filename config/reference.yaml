@@ -1,4 +1,4 @@
-# Settings of crd-ref-docs. make generate writes docs/raftcluster.md from reference/page.tpl.
+# Settings of crd-ref-docs. make generate writes docs/reference/raftcluster.md from reference/page.tpl.
 processor:
   ignoreTypes: ["(RaftCluster|ConfigSet|ConfigExport|ConfigChannel)List$"]
   ignoreFields: ["TypeMeta$"]

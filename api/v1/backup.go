@@ -8,7 +8,7 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// BackupSpec schedules backups of the whole store; see docs/backups.md.
+// BackupSpec schedules backups of the whole store; see docs/operate/backups.md.
 type BackupSpec struct {
 	// schedule is a CronJob schedule in UTC, such as "17 3 * * *" or "@hourly".
 	// +kubebuilder:validation:MaxLength=128

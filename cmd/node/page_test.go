@@ -14,16 +14,16 @@ import (
 	"github.com/conclave-dev/conclave/internal/node"
 )
 
-// nodesPagePart returns the text of docs/nodes.md from one marker to the next.
+// nodesPagePart returns the text of docs/operate/nodes.md from one marker to the next.
 func nodesPagePart(t *testing.T, from, to string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/nodes.md")
+	page, err := os.ReadFile("../../docs/operate/nodes.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, found := strings.Cut(string(page), from)
 	if !found {
-		t.Fatalf("docs/nodes.md has no %q", from)
+		t.Fatalf("docs/operate/nodes.md has no %q", from)
 	}
 	part, _, _ := strings.Cut(rest, to)
 	return part
@@ -36,7 +36,7 @@ func TestNodesPageListsEveryFlag(t *testing.T) {
 	var declared []string
 	newRunCommand().Flags().VisitAll(func(f *pflag.Flag) { declared = append(declared, "--"+f.Name) })
 	if !slices.Equal(listed, declared) {
-		t.Errorf("docs/nodes.md lists\n%s\nbut the flags are\n%s", listed, declared)
+		t.Errorf("docs/operate/nodes.md lists\n%s\nbut the flags are\n%s", listed, declared)
 	}
 }
 

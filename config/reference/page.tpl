@@ -1,9 +1,9 @@
-{{- /* The template of docs/raftcluster.md. crd-ref-docs starts at "gvList". */ -}}
+{{- /* The template of docs/reference/raftcluster.md. crd-ref-docs starts at "gvList". */ -}}
 {{- define "gvList" -}}
 # Resource fields
 
 The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`. `kubectl explain raftcluster` prints the same descriptions.
-Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigExport](#configexportspec) or [ConfigChannel](#configchannelspec). [Operations](operations.md) has examples.
+Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigExport](#configexportspec) or [ConfigChannel](#configchannelspec). [Operations](../operations.md) has examples.
 {{ range . }}{{ range .SortedTypes }}
 {{- if .Members }}{{ template "struct" . }}{{ else if hasPrefix "Operation" .Name }}{{ template "enum" . }}{{ end }}
 {{- end }}{{ end }}

@@ -59,7 +59,7 @@ spec:
           timeoutSeconds: 5
         resources:
           requests: {cpu: 100m, memory: 128Mi}
-          limits: {memory: 768Mi} # see the limits in docs/consul.md
+          limits: {memory: 768Mi} # see the limits in docs/use/consul.md
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

@@ -2,7 +2,7 @@
 # flag, and prod/ turns it on. The application asks flagd at 127.0.0.1.
 #
 # Apply it in namespace shop, beside RaftCluster cfg. If access is enforced, flagd
-# needs a store token; see docs/flags.md.
+# needs a store token; see docs/use/flags.md.
 #
 #   kubectl logs deployment/flag-reader
 apiVersion: conclave.dev/v1

@@ -1,5 +1,5 @@
 # Three members, cfg-0 to cfg-2. Their memory and volumes fit 64 MiB of data plus
-# 64 MiB of history; see docs/sizing.md. `kubectl explain raftcluster.spec`
+# 64 MiB of history; see docs/operate/sizing.md. `kubectl explain raftcluster.spec`
 # describes the other fields.
 apiVersion: conclave.dev/v1
 kind: RaftCluster

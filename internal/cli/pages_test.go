@@ -17,6 +17,8 @@ func TestThePagesCallCommandsThatExist(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	inParts, _ := filepath.Glob("../../docs/*/*.md") // only a bad pattern fails
+	pages = append(pages, inParts...)
 	calls := regexp.MustCompile("(?:`|\\| |bin/)conclave ([a-z][^`|>)\\n]*)")
 	found := 0
 	for _, page := range append(pages, "../../README.md") {

@@ -14,14 +14,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-var update = flag.Bool("update", false, "write docs/commands.md")
+var update = flag.Bool("update", false, "write docs/reference/commands.md")
 
 // sharedFlagMin is the number of commands from which the reference describes a flag only once.
 const sharedFlagMin = 5
 
-// TestCommandReference compares docs/commands.md with the command tree. make generate runs it with -update.
+// TestCommandReference compares docs/reference/commands.md with the command tree. make generate runs it with -update.
 func TestCommandReference(t *testing.T) {
-	const page = "../../docs/commands.md"
+	const page = "../../docs/reference/commands.md"
 	want := reference(rootCommand(&command.Env{Output: command.OutputText, Endpoints: []string{command.DefaultEndpoint}}))
 	if *update {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {

@@ -164,7 +164,7 @@ func (p *process) rested(t *testing.T, passes int) time.Duration {
 }
 
 // TestManyClustersCostAnOperatorLittle prints what it has measured; with -clusters
-// 1000 those are the figures of docs/testing.md.
+// 1000 those are the figures of docs/contribute/testing.md.
 func TestManyClustersCostAnOperatorLittle(t *testing.T) {
 	e := ownAPIServer(t)
 	n := *manyClusters

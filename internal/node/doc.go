@@ -24,7 +24,7 @@
 //	backup.go             streams a backup
 //	restore*.go           forms a cluster from a backup
 //	recover*.go           forms a cluster from one survivor
-//	metrics*.go           the metrics of docs/metrics.md
+//	metrics*.go           the metrics of docs/reference/metrics.md
 //	logging.go            limits repeated log lines
 //
 // A node that stops never changes the membership. A node without data forms a

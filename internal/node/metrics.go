@@ -12,7 +12,7 @@ import (
 )
 
 // metrics collects /metrics. It reads most values at each scrape; the log reports its
-// writes as they happen. docs/metrics.md lists all metrics.
+// writes as they happen. docs/reference/metrics.md lists all metrics.
 type metrics struct {
 	node         *node
 	registry     *prometheus.Registry

@@ -73,7 +73,7 @@ func TestTheTableOfMetricsIsWhatIsExposed(t *testing.T) {
 	if status != http.StatusOK {
 		t.Fatalf("GET /metrics = %d %s", status, scrape)
 	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "metrics.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "reference", "metrics.md"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -86,12 +86,12 @@ func TestTheTableOfMetricsIsWhatIsExposed(t *testing.T) {
 	found := exposed(scrape)
 	for _, row := range found {
 		if !slices.Contains(told, row) {
-			t.Errorf("docs/metrics.md lacks\n%s", row)
+			t.Errorf("docs/reference/metrics.md lacks\n%s", row)
 		}
 	}
 	for _, row := range told {
 		if !slices.Contains(found, row) {
-			t.Errorf("docs/metrics.md tells of what is not exposed:\n%s", row)
+			t.Errorf("docs/reference/metrics.md tells of what is not exposed:\n%s", row)
 		}
 	}
 	if len(found) < 40 {

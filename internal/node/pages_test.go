@@ -131,7 +131,7 @@ func TestTheExamplesOfTheAPIPagePrintWhatItSays(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed here")
 	}
-	path := filepath.Join("..", "..", "docs", "api.md")
+	path := filepath.Join("..", "..", "docs", "reference", "api.md")
 	page, err := os.ReadFile(path)
 	if err != nil {
 		t.Fatal(err)
@@ -139,7 +139,7 @@ func TestTheExamplesOfTheAPIPagePrintWhatItSays(t *testing.T) {
 	lines := strings.Split(string(page), "\n")
 	examples := readExamples(t, lines)
 	if len(examples) < 15 {
-		t.Fatalf("docs/api.md has only %d examples: are its blocks still called sh and output?", len(examples))
+		t.Fatalf("docs/reference/api.md has only %d examples: are its blocks still called sh and output?", len(examples))
 	}
 	c := newTrio(t)
 	c.formed()
@@ -157,7 +157,7 @@ func TestTheExamplesOfTheAPIPagePrintWhatItSays(t *testing.T) {
 			lines = slices.Concat(lines[:e.from], rewritten(lines[e.from:e.to], got), lines[e.to:])
 			continue
 		}
-		t.Errorf("docs/api.md:%d:\n%s\nprints\n%s\nand not\n%s", e.line, e.script, got, e.output)
+		t.Errorf("docs/reference/api.md:%d:\n%s\nprints\n%s\nand not\n%s", e.line, e.script, got, e.output)
 	}
 	if *rewrite {
 		if err := os.WriteFile(path, []byte(strings.Join(lines, "\n")), 0o644); err != nil {

@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// TestTheCertificatesOfThePageAreThoseThatNodesWant makes certificates as docs/tls.md
+// TestTheCertificatesOfThePageAreThoseThatNodesWant makes certificates as docs/operate/tls.md
 // tells, with the real openssl and a real shell.
 func TestTheCertificatesOfThePageAreThoseThatNodesWant(t *testing.T) {
 	if _, err := exec.LookPath("openssl"); err != nil {
 		t.Skip("openssl is not installed here")
 	}
-	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "tls.md"))
+	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate", "tls.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 func TestTheSizingTablesAreCurrent(t *testing.T) {
-	page, err := os.ReadFile("../../docs/sizing.md")
+	page, err := os.ReadFile("../../docs/operate/sizing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,7 +24,7 @@ func TestTheSizingTablesAreCurrent(t *testing.T) {
 	}
 	for _, row := range rows {
 		if !strings.Contains(string(page), row) {
-			t.Errorf("docs/sizing.md lacks the row %s", row)
+			t.Errorf("docs/operate/sizing.md lacks the row %s", row)
 		}
 	}
 }

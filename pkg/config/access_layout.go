@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// This file defines the stored form of an access document; see docs/formats.md.
+// This file defines the stored form of an access document; see docs/contribute/formats.md.
 // Apply and Restore depend on the layout, its limit and its charges, so only a
 // new feature level may change them. Decoding checks the structure only.
 

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// This file defines the stored form of a channel; see docs/formats.md.
+// This file defines the stored form of a channel; see docs/contribute/formats.md.
 
 // channelFields is a SetChannel in the log. Append only.
 type channelFields struct {

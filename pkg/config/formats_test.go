@@ -12,7 +12,7 @@ import (
 )
 
 // formatsPage draws the formats for people, with examples.
-const formatsPage = "../../docs/formats.md"
+const formatsPage = "../../docs/contribute/formats.md"
 
 // TestTheStoresExamplesOfTheFormatsPageAreTrue holds the page to what the program
 // writes, byte for byte.

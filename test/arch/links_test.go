@@ -132,8 +132,9 @@ func TestReadmeLinksToEveryPage(t *testing.T) {
 	if err != nil || len(manual) == 0 {
 		t.Fatalf("found no pages: %v", err)
 	}
+	inParts, _ := fs.Glob(os.DirFS("../.."), "docs/*/*.md") // only a bad pattern fails
 	readme := readPage(t, "README.md")
-	for _, page := range manual {
+	for _, page := range append(manual, inParts...) {
 		if !strings.Contains(readme, "]("+page) {
 			t.Errorf("README.md has no link to %s; add it to the table of pages", page)
 		}

@@ -102,7 +102,7 @@ func declaredReasons(t *testing.T) map[string][]string {
 // TestReferenceListsEachField wants each field of the types in api/v1 in the table of
 // its type. The page is generated, and leaves out what it is told to.
 func TestReferenceListsEachField(t *testing.T) {
-	const page = "docs/raftcluster.md"
+	const page = "docs/reference/raftcluster.md"
 	told := map[string]string{}
 	for section := range strings.SplitSeq(readPage(t, page), "\n#### ") {
 		heading, table, _ := strings.Cut(section, "\n")
@@ -177,18 +177,18 @@ func stringConstants(t *testing.T, group *ast.GenDecl) map[string]string {
 	return constants
 }
 
-// TestTroubleshootingNamesOnlyListedMetrics checks the page against docs/metrics.md,
+// TestTroubleshootingNamesOnlyListedMetrics checks the page against docs/reference/metrics.md,
 // which internal/node compares with the metrics that a node serves.
 func TestTroubleshootingNamesOnlyListedMetrics(t *testing.T) {
 	metric := regexp.MustCompile(`conclave_[a-z_]+`)
-	listed := metric.FindAllString(readPage(t, "docs/metrics.md"), -1)
+	listed := metric.FindAllString(readPage(t, "docs/reference/metrics.md"), -1)
 	named := metric.FindAllString(readPage(t, troubleshootingPage), -1)
 	if len(named) < 15 {
 		t.Fatalf("%s names only %d metrics", troubleshootingPage, len(named))
 	}
 	for _, name := range named {
 		if !slices.Contains(listed, strings.TrimSuffix(name, "_bucket")) {
-			t.Errorf("%s names %s, which docs/metrics.md doesn't list", troubleshootingPage, name)
+			t.Errorf("%s names %s, which docs/reference/metrics.md doesn't list", troubleshootingPage, name)
 		}
 	}
 }

@@ -135,7 +135,7 @@ func TestWrongRepliesFail(t *testing.T) {
 }
 
 func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
-	before, after, err := readPage("../../docs/performance.md")
+	before, after, err := readPage("../../docs/understand/performance.md")
 	path := filepath.Join(t.TempDir(), "page.md")
 	rows := trials[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValue, 1, 10)}})
 	rep := report{rows: append(rows, trials[1].rows(result{})...)}

@@ -106,7 +106,7 @@ func TestCheckCatchesBreaksInDocuments(t *testing.T) {
 			{`"pruned"`, `"compacted"`, "removed: error pruned 410"},
 			{`"dry-run"`, `"dryRun"`, "PUT query dry-run"},
 		}},
-		"docs/metrics.md": {metricFacts, []edit{{"`conclave_ready`", "`conclave_up`", "removed: conclave_ready"}}},
+		"docs/reference/metrics.md": {metricFacts, []edit{{"`conclave_ready`", "`conclave_up`", "removed: conclave_ready"}}},
 	} {
 		root := t.TempDir()
 		for _, needed := range []string{schema, values, "internal/controller/doc.go"} {

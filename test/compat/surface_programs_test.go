@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -170,11 +171,15 @@ func opsPortFacts(t *testing.T, root string) facts {
 }
 
 // metricFacts describes the metrics. A test of internal/node keeps the table in
-// docs/metrics.md equal to what a node serves.
+// docs/reference/metrics.md equal to what a node serves.
 func metricFacts(t *testing.T, root string) facts {
 	f := facts{}
 	rows := regexp.MustCompile("(?m)^\\| `(conclave_\\w+)` \\| (\\w+) \\|([^|]*)\\|")
-	for _, row := range rows.FindAllStringSubmatch(readFile(t, root, "docs/metrics.md"), -1) {
+	page := "docs/reference/metrics.md"
+	if _, err := os.Stat(filepath.Join(root, page)); err != nil {
+		page = filepath.Join("docs", "metrics.md") // up to 0.3.0
+	}
+	for _, row := range rows.FindAllStringSubmatch(readFile(t, root, page), -1) {
 		f[row[1]] = row[2]
 		f.addMatches(row[1]+" label", `(\w+)`, row[3])
 	}

@@ -1,4 +1,4 @@
-// Writes the screenshots in docs/. With a directory as its argument, it writes each view there in light, dark and 375 px.
+// Writes the screenshots in docs/use/. With a directory as its argument, it writes each view there in light, dark and 375 px.
 import { fileURLToPath } from 'node:url';
 import { launch, shoot } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
@@ -23,7 +23,7 @@ try {
     for (const text of ['Healthy', ...texts]) await see(page, text);
     await page.mouse.move(0, 0);
     if (process.argv[2]) await shoot(page, `${process.argv[2]}/${name}`);
-    else await page.screenshot({ path: fileURLToPath(new URL(`../../docs/${name}.png`, import.meta.url)) });
+    else await page.screenshot({ path: fileURLToPath(new URL(`../../docs/use/${name}.png`, import.meta.url)) });
   }
 
   await page.goto(`${cluster.url}/console/#token=${token}`);

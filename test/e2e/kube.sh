@@ -4,7 +4,7 @@
 # CONCLAVE_WRITER_IMAGE one of test/e2e/writer), otherwise on one of test/kube, which
 # is started for it and removed again, whatever happens. A row alone is told on the
 # Kubernetes of `make kube-up` if that is up, and leaves it so.
-# FAILURES=docs/testing.md writes what came of each row there; RARE=1 runs all
+# FAILURES=docs/contribute/testing.md writes what came of each row there; RARE=1 runs all
 # rows, each in its full form. `make e2e` has built the programs in bin.
 set -eu
 cd "$(dirname "$0")/../.."

@@ -12,7 +12,7 @@ import (
 )
 
 // claimTemplate is the claim template of the StatefulSet, nil while there is none.
-// It never changes: see docs/design.md#operator.
+// It never changes: see docs/contribute/design.md#operator.
 func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 	if set := o.StatefulSet(); set != nil && len(set.Spec.VolumeClaimTemplates) > 0 {
 		return &set.Spec.VolumeClaimTemplates[0]

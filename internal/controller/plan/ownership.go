@@ -13,7 +13,7 @@ import (
 )
 
 // This file decides which volume claims are deleted with the RaftCluster: those that it
-// owns. No claim belongs to the StatefulSet: see docs/design.md#operator.
+// owns. No claim belongs to the StatefulSet: see docs/contribute/design.md#operator.
 
 // Ownership is how far a claim is on the way to go with the RaftCluster.
 type Ownership string

@@ -13,7 +13,7 @@ import (
 
 // probe is a request at a limit and the same one beyond it.
 type probe struct {
-	// limit is the name in docs/api.md.
+	// limit is the name in docs/reference/api.md.
 	limit    string
 	at, over request
 	// status and code are those of the one that is over. The other gets another
@@ -244,7 +244,7 @@ func testSources(t *testing.T) string {
 }
 
 func TestEveryDocumentedLimitIsShown(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/api.md")
+	page, err := os.ReadFile("../../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

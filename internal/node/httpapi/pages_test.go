@@ -15,16 +15,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// tableBelow returns the rows of the first table of docs/api.md below a heading.
+// tableBelow returns the rows of the first table of docs/reference/api.md below a heading.
 func tableBelow(t *testing.T, heading string) (rows []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/api.md")
+	page, err := os.ReadFile("../../../docs/reference/api.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(page), "\n"+heading+"\n")
 	if !found {
-		t.Fatalf("docs/api.md has no %q", heading)
+		t.Fatalf("docs/reference/api.md has no %q", heading)
 	}
 	_, table, _ := strings.Cut(section, "|\n|---")
 	_, table, _ = strings.Cut(table, "|\n")
@@ -43,16 +43,16 @@ func sameRows(t *testing.T, heading string, want []string) {
 	got := tableBelow(t, heading)
 	for _, row := range want {
 		if !slices.Contains(got, row) {
-			t.Errorf("docs/api.md, %q lacks\n%s", heading, row)
+			t.Errorf("docs/reference/api.md, %q lacks\n%s", heading, row)
 		}
 	}
 	for _, row := range got {
 		if !slices.Contains(want, row) {
-			t.Errorf("docs/api.md, %q has what is not so:\n%s", heading, row)
+			t.Errorf("docs/reference/api.md, %q has what is not so:\n%s", heading, row)
 		}
 	}
 	if len(got) < 20 {
-		t.Errorf("docs/api.md, %q has only %d rows: is it still a table?", heading, len(got))
+		t.Errorf("docs/reference/api.md, %q has only %d rows: is it still a table?", heading, len(got))
 	}
 }
 

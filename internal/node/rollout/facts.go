@@ -9,7 +9,7 @@ import (
 // maxPods limits the names in Facts.Pods.
 const maxPods = 20
 
-// Facts are the content of the header Conclave-Reader-Facts; docs/api.md describes them.
+// Facts are the content of the header Conclave-Reader-Facts; docs/reference/api.md describes them.
 type Facts struct {
 	Kind       string `json:",omitempty"`
 	Stable     string `json:",omitempty"`

@@ -101,5 +101,5 @@
 //
 // # Formats
 //
-// docs/formats.md describes every record and file, with tested examples.
+// docs/contribute/formats.md describes every record and file, with tested examples.
 package badgerlog

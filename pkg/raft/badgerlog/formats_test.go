@@ -13,7 +13,7 @@ import (
 )
 
 // formatsPage draws the formats for people, with examples.
-const formatsPage = "../../../docs/formats.md"
+const formatsPage = "../../../docs/contribute/formats.md"
 
 // The examples of the page are what this program writes, byte for byte.
 func TestTheExamplesOfTheFormatsPageAreTrue(t *testing.T) {

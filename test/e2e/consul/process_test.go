@@ -179,7 +179,7 @@ func writeFile(t *testing.T, dir, name, text string) string {
 // snippet returns the first code block of a page that contains a text. Its addresses become the test's.
 func snippet(t *testing.T, page, contains string, oldnew ...string) string {
 	t.Helper()
-	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```\n").FindAllStringSubmatch(readFile("../../../docs/"+page), -1) {
+	for _, block := range regexp.MustCompile("(?s)```\\w+\n(.*?)```\n").FindAllStringSubmatch(readFile("../../../docs/use/"+page), -1) {
 		if !strings.Contains(block[1], contains) {
 			continue
 		}

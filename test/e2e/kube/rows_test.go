@@ -20,7 +20,7 @@ type row struct {
 	name  string
 	needs needs
 	tell  func(*story, *testing.T)
-	// must is the behaviour that is asked for, in a line of docs/testing.md. It is
+	// must is the behaviour that is asked for, in a line of docs/contribute/testing.md. It is
 	// empty in rows that put nothing to the test.
 	must string
 	// rare is set in rows that are long or vary another row. They run only with -rare.

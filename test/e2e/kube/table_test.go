@@ -22,9 +22,9 @@ func rowSize(short, full int) int {
 }
 
 // failuresFile is where the table of failures goes.
-var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, docs/testing.md")
+var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, docs/contribute/testing.md")
 
-// The lines of docs/testing.md between which the table stands.
+// The lines of docs/contribute/testing.md between which the table stands.
 const (
 	tableBegins = "<!-- rows: written by the test -->"
 	tableEnds   = "<!-- end of rows -->"
@@ -121,11 +121,11 @@ func tableLines(table string) map[string]string {
 	return lines
 }
 
-// TestEveryFailureOnKubernetesIsInItsTable keeps docs/testing.md at what the rows
+// TestEveryFailureOnKubernetesIsInItsTable keeps docs/contribute/testing.md at what the rows
 // are: each has its line, which asks for the same, and no line is of a row that
 // is gone.
 func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/testing.md")
+	page, err := os.ReadFile("../../../docs/contribute/testing.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -141,7 +141,7 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 		}
 		names[r.name] = true
 		if r.must != "" && !strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s | passes |", r.name, r.must)) {
-			t.Errorf("want a line that %q passes and must: %s\nhave %q\ntell it with RARE=1 FAILURES=docs/testing.md test/e2e/kube.sh %q", r.name, r.must, lines[r.name], r.name)
+			t.Errorf("want a line that %q passes and must: %s\nhave %q\ntell it with RARE=1 FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q", r.name, r.must, lines[r.name], r.name)
 		}
 	}
 	for name := range lines {

@@ -51,7 +51,7 @@ func TestExamplesOfTheNodesPageAndReadmeRun(t *testing.T) {
   [ "$(curl -fsS -o /dev/null -w '%{content_type}' http://127.0.0.1:8400/v1/kv/shop/$layer/application.yaml)" = application/yaml ]
 done
 `
-	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/nodes.md"), "") +
+	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/operate/nodes.md"), "") +
 		shellExamples(t, "../../../README.md")[0] + checkTypes + "kill $(jobs -p); wait"
 
 	// timeout ends the whole process group, even if this test is killed.

@@ -21,7 +21,7 @@ func TestTheTutorialWorksAsWritten(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
-	page, err := os.ReadFile("../../../docs/tutorial.md")
+	page, err := os.ReadFile("../../../docs/learn/first-program.md")
 	mustSucceed(t, err)
 	// The cluster of make run, on ports that are free.
 	c, dir := newCluster(t, 3, tokenFile(t)...), t.TempDir()

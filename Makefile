@@ -288,7 +288,7 @@ kube-up: bin/kube ## start a local multi-node Kubernetes (Linux, root)
 	bin/kube up
 kube-down: bin/kube ## remove the local Kubernetes
 	bin/kube down
-kube-demo: kube-up build ## install the chart and a RaftCluster there, then write and read from a pod
+kube-demo: kube-up build ## run the Kubernetes tutorial there, and check its output
 	test/e2e/demo.sh
 
 .PHONY: clean debian-packages FORCE

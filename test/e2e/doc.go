@@ -6,5 +6,5 @@
 //	history  checks recorded requests against a model of the store
 //	writer   a pod that records such requests
 //
-// demo.sh shows the Kubernetes story to a person, and image.sh builds the image.
+// demo.sh runs the Kubernetes tutorial, and image.sh builds the image.
 package e2e

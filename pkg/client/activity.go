@@ -23,6 +23,16 @@ type ActivityOptions struct {
 	Values bool
 	// Wait holds the request until a revision after After matches, for at most this long.
 	Wait time.Duration
+	// Events adds the events of rollouts, schemas and access rules. Nodes before 0.4.0 refuse
+	// it, and a store has events from feature level 6 on.
+	Events bool
+	// Kind keeps only some ActivityKinds, separated by commas. It implies Events.
+	Kind string
+}
+
+// ActivityKinds returns "keys", which stands for writes of keys, and the kinds of events.
+func ActivityKinds() []string {
+	return []string{"keys", "started", "waiting", "approved", "completed", "withdrawn", "undone", "halted", "held", "schema", "access"}
 }
 
 // ActivityPage is a page of revisions, newest first.
@@ -47,6 +57,24 @@ type Activity struct {
 	// release, channel, setting or rule.
 	Changed int         `json:"changed"`
 	Changes []KeyChange `json:"changes"`
+	// Event is set only with ActivityOptions.Events or Kind.
+	Event *ActivityEvent `json:"event,omitempty"`
+}
+
+// ActivityEvent is what a revision did to a rollout, a schema or access rules.
+type ActivityEvent struct {
+	// Kinds has one or more ActivityKinds, such as started and waiting. Later versions may add some.
+	Kinds []string `json:"kinds"`
+	// Text is a sentence for people.
+	Text string `json:"text"`
+	// Prefix is the channel's or the schema's.
+	Prefix  string `json:"prefix,omitempty"`
+	Channel string `json:"channel,omitempty"`
+	// Release is the rollout's, or the one that an undo took away. Stable is the channel's afterwards.
+	Release string `json:"release,omitempty"`
+	Stable  string `json:"stable,omitempty"`
+	// Rollout is the rollout's ID.
+	Rollout uint64 `json:"rollout,omitempty"`
 }
 
 // KeyChange summarizes the change of one key.
@@ -105,6 +133,8 @@ func (o ActivityOptions) query() url.Values {
 	set(o.Limit != 0, "limit", strconv.Itoa(o.Limit))
 	set(o.Values, "values", "1")
 	set(o.Wait != 0, "wait", o.Wait.String())
+	set(o.Events, "events", "1")
+	set(o.Kind != "", "kind", o.Kind)
 	o.set(query)
 	return query
 }

@@ -89,6 +89,7 @@ func (s *State) setAccess(f *accessFields) Result {
 	if result.Outcome != OutcomeApplied {
 		return result
 	}
+	s.note(Event{Kinds: []string{"access"}})
 	s.mark()
 	if next != nil {
 		next.revision = s.revision

@@ -3,6 +3,7 @@ package config
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"sort"
 	"strings"
 	"time"
@@ -31,6 +32,10 @@ type ActivityOptions struct {
 	Readable func(namespace, key string) bool
 	// Caller is the caller's name as an author.
 	Caller string
+	// Visible reports whether the caller may see an event. Nil leaves all events out.
+	Visible func(namespace string, e Event) bool
+	// Kinds, unless empty, keeps only events of these kinds, and writes of keys if it has "keys".
+	Kinds []string
 }
 
 // Activity is a page of revisions, newest first.
@@ -49,12 +54,13 @@ type ActiveRevision struct {
 	// Changes holds the first MaxActivityKeys changes. Changed counts all.
 	Changes []Difference
 	Changed int
+	Event   Event
 }
 
 // Activity returns revisions of all namespaces, with the keys that the caller may read.
-// A revision without keys, such as a change of a schema, appears only if it has a reason,
-// and only to its author and to readers of its whole namespace. A page takes a bounded
-// number of steps. The only error is ErrInvalid.
+// A revision without keys or a visible event appears only if it has a reason, and only to
+// its author and to readers of its whole namespace. A page takes a bounded number of
+// steps. The only error is ErrInvalid.
 func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 	if o.Namespace != "" {
 		err = CheckNamespace(o.Namespace)
@@ -119,7 +125,7 @@ func (s *activityScan) visit(r pastRevision) (active ActiveRevision, shown bool)
 	}
 	active = ActiveRevision{
 		Number: r.number, TimeMillis: r.timeMillis, Namespace: namespace,
-		Author: authorName(s.view.journal.authors, r.author), Reason: r.reason(),
+		Author: authorName(s.view.journal.authors, r.author), Reason: writersReason(r.reason()),
 	}
 	if s.Author != "" && active.Author != s.Author {
 		return active, false
@@ -130,7 +136,14 @@ func (s *activityScan) visit(r pastRevision) (active ActiveRevision, shown bool)
 		s.whole[namespace] = whole
 	}
 	if r.changes == 0 {
-		return active, active.Reason != "" && s.Prefix == "" && (whole || s.Caller != "" && active.Author == s.Caller)
+		if e := eventIn(r.reason()); s.selects(namespace, e) {
+			active.Event = e
+			return active, true
+		}
+		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (whole || s.Caller != "" && active.Author == s.Caller)
+	}
+	if !s.wants("keys") {
+		return active, false
 	}
 	s.steps += r.changes
 	for place := range r.changes {
@@ -144,6 +157,17 @@ func (s *activityScan) visit(r pastRevision) (active ActiveRevision, shown bool)
 		}
 	}
 	return active, active.Changed > 0
+}
+
+func (s *activityScan) wants(kind string) bool {
+	return len(s.Kinds) == 0 || slices.Contains(s.Kinds, kind)
+}
+
+// selects reports whether an event belongs on the page. Its prefix must overlap the options'.
+func (s *activityScan) selects(namespace string, e Event) bool {
+	s.steps += accessSteps
+	return s.Visible != nil && slices.ContainsFunc(e.Kinds, s.wants) &&
+		(strings.HasPrefix(e.Prefix, s.Prefix) || strings.HasPrefix(s.Prefix, e.Prefix)) && s.Visible(namespace, e)
 }
 
 func (s *activityScan) readable(namespace, key string) bool {

@@ -180,6 +180,7 @@ func (s *State) attachSchema(f *attachFields) Result {
 		result.Outcome = OutcomeSchemaRace
 		return result
 	}
+	s.note(Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
 	s.mark()
 	sp = s.open(f.Namespace)
 	// Views hold the list as it was.
@@ -209,6 +210,7 @@ func (s *State) detachSchema(f *detachFields) Result {
 		result.Outcome = OutcomeNotFound
 		return result
 	}
+	s.note(Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
 	s.mark()
 	sp := s.open(f.Namespace)
 	sp.schemas = slices.Delete(slices.Clone(sp.schemas), at, at+1)

@@ -41,7 +41,7 @@ func (r *Revision) Changes() iter.Seq[Change] {
 
 // revision returns a revision with those of its changes whose keys have a prefix.
 func (v *View) revision(r pastRevision, prefix string) *Revision {
-	told := &Revision{Number: r.number, TimeMillis: r.timeMillis, Reason: r.reason(), namespace: r.namespace()}
+	told := &Revision{Number: r.number, TimeMillis: r.timeMillis, Reason: writersReason(r.reason()), namespace: r.namespace()}
 	told.Author = authorName(v.journal.authors, r.author)
 	sp := v.space(told.namespace)
 	for place := range r.changes {

@@ -115,7 +115,7 @@ func (v *View) RevisionAt(number uint64) *Revision {
 // Unlike RevisionAt, it costs the same however many keys the revision changed.
 func (v *View) ReasonAt(number uint64) string {
 	if r, ok := v.journal.get(number); ok && number > v.Floor(r.namespace()) {
-		return r.reason()
+		return writersReason(r.reason())
 	}
 	return ""
 }

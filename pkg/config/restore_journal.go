@@ -29,7 +29,7 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 		last = r.revisions[n-1].number
 	}
 	if in.short || len(in.rest) > 0 || number <= last || number > c.revision || ageMillis > c.history.ageMillis ||
-		len(reason) > MaxReasonBytes || changes > MaxRevisionChanges || !placed {
+		len(writersReason(reason)) > MaxReasonBytes || len(reason) > MaxReasonBytes+maxEventBytes || changes > MaxRevisionChanges || !placed {
 		return fmt.Errorf("%w: revision %d of age %d with %d changes follows revision %d in a store of revision %d and age %d",
 			ErrBadSnapshot, number, ageMillis, changes, last, c.revision, c.history.ageMillis)
 	}

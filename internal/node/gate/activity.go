@@ -38,8 +38,8 @@ func (c *Call) mayReadPart(namespace string) bool {
 }
 
 // Activity returns a page of the changes that the caller may read. The keys on the page
-// become the call's needs, so the audit log has them.
-func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, fresh config.ReadOptions) (config.Activity, config.Standing, error) {
+// become the call's needs, so the audit log has them. events adds the events that the caller may see.
+func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bool, fresh config.ReadOptions) (config.Activity, config.Standing, error) {
 	view, standing, err := c.viewOfAny(ctx, o.Namespace, fresh)
 	if err != nil {
 		return config.Activity{}, standing, err
@@ -47,6 +47,9 @@ func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, fresh con
 	standing.Revision = view.Revision
 	o.Caller, o.Readable = c.author(), func(namespace, key string) bool {
 		return c.May(access.Need{Right: access.Read, Namespace: namespace, Name: key, Prefix: key == ""})
+	}
+	if events {
+		o.Visible = c.maySee
 	}
 	page, err := view.Activity(o)
 	var needs []access.Need
@@ -60,6 +63,17 @@ func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, fresh con
 		err = c.Admit(ctx, needs)
 	}
 	return page, standing, err
+}
+
+// maySee asks for the rights that a read of an event's channel, schema or access rules needs.
+func (c *Call) maySee(namespace string, e config.Event) bool {
+	may := func(right access.Right) bool {
+		return c.May(access.Need{Right: right, Namespace: namespace, Name: e.Prefix, Prefix: true})
+	}
+	if slices.Contains(e.Kinds, "access") {
+		return may(access.Access)
+	}
+	return may(access.Read) && (e.Channel != "" || may(access.Schemas))
 }
 
 // ChangeSummary describes one change of a page of activity.

@@ -1,10 +1,13 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
@@ -15,25 +18,26 @@ import (
 
 var (
 	activityParameters = append([]string{
-		"namespace", "prefix", "author", "since", "until", "after", "before", "limit", "values", "wait",
+		"namespace", "prefix", "author", "since", "until", "after", "before", "limit", "values", "wait", "events", "kind",
 	}, readParameters...)
 	revisionAtParameters = append([]string{"time"}, readParameters...)
 )
 
 type activityBody struct {
-	Revision  uint64             `json:"revision"`
-	Namespace string             `json:"namespace,omitempty"`
-	Time      string             `json:"time"`
-	By        string             `json:"by,omitempty"`
-	Reason    string             `json:"reason,omitempty"`
-	Changed   int                `json:"changed"`
-	Changes   []client.KeyChange `json:"changes"`
+	Revision  uint64                `json:"revision"`
+	Namespace string                `json:"namespace,omitempty"`
+	Time      string                `json:"time"`
+	By        string                `json:"by,omitempty"`
+	Reason    string                `json:"reason,omitempty"`
+	Changed   int                   `json:"changed"`
+	Changes   []client.KeyChange    `json:"changes"`
+	Event     *client.ActivityEvent `json:"event,omitempty"`
 }
 
 // activityRead is a read of the activity, and its last result.
 type activityRead struct {
-	options config.ActivityOptions
-	values  bool
+	options        config.ActivityOptions
+	values, events bool
 	// bodies refer to no value, so a slow client keeps none in memory.
 	bodies      []activityBody
 	next, floor uint64
@@ -49,6 +53,10 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	if read.values, err = flag(to.query, "values"); err != nil {
 		return err
 	}
+	if read.events, err = flag(to.query, "events"); err != nil {
+		return err
+	}
+	read.events = read.events || to.query.Has("kind")
 	fresh, err := readOptions(to.query)
 	if err != nil {
 		return err
@@ -63,15 +71,17 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	} else if found || wait.longest == 0 {
 		return read.reply(w)
 	}
-	scope := config.WatchAll()
+	scopes := []config.Scope{config.WatchAll()}
 	if o := read.options; o.Namespace != "" {
-		scope = config.WatchPrefix(o.Namespace, o.Prefix)
+		if scopes[0] = config.WatchPrefix(o.Namespace, o.Prefix); read.events {
+			scopes = append(scopes, config.WatchChannels(o.Namespace))
+		}
 	}
-	return h.poll(w, r, to.call, gate.WaitOptions{Scopes: []config.Scope{scope}, Longest: wait.longest, Fresh: fresh}, read)
+	return h.poll(w, r, to.call, gate.WaitOptions{Scopes: scopes, Longest: wait.longest, Fresh: fresh}, read)
 }
 
 func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (found bool, err error) {
-	page, standing, err := call.Activity(ctx, a.options, fresh)
+	page, standing, err := call.Activity(ctx, a.options, a.events, fresh)
 	if err != nil {
 		return false, fmt.Errorf("read the activity: %w", err)
 	}
@@ -84,7 +94,7 @@ func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.R
 	for i := range a.bodies {
 		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
 	}
-	return len(a.bodies) > 0 || a.next != 0, nil
+	return len(a.bodies) > 0 || a.next != 0 || a.events && a.floor != 0, nil // The next read wouldn't report the gap.
 }
 
 func (a *activityRead) reply(w http.ResponseWriter) error {
@@ -107,6 +117,14 @@ func readActivity(query url.Values) (o config.ActivityOptions, err error) {
 	if query.Has("namespace") {
 		if err := config.CheckNamespace(o.Namespace); err != nil {
 			return o, err
+		}
+	}
+	if query.Has("kind") {
+		o.Kinds = strings.SplitN(query.Get("kind"), ",", len(client.ActivityKinds()))
+	}
+	for _, kind := range o.Kinds {
+		if !slices.Contains(client.ActivityKinds(), kind) {
+			return o, problem.Malformed.Because("kind %.80q is unknown; name each of these at most once: %s", kind, strings.Join(client.ActivityKinds(), ","))
 		}
 	}
 	if o.Limit, err = readLimit(query); err != nil {
@@ -173,6 +191,12 @@ func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) a
 		Revision: r.Number, Namespace: r.Namespace, Time: formatMillis(r.TimeMillis), By: r.Author, Reason: r.Reason,
 		Changed: r.Changed, Changes: []client.KeyChange{},
 	}
+	if e := r.Event; len(e.Kinds) > 0 {
+		body.Reason = cmp.Or(r.Reason, e.Cause)
+		body.Event = &client.ActivityEvent{
+			Kinds: e.Kinds, Text: describeEvent(e), Prefix: e.Prefix, Channel: e.Channel, Release: e.Release, Stable: e.Stable, Rollout: e.Rollout,
+		}
+	}
 	for i, c := range r.Changes {
 		s := summaries[i]
 		change := client.KeyChange{
@@ -185,6 +209,34 @@ func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) a
 		body.Changes = append(body.Changes, change)
 	}
 	return body
+}
+
+// describeEvent returns the sentence that the console, the log and webhooks show.
+func describeEvent(e config.Event) string {
+	var parts []string
+	for _, kind := range e.Kinds {
+		switch kind {
+		case "access":
+			return "the access rules changed"
+		case "schema":
+			return fmt.Sprintf("the schema of prefix %q changed", e.Prefix)
+		case "held":
+			return fmt.Sprintf("channel %s is held, and serves no release", e.Channel)
+		case "waiting":
+			parts = append(parts, "waits for approval")
+		case "started":
+			parts = append(parts, "began its rollout")
+		case "completed":
+			parts = append(parts, "became stable")
+		default:
+			parts = append(parts, "was "+kind)
+		}
+	}
+	text := fmt.Sprintf("channel %s: release %s %s", e.Channel, e.Release, strings.Join(parts, " and "))
+	if last := e.Kinds[len(e.Kinds)-1]; e.Stable != "" && (last == "withdrawn" || last == "undone") {
+		text += "; readers get " + e.Stable
+	}
+	return text
 }
 
 // getRevisionAt serves /v1/revision-at/{namespace}.

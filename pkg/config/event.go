@@ -1,0 +1,90 @@
+package config
+
+import (
+	"cmp"
+	"strconv"
+	"strings"
+)
+
+// EventLevel is the feature level from which history keeps events.
+const EventLevel = 6
+
+const (
+	// eventSeparator precedes each stored field of an event. No reason, name or prefix has it.
+	eventSeparator = "\x00"
+	// maxEventBytes is more than all fields of an event at their limits.
+	maxEventBytes = 2048
+)
+
+// Event is what a revision did to a rollout, a schema or access rules. Apply derives it
+// from the command. History stores it after the revision's reason, so whatever prunes or
+// purges the reason removes the event too.
+type Event struct {
+	// Kinds has one or more of started, waiting, approved, completed, withdrawn, undone, halted
+	// and held, or else schema or access. It is empty if the revision has no event.
+	Kinds []string
+	// Prefix is the channel's or the schema's.
+	Prefix, Channel string
+	// Release is the rollout's, or the one that an undo took away. Stable is the channel's afterwards.
+	Release, Stable string
+	// Rollout is the revision that started the rollout.
+	Rollout uint64
+	// Cause is the starter's message, or why the rollout ended or stopped.
+	Cause string
+}
+
+// note attaches an event to the next revision.
+func (s *State) note(e Event) {
+	if len(e.Kinds) > 0 && s.settings.FeatureLevel >= EventLevel {
+		s.turn.reason = strings.Join([]string{
+			s.turn.reason, strings.Join(e.Kinds, " "), e.Prefix, e.Channel, e.Release, e.Stable, strconv.FormatUint(e.Rollout, 10), e.Cause,
+		}, eventSeparator)
+	}
+}
+
+// writersReason returns a stored reason without its event.
+func writersReason(stored string) string {
+	reason, _, _ := strings.Cut(stored, eventSeparator)
+	return reason
+}
+
+// eventIn returns the event of a stored reason.
+func eventIn(stored string) Event {
+	if f := strings.SplitN(stored, eventSeparator, 8); len(f) == 8 {
+		rollout, _ := strconv.ParseUint(f[6], 10, 64) // note wrote it.
+		return Event{strings.Fields(f[1]), f[2], f[3], f[4], f[5], rollout, f[7]}
+	}
+	return Event{}
+}
+
+// channelEvent compares a channel's records, before Apply stamps the next one. Either may be nil.
+func channelEvent(old, next *Channel, revision uint64) Event {
+	if next == nil {
+		return Event{}
+	}
+	old = cmp.Or(old, &Channel{})
+	was, r := &old.Rollout, &next.Rollout
+	started := r.State != RolloutNone && r.Start == 0
+	if started && r.Release == old.Stable && was.State != RolloutRunning && old.Held == "" {
+		return Event{} // Every reader has the release already.
+	}
+	e := Event{Prefix: next.Policy.Prefix, Channel: next.Name, Release: r.Release.Name, Stable: next.Stable.Name, Rollout: cmp.Or(r.Start, revision)}
+	add := func(happened bool, kind, cause string) {
+		if happened {
+			e.Kinds, e.Cause = append(e.Kinds, kind), cmp.Or(e.Cause, cause)
+		}
+	}
+	add(started, "started", r.Message)
+	add(started && next.AwaitsApproval(), "waiting", "")
+	add(!started && r.ApprovedBy != was.ApprovedBy, "approved", "")
+	add(r.State > RolloutRunning && (started || r.State != was.State), r.State.String(), r.Reason)
+	add(next.Fleet.Halted != "" && old.Fleet.Halted == "", "halted", next.Fleet.Halted)
+	add(next.Held != "" && old.Held == "", "held", next.Held)
+	if r.State == RolloutUndone {
+		e.Release = old.Stable.Name
+	}
+	return e
+}
+
+// WatchChannels selects the changes of all channels of a namespace, and no key.
+func WatchChannels(namespace string) Scope { return WatchPrefix(channelTopics(namespace), "") }

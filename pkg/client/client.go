@@ -61,6 +61,9 @@ type Options struct {
 	// removes ETags. Settings returns its warning in Settings.Warning instead. Calls may
 	// overlap and must not block.
 	OnWarning func(warning string)
+	// OnPending, if not nil, gets each channel whose readers lack a write until a rollout.
+	// Nodes from 0.4.0 on name those that the caller may read. Calls may overlap and must not block.
+	OnPending func(namespace, channel, prefix string)
 	// Token, TokenFile or TokenFunc gives the bearer token; set at most one. The client
 	// sends it only to Endpoints, and follows no redirect.
 	Token string
@@ -328,8 +331,14 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	return nil, failure
 }
 
-// reportWarnings passes the warnings of a reply to OnWarning.
+// reportWarnings passes the headers of a reply to OnPending and OnWarning.
 func (c *Client) reportWarnings(call call, header http.Header) {
+	for _, value := range header["Conclave-Pending"] {
+		if parts := strings.Split(value, "/"); len(parts) == 3 && c.options.OnPending != nil {
+			prefix, _ := url.PathUnescape(parts[2]) // A node escaped it.
+			c.options.OnPending(parts[0], parts[1], prefix)
+		}
+	}
 	if c.options.OnWarning == nil || call.returnsWarning {
 		return
 	}

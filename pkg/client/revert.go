@@ -62,6 +62,9 @@ type RevertChange struct {
 	After  *Entry `json:"after,omitempty"`
 	// Conflict reports that the key changed after the revision.
 	Conflict bool `json:"conflict,omitempty"`
+	// Merged is set for a conflict that merges: it is Before without the revision's change.
+	// Revert still fails. Write it in a Txn that requires Before's revision.
+	Merged *Entry `json:"merged,omitempty"`
 }
 
 // PreviewRevert returns what Revert would do now. Conflicts are no error.

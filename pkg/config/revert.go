@@ -58,6 +58,8 @@ type Undo struct {
 	Now, Then *Entry
 	// Conflict reports that Now differs from what the revision wrote.
 	Conflict bool
+	// Merged is Now without the revision's change, or nil. Store.MergeConflicts sets it.
+	Merged *Entry
 }
 
 // undos leaves out the keys that the revision wrote without changing their content.

@@ -62,7 +62,7 @@ var dataPlane = Law{
 	},
 	"pkg/config/document": {
 		May: slices.Concat([]string{"std", "github.com/santhosh-tekuri/jsonschema/...", "golang.org/x/text/encoding/...",
-			"github.com/pelletier/go-toml/v2/...", "./internal/flatfile", "./internal/textfile"}, yaml, goroutines),
+			"github.com/pelletier/go-toml/v2/...", "github.com/aymanbagabas/go-udiff/lcs", "./internal/flatfile", "./internal/textfile"}, yaml, goroutines),
 		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "net/http/..."}), "it holds pure functions of values, shared by the store and the command line"}},
 	},
 	"internal/flatfile": {

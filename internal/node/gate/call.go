@@ -14,7 +14,7 @@ import (
 // Request describes a client's request to Begin.
 type Request struct {
 	Credentials identity.Credentials
-	// ReplyHeader gets Conclave-Access, Conclave-Sensitive and Conclave-Warning. It may be nil.
+	// ReplyHeader gets Conclave-Access, Conclave-Pending, Conclave-Sensitive and Conclave-Warning. It may be nil.
 	ReplyHeader http.Header
 	// Namespace is the one in the path, if any.
 	Namespace string

@@ -86,6 +86,7 @@ func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPla
 	}
 	if err == nil {
 		defer c.gate.LeaveParser()
+		c.gate.store.MergeConflicts(ctx, view, r, plan)
 		err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
 	}
 	return plan, standing, problem.Harmless(err)

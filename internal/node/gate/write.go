@@ -49,6 +49,7 @@ func write[T any](ctx context.Context, c *Call, change T, method func(context.Co
 	result, err := method(ctx, change)
 	if err == nil && result.Changes > 0 {
 		c.warnOfOwner(result.Revision)
+		c.nameChannels(result.Revision)
 	}
 	return result, problem.Refused(result, err)
 }

@@ -77,7 +77,7 @@ func writePreview(w http.ResponseWriter, standing config.Standing, revert config
 	var shown []config.Undo
 	size := 0
 	for _, u := range plan.Undos[:min(len(plan.Undos), maxPreviewKeys)] {
-		for _, e := range []*config.Entry{u.Now, u.Then} {
+		for _, e := range []*config.Entry{u.Now, u.Then, u.Merged} {
 			if e != nil {
 				size += len(e.Value)
 			}
@@ -97,6 +97,10 @@ func writePreview(w http.ResponseWriter, standing config.Standing, revert config
 		u := shown[i]
 		d.open(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict})
 		d.sides(revert.Namespace, u.Now, u.Then)
+		if u.Merged != nil {
+			d.text(`,"merged":`)
+			d.entry(revert.Namespace, u.Merged)
+		}
 		d.text("}")
 	})
 	d.text("}")

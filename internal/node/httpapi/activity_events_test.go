@@ -1,0 +1,128 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+	sdk "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// events returns a caller's events, oldest first, as "kinds|author|reason|text".
+func (r review) events(who, query string) string {
+	var lines []string
+	for _, row := range slices.Backward(decoded[sdk.ActivityPage](r.t.(*testing.T), r.ok(who, getOf("/v1/activity?events=1"+query))).Revisions) {
+		if e := row.Event; e != nil {
+			lines = append(lines, strings.Join([]string{strings.Join(e.Kinds, "+"), row.Author, row.Reason, e.Text}, "|"))
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+func newReviewWithEvents(t *testing.T) review {
+	r := newReview(t)
+	r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":6}`))
+	return r
+}
+
+func TestTheFeedSaysWhoMovedARolloutAndWhy(t *testing.T) {
+	r := newReviewWithEvents(t)
+	for _, name := range []string{"one", "two", "three"} {
+		r.ok("a", writeOf("app/k", name))
+		r.ok("a", jsonPut("/v1/releases/pay/"+name, `{"prefix":"app/"}`))
+	}
+	start := func(name string) {
+		r.ok("a", jsonPost(liveRollout, `{"action":"start","release":"`+name+`","reason":"try `+name+`"}`))
+	}
+	start("one")
+	r.ok("viewer", r.approval())
+	start("one") // Every reader has it, so this is no event.
+	start("two")
+	r.ok("b", jsonPost(liveRollout, `{"action":"withdraw","reason":"latency rose"}`))
+	start("three")
+	r.ok("c", r.approval())
+	r.ok("a", actionOf("promote"))
+	r.ok("b", jsonPost(liveRollout, `{"action":"undo"}`, "Conclave-Reason: errors%20rose"))
+	r.ok("a", jsonPost(liveRollout, `{"action":"hold","reason":"restored"}`))
+	want := `started+waiting|token:a|try one|channel live: release one began its rollout and waits for approval
+approved+completed|token:viewer|it is the channel's first release|channel live: release one was approved and became stable
+started+waiting|token:a|try two|channel live: release two began its rollout and waits for approval
+withdrawn|token:b|latency rose|channel live: release two was withdrawn; readers get one
+started+waiting|token:a|try three|channel live: release three began its rollout and waits for approval
+approved|token:c||channel live: release three was approved
+completed|token:a|it was promoted on request|channel live: release three became stable
+undone|token:b|errors rose|channel live: release three was undone; readers get one
+held|token:a|restored|channel live is held, and serves no release`
+	if got := r.events("viewer", ""); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	if got := r.ok("viewer", getOf("/v1/activity?kind=withdrawn,undone")); strings.Count(got.body, `"changed"`) != 2 {
+		t.Errorf("two kinds select %s", got.body)
+	}
+	r.refused("viewer", getOf("/v1/activity?kind=withdrawal"), 400, "withdrawn")
+	if got := r.ok("viewer", getOf("/v1/activity")); strings.Contains(got.body, "event") || strings.Contains(got.body, "live") || !strings.Contains(got.body, `"errors rose"`) {
+		t.Errorf("without the parameter: %s", got.body)
+	}
+	r.by("admin", request{method: "POST", target: "/v1/purge/pay"})
+	if got := r.events("admin", "&namespace=pay"); got != "" {
+		t.Errorf("after a purge: %s", got)
+	}
+}
+
+func TestAnEventNeedsTheRightsOfWhatItDescribes(t *testing.T) {
+	r := newReviewWithEvents(t)
+	r.ok("a", writeOf("app/k", "1"))
+	r.ok("a", actionOf("start"))
+	r.ok("a", jsonPut("/v1/schemas/pay/typed/", `{}`))
+	r.editAccess(func(d *access.Document) {
+		d.Rules[0].Who = []string{"token:a"}
+		d.Rules = append(d.Rules, access.Rule{Who: []string{"token:b"}, May: []access.Right{access.Read, access.Schemas}, Keys: []string{"app/db/"}})
+	})
+	for _, c := range [][3]string{
+		{"admin", "", "started+waiting schema access"}, {"admin", "&prefix=app/k", "started+waiting access"}, {"admin", "&namespace=shop", ""},
+		{"a", "", "started+waiting schema"}, {"viewer", "", "started+waiting"}, {"b", "", ""},
+	} {
+		var kinds []string
+		for line := range strings.Lines(r.events(c[0], c[1])) {
+			kinds = append(kinds, strings.Split(line, "|")[0])
+		}
+		if got := strings.Join(kinds, " "); got != c[2] {
+			t.Errorf("%s%s sees %q, want %q", c[0], c[1], got, c[2])
+		}
+	}
+}
+
+func TestAnEventEndsAWaitAndNeedsItsFeatureLevel(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newReview(t)
+		r.publish("1")
+		if got := r.events("admin", ""); got != "" {
+			t.Errorf("level 5 recorded %s", got)
+		}
+		r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":6}`))
+		r.ok("a", writeOf("app/k", "2"))
+		r.ok("a", actionOf("start"))
+		replies, began := make(chan reply), time.Now()
+		q := getOf(fmt.Sprint("/v1/activity?events=1&namespace=pay&prefix=app/&wait=1m&after=", r.store.Revision()))
+		go func() { replies <- r.by("viewer", q) }()
+		synctest.Wait()
+		r.ok("a", actionOf("withdraw"))
+		if (<-replies).wantText(t, `"withdrawn"`); time.Since(began) != 0 {
+			t.Errorf("the wait took %v", time.Since(began))
+		}
+	})
+}
+
+func TestAWriteNamesTheChannelsThatLackIt(t *testing.T) {
+	r := newReview(t)
+	r.publish("good")
+	for _, c := range [][3]string{{"app/k", "bad", "pay/live/app%2F"}, {"other", "x", ""}, {"app/k", "good", ""}, {"app/new", "x", "pay/live/app%2F"}} {
+		r.ok("a", writeOf(c[0], c[1])).wantHeader(t, map[string]string{"Conclave-Pending": c[2]})
+	}
+	r.editAccess(func(d *access.Document) { d.Rules[0].May = []access.Right{access.Write} })
+	r.ok("a", writeOf("app/k", "blind")).wantHeader(t, map[string]string{"Conclave-Pending": ""})
+}

@@ -10,6 +10,7 @@ var (
 	variableName   = regexp.MustCompile(`^[\pL\pM\pN_./:-]+$`)
 	variableUse    = regexp.MustCompile(`(^|[^\\])\$[A-Za-z_{(]`)
 	inlineComment  = regexp.MustCompile(`[ \t]#`)
+	shellWords     = regexp.MustCompile(`^(?:[^\\$]|\\.|\$[^( ]|\$\([^)]*\))*\$? `)
 	composeEscapes = strings.NewReplacer(`\n`, "\n", `\r`, "\r", `\t`, "\t", `\"`, `"`, `\\`, `\`, `\$`, `$`)
 	commonEscapes  = strings.NewReplacer(`\n`, "\n", `\"`, `"`)
 )
@@ -68,9 +69,10 @@ func (r Reader) readVariables(text string, cutValue func(text string, at int) (v
 			return &Error{number, err}
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
-		disputed := exported && (strings.HasPrefix(raw, value) && strings.Contains(value, " ") || raw == " "+value && line[len(left)-1] != ' ') ||
+		spaced := strings.HasSuffix(left, " ")
+		disputed := exported && !spaced && (strings.HasPrefix(raw, value) && shellWords.MatchString(value) || raw == " "+value) ||
 			strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t")
-		if err := r.Assign(Assignment{words[0], value, raw, number, exported, disputed}); err != nil {
+		if err := r.Assign(Assignment{words[0], value, raw, number, exported, disputed, spaced}); err != nil {
 			return err
 		}
 		text, number = rest, number+strings.Count(text[:len(text)-len(rest)], "\n")

@@ -13,8 +13,9 @@ type Assignment struct {
 	// Line counts from 1.
 	Line int
 	// Exported is set if the line of a .env file starts with export. Disputed is set for an unquoted
-	// value that a shell ends at a space, or after which Node.js keeps a tab.
-	Exported, Disputed bool
+	// value that a shell ends at a space, or after which Node.js keeps a tab. Spaced is set if a
+	// space precedes the "=".
+	Exported, Disputed, Spaced bool
 }
 
 // Separator is a "#---" or "!---" between two assignments of a properties file.

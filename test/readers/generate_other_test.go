@@ -78,8 +78,7 @@ var (
 		"$(echo x)", "`echo x`", "a'b'", `{"a":1}`, "two words", " padded", `'it'\''s'`, "“x”", "'one\ntwo'", "x\t"}
 )
 
-// dotenvSet writes .env files for a reader. People rarely write references that their reader
-// doesn't expand: Node.js expands none, and python-dotenv only those with braces.
+// dotenvSet writes .env files for a reader. Node.js expands no references, so its files rarely have one.
 func dotenvSet(reader string) func(dice) set {
 	return func(d dice) set {
 		s := set{Format: pick(d, "", "", document.Env)}
@@ -94,9 +93,7 @@ func dotenvSet(reader string) func(dice) set {
 				if d.chance(3) {
 					value = pick(d, oddValues...)
 				} else if d.chance(12) && (reader != "node" || d.chance(5)) {
-					if value = pick(d, references...); reader == "python" && value == "$DB_HOST" && d.chance(95) {
-						value = "${DB_HOST}"
-					}
+					value = pick(d, references...)
 				}
 				if script || d.chance(5) {
 					export = "export "

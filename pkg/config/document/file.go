@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"regexp"
 	"slices"
 	"strings"
@@ -90,6 +91,10 @@ type fileMerge struct {
 	// remembered has the sources' values by their relaxed names; see remember.
 	remembered      map[string]origination
 	rememberedBytes int
+	// noShell is set if no shell can be the reader, because a source has CRLF or a space before "=".
+	noShell bool
+	// disputed has the last assignment of each name, if readers disagree on its white space.
+	disputed map[string]*node
 }
 
 func (f *fileMerge) render(sources []Part) (Result, error) {
@@ -131,6 +136,9 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 // combine merges and writes the sections.
 func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	o := f.options
+	for _, n := range slices.SortedFunc(maps.Values(f.disputed), func(a, b *node) int { return int(a.order - b.order) }) {
+		f.warn(n, warnSpace)
+	}
 	if o.Format == Dotenv && o.Separator == "" && !o.Explain && !slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
 		if lines := f.orderVariables(); lines != nil {
 			return f.writeVariables(lines)

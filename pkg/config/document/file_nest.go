@@ -1,6 +1,7 @@
 package document
 
 import (
+	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
@@ -42,14 +43,19 @@ func (p *parser) parseFlat() error {
 				root, p.section.exported = &node{kind: kindObject, line: n.line, from: p.section}, true
 			}
 			p.section.exported = p.section.exported && a.Exported
-			if a.Disputed {
-				p.file.warn(n, "readers disagree on white space in this value; quote the value")
+			p.file.noShell = p.file.noShell || a.Spaced
+			if delete(p.file.disputed, a.Name); a.Disputed {
+				p.file.disputed[a.Name] = n
 			}
 			n.name, n.text, n.spelling = a.Name, a.Value, a.Raw
 			root.children = append(root.children, n)
 			return nil
 		},
 	}
+	if p.file.disputed == nil {
+		p.file.disputed = map[string]*node{}
+	}
+	p.file.noShell = p.file.noShell || p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n"))
 	read := reader.Dotenv
 	if p.format == Properties {
 		read = reader.Properties

@@ -12,23 +12,27 @@ const (
 	warnEarlyUse = "this uses a variable that a later line overrides, and gets the new value; repeat this line in the later source"
 	warnExport   = "the result has no export; run set -a before a shell reads it"
 	warnDialects = "bash, Node.js and python-dotenv read this value differently; put it in single quotes, without ${ or backslashes, or use the format dotenv"
+	warnSpace    = "readers disagree on white space in this value; quote the value"
 	warnNewText  = "this text replaces a boolean or number; write true, false or digits"
 )
 
-// disputedValue matches values on which readers of .env files disagree: in backticks, single
-// quotes, double quotes or none.
-var disputedValue = regexp.MustCompile("^[ \t]*(?:[`~]|'[^']*(?:\\$\\{|\\\\[\\\\']|'\\\\)|\"[^\"]*(?:[\\\\`]|\\$[^ \"])|" +
-	"(?:[^ \t'\"#][^#]*)?(?:[\\\\`]|\\$[^ ]|:~)|[^ \t'\"#][^#]*['\"])")
+var (
+	// disputedValue matches quoted values on which Node.js and python-dotenv disagree.
+	disputedValue = regexp.MustCompile("^[ \t]*(?:`|'[^']*(?:\\$\\{|\\\\[\\\\']|'\\\\)|\"[^\"]*\\\\)")
+	// shellValue matches the other values that a shell changes, in double quotes or none.
+	shellValue = regexp.MustCompile("^[ \t]*(?:~|\"[^\"]*(?:`|\\$[^ \"])|(?:[^ \t'\"#][^#]*)?(?:[\\\\`]|\\$[^ ]|:~)|[^ \t'\"#][^#]*['\"])")
+)
 
 // checkVariables warns of the values from .env files that their readers may take differently.
 func (f *fileMerge) checkVariables(n *node) {
-	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~“”„‘’") {
+	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~") {
 		warned := false
 		reader := flatfile.Reader{Assign: func(flatfile.Assignment) error { return nil }, Warn: func(_ int, cause string) {
 			f.warn(n, cause)
 			warned = true
 		}}
-		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned && disputedValue.MatchString(n.spelling) {
+		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned &&
+			(disputedValue.MatchString(n.spelling) || !f.noShell && shellValue.MatchString(n.spelling)) {
 			f.warn(n, warnDialects)
 		}
 	}
@@ -62,11 +66,14 @@ func (n *node) uses(matches func(name string) bool) bool {
 func (f *fileMerge) orderVariables() (lines []*node) {
 	places, moved := map[string]int{}, false
 	for _, s := range f.sections {
-		if s.exported && len(f.sections) > 1 {
+		if s.exported && !f.noShell && len(f.sections) > 1 {
 			f.warn(s.root, warnExport)
 		}
 		for _, a := range s.root.children {
 			at, known := places[a.name]
+			if known && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
+				continue // The same value again changes nothing for the lines that use it.
+			}
 			if known && a.uses(func(name string) bool { return places[name] >= at }) && f.corrects(a, fixReference) {
 				known, moved = false, true
 			}

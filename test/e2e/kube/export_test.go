@@ -114,19 +114,19 @@ func (w *webSite) stopErrors() {
 	}
 	var listing sync.WaitGroup
 	w.t.Cleanup(listing.Wait)
-	w.deployProtected(`checks: [{name: errors, query: 'sum by (pod) (rate(errors_total{pod=~"$readers"}[15s])) < bool 0.1'}]`)
+	w.deployProtected(`checks: [{name: errors, query: 'sum by (pod) (rate(errors_total{pod=~"$readers"}[3m])) < bool 0.1'}]`)
 	listing.Go(func() {
 		for ; w.t.Context().Err() == nil; time.Sleep(time.Second) {
 			var list []byte
 			for _, pod := range w.pods(func(pod *corev1.Pod, live bool) bool { return live && pod.Status.PodIP != "" }) {
 				list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {pod: %s}}\n", pod.Status.PodIP, pod.Name)
 			}
-			if os.WriteFile(w.targets+".new", list, 0o600) == nil {
-				_ = os.Rename(w.targets+".new", w.targets)
+			if file := filepath.Join(w.targets, "web.yml"); os.WriteFile(file+".new", list, 0o600) == nil {
+				_ = os.Rename(file+".new", file)
 			}
 		}
 	})
-	w.commit("web/mode: errors")(conclave.RolloutWithdrawn, "check errors failed")
+	w.commit("web/mode: errors")(conclave.RolloutWithdrawn, "check errors failed 2 times in a row: the query returned 0")
 	w.expectStopped(0)
 	_, failed, failures := w.requests()
 	if trial := w.pods(func(pod *corev1.Pod, _ bool) bool { return isTrialPod(pod) }); len(trial) != 1 || failed == 0 || failures["500 errors "+trial[0].Name] != failed {

@@ -71,11 +71,14 @@ func (r *row) note(report *Report, seen time.Duration) {
 	case r.showsDeath(report, seen):
 		r.died(seen)
 	}
-	if now.needsRescue {
+	switch {
+	case now.needsRescue && r.needsRescue && r.stable == untried && report.State == Accepted && report.Rollout == 0:
+		// A rescued reader doesn't know yet that its candidate became stable, and means the release before.
+	case now.needsRescue:
 		if r.stable = fails; !r.needsRescue {
 			r.failedOnStableAt = seen
 		}
-	} else if report.Facts.Stable != "" && (r.stable == untried || now.kind == kindExport) { // An export sees both releases at once.
+	case report.Facts.Stable != "" && (r.stable == untried || now.kind == kindExport): // An export sees both releases at once.
 		r.stable = works
 	}
 	if r.stable == fails && r.stableThen == untried {

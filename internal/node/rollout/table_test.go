@@ -225,3 +225,29 @@ func TestARejectionOfTheAwaitedRevisionNeverFallsSilent(t *testing.T) {
 		}
 	}
 }
+
+// An agent polls once more with its old facts before it learns that its candidate became stable.
+func TestARescuedReaderWorksOnceItsCandidateIsStable(t *testing.T) {
+	const before, after = 3, 9
+	table := rollout.NewTable(1<<20, tableStart)
+	for i, step := range []struct {
+		state           rollout.State
+		rollout, stable uint64
+		fact            string
+		fails           bool
+	}{
+		{rollout.Accepted, 7, before, "failed", true},
+		{rollout.Accepted, 0, after, "failed", false},
+		{rollout.Accepted, 0, after, "failed", false},
+		{rollout.Accepted, 0, after, "worked", false},
+		{rollout.Accepted, 0, after, "failed", true},
+	} {
+		report, at := verdictOf("pay", "a", step.state), time.Duration(i)*time.Second
+		report.Revision, report.Rollout, report.Stable, report.Facts = 5, step.rollout, step.stable, rollout.Facts{Kind: "agent", Stable: step.fact}
+		addReports(table, at, report)
+		page := table.List(&rollout.Query{Namespace: "pay", Channel: "live", Stable: step.stable, Limit: 1}, tableStart.Add(at))
+		if page.Rows[0].FailsOnStable != step.fails || (page.Documents[0].Failing == 1) != step.fails {
+			t.Errorf("after report %d, got %+v and %+v", i, page.Rows[0], page.Documents[0])
+		}
+	}
+}

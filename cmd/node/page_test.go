@@ -14,35 +14,35 @@ import (
 	"github.com/conclave-dev/conclave/internal/node"
 )
 
-// nodesPagePart returns the text of docs/operate/nodes.md from one marker to the next.
-func nodesPagePart(t *testing.T, from, to string) string {
+// pagePart returns the text of a page from one marker to the next.
+func pagePart(t *testing.T, name, from, to string) string {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/operate/nodes.md")
+	page, err := os.ReadFile("../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, rest, found := strings.Cut(string(page), from)
 	if !found {
-		t.Fatalf("docs/operate/nodes.md has no %q", from)
+		t.Fatalf("%s has no %q", name, from)
 	}
 	part, _, _ := strings.Cut(rest, to)
 	return part
 }
 
 func TestNodesPageListsEveryFlag(t *testing.T) {
-	listed := regexp.MustCompile(`--[a-z][a-z-]*`).FindAllString(nodesPagePart(t, "| flag |", "\n\n"), -1)
+	listed := regexp.MustCompile(`--[a-z][a-z-]*`).FindAllString(pagePart(t, "docs/reference/node.md", "| flag |", "\n\n"), -1)
 	slices.Sort(listed)
 	listed = slices.Compact(listed)
 	var declared []string
 	newRunCommand().Flags().VisitAll(func(f *pflag.Flag) { declared = append(declared, "--"+f.Name) })
 	if !slices.Equal(listed, declared) {
-		t.Errorf("docs/operate/nodes.md lists\n%s\nbut the flags are\n%s", listed, declared)
+		t.Errorf("docs/reference/node.md lists\n%s\nbut the flags are\n%s", listed, declared)
 	}
 }
 
 func TestNodesPageHasAValidConfigFile(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "node.yaml")
-	if err := os.WriteFile(path, []byte(nodesPagePart(t, "```yaml\n", "```")), 0o600); err != nil {
+	if err := os.WriteFile(path, []byte(pagePart(t, "docs/operate/nodes.md", "```yaml\n", "```")), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	var s settings

@@ -3,7 +3,7 @@
 # Resource fields
 
 The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`. `kubectl explain raftcluster` prints the same descriptions.
-Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigExport](#configexportspec) or [ConfigChannel](#configchannelspec). [Operations](../operations.md) has examples.
+Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigExport](#configexportspec) or [ConfigChannel](#configchannelspec). [Install](../operate/install.md) has examples.
 {{ range . }}{{ range .SortedTypes }}
 {{- if .Members }}{{ template "struct" . }}{{ else if hasPrefix "Operation" .Name }}{{ template "enum" . }}{{ end }}
 {{- end }}{{ end }}

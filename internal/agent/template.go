@@ -118,7 +118,7 @@ func withSyntaxHint(err error) error {
 		return fmt.Errorf(`%w; read the key db/max-conn with {{index . "db" "max-conn"}}`, err)
 	case strings.HasSuffix(text, "not defined"):
 		return fmt.Errorf("%w; read the key db/url with {{.db.url}}; the functions are has, json, .Files.Get, those of Go's text/template, "+
-			"and most of Helm's, such as default, toYaml and upper; docs/use/agent.md lists them", err)
+			"and most of Helm's, such as default, toYaml and upper; docs/reference/agent.md lists them", err)
 	}
 	return err
 }

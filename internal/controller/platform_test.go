@@ -56,11 +56,11 @@ func TestIDsCanBeLeftToThePlatform(t *testing.T) {
 }
 
 func TestDocumentedAmbientPolicyOpensTheTunnelToMembers(t *testing.T) {
-	page, err := os.ReadFile("../../docs/operations.md")
+	page, err := os.ReadFile("../../docs/operate/platforms.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "### Istio ambient mode")
+	_, section, _ := strings.Cut(string(page), "## Istio ambient mode")
 	_, block, _ := strings.Cut(section, "```yaml\n")
 	manifest, _, _ := strings.Cut(block, "```")
 	var policy networkingv1.NetworkPolicy

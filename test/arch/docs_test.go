@@ -74,3 +74,19 @@ func TestEveryTestThatAPageNamesExists(t *testing.T) {
 		t.Errorf("the pages name %d tests: has their way of naming them changed?", named)
 	}
 }
+
+// TestEveryPageInstallsAsTheReadmeDoes extends the tests that run the README's command to its copies.
+func TestEveryPageInstallsAsTheReadmeDoes(t *testing.T) {
+	install := regexp.MustCompile(`(?m)^helm upgrade --install (?:.*\\\n)*.*`)
+	want, copies := install.FindString(readPage(t, "README.md")), 0
+	for path, text := range pages(t) {
+		for _, command := range install.FindAllString(text, -1) {
+			if copies++; command != want {
+				t.Errorf("%s installs with\n%s\nand the README with\n%s", path, command, want)
+			}
+		}
+	}
+	if copies < 3 {
+		t.Errorf("only %d pages install the chart: has the command changed?", copies)
+	}
+}

@@ -12,6 +12,9 @@ import (
 	"testing/fstest"
 )
 
+// releasedLinks lists the links that the alerts and messages of released versions print.
+const releasedLinks = "test/arch/testdata/released_links.txt"
+
 var (
 	fencedCode   = regexp.MustCompile("(?ms)^ *```.*?^ *```")
 	inlineCode   = regexp.MustCompile("`[^`\n]*`")
@@ -72,7 +75,7 @@ func resolves(tree fs.FS, link string) bool {
 // brokenLinks follows the links in all source files of a tree.
 func brokenLinks(t *testing.T, tree fs.FS) (broken []string, followed int) {
 	t.Helper()
-	skipped := []string{".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go"}
+	skipped := []string{".git", "bin", "data", "dist", "test/console/node_modules", "test/arch/links_test.go", releasedLinks}
 	sources := []string{"", ".md", ".go", ".mod", ".sh", ".yaml", ".yml", ".json", ".tpl", ".txt"}
 	err := fs.WalkDir(tree, ".", func(name string, entry fs.DirEntry, err error) error {
 		switch skip := slices.Contains(skipped, name); {
@@ -138,5 +141,42 @@ func TestReadmeLinksToEveryPage(t *testing.T) {
 		if !strings.Contains(readme, "]("+page) {
 			t.Errorf("README.md has no link to %s; add it to the table of pages", page)
 		}
+	}
+}
+
+// textAt returns the page or the section that a link leads to. An HTML anchor stands
+// before a link to the section's new place.
+func textAt(t *testing.T, link string) string {
+	t.Helper()
+	file, anchor, _ := strings.Cut(link, "#")
+	page := readPage(t, file)
+	if anchor == "" {
+		return page
+	}
+	if moved := regexp.MustCompile(`<a name="` + anchor + `"></a>\[[^\]]+\]\(([^)]+)\)`).FindStringSubmatch(page); moved != nil {
+		return textAt(t, path.Join(path.Dir(file), moved[1]))
+	}
+	// The first part is what precedes the first heading.
+	sections := heading.Split(fencedCode.ReplaceAllString(page, ""), -1)
+	if i := slices.Index(anchorsOf(page), anchor); i >= 0 {
+		return sections[i+1]
+	}
+	return ""
+}
+
+func TestReleasedLinksLeadToTheirText(t *testing.T) {
+	followed := 0
+	for line := range strings.Lines(readPage(t, releasedLinks)) {
+		fields := strings.SplitN(strings.TrimSpace(line), " ", 3)
+		if len(fields) < 3 || fields[0] == "#" {
+			continue
+		}
+		followed++
+		if version, link, text := fields[0], fields[1], fields[2]; !strings.Contains(textAt(t, link), text) {
+			t.Errorf("version %s prints %s, which no longer leads to %q", version, link, text)
+		}
+	}
+	if followed < 60 {
+		t.Errorf("%s has only %d links", releasedLinks, followed)
 	}
 }

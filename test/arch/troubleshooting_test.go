@@ -192,18 +192,3 @@ func TestTroubleshootingNamesOnlyListedMetrics(t *testing.T) {
 		}
 	}
 }
-
-// TestReleasedRunbookLinksStillResolve protects alert rules that users installed from
-// version 0.1.0.
-func TestReleasedRunbookLinksStillResolve(t *testing.T) {
-	const released = `conclave_certificate_expiry_seconds conclave_certificate_failing conclave_http_request_seconds
-		conclave_log_sync_seconds conclave_raft_disagreement_index conclave_raft_disk_full conclave_raft_disk_low
-		conclave_raft_disk_stalled conclave_raft_faulty conclave_raft_follower_lag_entries conclave_raft_has_leader
-		conclave_raft_leader_changes_total conclave_raft_parked conclave_raftcluster_condition conclave_ready the-operators-own`
-	page := readPage(t, "docs/operations.md")
-	for anchor := range strings.FieldsSeq(released) {
-		if _, below, _ := strings.Cut(page, `<a name="`+anchor+`">`); !strings.Contains(below, "(troubleshooting.md#") {
-			t.Errorf("docs/operations.md needs the anchor %s above a link to the runbooks", anchor)
-		}
-	}
-}

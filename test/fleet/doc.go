@@ -17,7 +17,7 @@
 //  5. Truth. The ConfigChannel isn't Synced while no reader of a document works, and a result says
 //     if nothing read the change.
 //
-// "Limits of the promises" in docs/use/rollouts.md lists every exception that the checks allow. Add a
+// "Limits of the promises" in docs/understand/rollouts.md lists every exception that the checks allow. Add a
 // new exception there too.
 //
 // # Running it

@@ -50,12 +50,12 @@ func startNode(t *testing.T) (endpoint string) {
 	return "http://" + at[0]
 }
 
-// Each application starts from its recipe in docs/use/applications.md, and takes a change.
+// Each application starts from its recipe in docs/use/recipes.md, and takes a change.
 func TestRealRecipes(t *testing.T) {
 	if !*realReaders {
 		t.Skip("make evidence-files runs the recipes")
 	}
-	manual, err := os.ReadFile(filepath.Join("..", "..", "docs", "use", "applications.md"))
+	manual, err := os.ReadFile(filepath.Join("..", "..", "docs", "use", "recipes.md"))
 	check(t, err)
 	for _, c := range []struct {
 		name, recipe  string

@@ -13,7 +13,7 @@ import (
 
 // probe is a request at a limit and the same one beyond it.
 type probe struct {
-	// limit is the name in docs/reference/api.md.
+	// limit is the name in docs/reference/limits.md.
 	limit    string
 	at, over request
 	// status and code are those of the one that is over. The other gets another
@@ -244,7 +244,7 @@ func testSources(t *testing.T) string {
 }
 
 func TestEveryDocumentedLimitIsShown(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/api.md")
+	page, err := os.ReadFile("../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -252,7 +252,8 @@ func TestEveryDocumentedLimitIsShown(t *testing.T) {
 	for _, p := range probes() {
 		met[p.limit] = true
 	}
-	_, table, _ := strings.Cut(string(page), "## Limits")
+	_, table, _ := strings.Cut(string(page), "## Store and HTTP")
+	table, _, _ = strings.Cut(table, "\n## ")
 	for line := range strings.Lines(table) {
 		name, _, isRow := strings.Cut(strings.TrimPrefix(line, "| "), " | ")
 		if !isRow || name == "what" {

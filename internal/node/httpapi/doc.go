@@ -37,14 +37,8 @@
 //
 // # Adding a route
 //
-//  1. Add a row to the table in route.go. The router refuses whatever the row doesn't list.
-//  2. Write the handler. It reads and writes through to.call, and only the keys that the
-//     row's needs name. Read a JSON body with readJSON, and give it a fuzz target.
-//  3. Add the operation to openapi.json, with every status and problem code.
-//  4. Add a granted request to wholesome in everywhere_test.go. In status_test.go, add a
-//     success for each status below 400, and a refusal for each code of its own.
-//
-// Tests fail while the table, openapi.json and the replies differ.
+// docs/ARCHITECTURE.md has the steps. Tests fail while the table in route.go,
+// openapi.json and the replies differ.
 //
 // The node calls Handler.Drain before it stops the server, and Handler.End afterwards,
 // because the server doesn't end watches that own their connections.

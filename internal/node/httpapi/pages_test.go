@@ -15,16 +15,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// tableBelow returns the rows of the first table of docs/reference/api.md below a heading.
-func tableBelow(t *testing.T, heading string) (rows []string) {
+// tableBelow returns the rows of the first table of a page below a heading.
+func tableBelow(t *testing.T, name, heading string) (rows []string) {
 	t.Helper()
-	page, err := os.ReadFile("../../../docs/reference/api.md")
+	page, err := os.ReadFile("../../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
 	_, section, found := strings.Cut(string(page), "\n"+heading+"\n")
 	if !found {
-		t.Fatalf("docs/reference/api.md has no %q", heading)
+		t.Fatalf("%s has no %q", name, heading)
 	}
 	_, table, _ := strings.Cut(section, "|\n|---")
 	_, table, _ = strings.Cut(table, "|\n")
@@ -38,21 +38,21 @@ func tableBelow(t *testing.T, heading string) (rows []string) {
 }
 
 // sameRows compares a table of the page with what the code says.
-func sameRows(t *testing.T, heading string, want []string) {
+func sameRows(t *testing.T, name, heading string, want []string) {
 	t.Helper()
-	got := tableBelow(t, heading)
+	got := tableBelow(t, name, heading)
 	for _, row := range want {
 		if !slices.Contains(got, row) {
-			t.Errorf("docs/reference/api.md, %q lacks\n%s", heading, row)
+			t.Errorf("%s, %q lacks\n%s", name, heading, row)
 		}
 	}
 	for _, row := range got {
 		if !slices.Contains(want, row) {
-			t.Errorf("docs/reference/api.md, %q has what is not so:\n%s", heading, row)
+			t.Errorf("%s, %q has what is not so:\n%s", name, heading, row)
 		}
 	}
 	if len(got) < 20 {
-		t.Errorf("docs/reference/api.md, %q has only %d rows: is it still a table?", heading, len(got))
+		t.Errorf("%s, %q has only %d rows: is it still a table?", name, heading, len(got))
 	}
 }
 
@@ -74,7 +74,7 @@ func TestThePageOfTheAPITellsEveryError(t *testing.T) {
 		}
 		want = append(want, fmt.Sprintf("| %d | `%s` | %s | %s | %s |", k.Status, code, outcome, retryable, remedies[k.Code]))
 	}
-	sameRows(t, "## Errors", want)
+	sameRows(t, "docs/reference/errors.md", "## Errors", want)
 }
 
 // size is a number of bytes as the page writes it.
@@ -174,7 +174,7 @@ func TestThePageOfTheAPITellsTheLimits(t *testing.T) {
 		}
 		want = append(want, fmt.Sprintf("| %s | %s |", limit.what, text))
 	}
-	sameRows(t, "## Limits", want)
+	sameRows(t, "docs/reference/limits.md", "## Store and HTTP", want)
 }
 
 func queued(limit int) string { return fmt.Sprint(limit, " at a time; others wait, then get 503") }

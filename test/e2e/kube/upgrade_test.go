@@ -123,7 +123,7 @@ func (s *story) installRelease(t *testing.T, from releases.Release) *installatio
 	return u
 }
 
-// upgradeUnderLoad follows the upgrade steps of the changelog and docs/operations.md, and raises
+// upgradeUnderLoad follows the upgrade steps of the changelog and docs/operate/upgrade.md, and raises
 // the feature level by one. It calls check after the upgrade and after the raise.
 func (u *installation) upgradeUnderLoad(check func()) *witness {
 	t, level := u.t, fmt.Sprint(u.from.Level+1)
@@ -175,7 +175,7 @@ func (u *installation) install() {
 	u.awaitDelivery("true greeting: hello")
 }
 
-// upgradeChart does steps 3, 5 and 6 of docs/operations.md. The others don't apply to the sample.
+// upgradeChart does steps 2, 4 and 5 of docs/operate/upgrade.md. The others don't apply to the sample.
 func (u *installation) upgradeChart() {
 	_, tag, _ := splitImage(u.image)
 	began := time.Now()

@@ -178,11 +178,11 @@ func TestBackupDrillRunsFromThePage(t *testing.T) {
 	dir := t.TempDir()
 	program, err := builtBackupCLI()
 	mustSucceed(t, err)
-	mustSucceed(t, errors.Join(os.Symlink(program, dir+"/conclave"), os.Symlink(nodeBinary(t), dir+"/node")))
+	mustSucceed(t, errors.Join(os.Mkdir(dir+"/bin", 0o700), os.Symlink(program, dir+"/bin/conclave"), os.Symlink(nodeBinary(t), dir+"/bin/node")))
 	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/operate/backups.md"), "")
 	// timeout ends the whole process group, even if this test is killed.
 	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*patience.Seconds()), "bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", loopback()))
-	shell.Dir, shell.Env = dir, []string{"PATH=" + dir + ":" + os.Getenv("PATH"), "TMPDIR=" + dir}
+	shell.Dir, shell.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	mustSucceed(t, shell.Start())
 	if err = shell.Wait(); err != nil {

@@ -31,7 +31,7 @@ func shellExamples(t *testing.T, page string) []string {
 }
 
 // TestExamplesOfTheNodesPageAndReadmeRun forms a cluster, adds a member and replaces
-// it. Then it runs the README's first example there.
+// it. Then it runs the README's local example there.
 func TestExamplesOfTheNodesPageAndReadmeRun(t *testing.T) {
 	sideBySide(t)
 	if _, err := exec.LookPath("curl"); err != nil {
@@ -52,7 +52,7 @@ func TestExamplesOfTheNodesPageAndReadmeRun(t *testing.T) {
 done
 `
 	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/operate/nodes.md"), "") +
-		shellExamples(t, "../../../README.md")[0] + checkTypes + "kill $(jobs -p); wait"
+		shellExamples(t, "../../../README.md")[1] + checkTypes + "kill $(jobs -p); wait"
 
 	// timeout ends the whole process group, even if this test is killed.
 	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*patience.Seconds()), "bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", host))

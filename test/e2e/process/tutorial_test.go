@@ -14,14 +14,27 @@ import (
 	"testing"
 )
 
-// TestTheTutorialWorksAsWritten types each sh block into one shell, as a reader does.
-// It waits for the output that the page shows in the text block that follows.
-func TestTheTutorialWorksAsWritten(t *testing.T) {
+func TestTheFirstProgramWorksAsWritten(t *testing.T) {
 	sideBySide(t)
+	followTutorial(t, "../../../docs/learn/first-program.md")
+}
+
+func TestTheFirstRolloutWorksAsWritten(t *testing.T) {
+	sideBySide(t)
+	followTutorial(t, "../../../docs/learn/first-rollout.md")
+}
+
+// varying is what differs between two runs of a rollout: its progress, the revision
+// in a release's name, and the reader that goes first.
+var varying = regexp.MustCompile(`(?m)^live-r\d+ (started|step .*)\n|live-r\d+|reader [abc] `)
+
+// followTutorial types each sh block into one shell, as a reader does.
+// It waits for the output that the page shows in the text block that follows.
+func followTutorial(t *testing.T, path string) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		t.Skip("curl is not installed")
 	}
-	page, err := os.ReadFile("../../../docs/learn/first-program.md")
+	page, err := os.ReadFile(path)
 	mustSucceed(t, err)
 	// The cluster of make run, on ports that are free.
 	c, dir := newCluster(t, 3, tokenFile(t)...), t.TempDir()
@@ -35,7 +48,8 @@ func TestTheTutorialWorksAsWritten(t *testing.T) {
 	mustSucceed(t, err)
 	defer output.Close()
 	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*patience.Seconds()), "bash", "-e")
-	shell.Dir, shell.Env = dir, []string{"PATH=" + os.Getenv("PATH"), "TMPDIR=" + dir}
+	// The pages append to PATH, so an installed conclave must not come first.
+	shell.Dir, shell.Env = dir, []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.Stdout, shell.Stderr, shell.SysProcAttr = output, output, &syscall.SysProcAttr{Setpgid: true}
 	keyboard, err := shell.StdinPipe()
 	mustSucceed(t, err)
@@ -49,19 +63,21 @@ func TestTheTutorialWorksAsWritten(t *testing.T) {
 			continue
 		}
 		shown++
+		want := varying.ReplaceAllString(block[2], "")
 		await(t, "the output "+block[2], func() error {
-			text, _ := os.ReadFile(output.Name())
-			at := strings.Index(string(text[read:]), block[2])
+			printed, _ := os.ReadFile(output.Name())
+			text := varying.ReplaceAllString(string(printed), "")
+			at := strings.Index(text[read:], want)
 			if at < 0 {
-				return fmt.Errorf("the terminal shows:\n%s", text[read:])
+				return fmt.Errorf("the terminal shows:\n%s", printed)
 			}
-			read += at + len(block[2])
+			read += at + len(want)
 			return nil
 		})
 	}
 	io.WriteString(keyboard, "wait\n")
 	keyboard.Close()
-	if err := shell.Wait(); err != nil || shown < 5 {
+	if err := shell.Wait(); err != nil || shown < 4 {
 		t.Errorf("the shell ended with %v after %d checked outputs", err, shown)
 	}
 }

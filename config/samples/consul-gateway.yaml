@@ -59,7 +59,7 @@ spec:
           timeoutSeconds: 5
         resources:
           requests: {cpu: 100m, memory: 128Mi}
-          limits: {memory: 768Mi} # see the limits in docs/use/consul.md
+          limits: {memory: 768Mi} # see docs/reference/limits.md#consul-adapter
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

@@ -52,7 +52,7 @@ spec:
           timeoutSeconds: 5
         resources:
           requests: {cpu: 50m, memory: 32Mi}
-          limits: {memory: 256Mi} # see the limits in docs/use/consul.md
+          limits: {memory: 256Mi} # see docs/reference/limits.md#consul-adapter
         securityContext:
           allowPrivilegeEscalation: false
           readOnlyRootFilesystem: true

@@ -10,6 +10,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
@@ -115,6 +116,16 @@ func (o *observed) missedCandidate() bool {
 	return r != nil && r.SharedTime != nil && o.object != nil && filesOf(o.object).digest() != o.content.files.digest()
 }
 
+// rolledBackToCandidate reports whether somebody undid the restart that replaces a withdrawn candidate's pods.
+func (o *observed) rolledBackToCandidate(w workload) bool {
+	r := o.export.Status.Rollout
+	if r == nil || r.SharedTime == nil || r.Digest == o.export.Status.Digest || w.digest == "" {
+		return false
+	}
+	_, template, _ := w.describe()
+	return template != nil && !trial.Stamped(o.export, template)
+}
+
 // compareWorkloads updates the pending restarts and the missing records. It returns
 // why a workload can't follow the content, or the zero value.
 func (o *observed) compareWorkloads(d *decision) (trouble configsync.Why) {
@@ -124,7 +135,7 @@ func (o *observed) compareWorkloads(d *decision) (trouble configsync.Why) {
 		switch w, known := o.workloads[name]; {
 		case w.missing: // Its first pods will read the current content.
 			missing = append(missing, name.Kind+"/"+name.Name)
-		case slices.Contains(d.status.PendingRestarts, name) || w.digest != "" && w.digest != digestLabel(&d.status):
+		case slices.Contains(d.status.PendingRestarts, name) || w.digest != "" && w.digest != digestLabel(&d.status) || o.rolledBackToCandidate(w):
 			pending = append(pending, name)
 		case w.err != nil:
 			trouble = o.restartFailed(name, w.err)

@@ -464,6 +464,30 @@ func TestTheTableOfFailures(t *testing.T) {
 	}
 }
 
+// kubectl rollout undo restores the template with its restart annotation, and keeps the ConfigMap.
+func TestARolledBackDeploymentEndsOnTheStableContent(t *testing.T) {
+	t.Run("in the last step", func(t *testing.T) {
+		s := newStage(t, "Deployment", "")
+		before := s.deployment().Spec.Template.DeepCopy()
+		s.start("stuck")
+		s.until("a new pod", func() bool { return slices.Contains(s.modes(), "stuck!") })
+		s.deployment().Spec.Template = *before
+		s.settle()
+		s.require(s.result == "rejected" && strings.Contains(s.ready(), "Deployment web was rolled back"), "the change is withdrawn")
+	})
+	t.Run("on the way back", func(t *testing.T) {
+		s := newStage(t, "Deployment", "")
+		s.start("other")
+		s.untilReady("which isn't stable yet")
+		before := s.deployment().Spec.Template.DeepCopy()
+		s.end("withdrawn")
+		s.untilReady("returning to the stable content")
+		s.until("a new pod", func() bool { return strings.Contains(fmt.Sprint(s.modes()), "good") })
+		s.deployment().Spec.Template = *before
+		s.settle()
+	})
+}
+
 func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {
 	s := newStage(t, "Deployment", "")
 	s.setImage("broken")

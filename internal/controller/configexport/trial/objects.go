@@ -51,9 +51,14 @@ func Observe(export *v1.ConfigExport, object metav1.Object, sets []appsv1.Replic
 	if w.Kind != "Deployment" {
 		w.NoTrial = "it allows no extra pod"
 	}
-	w.Name, w.Template = object.GetName(), templateHash(template)
+	w.Name, w.Template, w.Unstamped = object.GetName(), templateHash(template), !Stamped(export, template)
 	w.NoProbe = !slices.ContainsFunc(slices.Concat(template.Spec.Containers, template.Spec.InitContainers), func(c corev1.Container) bool { return c.ReadinessProbe != nil })
 	return w
+}
+
+// Stamped reports whether a template has the restart annotation for the content in the export's status.
+func Stamped(export *v1.ConfigExport, template *corev1.PodTemplateSpec) bool {
+	return strings.Contains(template.Annotations[v1.AnnotationExportPrefix+export.Name], fmt.Sprintf("-%.16s-", export.Status.Digest))
 }
 
 func observeDeployment(o *appsv1.Deployment, sets []appsv1.ReplicaSet, pods []corev1.Pod) Workload {

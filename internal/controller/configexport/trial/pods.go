@@ -39,6 +39,8 @@ type Workload struct {
 	Template string
 	// Stale is set until the workload's controller has seen the template.
 	Stale bool
+	// Unstamped is set if the template lacks the restart annotation for the shared object's content.
+	Unstamped bool
 	// NoTrial says why the workload allows no extra pod. NoVerdict says why it can't finish an update.
 	NoTrial, NoVerdict string
 	// NoProbe is set if no container has a readiness probe.

@@ -164,6 +164,9 @@ func (d *decider) update(w *Workload) outcome {
 			}
 			continue
 		}
+		if w.Unstamped && d.m.SharedTime != nil && p.Started.Before(d.m.SharedTime.Time) { // No update will replace this pod.
+			return outcome{fault: fault{store.ReasonAction, fmt.Sprintf("%s was rolled back, so pod %s never got the change", w, p.Name)}}
+		}
 		// The timeout applies to the whole update, not to each pod.
 		if f := p.fault(d.Now, d.advice.Timeout); f.text != "" && (p.Crash != "" || p.WasReady) {
 			if tolerated--; tolerated < 0 {

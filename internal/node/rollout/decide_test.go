@@ -332,3 +332,24 @@ func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 		t.Errorf("decided %+v, waiting for %s", d.Next, d.Progress.Waiting)
 	}
 }
+
+// An edit of an export's format or source gives it another request.
+func TestNoRolloutWaitsForTheDocumentThatAnExportLeft(t *testing.T) {
+	for name, want := range map[string]config.RolloutState{"web": config.RolloutCompleted, "other": config.RolloutRunning} {
+		f := newFleet(config.StepOne, 100)
+		report := func(name, format string, state rollout.State) {
+			r := f.stamp(name, state)
+			r.Request.Format, r.Facts.Kind = format, "export"
+			f.deliver(r)
+		}
+		report(name, "tree", rollout.Leaving)
+		for i := 0; i < 200 && f.running(); i++ {
+			f.now = f.now.Add(time.Second)
+			report("web", "env", rollout.Accepted)
+			f.apply(f.decide())
+		}
+		if got := f.channel.Rollout; got.State != want {
+			t.Errorf("after %s left, the rollout is %v and waits for %q, want %v", name, got.State, f.progress.Waiting, want)
+		}
+	}
+}

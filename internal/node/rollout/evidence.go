@@ -97,6 +97,8 @@ type document struct {
 	group
 	// recent is set if a reader reports, or did so lately.
 	recent bool
+	// vacated is set if an export left it for another request, and read if it has any other row.
+	vacated, read bool
 }
 
 // evidence is what the rows say about a rollout.
@@ -120,7 +122,7 @@ func (d *decider) gather() {
 		triers[entry.Trier], rescuers[entry.Rescuer] = true, true
 	}
 	d.readers = make([]reader, 0, len(rows))
-	documents := map[*Request]*document{}
+	documents, exports := map[*Request]*document{}, d.Readers.presentExports()
 	for i := range rows {
 		row := &rows[i]
 		r := reader{Row: row, seen: row.Seen.Sub(d.Readers.start), stable: row.past.healthOn(d.Channel.StableSince)}
@@ -133,8 +135,11 @@ func (d *decider) gather() {
 		if r.document == nil {
 			d.unchanged += count(r.live)
 			continue
+		} else if r.isExport() && row.State == Leaving && exports[row.Name+" "+row.Identity] {
+			r.document.vacated = true
+			continue
 		}
-		r.hash = d.rollout.Hash(row.Name)
+		r.document.read, r.hash = true, d.rollout.Hash(row.Name)
 		who := asker{row.Name, r.hash, row.past.traits, triers[r.hash], rescuers[r.hash], r.document.Rescued}
 		r.selected = who.selected(d.Channel)
 		r.standing = d.judge(&r)
@@ -149,7 +154,18 @@ func (d *decider) gather() {
 		d.add(&d.all, r)
 		d.add(&r.document.group, r)
 	}
-	d.documents = slices.DeleteFunc(d.documents, func(doc *document) bool { return !doc.recent })
+	d.documents = slices.DeleteFunc(d.documents, func(doc *document) bool { return !doc.recent || doc.vacated && !doc.read })
+}
+
+// presentExports returns the name and identity of each export that hasn't left.
+func (r *Readers) presentExports() map[string]bool {
+	exports := map[string]bool{}
+	for i := range r.Rows {
+		if row := &r.Rows[i]; row.past.kind == kindExport && row.State != Leaving {
+			exports[row.Name+" "+row.Identity] = true
+		}
+	}
+	return exports
 }
 
 // documentOf returns the entry for a request, or nil if its document doesn't change.

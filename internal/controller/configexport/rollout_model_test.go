@@ -488,6 +488,22 @@ func TestARolledBackDeploymentEndsOnTheStableContent(t *testing.T) {
 	})
 }
 
+// An export that left here would let the channel's other readers complete the rollout.
+func TestPausingAFailingUpdateDoesNotHideIt(t *testing.T) {
+	s := newStage(t, "Deployment", "")
+	s.start("stuck")
+	s.until("a new pod", func() bool { return slices.Contains(s.modes(), "stuck!") })
+	s.deployment().Spec.Paused = true
+	s.until("the rollout's end", func() bool {
+		s.require(s.candidate == "" || s.verdict.State != store.ReaderLeaving, "the export stays a reader")
+		return s.candidate == ""
+	})
+	s.until("the stable content", func() bool { return s.shared() == "good" })
+	s.deployment().Spec.Paused = false
+	s.settle()
+	s.require(s.result == "rejected", "the change is withdrawn")
+}
+
 func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {
 	s := newStage(t, "Deployment", "")
 	s.setImage("broken")

@@ -23,6 +23,9 @@ func Observe(export *v1.ConfigExport, object metav1.Object, sets []appsv1.Replic
 	switch o := object.(type) {
 	case *appsv1.Deployment:
 		w, template = observeDeployment(o, sets, pods), &o.Spec.Template
+		if r := export.Status.Rollout; r != nil && r.SharedTime != nil && w.has(func(p *Pod) bool { return p.Current }) {
+			w.NoVerdict = "" // People pause an update that fails, so its pods must still count.
+		}
 		if swapReferences(&template.DeepCopy().Spec, export, "") == 0 {
 			w.NoTrial = fmt.Sprintf("its pods don't refer to %s %s", cmp.Or(export.Spec.Target, v1.TargetConfigMap), export.Name)
 		}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"log/slog"
 	"os"
+	goruntime "runtime"
 
+	"github.com/prometheus/client_golang/prometheus"
 	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA files, and a token issuer has a public certificate.
 	"k8s.io/apimachinery/pkg/runtime"
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
@@ -17,6 +19,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -43,6 +46,10 @@ func serve(ctx context.Context, o options) error {
 	if err != nil {
 		return err
 	}
+	metrics.Registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "conclave_build_info", Help: "Always 1. The labels name the version of the program and of Go.",
+		ConstLabels: prometheus.Labels{"goversion": goruntime.Version(), "version": version},
+	}, func() float64 { return 1 }))
 	log.Info("Starting", "version", version, "nodeImage", o.nodeImage, "namespaces", o.namespaces, "concurrency", o.concurrency)
 	return mgr.Start(ctx)
 }

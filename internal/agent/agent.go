@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
+	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -70,7 +71,7 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 	if err != nil {
 		return nil, err
 	}
-	a := &Agent{options: o, log: log, status: status{log: log, StaleSince: time.Now(), Problems: map[string]string{}}}
+	a := &Agent{options: o, log: log, status: status{log: log, version: o.Version, StaleSince: time.Now(), Problems: map[string]string{}}}
 	if a.action, err = parseAction(o); err != nil {
 		return nil, fmt.Errorf("--on-change %q: %w", o.OnChange, err)
 	}
@@ -160,6 +161,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 	a.unsignalled = a.options.PIDFile != "" && a.nextNotify.due == nil // The last run's signal may have reached nobody.
 	a.lookForProgram()
 	a.status.update(func() { a.status.Ready = true })
+	httpserver.NotifyReady(a.log)
 	if a.destination != nil {
 		a.nextUpkeep = time.After(upkeepPauseMin)
 	}

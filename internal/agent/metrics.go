@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 	"time"
 )
 
@@ -11,7 +12,7 @@ import (
 var parts = []string{"store", "document", "copy", "on-change", "destination", "template"}
 
 // metrics answers GET /metrics. It writes Prometheus's text format itself, because
-// the client library would cost every sidecar memory for three gauges.
+// the client library would cost every sidecar memory for a few gauges.
 func (s *status) metrics(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Lock()
 	stale, revision := time.Duration(0), s.Revision
@@ -27,6 +28,8 @@ func (s *status) metrics(w http.ResponseWriter, _ *http.Request) {
 	s.mu.Unlock()
 
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	describe(w, "conclave_build_info", "Always 1. The labels name the version of the program and of Go.")
+	fmt.Fprintf(w, "conclave_build_info{goversion=%q,version=%q} 1\n", runtime.Version(), s.version)
 	describe(w, "conclave_agent_stale_seconds", "Seconds for which the running agent could not read the store or deliver its document; 0 while it is current.")
 	fmt.Fprintf(w, "conclave_agent_stale_seconds %.3f\n", stale.Seconds())
 	describe(w, "conclave_agent_revision", "Store revision of the applied document.")

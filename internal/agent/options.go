@@ -30,6 +30,8 @@ type Options struct {
 	// GraceGiven makes Grace apply also after a stop signal from outside.
 	GraceGiven bool
 	Program    []string
+	// Version is the agent's, for its metrics.
+	Version string
 }
 
 var formats = []client.Format{

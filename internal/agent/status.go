@@ -20,8 +20,9 @@ const (
 
 // status is the body of GET /status.
 type status struct {
-	log *slog.Logger
-	mu  sync.Mutex
+	log     *slog.Logger
+	version string
+	mu      sync.Mutex
 	// leave is called for PUT /leave, which sets Leaving.
 	leave   func()
 	Leaving bool `json:"leaving,omitempty"`

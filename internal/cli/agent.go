@@ -112,6 +112,7 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 		defer debug.SetGCPercent(debug.SetGCPercent(agentGCPercent))
 	}
 	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
+	opts.Version = env.Version
 	a, err := agent.New(opts, log)
 	if err != nil {
 		return err

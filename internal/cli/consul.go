@@ -57,7 +57,7 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 	}
 	opts.Timeout, opts.TLSCert, opts.TLSKey = env.Timeout, command.TidyPath(opts.TLSCert), command.TidyPath(opts.TLSKey)
 	opts.Listen, opts.Status = command.Trim(opts.Listen), command.Trim(opts.Status)
-	opts.Root = command.Trim(opts.Root)
+	opts.Root, opts.Version = command.Trim(opts.Root), env.Version
 	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
 	adapter, err := consulapi.New(*opts, log)
 	if err != nil {

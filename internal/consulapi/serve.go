@@ -29,6 +29,8 @@ type Options struct {
 	// Hosts are the names that callers may use besides localhost and IP addresses.
 	Hosts      []string
 	Datacenter string
+	// Version is the adapter's, for its metrics.
+	Version string
 	// Channel, if set, makes reads get that channel's stable release, and refuses writes.
 	Channel string
 	// Root, if set, goes before every path: a namespace or release, and perhaps a folder.

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -79,6 +80,8 @@ func (a *Adapter) ready(w http.ResponseWriter, r *http.Request) {
 // metrics writes Prometheus's text format itself, because the library would cost every sidecar memory.
 func (a *Adapter) metrics(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	declare(w, "conclave_build_info", "gauge", "Always 1. The labels name the version of the program and of Go.")
+	fmt.Fprintf(w, "conclave_build_info{goversion=%q,version=%q} 1\n", runtime.Version(), a.options.Version)
 	declare(w, "conclave_consul_requests_total", "counter", "Answered requests of Consul clients, by HTTP status.")
 	for i, status := range statuses {
 		fmt.Fprintf(w, "conclave_consul_requests_total{code=\"%d\"} %d\n", status, a.replies[i].Load())

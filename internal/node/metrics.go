@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"runtime"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -59,6 +60,7 @@ func (m *metrics) saved(r badgerlog.SaveReport) {
 }
 
 var (
+	buildSample    = metric.Gauge("conclave_build_info", "Always 1. The labels name the version of the program and of Go.", "goversion", "version")
 	readySample    = metric.Gauge("conclave_ready", "1 while the node is ready for clients.")
 	revisionSample = metric.Gauge("conclave_store_revision", "Revision of the store on this node.")
 	keysSample     = metric.Gauge("conclave_store_keys", "Keys in the store.")
@@ -74,6 +76,7 @@ func (m *metrics) Describe(ch chan<- *prometheus.Desc) { ch <- readySample.Desc 
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	ready, _ := operations{m.node}.Ready()
 	readySample.Emit(ch, metric.Bool(ready))
+	buildSample.Emit(ch, 1, runtime.Version(), m.node.options.Version)
 	view := m.node.state.View()
 	revisionSample.Emit(ch, float64(view.Revision))
 	keysSample.Emit(ch, float64(view.Keys))

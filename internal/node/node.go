@@ -181,6 +181,7 @@ func (n *node) run(ctx context.Context) error {
 	g.Go(func() error { n.options.MemoryGuard.Run(alive, n.memory); return nil })
 	g.Go(func() error { n.encryption.watch(alive); return nil })
 	g.Go(func() error { n.ports.Reload(alive); return nil })
+	g.Go(func() error { n.notifyReady(serving); return nil })
 	g.Go(func() error {
 		select {
 		case err := <-n.failure:

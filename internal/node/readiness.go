@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -55,6 +56,16 @@ func (n *node) awaited() string {
 		return *reason
 	}
 	return "catching up with the leader"
+}
+
+// notifyReady tells systemd when /readyz first succeeds.
+func (n *node) notifyReady(ctx context.Context) {
+	for bounded.Sleep(ctx, 100*time.Millisecond) {
+		if ready, _ := (operations{n}).Ready(); ready {
+			httpserver.NotifyReady(n.options.Logger)
+			return
+		}
+	}
 }
 
 // becomeReady waits until the node holds everything that was committed when it

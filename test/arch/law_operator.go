@@ -77,7 +77,7 @@ var controlPlane = Law{
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",
-			"./internal/controller/configchannel", "golang.org/x/crypto/x509roots/fallback"}, kubernetes, commands),
+			"./internal/controller/configchannel", "golang.org/x/crypto/x509roots/fallback"}, kubernetes, commands, prometheus),
 		Never: []Ban{{badger, remoteOnly}, {consensus, remoteOnly}},
 	},
 }

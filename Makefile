@@ -226,7 +226,7 @@ e2e-kube: e2e-programs
 
 # The repetitions and long stories of make evidence.
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
-EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20
+EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20 -follow-rounds 5
 EVIDENCE_STEPS := evidence-fleet evidence-race evidence-signin evidence-consul evidence-files evidence-cache evidence-kube evidence-process evidence-encrypted
 .PHONY: evidence $(EVIDENCE_STEPS) evidence-model evidence-slow-clients fuzz
 evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
@@ -244,7 +244,7 @@ evidence-kube: e2e-programs
 	RARE=1 FAILURES=docs/contribute/testing.md test/e2e/kube.sh
 evidence-process:
 	@mkdir -p bin
-	go test -timeout 3h -parallel 1 -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|TestBulk|Stalled|Clock|Membership|TestAccess|TestRollouts|TestTeams|Purged' ./test/e2e/process $(EVIDENCE) > bin/evidence.log; \
+	go test -timeout 3h -parallel 1 -v -run 'Killed|CutMembers|Paused|Rolling|PowerCut|Damaged|Full|WithinTheVolume|TestMemory|TestBulk|Stalled|Clock|Membership|TestAccess|TestRollouts|TestTeams|Purged|TestAWebhook' ./test/e2e/process $(EVIDENCE) > bin/evidence.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence.log; exit $$status
 evidence-encrypted:
 	@mkdir -p bin

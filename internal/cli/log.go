@@ -21,6 +21,9 @@ type logOptions struct {
 	client.ActivityOptions
 	from, to command.Point
 	count    int
+	follow   bool
+	// These need follow.
+	exec, webhookFile, state string
 }
 
 func logCommand(env *command.Env) *cobra.Command {
@@ -30,9 +33,15 @@ func logCommand(env *command.Env) *cobra.Command {
 		Short: "Show who changed what, newest first",
 		Long: `Show the retained revisions of the keys that you may read, in one namespace or in all:
 revision, time, namespace, author and reason, and then up to 20 keys. Short values and
-changed fields are shown, except those of sensitive keys. --timeout applies to each request.`,
-		Example: "  conclave log --from 1h\n  conclave log pay --prefix db/ --from 10:30 --to 10:45",
-		RunE:    command.RunE(env, runLog, &opts, &opts.Namespace),
+changed fields are shown, except those of sensitive keys. From feature level 6 on, the log
+also has the events of rollouts, schemas and access rules. --timeout applies to each request.
+
+--follow shows new revisions as they happen, oldest first. It passes each to --exec and the
+webhook, and retries until they take it. With --state, a restart resumes where it stopped,
+so each arrives at least once. If history lost some meanwhile, an event of kind gap says so.`,
+		Example: "  conclave log --from 1h\n  conclave log pay --prefix db/ --from 10:30 --to 10:45\n" +
+			"  conclave log --follow --kind waiting,withdrawn --webhook-file url --state position",
+		RunE: command.RunE(env, runLog, &opts, &opts.Namespace),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&opts.Prefix, "prefix", "", "only keys with this prefix")
@@ -41,7 +50,15 @@ changed fields are shown, except those of sensitive keys. --timeout applies to e
 	flags.Var(&opts.to, "to", "end with this revision or time")
 	flags.IntVar(&opts.count, "count", 20, "maximum number of revisions; 0 for all")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
+	flags.StringVar(&opts.Kind, "kind", "", "only these kinds, separated by commas: "+strings.Join(client.ActivityKinds(), ", "))
+	flags.BoolVarP(&opts.follow, "follow", "f", false, "wait for new revisions; start now, or after --from")
+	flags.StringVar(&opts.exec, "exec", "", "run this shell `command` for each revision, with its JSON on standard input")
+	flags.StringVar(&opts.webhookFile, "webhook-file", "", "post each revision, without values, to the Slack or Mattermost URL in this `file`")
+	flags.StringVar(&opts.state, "state", "", "keep the last delivered revision in this `file`, and resume after it")
 	command.ReadFlags(cmd, &opts.ReadOptions)
+	for _, name := range []string{"to", "count", "consistency", "min-revision", "max-staleness"} {
+		cmd.MarkFlagsMutuallyExclusive("follow", name)
+	}
 	return cmd
 }
 
@@ -54,28 +71,46 @@ func (o *logOptions) check(env *command.Env) error {
 		return errors.New("NAMESPACE is empty; omit it for all namespaces")
 	case env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision, !o.to.Time.IsZero() && o.to.Time.Before(o.from.Time):
 		return errors.New("--to must be later than --from, and than revision 0")
+	case !o.follow && o.exec+o.webhookFile+o.state != "":
+		return errors.New("--exec, --webhook-file and --state need --follow")
+	case o.webhookFile != "":
+		if _, err := readWebhook(o.webhookFile); err != nil {
+			return err
+		}
 	}
-	return command.RefuseEmpty(env.GivenFlags("author"))
+	return command.RefuseEmpty(env.GivenFlags("author", "kind", "exec", "webhook-file", "state"))
 }
 
 func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
+	opts.webhookFile, opts.state = command.TidyPath(opts.webhookFile), command.TidyPath(opts.state)
 	if err := opts.check(env); err != nil {
 		return err
+	}
+	if opts.Kind = strings.Join(command.SplitList(opts.Kind), ","); opts.follow {
+		env.RetryNote = "retrying"
 	}
 	c, err := env.Open()
 	if err != nil {
 		return err
 	}
 	defer c.Close()
-	o := opts.ActivityOptions
-	o.Values, o.Limit, o.After, o.Since, o.Until = true, logPageSize, opts.from.Revision, opts.from.Time, opts.to.Time
+	o := &opts.ActivityOptions
+	o.Values = opts.webhookFile == "" // A chat has more readers than the keys.
+	o.Events, o.Limit, o.After, o.Since, o.Until = true, logPageSize, opts.from.Revision, opts.from.Time, opts.to.Time
+	if opts.follow {
+		return followLog(ctx, env, c, opts)
+	}
 	if opts.to.Revision != 0 {
 		o.Before = opts.to.Revision + 1
 	}
 	for shown := 0; ; {
 		request, cancel := context.WithTimeout(ctx, env.Timeout)
-		page, err := c.Activity(request, o)
-		if cancel(); err != nil {
+		page, err := c.Activity(request, *o)
+		if cancel(); errors.Is(err, client.CodeUnsupported) && o.Events && o.Kind == "" {
+			env.Notef("the node is too old to show rollouts")
+			o.Events = false
+			continue
+		} else if err != nil {
 			return err
 		}
 		for _, r := range page.Revisions {
@@ -104,6 +139,9 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 func describeActivity(r client.Activity) []string {
 	lines := []string{strings.TrimSpace(fmt.Sprintf("%d  %s  %s  %s  %s",
 		r.Revision, command.FormatTime(r.Time), cmp.Or(r.Namespace, "-"), cmp.Or(r.Author, "-"), r.Reason))}
+	if r.Event != nil {
+		lines = append(lines, "    "+r.Event.Text)
+	}
 	for _, c := range r.Changes {
 		line := "    " + c.Change + " " + c.Key
 		switch {
@@ -135,5 +173,5 @@ func describeSide(text *string) string {
 	case *text == "" || *text != strings.TrimSpace(*text):
 		return strconv.Quote(*text)
 	}
-	return *text
+	return command.Visible(*text)
 }

@@ -1,14 +1,18 @@
 package cli
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -50,9 +54,10 @@ func revertCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "revert NAMESPACE REVISION",
 		Short: "Undo one revision, and keep later ones",
-		Long: `Undo one revision as a new revision: its keys get back what they had before it. If one of
-them has another value by now, nothing changes and the exit status is 4. The command prints
-a diff on standard error and asks for confirmation, unless you pass --yes.`,
+		Long: `Undo one revision as a new revision: its keys get back what they had before it. A file
+that changed since is merged, so only the revision's fields go back. If one of those has
+another value by now, or the merge fails, nothing changes and the exit status is 4. The
+command prints a diff on standard error and asks for confirmation, unless you pass --yes.`,
 		Example: "  conclave revert pay 71 --reason 'the pool is too small'\n  conclave revert pay 71 --dry-run",
 		RunE:    command.RunE(env, runRevert, &opts, &opts.namespace, &opts.revision),
 	}
@@ -79,9 +84,9 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 		return err
 	}
 	defer c.Close()
+	var preview *client.RevertPreview
 	if !opts.yes {
-		changed, err := previewRevert(ctx, env, c, opts, revision)
-		if err != nil || opts.dryRun || changed == 0 {
+		if preview, err = previewRevert(ctx, env, c, opts, revision); err != nil || opts.dryRun || preview.Changed == 0 {
 			return err
 		}
 		if err := env.Ask(fmt.Sprintf("Make these changes to %s?", opts.namespace)); err != nil {
@@ -90,31 +95,71 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	result, err := command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey, func(ctx context.Context) (*client.RevertResult, error) {
-		return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
-	})
+	var result *client.RevertResult
+	if preview == nil || preview.Conflicts == 0 {
+		result, err = command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey, func(ctx context.Context) (*client.RevertResult, error) {
+			return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
+		})
+	}
+	if opts.yes && errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown) {
+		preview, _ = c.PreviewRevert(ctx, opts.namespace, revision) // Without a preview, the conflict stands.
+	}
+	if merges(preview) {
+		result, err = writeMerged(ctx, env, c, preview)
+	}
 	if err != nil {
 		return err
 	}
 	if result.Changed == 0 {
 		env.Notef("revision %d changed no value", revision)
 	}
+	defer rollouts.NoteWayBack(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
 }
 
-// previewRevert prints a revert's diff, and returns the number of keys that it would change.
-func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64) (int, error) {
+// merges reports whether a preview has conflicts, all of which merge, and lists every key.
+func merges(p *client.RevertPreview) bool {
+	return p != nil && p.Conflicts > 0 && len(p.Changes) == p.Changed &&
+		!slices.ContainsFunc(p.Changes, func(c client.RevertChange) bool { return c.Conflict && c.Merged == nil })
+}
+
+// writeMerged writes a preview's keys in one transaction, unless one of them has changed again.
+func writeMerged(ctx context.Context, env *command.Env, c *client.Client, p *client.RevertPreview) (*client.RevertResult, error) {
+	txn := client.Txn{Namespace: p.Namespace}
+	for _, change := range p.Changes {
+		unchanged, op := client.Condition{Key: change.Key, Exists: new(false)}, client.Operation{Op: client.OpDelete, Key: change.Key}
+		if change.Before != nil {
+			unchanged = client.Condition{Key: change.Key, Revision: change.Before.Revision}
+		}
+		if next := cmp.Or(change.Merged, change.After); next != nil {
+			op.Op, op.Value, op.Type = client.OpPut, next.Value, next.Type
+		}
+		txn.If, txn.Then = append(txn.If, unchanged), append(txn.Then, op)
+	}
+	if env.Cmd.Flag("reason").Value.String() == "" {
+		ctx = client.WithReason(ctx, fmt.Sprint("revert of revision ", p.Reverts))
+	}
+	result, err := command.WithIdempotencyKey(ctx, env, &txn.IdempotencyKey, func(ctx context.Context) (*client.TxnResult, error) { return c.Txn(ctx, txn) })
+	if err != nil {
+		return nil, err
+	}
+	env.Notef("the revert kept the later changes of %d of its %d keys", p.Conflicts, p.Changed)
+	return &client.RevertResult{Reverted: p.Reverts, Revision: result.Revision, Changed: p.Changed}, nil
+}
+
+// previewRevert prints a revert's diff, and returns its preview.
+func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64) (*client.RevertPreview, error) {
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	p, err := c.PreviewRevert(ctx, opts.namespace, revision)
 	switch {
 	case err != nil:
-		return 0, err
-	case p.Conflicts > 0:
+		return nil, err
+	case p.Conflicts > 0 && !merges(p):
 		env.Advise = func(error) string { return revertAdvice }
-		return 0, &revertConflictError{p}
+		return nil, &revertConflictError{p}
 	case opts.dryRun && env.Output != command.OutputText:
-		return p.Changed, env.Encode(p)
+		return p, env.Encode(p)
 	case p.Changed == 0:
 		env.Notef("revision %d changed no value", revision)
 	}
@@ -124,8 +169,8 @@ func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts
 	}
 	out := command.NewDiffPrinter(env, to)
 	for _, change := range p.Changes {
-		if err := out.Print(&client.Difference{Key: change.Key, Before: change.Before, After: change.After}); err != nil {
-			return 0, err
+		if err := out.Print(&client.Difference{Key: change.Key, Before: change.Before, After: cmp.Or(change.Merged, change.After)}); err != nil {
+			return nil, err
 		}
 	}
 	err = out.Flush()
@@ -133,5 +178,5 @@ func previewRevert(ctx context.Context, env *command.Env, c *client.Client, opts
 		env.Warnf("the diff shows %d of %d keys; see all with: %s diff %s --from %d --to %d",
 			len(p.Changes), p.Changed, env.ProgramName(), opts.namespace, revision-1, revision)
 	}
-	return p.Changed, err
+	return p, err
 }

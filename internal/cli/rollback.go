@@ -8,6 +8,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -91,6 +92,7 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	if result.Changed == 0 && env.Output == command.OutputText {
 		sayNothingDiffers(ctx, env, c, opts.namespace, opts.Rollback)
 	}
+	defer rollouts.NoteWayBack(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
 }
 

@@ -37,7 +37,7 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	root.SetOut(p.RawOut)
 	root.SetErr(p.Stderr)
 	called, err := root.ExecuteContextC(client.WithSensitive(ctx, &env.Sensitive))
-	if err == nil {
+	if rollouts.NotePending(env); err == nil {
 		return exitOK
 	}
 	if status, ok := errors.AsType[exitError](err); ok {
@@ -114,7 +114,7 @@ func addCommands(env *command.Env, root *cobra.Command) {
 	group("History", logCommand(env), historyCommand(env), diffCommand(env), revertCommand(env), rollbackCommand(env), releaseCommand(env), purgeCommand(env))
 	group("Delivery", renderCommand(env), agentCommand(env), consulCommand(env), rollouts.ReadersCommand(env), transfer.ExportCommand(env), transfer.ImportCommand(env))
 	group("Rollout", rollouts.ChannelCommand(env), rollouts.Command(env))
-	group("Access", loginCommand(env), logoutCommand(env), access.WhoamiCommand(env), access.CanICommand(env), access.Command(env))
+	group("Access", contextCommand(env), loginCommand(env), logoutCommand(env), access.WhoamiCommand(env), access.CanICommand(env), access.Command(env))
 	group("Store", schemaCommand(env), checkCommand(env), settingsCommand(env), usageCommand(env), consoleCommand(env))
 	group("Cluster", statusCommand(env), members.Command(env), backup.Command(env))
 	root.AddCommand(versionCommand(env))
@@ -146,6 +146,9 @@ func checkCommonFlags(env *command.Env, cmd *cobra.Command) error {
 		env.WarnIgnored("this command uses --ops", "endpoint")
 		env.WarnIgnored("operations ports need the admin token", "client-token-file")
 	default:
+		if len(env.GivenFlags("ca", "cert", "cert-key")) > 0 {
+			_ = env.ApplyContext() // Its endpoints may need these flags. Connecting reports the error.
+		}
 		command.WarnUnusedTLS(env, env.Endpoints)
 	}
 	// These values mean "not set". They usually come from an unset shell variable.

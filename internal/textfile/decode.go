@@ -86,6 +86,14 @@ func transcode(data []byte) (text []byte, cause string) {
 	return text, cause
 }
 
+// WideEncoding returns a name such as UTF-16LE, or "" for a text of single bytes.
+func WideEncoding(data []byte) string {
+	if width, order := detect(data); width > 1 {
+		return fmt.Sprintf("UTF-%d%cE", 8*width, order.String()[0])
+	}
+	return ""
+}
+
 // detect returns the size and byte order of a code unit. Without a byte order mark, the
 // position of the zero bytes decides.
 func detect(data []byte) (width int, order binary.ByteOrder) {

@@ -23,6 +23,7 @@ func OpenForAdapter(env *Env, forwardsTokens bool, wrap func(*http.Transport) ht
 	if forwardsTokens && env.TLS.Certificate != "" {
 		return nil, errors.New("--forward-tokens uses only the callers' tokens; remove --cert or CONCLAVE_CERT")
 	}
+	env.noContext = env.noContext || forwardsTokens
 	if err := env.ReachCluster("endpoint", "CONCLAVE_ENDPOINT", env.Endpoints); err != nil {
 		return nil, err
 	}

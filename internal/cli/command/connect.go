@@ -59,6 +59,7 @@ func (env *Env) open() (*client.Client, error) {
 	c, err := env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: pauseMax,
 		OnWarning: env.WarnOnce,
+		OnPending: func(namespace, channel, prefix string) { env.pending.Store(Pending{namespace, channel, prefix}, true) },
 		OnRetry: func(failure *client.Error, _ time.Duration) {
 			if env.dropKey != nil && noRoomForKey(failure) {
 				env.dropKey()

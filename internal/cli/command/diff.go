@@ -7,7 +7,6 @@ import (
 	"io"
 	"runtime"
 	"strings"
-	"unicode/utf8"
 
 	"github.com/aymanbagabas/go-udiff"
 
@@ -62,11 +61,16 @@ func (p *DiffPrinter) Print(d *client.Difference) error {
 		p.line(plain, "  %s; --reveal shows it", hiddenChange(d))
 		return nil
 	}
-	if !utf8.Valid(before.Value) || !utf8.Valid(after.Value) {
-		p.line(plain, "  bytes: %d, were %d", len(after.Value), len(before.Value))
+	old, oldEncoding, oldIsText := asText(before.Value)
+	now, encoding, isText := asText(after.Value)
+	if d.Before != nil && d.After != nil && encoding != oldEncoding {
+		p.line(plain, "  encoding: %s, was %s", encoding, oldEncoding)
+	}
+	if !oldIsText || !isText || old == now && !bytes.Equal(before.Value, after.Value) {
+		p.printBytes(before.Value, after.Value)
 		return nil
 	}
-	return p.printText(string(before.Value), string(after.Value))
+	return p.printText(old, now)
 }
 
 func hiddenChange(d *client.Difference) string {
@@ -80,7 +84,7 @@ func hiddenChange(d *client.Difference) string {
 // start at line 1 gets its old line number.
 func (p *DiffPrinter) printText(before, after string) error {
 	old, now := withFinalNewline(before), withFinalNewline(after)
-	if old == now && before != after {
+	if before != "" && after != "" && (old == before) != (now == after) {
 		p.line(plain, "  final newline: %s", map[bool]string{true: "added", false: "removed"}[after == now])
 	}
 	diff, err := udiff.ToUnifiedDiff("", "", old, udiff.Lines(old, now), udiff.DefaultContextLines)
@@ -91,16 +95,22 @@ func (p *DiffPrinter) printText(before, after string) error {
 		if hunk.FromLine > 1 {
 			p.line(cyan, "  (line %d)", hunk.FromLine)
 		}
+		var removed, added strings.Builder
 		for _, line := range hunk.Lines {
 			switch text := strings.TrimSuffix(line.Content, "\n"); line.Kind {
 			case udiff.Delete:
 				p.line(red, "- %s", text)
+				removed.WriteString(line.Content)
 			case udiff.Insert:
 				p.line(green, "+ %s", text)
+				added.WriteString(line.Content)
 			case udiff.Equal:
+				p.printDetails(removed.String(), added.String())
+				removed, added = strings.Builder{}, strings.Builder{}
 				p.line(plain, "  %s", text)
 			}
 		}
+		p.printDetails(removed.String(), added.String())
 	}
 	return nil
 }
@@ -114,7 +124,7 @@ func withFinalNewline(text string) string {
 
 // line prints one escaped line. Flush reports a write error.
 func (p *DiffPrinter) line(style, format string, args ...any) {
-	text := escapeLine(fmt.Sprintf(format, args...))
+	text := Visible(fmt.Sprintf(format, args...))
 	if p.colour && style != plain {
 		text = "\x1b[" + style + "m" + text + "\x1b[0m"
 	}

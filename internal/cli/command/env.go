@@ -56,6 +56,10 @@ type Env struct {
 	// warned holds the warnings of nodes that were printed.
 	warned sync.Map
 	Kube   KubeTarget
+	// pending holds the Pending channels that replies have named.
+	pending sync.Map
+	// noContext is set once ApplyContext has nothing more to do.
+	noContext bool
 }
 
 // ProgramName returns "conclave", or "kubectl conclave" for the plugin.

@@ -104,6 +104,11 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 	if k.Tunnel != nil {
 		return nil
 	}
+	if flag == "endpoint" {
+		if err := env.ApplyContext(); err != nil {
+			return err
+		}
+	}
 	if uses, err := UsesKube(env, flag, variable, urls); err != nil || !uses {
 		return err
 	}

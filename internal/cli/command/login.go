@@ -18,6 +18,8 @@ const tokenBytesMax = 8 << 10
 type Credentials struct {
 	clientFile, adminFile string
 	admin                 bool
+	// contextFile is the token file of the saved context.
+	contextFile string
 
 	// Token is empty for a caller without one. renew is nil if the token can't change.
 	Token string
@@ -47,7 +49,7 @@ func MergeAdminTokenFlags(env *Env) error {
 	return errors.Join(RefuseEmpty(given), env.Cmd.Flags().Set("token-file", given[0].Value.String()))
 }
 
-// logIn chooses the token: flags, variables, the sign-in, and last the admin Secret. The admin variables
+// logIn chooses the token: flags, variables, the context, the sign-in, and last the admin Secret. The admin variables
 // are meant for the operations ports, so only --admin and the access commands send them elsewhere.
 func (env *Env) logIn() error {
 	l := &env.Login
@@ -69,6 +71,8 @@ func (env *Env) logIn() error {
 		return nil
 	case env.Kube.Cluster == nil && (l.admin || env.AdminByDefault) && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
 		return useTokenVariable(env, "CONCLAVE_ADMIN_TOKEN")
+	case l.contextFile != "":
+		return l.useFile("the context's token file", l.contextFile)
 	case !l.admin:
 		if found, err := env.useSession(); found {
 			return err

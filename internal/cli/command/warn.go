@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +31,29 @@ func (env *Env) WarnOnce(warning string) {
 	if _, repeated := env.warned.LoadOrStore(warning, true); !repeated {
 		env.Warnf("%s", warning)
 	}
+}
+
+// Pending is a channel whose readers lack a write of this run.
+type Pending struct{ Namespace, Channel, Prefix string }
+
+// TakePending returns the channels that replies have named since the last call, by name.
+func (env *Env) TakePending() (list []Pending) {
+	for p := range env.pending.Range {
+		list = append(list, p.(Pending))
+	}
+	env.pending.Clear()
+	slices.SortFunc(list, func(a, b Pending) int { return strings.Compare(a.Channel, b.Channel) })
+	return list
+}
+
+// WarnedOfConfigSet reports whether a node said that a ConfigSet manages a written key.
+func (env *Env) WarnedOfConfigSet() bool {
+	for warning := range env.warned.Range {
+		if strings.HasSuffix(warning.(string), "change the ConfigSet instead") {
+			return true
+		}
+	}
+	return false
 }
 
 // Notef prints a line on standard error, after the program's name.

@@ -106,7 +106,7 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time.Duration) (output string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	cmd := shellCommand(ctx, line)
+	cmd := command.ShellCommand(ctx, line)
 	cmd.Env = append(os.Environ(), "CONCLAVE_READERS="+strings.Join(r.Progress.Readers, ","), "CONCLAVE_RELEASE="+r.Release)
 	var head headWriter
 	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &head, &head, time.Second

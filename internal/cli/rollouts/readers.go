@@ -47,7 +47,8 @@ func readersListCommand(env *command.Env) *cobra.Command {
 		Short: "List readers with their revision and verdict",
 		Long: `List the readers that reported in the last 10 minutes. A reader is silent after 75 s without
 a report. A warning says when readers may be missing, such as for 45 s after an election.
-An export is one reader, and up to 20 of its pods follow it.`,
+An export is one reader, and up to 20 of its pods follow it. The table is grouped by what the
+readers run, and standard error counts each group.`,
 		Example: "  conclave readers list pay --prefix app/\n  conclave readers list pay --state rejected",
 		RunE:    command.RunE(env, runReadersList, &opts, &opts.namespace),
 	}
@@ -76,7 +77,32 @@ func runReadersList(ctx context.Context, env *command.Env, opts *readersListOpti
 	if incomplete != "" {
 		env.Warnf("readers may be missing: %s", incomplete)
 	}
+	if env.Output == command.OutputText {
+		groupReaders(env, readers)
+	}
 	return command.ShowTable(env, "NAME\tREVISION\tSTATE\tCHANNEL\tPREFIX\tSEEN\tIDENTITY", readers, readerRow)
+}
+
+// groupReaders sorts readers by what they run, and counts each group on standard error.
+func groupReaders(env *command.Env, readers []client.Reader) {
+	runs := func(r client.Reader) string {
+		switch {
+		case r.Channel == "":
+			return "live keys, " + string(r.State)
+		case r.Revision == 0:
+			return fmt.Sprintf("channel %s, %s", r.Channel, r.State)
+		case r.Candidate:
+			return fmt.Sprintf("channel %s, candidate of revision %d, %s", r.Channel, r.Revision, r.State)
+		}
+		return fmt.Sprintf("channel %s, release of revision %d, %s", r.Channel, r.Revision, r.State)
+	}
+	slices.SortStableFunc(readers, func(a, b client.Reader) int { return strings.Compare(runs(a), runs(b)) })
+	for first, i := 0, 1; i <= len(readers); i++ {
+		if i == len(readers) || runs(readers[i]) != runs(readers[first]) {
+			fmt.Fprintf(env.Stderr, "%s: %d of %d\n", runs(readers[first]), i-first, len(readers))
+			first = i
+		}
+	}
 }
 
 func readerRow(r client.Reader) string {

@@ -1,9 +1,12 @@
 package rollouts
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -166,23 +169,34 @@ func runRolloutUndo(ctx context.Context, env *command.Env, opts *channelTarget) 
 
 // retreat runs a withdrawal or undo, and says how to restore the live keys.
 func (t *channelTarget) retreat(ctx context.Context, env *command.Env, act func(context.Context, *client.Client) (*client.Channel, error)) error {
-	var channel *client.Channel
-	err := t.show(ctx, env, func(ctx context.Context, c *client.Client) (_ *client.Channel, err error) {
-		channel, err = act(ctx, c)
-		return channel, err
-	}, describeRollout)
-	if err == nil {
-		t.showRollback(env, channel)
+	ctx, cancel, c, err := env.Connect(ctx)
+	if err != nil {
+		return err
 	}
-	return err
+	defer cancel()
+	channel, err := act(ctx, c)
+	if err != nil {
+		return err
+	}
+	defer t.showRollback(env, c, channel)
+	return env.ShowLine(channel, describeRollout(channel))
 }
 
-func (t *channelTarget) showRollback(env *command.Env, channel *client.Channel) {
+func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel *client.Channel) {
 	if channel.Stable == "" {
 		return
 	}
-	fmt.Fprintf(env.Stderr, "The channel serves %s. The live keys are unchanged; to restore them too, run: %s rollback %s --prefix %s --to-release %[1]s%[5]s\n",
-		channel.Stable, env.ProgramName(), command.ShellWord(t.namespace), command.ShellWord(channel.Policy.Prefix), command.ConnectionFlags(env))
+	way := fmt.Sprintf("run: %s rollback %s --prefix %s --to-release %s%s",
+		env.ProgramName(), command.ShellWord(t.namespace), command.ShellWord(channel.Policy.Prefix), channel.Stable, command.ConnectionFlags(env))
+	ctx, cancel := context.WithTimeout(env.Cmd.Context(), 2*time.Second) // Without an answer, the rollback itself warns.
+	defer cancel()
+	for d, err := range c.Diff(ctx, t.namespace, client.DiffOptions{Prefix: channel.Policy.Prefix, FromRelease: channel.Stable}) {
+		if err == nil && strings.HasPrefix(cmp.Or(d.After, d.Before).Author, "configset:") {
+			way = "revert the change in git, because a ConfigSet manages them."
+			break
+		}
+	}
+	fmt.Fprintf(env.Stderr, "The channel serves %s. The live keys are unchanged; to restore them too, %s\n", channel.Stable, way)
 }
 
 // arguments returns what names the channel in a printed command.

@@ -165,7 +165,7 @@ func (w *rolloutWaiter) showResult() error {
 		w.printf("%s", line)
 	}
 	if !replaced && channel.Held == "" {
-		w.target.showRollback(w.env, channel)
+		w.target.showRollback(w.env, w.client, channel)
 	}
 	return ErrWithdrawn
 }

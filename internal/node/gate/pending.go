@@ -16,6 +16,9 @@ const maxPendingBytes = 2 << 10
 // of a revision. It names only the channels that the caller may read.
 func (c *Call) nameChannels(number uint64) {
 	view, namespace := c.gate.store.Current(), c.request.Namespace
+	if len(c.needs) > 0 { // A transaction names its namespace in its body.
+		namespace = c.needs[0].Namespace
+	}
 	if c.request.ReplyHeader == nil || len(view.Channels(namespace)) == 0 {
 		return
 	}

@@ -1,6 +1,6 @@
 //go:build unix
 
-package rollouts
+package command
 
 import (
 	"bufio"
@@ -18,7 +18,7 @@ func TestACheckThatIsEndedLeavesNoChild(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	cmd := shellCommand(ctx, "(echo started; exec sleep 100) | cat")
+	cmd := ShellCommand(ctx, "(echo started; exec sleep 100) | cat")
 	cmd.Stdout = input
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

@@ -1,6 +1,6 @@
 //go:build unix
 
-package rollouts
+package command
 
 import (
 	"context"
@@ -8,8 +8,8 @@ import (
 	"syscall"
 )
 
-// shellCommand runs a line in a shell. When ctx ends, it also kills the shell's children.
-func shellCommand(ctx context.Context, line string) *exec.Cmd {
+// ShellCommand runs a line in a shell. When ctx ends, it also kills the shell's children.
+func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }

@@ -1,0 +1,95 @@
+package command
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/cli/login"
+	"github.com/conclave-dev/conclave/pkg/atomicfile"
+)
+
+const contextsBytesMax = 1 << 20
+
+// SavedContext is the way to one cluster. It names files, and holds no secret.
+type SavedContext struct {
+	Name      string   `json:"name"`
+	Endpoints []string `json:"endpoints"`
+	CA        string   `json:"ca,omitempty"`
+	Cert      string   `json:"cert,omitempty"`
+	CertKey   string   `json:"certKey,omitempty"`
+	TokenFile string   `json:"clientTokenFile,omitempty"`
+}
+
+// Contexts is the user's file of saved contexts.
+type Contexts struct {
+	Current  string         `json:"current,omitempty"`
+	Contexts []SavedContext `json:"contexts"`
+	path     string
+}
+
+// ReadContexts returns no contexts if the user has no such file, or no home directory.
+func (env *Env) ReadContexts() (*Contexts, error) {
+	saved := &Contexts{}
+	if sessions := login.OpenStore(env.Getenv).Path; sessions != "" {
+		saved.path = filepath.Join(filepath.Dir(sessions), "contexts.json")
+	}
+	if _, err := os.Stat(saved.path); err != nil {
+		return saved, nil //nolint:nilerr // Many containers have a home directory that the user can't enter.
+	}
+	data, err := bounded.ReadFile(saved.path, contextsBytesMax)
+	if err == nil {
+		err = json.Unmarshal(data, saved)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the saved contexts in %s: %w; correct or remove the file", saved.path, err)
+	}
+	return saved, nil
+}
+
+// Write replaces the file.
+func (c *Contexts) Write() error {
+	if c.path == "" {
+		return errors.New("there is no directory for contexts; set HOME or XDG_CONFIG_HOME")
+	}
+	data, _ := json.MarshalIndent(c, "", "  ") // It has only strings.
+	return cmp.Or(os.MkdirAll(filepath.Dir(c.path), 0o700), atomicfile.Write(c.path, append(data, '\n')))
+}
+
+// Find returns the place of a context.
+func (c *Contexts) Find(name string) (int, error) {
+	for i := range c.Contexts {
+		if c.Contexts[i].Name == name {
+			return i, nil
+		}
+	}
+	return -1, fmt.Errorf("no context is named %q; list them with: conclave context list", name)
+}
+
+// ApplyContext takes from the selected context what no flag or variable gives. If one of
+// those names the cluster, it takes nothing, so that no token goes to another cluster.
+func (env *Env) ApplyContext() error {
+	name := env.Getenv("CONCLAVE_CONTEXT")
+	if env.noContext || env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != "" || env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-") {
+		return nil
+	}
+	saved, err := env.ReadContexts()
+	if err != nil || name+saved.Current == "" {
+		return err
+	}
+	at, err := saved.Find(cmp.Or(name, saved.Current))
+	if err != nil {
+		return err
+	}
+	c := saved.Contexts[at]
+	env.noContext, env.Endpoints, env.TLS.CA = true, c.Endpoints, cmp.Or(env.TLS.CA, c.CA)
+	if env.TLS.Certificate == "" && !hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") && len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) == 0 {
+		env.TLS.Certificate, env.TLS.Key, env.Login.contextFile = c.Cert, c.CertKey, c.TokenFile
+	}
+	return nil
+}

@@ -1,0 +1,103 @@
+package command
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"github.com/aymanbagabas/go-udiff/lcs"
+
+	"github.com/conclave-dev/conclave/internal/textfile"
+)
+
+const (
+	// longLine is the length from which a reader can't find a change by eye.
+	longLine = 160
+	// detailsMax limits the details of one run of changed lines.
+	detailsMax = 20
+	// subtleBytes is the most that a look-alike or a combining accent changes.
+	subtleBytes = 4
+)
+
+var diffWords = regexp.MustCompile(`[^, \t\n]*[, \t\n]`)
+
+// asText returns a value as a diff shows it. Bytes of 8-bit encodings stay, and are printed as escapes.
+func asText(value []byte) (text, encoding string, ok bool) {
+	if encoding = textfile.WideEncoding(value); encoding != "" {
+		if decoded, err := textfile.UTF8("", value); err == nil {
+			return string(decoded), encoding, true
+		}
+	}
+	return string(value), "UTF-8 or 8-bit", utf8.Valid(value) || !bytes.Contains(value, []byte{0})
+}
+
+// printBytes describes values that have no lines to compare.
+func (p *DiffPrinter) printBytes(before, after []byte) {
+	if p.line(plain, "  bytes: %d, were %d", len(after), len(before)); len(before) > 0 && len(after) > 0 && !bytes.Equal(before, after) {
+		p.line(plain, "  SHA-256: %.8x, was %.8x; the first difference is at byte %d", sha256.Sum256(after), sha256.Sum256(before), commonPrefix(before, after))
+	}
+}
+
+func commonPrefix(a, b []byte) (n int) {
+	for n < min(len(a), len(b)) && a[n] == b[n] {
+		n++
+	}
+	return n
+}
+
+// Visible escapes the characters that have no shape, or that look like a space.
+func Visible(text string) string {
+	var out strings.Builder
+	for _, r := range escapeLine(text) {
+		if r >= utf8.RuneSelf && (!strconv.IsPrint(r) || unicode.In(r, unicode.Variation_Selector, unicode.Other_Default_Ignorable_Code_Point)) {
+			out.WriteString(strings.Trim(strconv.QuoteRuneToASCII(r), "'"))
+		} else {
+			out.WriteRune(r)
+		}
+	}
+	return out.String()
+}
+
+// printDetails names the changed words of replaced lines, where the lines don't show them well.
+func (p *DiffPrinter) printDetails(removed, added string) {
+	if removed == "" || added == "" {
+		return
+	}
+	long := slices.ContainsFunc(strings.Split(removed+added, "\n"), func(line string) bool { return len(line) > longLine })
+	old, now, shown := diffWords.FindAllString(removed, -1), diffWords.FindAllString(added, -1), 0
+	quote := func(text string) string {
+		quoted := strconv.QuoteToASCII(text)
+		return "'" + strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`) + "'"
+	}
+	for _, d := range lcs.DiffLines(old, now) {
+		was, is, name := strings.Join(old[d.Start:d.End], ""), strings.Join(now[d.ReplStart:d.ReplEnd], ""), ""
+		if !long && !subtle([]byte(was), []byte(is)) {
+			continue
+		}
+		if shown++; shown > detailsMax {
+			p.line(cyan, "  ~ and more")
+			return
+		}
+		if d.Start > 0 && strings.HasSuffix(old[d.Start-1], " ") {
+			name = old[d.Start-1]
+		}
+		p.line(cyan, "  ~ %s is now %s", quote(name+was), quote(name+is))
+	}
+}
+
+// subtle reports whether two texts differ only in blanks, or in one short place beyond ASCII.
+func subtle(a, b []byte) bool {
+	for range 2 { // Cut the common start, and then the common end.
+		n := commonPrefix(a, b)
+		a, b = a[n:], b[n:]
+		slices.Reverse(a)
+		slices.Reverse(b)
+	}
+	both := slices.Concat(a, b)
+	return len(bytes.Trim(both, " \t")) == 0 || max(len(a), len(b)) <= subtleBytes && slices.Max(both) >= utf8.RuneSelf
+}

@@ -1,0 +1,103 @@
+package cli
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+func contextCommand(env *command.Env) *cobra.Command {
+	sub := func(use, short, example string, run func(*command.Env, *command.Contexts, string) error) *cobra.Command {
+		return &cobra.Command{Use: use, Short: short, Long: short + ".", Example: "  conclave context " + example, RunE: func(cmd *cobra.Command, _ []string) error {
+			saved, err := env.ReadContexts()
+			if err != nil {
+				return err
+			}
+			return run(env, saved, cmd.Flags().Arg(0))
+		}}
+	}
+	return command.Group(&cobra.Command{
+		Use:   "context",
+		Short: "Save a cluster's endpoints, CA and token file under a name",
+		Long: `Commands use the context that CONCLAVE_CONTEXT names, or else the current one. Flags and
+variables win. If one of them names the cluster, the context isn't used at all. Commands
+with --ops and "kubectl conclave" use none, and --context names a kubeconfig context.`,
+		Example: "  conclave context use prod\n  CONCLAVE_CONTEXT=staging conclave log",
+	},
+		sub("set NAME", "Save --endpoint, --ca, --cert, --cert-key and --client-token-file as a context", "set prod --endpoint https://cfg:8443 --ca ca.crt", setContext),
+		sub("use NAME", "Make a context the current one", "use prod", useContext),
+		sub("list", "List the contexts, and mark the selected one", "list", listContexts),
+		sub("delete NAME", "Delete a context", "delete prod", deleteContext))
+}
+
+func setContext(env *command.Env, saved *command.Contexts, name string) error {
+	if name == "" || strings.ContainsAny(name, " \t\r\n") || !env.Changed("endpoint") {
+		return errors.New("a context needs a NAME without spaces, and --endpoint")
+	}
+	if given := env.GivenFlags("admin-token-file", "token-file", "admin", "cluster", "namespace", "context", "kubeconfig", "service-account"); len(given) > 0 {
+		return fmt.Errorf("a context can't hold --%s; name a token with --client-token-file", given[0].Name)
+	}
+	c, err := client.New(client.Options{Endpoints: env.Endpoints})
+	if err != nil {
+		return fmt.Errorf("--endpoint: %w", err)
+	}
+	c.Close()
+	next := command.SavedContext{Name: name, Endpoints: env.Endpoints}
+	for flag, path := range map[string]*string{"ca": &next.CA, "cert": &next.Cert, "cert-key": &next.CertKey, "client-token-file": &next.TokenFile} {
+		if !env.Changed(flag) {
+			continue
+		}
+		*path, err = filepath.Abs(command.TidyPath(env.Cmd.Flag(flag).Value.String()))
+		if info, missing := os.Stat(*path); err != nil || missing != nil || !info.Mode().IsRegular() {
+			return fmt.Errorf("--%s: expected the name of an existing file", flag) // The value may be a token.
+		}
+	}
+	saved.Contexts = append(slices.DeleteFunc(saved.Contexts, func(c command.SavedContext) bool { return c.Name == name }), next)
+	if saved.Current != name {
+		env.Notef("select it with: conclave context use %s", command.ShellWord(name))
+	}
+	return saved.Write()
+}
+
+func useContext(env *command.Env, saved *command.Contexts, name string) error {
+	if _, err := saved.Find(name); err != nil {
+		return err
+	}
+	for _, variable := range []string{"CONCLAVE_ENDPOINT", "CONCLAVE_CONTEXT"} {
+		if env.Getenv(variable) != "" {
+			env.Warnf("%s wins over the current context; unset it", variable)
+		}
+	}
+	saved.Current = name
+	return saved.Write()
+}
+
+func listContexts(env *command.Env, saved *command.Contexts, _ string) error {
+	return command.ShowTable(env, "SELECTED\tNAME\tENDPOINTS", saved.Contexts, func(c command.SavedContext) string {
+		mark := ""
+		if c.Name == cmp.Or(env.Getenv("CONCLAVE_CONTEXT"), saved.Current) && env.Getenv("CONCLAVE_ENDPOINT") == "" {
+			mark = "*"
+		}
+		return mark + "\t" + c.Name + "\t" + strings.Join(c.Endpoints, ",")
+	})
+}
+
+func deleteContext(_ *command.Env, saved *command.Contexts, name string) error {
+	at, err := saved.Find(name)
+	if err != nil {
+		return err
+	}
+	if saved.Contexts = slices.Delete(saved.Contexts, at, at+1); saved.Current == name {
+		saved.Current = ""
+	}
+	return saved.Write()
+}

@@ -1,0 +1,177 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/atomicfile"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	// followWait is the length of one poll.
+	followWait = 30 * time.Second
+	// eventLevel is the feature level from which a store records events.
+	eventLevel = 6
+)
+
+// follower is one run of log --follow.
+type follower struct {
+	*command.Env
+	*logOptions
+	client *client.Client
+	// after is the revision up to which everything was delivered.
+	after uint64
+	// toldFloor ends the last gap that was reported.
+	toldFloor uint64
+}
+
+// followLog runs until ctx ends, or until an error that no retry can cure.
+func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *logOptions) error {
+	f := &follower{Env: env, logOptions: opts, client: c}
+	err := f.start(ctx)
+	for err == nil {
+		err = f.catchUp(ctx)
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return err
+}
+
+// start finds the first position: that of --state, or --from, or the present.
+func (f *follower) start(ctx context.Context) error {
+	present, err := f.read(ctx, math.MaxInt64, 0, 0)
+	if err != nil {
+		return err
+	}
+	probe, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	if cluster, err := f.client.Cluster(probe); err == nil && cluster.FeatureLevel < eventLevel {
+		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d", f.ProgramName(), eventLevel)
+	}
+	saved, err := bounded.ReadFile(f.state, 64)
+	switch after := uint64(0); {
+	case err == nil:
+		if after, err = strconv.ParseUint(command.Trim(string(saved)), 10, 64); err != nil {
+			return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", f.state)
+		}
+		if after != 0 { // Otherwise the last run was still looking for the time of --from.
+			f.Since = time.Time{}
+		}
+		return f.advance(after)
+	case !errors.Is(err, fs.ErrNotExist):
+		return fmt.Errorf("--state: %w", err)
+	case f.Changed("from"):
+		return f.advance(f.from.Revision)
+	}
+	return f.advance(present.Revision)
+}
+
+func (f *follower) advance(revision uint64) error {
+	if f.after = revision; f.state == "" {
+		return nil
+	}
+	return atomicfile.Write(f.state, fmt.Appendln(nil, revision))
+}
+
+// catchUp waits for revisions, and delivers them oldest first. Pages come newest first, so it
+// walks back to the oldest page and keeps only the cursors on its way.
+func (f *follower) catchUp(ctx context.Context) error {
+	page, err := f.read(ctx, f.after, 0, followWait)
+	if err != nil {
+		return err
+	}
+	if page.Revision < f.after {
+		return f.gap(ctx, page.Revision, fmt.Sprintf("the log was at revision %d, but this store is at %d; it continues from there", f.after, page.Revision))
+	}
+	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = f.read(ctx, f.after, cursors[len(cursors)-1], 0) {
+		if page.Next != 0 {
+			cursors = append(cursors, page.Next)
+			continue
+		}
+		end := cursors[len(cursors)-1] - 1
+		if err := f.deliverPage(ctx, page, end); err != nil || len(cursors) == 1 {
+			return err
+		}
+		cursors = cursors[:len(cursors)-1]
+	}
+	return err
+}
+
+func (f *follower) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
+	if page.Floor > f.toldFloor {
+		f.toldFloor = page.Floor
+		text := fmt.Sprintf("history no longer has changes of %s up to revision %d; some after revision %d may be missing", cmp.Or(f.Namespace, "some namespaces"), page.Floor, f.after)
+		if err := f.gap(ctx, f.after, text); err != nil {
+			return err
+		}
+	}
+	for _, r := range slices.Backward(page.Revisions) {
+		if err := f.deliver(ctx, r, r.Revision); err != nil {
+			return err
+		}
+	}
+	if end == f.after {
+		return nil
+	}
+	return f.advance(end)
+}
+
+// gap tells every output that events may be missing.
+func (f *follower) gap(ctx context.Context, position uint64, text string) error {
+	event := &client.ActivityEvent{Kinds: []string{"gap"}, Text: text}
+	return f.deliver(ctx, client.Activity{Revision: position, Namespace: f.Namespace, Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, position)
+}
+
+// deliver saves the position only after every output has taken the revision.
+func (f *follower) deliver(ctx context.Context, r client.Activity, position uint64) error {
+	err := f.Show(r, func() error { return f.PrintLines(describeActivity(r)) })
+	if err == nil && f.exec != "" {
+		err = f.retry(ctx, "--exec", f.Timeout, func(ctx context.Context) error { return execEvent(ctx, f.Env, f.exec, r) })
+	}
+	if err == nil && f.webhookFile != "" {
+		err = f.retry(ctx, "the webhook", f.Timeout, func(ctx context.Context) error { return postEvent(ctx, f.webhookFile, r) })
+	}
+	if err != nil {
+		return err
+	}
+	return f.advance(position)
+}
+
+func (f *follower) read(ctx context.Context, after, before uint64, wait time.Duration) (page *client.ActivityPage, err error) {
+	o := f.ActivityOptions
+	o.After, o.Before, o.Wait = after, before, wait
+	err = f.retry(ctx, "reading the log", wait+f.Timeout, func(ctx context.Context) (err error) {
+		page, err = f.client.Activity(ctx, o)
+		return err
+	})
+	return page, err
+}
+
+// retry repeats a step until it succeeds, ctx ends, or a node refuses the request for good.
+func (f *follower) retry(ctx context.Context, what string, timeout time.Duration, step func(context.Context) error) error {
+	for pauses := (bounded.Backoff{Min: time.Second, Max: time.Minute}); ; {
+		attempt, cancel := context.WithTimeout(ctx, timeout)
+		err := step(attempt)
+		cancel()
+		refusal, ok := errors.AsType[*client.Error](err)
+		if err == nil || ctx.Err() != nil || ok && refusal.Code != "" && !refusal.Retryable && refusal.Status < http.StatusInternalServerError {
+			return err
+		}
+		pause := pauses.Next()
+		if f.Warnf("%s failed: %v; retrying in %v", what, command.Message(err), pause); !bounded.Sleep(ctx, pause) {
+			return err
+		}
+	}
+}

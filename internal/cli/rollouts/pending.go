@@ -1,0 +1,60 @@
+package rollouts
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// NotePending names the channels whose readers lack what the command wrote.
+func NotePending(env *command.Env) {
+	for _, p := range env.TakePending() {
+		notePending(env, p, "To roll it out, run: "+rolloutLine(env, p, "start"))
+	}
+}
+
+// NoteWayBack is NotePending after a revert or rollback. It offers the quickest way to the readers.
+func NoteWayBack(ctx context.Context, env *command.Env, c *client.Client) {
+	for _, p := range env.TakePending() {
+		notePending(env, p, wayBack(ctx, env, c, p))
+	}
+}
+
+func notePending(env *command.Env, p command.Pending, remedy string) {
+	if env.WarnedOfConfigSet() {
+		remedy = "Make the change in git, or wherever the ConfigSet comes from."
+	}
+	env.Notef("the readers of channel %s don't have this change yet. %s", p.Channel, remedy)
+}
+
+func rolloutLine(env *command.Env, p command.Pending, action string) string {
+	return fmt.Sprintf("%s rollout %s %s", env.ProgramName(), action, (&channelTarget{p.Namespace, p.Channel, p.Prefix}).arguments(env))
+}
+
+// wayBack skips the steps only for a release that was stable. Other keys may hold untried changes.
+func wayBack(ctx context.Context, env *command.Env, c *client.Client, p command.Pending) string {
+	equalsLive := func(release string) bool {
+		if release == "" {
+			return false
+		}
+		for range c.Diff(ctx, p.Namespace, client.DiffOptions{Prefix: p.Prefix, FromRelease: release}) {
+			return false // a difference, or an error
+		}
+		return true
+	}
+	switch channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix}); {
+	case err != nil || channel.Rollout == nil:
+	case channel.Held != "":
+		return "The channel is held. To serve the live keys, run: " + rolloutLine(env, p, "start") + " --now"
+	case channel.Rollout.State == client.RolloutRunning && equalsLive(channel.Stable):
+		return "The stable release has these values. To return to it, run: " + rolloutLine(env, p, "withdraw")
+	case !equalsLive(channel.Previous):
+	case channel.Rollout.State == client.RolloutCompleted:
+		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "undo")
+	default:
+		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "start") + " --now --release " + channel.Previous
+	}
+	return "To roll it out, run this, with --now to skip the steps: " + rolloutLine(env, p, "start")
+}

@@ -56,7 +56,7 @@ var clientSide = Law{
 	"internal/cli/...": {
 		May: slices.Concat([]string{"std", "./internal/cli/...", "./internal/admin", "./internal/agent", "./internal/backup/...", "./internal/consulapi",
 			"./internal/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing", "./internal/textfile", "./pkg/access", "./pkg/atomicfile",
-			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff", "github.com/go-json-experiment/json/jsontext"}, commands),
+			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff/...", "github.com/go-json-experiment/json/jsontext"}, commands),
 		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}, {nodeWing, remoteOnly}},
 	},
 	"internal/cli/backup":     {May: []string{"./pkg/config"}},

@@ -116,14 +116,16 @@ func (o *observed) missedCandidate() bool {
 	return r != nil && r.SharedTime != nil && o.object != nil && filesOf(o.object).digest() != o.content.files.digest()
 }
 
-// rolledBackToCandidate reports whether somebody undid the restart that replaces a withdrawn candidate's pods.
-func (o *observed) rolledBackToCandidate(w workload) bool {
+// lostRestart reports whether a workload needs another restart while pods may run a candidate.
+// kubectl replace drops the label and the annotation. kubectl rollout undo can bring back the
+// annotation of a withdrawn candidate.
+func (o *observed) lostRestart(w workload) bool {
 	r := o.export.Status.Rollout
-	if r == nil || r.SharedTime == nil || r.Digest == o.export.Status.Digest || w.digest == "" {
+	if r == nil || r.SharedTime == nil || w.object == nil || w.missing || w.err != nil {
 		return false
 	}
 	_, template, _ := w.describe()
-	return template != nil && !trial.Stamped(o.export, template)
+	return w.digest == "" || r.Digest != o.export.Status.Digest && template != nil && !trial.Stamped(o.export, template)
 }
 
 // compareWorkloads updates the pending restarts and the missing records. It returns
@@ -135,7 +137,7 @@ func (o *observed) compareWorkloads(d *decision) (trouble configsync.Why) {
 		switch w, known := o.workloads[name]; {
 		case w.missing: // Its first pods will read the current content.
 			missing = append(missing, name.Kind+"/"+name.Name)
-		case slices.Contains(d.status.PendingRestarts, name) || w.digest != "" && w.digest != digestLabel(&d.status) || o.rolledBackToCandidate(w):
+		case slices.Contains(d.status.PendingRestarts, name) || w.digest != "" && w.digest != digestLabel(&d.status) || o.lostRestart(w):
 			pending = append(pending, name)
 		case w.err != nil:
 			trouble = o.restartFailed(name, w.err)

@@ -207,7 +207,7 @@ func (o *observed) delivered() string {
 		return ""
 	}
 	for _, w := range o.workloads {
-		if w.digest != "" && w.digest != digestLabel(status) {
+		if w.digest != "" && w.digest != digestLabel(status) || o.lostRestart(w) {
 			return ""
 		}
 	}
@@ -236,6 +236,9 @@ func (r *rollout) describe(next *decision) (notes []string) {
 		}
 		if r.lacks != "" {
 			return []string{"spec.rollout has no effect, because " + r.lacks}
+		}
+		if m := next.status.Rollout; m != nil && m.SharedTime != nil && next.why.Reason == v1.ReasonSyncPaused {
+			return []string{"Warning: the workloads got a candidate before the pause, and a withdrawal doesn't reach them."}
 		}
 	}
 	return nil

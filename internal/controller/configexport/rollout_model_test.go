@@ -422,6 +422,20 @@ var disturbances = map[string]func(*stage){
 		s.until("the next trial", func() bool { return slices.Contains(s.modes(), "better?") })
 		s.require(!slices.Contains(s.modes(), "other"), "no pod runs the replaced candidate")
 	},
+	"a replaced Deployment is restarted again": func(s *stage) {
+		before := s.deployment().Spec.Template.DeepCopy()
+		s.start("slow")
+		s.until("a new pod", func() bool { return slices.Contains(s.modes(), "slow!") })
+		s.deployment().Spec.Template = *before
+		delete(s.deployment().Labels, v1.LabelDigestPrefix+"web")
+	},
+	"a pause in the update says what the workloads have": func(s *stage) {
+		s.start("better")
+		s.untilReady("1 of 3 new pods")
+		s.export().Spec.ReconcilePolicy = v1.ReconcilePaused
+		s.untilReady("the workloads got a candidate before the pause")
+		s.export().Spec.ReconcilePolicy = v1.ReconcileManaged
+	},
 	"a pause ends the trial": func(s *stage) {
 		trialIsReady(s)
 		s.export().Spec.ReconcilePolicy = v1.ReconcilePaused

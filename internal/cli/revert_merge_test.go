@@ -132,7 +132,7 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 	for round := range rounds {
 		random := rand.New(rand.NewPCG(1, uint64(round)))
 		flip := func() bool { return random.IntN(2) == 0 }
-		style := fileStyle{[]string{"json", "yaml", "toml", "properties", "env"}[round%5], "    "[random.IntN(2)*2:], flip(), flip(), flip() && flip(), flip() || flip()}
+		style := fileStyle{[]string{"json", "yaml", "toml", "properties", "env"}[round%5], "    "[random.IntN(2)*2:], flip(), flip(), flip() && flip(), flip() || flip()} //nolint:staticcheck // each flip is new
 		var then settingsFile
 		for range 3 + random.IntN(12) {
 			editFields(random, &then, map[[2]int]bool{})

@@ -39,8 +39,8 @@ func wayBack(ctx context.Context, env *command.Env, c *client.Client, p command.
 		if release == "" {
 			return false
 		}
-		for range c.Diff(ctx, p.Namespace, client.DiffOptions{Prefix: p.Prefix, FromRelease: release}) {
-			return false // a difference, or an error
+		for range c.Diff(ctx, p.Namespace, client.DiffOptions{Prefix: p.Prefix, FromRelease: release}) { //nolint:errcheck // An error counts as a difference.
+			return false
 		}
 		return true
 	}

@@ -27,9 +27,8 @@ to --history-size. History beyond these limits is deleted permanently.
 The feature level can only be raised. Every member must respond and support the new level.
 
 If the default sizes don't fit the members' memory or disks, a new store gets smaller
-ones. These are shown as "fitted" and grow with the members. Their exact value is 331
-bytes below a whole MiB. A size that you set never changes by itself. If it doesn't fit,
-it is accepted with a warning.`,
+ones. These are shown as "fitted" and grow with the members. A size that you set never
+changes by itself. If it doesn't fit, it is accepted with a warning.`,
 		Example: `  conclave settings get
   conclave settings set pay --quota 16MiB`,
 	}, settingsGetCommand(env), settingsSetCommand(env), settingsResetCommand(env))
@@ -163,9 +162,9 @@ good.
 The feature level can only be raised. That is refused while a member is older or
 doesn't answer.
 
-Where the default sizes don't fit the members, a new store gets smaller ones, each 331
-bytes short of a whole MiB. Those grow with the members. A size that you set never
-changes by itself. If it doesn't fit, it is accepted with a warning.`,
+Where the default sizes don't fit the members, a new store gets smaller ones, which grow
+with the members. A size that you set never changes by itself. If it doesn't fit, it is
+accepted with a warning.`,
 		Example: `  conclave settings set --history-age 720h --history-size 1GiB
   conclave settings set pay --quota 16MiB`,
 		RunE: command.RunE(env, runSettingsSet, &opts, &opts.namespace),
@@ -176,7 +175,7 @@ changes by itself. If it doesn't fit, it is accepted with a warning.`,
 	flags.Uint64Var(&opts.to.historyRevisions, "history-revisions", 0, "number of revisions to keep, even if older than --history-age")
 	flags.Var(&opts.to.historySize, "history-size", "maximum size of history")
 	flags.DurationVar(&opts.to.idempotencyWindow, "idempotency-window", 0, "how long to keep the results of writes with an idempotency key")
-	flags.Uint64Var(&opts.to.featureLevel, "feature-level", 0, "feature level to enable; older releases can't run the store afterwards")
+	flags.Uint64Var(&opts.to.featureLevel, "feature-level", 0, "feature level to enable; older versions can't run the store afterwards")
 	return cmd
 }
 

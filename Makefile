@@ -227,7 +227,7 @@ e2e-kube: e2e-programs
 # The repetitions and long stories of make evidence.
 EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-kills 100 -retries 5000 -watch-rounds 60 -repeats 5 -full-volume -full-memory
 EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20 -follow-rounds 5
-EVIDENCE_STEPS := evidence-fleet evidence-race evidence-signin evidence-consul evidence-files evidence-cache evidence-kube evidence-process evidence-encrypted
+EVIDENCE_STEPS := evidence-console evidence-fleet evidence-race evidence-signin evidence-consul evidence-files evidence-cache evidence-kube evidence-process evidence-encrypted
 .PHONY: evidence $(EVIDENCE_STEPS) evidence-model evidence-slow-clients fuzz
 evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
 	@$(PHASES) $(EVIDENCE_STEPS)
@@ -250,6 +250,8 @@ evidence-encrypted:
 	@mkdir -p bin
 	go test -timeout 1h -parallel 1 -v -run 'Killed|PowerCut|Damaged|Recover' ./test/e2e/process -encrypted > bin/evidence-encrypted.log; \
 		status=$$?; grep -oE 'EVIDENCE.*|^--- .*|^FAIL.*' bin/evidence-encrypted.log; exit $$status
+evidence-console: bin/node bin/conclave $(JS_TOOLS) ## promote and revert 4,000 generated edits, and go back with ten agents
+	RARE=1 node --test --test-concurrency=1 --test-reporter=spec test/console/edits.test.js test/console/on-call.test.js
 evidence-signin: build $(KUBE) $(if $(shell command -v npm),$(JS_TOOLS)) ## sign in at a real Keycloak, with a local node and on Kubernetes (Java, Maven; 10 minutes)
 	test/e2e/signin.sh
 evidence-model:

@@ -112,6 +112,7 @@ test('a whole file is compared before it is promoted, and a tangled field goes t
   await see(page, /can't be compared.*qa\/bad.yaml/);
   await click(page, 'Promote b of app.yaml to prod');
   await click(page, 'Open the editor');
+  await see(page.getByRole('region', { name: 'Value to promote' }).locator('pre'), '1');
   await replaceText(page, 'b: 2', 'b: 1');
   await save(page);
   await click(page, 'Compare app.yaml with prod');
@@ -150,14 +151,16 @@ test('sensitive values are masked until asked for, and stay under their prefix',
   const page = await visit(t, `#token=${cluster.adminToken}`);
   const concealed = async () => assert.doesNotMatch(await page.content(), /hunter/);
   await go(page, '#/environments/vault/');
-  await click(page, 'db.yaml');
-  await page.locator('.member').waitFor();
+  await control(page, 'Reveal db.yaml').waitFor();
   await concealed();
+  await click(page, 'Reveal db.yaml');
+  await click(page, 'db.yaml');
+  await see(page.locator('.member'), 'hunter3');
+  await click(page, 'Reveal password');
+  await see(page, 'hunter2');
   await click(page, 'Promote password to prod');
   await see(page, 'This would expose a sensitive value');
   await click(page, 'Close');
-  await click(page, 'Reveal password');
-  await see(page, 'hunter2');
   await click(page, 'Effective document of staging');
   await control(page, 'Reveal the document').waitFor();
   await concealed();

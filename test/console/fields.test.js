@@ -17,7 +17,7 @@ test('an outline has the line and text of each field', () => {
   assert.deepEqual(read('{"a":{"\\u0062":12345678901234567890}, // c\n"s":"}\\"",\n"e":[]}', 'json'), {
     '/a': [1, '{"\\u0062":12345678901234567890}'], '/a/b': [1, '12345678901234567890'], '/s': [2, '"}\\""'], '/e': [3, '[]'],
   });
-  assert.deepEqual(read('n = 1 # c\n[db."a.b"]\nl = [\n 1,\n]\n', 'toml'), { '/n': [1, '1'], '/db/a.b': [2, ''], '/db/a.b/l': [3, '[\n 1,\n]'] });
+  assert.deepEqual(read('n = 1 # c\n[db."a.b"]\nl = [\n 1,\n]\n', 'toml'), { '/n': [1, '1'], '/db/a.b': [2, ''], '/db/a.b/l': [3, '[\n 1,\n]'], '/db/a.b/l/0': [4, '1'] });
   assert.deepEqual(read('# a=1\nb\\ c = x\\\n y\nd:2', 'properties'), { 'b c': [2, 'x\\\n y'], 'd': [4, '2'] });
   assert.deepEqual(read("export A='x\nB=y'\nC=3", 'dotenv'), { A: [1, "'x\nB=y'"], C: [3, '3'] });
 });
@@ -39,10 +39,10 @@ test('a promoted field changes only its own lines', () => {
   for (const [syntax, pointer, from, target, want] of [
     ['yaml', '/db/pool', source, '\uFEFF# top\r\ndb:\r\n    pool: 8 # ours\r\nz: 1\r\n', '\uFEFF# top\r\ndb:\r\n    pool: 0755 # ours\r\nz: 1\r\n'],
     ['yaml', '/db/hosts', source, 'db:\n    pool: 8 # ours\nz: 1', 'db:\n    pool: 8 # ours\n    hosts:\n      - a\n      - b\nz: 1\n'],
-    ['yaml', '/db/note', source, 'db:\n  note: y # ours', 'db:\n  note: |\n    x\n'],
-    ['yaml', '/db/pool', source, '', 'db:\n  pool: 0755\n'],
-    ['yaml', '/db/pool', source, '---\n# empty\n', '---\n# empty\ndb:\n  pool: 0755\n'],
-    ['yaml', '/db/pool', source, 'db:\nz: 1\n', 'db:\n  pool: 0755\nz: 1\n'],
+    ['yaml', '/db/note', source, 'db:\n  note: y # ours', 'db:\n  note: | # ours\n    x\n'],
+    ['yaml', '/db/pool', source, '', 'db:\n  pool: 0755 # theirs\n'],
+    ['yaml', '/db/pool', source, '---\n# empty\n', '---\n# empty\ndb:\n  pool: 0755 # theirs\n'],
+    ['yaml', '/db/pool', source, 'db:\nz: 1\n', 'db:\n  pool: 0755 # theirs\nz: 1\n'],
     ['yaml', '/db/pool', source, 'db: {host: h}\n', 'db: {host: h, pool: 0755}\n'],
     ['yaml', '/db/hosts', source, 'db: {host: h}\n', undefined],
     ['yaml', '/db/pool', source, 'db: text\n', undefined],
@@ -54,7 +54,7 @@ test('a promoted field changes only its own lines', () => {
     ['yaml', '/db/pool', source, 'db:\n  key: |\n    would gain a newline', undefined],
     ['yaml', '/key', 'key: |\n  would gain a newline', 'z: 1\n', undefined],
     ['yaml', '/unit', 'unit: 5\u00A0\n', 'unit: 1\n', 'unit: 5\u00A0\n'],
-    ['json', '/n', '{"n": 2// theirs\n}', '{\n  "z": 1 // ours\n}', '{\n  "z": 1,\n  "n": 2 // ours\n}'],
+    ['json', '/n', '{"n": 2// theirs\n}', '{\n  "z": 1 // ours\n}', '{\n  "z": 1, // ours\n  "n": 2\n}'],
     ['json', '/n', '{"n": 3}', '{"n": 1, "n": 2}', undefined],
     ['toml', '/db/n', '[db]\nn = 3\n', '[[db]]\nn = 1\n[[db]]\nn = 2\n', undefined],
     ['toml', '/s', 's = """say "a""""\n', 's = ""\n', 's = """say "a""""\n'],
@@ -67,6 +67,20 @@ test('a promoted field changes only its own lines', () => {
     ['toml', '/db/pool', '[db]\npool = 9\n', 'n = 1\n[db]\nhost = "h"\n[z]\n', 'n = 1\n[db]\nhost = "h"\npool = 9\n[z]\n'],
     ['toml', '/n', 'n = 2\n', '[db]\n', 'n = 2\n[db]\n'],
     ['properties', '/db/pool', 'db.pool=9\n', '# c\ndb.pool = 1\nz=1', '# c\ndb.pool=9\nz=1'],
+    ['yaml', '/n', 'n: 2\nc: "a, *b"\n', 'a: &a 1\nb: *a\nn: 1\n', 'a: &a 1\nb: *a\nn: 2\n'],
+    ['yaml', '/a', 'a: 2\n', 'a: &a 1\nb: *a\n', undefined],
+    ['yaml', '/b', 'a: &a 2\nb: *a\n', 'a: &a 1\nb: 1\n', undefined],
+    ['yaml', '/p/n', 'p:\n  n: 2\n', 'b: &b\n  n: 1\np:\n  <<: *b\n', 'b: &b\n  n: 1\np:\n  <<: *b\n  n: 2\n'],
+    ['yaml', '/p/o/n', 'p:\n  o:\n    n: 2\n', 'b: &b\n  o: {m: 1}\np:\n  <<: *b\n', undefined],
+    ['yaml', '/n', 'a: 1\n# why\nn: 2\n', 'a: 1\n', 'a: 1\n# why\nn: 2\n'],
+    ['yaml', '/l', 'l: [b]\n', 'l: # ours\n- a\n', 'l: [b] # ours\n'],
+    ['toml', '/db/pool', '[db]\npool = 9 # theirs\n', 'db.host = "h"\n[z]\n', 'db.host = "h"\ndb.pool = 9 # theirs\n[z]\n'],
+    ['toml', '/db/pool', 'db.pool = 9\n', 'db = { host = "h" } # ours\n', 'db = { host = "h", pool = 9 } # ours\n'],
+    ['toml', '/db/n', '[db]\nn = 3\n', '[[db]]\nn = 1\n', undefined],
+    ['toml', '/db', 'db = 1\n', 'db.host = "h"\n', undefined],
+    ['properties', '/l', 'l[0]=x\n', 'l[0]=a\nz=1\nl[1]=b\n', 'l[0]=x\nz=1\n'],
+    ['properties', '/db', 'db=x\n', 'db.pool=1\n', undefined],
+    ['dotenv', '/POOL', 'POOL=9 # theirs\n', 'export POOL="1" # ours\n', 'export POOL=9 # ours\n'],
     ['dotenv', '/POOL', 'POOL="9"\n', 'Z=1', 'Z=1\nPOOL="9"\n'],
   ]) assert.equal(transplant(pointer, from, target, syntax), want, `${pointer} into ${JSON.stringify(target)}`);
 });

@@ -1,4 +1,4 @@
-// A sensitive value is on no page, and in no storage of the browser, until the user asks for it.
+// A sensitive value is in no reply, on no page, and in no storage of the browser, until the user asks for it.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { launch, open } from './harness/browser.js';
@@ -45,12 +45,13 @@ function spy(marker) {
   new MutationObserver(window.scan).observe(document, { subtree: true, childList: true, attributes: true, characterData: true });
   const send = window.fetch;
   window.running = 0;
+  window.fetched = [];
   window.fetch = async (url, options) => {
     if (String(url).includes('/watch/')) return send(url, options);
     window.running += 1;
     try {
       const reply = await send(url, options);
-      await reply.clone().arrayBuffer();
+      if ((await reply.clone().text()).includes(marker)) window.fetched.push(String(url));
       return reply;
     } finally {
       window.running -= 1;
@@ -85,6 +86,7 @@ async function enter(page, address) {
   await go(page, address);
   await page.reload();
   assert.deepEqual(await settle(page), [], address);
+  assert.deepEqual(await page.evaluate(() => window.fetched), [], address);
 }
 
 /** The addresses of each page. Those with `!` must offer the value, which shows that the page had it. */

@@ -112,7 +112,7 @@ test('one person starts a rollout, a second approves it, and a bad one is withdr
   assert.equal((await entry(cluster, 'checkout/prod/pool')).text, '32');
 
   await go(alice, '#/readers/checkout/prod/');
-  await see(alice.locator('.reader'), 'prod/ · channel live, stable');
+  await see(alice.getByRole('list', { name: `Running ${(await channel('checkout')).stable} · channel live` }), 'prod/');
   await checkAccessible(alice);
   await go(alice, '#/releases/checkout/');
   await see(alice, 'withdrawn from live');

@@ -85,7 +85,7 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return problem.Harmless(fmt.Errorf("read a batch: %w", err))
 	}
-	reply := replyBuffer{gate: h.gate}
+	reply := replyBuffer{gate: h.gate, hides: hiderOf(r, to)}
 	defer reply.release()
 	if err := reply.batch(&batch, view, standing.Revision); err != nil {
 		return problem.Harmless(err)
@@ -148,6 +148,7 @@ func (b *replyBuffer) result(item *batchItem, view *config.View, revision uint64
 // of all together. After the first error it takes nothing more.
 type replyBuffer struct {
 	gate  *gate.Gate
+	hides hider
 	bytes []byte
 	err   error
 }
@@ -167,7 +168,11 @@ func (b *replyBuffer) text(s string) { b.append([]byte(s)) }
 func (b *replyBuffer) entry(namespace string, e *config.Entry) {
 	head := mustEncode(newEntryBody(namespace, e))
 	b.append(head[:len(head)-1]) // without the brace
-	_ = writeValue(b, e.Value)   // the error stays with the buffer
+	if b.hides(namespace, e.Key) {
+		b.text(hiddenValue)
+		return
+	}
+	_ = writeValue(b, e.Value) // the error stays with the buffer
 }
 
 // Write implements io.Writer.

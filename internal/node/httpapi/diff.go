@@ -90,17 +90,17 @@ func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) err
 		o.To = view.Revision
 	}
 	standing.Revision = view.Revision
-	return writeDiff(w, view, standing, to.namespace, o)
+	return writeDiff(w, view, standing, to.namespace, o, hiderOf(r, to))
 }
 
 // writeDiff sends a page of what differs between two revisions.
-func writeDiff(w http.ResponseWriter, view *config.View, standing config.Standing, namespace string, o config.DiffOptions) error {
+func writeDiff(w http.ResponseWriter, view *config.View, standing config.Standing, namespace string, o config.DiffOptions, hides hider) error {
 	page, err := view.Diff(namespace, o)
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", namespace, o.Prefix, err)
 	}
 	o.From, o.To = page.From, page.To
-	d := newDocument(w, standing, jsonMediaType)
+	d := newDocument(w, standing, jsonMediaType).hiding(hides)
 	d.text(`{"namespace":`)
 	d.value(namespace)
 	d.revision("from", o.From)

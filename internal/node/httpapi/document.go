@@ -3,6 +3,7 @@ package httpapi
 import (
 	"encoding/json"
 	"net/http"
+	"slices"
 	"strconv"
 
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -22,6 +23,20 @@ type documentWriter struct {
 	// begun tells that a piece was sent, and err why no more can be.
 	begun bool
 	err   error
+	// hides, unless nil, selects the values that the document leaves out.
+	hides hider
+}
+
+// hider reports whether a reply leaves out a key's value.
+type hider func(namespace, key string) bool
+
+// hiddenValue stands in place of a value, and closes its object.
+const hiddenValue = `,"hidden":true}`
+
+// hiderOf honours the header Prefer: hide-sensitive.
+func hiderOf(r *http.Request, to target) hider {
+	wanted := slices.Contains(r.Header["Prefer"], "hide-sensitive")
+	return func(namespace, key string) bool { return wanted && to.call.IsSensitive(namespace, key) }
 }
 
 // newDocument begins a document; nothing may be refused after it. The caller ends
@@ -30,6 +45,12 @@ func newDocument(w http.ResponseWriter, standing config.Standing, mediaType stri
 	setStanding(w.Header(), standing)
 	w.Header()["Content-Type"] = []string{mediaType}
 	return &documentWriter{to: w}
+}
+
+// hiding makes the document leave out values.
+func (d *documentWriter) hiding(hides hider) *documentWriter {
+	d.hides = hides
+	return d
 }
 
 // Write implements io.Writer. It fails when the client is gone, which nobody else
@@ -103,14 +124,17 @@ func (d *documentWriter) next(cursor string) {
 
 // valued adds an object of head's members and a value of the store, which is text
 // when it is UTF-8 and else base64.
-func (d *documentWriter) valued(head any, value []byte) {
-	d.open(head)
-	_ = writeValue(d, value) // the error stays with the writer
+func (d *documentWriter) valued(head any, namespace string, e *config.Entry) {
+	if d.open(head); d.hides != nil && d.hides(namespace, e.Key) {
+		d.text(hiddenValue)
+		return
+	}
+	_ = writeValue(d, e.Value) // the error stays with the writer
 }
 
 // entry adds an entry with its value.
 func (d *documentWriter) entry(namespace string, e *config.Entry) {
-	d.valued(newEntryBody(namespace, e), e.Value)
+	d.valued(newEntryBody(namespace, e), namespace, e)
 }
 
 // sides adds the entries before and after a change, unless they are nil.

@@ -61,7 +61,7 @@ func (h *Handler) getHistory(w http.ResponseWriter, r *http.Request, to target) 
 	if len(entries) == 0 && cursor == "" {
 		return &absentError{standing: standing, etag: etag(0, formRaw)}
 	}
-	writeHistory(newDocument(w, standing, jsonMediaType), view, to, entries, next)
+	writeHistory(newDocument(w, standing, jsonMediaType).hiding(hiderOf(r, to)), view, to, entries, next)
 	return nil
 }
 
@@ -94,7 +94,7 @@ func writeHistory(d *documentWriter, view *config.View, to target, entries []*co
 		if entries[i].Deleted() {
 			d.value(head)
 		} else {
-			d.valued(head, entries[i].Value)
+			d.valued(head, to.namespace, entries[i])
 		}
 	})
 	d.next(next)

@@ -55,7 +55,7 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 		}
 	}
 	reply := h.newListingReply(w, r)
-	writePage(newDocument(reply, standing, jsonMediaType), to.namespace, &page, standing.Revision, list.Values, reasons)
+	writePage(newDocument(reply, standing, jsonMediaType).hiding(hiderOf(r, to)), to.namespace, &page, standing.Revision, list.Values, reasons)
 	reply.end()
 	return nil
 }
@@ -83,7 +83,7 @@ func writePage(d *documentWriter, namespace string, page *config.Page, revision 
 			body.Time, body.Reason = formatMillis(e.TimeMillis), reasons[i]
 		}
 		if values {
-			d.valued(body, e.Value)
+			d.valued(body, namespace, e)
 		} else {
 			d.value(body)
 		}

@@ -72,7 +72,7 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 		return err
 	}
 	if dryRun {
-		return tryRollback(r.Context(), w, to.call, rollback)
+		return tryRollback(r.Context(), w, to.call, rollback, hiderOf(r, to))
 	}
 	result, err := to.call.Rollback(r.Context(), rollback)
 	if err != nil {
@@ -86,14 +86,14 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 
 // tryRollback answers as the rollback would be answered now, with the first page of
 // what it would change, and changes nothing. GET /v1/diff has the other pages.
-func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback) error {
+func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback, hides hider) error {
 	view, standing, err := call.TryRollback(ctx, rollback)
 	if err != nil {
 		return err
 	}
 	o := config.DiffOptions{Prefix: rollback.Prefix, From: view.Revision, To: rollback.To, ToRelease: rollback.ToRelease}
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
-	if err := writeDiff(w, view, standing, rollback.Namespace, o); err != nil {
+	if err := writeDiff(w, view, standing, rollback.Namespace, o, hides); err != nil {
 		return problem.Harmless(err)
 	}
 	return nil

@@ -145,3 +145,27 @@ func TestErrorsQuoteNoNameFromASensitiveValue(t *testing.T) {
 		t.Errorf("the log has a value:\n%s", a.log)
 	}
 }
+
+func TestAReplyLeavesOutSensitiveValuesOnRequest(t *testing.T) {
+	a := withSecrets(t)
+	a.app(jsonPut("/v1/releases/pay/v1", "{}")).want(t, 201, "-")
+	a.together(map[string]string{"app/url": "public", "secrets/db": "changed"})
+	post := func(target, body string) request {
+		q := jsonPut(target, body)
+		q.method = "POST"
+		return q
+	}
+	for _, q := range []request{
+		getOf("/v1/keys/pay?values=1"), getOf("/v1/history/pay/secrets/db"), getOf("/v1/diff/pay?from-release=v1"),
+		post("/v1/batch", `{"items":[{"namespace":"pay","prefix":""}]}`), post("/v1/rollback/pay?dry-run=1", `{"toRelease":"v1"}`),
+	} {
+		if body := a.app(q).body; !strings.Contains(body, `"text":"changed"`) || strings.Contains(body, "hidden") {
+			t.Errorf("%s without the header: %s", q.target, body)
+		}
+		q.header = append(q.header, "Prefer: hide-sensitive")
+		body := a.app(q).body
+		if strings.Contains(body, `"text":"changed"`) || !strings.Contains(body, `"hidden":true`) || strings.Contains(body, "app/url") != strings.Contains(body, `"text":"public"`) {
+			t.Errorf("%s: %s", q.target, body)
+		}
+	}
+}

@@ -1,23 +1,35 @@
 // Reads and changes channels and their rollouts.
 import { sleep } from './events.js';
 import { request } from './http.js';
-import { listAround } from './releases.js';
+import { listAround, readChanges } from './releases.js';
 /** @import {Place} from './releases.js' */
 
 /**
  * @typedef {{prefix: string, steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
  * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number, notes?: string[]}} Progress
- * @typedef {{id: number, state: string, release: string, started: string, ended?: string, by?: string, step: number, first?: string,
+ * @typedef {{id: number, state: string, release: string, started: string, ended?: string, by?: string, step: number, first?: string, endedBy?: string,
  *   reason?: string, message?: string, now?: boolean, awaitsApproval?: boolean, cannotApprove?: string, approvedBy?: string,
  *   approved?: string, steps?: string[], halted?: string, progress?: Progress}} Rollout
- * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, held?: string, rollout?: Rollout}} Channel
+ * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, stableSince?: number, held?: string, rollout?: Rollout}} Channel
  */
 
 /** @param {Place} place @returns {Promise<Channel[]>} */
 export const listChannels = (place) => listAround('channels', place);
 
+/** Like listChannels, for a page that also works without the right to list them. @param {Place} place */
+export const visibleChannels = (place) => listChannels(place).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
+
 /** Returns the running rollout, if there is one. @param {Channel} channel */
 export const running = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
+
+/**
+ * Returns the first keys whose stored values differ from a release of a channel. `more` says that there may be others.
+ * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel @param {string} release @param {string} [key] the only key to compare
+ */
+export async function differences({ namespace, signal }, { policy }, release, key) {
+  const { items, next } = await readChanges(namespace, { prefix: policy.prefix, key, from: release }, undefined, signal);
+  return { items, more: Boolean(next) };
+}
 
 /** The header that makes a change depend on the channel as it was seen. @param {Channel} channel */
 export const unchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });

@@ -1,15 +1,16 @@
-// Compares and merges texts by line.
+// Compares texts by line or word, and merges them by line.
 
 /** Indexes of two lines shown side by side; -1 is no line. @typedef {{left: number, right: number, same: boolean}} Row */
 
 /** Beyond this many added and removed lines, the differing middle is paired by position. */
 const MAX_EDITS = 1000;
+const MAX_WORD_EDITS = 200;
 
 /** Splits text into lines that keep their endings. @param {string} text @returns {string[]} */
 export const splitLines = (text) => text.match(/[^\r\n]*(?:\r\n?|\n)|[^\r\n]+/g) ?? [];
 
 /** Counts the equal items at the start and at the end. @param {string[]} a @param {string[]} b */
-export function commonEnds(a, b) {
+function commonEnds(a, b) {
   const most = Math.min(a.length, b.length);
   let head = 0;
   let tail = 0;
@@ -19,7 +20,7 @@ export function commonEnds(a, b) {
 }
 
 /** Returns rows that hold every line of a and b once, in order. @param {string[]} a @param {string[]} b */
-export function align(a, b) {
+export function align(a, b, maxEdits = MAX_EDITS) {
   /** @type {Row[]} */
   const rows = [];
   let x = 0;
@@ -33,19 +34,31 @@ export function align(a, b) {
     }
   }
   const { head, tail } = commonEnds(a, b);
-  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail))) advance(head + run.x, head + run.y);
+  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail), maxEdits)) advance(head + run.x, head + run.y);
   advance(a.length - tail, b.length - tail);
   advance(a.length, b.length);
   return rows;
 }
 
+/** Cuts two lines into the same number of parts, which are in turn equal and different. @param {string} line @param {string} other */
+export function compareWords(line, other) {
+  const [a, b] = [line, other].map((text) => text.match(/[\p{L}\p{M}\p{N}]+|./gsu) ?? []);
+  const parts = [['', '']];
+  for (const { left, right, same } of align(a, b, MAX_WORD_EDITS)) {
+    if (same !== (parts.length % 2 === 1)) parts.push(['', '']);
+    parts[parts.length - 1][0] += a[left] ?? '';
+    parts[parts.length - 1][1] += b[right] ?? '';
+  }
+  return parts;
+}
+
 /** @typedef {{x: number, y: number, previous?: Run}} Run */
 
-/** Finds where the runs of equal lines start, by Myers's algorithm. @param {string[]} a @param {string[]} b */
-function commonRuns(a, b) {
+/** Finds where the runs of equal lines start, by Myers's algorithm. @param {string[]} a @param {string[]} b @param {number} maxEdits */
+function commonRuns(a, b, maxEdits) {
   /** The furthest path on each diagonal x - y. @type {Map<number, {x: number, run?: Run}>} */
   const paths = new Map();
-  for (let edits = 0; edits <= MAX_EDITS; edits++) {
+  for (let edits = 0; edits <= maxEdits; edits++) {
     for (let k = -edits; k <= edits; k += 2) {
       const above = paths.get(k + 1) ?? { x: 0 };
       const left = paths.get(k - 1);

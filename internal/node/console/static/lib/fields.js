@@ -20,7 +20,7 @@ export function hasFields({ entries }) {
 const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, mark) => string ?? (mark ? `${mark} ` : ''));
 
 /** @param {string} namespace @param {Stack} layers @param {string} name @returns {Promise<Map<string, Field>>} */
-async function fieldsOf(namespace, layers, name) {
+export async function fieldsOf(namespace, layers, name) {
   const recipe = { namespace, layers, keys: [name], format: 'json' };
   const { bytes, revision } = await readDocument(recipe);
   const text = toEditor(new TextDecoder().decode(bytes));

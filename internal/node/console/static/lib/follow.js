@@ -4,6 +4,7 @@
 // tabs that hold one of two locks watch. The others compare the revisions of their heartbeats.
 import { childOf, emit, sleep } from './events.js';
 import { stream } from './http.js';
+import { touchesSensitive } from './sensitive.js';
 import { session } from './session.js';
 
 const LOCKS = ['conclave.watch.1', 'conclave.watch.2'];
@@ -19,7 +20,8 @@ export async function follow(signal, target) {
   while (!signal.aborted) {
     if (session.revision !== seen) emit('change');
     seen = session.revision;
-    if (target && !document.hidden && !session.problem) await withLock(() => watch(target, seen, signal));
+    // A watch would carry sensitive values.
+    if (target && !touchesSensitive(target.namespace, target.prefix) && !document.hidden && !session.problem) await withLock(() => watch(target, seen, signal));
     await sleep(PAUSE_MS);
   }
 }
@@ -43,6 +45,7 @@ async function watch({ namespace, prefix }, from, parent) {
   let silence = setTimeout(stop, SILENCE_MS);
   try {
     const reply = await stream(`watch/${namespace}`, { query: { prefix, from }, headers: { Accept: 'application/x-ndjson' }, signal });
+    if (touchesSensitive(namespace, prefix)) return;
     const reader = /** @type {ReadableStream} */ (reply.body).pipeThrough(new TextDecoderStream()).getReader();
     let partial = '';
     for (let chunk = await reader.read(); !chunk.done; chunk = await reader.read()) {

@@ -39,3 +39,10 @@ export function parseTime(text, now = new Date()) {
   if (time > now) time.setDate(time.getDate() - 1);
   return time;
 }
+
+/** Characters that draw nothing, or look like a space. The bracket is among them so that no text can imitate a code. */
+const INVISIBLE = /(?![\t\n\r ])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u2800⟨]/gu;
+
+/** Writes characters as their codes, such as ⟨U+200B⟩. @param {string} text */
+export const visible = (text, characters = INVISIBLE) =>
+  text.replace(characters, (one) => `⟨U+${one.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')}⟩`);

@@ -12,6 +12,7 @@ import { learnSensitive } from './sensitive.js';
  * @property {BodyInit} [body]
  * @property {AbortSignal} [signal]
  * @property {boolean} [raw] makes `request` return the body's bytes
+ * @property {boolean} [reveal] asks for sensitive values too; otherwise their entries are `hidden`
  */
 
 const TIMEOUT_MS = 30_000;
@@ -52,13 +53,13 @@ function noReply() {
 }
 
 /** Returns a successful reply with its body unread. It has no timeout. @param {string} path @param {Options} options */
-export async function stream(path, { query = {}, ...options }) {
+export async function stream(path, { query = {}, reveal, ...options }) {
   const url = new URL(`../v1/${path}`, location.href);
   for (const [name, value] of Object.entries(query)) {
     if (value !== undefined && value !== '') url.searchParams.set(name, String(value));
   }
   await renewIfDue();
-  const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...options.headers };
+  const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...(!reveal && { Prefer: 'hide-sensitive' }), ...options.headers };
   for (const [name, value] of Object.entries(headers)) {
     if (/[^\t -~]/.test(value)) {
       throw new Problem({ status: name === 'Authorization' ? 401 : 400, title: `Invalid ${name}`, detail: 'Use printable ASCII characters only.' });
@@ -118,7 +119,7 @@ export async function get(path, query, signal) {
   return (await request(path, { query, signal })).body;
 }
 
-/** @param {string} path @param {object} body @param {Options['query']} [query] */
-export async function post(path, body, query) {
-  return (await request(path, { method: 'POST', query, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).body;
+/** @param {string} path @param {object} body @param {Options['query']} [query] @param {boolean} [reveal] */
+export async function post(path, body, query, reveal) {
+  return (await request(path, { method: 'POST', query, reveal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).body;
 }

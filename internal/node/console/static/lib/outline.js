@@ -9,7 +9,8 @@
  * @property {number} from where the value starts; in block YAML, right after the colon
  * @property {number} to where the value ends
  * @property {boolean} [flow] whether the field stands between brackets
- * @property {boolean} [repeated] whether the file has the field more than once
+ * @property {boolean} [repeated] whether the file has the field more than once, or in TOML may have
+ * @property {string} [table] in TOML, the pointer of the header above the field's line
  * @property {Place} [last] the value's last member
  */
 /** Places by JSON pointer, or by name in properties and variables. @typedef {Map<string, Place>} Outline */
@@ -19,6 +20,8 @@ const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
 const TRIPLE_QUOTED = String.raw`"""(?:[^\\]|\\[^])*?"{3,5}|'''[^]*?'{3,5}`;
 const JSON_TOKEN = RegExp(String.raw`(\s+|//.*|/\*[^]*?\*/)|${QUOTED}|[^\s{}[\],:/]+|.`, 'y');
 const FLOW_TOKEN = RegExp(String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|${QUOTED}|[{}[\],:]|(?:[^\s{}[\],:]+|:(?![\s{}[\],])| +(?![\s#{}[\],:]))+`, 'y');
+const TOML_TOKEN = RegExp(String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|[{}[\],=]|(?:${QUOTED}|[ \t]*\.[ \t]*|[^\s{}[\],=#"'.]+|(?<=\d) (?=\d))+`, 'y');
+const TOML_NAME = RegExp(String.raw`${QUOTED}|[\w-]+`, 'g');
 const YAML_NAME = RegExp(String.raw`^(${QUOTED}|[^\s"'{[#|>&!](?:(?! #).){0,1024}?) *:(?=\s|$)`);
 const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'my');
 /** @type {[RegExp, Syntax][]} */
@@ -81,6 +84,9 @@ function pointerTo(parent, name) {
   return `${parent}/${plain.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 }
 
+/** @param {string} parent @param {string} name with dots, as TOML writes it */
+const dottedPointer = (parent, name) => (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
+
 /** @param {Outline} places @param {string} pointer @param {Place} place */
 function add(places, pointer, place) {
   const first = places.get(pointer);
@@ -95,7 +101,7 @@ function matchAt(sticky, text, at) {
 }
 
 /**
- * Reads one value of JSON or flow YAML into owner, and returns where it ends.
+ * Reads one value of JSON, TOML or flow YAML into owner, and returns where it ends.
  * @param {string} text @param {number} at @param {string} pointer @param {Place} owner @param {Outline} places
  */
 function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
@@ -109,7 +115,7 @@ function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
     const parent = open.at(-1);
     at += token.length;
     if (token === ',') next = undefined;
-    if (blank || token === ',' || token === ':') continue;
+    if (blank || token === ',' || token === (tokens === TOML_TOKEN ? '=' : ':')) continue;
     if (token === '}' || token === ']') {
       if (parent) parent.place.to = at;
       open.pop();
@@ -118,7 +124,7 @@ function readFlow(text, at, pointer, owner, places, tokens = FLOW_TOKEN) {
       if (parent && !next) {
         const name = parent.items === undefined ? token : '';
         const place = parent.place.last = { name, start, from: at, to: at, flow: true };
-        next = { pointer: pointerTo(parent.pointer, parent.items === undefined ? name : String(parent.items++)), place };
+        next = { pointer: (tokens === TOML_TOKEN ? dottedPointer : pointerTo)(parent.pointer, parent.items === undefined ? name : String(parent.items++)), place };
         add(places, next.pointer, place);
         if (name) continue;
       }
@@ -179,17 +185,15 @@ function readYAML(text, root, places) {
 /** @param {string} text @param {Place} root @param {Outline} places */
 function readTOML(text, root, places) {
   const statement = /^[ \t]*(?:\[\[?(.+?)\]|([\w"'-][^=\n]*)=[ \t]*)/gm;
-  const parts = RegExp(String.raw`${QUOTED}|[\w-]+`, 'g');
   let table = { pointer: '', place: root };
   for (let match; (match = statement.exec(text));) {
     const [, header, name = header] = match;
     const from = statement.lastIndex;
-    const pointer = (name.match(parts) ?? []).reduce(pointerTo, header ? '' : table.pointer);
-    const place = { name: name.trim(), start: match.index, from, to: from };
+    const pointer = dottedPointer(header ? '' : table.pointer, name);
+    const place = { name: name.trim(), start: match.index, from, to: from, table: header ? undefined : table.pointer, repeated: match[0].includes('[[') };
     add(places, pointer, place);
     if (header) table = { pointer, place };
-    else if (text[from] === '[') readFlow(text, from, pointer, place, new Map());
-    else place.to += (text[from] === '{' ? text.slice(from, lineEnd(text, from)) : matchAt(SCALAR, text, from)?.[0] ?? '').trimEnd().length;
+    else readFlow(text, from, pointer, place, places, TOML_TOKEN);
     if (!header) table.place.last = place;
     statement.lastIndex = place.to;
   }
@@ -198,7 +202,7 @@ function readTOML(text, root, places) {
 /** @param {string} text @param {Syntax} syntax @param {Outline} places */
 function readAssignments(text, syntax, places) {
   const assignment = syntax === 'dotenv'
-    ? RegExp(String.raw`^[ \t]*(?:export )?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\\.)+|.*)`, 'gm')
+    ? RegExp(String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
     : /^[ \t]*(?![#!])((?:\\.|[^\s\\=:])+)[ \t]*[=:]?[ \t]*((?:[^\\\n]+|\\[^])*)/gm;
   for (const { 0: whole, 1: name, 2: value, index } of text.matchAll(assignment)) {
     const to = index + whole.length;

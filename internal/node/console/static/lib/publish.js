@@ -16,9 +16,12 @@ const transaction = (items) => ({
 /** Returns a message as the store accepts it. */
 const storable = (message = '') => (takesMessages() ? message.replace(/\p{Cc}/gu, ' ').trim() : '');
 
+/** @param {string} [message] */
+export const reasonHeader = (message) => messageHeader(storable(message));
+
 /** Posts a JSON body with a message for the history. @param {string} path @param {object} body @param {string} [message] @param {AbortSignal} [signal] */
 export async function postWithMessage(path, body, message, signal) {
-  const headers = { 'Content-Type': 'application/json', ...messageHeader(storable(message)) };
+  const headers = { 'Content-Type': 'application/json', ...reasonHeader(message) };
   return (await request(path, { method: 'POST', headers, body: JSON.stringify(body), signal })).body;
 }
 

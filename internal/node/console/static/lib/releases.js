@@ -54,8 +54,12 @@ export async function readChanges(namespace, { prefix, key, from, to, revision }
   const query = { prefix: key ?? prefix, cursor, limit: PAGE_SIZE };
   const page = await (from ? get(`diff/${namespace}`, { ...query, 'from-release': from, 'to-release': to, 'to': revision }, signal)
     : get(`keys/${namespace}`, { ...query, release: to, revision, values: 1 }, signal));
-  /** @type {{key: string}[]} */
+  /** @type {{key: string, before?: Entry, after?: Entry}[]} */
   const items = page.changes ?? page.entries.map((/** @type {Entry} */ after) => ({ key: after.key, after }));
+  for (const { before, after } of items) {
+    if (before?.hidden) before.release = from;
+    if (after?.hidden) after.release = to;
+  }
   // A key sorts before all others that start with it, so the first page has it.
   return key ? { items: items.filter((item) => item.key === key) } : { items, next: page.next };
 }

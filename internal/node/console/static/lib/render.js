@@ -1,12 +1,13 @@
 // Asks the node for merged documents and their sources, and writes the commands that ask for the same.
 import { request } from './http.js';
 
-/** `keys` name files; without any, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string}} Recipe */
+/** `keys` name files; without any, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} Recipe */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
 /** Returns the query parameters, which are also the flags. @param {Recipe} recipe */
-export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile }) {
-  const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile]];
+export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile, channel, release }) {
+  const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile],
+    ['channel', channel], ['release', release]];
   return /** @type {[string, string][]} */ (all.filter(([, value]) => value));
 }
 

@@ -4,9 +4,10 @@ import { encodePath, isPrefix } from './route.js';
 import { bytesOf } from './value.js';
 /** @import {Value} from './value.js' */
 
-/** @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string}} Entry */
+/** `release` names where a hidden value is kept. @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry */
 /** @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version */
-/** @typedef {{namespace?: string, key: string, before?: Value | null, after?: Value | null}} Change */
+/** @typedef {Value & {revision?: number, release?: string}} Side */
+/** @typedef {{namespace?: string, key: string, before?: Side | null, after?: Side | null}} Change */
 
 const BATCH_ITEMS = 256;
 
@@ -19,9 +20,24 @@ function keyPath(namespace, key) {
   return `${namespace}/${encodePath(key)}`;
 }
 
-/** @param {string} namespace @param {string} key @param {string} [revision] @returns {Promise<Entry | null>} */
-export async function readKey(namespace, key, revision) {
-  return (await post('batch', { items: [{ namespace, key }] }, { revision })).results[0].entry;
+/** @param {string} namespace @param {string} key @param {{revision?: string, release?: string}} [at] @returns {Promise<Entry | null>} */
+export async function readKey(namespace, key, at, reveal = true) {
+  return (await post('batch', { items: [{ namespace, key }] }, at, reveal)).results[0].entry;
+}
+
+/** Like readKey, but leaves a sensitive value on the node. @param {string} namespace @param {string} key */
+export const peekKey = (namespace, key) => readKey(namespace, key, {}, false);
+
+/**
+ * Fetches the value of a hidden entry.
+ * @template {Side | null | undefined} E
+ * @param {string} namespace @param {string} key @param {E} entry @returns {Promise<E>}
+ */
+export async function revealed(namespace, key, entry) {
+  if (!entry?.hidden) return entry;
+  const value = await (entry.release ? readKey(namespace, key, { release: entry.release }) : valueAt(namespace, key, String(entry.revision)));
+  if (!value) throw new Problem({ status: 410, title: 'This version is gone', detail: 'Reload the page.' });
+  return { ...entry, text: value.text, base64: value.base64, hidden: undefined };
 }
 
 /** @param {string} namespace @param {string[]} keys @returns {Promise<(Entry | null)[]>} */
@@ -31,7 +47,7 @@ export async function readKeys(namespace, keys) {
     /** @type {{namespace: string, key: string}[]} */
     const items = keys.slice(entries.length, entries.length + most).map((key) => ({ namespace, key }));
     try {
-      for (const { entry } of (await post('batch', { items })).results) entries.push(entry);
+      for (const { entry } of (await post('batch', { items }, {}, true)).results) entries.push(entry);
     } catch (error) {
       if (Problem.from(error).status !== 413 || items.length === 1) throw error;
       most = items.length >> 1; // The values don't fit one reply.
@@ -56,9 +72,9 @@ export function writeKey(namespace, key, value, revision, { dryRun, message, sig
  * @param {string} namespace @param {string} key @param {number} limit @param {string | number} [upTo]
  * @returns {Promise<{entries: Version[], next?: string}>}
  */
-export async function readHistory(namespace, key, limit, upTo) {
+export async function readHistory(namespace, key, limit, upTo, reveal = false) {
   try {
-    return await get(`history/${keyPath(namespace, key)}`, { limit, cursor: upTo });
+    return (await request(`history/${keyPath(namespace, key)}`, { query: { limit, cursor: upTo }, reveal })).body;
   } catch (error) {
     if (Problem.from(error).code === 'key_not_found') return { entries: [] };
     throw error;
@@ -91,7 +107,7 @@ export async function listKeys({ namespace, scopes, search, signal }, { scope, c
     const page = await get(`keys/${namespace}`, { prefix: path, search, cursor, values: 1, times: 1 }, signal);
     return { items: page.entries, next: page.next ? { scope, cursor: page.next } : nextScope };
   }
-  const entry = await readKey(namespace, path);
+  const entry = await peekKey(namespace, path);
   const found = entry && [entry.key, entry.text].some((text) => text?.toLowerCase().includes(search.toLowerCase()));
   return { items: found ? [entry] : [], next: nextScope };
 }
@@ -100,13 +116,13 @@ export async function listKeys({ namespace, scopes, search, signal }, { scope, c
  * Returns a key's value at a revision, or now.
  * @param {string} namespace @param {string} key @param {string} revision @returns {Promise<Value | null>}
  */
-export async function valueAt(namespace, key, revision) {
+export async function valueAt(namespace, key, revision, reveal = true) {
   if (revision === '0') return null;
   try {
-    return await readKey(namespace, key, revision);
+    return await readKey(namespace, key, { revision }, reveal);
   } catch (error) {
     // A key's oldest version outlives the revision that wrote it.
-    const [version] = Problem.from(error).code === 'pruned' ? (await readHistory(namespace, key, 1, revision)).entries : [];
+    const [version] = Problem.from(error).code === 'pruned' ? (await readHistory(namespace, key, 1, revision, reveal)).entries : [];
     if (version) return valueOf(version);
     throw error;
   }

@@ -5,17 +5,18 @@ import { fromEditor, toEditor } from './value.js';
 
 /** @typedef {{text: string, places: Outline}} File */
 
-/** With these, a field's meaning depends on other lines: anchors, aliases, several documents, and `|+`. */
-const ENTANGLED = /(?:^|[:,[{-])[ \t]*[&*][\w-]|\S\s*\n---|[|>]\d?\+\d?[ \t]*$/m;
-/** A line that separates the documents of a properties file. */
-const SEPARATOR = /^[#!]---/m;
+/** What starts a second document. Which document a field belongs to is for a person to say. @type {Partial<Record<Syntax, RegExp>>} */
+const SEPARATORS = { yaml: /\S\s*\n---(\s|$)/, properties: /^[#!]---/m };
 /** The start of a YAML value that is written as a block of lines. */
-const BLOCK = /^\s*(?:!\S*\s+)?[|>]/;
+const BLOCK = /^\s*(?:[!&]\S*\s+)*[|>]\d?(\+?)/;
+/** The first line of a YAML value whose content starts below it, and that line's comment. */
+const HEAD = /^((?:[ \t]*(?:[!&]\S*|[|>][\d+-]*))*)([ \t]+#.*)?(?=\n)/;
+const ANCHOR = /^\s*(?:!\S*\s+)?&([^\s,[\]{}]+)/;
 
 /** @param {string} text @param {number} from @param {number} to @param {string} middle */
 const splice = (text, from, to, middle) => text.slice(0, from) + middle + text.slice(to);
 
-/** @param {string} text @param {Place} place */
+/** @param {string} text @param {{start: number}} place */
 const columnOf = (text, { start }) => start - lineStart(text, start);
 
 /**
@@ -27,84 +28,138 @@ export function transplant(pointer, source, target, syntax) {
     .map(toEditor).map((text) => ({ text, places: outline(text, syntax) }));
   const flat = syntax === 'properties' || syntax === 'dotenv';
   const field = flat ? namesOf(pointer).join('.') : pointer;
-  if (!from.places.has(field) || (syntax === 'yaml' && [from, into].some(({ text }) => ENTANGLED.test(text.replace(/^#.*/gm, ''))))) return undefined;
-  if (syntax === 'properties' && [from, into].some(({ text }) => SEPARATOR.test(text))) return undefined;
-  const text = (flat || syntax === 'toml' ? intoLines : intoTree)(field, from, into, syntax);
+  const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (flat ? '[' : '/'));
+  if (![...from.places.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
+  if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) return undefined;
+  const isAbove = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
+  const repeats = [from, into].some(({ places }) => [...places].some(([name, { repeated }]) => repeated && (name === field || isAbove(name))));
+  if (repeats || (syntax === 'yaml' && entangled(from, into, isCopied, isAbove))) return undefined;
+  const text = ((flat && intoLines) || (syntax === 'toml' && intoTables) || intoTree)(field, from, into, syntax);
   if (text === undefined) return undefined;
   const edited = { text, places: outline(text, syntax) };
-  const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(`${field}/`);
-  const isAbove = (/** @type {string} */ name) => field.startsWith(`${name}/`);
-  const repeats = [from, into].some(({ places }) => [...places].some(([name, { repeated }]) => repeated && (name === field || isAbove(name))));
-  const exact = edited.places.has(field) && agree(from, edited, isCopied) && agree(into, edited, (name) => !isCopied(name) && !isAbove(name));
-  return exact && !repeats ? fromEditor(text, target) : undefined;
+  const exact = agree(from, edited, isCopied) && agree(edited, from, isCopied) && agree(into, edited, (name) => !isCopied(name) && !isAbove(name));
+  return exact ? fromEditor(text, target) : undefined;
 }
+
+/**
+ * Reports whether the copied value needs an anchor or defines one, or whether an alias in the target would change with it.
+ * @param {File} source @param {File} target @param {(field: string) => boolean} isCopied @param {(field: string) => boolean} isAbove
+ */
+function entangled(source, target, isCopied, isAbove) {
+  const aliases = new Set(target.text.match(/(?<=\*)[^\s,[\]{}]+/g));
+  return [...source.places].some(([field, place]) => isCopied(field) && (/^\s*\*/.test(written(source, place)) || ANCHOR.test(written(source, place))))
+    // The outline misreads an anchor or tag before a bracket within brackets, and then has the bracket as a name.
+    || [...source.places, ...target.places].some(([, { name }]) => name === '{' || name === '[')
+    || [...target.places].some(([field, place]) => field && (isCopied(field) || isAbove(field)) && aliases.has(ANCHOR.exec(written(target, place))?.[1] ?? ''));
+}
+
+/** @param {File} file @param {Place} place */
+const written = ({ text }, { from, to }) => text.slice(from, to);
 
 /** Reports whether b has each chosen value of a. @param {File} a @param {File} b @param {(field: string) => boolean} chosen */
 const agree = (a, b, chosen) => [...a.places].every(([field, { last }]) => last || !chosen(field) || spelling(a, field) === spelling(b, field));
 
 /** Returns a value's text without indentation. A block's last line break and the blanks after it count. @param {File} file @param {string} field */
-function spelling({ text, places }, field) {
-  const place = places.get(field);
+function spelling(file, field) {
+  const place = file.places.get(field);
   if (!place) return undefined;
-  const value = text.slice(place.from, place.to);
-  const after = BLOCK.test(value) ? /^(?:\s*[ \t](?:\n|$)|\n?)/.exec(text.slice(place.to))?.[0] : '';
-  return value.replace(/^ +/gm, '') + after;
+  const value = written(file, place);
+  const block = BLOCK.exec(value);
+  const after = block ? (block[1] ? /^(?:\s*\n)?/ : /^(?:\s*[ \t](?:\n|$)|\n?)/).exec(file.text.slice(place.to))?.[0] : '';
+  return (block ? value.replace(HEAD, '$1') : value).replace(/^ +/gm, '') + after;
+}
+
+/** Returns the comment after a field's value, or on its first line. @param {File} file @param {Place} place */
+function commentOf(file, place) {
+  const head = HEAD.exec(written(file, place));
+  return (head ? head[2] : /^[ \t]+#.*/.exec(file.text.slice(place.to))?.[0]) ?? '';
+}
+
+/** Returns the comment lines right above a field, unless they start the file. @param {File} file @param {Place} place */
+function commentsAbove({ text }, { start }) {
+  const lines = text.slice(0, lineStart(text, start)).split('\n').slice(0, -1);
+  const first = lines.findLastIndex((line) => !/^[ \t]*#/.test(line) || columnOf(text, { start }) + text.slice(start).search(/\S/) !== line.search(/\S/));
+  return first < 0 ? [] : lines.slice(first + 1).map((line) => line.trim());
 }
 
 /** @param {string} text @param {string} lines */
 const appended = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\n' : ''}${lines}\n`;
 
-/** @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
+/** A list has one line for each item, such as hosts[0]. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
 function intoLines(field, source, { text, places }, syntax) {
+  const [copied, old] = [source.places, places]
+    .map((all) => [...all].flatMap(([name, place]) => (name === field || name.startsWith(`${field}[`) ? [place] : [])).sort((a, b) => a.start - b.start));
+  const lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
+  const nested = [...places.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
+  if (old.length === 0) return nested && syntax === 'properties' ? undefined : appended(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
+  if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, written(source, copied[0]));
+  return old.reduceRight((rest, { start, to }, i) => (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
+}
+
+/** TOML allows one definition of a table: by a header, by dotted keys, or inline. A new field must join that one. @param {string} field @param {File} source @param {File} target */
+function intoTables(field, source, { text, places }) {
   const place = /** @type {Place} */ (source.places.get(field));
-  const old = places.get(field);
-  const line = source.text.slice(place.start, place.to);
-  const isTable = (/** @type {string} */ file, /** @type {Place | undefined} */ at) => syntax === 'toml' && at && /^\s*\[/.test(file.slice(at.start, at.from));
-  if (isTable(source.text, place) || isTable(text, old)) return undefined;
-  if (old) return syntax === 'toml' ? splice(text, old.from, old.to, source.text.slice(place.from, place.to)) : splice(text, old.start, old.to, line);
-  if (syntax !== 'toml') return appended(text, line);
-  const [header, table] = [source.places, places].map((all) => all.get(parentOf(field)));
-  if (!header || (header.name && !isTable(source.text, header))) return undefined;
-  if (!table) return appended(text, `${text && '\n'}[${header.name}]\n${line}`);
-  if (!table.name && !table.last) return `${line}\n${text}`;
-  const end = lineEnd(text, (table.last ?? table).to);
-  return !table.name || isTable(text, table) ? splice(text, end, end, `\n${line}`) : undefined;
+  const isHeader = (/** @type {Place} */ { flow, table }) => !flow && table === undefined;
+  const dotted = (/** @type {string} */ pointer) => namesOf(pointer).map((name) => (/^[\w-]+$/.test(name) ? name : JSON.stringify(name))).join('.');
+  const [value, old, parent] = [written(source, place), places.get(field), parentOf(field)];
+  if (isHeader(place)) return undefined;
+  if (old) return isHeader(old) ? undefined : splice(text, old.from, old.to, value);
+  if ([...places.keys()].some((other) => other.startsWith(`${field}/`))) return undefined;
+  let above = parent;
+  while (!places.has(above)) above = parentOf(above);
+  const owner = /** @type {Place} */ (places.get(above));
+  if (!isHeader(owner)) return intoFlow(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
+  const lines = (/** @type {string} */ table, indent = '') =>
+    [...place.flow ? [] : commentsAbove(source, place), `${dotted(field.slice(table.length))} = ${value}${commentOf(source, place)}`].map((line) => indent + line).join('\n');
+  const [, sibling] = [...places].findLast(([other, { table }]) => other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
+  if (!sibling && above !== parent) return appended(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
+  if (!sibling && !parent) return `${lines('')}\n${text}`;
+  const end = lineEnd(text, (sibling ?? owner).to);
+  return splice(text, end, end, `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? owner).start))?.[0])}`);
 }
 
 /** @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
-function intoTree(field, source, { text, places }, syntax) {
+function intoTree(field, source, target, syntax) {
+  const { text, places } = target;
   const place = /** @type {Place} */ (source.places.get(field));
-  const value = source.text.slice(place.from, place.to).replace(/^[ \t]*/, '');
+  const value = written(source, place).replace(HEAD, '$1').replace(/^[ \t]*/, '');
   const names = [];
   let pointer = field;
   for (; !places.has(pointer); pointer = parentOf(pointer)) names.unshift(source.places.get(pointer)?.name);
   const at = /** @type {Place} */ (places.get(pointer));
-  const old = text.slice(at.from, at.to).trim();
+  const old = written(target, at).trim();
+  // A new object would replace the one that a merge key brings.
+  if (names.length > 1 && syntax === 'yaml' && places.has(`${pointer}/<<`)) return undefined;
   if (at.flow || (names.length > 0 && old.startsWith('{'))) {
-    const fits = syntax === 'json' || /^["'[{]/.test(value) || /^[^\n,?[\]{}|>]+$/.test(value);
-    return fits ? intoFlow(text, at, names, value) : undefined;
+    if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
+    if (names.length > 0) return intoFlow(text, at, `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`);
+    return text.slice(at.start, at.from).includes(':') ? splice(text, at.from, at.to, value) : undefined;
   }
-  // Only an object, or a name without a value, can take a member.
-  if (names.length > 0 && (syntax === 'json' || (at.last ? !at.last.name : old !== ''))) return undefined;
+  // Only a block object, or a name without a value, can take a member.
+  if (names.length > 0 && (syntax === 'json' || (at.last ? !at.last.name || at.last.flow : old !== ''))) return undefined;
   const own = pointer ? columnOf(text, at) : -2;
   const first = at.last ? columnOf(text, at.last) : own + 2;
   const step = pointer ? first - own : 2;
+  const indent = (/** @type {number} */ depth) => ' '.repeat(first + step * depth);
   const shift = (names.length > 0 ? first + step * (names.length - 1) : own) - columnOf(source.text, place);
   const moved = (/^(\n|$)/.test(value) ? '' : ' ') + value.replace(/\n( *)(?=.)/g, (_, blanks) => `\n${' '.repeat(Math.max(0, blanks.length + shift))}`);
+  // The target's comment stays, and a new field brings its own. After a block, a comment would become a part of the value.
+  const comment = names.length > 0 ? commentOf(source, place) : commentOf(target, at);
+  const commented = HEAD.test(moved) ? moved.replace('\n', () => `${comment}\n`) : moved + comment;
   const end = lineEnd(text, at.to);
   const whole = (/** @type {string} */ result) => (value.includes('\n') && !result.endsWith('\n') ? `${result}\n` : result);
-  // A comment after a value of several lines could become a part of it.
-  if (names.length === 0) return whole(splice(text, at.from, value.includes('\n') ? end : at.to, moved));
-  const lines = names.map((name, depth) => `${' '.repeat(first + step * depth)}${name}:`).join('\n') + moved;
+  if (names.length === 0) return whole(splice(text, at.from, end, commented));
+  const above = place.flow ? [] : commentsAbove(source, place).map((line) => `${indent(names.length - 1)}${line}\n`);
+  const lines = names.map((name, depth) => `${depth === names.length - 1 ? above.join('') : ''}${indent(depth)}${name}:`).join('\n') + commented;
   return pointer || at.last ? whole(splice(text, end, end, `\n${lines}`)) : appended(text, lines);
 }
 
-/** @param {string} text @param {Place} at the field, or the object that lacks `names` @param {(string | undefined)[]} names @param {string} value */
-function intoFlow(text, at, names, value) {
-  if (names.length === 0) return text.slice(at.start, at.from).includes(':') ? splice(text, at.from, at.to, value) : undefined;
+/** Adds a member to an object between braces. @param {string} text @param {Place} at @param {string} member */
+function intoFlow(text, at, member) {
   if (!text.slice(at.from, at.to).trim().startsWith('{')) return undefined;
-  const member = `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`;
   if (!at.last) return splice(text, at.to - 1, at.to - 1, member);
   const before = text.slice(lineStart(text, at.last.start), at.last.start);
-  return splice(text, at.last.to, at.last.to, `,${before.trim() ? ' ' : `\n${before}`}${member}`);
+  // The comment after the last member stays on its line.
+  const comment = before.trim() ? '' : /^[ \t]*(?:\/\/|#).*/.exec(text.slice(at.last.to))?.[0] ?? '';
+  return splice(text, at.last.to, at.last.to + comment.length, `,${before.trim() ? ' ' : `${comment}\n${before}`}${member}`);
 }

@@ -3,7 +3,7 @@ import { emit, on } from './events.js';
 import { Problem } from './http.js';
 import { isSensitive } from './sensitive.js';
 import { recall, remember } from './storage.js';
-import { readKey, valueAt } from './store.js';
+import { peekKey, valueAt } from './store.js';
 import { sameValue } from './value.js';
 /** @import {Entry} from './store.js' */
 /** @import {Value} from './value.js' */
@@ -94,7 +94,7 @@ const isSecret = (item) => !item.read || item.stripped || hasSensitiveValue(item
 /** Learns whether new keys are sensitive. Until then their values stay in memory. */
 async function readNewKeys() {
   const unread = trayItems().filter(({ read }) => !read);
-  for (const item of unread) item.read ||= await readKey(item.namespace, item.key).then(() => true, () => false);
+  for (const item of unread) item.read ||= await peekKey(item.namespace, item.key).then(() => true, () => false);
   if (unread.length > 0) save();
 }
 

@@ -1,7 +1,10 @@
 // A value's bytes, and their way through a text area. Values are never parsed and written back.
 import { align, splitLines } from './diff.js';
 
-/** A value has `text` if it is UTF-8, and `base64` otherwise. @typedef {{type: string, text?: string, base64?: string}} Value */
+/**
+ * A value has `text` if it is UTF-8, and `base64` otherwise. A `hidden` one is sensitive, and has neither.
+ * @typedef {{type: string, text?: string, base64?: string, hidden?: boolean}} Value
+ */
 
 export const BOM = '\uFEFF';
 
@@ -11,7 +14,7 @@ export function bytesOf({ text, base64 }) {
 }
 
 /** @param {Value | null | undefined} a @param {Value | null | undefined} b */
-export const sameValue = (a, b) => a?.type === b?.type && a?.text === b?.text && a?.base64 === b?.base64;
+export const sameValue = (a, b) => !a?.hidden && !b?.hidden && a?.type === b?.type && a?.text === b?.text && a?.base64 === b?.base64;
 
 /**
  * A re-created cluster uses revisions again, so the value counts too.
@@ -21,9 +24,32 @@ export const sameEntry = (a, b) => a?.revision === b?.revision && sameValue(a, b
 
 /** Bytes in another encoding can be valid UTF-8 by chance, so NUL and the charset count too. @param {Value} value */
 export function isText({ text, type }) {
-  const charset = /;\s*charset="?([^";\s]+)/i.exec(type)?.[1] ?? 'utf-8';
-  return text !== undefined && !text.includes('\0') && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charset);
+  return text !== undefined && !text.includes('\0') && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charsetOf(type) ?? 'utf-8');
 }
+
+/** @param {string} type */
+const charsetOf = (type) => /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];
+
+/** Decodes a value for display, unless it is binary. Without a byte order mark or a charset, it tries UTF-8 and then Latin-1. @param {Value} value */
+export function decoded(value) {
+  if (isText(value)) return { encoding: 'utf-8', text: value.text ?? '' };
+  const bytes = bytesOf(value);
+  const marked = { '255,254': 'utf-16le', '254,255': 'utf-16be' }[bytes.subarray(0, 2).join()];
+  for (const label of [marked ?? charsetOf(value.type), 'utf-8', 'windows-1252']) {
+    try {
+      const decoder = new TextDecoder(label, { fatal: true, ignoreBOM: true });
+      const text = decoder.decode(bytes);
+      // Latin-1 decodes any bytes, but its texts are mostly ASCII.
+      if (!text.includes('\0') && !(label === 'windows-1252' && /\P{ASCII}{64}/u.test(text))) return { encoding: decoder.encoding, text };
+    } catch {
+      // The next encoding may fit.
+    }
+  }
+  return undefined;
+}
+
+/** Returns 16 bytes a line. @param {Value} value */
+export const hexDump = (value) => Array.from(bytesOf(value), (byte, i) => byte.toString(16).padStart(2, '0') + (i % 16 === 15 ? '\n' : ' ')).join('').replace(/ $/, '\n');
 
 /** Returns text as a text area holds it. @param {string} text */
 export const toEditor = (text) => text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');

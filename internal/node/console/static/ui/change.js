@@ -1,10 +1,11 @@
 // Shows the difference between two values: side by side, or in one column where space is short.
-import { align, commonEnds, splitLines } from '../lib/diff.js';
+import { align, compareWords, splitLines } from '../lib/diff.js';
 import { h } from '../lib/dom.js';
-import { count, size } from '../lib/format.js';
+import { count, size, visible } from '../lib/format.js';
 import { currentRoute } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
-import { BOM, bytesOf, endingOf, isText, sameValue, withoutEnding } from '../lib/value.js';
+import { revealed } from '../lib/store.js';
+import { BOM, bytesOf, decoded, endingOf, hexDump, sameValue, withoutEnding } from '../lib/value.js';
 import { hang } from './code.js';
 import { concealed } from './mask.js';
 import { author, badge, button, isolated } from './parts.js';
@@ -16,7 +17,10 @@ import { highlight } from './syntax.js';
 
 const CONTEXT_LINES = 2;
 const ROWS_AT_ONCE = 300;
-const MAX_MARKED_LINE = 20_000;
+/** A changed line shows this many characters on each side of a change, if it has many more. */
+const CONTEXT_CHARACTERS = 60;
+const MAX_PARTS = 500;
+const MIXED_SCRIPTS = /\p{sc=Latin}[\p{sc=Cyrillic}\p{sc=Greek}]|[\p{sc=Cyrillic}\p{sc=Greek}]\p{sc=Latin}/u;
 /** @type {Record<string, string>} */
 const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
 
@@ -24,16 +28,16 @@ const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
  * The namespace defaults to that of the address. `labels` name the two sides. `sensitive` masks a change of any key.
  * @param {Change} change @param {Child} [title] @param {{labels?: [Child, Child], sensitive?: boolean}} [options]
  */
-export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, isolated(key)), options = {}) {
+export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, isolated(visible(key))), options = {}) {
   const { labels = [labelOf(before, 'Before'), labelOf(after, 'After')], sensitive } = options;
-  const same = sameValue(before, after);
+  const same = sameValue(before, after) || (before?.hidden && after?.hidden && before.revision === after.revision);
   const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok')) || (!after && badge('deleted', 'danger')) || badge('modified');
   const retyped = before && after && before.type !== after.type;
-  const draw = () => difference(before, after, labels);
+  const fetched = async () => difference(await revealed(namespace, key, before), await revealed(namespace, key, after), labels);
   return h('div', { class: 'card change' },
     h('div', { class: 'card-head row spread' }, h('span', {}, title), kind),
     retyped && h('p', { class: 'card-head row small' }, 'Media type', h('del', {}, before.type), '→', h('ins', {}, after.type)),
-    !same && (sensitive || isSensitive(namespace, key) ? concealed(key, draw) : draw()));
+    !same && (sensitive || isSensitive(namespace, key) ? concealed(key, fetched) : difference(before, after, labels)));
 }
 
 /** @param {(Value & {revision?: number, by?: string}) | null | undefined} value @param {string} fallback @returns {Child} */
@@ -43,18 +47,28 @@ function labelOf(value, fallback) {
 
 /** @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels */
 function difference(before, after, labels) {
-  if ([before, after].some((value) => value && !isText(value))) {
-    const sizes = [before, after].map((value) => (value ? size(bytesOf(value).length) : 'absent'));
-    return h('p', { class: 'padded muted' }, `Binary value: ${sizes.join(' → ')}`);
-  }
-  const [a, b] = [before, after].map((value) => splitLines(value?.text ?? ''));
-  const type = (after ?? before)?.type ?? '';
+  const values = [before, after];
+  const [old, now] = values.map((value) => (value ? decoded(value) : { encoding: '', text: '' }));
+  const recoded = old && now && before && after && old.encoding !== now.encoding;
+  // Some encodings have two ways to write a character.
+  const binary = !old || !now || (old.text === now.text && !recoded && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
+  const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
+  const type = binary ? '' : (after ?? before)?.type ?? '';
   /** @param {Row} row */
-  const draw = ({ left, right, same }) => h('div', { class: 'diff-row' },
-    side(same ? 'span' : 'del', left, a[left], b[right], type), side(same ? 'span' : 'ins', right, b[right], a[left], type));
-  return h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
-    before && after && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
-    drawRows(align(a, b), draw, true));
+  function draw({ left, right, same }) {
+    const [line, other] = [a[left], b[right]].map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
+    const parts = same || left < 0 || right < 0 ? undefined : compareWords(line, other);
+    const content = (/** @type {number} */ at) => (parts ? marked(parts, at, type) : highlight(visible([line, other][at] ?? ''), type));
+    return h('div', { class: 'diff-row' }, side(same ? 'span' : 'del', left, a[left], b[right], content(0)), side(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
+  }
+  const encoding = now?.encoding || old?.encoding;
+  return [
+    binary && h('p', { class: 'card-head row small' }, `Binary value: ${values.map((value) => (value ? size(bytesOf(value).length) : 'absent')).join(' → ')}`),
+    !binary && (recoded || encoding !== 'utf-8') && h('p', { class: 'card-head row small' }, 'Encoding', recoded ? [h('del', {}, old.encoding), '→', h('ins', {}, now.encoding)] : ` ${encoding}`),
+    (!binary || (before && after)) && h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
+      before && after && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
+      drawRows(align(a, b), draw, true)),
+  ];
 }
 
 /**
@@ -83,22 +97,31 @@ function drawRows(rows, draw, fold) {
   return at < rows.length ? [...drawn, expander(rows.slice(at), 'more line', fold)] : drawn;
 }
 
-/** @param {'span' | 'del' | 'ins'} tag @param {number} index @param {string | undefined} line @param {string | undefined} other @param {string} type */
-function side(tag, index, line, other, type) {
+/** @param {'span' | 'del' | 'ins'} tag @param {number} index @param {string | undefined} line @param {string | undefined} other @param {Child} content */
+function side(tag, index, line, other, content) {
   if (line === undefined) return h('span', { class: 'absent' });
-  const text = withoutEnding(line);
-  if (other === undefined || other === line) return hang(h(tag, { 'data-line': index + 1 }, highlight(text, type)), text);
   return hang(h(tag, { 'data-line': index + 1 },
-    line.startsWith(BOM) && !other.startsWith(BOM) && h('small', {}, 'BOM'),
-    markWords(text, withoutEnding(other), type),
-    endingOf(line) !== endingOf(other) && h('small', {}, ENDINGS[endingOf(line)])), text);
+    index === 0 && line.startsWith(BOM) && !other?.startsWith(BOM) && h('small', {}, 'BOM'),
+    content,
+    other !== undefined && endingOf(line) !== endingOf(other) && h('small', {}, ENDINGS[endingOf(line)])), line);
 }
 
-/** Marks the words of text that differ from other. @param {string} text @param {string} other @param {string} type */
-function markWords(text, other, type) {
-  if (text.length + other.length > MAX_MARKED_LINE) return text;
-  const [words, otherWords] = [text, other].map((line) => line.match(/[\p{L}\p{M}\p{N}]+|./gsu) ?? []);
-  const { head, tail } = commonEnds(words, otherWords);
-  const middle = words.slice(head, words.length - tail).join('');
-  return [...highlight(words.slice(0, head).join(''), type), middle && h('mark', {}, middle), words.slice(words.length - tail).join('')];
+/** Draws one side of a changed line, with its different words marked. @param {string[][]} parts @param {number} at the side @param {string} type */
+function marked(parts, at, type) {
+  const rest = parts.slice(MAX_PARTS - 1);
+  const shown = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;
+  return shown.flatMap((part, i) => {
+    const text = part[at];
+    if (i % 2 === 1) return text && h('mark', {}, looksAlike(part) ? visible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥') : visible(text));
+    if (text.length <= 4 * CONTEXT_CHARACTERS) return i === 0 ? highlight(visible(text), type) : visible(text);
+    const [head, middle, tail] = [[0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]].map((range) => visible(text.slice(...range)));
+    const control = button(`… ${count(middle.length, 'unchanged character')} …`, () => control.replaceWith(middle), 'fold inline');
+    return [head, control, tail];
+  });
+}
+
+/** Reports whether two texts differ only in white space, in how they compose letters, or perhaps in lookalike letters. @param {string[]} texts */
+function looksAlike(texts) {
+  const [a, b] = texts.map((text) => text.normalize('NFKC').replace(/\s/g, ''));
+  return a === b || texts.some((text) => MIXED_SCRIPTS.test(text));
 }

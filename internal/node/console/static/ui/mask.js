@@ -1,24 +1,32 @@
-// Hides sensitive values. A value is not in the document until the user asks for it.
+// Hides sensitive values. A value is neither fetched nor drawn until the user asks for it.
 import { fill, h } from '../lib/dom.js';
+import { Problem } from '../lib/http.js';
 import { isSensitive } from '../lib/sensitive.js';
+import { revealed } from '../lib/store.js';
 import { icon } from './icons.js';
+import { problemNotice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
+/** @import {Entry} from '../lib/store.js' */
 
-/** Draws a key's value, behind a button if the key is sensitive. @param {string} namespace @param {string} key @param {() => Child} draw */
-export const masked = (namespace, key, draw) => (isSensitive(namespace, key) ? concealed(key, draw) : draw());
+/** Draws an entry, behind a button if its key is sensitive. @param {string} namespace @param {Entry} entry @param {(entry: Entry) => Child} draw */
+export const masked = (namespace, entry, draw) =>
+  (entry.hidden || isSensitive(namespace, entry.key) ? concealed(entry.key, () => revealed(namespace, entry.key, entry).then(draw)) : draw(entry));
 
-/** @param {string} label names the content for screen readers @param {() => Child} draw */
+/** @param {string} label names the content for screen readers @param {() => Child | Promise<Child>} draw */
 export function concealed(label, draw) {
   const content = h('div', { class: 'mask-content' });
   const toggle = h('button', { type: 'button', class: 'quiet' });
   const element = h('div', { class: 'mask' }, content, toggle);
-  /** @param {boolean} revealed */
-  function show(revealed) {
-    const verb = revealed ? 'Hide' : 'Reveal';
-    element.classList.toggle('revealed', revealed);
+  /** @param {boolean} open */
+  async function show(open) {
+    const verb = open ? 'Hide' : 'Reveal';
+    element.classList.toggle('revealed', open);
     toggle.ariaLabel = `${verb} ${label}`;
     fill(toggle, icon('eye'), verb);
-    fill(content, revealed ? draw() : h('span', { 'class': 'dots', 'role': 'img', 'aria-label': 'Sensitive value' }, '••••••••••'));
+    const dots = h('span', { 'class': 'dots', 'role': 'img', 'aria-label': 'Sensitive value' }, '••••••••••');
+    fill(content, dots);
+    const drawn = open && await Promise.resolve(draw()).catch((error) => problemNotice(Problem.from(error)));
+    if (open && content.contains(dots)) fill(content, drawn);
   }
   toggle.addEventListener('click', () => show(!element.classList.contains('revealed')));
   show(false);

@@ -10,4 +10,4 @@ export const ownerNotices = (changes) => [...new Set(changes.flatMap(({ before }
 
 /** @param {string} owner */
 export const ownerNotice = (owner, keys = 'this key') => notice('warn', `ConfigSet ${owner} manages ${keys}`,
-  h('p', {}, 'The operator reverts other changes. Change the ConfigSet instead, or pause it first.'));
+  h('p', {}, 'The operator overwrites other changes. Change the ConfigSet in git, where reverting the commit is the way back. Or pause it first.'));

@@ -1,10 +1,10 @@
 // The feed of changes across namespaces, with filters and Revert.
 import { fill, h } from '../lib/dom.js';
-import { count, shortName } from '../lib/format.js';
+import { count, shortName, visible } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { listNamespaces } from '../lib/namespaces.js';
 import { may } from '../lib/rights.js';
-import { link } from '../lib/route.js';
+import { folderOf, link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { author, avatar, badge, emptyState, isolated, linkButton, relativeTime } from '../ui/parts.js';
@@ -16,20 +16,24 @@ import { revertButton } from './revert.js';
 /**
  * @typedef {{before?: string, after?: string}} Sides
  * @typedef {Sides & {key: string, change: string, sensitive?: boolean, fields?: (Sides & {path: string})[], changedFields?: number}} KeyChange
- * @typedef {{revision: number, namespace?: string, time: string, by?: string, reason?: string, changed: number, changes: KeyChange[]}} Activity
+ * @typedef {{kinds: string[], text: string, channel?: string, prefix?: string}} Happening
+ * @typedef {{revision: number, namespace?: string, time: string, by?: string, reason?: string, changed: number, changes: KeyChange[], event?: Happening}} Activity
  */
 
 const PAGE_SIZE = 30;
 const KEYS_SHOWN = 3;
 const HOUR_MS = 3_600_000;
 const PERIODS = [['', 'Any time'], ['1', 'Last hour'], ['24', 'Last 24 hours'], ['168', 'Last 7 days']];
+const KINDS = [['', 'Any kind'], ['keys', 'Keys'], ['started,waiting,approved,completed,withdrawn,undone,halted,held', 'Rollouts'], ['schema', 'Schemas'], ['access', 'Access']];
+/** @type {Record<string, string>} */
+const TONES = { waiting: 'warn', completed: 'ok', withdrawn: 'danger', undone: 'warn', halted: 'danger', held: 'danger' };
 
 /** The authors that the feed has shown, for the filter's suggestions. @type {Set<string>} */
 const authors = new Set();
 
 /** @param {StoreContext} context */
 export function activityFeed({ query, caller, signal }) {
-  const [namespace, by, prefix, hours] = ['namespace', 'author', 'prefix', 'hours'].map((name) => query.get(name) ?? '');
+  const [namespace, by, prefix, hours, kind] = ['namespace', 'author', 'prefix', 'hours', 'kind'].map((name) => query.get(name) ?? '');
   const suggestions = h('datalist', { id: 'authors' });
   /** @type {Map<string, Promise<Caller | undefined>>} */
   const callers = new Map();
@@ -43,13 +47,13 @@ export function activityFeed({ query, caller, signal }) {
   async function load(before) {
     const since = Number(hours) > 0 ? new Date(Math.max(0, Date.now() - Number(hours) * HOUR_MS)).toISOString() : '';
     /** @type {{revisions: Activity[], next?: number}} */
-    const { revisions, next } = await get('activity', { namespace, author: by, prefix, since, before, limit: PAGE_SIZE, values: 1 }, signal);
+    const { revisions, next } = await get('activity', { namespace, author: by, prefix, since, before, kind, limit: PAGE_SIZE, values: 1, events: 1 }, signal);
     for (const item of revisions) if (item.by) authors.add(item.by);
     if (suggestions.children.length !== authors.size) fill(suggestions, [...authors].sort().map((value) => h('option', { value })));
     return { items: await Promise.all(revisions.map(async (item) => ({ ...item, caller: item.namespace ? await callerIn(item.namespace) : undefined }))), next };
   }
 
-  const filtered = Boolean(namespace || by || prefix || hours);
+  const filtered = Boolean(namespace || by || prefix || hours || kind);
   return h('section', { class: 'stack' },
     h('div', { class: 'row spread heading' }, h('h1', {}, 'Activity'), filters(query, signal), suggestions),
     h('div', { class: 'card table' }, pagedList(signal, {
@@ -74,9 +78,10 @@ function filters(query, signal) {
     name, list, 'value': query.get(name), 'placeholder': label, 'aria-label': `Filter by ${label.toLowerCase()}`, 'spellcheck': 'false', 'autocapitalize': 'off',
   });
   const by = text('author', 'Author', 'authors');
-  const form = h('form', { class: 'row filters' }, namespaces, text('prefix', 'Key prefix'), by,
-    h('select', { 'name': 'hours', 'aria-label': 'Filter by time' },
-      PERIODS.map(([value, label]) => h('option', { value, selected: value === query.get('hours') }, label))));
+  /** @param {string} name @param {string} what @param {string[][]} choices */
+  const select = (name, what, choices) => h('select', { name, 'aria-label': `Filter by ${what}` },
+    choices.map(([value, label]) => h('option', { value, selected: value === query.get(name) }, label)));
+  const form = h('form', { class: 'row filters' }, namespaces, select('kind', 'kind', KINDS), text('prefix', 'Key prefix'), by, select('hours', 'time', PERIODS));
   form.addEventListener('submit', (event) => event.preventDefault());
   form.addEventListener('change', () => {
     if (signal.aborted) return;
@@ -88,19 +93,28 @@ function filters(query, signal) {
 }
 
 /** @param {Activity} item @param {Caller} [caller] with its rights in the item's namespace */
-function row({ revision, namespace = '', time, by, reason, changed, changes }, caller) {
+function row({ revision, namespace = '', time, by, reason, changed, changes, event }, caller) {
   const diff = link('history', namespace, '', { revision: String(revision) });
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
-  const toDiff = (/** @type {Node | string} */ label) => (caller && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
-  return h('li', {}, avatar(by),
+  const toDiff = (/** @type {Node | string} */ label) => (caller && !event && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
+  // The leader takes most steps of a rollout, and has no name.
+  const unsigned = event?.channel && !by;
+  return h('li', {}, unsigned ? h('span', { class: 'avatar unsigned' }, icon('rocket')) : avatar(by),
     h('div', { class: 'feed-body' },
-      h('p', { class: 'feed-title' }, h('strong', {}, author(by)), namespace && [' in ', h('a', { href: link('keys', namespace) }, namespace)],
+      h('p', { class: 'feed-title' }, h('strong', {}, unsigned ? 'Rollout' : author(by)), namespace && [' in ', h('a', { href: link('keys', namespace) }, namespace)],
         reason && h('span', { class: 'feed-message' }, isolated(reason))),
+      event && eventLine(namespace, event),
       changes.slice(0, KEYS_SHOWN).map((change) => changeLine(namespace, change)),
       changed > KEYS_SHOWN && h('p', { class: 'muted small' }, toDiff(`and ${count(changed - KEYS_SHOWN, 'more key')}`))),
     h('div', { class: 'feed-tools small muted' },
       toDiff(relativeTime(time)),
       revertible && revertButton(namespace, revision, 'quiet')));
+}
+
+/** @param {string} namespace @param {Happening} event */
+function eventLine(namespace, { kinds, text, channel, prefix = '' }) {
+  const page = channel ? link('rollouts', namespace, folderOf(prefix), { channel }) : link(kinds.includes('schema') ? 'schemas' : 'access', namespace, folderOf(prefix));
+  return h('p', { class: 'feed-change' }, kinds.map((kind) => badge(kind, TONES[kind])), h('a', { href: namespace ? page : '#/access' }, isolated(text)));
 }
 
 /** @param {string} namespace @param {KeyChange} change */
@@ -115,6 +129,6 @@ function changeLine(namespace, { key, change, sensitive, fields = [], changedFie
 
 /** @param {Sides} sides */
 function arrow({ before, after }) {
-  const [from, to] = [before, after].map((text) => (text === '' ? '""' : text));
+  const [from, to] = [before, after].map((text) => (text === '' ? '""' : text && visible(text)));
   return (from ?? to) && h('span', {}, from && h('del', {}, isolated(from)), from && to && ' → ', to && h('ins', {}, isolated(to)));
 }

@@ -46,7 +46,7 @@ async function revisionFor({ namespace, signal }, text) {
 export function changesBetween(context, from, to) {
   const { namespace, path, signal } = context;
   if (!isPrefix(path)) {
-    return live(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision))),
+    return live(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision, false))),
       ([before, after]) => changeCard({ key: path, before, after }));
   }
   return changeList(context, { prefix: path, from, to });

@@ -9,7 +9,7 @@ import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { session } from '../lib/session.js';
-import { readKey } from '../lib/store.js';
+import { peekKey, readKey, revealed } from '../lib/store.js';
 import { reread, stage, staged, unstage } from '../lib/tray.js';
 import { fromEditor, isText, sameEntry, sameValue, toEditor, traitsOf, typeFor } from '../lib/value.js';
 import { openDialog } from '../ui/dialog.js';
@@ -19,7 +19,7 @@ import { ownerNotice, ownerOf } from '../ui/owner.js';
 import { button, emptyState, field, isolated, noAccess, notice, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { conflictPanel } from './conflict.js';
-import { Surroundings } from './surroundings.js';
+import { Surroundings, promotedField } from './surroundings.js';
 import { valueCard } from './value.js';
 /** @import {Draft} from '../lib/drafts.js' */
 /** @import {Entry} from '../lib/store.js' */
@@ -42,29 +42,34 @@ const isMalformed = (key) => key.split('/').some((segment) => /^\.{0,2}$/.test(s
 /** @param {Context} context */
 export function editView(context) {
   const { namespace, path, caller, signal } = context;
-  /** @param {Draft} draft */
-  function open(draft) {
-    if (!isSensitive(namespace, draft.key) || !draft.text) return new Editor(context, draft).element;
+  const draft = drafts.get(link('edit', namespace, path));
+  /** @param {Entry | null} base @param {Value | null} value @param {string} [key] */
+  function draw(base, value, key = path) {
+    if (value && value !== draft && !isText(value)) return valueCard({ key, revision: 0, ...value });
+    return new Editor(context, { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
+  }
+  /** @param {Entry | null} base @param {Value | null} value @param {string} [key] */
+  function open(base, value, key = path) {
+    if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
+    const reveal = () => revealed(namespace, key, base)
+      .then((entry) => fill(holder, draw(entry, value?.hidden ? entry : value, key)), (error) => toast(Problem.from(error).message));
     /** @type {HTMLElement} */
-    const holder = h('div', {}, emptyState('lock', 'This value is sensitive', 'The editor shows it in full.',
-      button('Reveal and edit', () => fill(holder, new Editor(context, draft).element), 'primary')));
+    const holder = h('div', {}, emptyState('lock', 'This value is sensitive', 'The editor shows it in full.', button('Reveal and edit', reveal, 'primary')));
     return holder;
   }
-  const draft = drafts.get(link('edit', namespace, path));
-  if (draft) return open(draft);
+  if (draft) return open(draft.base, draft, draft.key);
   if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path)) return noAccess('write');
   async function load() {
     const item = staged(namespace, path);
     if (item) await reread(item);
     if (item?.value) return { base: item.base, value: item.value };
-    const base = isPrefix(path) || !may(caller, 'read', path) ? null : await readKey(namespace, path);
+    const base = isPrefix(path) || !may(caller, 'read', path) ? null : await peekKey(namespace, path);
     return { base, value: base };
   }
   const opening = childOf(signal);
   return live(opening.signal, load, ({ base, value }) => {
     opening.abort(); // Later changes must not replace the editor.
-    if (value && !isText(value)) return valueCard({ key: path, revision: 0, ...value });
-    return open({ key: path, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base });
+    return open(base, value);
   });
 }
 
@@ -102,7 +107,7 @@ class Editor {
       isPrefix(path) && field('Key', this.key), field('Media type', this.type),
       h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))));
     this.element = h('div', { class: 'editing' },
-      h('div', { class: 'stack' }, this.owner, this.conflict, isPrefix(path) && this.fields, this.code.element, this.unstored),
+      h('div', { class: 'stack' }, this.owner, this.conflict, promotedField(context), isPrefix(path) && this.fields, this.code.element, this.unstored),
       h('aside', { 'class': 'stack', 'aria-label': 'About this key' }, !isPrefix(path) && this.fields, this.surroundings.element,
         h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' adds to your changes.', h('br'), h('kbd', {}, 'Ctrl/⌘ Enter'), ' reviews them.')));
     addEventListener('keydown', (event) => this.shortcut(event), { signal });

@@ -1,7 +1,9 @@
 // Shows the document that an environment's readers get, the key behind each field, and the commands that deliver it.
+import { visibleChannels } from '../lib/channels.js';
 import { token } from '../lib/credential.js';
 import { h, refill } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
+import { follow } from '../lib/follow.js';
 import { count, size } from '../lib/format.js';
 import { Problem, get } from '../lib/http.js';
 import { discover, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
@@ -9,7 +11,8 @@ import { syntaxOf } from '../lib/outline.js';
 import { commandsFor, readDocument, readSources } from '../lib/render.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix } from '../lib/route.js';
-import { base64Of } from '../lib/value.js';
+import { isSensitive, touchesSensitive } from '../lib/sensitive.js';
+import { base64Of, sameValue, valueFrom } from '../lib/value.js';
 import { copyButtons, copyText } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
 import { live } from '../ui/live.js';
@@ -17,6 +20,8 @@ import { concealed } from '../ui/mask.js';
 import { button, emptyState, field, isolated, notice, problemNotice } from '../ui/parts.js';
 import { annotated } from './annotated.js';
 import { layerName, layersButton, layersLink } from './layers.js';
+import { runningCard, served } from './running.js';
+/** @import {Channel} from '../lib/channels.js' */
 /** @import {Stack} from '../lib/layers.js' */
 /** @import {Recipe} from '../lib/render.js' */
 /** @import {Entry} from '../lib/store.js' */
@@ -49,7 +54,8 @@ export function effectiveView(context) {
 }
 
 /** @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers @param {string[]} names the layers' first keys */
-function page({ namespace, query, signal, actions }, root, stacks, layers, names) {
+function page(context, root, stacks, layers, names) {
+  const { namespace, query, signal, actions } = context;
   const files = names.filter((name) => syntaxOf(name));
   // A folder of files is read file by file, and any other as a whole.
   const keys = query.has('key') || query.has('all') ? query.getAll('key') : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
@@ -77,14 +83,20 @@ function page({ namespace, query, signal, actions }, root, stacks, layers, names
     refocus = '';
   });
   const file = `${keys[0]?.slice(folderOf(keys[0]).length).replace(/\.[^.]*$/, '') ?? 'config'}.${FORMATS[format ?? ''] ?? 'txt'}`;
+  // The listings of the layers have named their sensitive prefixes.
+  const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
+  const channels = async () => (await visibleChannels({ ...context, path: layers[0] })).filter(({ policy }) => layers.every((layer) => layer.startsWith(policy.prefix)));
+  const documents = () => h('div', { class: 'stack' },
+    runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, file, here: address({}) }, secret));
+  follow(signal); // The workspace's watch reports only key changes.
   return [
     h('div', { class: 'row fields recipe' },
       stacks.length > 1 && switcher('Environment', stacks.map((stack) => [layerName(ownLayer(stack), root), address({ of: ownLayer(stack) }), stack === layers])),
       choices.length > 1 && field('Document', chooser),
       switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
       keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
-    documentCard(recipe, signal, { root, stacks, file, here: address({}) }),
-    commandsCard(recipe, file),
+    secret ? h('div', { class: 'card' }, concealed('the document', documents)) : documents(),
+    live(signal, async () => (await channels()).map(({ name }) => name), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
   ];
 }
 
@@ -97,8 +109,27 @@ function goTo(address, id) {
   location.assign(address);
 }
 
-/** @param {Recipe} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], file: string, here: string}} place */
-function documentCard(recipe, signal, place) {
+/** Shows each served release whose document differs. @param {Recipe} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
+function runningDocuments(recipe, signal, channels, revealed) {
+  let secret = false;
+  /** A document that doesn't render counts as absent. @param {string} [release] */
+  const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
+    secret ||= sensitive && !revealed;
+    return { type, ...valueFrom(bytes) };
+  }, (error) => void refused(error));
+  async function load() {
+    const releases = (await channels()).flatMap((channel) => served(channel).map((release) => ({ channel, release })));
+    const after = releases.length > 0 ? await read() : undefined;
+    return Promise.all(releases.map(async (one) => ({ ...one, before: await read(one.release), after })));
+  }
+  const element = live(signal, load, (found) => found.map(({ channel, release, before, after }) =>
+    !sameValue(before, after) && runningCard(recipe.namespace, channel, release, { key: '', before, after }, secret)));
+  element.classList.add('optional');
+  return element;
+}
+
+/** @param {Recipe} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], file: string, here: string}} place @param {boolean} revealed */
+function documentCard(recipe, signal, place, revealed) {
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
   let refusal;
@@ -134,7 +165,7 @@ function documentCard(recipe, signal, place) {
             h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` }, isolated(layerName(layer, place.root)))]),
           h('span', {}, Array.isArray(sources) && readable && `· ${count(sources.filter(({ deleted }) => !deleted).length, 'field')} `, `· ${size(bytes.length)}`)),
           copyButtons({ key: place.file, type, ...(readable ? { text } : { base64: base64Of(bytes) }) })),
-        sensitive ? concealed('the document', body) : body()),
+        sensitive && !revealed ? concealed('the document', body) : body()),
     ];
   });
 }
@@ -146,10 +177,12 @@ function refused(error) {
   return problem;
 }
 
-/** @param {Recipe} recipe @param {string} file */
-function commandsCard(recipe, file) {
+/** @param {Recipe} recipe @param {string} file @param {string[]} channels that cover its layers */
+function commandsCard(recipe, file, [channel, ...others]) {
   const endpoint = new URL('..', location.href).href.replace(/\/$/, '');
   return h('section', { 'class': 'card padded stack', 'aria-label': 'Commands' }, h('h2', {}, 'Deliver it'),
+    channel && h('p', { class: 'small muted' }, `These commands get what channel ${channel} serves. Without the channel, a reader gets every write at once.`,
+      others.length > 0 && ` Other channels of these keys: ${others.join(', ')}.`),
     commandsFor(recipe, endpoint, Boolean(token), file).map(([purpose, text]) => h('div', { class: 'delivery' },
       h('span', { class: 'small muted' }, purpose), h('pre', { class: 'command' }, text),
       isSecureContext && button([icon('copy'), 'Copy', h('span', { class: 'visually-hidden' }, `: ${purpose}`)], () => copyText(text, 'Select the command.'), 'quiet'))),

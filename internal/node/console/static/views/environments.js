@@ -6,6 +6,7 @@ import { count } from '../lib/format.js';
 import { discover, ownLayer, readRows, rootOf, stacksOf, withEnvironments } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
+import { revealed } from '../lib/store.js';
 import { setVisitState, visitState } from '../lib/visit.js';
 import { icon } from '../ui/icons.js';
 import { attempt, live } from '../ui/live.js';
@@ -72,7 +73,7 @@ class Comparison {
     this.matrix = new Matrix(context, root, stacks, {
       here: layersLink('environments', namespace, root, stacks),
       toggle: (name, open) => this.update({ open: [...new Map(this.state.open).set(name, open)] }),
-      redraw: () => this.draw(),
+      reload: () => this.reload(),
     });
     let timer = 0;
     const filter = h('input', {
@@ -106,6 +107,9 @@ class Comparison {
   async load() {
     const { namespace, signal } = this.context;
     const { rows, more } = await readRows(namespace, [...new Set(this.stacks.flat())], this.state.start, this.state.wanted);
+    for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
+      for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealed(namespace, entry.key, entry);
+    }
     const chosen = new Map(this.state.open);
     const small = (/** @type {Row} */ { entries }) => Object.values(entries).every(({ key, text = '' }) => text.length <= OPEN_LENGTH && !isSensitive(namespace, key));
     /** @type {Comparison['files']} */
@@ -117,7 +121,7 @@ class Comparison {
     }
     Object.assign(this, { rows, more, files });
     // Drawing unchanged rows would only lose the user's selection.
-    const shown = JSON.stringify([this.state, more, rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
+    const shown = JSON.stringify([this.state, [...this.matrix.revealed], more, rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
     if (shown !== this.shown && !signal.aborted) this.draw();
     this.shown = shown;
   }

@@ -5,6 +5,7 @@ import { size } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { folderOf, link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
+import { revealed } from '../lib/store.js';
 import { hasSensitiveValue, stage, staged } from '../lib/tray.js';
 import { bytesOf, endingOf, isText, toEditor, withoutEnding } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
@@ -35,18 +36,22 @@ export function keyRow(entry, place) {
   let item = staged(namespace, key);
   function draw() {
     item = staged(namespace, key);
-    const value = item?.value ?? entry;
     row.classList.toggle('pending', Boolean(item));
     fill(last, item ? badge(item.value === null ? 'deletion pending' : 'change pending', 'accent') : byline(by, time));
-    const show = () => h('code', { class: 'preview' }, preview(value, search));
+    const fetched = async () => control(entry = await revealed(namespace, key, entry));
+    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item)) ? concealed(key, fetched) : control(entry));
+  }
+  /** @param {Entry} stored */
+  function control(stored) {
+    const value = item?.value ?? stored;
+    const shown = h('code', { class: 'preview' }, preview(value, search));
     const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => {
-      if (text !== undefined && text !== value.text) stage({ namespace, key, base: item ? item.base : entry, value: { type: value.type, text }, kind: 'edit' });
+      if (text !== undefined && text !== value.text) stage({ namespace, key, base: item ? item.base : stored, value: { type: value.type, text }, kind: 'edit' });
       draw();
     });
-    const control = () => (writable && isShortLine(value)
-      ? h('button', { type: 'button', class: 'inline-value', onclick: edit }, h('span', { class: 'visually-hidden' }, `Edit ${key}: `), show(), icon('edit'))
-      : show());
-    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item)) ? concealed(key, control) : control());
+    return writable && isShortLine(value)
+      ? h('button', { type: 'button', class: 'inline-value', onclick: edit }, h('span', { class: 'visually-hidden' }, `Edit ${key}: `), shown, icon('edit'))
+      : shown;
   }
   on('tray', () => staged(namespace, key) !== item && draw(), signal);
   draw();

@@ -1,10 +1,11 @@
 // Draws the rows of Environments, and stages what its cells offer.
 import { h } from '../lib/dom.js';
 import { comparedColumns, hasFields } from '../lib/fields.js';
-import { count, size } from '../lib/format.js';
+import { count, size, visible } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { ownLayer } from '../lib/layers.js';
 import { namesOf, outline, syntaxOf } from '../lib/outline.js';
+import { checkItems } from '../lib/publish.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
@@ -32,7 +33,7 @@ const MAX_FIELDS = 500;
 const MAX_SHOWN = 160;
 
 /** @param {string} text */
-const clipped = (text) => isolated(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text);
+const clipped = (text) => isolated(visible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
 
 /** @param {string} text */
 const remark = (text) => h('span', { class: 'remark' }, text);
@@ -54,10 +55,12 @@ function fieldTexts(key, file, cache) {
 export class Matrix {
   /** The names of sensitive rows that the user asked to see. @type {Set<string>} */
   revealed = new Set();
+  /** Each promotion builds on the one before it. @type {Promise<unknown>} */
+  promotions = Promise.resolve();
 
   /**
    * @param {Context} context @param {string} root @param {Stack[]} stacks
-   * @param {{here: string, toggle: (name: string, open: boolean) => void, redraw: () => void}} page
+   * @param {{here: string, toggle: (name: string, open: boolean) => void, reload: () => void}} page
    */
   constructor(context, root, stacks, page) {
     this.context = context;
@@ -87,12 +90,13 @@ export class Matrix {
     const cells = this.stacks.map((stack, column) => this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
     const open = fields !== undefined;
     const comparable = Array.isArray(fields) ? this.fieldLines(row, fields, hidden, differing) : undefined;
-    if (differing && (comparable ? comparable.length === 0 : !cells.some((_, column) => this.differs(cells, column)))) return [];
+    const unknown = Object.values(entries).some((entry) => entry.hidden);
+    if (differing && !unknown && (comparable ? comparable.length === 0 : !cells.some((_, column) => this.differs(cells, column)))) return [];
     const opener = file && h('button', { 'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open) }, icon('chevron'), isolated(name));
     const reveal = sensitive && h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden), 'onclick': () => this.reveal(name) }, icon('eye'));
     return [
       h('tr', { class: file && 'file' }, h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), isolated(name)], reveal)),
-        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !comparable }))),
+        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !comparable && !unknown }))),
       ...comparable ?? [],
       typeof fields === 'string' && this.note(`The fields can't be compared: ${fields}`),
     ].filter((line) => line !== false);
@@ -101,7 +105,7 @@ export class Matrix {
   /** @param {string} name */
   reveal(name) {
     if (!this.revealed.delete(name)) this.revealed.add(name);
-    this.page.redraw();
+    this.page.reload();
   }
 
   /** @param {string} text */
@@ -181,14 +185,15 @@ export class Matrix {
   promoteButton(row, cells, column, subject, pointer) {
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
     const source = row.entries[this.layers[column]];
-    if (next === undefined || !source || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
+    if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden) || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
     const key = this.layers[next] + row.name;
     const base = row.entries[this.layers[next]] ?? null;
     // An environment's base is no stage before it.
     if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key) || (!pointer && sameValue(source, base))) return undefined;
     const whole = !pointer && hasFields(row);
     const done = cells[next]?.pending && !whole;
-    const promote = () => (whole ? this.compare(source, key, base, [this.names[next], this.names[column]]) : this.promote(source, key, base, pointer));
+    const promote = () => (whole ? this.compare(source, key, base, [this.names[next], this.names[column]])
+      : this.promotions = this.promotions.then(() => this.promote(source, key, base, pointer)));
     const label = whole ? `Compare ${subject} with ${this.names[next]}` : `Promote ${subject} to ${this.names[next]}`;
     return h('button', { 'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label, 'aria-disabled': done && 'true', 'onclick': () => done || promote() },
       whole ? 'Compare' : 'Promote', icon(done ? 'check' : 'arrow'));
@@ -203,7 +208,7 @@ export class Matrix {
   }
 
   /** @param {Entry} source @param {string} key @param {Entry | null} stored @param {string} [pointer] */
-  promote(source, key, stored, pointer) {
+  async promote(source, key, stored, pointer) {
     const { namespace } = this.context;
     if (isSensitive(namespace, source.key) && !isSensitive(namespace, key)) {
       return void openDialog('This would expose a sensitive value', h('p', {}, h('code', {}, isolated(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
@@ -217,8 +222,10 @@ export class Matrix {
       const target = earlier?.value ?? base ?? { type: source.type, text: '' };
       const syntax = syntaxOf(key, target.type);
       const text = syntax && syntax === syntaxOf(source.key, source.type) ? transplant(pointer, source.text ?? '', target.text ?? '', syntax) : undefined;
-      if (text === undefined) return this.offerEditor(key, pointer);
       value = { type: target.type, text };
+      // Without an answer, the tray's own check finds the error.
+      const { findings = [] } = text === undefined ? {} : await checkItems([{ namespace, key, base, value, kind: 'promotion' }], this.context.signal).catch(() => ({ findings: [] }));
+      if (text === undefined || findings.some(({ kind, severity }) => kind === 'syntax' && severity === 'error')) return this.offerEditor(key, pointer, source.key);
     }
     try {
       stage({ namespace, key, base, value, kind: 'promotion', note: `from ${source.key}`, source: pointer ? undefined : { key: source.key, revision: source.revision } });
@@ -228,10 +235,10 @@ export class Matrix {
     }
   }
 
-  /** @param {string} key @param {string} field */
-  offerEditor(key, field) {
+  /** @param {string} key @param {string} field @param {string} from */
+  offerEditor(key, field, from) {
     openDialog('Promote this field in the editor',
-      h('p', {}, "The console can't tell where the field belongs: the files have anchors, several documents or different shapes. Nothing was changed."),
-      { label: 'Open the editor', run: () => location.assign(link('edit', this.context.namespace, key, { field, back: this.page.here })) });
+      h('p', {}, "A copy could change other fields or break the file, because the field uses an anchor or the files differ in shape. Nothing was changed."),
+      { label: 'Open the editor', run: () => location.assign(link('edit', this.context.namespace, key, { field, from, back: this.page.here })) });
   }
 }

@@ -1,14 +1,17 @@
-// The readers of a prefix or channel with their verdicts, kept current.
-import { poll } from '../lib/channels.js';
+// The readers of a prefix or channel, grouped by what they run and kept current.
+import { listChannels, poll } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
-import { ago } from '../lib/format.js';
+import { ago, count } from '../lib/format.js';
 import { get } from '../lib/http.js';
+import { listReleases } from '../lib/releases.js';
 import { attempt } from '../ui/live.js';
 import { badge, button, isolated, loading } from '../ui/parts.js';
+/** @import {Channel} from '../lib/channels.js' */
+/** @import {Place, Release} from '../lib/releases.js' */
 
 /**
  * @typedef {{name: string, identity?: string, state: string, reason?: string, revision?: number, ageMillis: number,
- *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[]}} Reader
+ *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[], kind?: string, failsOnStable?: boolean}} Reader
  * @typedef {{incomplete?: string, counts: Record<string, number>, matching: number, readers: Reader[]}} Readers
  */
 
@@ -18,6 +21,10 @@ const MAX_ROWS = 1000;
 
 /** The tone of each state, in the order of display. @type {Record<string, string>} */
 const TONES = { rejected: 'danger', silent: 'warn', applying: 'accent', accepted: 'ok', leaving: '' };
+
+/** @type {Record<string, string>} */
+const VERBS = { accepted: 'Running', rejected: 'Rejected' };
+const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 
 /** @param {Reader} reader */
 export const verdict = ({ state, reason }) => badge(reason ? `${state}: ${reason}` : state, `${TONES[state] ?? ''} dot`);
@@ -30,9 +37,11 @@ export function byUrgency(readers) {
 
 /**
  * With a channel, the rows are short enough for a side column.
- * @param {{namespace: string, signal: AbortSignal}} context @param {{prefix: string, channel?: string}} selection
+ * @param {Place} place @param {{prefix: string, channel?: string}} selection
  */
-export function readerList({ namespace, signal }, selection) {
+export function readerList(place, selection) {
+  const { namespace, signal } = place;
+  const short = Boolean(selection.channel);
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'paged' });
   const query = { ...selection, state: '', limit: PAGE_SIZE };
@@ -46,21 +55,31 @@ export function readerList({ namespace, signal }, selection) {
     });
     const current = asked + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
     if (asked !== JSON.stringify(query) || current === shown) return;
+    const around = { ...place, path: selection.prefix };
+    const [channels, releases] = page.readers.some(({ channel }) => channel) ? await Promise.all([listChannels(around), listReleases(around)]) : [[], []];
+    if (asked !== JSON.stringify(query)) return;
     shown = current;
-    refill(content, draw(page));
+    refill(content, draw(page, (reader) => groupOf(reader, channels, releases, short)));
   });
 
   /** @param {Partial<typeof query>} change */
   const narrow = (change) => () => Object.assign(query, change) && load();
 
-  /** @param {Readers} page */
-  function draw({ incomplete, counts, matching, readers }) {
+  /** @param {Readers} page @param {(reader: Reader) => string} group */
+  function draw({ incomplete, counts, matching, readers }, group) {
+    /** @type {Map<string, Reader[]>} */
+    const groups = new Map();
+    for (const reader of byUrgency(readers)) groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
     const states = Object.keys(TONES).filter((state) => counts[state] > 0 || state === query.state);
     return [
       states.length > 0 && h('div', { class: 'row reader-note' }, states.map((state) => h('button', {
         'type': 'button', 'class': 'chip', 'aria-pressed': String(state === query.state), 'onclick': narrow({ state: state === query.state ? '' : state }),
       }, `${counts[state]} ${state}`))),
-      h('ul', { class: 'rows' }, byUrgency(readers).map((reader) => row(reader, Boolean(selection.channel)))),
+      !short && readers.length > 0 && h('div', { 'class': 'reader columns small muted', 'aria-hidden': 'true' }, COLUMNS.map((name) => h('span', {}, name))),
+      ...[...groups].flatMap(([title, members]) => [
+        h('p', { class: 'reader-group row spread' }, h('strong', {}, title), h('span', { class: 'muted' }, count(members.length, 'reader'))),
+        h('ul', { 'class': 'rows', 'aria-label': title }, members.map((reader) => row(reader, short))),
+      ]),
       states.length === 0 && h('p', { class: 'reader-note muted' }, 'No reader has reported in the last 10 minutes.'),
       matching > readers.length && h('p', { class: 'reader-note row spread muted small' }, `The first ${readers.length} of ${matching}, by name.`,
         query.limit < MAX_ROWS && button('Show more', narrow({ limit: MAX_ROWS }), 'quiet')),
@@ -71,16 +90,29 @@ export function readerList({ namespace, signal }, selection) {
   return h('div', {}, status, content);
 }
 
+/**
+ * Names what a reader runs. A reader of a channel reports the revision at which its release took the keys, or a later one for an equal stable release.
+ * @param {Reader} reader @param {Channel[]} channels @param {Release[]} releases @param {boolean} short
+ */
+function groupOf({ channel: name, state, revision, candidate }, channels, releases, short) {
+  if (!name) return 'Without a channel: the stored keys, or a named release';
+  const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
+  const known = [candidate && rollout?.release, stable, rollout?.release, previous, ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))];
+  const release = known.find((one) => releases.some((other) => other.name === one && other.revision === revision))
+    || (revision && (revision >= stableSince ? stable : `revision ${revision}`));
+  const what = state === 'applying' || !release ? 'No verdict on their release yet' : `${VERBS[state] ?? 'Last seen with'} ${release}`;
+  return short ? what : `${what} · channel ${name}`;
+}
+
 /** @param {Reader} reader @param {boolean} short */
 function row(reader, short) {
-  const { name, identity, state, revision, ageMillis, channel, candidate, layers, keys, pods } = reader;
-  const source = channel ? `${short ? '' : `channel ${channel}, `}${candidate ? 'candidate' : 'stable'}` : 'no channel';
-  const details = short ? [source] : [
-    layers?.map((layer) => layer || 'the whole namespace').join(' + '), keys?.join(', '), source, revision && `revision ${revision}`, identity,
-    ['silent', 'leaving'].includes(state) && `last seen ${ago(new Date(Date.now() - ageMillis).toISOString())}`,
-  ];
+  const { name, identity, state, revision, ageMillis, candidate, layers, keys, pods, kind, failsOnStable } = reader;
+  const remarks = [kind === 'export' && 'export', failsOnStable && 'fails on stable',
+    ['silent', 'leaving'].includes(state) && `last seen ${ago(new Date(Date.now() - ageMillis).toISOString())}`, pods && `Pods: ${pods.join(', ')}`];
+  const reads = [layers?.map((layer) => layer || 'the whole namespace').join(' + '), keys?.join(', ')].filter(Boolean).join(' · ');
   return h('li', { class: short ? 'reader short' : 'reader' },
-    h('span', { class: 'mono' }, name, pods && h('div', { class: 'small muted' }, `Pods: ${pods.join(', ')}`)),
-    h('span', { class: candidate ? 'small candidate' : 'small muted' }, isolated(details.filter(Boolean).join(' · '))),
+    h('span', {}, h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),
+      h('div', { class: 'small muted' }, remarks.filter(Boolean).join(' · '))),
+    !short && [reads, identity, revision].map((text) => h('span', { class: 'small muted' }, isolated(text))),
     verdict(reader));
 }

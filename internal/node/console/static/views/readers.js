@@ -12,7 +12,7 @@ export function readersView(context) {
   if (readable.length === 0) return noAccess('read');
   return [
     h('div', { class: 'stack tight' }, h('h2', {}, 'Readers'),
-      h('p', { class: 'muted' }, "Agents and Go programs that follow these keys report what they run. Plain reads and watches aren't listed.")),
+      h('p', { class: 'muted' }, "Agents, Go programs and exports with a rollout report what they run. Plain reads and watches aren't listed.")),
     ...readable.map((prefix) => h('section', { class: 'card table' },
       readable.length > 1 && h('h3', { class: 'card-head row mono' }, isolated(prefix)), readerList(context, { prefix }))),
   ];

@@ -1,15 +1,16 @@
 // Restores the live keys to a release.
 import { h } from '../lib/dom.js';
-import { emit } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { Problem, post } from '../lib/http.js';
 import { readChanges } from '../lib/releases.js';
 import { may } from '../lib/rights.js';
+import { revealed } from '../lib/store.js';
 import { MAX_ITEMS, stage } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
-import { field, problemNotice, toast } from '../ui/parts.js';
+import { field, problemNotice } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
+import { announce } from './running.js';
 /** @import {Place, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
@@ -43,13 +44,12 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
   return openDialog(title, [
     h('p', { class: 'muted' }, `This changes ${next ? 'more than these ' : ''}${count(changes.length, 'live key')} in one new revision. It moves no channel.`),
     field('Reason', reason),
-    ...changes.map((change) => changeCard(change, undefined, { labels: ['Live keys', toRelease] })),
+    ...changes.map((change) => changeCard({ ...change, after: change.after && { ...change.after, release: toRelease } }, undefined, { labels: ['Live keys', toRelease] })),
   ], {
     label: 'Restore',
     async run() {
       await post(`rollback/${namespace}`, { from, toRelease, prefix, reason: reason.value });
-      emit('change');
-      toast(`Restored release ${toRelease}`);
+      announce(namespace, changes, `Restored release ${toRelease}`, reason.value);
     },
   });
 }
@@ -60,7 +60,7 @@ async function stageRestore({ namespace, signal }, release, part) {
   let cursor;
   do {
     const page = await readChanges(namespace, { ...part, from: release }, cursor, signal);
-    changes.push(...page.items);
+    for (const { key, before, after } of page.items) changes.push({ key, before: await revealed(namespace, key, before), after: await revealed(namespace, key, after) });
     cursor = page.next;
   } while (cursor && changes.length <= MAX_ITEMS); // One more makes stage refuse them all.
   if (changes.length === 0) return false;

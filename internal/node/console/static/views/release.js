@@ -99,8 +99,8 @@ function content({ namespace, path, signal }, release) {
     id: ({ key }) => key,
     row: (entry) => h('li', { class: 'card' },
       h('div', { class: 'card-head row spread' }, h('code', {}, isolated(entry.key)), badge(entry.type)),
-      masked(namespace, entry.key, () => (isText(entry) ? codeBlock(entry.text ?? '', entry.type)
-        : h('p', { class: 'padded muted' }, `Binary value: ${size(bytesOf(entry).length)}`)))),
+      masked(namespace, entry, (value) => (isText(value) ? codeBlock(value.text ?? '', value.type)
+        : h('p', { class: 'padded muted' }, `Binary value: ${size(bytesOf(value).length)}`)))),
     empty: emptyState('layers', 'Not in this release', 'Nothing was stored here at its revision.'),
   });
 }

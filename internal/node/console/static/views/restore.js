@@ -1,6 +1,5 @@
 // Previews a rollback, then applies exactly what the preview showed.
 import { h } from '../lib/dom.js';
-import { emit } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { Problem, post } from '../lib/http.js';
 import { may } from '../lib/rights.js';
@@ -10,7 +9,8 @@ import { sameValue } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { ownerNotices } from '../ui/owner.js';
-import { field, problemNotice, toast } from '../ui/parts.js';
+import { field, problemNotice } from '../ui/parts.js';
+import { announce } from './running.js';
 /** @import {Change} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
@@ -68,8 +68,7 @@ export async function confirmRestore(context, to) {
     label: 'Roll back',
     async run() {
       await plan.apply(reason.value);
-      emit('change');
-      toast(`Rolled back to revision ${to}`);
+      announce(context.namespace, plan.changes, `Rolled back to revision ${to}`, reason.value);
     },
   });
 }

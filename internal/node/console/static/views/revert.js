@@ -1,7 +1,6 @@
 // Undoes exactly one revision's keys. The tray reviews and publishes that like any other change.
 import { takesMessages } from '../lib/cluster.js';
 import { h } from '../lib/dom.js';
-import { emit } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { Problem, get, post } from '../lib/http.js';
 import { postWithMessage } from '../lib/publish.js';
@@ -13,11 +12,12 @@ import { icon } from '../ui/icons.js';
 import { ownerNotices } from '../ui/owner.js';
 import { field, notice, problemNotice, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
+import { announce } from './running.js';
 /** @import {Entry} from '../lib/store.js' */
 
 /**
- * `before` is today's entry, and `after` the one to restore.
- * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, before?: Entry, after?: Entry}[]}} Preview
+ * `before` is today's entry, and `after` the one to restore. After a conflict, `merged` undoes the revision and keeps the later changes.
+ * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
  */
 
 const MAX_QUOTED = 200;
@@ -44,11 +44,12 @@ async function revert(namespace, revision) {
     revertAtOnce(namespace, revision, preview, message);
     return;
   }
-  stage(...changes.map(({ key, before, after, conflict }) => ({
-    namespace, key, base: before ?? null, value: after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}`,
-    source: after && { key, revision: revision - 1 }, overwrites: conflict,
+  stage(...changes.map(({ key, before, after, merged, conflict }) => ({
+    namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
+    source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged,
   })));
-  if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only: changes.filter(({ conflict }) => !conflict).map(({ key }) => key) });
+  const only = changes.filter(({ conflict, merged }) => !conflict || merged).map(({ key }) => key);
+  if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only });
   else toast(`Nothing to revert: the keys have their values from before revision ${revision}`);
 }
 
@@ -57,8 +58,7 @@ function revertAtOnce(namespace, revision, { changes, changed, conflicts = 0 }, 
   const input = h('input', { value: message });
   async function run() {
     await postWithMessage(`revert/${namespace}`, { revision }, input.value);
-    emit('change');
-    toast(`Reverted revision ${revision}`);
+    announce(namespace, changes, `Reverted revision ${revision}`, input.value);
   }
   const obstacle = conflicts > 0
     ? notice('danger', `${count(conflicts, 'key')} changed again later`, h('p', {}, `Revert the later changes first, starting with ${changes[0].key}.`))

@@ -3,13 +3,17 @@ import { DURATION_PATTERN, act, formatDuration, parseDuration, running, unchange
 import { fill, h } from '../lib/dom.js';
 import { childOf, emit } from '../lib/events.js';
 import { Problem, request } from '../lib/http.js';
+import { reasonHeader } from '../lib/publish.js';
 import { RELEASE_PATTERN } from '../lib/releases.js';
 import { openDialog } from '../ui/dialog.js';
 import { command, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
+/** @import {Child} from '../lib/dom.js' */
 /** @import {Place, Release} from '../lib/releases.js' */
+
+/** Why a dialog opens by itself, and the reason that it proposes. @typedef {{lead?: Child, reason?: string}} Offer */
 
 /** @param {string} text */
 const words = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
@@ -43,8 +47,11 @@ export function channelDialog(namespace, folder, old) {
   });
 }
 
-/** Previews a rollout of a release or of the live keys, and starts exactly that. @param {Place} place @param {Channel} channel @param {Release} [source] */
-export async function startDialog({ namespace, signal }, channel, source) {
+/**
+ * Previews a rollout of a release or of the live keys, and starts exactly that.
+ * @param {Place} place @param {Channel} channel @param {Release} [source] @param {Offer} [offer]
+ */
+export async function startDialog({ namespace, signal }, channel, source, offer = {}) {
   const release = source?.name;
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
@@ -54,14 +61,14 @@ export async function startDialog({ namespace, signal }, channel, source) {
   const revision = release ? undefined : reply.revision;
   const life = childOf(signal);
   const replaced = running(channel);
-  const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why' });
+  const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why', value: offer.reason });
   const now = h('input', { type: 'checkbox' });
   const outlook = h('p', { class: 'muted' });
   const describe = () => fill(outlook, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
     !stable || now.checked ? 'Every reader gets it at once.' : `Readers get it in steps: ${policy.steps.join(', ')}.`);
   now.addEventListener('change', describe);
   const dialog = openDialog(title, [
-    describe(),
+    h('div', { class: 'stack tight' }, offer.lead, describe()),
     replaced && notice('warn', `This replaces the rollout of ${replaced.release}`),
     stable && policy.checks.length > 0 && notice('warn', "The console doesn't run the channel's checks",
       h('p', {}, 'Unless a ConfigChannel runs them, the rollout is withdrawn without this command:'),
@@ -82,22 +89,30 @@ export async function startDialog({ namespace, signal }, channel, source) {
   return dialog.addEventListener('close', () => life.abort());
 }
 
-/** Asks, and then withdraws, promotes or undoes the rollout that the page shows. @param {string} namespace @param {Channel} channel @param {'withdraw' | 'promote' | 'undo'} action */
-export function endDialog(namespace, channel, action) {
-  const { stable, previous, rollout } = channel;
-  const reason = action === 'withdraw' && h('input', { maxlength: 512, placeholder: 'Shown with the rollout' });
+/**
+ * Asks, and then withdraws, promotes or undoes the rollout that the page shows.
+ * @param {Place} place @param {Channel} channel @param {'withdraw' | 'promote' | 'undo'} action @param {Offer} [offer]
+ */
+export function endDialog({ namespace, signal }, channel, action, offer = {}) {
+  const { name, policy, stable, previous, rollout } = channel;
+  const life = childOf(signal);
+  const reason = h('input', { maxlength: 250, placeholder: 'Shown in the activity', value: offer.reason });
   const [title, text] = {
     withdraw: [`Withdraw ${rollout?.release}`, `${stable ? `Every reader returns to ${stable}.` : 'The channel stays without a release.'} The live keys don't change.`],
     promote: [`Promote ${rollout?.release}`, 'Every reader gets it at once, without the remaining steps and checks.'],
-    undo: [`Return to ${previous}`, `Every reader returns from ${stable} to ${previous} at once. The live keys don't change.`],
+    undo: [`Return to ${previous}`, `Every reader of channel ${name} returns from ${stable} to ${previous} at once, with all changes below. The live keys don't change.`],
   }[action];
-  openDialog(title, [h('p', {}, text), reason && field('Reason', reason)], {
+  openDialog(title, [
+    h('div', { class: 'stack tight' }, offer.lead, h('p', {}, text)), field('Reason', reason),
+    action === 'undo' && releaseChanges({ namespace, signal: life.signal }, { prefix: policy.prefix, from: stable, to: previous }),
+  ], {
     label: title,
     danger: action !== 'promote',
     async run() {
-      await act(namespace, channel, { action, rollout: rollout?.id, ...(reason && { reason: reason.value }) });
+      await act(namespace, channel, { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) }, reasonHeader(reason.value));
       emit('change');
       toast({ withdraw: 'Withdrawn', promote: 'Promoted', undo: 'Undone' }[action]);
+      location.assign(channelLink(namespace, channel));
     },
-  });
+  }).addEventListener('close', () => life.abort());
 }

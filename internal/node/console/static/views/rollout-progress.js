@@ -1,6 +1,7 @@
 // The card that shows how far a channel's running or last rollout has come.
 import { formatDuration, running } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
+import { shortName } from '../lib/format.js';
 import { link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { author, avatar, byline, isolated, notice } from '../ui/parts.js';
@@ -11,7 +12,7 @@ import { stateBadge } from './rollout-summary.js';
 
 /** @param {Place} place @param {Channel} channel @param {Rollout} rollout */
 export function progressCard({ namespace, path }, channel, rollout) {
-  const { release, by, started, message, state, reason = '' } = rollout;
+  const { release, by, started, message, state, endedBy, reason = '' } = rollout;
   const sentence = `${reason.slice(0, 1).toUpperCase()}${reason.slice(1)}`;
   return h('section', { 'class': 'card padded stack', 'aria-label': 'Rollout' },
     h('div', { class: 'row spread' },
@@ -22,8 +23,8 @@ export function progressCard({ namespace, path }, channel, rollout) {
     channel.held && h('div', { role: 'alert' }, notice('danger', 'Held', h('p', {}, 'Readers get no release, because ', isolated(channel.held), '. Start a rollout and skip the steps.'))),
     rollout.halted && h('div', { role: 'alert' }, notice('danger', 'Halted', h('p', {}, 'Only readers that fail on the stable release get it: ', isolated(rollout.halted)))),
     (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', isolated(note))),
-    state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', 'Withdrawn', h('p', {}, isolated(sentence))))
-      : h('p', { class: 'muted' }, running(channel) ? waiting(channel, rollout) : isolated(`${sentence}.`)));
+    state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn', h('p', {}, isolated(sentence))))
+      : h('p', { class: 'muted' }, running(channel) ? waiting(channel, rollout) : [isolated(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
 }
 
 /** @param {Channel} channel @param {Rollout} rollout */
@@ -35,8 +36,10 @@ function waiting({ policy }, { awaitsApproval, progress }) {
 }
 
 /** @param {Channel} channel @param {Rollout} rollout */
-function steps({ policy }, { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy }) {
-  const current = state === 'withdrawn' ? 'failed' : 'current';
+function steps({ policy }, { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy, endedBy, reason = '' }) {
+  // A cross beside a reader's name blames that reader.
+  const blamed = !endedBy && reason.includes(`reader ${first} `);
+  const current = (state !== 'withdrawn' && 'current') || (blamed ? 'failed' : 'stopped');
   const finished = state === 'completed' || state === 'undone';
   const list = shares.map((share, i) => {
     const label = share === '1' ? 'One reader' : share;
@@ -44,7 +47,7 @@ function steps({ policy }, { state, step, steps: shares = policy.steps, first, p
     if (i + 1 < step || finished) return stepItem(label, 'done', share === '1' && first);
     const counts = progress && `${progress.accepted} of ${progress.accepted + progress.pending + progress.failed} accepted`;
     const baked = progress?.bakeLeftMillis ? 1 - progress.bakeLeftMillis / policy.bakeMillis : 0;
-    return stepItem(label, current, counts || (share === '1' && first), baked);
+    return stepItem(label, current, current === 'stopped' ? 'stopped here' : counts || (share === '1' && first), baked);
   });
   if (approvedBy) return [stepItem('Approval', 'done', author(approvedBy)), ...list];
   return awaitsApproval ? [stepItem('Approval', 'current', 'waiting'), ...list] : list;

@@ -1,17 +1,25 @@
 // A channel's rollout in one row, and the home page's list of those that need attention.
-import { listChannels, running } from '../lib/channels.js';
+import { differences, listChannels, running } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { keepFresh } from '../lib/events.js';
+import { count, visible } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
+import { isText } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
-import { badge, byline, isolated } from '../ui/parts.js';
+import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
+/** @import {Place} from '../lib/releases.js' */
 /** @import {Caller} from '../lib/rights.js' */
+/** @import {Value} from '../lib/value.js' */
+
+/** `drift` has the first keys whose stored values differ from the stable release. @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string}} Summary */
 
 const MAX_NAMESPACES = 30;
-const WITHDRAWAL_SHOWN_MS = 3_600_000;
+const END_SHOWN_MS = 3_600_000;
+const KEYS_SHOWN = 3;
+const MAX_VALUE_LENGTH = 40;
 
 /** @param {string} namespace @param {{name: string, policy: {prefix: string}}} channel */
 export const channelLink = (namespace, { name, policy }) => link('rollouts', namespace, folderOf(policy.prefix), { channel: name });
@@ -26,23 +34,41 @@ export function stateBadge({ rollout, policy }) {
   return badge(label, `${tone} dot`);
 }
 
-/** @param {string} namespace @param {Channel} channel @param {string} [title] */
+/** Returns a value that fits a row. @param {Value} [value] */
+const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && visible(value.text ?? '') : 'absent') || undefined;
+
+/** @param {Place} place @param {Channel} channel @returns {Promise<Summary>} */
+export async function summarize(place, channel) {
+  if (!channel.stable) return channel;
+  const { items, more } = await differences(place, channel, channel.stable);
+  const drift = items.slice(0, KEYS_SHOWN).map(({ key, before, after }) => ({ key, running: short(before), stored: short(after) }));
+  return { ...channel, drift, others: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
+}
+
+/** @param {string} namespace @param {Summary} channel @param {string} [title] */
 export function channelRow(namespace, channel, title = channel.name) {
-  const { policy, stable, rollout } = channel;
-  const comment = rollout?.state === 'withdrawn' ? rollout.reason : rollout?.message;
+  const { policy, stable, rollout, drift = [], others } = channel;
+  const retreated = rollout && ['withdrawn', 'undone'].includes(rollout.state);
+  const comment = rollout?.state === 'withdrawn' ? rollout.reason : !retreated && rollout?.message;
+  const by = retreated ? rollout.endedBy : rollout?.by;
+  const time = rollout?.ended ?? rollout?.started;
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
     h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel)),
     h('span', { class: 'muted small' }, policy.prefix && [h('code', {}, isolated(policy.prefix)), ' · '],
-      [stable, running(channel)?.release].filter(Boolean).join(' → ') || 'no release', comment && [' · ', isolated(comment)]),
-    h('span', { class: 'muted small' }, rollout && byline(rollout.by, rollout.ended ?? rollout.started))));
+      retreated ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, running(channel)?.release].filter(Boolean).join(' → ') || 'no release',
+      comment && [' · ', isolated(comment)]),
+    h('span', { class: 'muted small' }, time && (by || !retreated ? byline(by, time) : relativeTime(time))),
+    !running(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, isolated(one.key)),
+      one.running && one.stored ? [' runs as ', h('code', {}, isolated(one.running)), ', but is stored as ', h('code', {}, isolated(one.stored))] : ` is stored with another value than in ${stable}`)),
+    !running(channel) && others && h('span', { class: 'drift small' }, others)));
 }
 
 /** @param {Channel} channel */
-const needsAttention = ({ rollout }) => rollout?.state === 'running'
-  || (rollout?.state === 'withdrawn' && Date.now() - Date.parse(rollout.ended ?? '') < WITHDRAWAL_SHOWN_MS);
+const needsAttention = ({ rollout, previous }) => rollout?.state === 'running'
+  || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
 
 /**
- * Lists running, waiting and recently withdrawn rollouts. It is empty without any, and omits namespaces that it can't read.
+ * Lists the rollouts that run, wait or ended in the last hour. It is empty without any, and omits namespaces that it can't read.
  * @param {{namespaces: string[], signal: AbortSignal}} options
  */
 export function runningRollouts({ namespaces, signal }) {
@@ -53,7 +79,8 @@ export function runningRollouts({ namespaces, signal }) {
   async function read(namespace) {
     const caller = callers.get(namespace) ?? await get('whoami', { namespace }, signal);
     callers.set(namespace, caller);
-    return (await listChannels({ namespace, path: '', caller, signal })).filter(needsAttention).map((channel) => ({ namespace, channel }));
+    const place = { namespace, path: '', caller, signal };
+    return Promise.all((await listChannels(place)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await summarize(place, channel) })));
   }
   let shown = '[]';
   keepFresh(signal, async () => {

@@ -140,10 +140,10 @@ class ChannelPage {
 
   /** @returns {Child} */
   duringRollout() {
-    const { namespace, caller } = this.context;
+    const { caller } = this.context;
     const { policy, rollout } = this.channel;
     const writes = may(caller, 'write', policy.prefix);
-    const end = (/** @type {'withdraw' | 'promote'} */ action) => () => endDialog(namespace, this.channel, action);
+    const end = (/** @type {'withdraw' | 'promote'} */ action) => () => endDialog(this.context, this.channel, action);
     return [
       h('h3', {}, rollout?.awaitsApproval ? 'Review' : 'Rolling out'),
       ...(rollout?.awaitsApproval ? this.approval() : [h('p', { class: 'muted small' }, 'The leader withdraws the release if a reader fails.')]),
@@ -178,16 +178,16 @@ class ChannelPage {
 
   /** @returns {Child} */
   atRest() {
-    const { namespace, caller } = this.context;
+    const { caller } = this.context;
     const { policy, stable, previous, rollout } = this.channel;
     const writes = may(caller, 'write', policy.prefix);
     const retreated = stable && ['withdrawn', 'undone'].includes(rollout?.state ?? '');
     return [
       h('h3', {}, 'Next rollout'),
-      h('p', { class: 'muted small' }, retreated ? `Readers are back on ${stable}. That didn't change the live keys.` : 'A rollout makes a release of the live keys.'),
+      h('p', { class: 'muted small' }, retreated ? `The channel serves ${stable} again. That didn't change the live keys.` : 'A rollout makes a release of the live keys.'),
       writes ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel), retreated ? '' : 'primary') : needs('write'),
       retreated && mayRestore(this.context, policy) && button('Restore the live keys', () => restoreRelease(this.context, stable, { prefix: policy.prefix })),
-      writes && previous && rollout?.state === 'completed' && button([icon('undo'), 'Undo'], () => endDialog(namespace, this.channel, 'undo')),
+      writes && previous && rollout?.state === 'completed' && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
     ];
   }
 }

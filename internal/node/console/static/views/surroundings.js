@@ -1,11 +1,15 @@
-// What stands beside the editor: the key's schemas and its readers.
+// What stands beside the editor: the key's schemas, its readers, and a value to promote.
 import { fill, h } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
+import { fieldsOf } from '../lib/fields.js';
+import { namesOf } from '../lib/outline.js';
 import { may } from '../lib/rights.js';
-import { link } from '../lib/route.js';
+import { folderOf, link } from '../lib/route.js';
 import { listSchemas, readSchema } from '../lib/schemas.js';
+import { peekKey } from '../lib/store.js';
 import { live } from '../ui/live.js';
-import { isolated } from '../ui/parts.js';
+import { concealed } from '../ui/mask.js';
+import { command, isolated } from '../ui/parts.js';
 import { schemaSummary } from '../ui/schema.js';
 import { readersOfKey } from './reader-summary.js';
 /** @import {Context} from './workspace.js' */
@@ -48,4 +52,15 @@ export class Surroundings {
       : schemas.map(({ prefix, text }) => h('div', {},
         h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? isolated(prefix) : 'All keys'), schemaSummary(text)))));
   }
+}
+
+/** Shows the value that Promote couldn't copy: that of `field` in the key `from`. @param {Context} context */
+export function promotedField({ namespace, query, signal }) {
+  const [key, field] = [query.get('from'), query.get('field')];
+  if (!key || !field) return undefined;
+  const load = async () => (await fieldsOf(namespace, [folderOf(key)], key.slice(folderOf(key).length))).get(field)?.json ?? 'null';
+  const draw = () => live(signal, load, (json) => command(json));
+  return live(signal, () => peekKey(namespace, key), (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
+    h('p', { class: 'small' }, h('code', {}, isolated(namesOf(field).join('.'))), ' in ', h('a', { href: link('keys', namespace, key) }, isolated(key)), ', as JSON:'),
+    entry.hidden ? concealed(key, draw) : draw()));
 }

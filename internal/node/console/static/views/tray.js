@@ -1,7 +1,7 @@
 // The change tray's drawer: a diff and a checkbox per key, the checks, a message, and one transaction.
 import { takesMessages } from '../lib/cluster.js';
 import { fill, h, refill } from '../lib/dom.js';
-import { childOf, emit, on } from '../lib/events.js';
+import { childOf, on } from '../lib/events.js';
 import { count } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { checkItems, publishItems } from '../lib/publish.js';
@@ -13,13 +13,19 @@ import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { button, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { signIn } from '../ui/signin.js';
+import { channelLink } from './rollout-summary.js';
+import { announce, channelsOver } from './running.js';
 import { itemCard } from './tray-item.js';
+/** @import {Channel} from '../lib/channels.js' */
 /** @import {Finding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Item} from '../lib/tray.js' */
 /** @import {Review} from '../ui/tray.js' */
 
-/** `theirs` has the current entry of each key with a conflict. @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>}} Verdict */
+/**
+ * `theirs` has the current entry of each key with a conflict. `channels` hold the write back from their readers.
+ * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} Verdict
+ */
 
 /** @param {string} namespace @param {Review} review */
 export function showTray(namespace, { message, only }) {
@@ -44,7 +50,8 @@ class Drawer {
   status = h('div', { role: 'status', class: 'stack tight' });
   message = h('input', { placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true, oninput: () => this.keepMessage() });
   summary = h('span', { class: 'muted small' });
-  confirm = h('button', { class: 'primary' }, 'Publish');
+  /** @type {HTMLButtonElement} */
+  confirm = h('button', { class: 'primary', onclick: (event) => this.confirm.type === 'button' && this.submit(event) }, 'Publish');
 
   /** @param {string} namespace */
   constructor(namespace) {
@@ -121,7 +128,9 @@ class Drawer {
   async check(signal) {
     const { ticked } = this;
     if (ticked.length === 0) return;
-    const { accepted, findings = [] } = await checkItems(ticked, signal);
+    const [{ accepted, findings = [] }, { channels }] = await Promise.all([
+      checkItems(ticked, signal), channelsOver(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
+    ]);
     // The node names only the first conflict, and compares only revisions.
     const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
     const current = await readKeys(this.namespace, compared.map(({ key }) => key));
@@ -134,7 +143,7 @@ class Drawer {
       unstage(this.namespace, ...done.map(({ key }) => key));
       return;
     }
-    this.verdict = { accepted: accepted && theirs.size === 0, findings, theirs };
+    this.verdict = { accepted: accepted && theirs.size === 0, findings, theirs, channels };
     this.draw();
     this.list.querySelector('.notice.danger')?.scrollIntoView({ block: 'nearest' });
   }
@@ -155,9 +164,13 @@ class Drawer {
     const errors = verdict?.findings.some(({ severity }) => severity === 'error');
     fill(this.summary, `${count(ticked.length, 'key')} in one revision`);
     fill(this.confirm, errors && verdict?.accepted ? 'Publish anyway' : 'Publish');
+    // Enter in the message presses only a submit button.
+    this.confirm.type = errors ? 'button' : 'submit';
     this.confirm.classList.toggle('danger', Boolean(errors && verdict?.accepted));
     this.confirm.ariaDisabled = String(ticked.length === 0 || verdict?.accepted === false);
     fill(this.status, ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : verdictLine(verdict),
+      verdict?.channels.map((channel) => notice('warn', `Publishing doesn't reach the readers of channel ${channel.name}`, h('p', {}, 'It changes the stored keys. The readers ',
+        channel.stable ? `keep ${channel.stable}` : 'wait', ' until ', h('a', { href: channelLink(this.namespace, channel) }, 'a rollout or an undo'), '.'))),
       trayAtRisk() && h('p', { class: 'muted small' }, 'A reload drops values that are sensitive, or too large for the browser to store.'));
   }
 
@@ -168,19 +181,20 @@ class Drawer {
     fill(this.status, problemNotice(problem, advice && h('p', {}, advice), remedy));
   }
 
-  /** @param {SubmitEvent} event */
+  /** @param {Event} event */
   async submit(event) {
     event.preventDefault();
     if (this.busy || this.confirm.ariaDisabled === 'true') return;
     this.busy = true;
     try {
-      await this.publish();
+      await this.publish(event.type === 'click');
     } finally {
       this.busy = false;
     }
   }
 
-  async publish() {
+  /** @param {boolean} overriding whether the user pressed Publish anyway */
+  async publish(overriding) {
     const { signal } = this.checking;
     const seen = JSON.stringify(this.verdict?.findings ?? []);
     try {
@@ -192,6 +206,7 @@ class Drawer {
     const { verdict, ticked } = this;
     // The user must have seen each finding.
     if (signal.aborted || !verdict?.accepted || (verdict.findings.length > 0 && JSON.stringify(verdict.findings) !== seen)) return;
+    if (!overriding && verdict.findings.some(({ severity }) => severity === 'error')) return;
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
@@ -203,8 +218,8 @@ class Drawer {
     remember(`message.${this.namespace}`, this.displaced);
     // The user may have closed the drawer and changed a key again in the meantime.
     unstage(this.namespace, ...trayItems(this.namespace).filter((item) => ticked.includes(item)).map(({ key }) => key));
-    toast(`Published ${count(ticked.length, 'key')} as revision ${result}`);
-    emit('change');
+    const back = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
+    announce(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })), `Published ${count(ticked.length, 'key')} as revision ${result}`, back ? this.message.value : undefined);
   }
 
   discard() {
@@ -220,7 +235,7 @@ function verdictLine(verdict) {
   const { accepted, findings } = verdict;
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const [tone, text] = (!accepted && ['danger', "This can't be published. Fix or untick the marked keys."]) ||
-    (errors > 0 && ['danger', `${count(errors, 'error')}. The store would accept this, but readers may fail.`]) ||
+    (errors > 0 && ['danger', `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`]) ||
     (findings.length > 0 && ['warn', `${count(findings.length, 'warning')}. See the marked keys.`]) ||
     ['ok', 'Checks passed: syntax, schemas, renders, quotas and conflicts.'];
   return [h('p', { class: `checks ${tone}` }, icon(tone === 'ok' ? 'check' : 'alert'), text),

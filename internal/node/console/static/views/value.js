@@ -6,7 +6,7 @@ import { size } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { currentRoute, link } from '../lib/route.js';
-import { readChange, readKey } from '../lib/store.js';
+import { peekKey, readChange, revealed } from '../lib/store.js';
 import { hasSensitiveValue, stage, staged, unstage } from '../lib/tray.js';
 import { bytesOf, isText, traitsOf } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
@@ -19,6 +19,7 @@ import { ownerNotice, ownerOf } from '../ui/owner.js';
 import { avatar, badge, button, byline, emptyState, isolated, linkButton, needs, noAccess, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { revertButton } from './revert.js';
+import { runningValue } from './running.js';
 import { uploadButton } from './upload.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
@@ -30,10 +31,10 @@ export function valueView(context) {
   const writable = may(caller, 'write', key);
   let line = Number(query.get('line'));
   async function load() {
-    const entry = await readKey(namespace, key);
+    const entry = await peekKey(namespace, key);
     return { entry, versions: entry ? await readChange(namespace, key, entry.revision) : [] };
   }
-  return [pendingChange(context), live(signal, load, ({ entry, versions: [latest, previous] }) => {
+  return [pendingChange(context), runningValue(context), live(signal, load, ({ entry, versions: [latest, previous] }) => {
     refill(actions, writable ? writeActions(context, entry) : needs('write'));
     if (!entry) return emptyState('file', 'No such key', 'If the key was deleted, you can revert that under History.');
     const owner = ownerOf(entry);
@@ -55,14 +56,17 @@ export function valueView(context) {
 
 /** @param {Entry} entry @param {number} [line] a line to mark and scroll to */
 export function valueCard(entry, line) {
-  const { text = '', type } = entry;
-  return h('div', { class: 'card' },
-    h('div', { class: 'card-head row spread' },
-      h('div', { class: 'row small muted' }, badge(type, 'accent'), size(bytesOf(entry).length), traitsOf(text).map((trait) => badge(trait))),
-      copyButtons(entry)),
-    isText(entry)
-      ? masked(currentRoute().namespace, entry.key, () => codeBlock(text, type, { line }))
-      : emptyState('file', 'Binary value', 'The console edits UTF-8 text only. Download this value, or upload a file to replace it.'));
+  /** @param {Entry} value */
+  function draw(value) {
+    const { text = '', type } = value;
+    return [
+      h('div', { class: 'card-head row spread' },
+        h('div', { class: 'row small muted' }, badge(type, 'accent'), size(bytesOf(value).length), traitsOf(text).map((trait) => badge(trait))),
+        copyButtons(value)),
+      isText(value) ? codeBlock(text, type, { line }) : emptyState('file', 'Binary value', 'The console edits UTF-8 text only. Download this value, or upload a file to replace it.'),
+    ];
+  }
+  return h('div', { class: 'card' }, masked(currentRoute().namespace, entry, draw));
 }
 
 /** @param {Context} context */
@@ -86,9 +90,9 @@ function pendingChange({ namespace, path: key, signal }) {
 function writeActions({ namespace, path: key }, entry) {
   const editor = link('edit', namespace, key);
   const label = (drafts.has(editor) && 'Resume editing') || (entry ? 'Edit' : 'Create');
-  function remove() {
+  async function remove() {
     try {
-      stage({ namespace, key, base: entry, value: null, kind: 'delete' });
+      stage({ namespace, key, base: await revealed(namespace, key, entry), value: null, kind: 'delete' });
       openTray(namespace);
     } catch (error) {
       toast(Problem.from(error).message);
@@ -97,6 +101,6 @@ function writeActions({ namespace, path: key }, entry) {
   return [
     entry && button('Delete', remove, 'danger'),
     uploadButton(namespace, key),
-    (!entry || isText(entry)) && linkButton([icon('edit'), label], editor, 'primary'),
+    (!entry || entry.hidden || isText(entry)) && linkButton([icon('edit'), label], editor, 'primary'),
   ];
 }

@@ -1,0 +1,89 @@
+// Shows what the readers of a channel run where that differs from what is stored, and offers the quickest way back.
+import { differences, running, visibleChannels } from '../lib/channels.js';
+import { h } from '../lib/dom.js';
+import { emit } from '../lib/events.js';
+import { follow } from '../lib/follow.js';
+import { get } from '../lib/http.js';
+import { may } from '../lib/rights.js';
+import { folderOf } from '../lib/route.js';
+import { changeCard } from '../ui/change.js';
+import { openDialog } from '../ui/dialog.js';
+import { live } from '../ui/live.js';
+import { ownerNotices } from '../ui/owner.js';
+import { notice, toast } from '../ui/parts.js';
+import { endDialog, startDialog } from './rollout-dialogs.js';
+import { channelLink } from './rollout-summary.js';
+/** @import {Channel} from '../lib/channels.js' */
+/** @import {Place} from '../lib/releases.js' */
+/** @import {Change} from '../lib/store.js' */
+
+/** Returns the releases that a channel's readers get. @param {Channel} channel */
+export const served = (channel) => [channel.stable, running(channel)?.awaitsApproval ? undefined : running(channel)?.release].flatMap((name) => name ?? []);
+
+/** Shows a running value beside the stored one. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
+export function runningCard(namespace, channel, release, change, sensitive = false) {
+  const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !running(channel) ? 'Readers of ' : 'Some readers of ',
+    h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`Running: ${release}`, 'Stored'], sensitive });
+  card.classList.add('running');
+  return card;
+}
+
+/** Is empty while every channel serves the stored value of a key. @param {Place} place */
+export function runningValue(place) {
+  const { namespace, path, signal } = place;
+  follow(signal); // The workspace's watch reports only key changes.
+  const load = async () => (await Promise.all((await visibleChannels(place)).flatMap((channel) => served(channel).map(async (release) =>
+    (await differences(place, channel, release, path)).items.map((change) => ({ channel, release, change })))))).flat();
+  const element = live(signal, load, (found) => found.map(({ channel, release, change }) => runningCard(namespace, channel, release, change)));
+  element.classList.add('optional');
+  return element;
+}
+
+/** Returns the channels that hold back a write of some keys. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
+export async function channelsOver(namespace, keys, signal) {
+  let path = folderOf(keys[0]);
+  while (!keys.every((key) => key.startsWith(path))) path = folderOf(path.slice(0, -1));
+  const place = { namespace, path, signal, caller: await get('whoami', { namespace }, signal) };
+  return { place, channels: (await visibleChannels(place)).filter(({ policy }) => keys.some((key) => key.startsWith(policy.prefix))) };
+}
+
+/**
+ * Announces a write, and says which channels' readers don't have it yet. `reason` marks a write that goes back, which then offers the way to those readers.
+ * @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason]
+ */
+export function announce(namespace, changes, done, reason) {
+  emit('change');
+  toast(done);
+  offer(namespace, changes, done, reason).catch(() => toast(`${done}. Readers of a channel get it only in a rollout.`));
+}
+
+/** @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason] */
+async function offer(namespace, changes, done, reason) {
+  const page = location.hash;
+  const { place, channels } = await channelsOver(namespace, changes.map(({ key }) => key), new AbortController().signal);
+  /** Reports whether a release has the values that the write stored. @param {Channel} channel @param {string} [release] */
+  async function has(channel, release) {
+    const found = release && await differences(place, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
+    return Boolean(found && !found.more && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
+  }
+  const behind = [];
+  for (const channel of channels) {
+    const [stable, candidate] = [await has(channel, channel.stable), !running(channel) || await has(channel, running(channel)?.release)];
+    if (!stable || !candidate) behind.push({ channel, stable });
+  }
+  if (behind.length === 0) return;
+  const names = behind.map(({ channel }) => channel.name).join(', ');
+  toast(`${done}. Readers of channel ${names} don't have it yet.`);
+  const [{ channel, stable }] = behind;
+  const undoes = reason !== undefined && !stable && channel.rollout?.state === 'completed' && !channel.held && await has(channel, channel.previous);
+  if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
+  const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));
+  const owners = ownerNotices(changes);
+  if (!may(place.caller, 'write', channel.policy.prefix)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
+  else if (stable || undoes) endDialog(place, channel, stable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
+  else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
+  else await startDialog(place, channel, undefined, { lead, reason });
+  // The Enter that published must not also confirm a dialog that opened by itself.
+  const cancel = document.querySelector('dialog[open] .row.end > button');
+  if (cancel instanceof HTMLElement) cancel.focus({ preventScroll: true });
+}

@@ -23,8 +23,6 @@ type conclave struct {
 	flags []string
 	// label is its name in tables.
 	label string
-	// quota is what keys and values may take, in bytes, 0 for the default.
-	quota int64
 	shape
 }
 
@@ -34,6 +32,8 @@ type shape struct {
 	// secure adds HTTPS, and requires a token for reads.
 	secure      bool
 	memoryLimit string
+	// quota is what keys and values may take, in bytes, 0 for the default.
+	quota int64
 }
 
 func (s conclave) name() string { return s.label }

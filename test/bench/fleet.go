@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"math/rand/v2"
 	"net/http"
 	"slices"
 	"strings"
@@ -23,6 +24,8 @@ type fleet struct {
 	asValue bool
 	// full fills the store first, and drops the readers that the member refuses.
 	full bool
+	// bare makes them wait at a bare server that has the document's bytes.
+	bare bool
 }
 
 // publisher is a cluster that can serve a fleet.
@@ -89,6 +92,9 @@ func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fle
 	if r.doc, err = r.cluster.fetch(ctx, r.writer, r.pairs); err == nil && f.asValue {
 		r.doc, err = r.writer.putDocument(ctx, r.doc.body)
 	}
+	if err == nil && f.bare {
+		err = r.replaceWithBare(ctx)
+	}
 	if err == nil && f.full {
 		err = fillQuota(ctx, r.writer)
 	}
@@ -131,18 +137,19 @@ func (r *fleetRun) close() {
 }
 
 // fillQuota writes values of 64 KiB up to the quota, and rewrites them to fill the history.
+// The versions have nothing in common, so history takes its full size in memory.
 func fillQuota(ctx context.Context, c *httpClient) (err error) {
-	value, keys := valueOf(64<<10), -1
+	const size = 64 << 10
+	keys, random := -1, rand.New(rand.NewPCG(1, 1)) //nolint:gosec // repeatable data
 	for err == nil {
 		keys++
-		err = c.put(ctx, keyName(keys), value)
+		err = c.put(ctx, keyName(keys), excerpt(randomCorpus(), size, random))
 	}
 	if !strings.Contains(c.body.String(), "quota_exceeded") {
 		return err
 	}
-	value[0]++
 	for key := range keys {
-		if err := c.put(ctx, keyName(key), value); err != nil {
+		if err := c.put(ctx, keyName(key), excerpt(randomCorpus(), size, random)); err != nil {
 			return err
 		}
 	}

@@ -53,18 +53,18 @@ func command() *cobra.Command {
 	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; failover and large run only if named")
 	flags.IntVar(&s.keys, "keys", 1_000_000, "keys of the workload large")
 	flags.IntVar(&s.readers, "readers", 0, "at most this many readers in R4 and F1 to F4, to try them out")
-	flags.StringVar(&s.consul, "consul", "consul", "the consul program; F3 is skipped without it")
+	flags.StringVar(&s.consul, "consul", "consul", "the consul program; F3-consul is skipped without it")
 	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.etcd, "etcd", "", "the etcd program (required)")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.StringVar(&s.document, "write", "", "page that a full run updates, with a chart beside it")
+	flags.StringVar(&s.document, "write", "", "page that a full run updates")
 	for _, name := range []string{"node", "etcd", "dir"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
 		}
 	}
-	c.AddCommand(profileCommand(), compareCommand(), soakCommand(), bareCommand())
+	c.AddCommand(profileCommand(), compareCommand(), soakCommand(), bareCommand(), barePollsCommand())
 	return c
 }
 

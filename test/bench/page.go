@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 )
 
@@ -27,16 +26,13 @@ func readPage(path string) (before, after string, err error) {
 	return before, after, nil
 }
 
-// save writes the table into the page, and the chart beside it.
+// save writes the table into the page.
 func (r report) save(path string) error {
 	before, after, err := readPage(path)
 	if err != nil {
 		return err
 	}
-	image := strings.TrimSuffix(path, filepath.Ext(path)) + ".svg"
-	if err := os.WriteFile(image, []byte(chart(r.rows)), 0o644); err != nil {
-		return err
-	}
-	link := "\n![Each ratio of the table against its target](" + filepath.Base(image) + ")\n\n"
-	return os.WriteFile(path, []byte(before+beginMarker+"\n\n"+r.String()+link+endMarker+after), 0o644)
+	var table strings.Builder
+	writeResults(&table, r.rows)
+	return os.WriteFile(path, []byte(before+beginMarker+"\n\n"+r.heading()+table.String()+"\n"+endMarker+after), 0o644)
 }

@@ -40,7 +40,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 		polling.Go(func() {
 			_ = c.poll(ctx, r.doc) // it ends with the member
 			next := l.retry(ctx, r, i, (victim+1+i%2)%nodes)
-			defer next.close()
+			defer func() { next.close() }()
 			arrived[i] = time.Now()
 			for returned.Add(1); !l.handshakeOnly; time.Sleep(100 * time.Millisecond) {
 				err := next.poll(ctx, r.doc)
@@ -50,6 +50,9 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 				if repeated.Add(1) == 1 {
 					fmt.Fprintln(p.log, "F4: the first poll that is repeated:", err)
 				}
+				// A reader dials only once, so it needs a new client after a lost connection.
+				next.close()
+				next = l.retry(ctx, r, i, (victim+1+i%2)%nodes)
 			}
 		})
 	}

@@ -49,11 +49,15 @@ func (s *series) spread() (least, most float64) {
 	return slices.Min(values) / mid, slices.Max(values) / mid
 }
 
+func (r report) heading() string {
+	return fmt.Sprintf("%s on %s.\nRounds: %d. Values are medians, with the lowest and highest round in parentheses.\n",
+		strings.Join(r.versions, " and "), r.machine, r.plan.rounds)
+}
+
 // String is the results in Markdown.
 func (r report) String() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s on %s.\nRounds: %d. Values are medians, with the lowest and highest round in parentheses.\n",
-		strings.Join(r.versions, " and "), r.machine, r.plan.rounds)
+	b.WriteString(r.heading())
 	if r.plan.readers > 0 {
 		fmt.Fprintf(&b, "R4 and F1 to F4 had at most %d readers, whatever their rows say.\n", r.plan.readers)
 	}

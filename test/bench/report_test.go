@@ -1,7 +1,8 @@
 package main
 
 import (
-	"encoding/xml"
+	"bytes"
+	"compress/gzip"
 	"errors"
 	"io"
 	"math"
@@ -35,10 +36,10 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 			t.Errorf("the table lacks %q:\n%s", text, got)
 		}
 	}
-	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× | ≥ 1.3× | yes |")
-	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1.4× | **no** |")
+	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× | ≥ 1× | yes |")
+	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1.3× | **no** |")
 	r.Series[0].Rounds[1].Failed = 2
-	want("| 3.00× | ≥ 1.3× | **no**, 2 failed in Conclave |")
+	want("| 3.00× | ≥ 1× | **no**, 2 failed in Conclave |")
 }
 
 func TestACountMustBeExact(t *testing.T) {
@@ -57,8 +58,8 @@ func TestFleetTargets(t *testing.T) {
 		m    measurement
 		want string
 	}{
-		{"F1", measurement{Idle: 50 << 20, Resident: 66 << 20, Readers: 1024}, "| 16 KiB | ≤ 16 KiB | yes |"},
-		{"F1", measurement{Idle: 50 << 20, Resident: 67 << 20, Readers: 1024}, "| 17 KiB | ≤ 16 KiB | **no** |"},
+		{"F1", measurement{Idle: 50 << 20, Resident: 71 << 20, Readers: 1024}, "| 21 KiB | ≤ 21 KiB | yes |"},
+		{"F1", measurement{Idle: 50 << 20, Resident: 72 << 20, Readers: 1024}, "| 22 KiB | ≤ 21 KiB | **no** |"},
 		{"F2", measurement{Readers: 11_999}, "| 11,999 | ≥ 12,000 | **no** |"},
 		{"F4", measurement{}, "| elections meanwhile | 0 |  | 0 | 0 | yes |"},
 		{"F4", measurement{Elections: 1}, "| 1 | 0 | **no** |"},
@@ -76,8 +77,8 @@ func TestFleetTargets(t *testing.T) {
 
 func TestF3IsSkippedWithoutConsul(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
-	rep, err := settings{rounds: 1, seconds: 1, only: []string{"F3"}, dir: t.TempDir(), node: missing, etcd: missing, consul: missing}.measure(t.Context())
-	if err != nil || strings.Count(rep.String(), "| Consul is not installed | skipped | ≤ 0.1× | - |") != 2 {
+	rep, err := settings{rounds: 1, seconds: 1, only: []string{"F3-consul"}, dir: t.TempDir(), node: missing, etcd: missing, consul: missing}.measure(t.Context())
+	if err != nil || strings.Count(rep.String(), "| Consul is not installed | skipped | none | - |") != 1 {
 		t.Errorf("got %v and:\n%s", err, rep)
 	}
 }
@@ -143,14 +144,20 @@ func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
 		t.Fatal(err)
 	}
 	raw, err := os.ReadFile(path)
-	if page := string(raw); err != nil || !strings.HasPrefix(page, before) || !strings.HasSuffix(page, after) || strings.Count(page, "(page.svg)") != 1 {
+	if page := string(raw); err != nil || !strings.HasPrefix(page, before) || !strings.HasSuffix(page, after) || strings.Count(page, "| 9/s | one value: 10/s | 0.90× |\n") != 1 {
 		t.Errorf("got %v and:\n%s", err, page)
 	}
-	raw, err = os.ReadFile(strings.TrimSuffix(path, "md") + "svg")
-	var image struct {
-		Rects []struct{} `xml:"rect"`
+}
+
+func TestTheYAMLCompressesAboutFourTimesAndTheRandomBytesNotAtAll(t *testing.T) {
+	ratio := func(corpus []byte) float64 {
+		var packed bytes.Buffer
+		w := gzip.NewWriter(&packed)
+		w.Write(excerpt(corpus, 64<<10, rand.New(rand.NewPCG(1, 1))))
+		w.Close()
+		return 64 << 10 / float64(packed.Len())
 	}
-	if err := errors.Join(err, xml.Unmarshal(raw, &image)); err != nil || len(image.Rects) != 2 {
-		t.Errorf("want a background and one bar, got %v and:\n%s", err, raw)
+	if yaml, random := ratio(yamlCorpus()), ratio(randomCorpus()); yaml < 3.5 || yaml > 5 || random > 1 {
+		t.Errorf("YAML compresses %.2f times, and random bytes %.2f times", yaml, random)
 	}
 }

@@ -38,6 +38,8 @@ type client interface {
 	// get reads one key: as of now when fresh, otherwise as of what the member
 	// knows.
 	get(ctx context.Context, key string, fresh bool) ([]byte, error)
+	// first reads the version that created a key.
+	first(ctx context.Context, key string) ([]byte, error)
 	// putAll writes several keys at once, all or none.
 	putAll(ctx context.Context, pairs []pair) error
 	// watch calls changed with each value that is written under a prefix, until

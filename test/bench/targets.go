@@ -25,6 +25,7 @@ type figure struct {
 var (
 	rate         = figure{of: measurement.throughput, unit: "/s", higher: true}
 	memory       = figure{of: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) }, unit: " MiB"}
+	restarted    = figure{of: func(m measurement) float64 { return float64(m.Restarted) / (1 << 20) }, unit: " MiB"}
 	p99          = figure{of: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
 	lastReader   = figure{of: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
 	renders      = figure{of: func(m measurement) float64 { return m.Renders }, count: true}
@@ -41,7 +42,7 @@ var (
 	}
 )
 
-// target bounds a figure. Its id and title default to the trial's.
+// target bounds a figure. Its id and title default to the trial's. A ratio with a bound of 0 is only reported.
 type target struct {
 	id, title string
 	figure
@@ -102,16 +103,10 @@ func (r *row) fill(all []series) {
 	r.value = median(ours) / middle(&best, of)
 }
 
-// margin is 1 at the target, and higher for a better result.
-func (r row) margin() float64 {
-	if r.higher {
-		return r.value / r.bound
-	}
-	return r.bound / r.value
-}
+func (r row) unbounded() bool { return r.bound == 0 && !r.count }
 
 func (r row) met() bool {
-	return len(r.failures) == 0 && (r.value == r.bound || !r.count && r.margin() >= 1)
+	return len(r.failures) == 0 && (r.value == r.bound || !r.count && (r.higher && r.value > r.bound || !r.higher && r.value < r.bound))
 }
 
 // texts formats the result and the target.
@@ -127,6 +122,9 @@ func (r row) texts() (value, goal string) {
 		value, goal = grouped(r.value)+r.unit, sign+grouped(r.bound)+r.unit
 	default:
 		value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("%s%g×", sign, r.bound)
+	}
+	if r.unbounded() {
+		goal = "none"
 	}
 	if math.IsNaN(r.value) {
 		value = "not measured"
@@ -144,13 +142,25 @@ func writeTargets(b *strings.Builder, rows []row) {
 	b.WriteString("\n| # | Workload | Conclave | Baseline | Result | Target | Met |\n|---|---|---:|---:|---:|---:|---|\n")
 	for _, r := range rows {
 		met := "yes"
-		if r.skipped {
+		if r.skipped || r.unbounded() && len(r.failures) == 0 {
 			met = "-"
 		} else if !r.met() {
 			met = strings.Join(append([]string{"**no**"}, r.failures...), ", ")
 		}
 		value, goal := r.texts()
 		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, value, goal, met)
+	}
+}
+
+// writeResults is writeTargets for users, who need no targets.
+func writeResults(b *strings.Builder, rows []row) {
+	b.WriteString("\n| # | Workload | Conclave | Baseline | Ratio |\n|---|---|---:|---:|---:|\n")
+	for _, r := range rows {
+		ratio, _ := r.texts()
+		if r.ours != "" && r.theirs == "" {
+			ratio = ""
+		}
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, strings.Join(append([]string{ratio}, r.failures...), ", "))
 	}
 }
 

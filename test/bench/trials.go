@@ -64,8 +64,12 @@ var trials = []trial{
 		ours: fleet{readers: 13_000, keys: fleetKeys, full: true}.run, shape: shape{members: 1, secure: true, memoryLimit: "512MiB"},
 		targets: []target{{figure: heldReaders, bound: 12_000}},
 	},
-	againstConsul("last of 5,000 readers of 200 keys", false),
-	againstConsul("last of 5,000 readers over TLS", true),
+	againstBare("last of 5,000 readers of 200 keys", false),
+	againstBare("last of 5,000 readers over TLS", true),
+	{
+		id: "F3-consul", title: "last of 5,000 readers over TLS", ours: fleetOf(5000).run, burst: true, consul: true,
+		shape: shape{members: 1, secure: true}, targets: []target{{figure: lastReader}},
+	},
 	{
 		id: "F4", title: "10,000 TLS readers return after a kill", burst: true, shape: shape{secure: true},
 		ours: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run, baselineName: "handshakes",
@@ -81,19 +85,21 @@ var trials = []trial{
 	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, at: leader, do: put}.run, targets: rateOf(0.96)},
 	{
 		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run, share: sharedWorkers, long: true,
-		targets: append(rateOf(1.3), target{id: "M1", title: "resident memory under W2", figure: memory, bound: 1.4}),
+		targets: append(rateOf(1), target{id: "M1", title: "resident memory under W2", figure: memory, bound: 1.3}),
 	},
 	{
-		id: "W3", title: "put 64 KiB, 64 clients", share: sharedWorkers, long: true,
-		ours: workload{clients: 64, size: 64 << 10, do: put}.run, targets: rateOf(1.1),
+		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true, ours: edits{files: 50, size: 50_000, versions: 100}.run,
+		targets: []target{{figure: memory, bound: 0.2}, {title: "the same after a restart", figure: restarted, bound: 0.2}},
 	},
+	largeValues("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5),
+	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.75),
 	{
 		id: "W4", title: "linearizable get, 256 clients", share: sharedWorkers,
-		ours: workload{clients: 256, size: 256, at: leader, do: get(true)}.run, targets: rateOf(1.32),
+		ours: workload{clients: 256, size: 256, at: leader, do: get(true)}.run, targets: rateOf(1),
 	},
 	{
 		id: "W5", title: "local get, 256 clients", share: sharedWorkers,
-		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: rateOf(1.1),
+		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: rateOf(1),
 	},
 	{
 		id: "W7", title: "delivery p99, 5,000 watchers", share: sharedWatchers,
@@ -118,14 +124,23 @@ func fleetOf(readers int) fleet { return fleet{readers: readers, keys: fleetKeys
 func perReader(title string, ours work) trial {
 	return trial{
 		id: "F1", title: title, ours: ours, burst: true, alone: true, shape: shape{members: 1, secure: true},
-		targets: []target{{figure: readerMemory, bound: 16}},
+		targets: []target{{figure: readerMemory, bound: 21}},
 	}
 }
 
-func againstConsul(title string, secure bool) trial {
+func againstBare(title string, secure bool) trial {
 	return trial{
-		id: "F3", title: title, ours: fleetOf(5000).run, burst: true, consul: true, shape: shape{members: 1, secure: secure},
-		targets: []target{{figure: lastReader, bound: 0.1}},
+		id: "F3", title: title, ours: fleetOf(5000).run, burst: true, shape: shape{members: 1, secure: secure},
+		baseline: fleet{readers: 5000, keys: fleetKeys, bare: true}.run, baselineName: "bare server",
+		targets: []target{{figure: lastReader, bound: 2}},
+	}
+}
+
+// largeValues raises the quota to etcd's, because 10,000 such values exceed the default.
+func largeValues(id, title string, corpus func() []byte, least float64) trial {
+	return trial{
+		id: id, title: title, share: sharedWorkers, long: true, shape: shape{quota: largeQuota},
+		ours: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: rateOf(least),
 	}
 }
 

@@ -1,0 +1,139 @@
+package main
+
+import (
+	"bufio"
+	"context"
+	"crypto/tls"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"strconv"
+	"sync/atomic"
+
+	"github.com/spf13/cobra"
+)
+
+// barePolls is the baseline of F3. It holds one value, and answers each waiting poll with one write
+// of prepared bytes. It has no net/http server, log, disk or access check.
+type barePolls struct {
+	current atomic.Pointer[bareVersion]
+	waiting atomic.Int64
+}
+
+type bareVersion struct {
+	number   int
+	reply    []byte
+	replaced chan struct{}
+}
+
+func barePollsCommand() *cobra.Command {
+	return &cobra.Command{
+		Use: "bare-polls ADDRESS [TLS-ADDRESS CERTIFICATE KEY]", Hidden: true, Args: cobra.RangeArgs(1, 4),
+		RunE: func(c *cobra.Command, args []string) error {
+			var b barePolls
+			if len(args) == 4 {
+				pair, err := tls.LoadX509KeyPair(args[2], args[3])
+				if err != nil {
+					return err
+				}
+				secure, err := tls.Listen("tcp", args[1], &tls.Config{Certificates: []tls.Certificate{pair}, DynamicRecordSizingDisabled: true})
+				if err != nil {
+					return err
+				}
+				go b.accept(secure)
+			}
+			plain, err := net.Listen("tcp", args[0])
+			if err == nil {
+				go b.accept(plain)
+				<-c.Context().Done()
+			}
+			return err
+		},
+	}
+}
+
+func (b *barePolls) accept(l net.Listener) {
+	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+		go b.serve(conn)
+	}
+}
+
+func (b *barePolls) serve(conn net.Conn) {
+	defer conn.Close()
+	for in := bufio.NewReader(conn); ; {
+		r, err := http.ReadRequest(in)
+		if err != nil {
+			return
+		}
+		body, err := io.ReadAll(r.Body)
+		if err != nil {
+			return
+		}
+		if _, err := conn.Write(b.answer(r, body)); err != nil {
+			return
+		}
+	}
+}
+
+// answer stores the body of a PUT, holds a poll until the next PUT, and otherwise counts the polls.
+func (b *barePolls) answer(r *http.Request, body []byte) []byte {
+	now := b.current.Load()
+	switch {
+	case r.Method == http.MethodPut:
+		next := &bareVersion{replaced: make(chan struct{})}
+		if now != nil {
+			next.number = now.number + 1
+			defer close(now.replaced)
+		}
+		next.reply = bareReply(next.number, body)
+		b.current.Store(next)
+		return bareReply(next.number, nil)
+	case r.Header.Get("If-None-Match") != "":
+		b.waiting.Add(1)
+		<-now.replaced
+		b.waiting.Add(-1)
+		return b.current.Load().reply
+	}
+	return bareReply(0, strconv.AppendInt(nil, b.waiting.Load(), 10))
+}
+
+func bareReply(version int, body []byte) []byte {
+	return fmt.Appendf(nil, "HTTP/1.1 200 OK\r\nETag: \"%d\"\r\nContent-Length: %d\r\n\r\n%s", version, len(body), body)
+}
+
+// bareFleetServer is a cluster whose only member was replaced by barePolls.
+type bareFleetServer struct{ *conclaveCluster }
+
+func (d bareFleetServer) waiting(ctx context.Context, count int) (metrics, error) {
+	c := d.admin(0)
+	defer c.close()
+	_, err := c.do(ctx, http.MethodGet, c.base, "", nil, "")
+	if err == nil && c.body.String() != strconv.Itoa(count) {
+		err = fmt.Errorf("%s of %d wait", &c.body, count)
+	}
+	return nil, err
+}
+
+// replaceWithBare puts barePolls at the member's addresses, with the bytes of the member's render.
+func (r *fleetRun) replaceWithBare(ctx context.Context) (err error) {
+	d := bareFleetServer{r.cluster.(*conclaveCluster)}
+	d.kill()
+	r.writer.close()
+	s := d.servers[0]
+	if s.args = []string{"bare-polls", d.http[0]}; d.credentials != nil {
+		s.args = append(s.args, d.https[0], d.dir+"/tls.crt", d.dir+"/tls.key")
+	}
+	if s.path, err = os.Executable(); err != nil {
+		return err
+	}
+	if err := d.start(); err != nil {
+		return err
+	}
+	r.cluster, r.asValue = d, true
+	return await(ctx, opLimit, "the bare server", func(ctx context.Context) (err error) {
+		r.doc, err = r.writer.putDocument(ctx, r.doc.body)
+		return err
+	})
+}

@@ -1,0 +1,105 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"golang.org/x/sync/errgroup"
+)
+
+// edits is a store of YAML files. Each version of a file replaces one line of the last.
+type edits struct{ files, size, versions int }
+
+// run measures the memory after the edits, and again after all servers were killed and started.
+// Both times it first waits for p.long, and afterwards checks that no history was dropped.
+func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
+	clients, err := connectAll(d, e.files, -1)
+	if err != nil {
+		return m, err
+	}
+	var writers errgroup.Group
+	began := time.Now()
+	for file, c := range clients {
+		writers.Go(func() error { return e.write(ctx, c, file) })
+	}
+	err = writers.Wait()
+	m.Operations, m.Took = int64(e.files*e.versions), time.Since(began)
+	if closeAll(clients); err != nil {
+		return m, err
+	}
+	if m.Resident, err = e.atRest(ctx, d, p); err != nil {
+		return m, err
+	}
+	d.processes().kill()
+	if err := d.processes().start(); err != nil {
+		return m, err
+	}
+	m.Restarted, err = e.atRest(ctx, d, p)
+	return m, err
+}
+
+func (e edits) original(file int) []byte { return yamlCorpus()[file*e.size:][:e.size] }
+
+func (e edits) write(ctx context.Context, c client, file int) error {
+	random, text := rand.New(rand.NewPCG(uint64(file), 2)), e.original(file) //nolint:gosec // repeatable data
+	for range e.versions {
+		if err := c.put(ctx, keyName(file), text); err != nil {
+			return err
+		}
+		lines, others := bytes.SplitAfter(text, []byte("\n")), bytes.SplitAfterN(excerpt(yamlCorpus(), 1000, random), []byte("\n"), 3)
+		lines[random.IntN(len(lines))] = others[1]
+		text = slices.Concat(lines...)
+	}
+	return nil
+}
+
+func (e edits) atRest(ctx context.Context, d deployment, p plan) (resident int64, err error) {
+	if err := d.await(ctx); err != nil {
+		return 0, err
+	}
+	time.Sleep(p.long)
+	if resident, err = d.processes().resident(); err != nil {
+		return 0, err
+	}
+	c, err := d.connect(0)
+	if err != nil {
+		return 0, err
+	}
+	defer c.close()
+	for file := range e.files {
+		if got, err := c.first(ctx, keyName(file)); err != nil || !bytes.Equal(got, e.original(file)) {
+			return 0, fmt.Errorf("the first version of file %d is %.80q, error %v", file, got, err) //nolint:errorlint // it may be nil
+		}
+	}
+	return resident, nil
+}
+
+func (c *httpClient) first(ctx context.Context, key string) ([]byte, error) {
+	var meta struct{ CreateRevision uint64 }
+	_, err := c.do(ctx, http.MethodGet, c.url(key)+"?meta=1", "", nil, "")
+	if err == nil {
+		err = json.Unmarshal(c.body.Bytes(), &meta)
+	}
+	if err == nil {
+		_, err = c.do(ctx, http.MethodGet, fmt.Sprint(c.url(key), "?revision=", meta.CreateRevision), "", nil, "")
+	}
+	return c.body.Bytes(), err
+}
+
+func (c *etcdClient) first(ctx context.Context, key string) ([]byte, error) {
+	reply, err := c.on.client.Get(ctx, key, clientv3.WithKeysOnly())
+	if err == nil && len(reply.Kvs) > 0 {
+		reply, err = c.on.client.Get(ctx, key, clientv3.WithRev(reply.Kvs[0].CreateRevision))
+	}
+	if err != nil || len(reply.Kvs) == 0 {
+		return nil, err
+	}
+	return reply.Kvs[0].Value, nil
+}

@@ -4,11 +4,14 @@ package process
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -25,8 +28,20 @@ func succeeded(a answer) bool { return a.status/100 == 2 }
 // numbered returns a value of a size that begins with i.
 func numbered(i, size int) string { return fmt.Sprintf("%08d", i) + strings.Repeat("v", size-8) }
 
+var randomText = sync.OnceValue(func() string {
+	random := make([]byte, 6<<20)
+	rand.NewChaCha8([32]byte{}).Read(random)
+	return base64.RawURLEncoding.EncodeToString(random)
+})
+
+// noise is numbered for values that must take their full size in memory and on disk. The log
+// can't compress them, and history finds no likeness between two.
+func noise(i, size int) string {
+	return fmt.Sprintf("%08d", i) + randomText()[i*100_003%(4<<20):][:size-8]
+}
+
 func rewrite(i int) request {
-	return request{method: http.MethodPut, key: "one", value: numbered(i, 500_000), timeout: patience}
+	return request{method: http.MethodPut, key: "one", value: noise(i, 500_000), timeout: patience}
 }
 
 func (c *cluster) rewriteWithoutRetry(count int) string {
@@ -96,10 +111,12 @@ type dataset struct {
 	*cluster
 	size int
 	keys []int
+	// rewrites counts those of churn.
+	rewrites atomic.Int64
 }
 
 func (f *dataset) write(i int) request {
-	return request{method: http.MethodPut, key: fmt.Sprint("fill/", i), value: numbered(i, f.size)}
+	return request{method: http.MethodPut, key: fmt.Sprint("fill/", i), value: noise(i, f.size)}
 }
 
 func (f *dataset) fill(most int) string {
@@ -112,9 +129,17 @@ func (f *dataset) fill(most int) string {
 	return fmt.Sprintf("%d values of %d bytes from 64 clients, quota reached: %t", len(f.keys), f.size, full)
 }
 
+// rewriteStep is above any key of a dataset. A value's number is its key plus a multiple.
+const rewriteStep = 1_000_003
+
 // churn rewrites the values, so that old copies leave the store.
 func (f *dataset) churn(nodes []*node, count int) {
-	f.from64Clients(nodes, count, "", func(i int) request { return f.write(f.keys[i%len(f.keys)]) })
+	f.from64Clients(nodes, count, "", func(i int) request {
+		key := f.keys[i%len(f.keys)]
+		r := f.write(key)
+		r.value = noise(key+rewriteStep*int(f.rewrites.Add(1)%90), f.size)
+		return r
+	})
 }
 
 // check requires that a node holds every acknowledged value.
@@ -135,8 +160,10 @@ func (f *dataset) check(n *node) {
 		return nil
 	})
 	for _, i := range f.keys {
-		if want := f.write(i); found[want.key] != want.value {
-			f.t.Fatalf("node %s lost %s", n.name, want.key)
+		key := fmt.Sprint("fill/", i)
+		number, _ := strconv.Atoi(fmt.Sprintf("%.8s", found[key]))
+		if number%rewriteStep != i || found[key] != noise(number, f.size) {
+			f.t.Fatalf("node %s lost %s", n.name, key)
 		}
 	}
 }

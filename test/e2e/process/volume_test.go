@@ -43,7 +43,7 @@ func TestRewritesStayWithinTheVolume(t *testing.T) {
 	c.awaitReady()
 	c.resizeStore(store)
 	for i := range store.QuotaBytes>>20 - 3 {
-		c.put(c.nodes[0], fmt.Sprint("fill", i), strings.Repeat("f", 1<<20))
+		c.put(c.nodes[0], fmt.Sprint("fill", i), noise(int(i), 1<<20))
 	}
 	c.rewriteOneKey("all up", c.nodes, 1, rewrites, 500_000)
 	down := c.without(c.awaitLeader(c.nodes).name)[0]
@@ -92,7 +92,7 @@ func (c *cluster) rewriteOneKey(phase string, nodes []*node, clients, count, siz
 	var g errgroup.Group
 	var retries atomic.Int64
 	g.SetLimit(clients)
-	start, padding := time.Now(), strings.Repeat("v", size-8)
+	start, padding := time.Now(), noise(0, size)[8:]
 	for i := range count {
 		g.Go(func() error {
 			put := request{method: http.MethodPut, key: "rewritten", value: fmt.Sprintf("%08d%s", i, padding), timeout: patience}

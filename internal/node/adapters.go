@@ -41,17 +41,29 @@ func (n *node) machine() machine {
 	}
 }
 
+// applyRunBytes of plain commands are applied between two looks at the memory. A batch of
+// compressed commands can hold gigabytes.
+const applyRunBytes = 1 << 20
+
 // Apply implements replica.StateMachine.
 func (m machine) Apply(entries []raft.Entry) []any {
-	results := make([]any, len(entries))
-	size := 0
-	for i := range entries {
-		size += len(entries[i].Data)
+	results := make([]any, 0, len(entries))
+	for len(entries) > 0 {
+		count, size := 0, 0
+		for ; count < len(entries) && size < applyRunBytes; count++ {
+			size += config.PlainBytes(entries[count].Data)
+		}
+		m.guard.Throttle(int64(size))
+		m.guard.Pause(m.saving) // A snapshot keeps the values that these entries would prune.
+		results, entries = m.applyRun(results, entries[:count]), entries[count:]
 	}
-	m.guard.Throttle(int64(size))
-	m.guard.Pause(m.saving) // A snapshot keeps the values that these entries would prune.
+	return results
+}
+
+// applyRun applies and publishes entries, and appends their results.
+func (m machine) applyRun(results []any, entries []raft.Entry) []any {
 	for i := range entries {
-		results[i] = m.state.Apply(uint64(entries[i].Index), stamp(&entries[i]), origin(&entries[i]), m.commandOf(&entries[i]))
+		results = append(results, m.state.Apply(uint64(entries[i].Index), stamp(&entries[i]), origin(&entries[i]), m.commandOf(&entries[i])))
 		if entries[i].Index%hashInterval == 0 {
 			m.state.Publish()
 			m.hashes.add(m.state.View())

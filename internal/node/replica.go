@@ -11,6 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node/discovery"
+	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
@@ -41,7 +42,7 @@ func (n *node) runReplica(ctx context.Context) error {
 				ElectionTicksMax: int(n.options.ElectionTimeoutMax / tick),
 				HeartbeatTicks:   int(n.options.HeartbeatInterval / tick),
 			},
-			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries,
+			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries, CommandBytes: config.PlainBytes,
 		},
 		Storage: n.log, Sender: n.network.Transport, StateMachine: sharedMachine{n.machine(), &n.backups},
 		TickInterval: tick, Logger: n.options.Logger,

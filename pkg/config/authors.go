@@ -95,7 +95,7 @@ func (t *authorTable) releaseRevision(r pastRevision) {
 	}
 	t.release(r.author)
 	for place := range r.changes {
-		t.release(r.before(place).author())
+		t.release(r.beforeHead(place).author())
 	}
 }
 

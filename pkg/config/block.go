@@ -43,6 +43,8 @@ type block struct {
 	made, before []packedEntry
 	replaced     []byte
 	ends         []uint32
+	// cut is nil, or has an element for each change. Where that isn't nil, before lacks the value.
+	cut []*cutEntry
 }
 
 // blockRevision is what a block knows of a revision beside its changes.
@@ -155,7 +157,10 @@ func (b *block) copyRevision(r pastRevision) {
 	b.revisions = append(b.revisions, copied)
 	b.bytes += r.bytes
 	for place := range r.changes {
-		b.keys, b.deleted, b.before = append(b.keys, r.key(place)), append(b.deleted, r.deleted(place)), append(b.before, r.before(place))
+		b.keys, b.deleted, b.before = append(b.keys, r.key(place)), append(b.deleted, r.deleted(place)), append(b.before, r.beforeHead(place))
+		if r.in.cut != nil {
+			b.cut = append(b.cut, r.in.cut[r.first+place])
+		}
 		if r.in.made != nil {
 			b.made = append(b.made, r.in.made[r.first+place])
 		}
@@ -169,7 +174,19 @@ func (b *block) copyRevision(r pastRevision) {
 func (b *block) lean() *block {
 	full := *b
 	full.made = nil
-	if b.beforeBytes() <= min(leanBytes, leanEntryBytes*len(b.before)) {
+	for i, p := range b.before {
+		if !p.editedInto(b.made[i]) {
+			continue
+		}
+		if full.cut == nil {
+			// Views share b's columns, which also have room for many more revisions. b has no removed ones.
+			full = full.compact()
+			full.cut = make([]*cutEntry, len(b.before))
+		}
+		full.cut[i] = p.cut()
+		full.before[i] = full.cut[i].head
+	}
+	if full.beforeBytes() <= min(leanBytes, leanEntryBytes*len(b.before)) {
 		full.joinBefore()
 	}
 	return &full
@@ -231,6 +248,22 @@ func (r pastRevision) deleted(place int) bool { return r.in.deleted[r.first+plac
 // before returns what the key of a change was until then: a tombstone if it had been
 // deleted, nil if history knows of nothing.
 func (r pastRevision) before(place int) packedEntry {
+	if cut := r.cut(place); cut != nil {
+		return cut.whole()
+	}
+	return r.beforeHead(place)
+}
+
+// cut returns the pieces of before, or nil if history keeps it whole.
+func (r pastRevision) cut(place int) *cutEntry {
+	if r.in.cut == nil {
+		return nil
+	}
+	return r.in.cut[r.first+place]
+}
+
+// beforeHead is before, but may lack the value. It never allocates.
+func (r pastRevision) beforeHead(place int) packedEntry {
 	at := r.first + place
 	if r.in.before != nil {
 		return r.in.before[at]

@@ -30,6 +30,7 @@ const (
 	kindPurge             commandKind = 20
 	kindReasoned          commandKind = 24
 	kindRevert            commandKind = 25
+	kindCompressed        commandKind = 32
 )
 
 // commandHeaderBytes is what stands before the array.
@@ -78,6 +79,7 @@ var commands = [256]commandRow{
 	kindPurge:             {fields: empty[purgeFields], layouts: []commandLayout{{1, FloorLevel, 0}}},
 	kindReasoned:          {fields: empty[reasonedFields], layouts: []commandLayout{{2, ReasonLevel, 0}}},
 	kindRevert:            {fields: empty[revertFields], layouts: []commandLayout{{2, ReasonLevel, MaxRevisionBytes}}, bulk: true},
+	kindCompressed:        {fields: empty[compressedFields], layouts: []commandLayout{{1, CompressionLevel, 0}}},
 }
 
 // commandFields is a decoded command.

@@ -3,6 +3,8 @@ package config
 import (
 	"crypto/sha512"
 	"fmt"
+	"unsafe"
+	"weak"
 )
 
 // NewStateWithQuota returns an empty state whose quota is small enough for a
@@ -216,4 +218,45 @@ func DamageAccess(s *State) {
 func DamageAuthor(s *State) {
 	_, a, _ := s.authors.names.Max()
 	a.name = "x" + a.name[1:]
+}
+
+// CommandOfBlock returns the compressed command with an S2 block.
+func CommandOfBlock(block []byte) []byte {
+	command, err := encodeCommand(kindCompressed, &compressedFields{block}, len(block))
+	if err != nil {
+		panic(err)
+	}
+	return command
+}
+
+func cutEntries(s *State) (all []*cutEntry) {
+	for r := range s.history.journal.from(0) {
+		for place := range r.changes {
+			if cut := r.cut(place); cut != nil {
+				all = append(all, cut)
+			}
+		}
+	}
+	return all
+}
+
+// CutEntries counts the versions that history keeps in pieces.
+func CutEntries(s *State) int { return len(cutEntries(s)) }
+
+// WatchPieces returns a function that counts how many of history's current pieces are still in memory.
+func WatchPieces(s *State) func() int {
+	var pieces []weak.Pointer[byte]
+	for _, cut := range cutEntries(s) {
+		for _, piece := range cut.pieces {
+			pieces = append(pieces, weak.Make(unsafe.StringData(piece.Value())))
+		}
+	}
+	return func() (kept int) {
+		for _, piece := range pieces {
+			if piece.Value() != nil {
+				kept++
+			}
+		}
+		return kept
+	}
 }

@@ -70,6 +70,7 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	written["purge"] = encode(t, &config.Purge{Namespace: "pay"})
 	level5.apply(&config.Purge{Namespace: "pay"})
 	written["floor payloads"] = bytes.Join(payloads(snapshot(t, level5.state))[11:14], nil)
+	written["compressed"] = compressed(written["delete"])
 	page := examples(t)
 	for name, data := range written {
 		if !bytes.Equal(page[name], data) {

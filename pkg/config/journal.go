@@ -125,6 +125,14 @@ func (j *journal) before(p packedEntry) packedEntry {
 	return nil
 }
 
+// beforeHead is before, but may lack the value. Use it to pass over versions.
+func (j *journal) beforeHead(p packedEntry) packedEntry {
+	if r, ok := j.get(p.modRevision()); ok {
+		return r.beforeHead(int(p.place())) //nolint:gosec // less than MaxRevisionChanges
+	}
+	return nil
+}
+
 // from walks over the revisions from a number on.
 func (j *journal) from(number uint64) iter.Seq[pastRevision] {
 	return func(yield func(pastRevision) bool) {

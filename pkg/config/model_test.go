@@ -32,16 +32,32 @@ type model struct {
 	author, reason string
 	// floors is set if history has floors. The state is then published after each command.
 	floors bool
+	// files is set if values are large edited files, and commands are compressed.
+	files bool
+}
+
+// value draws the next value of a path.
+func (m *model) value(random *rand.Rand, path, letter string) string {
+	if !m.files {
+		return strings.Repeat(letter, random.IntN(300))
+	}
+	if old := m.keys[path].value; old != "" && random.IntN(10) > 0 {
+		return edited(random, old)
+	}
+	return prose(random, random.IntN(16<<10))
 }
 
 func (m *model) signed(command []byte) []byte {
 	if command != nil {
 		command, _ = config.Because(m.reason, command) // The model's reasons are valid.
 	}
-	if m.author == "" || command == nil {
-		return command
+	if m.author != "" && command != nil {
+		command = config.Permitted(command, m.author, nil)
 	}
-	return config.Permitted(command, m.author, nil)
+	if m.files && command != nil {
+		command = compressed(command)
+	}
+	return command
 }
 
 // modelMap maps "namespace/key" to what is live.
@@ -167,7 +183,7 @@ func (m *model) step(t *testing.T, random *rand.Rand, l *log) turn {
 		one.command = encode(t, &config.Delete{Namespace: namespace, Key: key, If: condition})
 		want = m.apply(path, nil, one.stamp.TimeMillis, holds)
 	} else {
-		value := strings.Repeat("v", random.IntN(300))
+		value := m.value(random, path, "v")
 		one.command = encode(t, &config.Put{Namespace: namespace, Key: key, Value: []byte(value), MediaType: "text/plain", If: condition})
 		want = m.apply(path, &modelEntry{value: value, mediaType: "text/plain"}, one.stamp.TimeMillis, holds)
 	}
@@ -374,5 +390,44 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 	}
 	if l.state.View().Hash != again.View().Hash {
 		t.Error("the same log gave another hash")
+	}
+}
+
+// TestRandomCommandsOnEditedFilesDoWhatTheModelDoes reads old versions from pieces. A twin
+// replays the log, and the state itself goes through snapshots.
+func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
+	const quota = 1 << 20
+	random := rand.New(rand.NewPCG(3, 4))
+	m := &model{keys: modelMap{}, quota: quota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}, files: true}
+	fresh := func() *config.State {
+		s := config.NewStateWithLimits(quota, modelAgeMillis, modelRevisions, 1<<30)
+		config.SetLevel(s, config.CompressionLevel)
+		return s
+	}
+	l, replayed, cut := &log{t: t, state: fresh()}, fresh(), 0
+	for step := range *steps / 5 {
+		m.author = strings.Repeat("a", random.IntN(3))
+		one := m.step(t, random, l)
+		replayed.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command))
+		if step%500 == 499 {
+			data := snapshot(t, l.state)
+			if l.state = config.NewState(); l.state.Restore(bytes.NewReader(data)) != nil {
+				t.Fatal("the snapshot is refused")
+			}
+		}
+		if step%25 == 24 {
+			l.state.Publish()
+			replayed.Publish()
+			m.forget(t, l.state.View())
+			m.comparePast(t, random, l.state.View())
+			m.comparePast(t, random, replayed.View())
+			cut = max(cut, config.CutEntries(l.state))
+		}
+	}
+	if cut < 20 {
+		t.Errorf("history held at most %d versions in pieces", cut)
+	}
+	if !bytes.Equal(snapshot(t, l.state), snapshot(t, replayed)) || l.state.View().Hash != replayed.View().Hash {
+		t.Error("the same log gave another snapshot or hash")
 	}
 }

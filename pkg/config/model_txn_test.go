@@ -37,7 +37,7 @@ func (m *model) operations(random *rand.Rand, namespace string, most int) (opera
 		paths = append(paths, path)
 		switch random.IntN(3) {
 		case 0:
-			value := strings.Repeat("t", random.IntN(300))
+			value := m.value(random, path, "t")
 			operations = append(operations, putOp(key, value))
 			changes = append(changes, modelChange{path, &modelEntry{value: value, mediaType: "text/plain"}})
 		case 1:

@@ -110,15 +110,15 @@ func (s *State) fill(r *Release, sp *space) bool {
 	}
 	steps := 0
 	for key := range unionOfKeys(r.Prefix, "", trees...) {
-		p, replaced := sp.last(&s.history.journal, key, s.revision), false
+		p, later := sp.last(&s.history.journal, key, s.revision), packedEntry(nil)
 		for steps++; p != nil && p.modRevision() > r.Revision && steps <= maxChangeSteps; steps++ {
-			p, replaced = s.history.journal.before(p), true
+			p, later = s.history.journal.beforeHead(p), p
 		}
 		if steps > maxChangeSteps {
 			return false
 		}
-		if replaced {
-			p = bytes.Clone(p) // It would keep its whole journal block in memory.
+		if later != nil {
+			p = bytes.Clone(s.history.journal.before(later)) // It would keep its whole journal block in memory.
 		}
 		if p != nil && !p.deleted() && !r.add(key, p) {
 			return false

@@ -257,7 +257,13 @@ func (s *Snapshot) writeJournal(out *frameWriter) error {
 			if r.deleted(place) {
 				kind = frameDelete
 			}
-			if err := out.payload(appendEntry(out.begin(kind), r.key(place), r.before(place))); err != nil {
+			payload := appendText(out.begin(kind), r.key(place))
+			if cut := r.cut(place); cut != nil {
+				payload = cut.appendTo(payload) // Joining would allocate all of history.
+			} else {
+				payload = append(payload, r.before(place)...)
+			}
+			if err := out.payload(payload); err != nil {
 				return err
 			}
 		}

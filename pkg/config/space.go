@@ -87,8 +87,9 @@ func (s *space) last(j *journal, key string, revision uint64) packedEntry {
 			if r.key(place) == key && r.namespace() == s.name {
 				return r.before(place)
 			}
-			if p = j.before(p); p == nil || p.modRevision() <= revision {
-				return p
+			later := p
+			if p = j.beforeHead(later); p == nil || p.modRevision() <= revision {
+				return j.before(later)
 			}
 		}
 	}

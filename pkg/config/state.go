@@ -26,9 +26,10 @@ type State struct {
 
 	hasher hash.Hash
 	// scratch is used by chain and the scrubber alone, again and again, and room by the
-	// value of one put after the other.
+	// value of one put after the other, and plain by one decompressed command after the other.
 	scratch []byte
 	room    []byte
+	plain   []byte
 	fault   error
 	// setBacks counts the restores that led to an earlier index.
 	setBacks uint64
@@ -104,8 +105,8 @@ type turn struct {
 	permit
 	// reason is the writer's, for the revision.
 	reason string
-	// wrapped is true inside a guard or permit.
-	wrapped bool
+	// wrapped is true inside a guard or permit, and compressed inside a compressed command.
+	wrapped, compressed bool
 }
 
 // NewState returns an empty state at index 0.

@@ -145,6 +145,9 @@ func (s *Store) propose(ctx context.Context, p permit, g guard, command []byte, 
 	if err == nil {
 		command, err = p.around(command)
 	}
+	if err == nil {
+		command, err = compress(command, s.state.View().Settings.FeatureLevel)
+	}
 	if err != nil {
 		return Result{}, err
 	}

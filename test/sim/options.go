@@ -93,6 +93,8 @@ type Options struct {
 	Releases float64
 	// Floors is the chance to purge, or to flood history from another namespace. It needs Releases.
 	Floors float64
+	// LargeValues is the chance of a value that is compressed in the log. It needs Releases.
+	LargeValues float64
 	// ValueBytes bounds the values.
 	ValueBytes int
 	// Watchers watch, and look every WatchEvery on average.
@@ -120,6 +122,9 @@ func Draw(seed uint64) Options {
 		o.Releases = pick(r, 0, 0.03, 0.15)
 	}
 	o.drawFloors()
+	if o.Releases > 0 {
+		o.LargeValues = pick(rand.New(rand.NewPCG(o.Seed, 0x52)), 0, 0.05, 0.3)
+	}
 	return o
 }
 
@@ -241,7 +246,8 @@ func (o *Options) String() string {
 			text += fmt.Sprintf(" %v", faultKind(kind))
 		}
 	}
-	text += fmt.Sprintf("; states compared every %d; access changes %v; releases %v; floors %v", o.HashEvery, o.AccessChanges, o.Releases, o.Floors)
+	text += fmt.Sprintf("; states compared every %d; access changes %v; releases %v; floors %v; large values %v",
+		o.HashEvery, o.AccessChanges, o.Releases, o.Floors, o.LargeValues)
 	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, patience %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
 		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.Patience, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
 }

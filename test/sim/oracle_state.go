@@ -35,6 +35,9 @@ func (o *oracle) applied(n *node, e *raft.Entry, result config.Result) {
 		o.w.fail("client %d was told %q, and yet its command is applied at %d", op.client.number, op.record.Error, e.Index)
 	}
 	if op.appliedAt == 0 {
+		if config.PlainBytes(e.Data) > len(e.Data) {
+			o.w.count(CompressedCommands)
+		}
 		want := o.model.applyDecided(op.request, op.decided)
 		if op.request.Kind == kindPurge && want.Outcome == config.OutcomeApplied {
 			want.Current = result.Current

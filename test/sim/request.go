@@ -99,6 +99,9 @@ func (c *client) value() string {
 	if room := w.options.ValueBytes - len(value); room > 0 {
 		value += strings.Repeat(".", w.random.IntN(room))
 	}
+	if w.options.LargeValues > 0 && w.chance(w.options.LargeValues) {
+		value += strings.Repeat(".", 4<<10)
+	}
 	return value
 }
 
@@ -159,6 +162,9 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 		}
 		if o.Releases > 0 {
 			command.FeatureLevel = config.ChannelLevel
+		}
+		if o.LargeValues > 0 {
+			command.FeatureLevel = config.CompressionLevel
 		}
 		if o.Floors > 0 {
 			command.HistoryBytes = floodHistoryBytes

@@ -139,7 +139,7 @@ func (l *Loop) appliedWork(e Applied) {
 			l.check(e)
 		}
 		l.applied = e.Work.Entries[n-1].Index
-		l.snapshots.applied(e.Work.Entries)
+		l.snapshots.applied(e.Work.Entries, l.options.CommandBytes)
 		l.settleApplied(e.Work.Entries, e.Results)
 		l.settleChange(e.Work.Entries)
 		if overtaken {

@@ -31,6 +31,9 @@ type LoopOptions struct {
 	// bytes as the last snapshot. Defaults 50000 and 64 MiB.
 	SnapshotEntries int
 	SnapshotBytes   int64
+	// CommandBytes, unless nil, returns what a command counts towards SnapshotBytes. A state
+	// machine with compressed commands returns their plain size, which bounds a start's replay.
+	CommandBytes func(command []byte) int
 }
 
 // Options configure a Replica and its Loop.

@@ -55,10 +55,13 @@ func (s *snapshots) tick() {
 	}
 }
 
-func (s *snapshots) applied(entries []raft.Entry) {
+func (s *snapshots) applied(entries []raft.Entry, commandBytes func([]byte) int) {
 	s.entries += len(entries)
 	for i := range entries {
-		s.bytes += int64(entries[i].SizeBytes())
+		e := &entries[i]
+		if s.bytes += int64(e.SizeBytes()); commandBytes != nil && e.Kind == raft.EntryCommand {
+			s.bytes += int64(commandBytes(e.Data) - len(e.Data))
+		}
 	}
 }
 

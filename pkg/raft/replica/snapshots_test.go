@@ -22,8 +22,9 @@ type sole struct {
 	// sequence is that of the last proposal.
 	sequence uint64
 	// size is that of its snapshots, and failure ends them.
-	size    int64
-	failure error
+	size         int64
+	failure      error
+	commandBytes func([]byte) int
 	// taken holds the index up to which the state was applied when each snapshot was ordered.
 	taken []raft.Index
 }
@@ -48,7 +49,7 @@ func (s *sole) start() {
 	must(s.t, err)
 	s.loop, err = replica.NewLoop(replica.LoopOptions{
 		Core:  raft.Config{ID: 1, Random: rand.New(rand.NewPCG(1, 1)), Log: s.storage, MaxApplyBytes: 1},
-		State: s.storage.State, Boot: s.boot, SnapshotEntries: 12,
+		State: s.storage.State, Boot: s.boot, SnapshotEntries: 12, CommandBytes: s.commandBytes,
 	})
 	must(s.t, err)
 	if s.storage.State.Snapshot.Index > 0 {
@@ -128,5 +129,17 @@ func TestAStartAppliesTheWholeLogBeforeASnapshotIsTaken(t *testing.T) {
 	s.failure = nil
 	if s.start(); len(s.taken) != 1 || s.taken[0] < last {
 		t.Errorf("with a log up to %d snapshots were taken at %v", last, s.taken)
+	}
+}
+
+func TestCompressedCommandsCountWithTheirPlainSize(t *testing.T) {
+	s := newSole(t)
+	s.commandBytes = func([]byte) int { return 32 << 20 }
+	s.start()
+	if s.propose(1); len(s.taken) != 0 {
+		t.Errorf("32 MiB are followed by %d snapshots", len(s.taken))
+	}
+	if s.propose(1); len(s.taken) != 1 {
+		t.Errorf("64 MiB are followed by %d snapshots, want one", len(s.taken))
 	}
 }

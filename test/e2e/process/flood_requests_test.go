@@ -20,6 +20,8 @@ type flood struct {
 	target, header, body string
 	// refusal has the codes that the request may get in a full store, separated by spaces.
 	refusal string
+	// span, unless 0, makes {n} go round through so many numbers from first.
+	first, span int64
 }
 
 // floodRevisions are the revisions before the last changes of two namespaces.

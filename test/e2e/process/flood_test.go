@@ -139,6 +139,9 @@ func (c *cluster) awaitSmallRead(n *node) {
 // send writes the request with its number in the place of {n}, and reads the reply's header.
 func (f flood) send(conn net.Conn, in *bufio.Reader, n int64) (*http.Response, error) {
 	method, _, _ := strings.Cut(f.route, " ")
+	if f.span > 0 {
+		n = f.first + n%f.span
+	}
 	header := f.header
 	if f.body != "" && !strings.Contains(header, "Content-Type") {
 		header += "Content-Type: application/json\r\n"

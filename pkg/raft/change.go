@@ -30,6 +30,8 @@ type Change struct {
 const (
 	// maxMembers bounds a configuration.
 	maxMembers = 16
+	// maxMemberBytes bounds a new member's name and address, so that a configuration fits a small record.
+	maxMemberBytes = 2048
 	// promoteLagEntries is how much of the log a learner may lack when it
 	// becomes a voter: what a moment of load puts under way.
 	promoteLagEntries = 256
@@ -94,7 +96,7 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 }
 
 func planAddLearner(m *Membership, member Member) (Membership, Reason) {
-	if member.ID == NoMember || member.Name == "" || member.Address == "" {
+	if member.ID == NoMember || member.Name == "" || member.Address == "" || len(member.Name)+len(member.Address) > maxMemberBytes {
 		return Membership{}, ReasonInvalid
 	}
 	if _, ok := m.Member(member.ID); ok {

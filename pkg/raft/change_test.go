@@ -70,3 +70,12 @@ func TestARemovedMemberStandsUntilItsRemovalIsCommitted(t *testing.T) {
 		}
 	}
 }
+
+func TestAMemberWithAnEndlessAddressIsRefused(t *testing.T) {
+	m := NewMembership(Member{1, "a", "a:1"})
+	for size, want := range map[int]Reason{maxMemberBytes - 1: ReasonNone, maxMemberBytes: ReasonInvalid} {
+		if _, got := planAddLearner(&m, Member{2, "b", string(make([]byte, size))}); got != want {
+			t.Errorf("an address of %d bytes gets %q", size, got)
+		}
+	}
+}

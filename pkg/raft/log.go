@@ -199,7 +199,14 @@ func (l *raftLog) compact(base Index) {
 // shrink lets go of committed and durable entries beyond the cache's limit. Those
 // that a slow state machine has yet to apply are read again. It acts when a quarter
 // too much has gathered, so the copy is paid rarely.
-func (l *raftLog) shrink() {
+//
+// It also lets go of the entries up to spent, which nobody waits for, once they are half
+// of a tail that has a sixteenth of the limit.
+func (l *raftLog) shrink(spent Index) {
+	spent = min(spent, l.durable, l.written)
+	if l.tail.bytes > l.cacheBytes/16 && spent >= l.tail.first && 2*spent >= l.tail.first+l.last {
+		l.tail.evict(spent + 1)
+	}
 	if !l.exceedsCache(0) {
 		return
 	}

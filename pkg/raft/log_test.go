@@ -55,7 +55,7 @@ func TestLogEqualsASliceWhateverIsInMemory(t *testing.T) {
 			case 5:
 				l.committed = max(l.committed, min(l.durable, l.committed+Index(r.IntN(4))))
 				l.applying, l.applied = l.committed, l.committed
-				l.shrink()
+				l.shrink(Index(r.IntN(int(l.applied) + 1)))
 			case 6:
 				if l.applied > l.base {
 					l.compact(l.base + Index(r.IntN(int(l.applied-l.base))))

@@ -104,3 +104,33 @@ func TestSlowStateMachineBoundsTheMemory(t *testing.T) {
 		work()
 	}
 }
+
+func TestALeaderKeepsEntriesInMemoryOnlyWhileAFollowerLacksThem(t *testing.T) {
+	for _, lagging := range []bool{false, true} {
+		r := leaderOf3(t)
+		late := r.followers[len(r.followers)-1].id
+		for i := range uint64(8) {
+			r.Propose(Proposal{ID: RequestID{Boot: 1, Sequence: i + 1}, Data: make([]byte, mib)})
+			for r.HasReady(true) {
+				ready, err := r.Ready(true)
+				if err != nil {
+					t.Fatal(err)
+				}
+				if ready.Write != nil {
+					r.Saved(ready.Write.ID)
+				}
+				for j := range ready.Messages {
+					if m := &ready.Messages[j]; !lagging || m.To != late {
+						agree(r, m)
+					}
+				}
+				if n := len(ready.Committed); n > 0 {
+					r.Applied(ready.Committed[n-1].Index)
+				}
+			}
+		}
+		if kept := r.log.tail.bytes / mib; r.log.applied != r.log.last || lagging && kept != 8 || !lagging && kept > 1 {
+			t.Errorf("lagging %t: %d of %d entries are applied, and %d MiB are in memory", lagging, r.log.applied, r.log.last, kept)
+		}
+	}
+}

@@ -219,7 +219,7 @@ func (r *Raft) Saved(id WriteID) {
 	if r.role == Leader {
 		r.advanceCommit()
 	}
-	r.log.shrink()
+	r.log.shrink(r.spent())
 }
 
 // Applied records that the state machine has applied all entries up to an index.
@@ -230,7 +230,18 @@ func (r *Raft) Applied(index Index) {
 		r.out.applying = r.out.applying[1:]
 	}
 	r.endParking(index)
-	r.log.shrink()
+	r.log.shrink(r.spent())
+}
+
+// spent returns the last entry that the state machine and, on a leader, all followers have.
+func (r *Raft) spent() Index {
+	spent := r.log.applied
+	for i := range r.followers {
+		if p := &r.followers[i]; p.id != r.id {
+			spent = min(spent, p.match)
+		}
+	}
+	return spent
 }
 
 // SnapshotSaved records that the storage holds a snapshot of this member's own state, and

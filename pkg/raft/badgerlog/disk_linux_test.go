@@ -113,5 +113,11 @@ func TestWrittenTablesLeaveMemoryAndStayReadable(t *testing.T) {
 		}
 	}
 	awaitSegments(t, l, func() bool { return residentBytes(t, regexp.QuoteMeta(dir)+`/.*\.sst`) < writes*size/2 })
+	// A restart reads every table, and so does a replay. No write follows either.
+	l = restarted(t, l)
+	for range 2 {
+		awaitSegments(t, l, func() bool { return residentBytes(t, regexp.QuoteMeta(dir)+`/.*\.sst`) < writes*size/2 })
+		compare(t, l, entries)
+	}
 	expectLog(t, l, entries)
 }

@@ -46,6 +46,7 @@
 // and base records. A new segment starts in the background when the newest is long, and after
 // a snapshot. A segment whose entries all precede the base is removed as a whole. This spares
 // Badger nearly all deletes and compactions, whose bursts would slow a busy machine.
+// With Options.LowMemory, a large write may have to wait for a new segment; see small.go.
 //
 // Each segment records the first index that it is responsible for. A truncation below that
 // index lowers it. The entries from there on in older segments are then dead.

@@ -6,3 +6,11 @@ func (o Options) InManySegments() Options {
 	o.segmentBytes = 1
 	return o
 }
+
+// BeginSmallSegment begins a segment that is small, unless a large write comes meanwhile.
+func (l *Log) BeginSmallSegment() error {
+	l.mu.Lock()
+	l.long, l.hadLargeWrite = true, false
+	l.mu.Unlock()
+	return l.tendSegments()
+}

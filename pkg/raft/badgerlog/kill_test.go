@@ -3,7 +3,9 @@ package badgerlog_test
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"context"
+	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -23,24 +25,44 @@ const writerDirectory = "BADGERLOG_WRITER_DIRECTORY"
 // writerSegments, when set, has it begin another segment after each write.
 const writerSegments = "BADGERLOG_WRITER_SEGMENTS"
 
-// killRounds is how many times the writer is killed. Each round goes on with
-// the directory that the one before left.
-const killRounds = 10
+// writerSmall, when set, has it alternate between a small write to a small segment, and a large
+// write that must begin a normal one. With the value "encrypted", the log has a key.
+const writerSmall = "BADGERLOG_WRITER_SMALL"
+
+var killRounds = flag.Int("kill-rounds", 0, "how often a writer is killed (default 10, or 3 in a large write)")
+
+func writerOptions() badgerlog.Options {
+	options := badgerlog.Options{Logger: quiet(), LowMemory: os.Getenv(writerSmall) != ""}
+	if os.Getenv(writerSmall) == "encrypted" {
+		options.Keys = withKeys(oldKey).Keys
+	}
+	return options
+}
+
+func TestWhatWasSavedOutlivesKillWhileALargeWriteBeginsASegment(t *testing.T) {
+	for _, mode := range []string{"plain", "encrypted"} {
+		t.Run(mode, func(t *testing.T) {
+			t.Setenv(writerSmall, mode)
+			outlivesKill(t, 3)
+		})
+	}
+}
 
 func TestWhatWasSavedOutlivesKill(t *testing.T) {
-	outlivesKill(t)
+	outlivesKill(t, 10)
 }
 
 func TestWhatWasSavedInManySegmentsOutlivesKill(t *testing.T) {
 	t.Setenv(writerSegments, "1")
-	outlivesKill(t)
+	outlivesKill(t, 10)
 }
 
-func outlivesKill(t *testing.T) {
+// outlivesKill goes on in each round with the directory that the one before left.
+func outlivesKill(t *testing.T, rounds int) {
 	dir := formatted(t)
-	for round := range killRounds {
+	for round := range cmp.Or(*killRounds, rounds) {
 		saved := killWriter(t, dir)
-		l, err := badgerlog.Open(dir, badgerlog.Options{Logger: quiet()})
+		l, err := badgerlog.Open(dir, writerOptions())
 		if err != nil {
 			t.Fatalf("round %d: %v", round, err)
 		}
@@ -97,8 +119,18 @@ func killWriter(t *testing.T, dir string) progress {
 	}
 	var p progress
 	reports := bufio.NewScanner(out)
-	for n := 1 + rand.IntN(60); n > 0 && reports.Scan(); n-- {
-		p.read(t, reports.Text())
+	if os.Getenv(writerSmall) == "" {
+		for n := 1 + rand.IntN(60); n > 0 && reports.Scan(); n-- {
+			p.read(t, reports.Text())
+		}
+	} else {
+		// The first large write shows how long one takes. The kill falls into the second.
+		var at [3]time.Time
+		for n := 0; n < len(at) && reports.Scan(); n++ {
+			at[n] = time.Now()
+			p.read(t, reports.Text())
+		}
+		time.Sleep(rand.N(max(at[1].Sub(at[0]), 1)))
 	}
 	_ = cmd.Process.Kill()
 	// What it reported until the signal came counts too. Kill may have cut the
@@ -140,7 +172,7 @@ func writerData(i raft.Index, term raft.Term) []byte {
 
 // runWriter is the process that is killed.
 func runWriter(dir string) int {
-	options := badgerlog.Options{Logger: quiet()}
+	options := writerOptions()
 	if os.Getenv(writerSegments) != "" {
 		options = options.InManySegments()
 	}
@@ -157,7 +189,12 @@ func runWriter(dir string) int {
 func write(l *badgerlog.Log) error {
 	state := l.State()
 	p := progress{term: state.HardState.Term, last: state.Last, snapshot: state.Snapshot.Index}
-	for {
+	for large, small := false, os.Getenv(writerSmall) != ""; ; large = !large {
+		if small && !large {
+			if err := l.BeginSmallSegment(); err != nil {
+				return err
+			}
+		}
 		w := raft.Write{}
 		if rand.IntN(8) == 0 || p.term == 0 {
 			p.term++
@@ -169,7 +206,13 @@ func write(l *badgerlog.Log) error {
 			}
 		}
 		w.HardState = raft.HardState{Term: p.term, Vote: 7}
-		for range 1 + rand.IntN(30) {
+		count := 1 + rand.IntN(30)
+		if toLarge := int(50 - p.last%50); small && large {
+			count = toLarge
+		} else if small {
+			count = min(count, toLarge-1)
+		}
+		for range count {
 			p.last++
 			w.Entries = append(w.Entries, raft.Entry{
 				Index: p.last, Term: p.term, Kind: raft.EntryCommand, Data: writerData(p.last, p.term),
@@ -178,7 +221,7 @@ func write(l *badgerlog.Log) error {
 		if err := l.Save(&w); err != nil {
 			return err
 		}
-		if p.last > p.snapshot+200 {
+		if p.last > p.snapshot+200 && !(small && large) {
 			p.snapshot = p.last
 			_, err := l.SaveSnapshot(raft.SnapshotMeta{Index: p.last, Term: p.term}, func(out io.Writer) error {
 				_, err := out.Write(make([]byte, 300<<10))

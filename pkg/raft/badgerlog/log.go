@@ -66,6 +66,8 @@ type Log struct {
 	dead atomic.Uint64
 	// tend tells the keeper of segments that there is something to do.
 	tend chan struct{}
+	// afterReads calls tendSoon once reads have ended, so that an idle log pages their tables out.
+	afterReads *time.Timer
 	// tending is held while segments are added, reopened or removed.
 	tending sync.Mutex
 	// durableUse holds the fingerprints in use when KeyUse last synced. tending guards it.
@@ -154,6 +156,7 @@ func (l *Log) Close() error {
 		l.gate.Lock()
 		defer l.gate.Unlock()
 		l.closed = true
+		l.afterReads.Stop()
 		err := l.closeBadger()
 		if failed := l.failure.get(); failed != nil {
 			err = failed

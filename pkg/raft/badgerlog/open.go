@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dgraph-io/badger/v4"
 	"golang.org/x/sys/unix"
@@ -63,6 +64,7 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 
 		badgerOptions: badgerOptions,
 	}
+	l.afterReads = time.AfterFunc(math.MaxInt64, l.tendSoon)
 	l.headroom.Store(math.MaxInt64)
 	l.keys.Store(new(keyring(slices.Clone(options.Keys))))
 	if l.boot, err = countStart(dir); err == nil {
@@ -75,6 +77,7 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 		err = l.start()
 	}
 	if err != nil {
+		l.afterReads.Stop()
 		if errors.Is(err, ErrDamaged) {
 			err = fmt.Errorf("%w; replace this member by one with an empty directory; an older copy of the directory would have forgotten votes that were given", err)
 		}
@@ -110,6 +113,7 @@ func (l *Log) start() (err error) {
 	}
 	l.background.Go(l.keepWatermark)
 	l.background.Go(l.keepSegments)
+	l.afterReads.Reset(2 * readQuiet) // Every table was read.
 	return nil
 }
 

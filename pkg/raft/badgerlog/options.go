@@ -32,7 +32,8 @@ type Options struct {
 	// margin, plus the size of the newest snapshot. The default is 64 MiB.
 	SpaceMarginBytes int64
 	// LowMemory limits the log to three memtables, all in the newest segment. Older
-	// segments are reopened read-only, and unread tables are paged out. By default, each segment keeps a memtable.
+	// segments are reopened read-only, and unread tables are paged out. Memtables are smaller
+	// while writes are small. By default, each segment keeps a memtable.
 	LowMemory bool
 	// Keys, unless empty, turn encryption on for good. The first key encrypts, and all
 	// decrypt. Older files keep their key, or stay plain, until a rewrite: see BeginRewrite.

@@ -26,7 +26,10 @@ func (l *Log) Save(w *raft.Write) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.head.accepts(w.HardState)
+	err := l.makeRoomFor(w.Entries)
+	if err == nil {
+		err = l.head.accepts(w.HardState)
+	}
 	switch {
 	case err != nil:
 	case w.Snapshot != nil && w.KeepLog:
@@ -95,9 +98,9 @@ func (l *Log) append(w *raft.Write) error {
 		return err
 	}
 	l.bytes += int64(report.Bytes)
-	l.long = l.long || l.bytes >= l.options.segmentBytes
+	l.long = l.long || l.bytes >= l.options.segmentBytes || l.small && l.bytes >= smallSegmentBytes
 	l.publish(next)
-	if l.bytes%memTableBytes < int64(report.Bytes) { // Badger writes a table about this often.
+	if l.bytes%l.dbOptions.BaseTableSize < int64(report.Bytes) { // Badger writes a table about this often.
 		l.tendSoon()
 	}
 	l.stats.saved(report)

@@ -32,6 +32,9 @@ type segment struct {
 	// what it holds. Both are guarded by the log's mu.
 	graves *graves
 	bytes  int64
+	// small is set if its memtables are; see small.go. hadLargeWrite, which mu guards, keeps
+	// its successor from being small.
+	small, hadLargeWrite bool
 	// users hold it for reading, and who closes it for writing.
 	users sync.RWMutex
 	// reopening guards db against reopen, which uses dbOptions and sets readOnly.
@@ -79,9 +82,11 @@ func segmentNumbers(dir string) ([]int, error) {
 }
 
 // openSegment opens a segment, or makes it. An ErrDamaged means that it can't be used; what
-// ails the machine is another error.
-func (l *Log) openSegment(number int) (*segment, error) {
+// ails the machine is another error. Only a new segment can be small.
+func (l *Log) openSegment(number int, small bool) (*segment, error) {
 	s := &segment{number: number, dir: filepath.Join(l.dir, logDirectory, fmt.Sprintf("%08d", number)), graves: newGraves()}
+	_, absent := os.Stat(s.dir)
+	s.small = small && l.options.LowMemory && errors.Is(absent, os.ErrNotExist)
 	if err := makeDirectory(s.dir); err != nil {
 		return nil, err
 	}
@@ -92,6 +97,9 @@ func (l *Log) openSegment(number int) (*segment, error) {
 		// Badger's table builder keeps every copy of a block that outgrows its size. With
 		// room for two of the largest records, it mostly needs 8 MiB instead of 24.
 		options.BlockSize += 2 * partBytesMax
+	}
+	if s.small {
+		options = withSmallTables(options, l.identity.Member)
 	}
 	s.dbOptions = options
 	if err := errors.Join(withoutManifest(s.dir), removeUnborn(s.dir), verifyTables(options)); err != nil {
@@ -155,6 +163,7 @@ func (l *Log) hold() (v *view, release func()) {
 			for _, p := range v.pieces[:held] {
 				p.users.RUnlock()
 			}
+			l.afterReads.Reset(2 * readQuiet)
 		}
 		if held == len(v.pieces) {
 			return v, release
@@ -230,7 +239,7 @@ func (l *Log) addSegment(number int) error {
 			return err
 		}
 	}
-	s, err := l.openSegment(number)
+	s, err := l.openSegment(number, true)
 	if err == nil {
 		l.segment, l.segments = s, append(l.segments, s)
 	}
@@ -299,7 +308,7 @@ func (l *Log) removeSilent() error {
 // extend begins another segment if it is time.
 func (l *Log) extend() error {
 	l.mu.Lock()
-	long, number := l.long, l.number+1
+	long := l.long
 	l.mu.Unlock()
 	if !long {
 		return nil
@@ -307,8 +316,16 @@ func (l *Log) extend() error {
 	if err := l.checkFloor(); err != nil {
 		return err
 	}
-	// Nobody waits for this, and nobody else opens one.
-	s, err := l.openSegment(number)
+	return l.beginSegment()
+}
+
+// beginSegment makes a segment, to which all is written from then on. The caller holds tending.
+func (l *Log) beginSegment() error {
+	l.mu.Lock()
+	number, small := l.number+1, !l.hadLargeWrite && len(l.segments) < smallSegmentsMax
+	l.mu.Unlock()
+	// Small writes go on meanwhile.
+	s, err := l.openSegment(number, small)
 	if err != nil {
 		return err
 	}

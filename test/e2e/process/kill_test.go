@@ -7,8 +7,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
 var killRounds = flag.Int("kill-rounds", 0, "rounds of TestKilledMembersLoseNothing (default 6, with -short 3)")
@@ -30,9 +33,13 @@ func TestKilledMembersLoseNothing(t *testing.T) {
 	c := startCluster(t, 3, "--snapshot-entries", "200")
 	l := startLoad(t, c, requestTimeout)
 	var deposed, extinct []time.Duration // when a leader was killed, and when everyone was
+	var written func()
 	for round := range rounds {
 		l.era.Store(int64(round))
 		l.awaitWrites(20)
+		if round == 0 {
+			written = l.writeLarge()
+		}
 		time.Sleep(rand.N(100 * time.Millisecond)) // Any moment will do.
 		if round%wholeRound == wholeRound-1 || round == rounds-1 {
 			extinct = append(extinct, l.record.now())
@@ -53,9 +60,18 @@ func TestKilledMembersLoseNothing(t *testing.T) {
 		victim.awaitReady()
 	}
 	l.awaitWrites(20)
+	written()
 	l.finish(t)
 	t.Logf("EVIDENCE kill -9 at random moments: %d rounds, each fifth of all members at once; from a leader's death to the next acknowledged write: %s; from everyone's death: %s; %s",
 		rounds, l.record.gaps(deposed), l.record.gaps(extinct), l.record.figures())
+}
+
+// writeLarge starts a write for which the members of a new cluster must begin a log segment.
+func (l *load) writeLarge() (wait func()) {
+	var writing sync.WaitGroup
+	o := history.Operation{Worker: 2 * clients, Kind: history.Put, Key: "large", Value: noise(int(lives.Add(1)), 200<<10)}
+	writing.Go(func() { l.record.play(l.cluster, l.somewhere(), o, l.timeout) })
+	return writing.Wait
 }
 
 // gaps tells how long it took from each of the moments until a write was

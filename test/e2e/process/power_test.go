@@ -99,6 +99,7 @@ func (p *powerCutter) cut(t *testing.T) error {
 	l := p.load
 	c, book := l.cluster, startLedger(l)
 	l.awaitWrites(100)
+	written := l.writeLarge()
 	time.Sleep(rand.N(100 * time.Millisecond)) // Any moment will do.
 	moment := l.record.now()
 	p.disks.clone()
@@ -106,6 +107,7 @@ func (p *powerCutter) cut(t *testing.T) error {
 	each(c.nodes, (*node).kill)
 	l.end()
 	book.end()
+	written()
 	l.record.forgetSince(moment)
 	p.disks.useClone()
 	c.start()

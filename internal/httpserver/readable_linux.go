@@ -28,6 +28,7 @@ type socketSet struct {
 
 var (
 	sockets = socketSet{reads: map[int32]func(){}}
+	reading = make(turns, burstTurns)
 	epoll   = sync.OnceValues(func() (int, error) { return unix.EpollCreate1(unix.EPOLL_CLOEXEC) })
 )
 
@@ -41,11 +42,17 @@ func (s *socketSet) add(read func()) int32 {
 	return s.lastID
 }
 
-func (s *socketSet) start(id int32) {
+// take returns a read that has not started yet, or nil.
+func (s *socketSet) take(id int32) func() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if read := s.reads[id]; read != nil {
-		delete(s.reads, id)
+	read := s.reads[id]
+	delete(s.reads, id)
+	return read
+}
+
+func (s *socketSet) start(id int32) {
+	if read := s.take(id); read != nil {
 		go read()
 	}
 }
@@ -82,7 +89,14 @@ func (s *socketSet) run(set int) {
 	for running := true; running; {
 		n, _ := unix.EpollWait(set, events[:], checkMillis) // Only a signal makes it fail.
 		for _, event := range events[:max(n, 0)] {
-			s.start(event.Fd)
+			if read := s.take(event.Fd); read != nil {
+				// A fleet's next requests wait in the kernel, where they need no goroutine.
+				end := reading.take()
+				go func() {
+					defer end()
+					read()
+				}()
+			}
 		}
 		s.mu.Lock()
 		s.running = len(s.reads) > 0

@@ -26,7 +26,8 @@ type reply struct {
 	begun, bodiless, chunked bool
 }
 
-var replyBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 4<<10+64) }}
+// replyBuffers have the size of a TLS record, so that most replies take one write.
+var replyBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
 
 func (r *reply) buffer() *bufio.Writer {
 	if r.out == nil {

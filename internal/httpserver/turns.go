@@ -25,6 +25,6 @@ func (t turns) take() (end func()) {
 // handshakeTurns leaves half of the CPUs to Raft and to connected clients.
 func handshakeTurns() int { return max(runtime.GOMAXPROCS(0)/2, 1) }
 
-// burstTurns limits the parked connections that wake, and those that return to the
-// server. Each needs several times the memory of a parked one.
+// burstTurns limits the parked connections that wake, those that are read, and those that
+// return to the server. Each needs several times the memory of a parked one.
 const burstTurns = 64

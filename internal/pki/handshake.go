@@ -15,7 +15,8 @@ const protocol = "http/1.1"
 // certificate. With tls.VerifyClientCertIfGiven, clients that show one are held to
 // the store's authorities; without authorities none is asked for.
 func (s *Store) ServerConfig(clients tls.ClientAuthType) *tls.Config {
-	return s.follow(&tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: clients, NextProtos: []string{protocol}})
+	// Small first records would cost a system call each, and help no client that needs the whole reply.
+	return s.follow(&tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: clients, NextProtos: []string{protocol}, DynamicRecordSizingDisabled: true})
 }
 
 // PeerServerConfig returns the configuration of a server that only speaks to nodes of

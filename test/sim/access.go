@@ -23,7 +23,7 @@ type decision struct {
 func (c *client) drawAccess() *request {
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindAccess, Key: pick(c.w.random, "", namespace, "other")}}
 	if r.Key == "" || c.w.chance(0.7) {
-		r.Value = c.value()
+		r.Value = c.smallValue()
 	}
 	return r
 }

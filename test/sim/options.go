@@ -93,7 +93,8 @@ type Options struct {
 	Releases float64
 	// Floors is the chance to purge, or to flood history from another namespace. It needs Releases.
 	Floors float64
-	// LargeValues is the chance of a value that is compressed in the log. It needs Releases.
+	// LargeValues is the chance of a value that is compressed in the log. It needs AccessChanges,
+	// and more history than a run with Floors has.
 	LargeValues float64
 	// ValueBytes bounds the values.
 	ValueBytes int
@@ -122,8 +123,8 @@ func Draw(seed uint64) Options {
 		o.Releases = pick(r, 0, 0.03, 0.15)
 	}
 	o.drawFloors()
-	if o.Releases > 0 {
-		o.LargeValues = pick(rand.New(rand.NewPCG(o.Seed, 0x52)), 0, 0.05, 0.3)
+	if o.AccessChanges > 0 && o.Floors == 0 {
+		o.LargeValues = pick(r, 0.1, 0.3)
 	}
 	return o
 }

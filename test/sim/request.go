@@ -93,14 +93,18 @@ func (c *client) key() string { return fmt.Sprintf("k%d", 1+c.w.random.IntN(c.w.
 
 // value makes up a value that nobody has written.
 func (c *client) value() string {
+	if large := c.w.options.LargeValues; large > 0 && c.w.chance(large) {
+		return c.smallValue() + strings.Repeat(".", 4<<10)
+	}
+	return c.smallValue()
+}
+
+func (c *client) smallValue() string {
 	w := c.w
 	w.sequence++
 	value := fmt.Sprintf("v%d", w.sequence)
 	if room := w.options.ValueBytes - len(value); room > 0 {
 		value += strings.Repeat(".", w.random.IntN(room))
-	}
-	if w.options.LargeValues > 0 && w.chance(w.options.LargeValues) {
-		value += strings.Repeat(".", 4<<10)
 	}
 	return value
 }

@@ -16,12 +16,13 @@ import (
 )
 
 var (
-	seeds   = flag.Uint64("seeds", 0, "how many seeds TestSeeds plays")
-	first   = flag.Uint64("first", 1, "the first of them")
-	one     = flag.Uint64("seed", 0, "play only this seed")
-	tracing = flag.Bool("trace", false, "with -seed: tell every event")
-	stop    = flag.Bool("stop-at-first-failure", false, "begin no seed after one has failed")
-	workers = flag.Int("workers", runtime.GOMAXPROCS(0), "how many seeds are played at a time")
+	seeds      = flag.Uint64("seeds", 0, "how many seeds TestSeeds plays")
+	first      = flag.Uint64("first", 1, "the first of them")
+	one        = flag.Uint64("seed", 0, "play only this seed")
+	tracing    = flag.Bool("trace", false, "with -seed: tell every event")
+	stop       = flag.Bool("stop-at-first-failure", false, "begin no seed after one has failed")
+	compressed = flag.Bool("compressed", false, "play only seeds whose clients write values that the log compresses")
+	workers    = flag.Int("workers", runtime.GOMAXPROCS(0), "how many seeds are played at a time")
 )
 
 // tally sums up runs.
@@ -93,7 +94,17 @@ func TestSeeds(t *testing.T) {
 		t.Skip("no seeds were asked for: -seeds N; make check plays the corpus")
 	}
 	began := time.Now()
-	sum := play(func(i int) (uint64, bool) { return *first + uint64(i), uint64(i) < *seeds }, *stop)
+	next := func(i int) (uint64, bool) { return *first + uint64(i), uint64(i) < *seeds }
+	if *compressed {
+		var chosen []uint64
+		for seed := *first; uint64(len(chosen)) < *seeds; seed++ {
+			if sim.Draw(seed).LargeValues > 0 {
+				chosen = append(chosen, seed)
+			}
+		}
+		next = func(i int) (uint64, bool) { return chosen[i%len(chosen)], i < len(chosen) }
+	}
+	sum := play(next, *stop)
 	took := time.Since(began)
 	t.Logf("%d seeds in %v: %.1f a second; %.1f simulated hours; at rest after %.1f election timeouts at most", sum.played, took.Round(time.Millisecond),
 		float64(sum.played)/took.Seconds(), sum.virtual.Hours(), sum.slowest)

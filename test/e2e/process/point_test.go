@@ -28,6 +28,8 @@ type killPoint struct {
 	forming bool
 	// rotating is set for the steps of a key rotation.
 	rotating bool
+	// growing is set for the steps by which a large write leaves a small segment.
+	growing bool
 }
 
 const (
@@ -64,7 +66,7 @@ var allKillPoints = []killPoint{
 	{name: "watermark half resealed", rotating: true, edit: edit{dir: inLog, function: "reseal", line: "if err := f.syncSlots(); err != nil {"}},
 	{name: "watermark resealed, no new segment", rotating: true, edit: edit{dir: inLog, function: "useFirstKey", line: "l.mu.Lock()"}},
 	{name: "segment labelled, not opened", rotating: true, edit: edit{dir: inLog, function: "openSegment", line: "if s.db, err = openOrPanic(options); err != nil && !ofMachine(err) {"}},
-	{name: "segment opened, not written", rotating: true, edit: edit{dir: inLog, function: "extend", line: "if err := s.wal.takeRoom(); err != nil {"}},
+	{name: "segment opened, not written", rotating: true, edit: edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.takeRoom(); err != nil {"}},
 	{name: "rewrite not begun", rotating: true, edit: edit{dir: inLog, function: "BeginRewrite", line: "l.mu.Lock()"}},
 	{name: "rewrite's entry committed, no snapshot", rotating: true, edit: edit{dir: inNode, function: "finishRewrite", line: "index, err := running.TakeSnapshot(ctx)"}},
 	{name: "rewrite's snapshot half there", rotating: true, edit: edit{dir: inLog, function: "writeSnapshot", line: "size, err = w.finish()"}},
@@ -73,6 +75,10 @@ var allKillPoints = []killPoint{
 	{name: "log trimmed, old snapshot not removed", rotating: true, edit: edit{dir: inLog, function: "trim", line: "l.removeReplaced()"}},
 	{name: "old snapshot removed, old segments not", rotating: true, edit: edit{dir: inLog, function: "trim", line: "return l.tendSegments()"}},
 	{name: "old segment without its name, not removed", rotating: true, edit: edit{dir: inLog, function: "removeSegmentFiles", line: "return os.RemoveAll(dir + temporary)"}},
+	{name: "normal segment made, not opened", growing: true, edit: edit{dir: inLog, function: "openSegment", line: "if s.db, err = openOrPanic(options); err != nil && !ofMachine(err) {"}},
+	{name: "normal segment opened, without a head", growing: true, edit: edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.takeRoom(); err != nil {"}},
+	{name: "normal segment begun, large write not", growing: true, edit: edit{dir: inLog, function: "makeRoomFor", line: "if l.mu.Lock(); err != nil {"}},
+	{name: "small segment closed, not reopened", growing: true, edit: edit{dir: inLog, function: "reopen", line: "db, err := openOrPanic(o)"}},
 }
 
 // pointEnv names the file that tells a mortal node where to die: the number of a
@@ -153,7 +159,7 @@ func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
 	kills := 0
 	for range passes {
 		for i, p := range allKillPoints {
-			if p.forming || p.rotating {
+			if p.forming || p.rotating || p.growing {
 				continue
 			}
 			leader := c.awaitLeader(c.nodes)
@@ -194,6 +200,37 @@ func TestKilledWhileItFormsAClusterStillForms(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+// The only member dies, so no peer can make up for a loss.
+func TestKilledWhileALargeWriteBeginsASegmentLosesNothing(t *testing.T) {
+	if testing.Short() && *killPoints == 0 {
+		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
+	}
+	for i, p := range allKillPoints {
+		if !p.growing {
+			continue
+		}
+		t.Run(p.name, func(t *testing.T) {
+			c := newCluster(t, 1)
+			n, large := c.nodes[0], noise(i, 1<<20)
+			n.program, n.env = alteredNode(t, mortalNode), []string{pointEnv + "=" + n.pointFile()}
+			c.start()
+			c.awaitReady()
+			c.awaitPut(n, "small", "before")
+			n.dieAt(i, 0)
+			acknowledged := succeeded(c.do(n, request{method: http.MethodPut, key: "large", value: large, timeout: patience}))
+			n.awaitDeath(p.name)
+			n.live()
+			n.start()
+			n.awaitReady()
+			got := c.retried(n, request{method: http.MethodGet, key: "large"})
+			if c.local(n, "small").value != "before" || got.value != large && (acknowledged || got.status != http.StatusNotFound) {
+				t.Errorf("a write is lost; the large one was acknowledged: %t, and reads %.100s", acknowledged, got)
+			}
+			c.awaitPut(n, "large", large)
+		})
 	}
 }
 

@@ -12,7 +12,7 @@ export function logTable({ members, dropped = [] }) {
   const used = [...new Set(entries.map(({ index }) => index))].sort((a, b) => a - b).slice(-COLUMNS);
   const indexes = Array.from({ length: COLUMNS }, (_, i) => used[i]);
   return h('table', { class: 'tour-logs', 'aria-label': 'Logs' },
-    h('caption', { class: 'muted' }, "The newest entries. A skipped number has no write, like a new leader's no-op; Details shows it."),
+    h('caption', { class: 'muted' }, 'The newest entries. Skipped numbers are entries without a write; Details shows them.'),
     h('thead', {}, h('tr', {},
       h('th', { class: 'tour-narrow' }, 'Log'), indexes.map((index) => (index ? h('th', {}, `#${index}`) : h('td'))),
       h('th', { class: 'tour-narrow' }, 'Value'))),

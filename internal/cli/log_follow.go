@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
@@ -23,6 +24,8 @@ const (
 	followWait = 30 * time.Second
 	// eventLevel is the feature level from which a store records events.
 	eventLevel = 6
+	// restoredRevisions is reached only by a restore or recovery, which sets the revision to the time in microseconds.
+	restoredRevisions = 1e15
 )
 
 // follower is one run of log --follow.
@@ -32,6 +35,8 @@ type follower struct {
 	client *client.Client
 	// after is the revision up to which everything was delivered.
 	after uint64
+	// store is the ID of the cluster that after belongs to, or empty.
+	store string
 	// toldFloor ends the last gap that was reported.
 	toldFloor uint64
 }
@@ -40,8 +45,8 @@ type follower struct {
 func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *logOptions) error {
 	f := &follower{Env: env, logOptions: opts, client: c}
 	err := f.start(ctx)
-	for err == nil {
-		err = f.catchUp(ctx)
+	for wait := time.Duration(0); err == nil; wait = followWait {
+		err = f.catchUp(ctx, wait)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -55,20 +60,24 @@ func (f *follower) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	probe, cancel := context.WithTimeout(ctx, f.Timeout)
-	defer cancel()
-	if cluster, err := f.client.Cluster(probe); err == nil && cluster.FeatureLevel < eventLevel {
+	cluster, err := f.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if f.store = cluster.ClusterID; cluster.FeatureLevel < eventLevel {
 		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d", f.ProgramName(), eventLevel)
 	}
-	saved, err := bounded.ReadFile(f.state, 64)
+	saved, err := bounded.ReadFile(f.state, 128)
 	switch after := uint64(0); {
 	case err == nil:
-		if after, err = strconv.ParseUint(command.Trim(string(saved)), 10, 64); err != nil {
+		revision, store, _ := strings.Cut(command.Trim(string(saved)), " ")
+		if after, err = strconv.ParseUint(revision, 10, 64); err != nil {
 			return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", f.state)
 		}
 		if after != 0 { // Otherwise the last run was still looking for the time of --from.
 			f.Since = time.Time{}
 		}
+		f.store = cmp.Or(store, f.store)
 		return f.advance(after)
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("--state: %w", err)
@@ -82,18 +91,34 @@ func (f *follower) advance(revision uint64) error {
 	if f.after = revision; f.state == "" {
 		return nil
 	}
-	return atomicfile.Write(f.state, fmt.Appendln(nil, revision))
+	return atomicfile.Write(f.state, fmt.Appendln(nil, revision, f.store))
+}
+
+func (f *follower) cluster(ctx context.Context) (cluster *client.Cluster, err error) {
+	err = f.retry(ctx, "reading the cluster's ID", f.Timeout, func(ctx context.Context) (err error) {
+		cluster, err = f.client.Cluster(ctx)
+		return err
+	})
+	return cluster, err
 }
 
 // catchUp waits for revisions, and delivers them oldest first. Pages come newest first, so it
 // walks back to the oldest page and keeps only the cursors on its way.
-func (f *follower) catchUp(ctx context.Context) error {
-	page, err := f.read(ctx, f.after, 0, followWait)
+func (f *follower) catchUp(ctx context.Context, wait time.Duration) error {
+	page, err := f.read(ctx, f.after, 0, wait)
 	if err != nil {
 		return err
 	}
-	if page.Revision < f.after {
-		return f.gap(ctx, page.Revision, fmt.Sprintf("the log was at revision %d, but this store is at %d; it continues from there", f.after, page.Revision))
+	cluster, err := f.cluster(ctx)
+	if err != nil {
+		return err
+	}
+	if cmp.Or(cluster.ClusterID, f.store) != f.store || page.Revision < f.after {
+		position := f.after // A restored store's history up to there was delivered.
+		if f.store = cluster.ClusterID; page.Revision < max(f.after, restoredRevisions) {
+			position, f.toldFloor = 0, 0
+		}
+		return f.gap(ctx, position, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", f.after))
 	}
 	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = f.read(ctx, f.after, cursors[len(cursors)-1], 0) {
 		if page.Next != 0 {

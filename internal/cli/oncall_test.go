@@ -115,7 +115,7 @@ func TestFollowDeliversABacklogInOrderAndNamesAGap(t *testing.T) {
 			t.Fatalf("got %s, want revision %d", line, revision)
 		}
 	}
-	g.eventually("the position is saved", func() bool { return g.load("at") == "112\n" })
+	g.eventually("the position is saved", func() bool { return strings.HasPrefix(g.load("at"), "112 ") })
 	if status := stop(); status != 0 {
 		t.Errorf("status %d", status)
 	}
@@ -235,5 +235,17 @@ func TestTheWayBackForAConfigSetsKeysIsGit(t *testing.T) {
 		if got := conclave(t, node, "", words(line)...); got.status != 0 || !strings.Contains(got.err, "in git") || strings.Contains(got.err, "run: ") {
 			t.Errorf("%s: %+v", line, got)
 		}
+	}
+}
+
+func TestFollowReadsANewStoreFromItsStart(t *testing.T) {
+	g := newServing(t)
+	g.want("schema set pay typed/ - --reason stricter", "{}", 0, "")
+	g.save("at", strings.TrimSpace(g.want("put pay n --value 1", "", 0, "").out)+" another-cluster\n")
+	g.want("put pay n --value 2", "", 0, "")
+	next, stop := g.start("log pay --follow --state at -o json --kind schema")
+	defer stop()
+	if gap, event := next(), next(); !strings.Contains(gap, "was replaced") || !strings.Contains(event, "stricter") {
+		t.Errorf("got %s and %s", gap, event)
 	}
 }

@@ -176,13 +176,19 @@ func ConnectionFlags(env *Env) (line string) {
 			line += " --" + flag.name + " " + ShellWord(flag.value)
 		}
 	}
-	for _, flag := range env.GivenFlags("cluster", "namespace", "context", "kubeconfig", "service-account", "client-token-file", "token-file") {
+	line += GlobalFlags(env, "cluster", "namespace", "context", "kubeconfig", "service-account", "client-token-file", "token-file")
+	if env.Login.admin {
+		line += " --admin"
+	}
+	return line
+}
+
+// GlobalFlags returns those of the named global flags that were given, for a printed command.
+func GlobalFlags(env *Env, names ...string) (line string) {
+	for _, flag := range env.GivenFlags(names...) {
 		if flag == env.Cmd.Root().Flag(flag.Name) { // not a subcommand's own flag of that name
 			line += " --" + flag.Name + " " + ShellWord(flag.Value.String())
 		}
-	}
-	if env.Login.admin {
-		line += " --admin"
 	}
 	return line
 }

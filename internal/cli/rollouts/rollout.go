@@ -65,7 +65,7 @@ func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOp
 	return opts.follow(ctx, env, !opts.noWait, func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
 		channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
 		if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
-			fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s\n", env.ProgramName(), opts.publicArguments())
+			fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s%s\n", env.ProgramName(), opts.publicArguments(), command.GlobalFlags(env, "cluster", "namespace"))
 		}
 		return channel, err
 	})

@@ -24,7 +24,7 @@ const hashIndex = 1024
 // A storeShape is one way in which a fixture is written.
 type storeShape struct {
 	settings, snapshot bool
-	// raised is set if 0.2.0 begins the store, and the node then raises its level.
+	// raised is set if the release before begins the store, and the node then raises its level.
 	raised, encrypted bool
 	end               os.Signal
 }
@@ -94,9 +94,13 @@ func pack(t *testing.T, dir, fixture string) {
 
 // beginStore starts a node on a new store, and makes the writes that precede the stories.
 func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
-	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":300,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
+	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":340,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
+	before := release.V020
+	if knowsLevel(6) {
+		before = release.V030
+	}
 	if shape.raised {
-		n = startNodeWith(t, release.V020.Program(t, "node"), filepath.Join(dir, "data"), alone)
+		n = startNodeWith(t, before.Program(t, "node"), filepath.Join(dir, "data"), alone)
 	} else {
 		n = openStore(t, dir)
 	}
@@ -104,12 +108,12 @@ func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + "}"})
 	}
 	n.expect(201, request{"PUT", "/v1/kv/filler/count", nil, "0"})
-	n.countTo(hashIndex - 290) // The hash must cover both stories, and history must keep them.
+	n.countTo(hashIndex - 330) // The hash must cover both stories, and history must keep them.
 	if shape.raised {
 		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`}) // Below level 5, this revision has no namespace.
 		n.stop(syscall.SIGTERM)
 		n = openStore(t, dir)
-		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + `,"featureLevel":5}`})
+		n.expect(200, request{"PUT", "/v1/settings", nil, fmt.Sprintf(`{%s,"featureLevel":%d}`, settings, before.Level+1)})
 	}
 	return n
 }
@@ -207,6 +211,9 @@ func (n *node) writeStory(namespace string) (probes []request) {
 
 	if knowsLevel(5) {
 		probes = append(probes, n.writeLevel5Story(namespace)...)
+	}
+	if knowsLevel(6) {
+		probes = append(probes, n.writeLevel6Story(namespace)...)
 	}
 
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -125,7 +126,7 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 		}
 		if o.Before = page.Next; o.Before == 0 {
 			if shown == 0 {
-				env.Notef("history has no matching change that you may read")
+				env.Notef("history has no matching change that you may read%s%s", inUTC(" from ", o.Since), inUTC(" to ", o.Until))
 			}
 			if page.Floor != 0 {
 				env.Notef("history no longer has the changes of %s up to revision %d", cmp.Or(o.Namespace, "some namespaces"), page.Floor)
@@ -174,4 +175,12 @@ func describeSide(text *string) string {
 		return strconv.Quote(*text)
 	}
 	return command.Visible(*text)
+}
+
+// inUTC returns a bound as the log prints times, because a typed one is local. It is empty for no bound.
+func inUTC(word string, t time.Time) string {
+	if t.IsZero() {
+		return ""
+	}
+	return word + t.UTC().Format(time.DateTime) + "Z"
 }

@@ -249,3 +249,10 @@ func TestFollowReadsANewStoreFromItsStart(t *testing.T) {
 		t.Errorf("got %s and %s", gap, event)
 	}
 }
+
+func TestAnEmptyLogNamesItsRangeInUTC(t *testing.T) {
+	g := newServing(t)
+	if got := g.want("log pay --from 2001-01-01T10:00:00+02:00 --to 2001-01-01T11:00:00+02:00", "", 0, ""); !strings.Contains(got.err, "from 2001-01-01 08:00:00Z to 2001-01-01 09:00:00Z") {
+		t.Errorf("got %+v", got)
+	}
+}

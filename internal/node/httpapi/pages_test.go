@@ -132,7 +132,6 @@ func apiLimits() []apiLimit {
 		{"channel name", size(config.MaxChannelNameBytes)},
 		{"channel or rollout body", size(maxChannelBodyBytes)},
 		{"transaction body", size(maxTxnBytes)},
-		{"keys and values per transaction", size(config.MaxCommandBytes)},
 		{"rollback reason", size(config.MaxReasonBytes)},
 		{"batch items", maxBatchItems},
 		{"batch body", size(maxBatchBytes)},

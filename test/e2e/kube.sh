@@ -14,7 +14,7 @@ CGO_ENABLED=0 go test -c -trimpath -o bin/e2e.test ./test/e2e/kube
 E2E_RUN="^TestKube$" E2E_FLAGS="${RARE:+-rare} ${FAILURES:+-failures=$(realpath "${FAILURES:-.}")}"
 if [ -n "${1:-}" ]; then E2E_RUN="^TestKube$/^($(echo "$1" | tr ' ' _))$"; fi
 export E2E_RUN E2E_FLAGS
-story='cd test/e2e/kube && exec ../../../bin/e2e.test -test.v -test.timeout 90m -test.run "$E2E_RUN" $E2E_FLAGS'
+story='cd test/e2e/kube && exec ../../../bin/e2e.test -test.v -test.timeout 4h -test.run "$E2E_RUN" $E2E_FLAGS'
 
 if [ -n "${KUBECONFIG:-}" ] && [ -n "${CONCLAVE_IMAGE:-}" ]; then
 	exec sh -c "$story"

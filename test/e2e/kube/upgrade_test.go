@@ -23,6 +23,7 @@ var upgradeRows = []row{{
 	must: "no application restarts through the upgrade and level 5; old agents and exports follow the next change; a rollout completes; no write fails",
 }, {
 	name: "upgrade from 0.3.0", needs: aWriter | cables, tell: (*story).upgradeFrom030, rare: true,
+	must: "no application restarts through the upgrade and level 6; a running rollout completes with old and new agents and an export; no write fails",
 }}
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { checkAccessible, launch, open } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
 import { commit, createToken, enforce, entry, putMany, send } from './harness/data.js';
-import { activate, click, control, go, publish, replaceText, save, see } from './harness/page.js';
+import { activate, click, control, go, openTray, publish, replaceText, save, see } from './harness/page.js';
 
 const browser = await launch();
 const cluster = await startCluster();
@@ -39,6 +39,7 @@ test('a field is promoted from staging to prod, and the effective document names
   await checkAccessible(page, { all: true });
   await click(page, 'Promote db.pool of application.yaml to prod');
   await see(page, 'unpublished');
+  await openTray(page);
   await publish(page, 'Staging held the load');
   await click(page, 'Effective document of prod');
   assert.equal(await sourceOf(page, 'pool: 32'), 'prod/application.yaml');
@@ -118,6 +119,7 @@ test('a whole file is compared before it is promoted, and a tangled field goes t
   await click(page, 'Compare app.yaml with prod');
   await see(page.locator('dialog ins'), '&n');
   await click(page, 'Add to changes');
+  await openTray(page);
   await publish(page);
   assert.equal((await entry(cluster, 'whole/prod/app.yaml')).text, 'a: &n 1\nb: *n\n');
 });

@@ -21,15 +21,15 @@ export async function replaceText(page, old, text) {
 /** Publishes the editor's text through the tray. */
 export async function save(page) {
   await click(page, 'Review');
-  await page.getByRole('dialog', { name: 'Review changes' }).waitFor();
   await publish(page);
   await editor(page).waitFor({ state: 'detached' });
 }
 
-/** Publishes the ticked changes of the tray, and opens it first if it is closed. */
+export const openTray = (page) => page.getByRole('button', { name: /^Review \d+ change/ }).click();
+
+/** Publishes the ticked changes of the tray. The tray must be open, or about to open. */
 export async function publish(page, message) {
   const tray = page.getByRole('dialog', { name: 'Review changes' });
-  if (!await tray.isVisible()) await page.getByRole('button', { name: /^Review \d+ change/ }).click();
   if (message !== undefined) await tray.getByLabel('Message').fill(message);
   // The tray ignores a click that comes before the findings that it must show.
   await tray.locator('form > [role=status] > :not(.checks.muted)').first().waitFor();

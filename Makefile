@@ -229,7 +229,7 @@ EVIDENCE := -kill-rounds 300 -kill-points 5 -power-cuts 50 -flips 150 -leader-ki
 EVIDENCE += -full-rollouts -full-scale -full-access -full-teams -backup-rounds 20 -follow-rounds 5
 EVIDENCE_STEPS := evidence-console evidence-fleet evidence-race evidence-signin evidence-consul evidence-files evidence-cache evidence-kube evidence-process evidence-encrypted
 .PHONY: evidence $(EVIDENCE_STEPS) evidence-model evidence-slow-clients fuzz
-evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, about two hours)
+evidence: ## repeat the fault tests many times, and run all Kubernetes tests (root, several hours)
 	@$(PHASES) $(EVIDENCE_STEPS)
 # Helm comes from the PATH or from test/kube. The tests install the other readers into bin/readers.
 evidence-files: $(KUBE) ## compare merged files with Spring Boot, SmallRye Config, .NET, Helm and readers of .env files

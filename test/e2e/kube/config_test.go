@@ -66,13 +66,23 @@ func (p *site) awaitPods(deployment string, want ...string) {
 		}
 		var got []string
 		for _, pod := range pods.Items {
-			line, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app", TailLines: new(int64(1))}).DoRaw(ctx)
+			log, _ := p.clientset.CoreV1().Pods(p.namespace).GetLogs(pod.Name, &corev1.PodLogOptions{Container: "app", TailLines: new(int64(10))}).DoRaw(ctx)
 			ready := slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool { return c.Ready })
-			got = append(got, fmt.Sprint(ready, " ", strings.TrimSpace(string(line))))
+			got = append(got, fmt.Sprint(ready, " ", lastProgramLine(string(log))))
 		}
 		slices.Sort(got)
 		return slices.Equal(got, want), got
 	})
+}
+
+// lastProgramLine skips the log lines of an agent that runs the program. The two write in any order.
+func lastProgramLine(log string) string {
+	for _, line := range slices.Backward(strings.Split(strings.TrimSpace(log), "\n")) {
+		if !strings.HasPrefix(line, "time=") {
+			return strings.TrimSpace(line)
+		}
+	}
+	return ""
 }
 
 // keepApplying applies a manifest every 2 s, as a GitOps tool would. stop applies it once more.

@@ -233,12 +233,17 @@ func refused(err error) bool {
 
 // result turns a pass's errors into what the work queue should do. That the
 // cluster has changed meanwhile is no error: the next pass comes soon.
+//
+// In a full queue, an event or the next step of a change goes before the polls. All polls
+// have one priority, that of the first pass after a start, so none starves another.
 func result(next plan.Plan, err error) (ctrl.Result, error) {
 	switch {
+	case err == nil && next.RequeueAfter > plan.RequeueAfterStep:
+		return ctrl.Result{RequeueAfter: next.RequeueAfter, Priority: new(handler.LowPriority)}, nil
 	case err == nil:
-		return ctrl.Result{RequeueAfter: next.RequeueAfter}, nil
+		return ctrl.Result{RequeueAfter: next.RequeueAfter, Priority: new(0)}, nil
 	case onlyOutdated(err):
-		return ctrl.Result{RequeueAfter: plan.RequeueStarting}, nil
+		return ctrl.Result{RequeueAfter: plan.RequeueStarting, Priority: new(0)}, nil
 	default:
 		return ctrl.Result{}, err
 	}

@@ -79,6 +79,16 @@ func makeGroup(group string) error {
 	return nil
 }
 
+// favourGroup gives a top-level group twice the default CPU weight, so that builds and tests
+// beside the cluster delay its elections and probes less.
+func favourGroup(group string) {
+	file, weight := filepath.Join(unifiedRoot, "cpu", group, "cpu.shares"), "2048"
+	if isUnified() {
+		file, weight = filepath.Join(unifiedRoot, group, "cpu.weight"), "200"
+	}
+	_ = os.WriteFile(file, []byte(weight), 0) // The cluster also works without the CPU controller.
+}
+
 // delegate passes the controllers of version 2 down to a group, one level at a time. A controller that a
 // level refuses is left out: the kubelet says what it misses.
 func delegate(group string) error {

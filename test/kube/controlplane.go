@@ -19,6 +19,7 @@ func (c *cluster) startControlPlane(ended func(error)) error {
 	if err := makeGroup(c.controlPlaneGroup()); err != nil {
 		return err
 	}
+	favourGroup(c.name)
 	if err := c.startProgram("etcd", c.etcdArgs(), nil, ended); err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ var rolloutRows = []row{
 
 // restartPods changes restartedTime under load.
 func (s *story) restartPods(t *testing.T) {
-	w := s.startWitness(t, "while-restarting", "", "--attempts=2")
+	w := s.startWitness(t, "while-restarting", "", patientWriter...)
 	before := s.podUIDs(t)
 	w.mark(t, "asked")
 	began := time.Now()

@@ -131,7 +131,7 @@ func (u *installation) upgradeUnderLoad(check func()) *witness {
 	before := u.applications()
 	t.Log(before)
 	// A busy machine can stall a write for the default timeout. The table has the longest pause.
-	w := u.startWitness(t, "while-upgrading", "", "--attempts=2", "--timeout=5s")
+	w := u.startWitness(t, "while-upgrading", "", patientWriter...)
 	w.mark(t, "asked")
 
 	u.backUpNow("before-upgrade")

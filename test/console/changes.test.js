@@ -122,6 +122,27 @@ test('the tray survives a reload, shows findings and conflicts, and publishes on
   await see(page, 'Review 1 change');
 });
 
+test("Publish isn't lost when the tray learns whether a new key is sensitive", async (t) => {
+  await commit(cluster, 'quick', { gone: 'back' });
+  const deletion = await commit(cluster, 'quick', { gone: null });
+  const page = await visit(t, '#/?namespace=quick');
+  await see(page.locator('.feed'), 'gone');
+  const reads = [];
+  await page.route(/v1\/batch/, (route) => reads.push(route));
+  await click(page, `Revert revision ${deletion}`);
+  await see(tray(page), 'Checks passed');
+
+  // The key's read returns while Publish waits for its own check.
+  await page.route(/v1\/check/, async (route) => {
+    await Promise.all(reads.map((held) => held.continue()));
+    await page.waitForFunction(() => sessionStorage.getItem('conclave.tray').includes('"read":true'));
+    await route.continue();
+  }, { times: 1 });
+  await page.keyboard.press('Enter');
+  await see(page, 'Published 1 key');
+  assert.deepEqual(await values('quick'), { gone: 'back' });
+});
+
 test('uploads keep their bytes, and a file that is too large adds nothing', async (t) => {
   const page = await visit(t, '#/keys/files/conf/');
   const file = (name, content) => ({ name, mimeType: 'application/octet-stream', buffer: Buffer.from(content) });

@@ -42,7 +42,8 @@ class Drawer {
   cards = new WeakMap();
   /** The verdict that the drawer shows. @type {Verdict | undefined} */
   verdict;
-  busy = false;
+  /** The items of the Publish that is running. @type {Item[] | undefined} */
+  publishing;
   /** The message of the changes that a revert unticked. */
   displaced = '';
   namespaces = h('div', { class: 'row' });
@@ -73,7 +74,8 @@ class Drawer {
     this.message.value = message ?? kept;
     if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) this.displaced = kept;
     this.keepMessage();
-    on('tray', () => this.update(), signal);
+    // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
+    on('tray', () => this.publishesTicked() || this.update(), signal);
     on('token', () => this.update(), signal);
     addEventListener('hashchange', () => this.close(), { signal });
     document.body.append(this.dialog);
@@ -93,6 +95,11 @@ class Drawer {
 
   get ticked() {
     return trayItems(this.namespace).filter(({ skipped, value }) => !skipped && value !== undefined);
+  }
+
+  publishesTicked() {
+    const { publishing, ticked } = this;
+    return publishing?.length === ticked.length && ticked.every((item, i) => item === publishing[i]);
   }
 
   async update() {
@@ -184,12 +191,12 @@ class Drawer {
   /** @param {Event} event */
   async submit(event) {
     event.preventDefault();
-    if (this.busy || this.confirm.ariaDisabled === 'true') return;
-    this.busy = true;
+    if (this.publishing || this.confirm.ariaDisabled === 'true') return;
+    this.publishing = this.ticked;
     try {
       await this.publish(event.type === 'click');
     } finally {
-      this.busy = false;
+      this.publishing = undefined;
     }
   }
 

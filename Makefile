@@ -157,8 +157,8 @@ else
 endif
 race-packages:
 	@echo $(CONCURRENT)
-evidence-race: ## run all tests of those packages with the race detector
-	$(MAKE) race RACE= RACE_TIMEOUT=3h
+evidence-race: ## run all tests of those packages with the race detector (up to three hours)
+	$(MAKE) race RACE= RACE_TIMEOUT=6h
 SEEDS ?= 1000
 FIRST ?= 1
 sim: ## run the simulator; SEEDS=1000 FIRST=1

@@ -105,7 +105,7 @@ func TestChartPassesLint(t *testing.T) {
 
 // A number in a file of values comes as one with a fraction.
 func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
-	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.3.0", "null": "conclave:0.3.0"} {
+	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.4.0", "null": "conclave:0.4.0"} {
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(values, []byte("image:\n  tag: "+tag+"\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -292,7 +292,7 @@ func TestChartGivesATokenToTheOperatorsPodsAlone(t *testing.T) {
 func TestChartGivesNodesTheOperatorsImage(t *testing.T) {
 	const digest = "sha256:0123456789012345678901234567890123456789012345678901234567890123"
 	for want, values := range map[string][]string{
-		"conclave:0.3.0":          {},
+		"conclave:0.4.0":          {},
 		"r.test:5000/c:12345678":  {"--set", "image.repository=r.test:5000/c,image.tag=12345678"},
 		"conclave@" + digest:      {"--set", "image.tag=2,image.digest=" + digest},
 		"mirror.test/conclave:v9": {"--set", "image.repository=mirror.test/conclave,image.tag=v9"},

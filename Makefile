@@ -259,9 +259,10 @@ evidence-model:
 evidence-slow-clients:
 	go test ./internal/node/httpapi -count=1 -timeout 1h -run AFloodOfSlow -flooding=30
 FUZZTIME ?= 1m
+# By default, Go may spend the whole minute on minimizing one new input.
 fuzz: ## run each fuzz test; FUZZTIME=1m
 	@git grep -oE '^func Fuzz\w+' -- 'internal/*_test.go' 'pkg/*_test.go' | while IFS=': ' read -r file _ name; do \
-		echo "$$name in $$file"; go test "./$$(dirname "$$file")" -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) </dev/null || exit 1; done
+		echo "$$name in $$file"; go test "./$$(dirname "$$file")" -run '^$$' -fuzz "^$$name\$$" -fuzztime $(FUZZTIME) -fuzzminimizetime 20x </dev/null || exit 1; done
 
 # Consul and Traefik come from the PATH, or from conda-forge if micromamba is installed.
 CONSUL_TOOLS := $(if $(shell command -v micromamba),bin/consul-tools)

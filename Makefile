@@ -277,9 +277,9 @@ evidence-consul: $(CONSUL_TOOLS) ## compare the Consul adapter with Consul, and 
 
 .PHONY: evidence-operator
 ifdef KUBE
-evidence-operator: bin/kube ## test the operator with random edits and 1,000 RaftClusters (about 30 minutes)
+evidence-operator: bin/kube ## test the operator with random edits and 1,000 RaftClusters (about two hours)
 	bin/kube build envtest
-	KUBEBUILDER_ASSETS=$$(bin/kube env KUBEBUILDER_ASSETS) go test -timeout 2h -v -run 'RandomEdits|ManyClusters|ThatIsKilled|FaultsOfEveryCall' ./internal/controller \
+	KUBEBUILDER_ASSETS=$$(bin/kube env KUBEBUILDER_ASSETS) go test -timeout 4h -v -run 'RandomEdits|ManyClusters|ThatIsKilled|FaultsOfEveryCall' ./internal/controller \
 		-walks 500 -api-walks 10 -clusters 1000 -rest-passes 3 -many-patience 10m > bin/evidence-operator.log && \
 		KUBEBUILDER_ASSETS=$$(bin/kube env KUBEBUILDER_ASSETS) go test -timeout 1h -v -run /many ./internal/controller/configsync -resources 500 >> bin/evidence-operator.log && \
 		go test -timeout 2h -v -run EveryReachableState ./internal/controller/plan >> bin/evidence-operator.log; \

@@ -13,6 +13,7 @@ var (
 	commands   = []string{"github.com/spf13/cobra/...", "github.com/spf13/pflag/..."}
 	goroutines = []string{"golang.org/x/sync/..."} // errgroup: started beside their owner's wait
 	project    = []string{"./..."}
+	product    = []string{"./api/...", "./cmd/...", "./internal/...", "./pkg/..."}
 	consensus  = []string{"./pkg/raft/..."}
 	nodeWing   = []string{"./internal/node/..."}
 	ownConfig  = []string{"./pkg/config/..."}

@@ -61,13 +61,17 @@ var proof = Law{
 		Never: []Ban{{slices.Concat(consensus, ownConfig), "a compatibility test sees what a user sees"}},
 	},
 	"test/compat/release": {
-		May:   []string{"std"},
-		Never: []Ban{{project, "the release is built from its own source"}},
+		May:   []string{"std", "./test/tier"},
+		Never: []Ban{{product, "the release is built from its own source"}},
 	},
-	"test/harness": {May: []string{"std", "./pkg/config"}},
-	"test/s3": {
+	"test/harness": {May: []string{"std", "./pkg/config", "./test/tier"}},
+	"test/tier": {
 		May:   []string{"std"},
-		Never: []Ban{{project, "it only builds and starts an S3 server"}},
+		Never: []Ban{{project, "the tests of every package import it"}},
+	},
+	"test/s3": {
+		May:   []string{"std", "./test/tier"},
+		Never: []Ban{{product, "it only builds and starts an S3 server"}},
 	},
 	"internal/node/identity/identitytest": {
 		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},

@@ -9,10 +9,11 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/fleet"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var (
-	seeds = flag.Uint64("seeds", 300, "how many seeds TestSeeds plays")
+	seeds = flag.Uint64("seeds", tier.Size[uint64](300, 20000), "how many seeds TestSeeds plays")
 	first = flag.Uint64("first", 1, "the first of them")
 	seed  = flag.Uint64("seed", 0, "play only this seed, and print its events")
 	stop  = flag.Bool("stop-at-first-failure", false, "don't play the remaining seeds")
@@ -29,7 +30,8 @@ func TestSeeds(t *testing.T) {
 	outcomes := map[string]int{}
 	for seed := *first; seed < *first+*seeds; seed++ {
 		report := fleet.Run(seed, nil)
-		if outcomes[report.Outcome]++; report.Failure != "" {
+		outcomes[report.Outcome]++
+		if report.Failure != "" {
 			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/fleet -run TestSeeds -seed %[1]d", seed, report.Failure)
 			if *stop {
 				return

@@ -2,7 +2,6 @@ package fleet_test
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"go/ast"
 	"go/parser"
@@ -16,22 +15,19 @@ import (
 
 	"github.com/conclave-dev/conclave/test/fleet"
 	"github.com/conclave-dev/conclave/test/sim/mutants"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var hunt = flag.Bool("hunt", false, "play seeds until each planted bug is caught")
+func TestEachPlantedBugFitsTheSource(t *testing.T) {
+	bugs, _ := plantedBugs(t)
+	plant(t, bugs)
+}
 
-// TestPlantedBugs checks that each patch fits. With -hunt, the simulator must catch its bug.
+// TestPlantedBugs plays seeds until the simulator has caught each bug.
 func TestPlantedBugs(t *testing.T) {
-	bugs, budget, err := mutants.List("mutants")
-	if err != nil || len(bugs) == 0 {
-		t.Fatalf("%d bugs, %v", len(bugs), err)
-	}
-	root, err := filepath.Abs("../..")
-	must(t, err)
-	overlay := plant(t, root, bugs)
-	if !*hunt {
-		return
-	}
+	tier.Release(t)
+	bugs, budget := plantedBugs(t)
+	overlay := plant(t, bugs)
 	binary := filepath.Join(t.TempDir(), "fleet.test")
 	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
@@ -48,16 +44,28 @@ func TestPlantedBugs(t *testing.T) {
 			}
 			t.Logf("%s: %s", bug.Name, catch[0])
 			seed, err := strconv.ParseUint(string(catch[1]), 10, 64)
-			if must(t, err); fleet.Run(seed, nil).Failure != "" {
+			must(t, err)
+			if fleet.Run(seed, nil).Failure != "" {
 				t.Errorf("seed %d fails without the bug too", seed)
 			}
 		})
 	}
 }
 
+// plantedBugs returns the bugs, and the number of seeds within which each must be caught.
+func plantedBugs(t *testing.T) (bugs []mutants.Bug, budget int) {
+	bugs, budget, err := mutants.List("mutants")
+	if err != nil || len(bugs) == 0 {
+		t.Fatalf("%d bugs, %v", len(bugs), err)
+	}
+	return bugs, budget
+}
+
 // plant writes an overlay with all bugs, so that one build serves them all. Each patched function
 // starts with its patched body, which runs if PLANTED_BUG names the bug.
-func plant(t *testing.T, root string, bugs []mutants.Bug) (overlay string) {
+func plant(t *testing.T, bugs []mutants.Bug) (overlay string) {
+	root, err := filepath.Abs("../..")
+	must(t, err)
 	sources, guards := map[string]string{}, map[string]map[int]string{}
 	for _, bug := range bugs {
 		changed, err := bug.Apply(root)
@@ -66,7 +74,8 @@ func plant(t *testing.T, root string, bugs []mutants.Bug) (overlay string) {
 		for name, text := range changed {
 			path := filepath.Join(root, name)
 			source, err := os.ReadFile(path)
-			if must(t, err); guards[path] == nil {
+			must(t, err)
+			if guards[path] == nil {
 				sources[path], guards[path] = string(source), map[int]string{}
 			}
 			pkg, before := bodies(t, string(source))

@@ -100,6 +100,13 @@ type RolloutProgress struct {
 	Notes []string `json:"notes,omitempty"`
 }
 
+// AwaitsCheck reports whether the rollout waits only for a check to pass. Whoever runs the
+// check can then run it early.
+func (p *RolloutProgress) AwaitsCheck() bool {
+	// Released leaders send only the text, so these first words are part of the API.
+	return strings.HasPrefix(p.Waiting, "check ")
+}
+
 // StartOptions say what StartRollout rolls out. The default is the live keys.
 type StartOptions struct {
 	ChannelWriteOptions `json:"-"`

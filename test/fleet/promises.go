@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"slices"
-	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
@@ -82,7 +81,9 @@ func (a *app) checkSharing(version string, d *client.Document) {
 
 // checkEnd checks a rollout that has just ended by itself.
 func (w *world) checkEnd() {
-	switch r := &w.channel.Rollout; {
+	r := &w.channel.Rollout
+	result := resultOf(r)
+	switch {
 	case r.State == config.RolloutCompleted && w.change != reverted:
 		w.checkEvidence(r)
 	case r.State != config.RolloutWithdrawn || w.change == badForAll || w.change == badForOne:
@@ -91,7 +92,7 @@ func (w *world) checkEnd() {
 			w.fail("no harm: the cure was withdrawn: %s", r.Reason)
 		}
 	case w.excuse == "an outage":
-	case !strings.HasPrefix(r.Reason, "inconclusive: ") && (w.excuse == "" || strings.Contains(r.Reason, "silent")):
+	case !result.inconclusive && (w.excuse == "" || result.blamesSilence):
 		w.fail("blame: a good change was withdrawn: %s", r.Reason)
 	case w.excuse == "" && (w.apps[0].fullLevel || w.change == good && !slices.ContainsFunc(w.apps, func(a *app) bool { return a.hadSickPod })) &&
 		!slices.ContainsFunc(w.apps, func(a *app) bool { return a.leftWithoutFacts >= 3 }):
@@ -108,11 +109,12 @@ func (w *world) mayBeUnaware() bool {
 
 // checkEvidence checks promise 2, and that the result is true.
 func (w *world) checkEvidence(r *config.Rollout) {
-	if w.apps[0].blind && len(w.channel.Policy.Checks) == 0 && strings.HasPrefix(r.Reason, "every") && !strings.Contains(r.Reason, "--on-change nothing") {
+	result := resultOf(r)
+	if w.apps[0].blind && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
 		w.fail("truth: no program read the change, but the result is: %s", r.Reason)
 	}
 	for _, a := range w.apps {
-		dropped := strings.Contains(r.Reason, "dropped") && (a.scaled || a.hadSickPod || a.image == brokenImage || a.generation > 0 || w.outageUntil > 0 || a.victim && w.shaken > commitAt)
+		dropped := result.droppedDocument && (a.scaled || a.hadSickPod || a.image == brokenImage || a.generation > 0 || w.outageUntil > 0 || a.victim && w.shaken > commitAt)
 		if a.changed && a.present && !dropped && w.coversDocuments() && !w.restored && a.longestRun < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, a.longestRun, r.Reason)
 		}

@@ -74,7 +74,7 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 			continue
 		}
 		// A step needs a pass after its bake, so the check runs early once, unless it is failing.
-		awaited := strings.HasPrefix(channel.Rollout.Progress.Waiting, "check ")
+		awaited := channel.Rollout.Progress.AwaitsCheck()
 		hurry := awaited && !hurried && failures == 0
 		if hurried = awaited; !hurry && time.Now().Before(due) {
 			continue

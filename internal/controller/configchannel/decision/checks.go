@@ -168,7 +168,7 @@ func (o *Observed) judge(n *Next, r *store.Rollout) {
 		n.Wait = min(n.Wait, time.Duration(p.BakeLeftMillis)*time.Millisecond+o.Quiet/50)
 	}
 	// After the bake, only a new pass is missing.
-	if last == nil || o.Now.Sub(last.Began) >= o.Channel.Policy.CheckInterval() || passed && last.Posted && strings.HasPrefix(p.Waiting, "check ") {
+	if last == nil || o.Now.Sub(last.Began) >= o.Channel.Policy.CheckInterval() || passed && last.Posted && p.AwaitsCheck() {
 		n.Query = o.nextRound(r, last)
 	}
 }

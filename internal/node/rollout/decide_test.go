@@ -82,9 +82,9 @@ func TestRolloutEnds(t *testing.T) {
 	}{
 		{"completed: every step passed", 25, accepts, nil, []uint64{1, 3, 13, 25}},
 		{"completed: every step passed", 1, accepts, nil, []uint64{1, 1, 1, 1}},
-		{"completed: it changes no reader's document", 3, accepts, func(f *fleet) { f.effect = rollout.Unchanged }, nil},
+		{"completed: it changes no reader's document", 3, accepts, func(f *fleet) { f.effects["app/"] = rollout.Unchanged }, nil},
 		{"running: a reader that reports", 0, accepts, nil, nil},
-		{"withdrawn: the candidate doesn't render", 3, accepts, func(f *fleet) { f.effect = rollout.Broken }, nil},
+		{"withdrawn: the candidate doesn't render", 3, accepts, func(f *fleet) { f.effects["app/"] = rollout.Broken }, nil},
 		{"rejected the candidate", 9, withCandidate(rollout.Rejected), nil, []uint64{1}},
 		{"was silent for 20s", 9, withCandidate(""), nil, []uint64{1}},
 		{"timed out: it didn't accept the candidate within 40s", 9, withCandidate(rollout.Applying), nil, []uint64{1}},

@@ -17,14 +17,17 @@ type fleet struct {
 	table    *rollout.Table
 	timers   rollout.Timers
 	passes   map[string]rollout.Pass
-	effect   rollout.Effect
 	progress rollout.Progress
+
+	// effects has the candidate's effect on some documents, by their layers. It changes all others.
+	effects            map[string]rollout.Effect
+	comparing, reverts bool
 }
 
 func newFleet(steps ...config.Step) *fleet {
 	policy := config.DefaultChannelPolicy("app/")
 	policy.Steps, policy.Bake, policy.Timeout, policy.Silence = steps, 10*time.Second, 40*time.Second, 20*time.Second
-	f := &fleet{level: config.FleetLevel, now: time.Unix(1e9, 0), effect: rollout.Changed, request: rollout.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
+	f := &fleet{level: config.FleetLevel, now: time.Unix(1e9, 0), effects: map[string]rollout.Effect{}, request: rollout.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
 	stable := &config.Channel{Name: "live", Policy: policy, StableSince: 1, Stable: config.ReleaseRef{Name: "v1", CreateRevision: 1}}
 	f.channel = rollout.Start(stable, config.ReleaseRef{Name: "v2", CreateRevision: 2}, false)
 	f.channel.Rollout.Start = 3
@@ -49,16 +52,25 @@ func (f *fleet) deliver(r rollout.Report) {
 	f.table.Add(&rollout.Batch{Reports: []rollout.Report{r}}, f.now)
 }
 
+func (f *fleet) effectOn(layers string) rollout.Effect {
+	if effect, given := f.effects[layers]; given {
+		return effect
+	}
+	return rollout.Changed
+}
+
 func (f *fleet) decide() rollout.Decision {
 	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Passes: f.passes, Now: f.now, Effects: map[*rollout.Request]rollout.Effect{}}
 	for _, request := range in.Readers.Requests() {
-		in.Effects[request] = f.effect
+		in.Effects[request] = f.effectOn(request.Layers)
 	}
+	in.Comparing, in.Reverts = f.comparing, f.reverts
 	return rollout.Decide(in, f.timers)
 }
 
 func (f *fleet) apply(d rollout.Decision) {
-	if f.timers, f.progress = d.Timers, d.Progress; d.Next != nil {
+	f.timers, f.progress = d.Timers, d.Progress
+	if d.Next != nil {
 		f.channel = d.Next
 	}
 }

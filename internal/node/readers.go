@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
 )
@@ -33,30 +33,30 @@ type readers struct {
 	maxBytes int64
 
 	outboxMu sync.Mutex
-	outbox   *rollout.Outbox
+	outbox   *readertable.Outbox
 
 	mu sync.Mutex
 	// table is nil on a follower. changes is the replica's count of leaders at its start.
-	table   *rollout.Table
+	table   *readertable.Table
 	changes uint64
 	used    time.Time
 }
 
 func newReaders(o *Options, calls *leaderCalls) *readers {
 	r := &readers{calls: calls, maxBytes: cmp.Or(o.budgets().ReaderBytes, defaultReaderBytes)}
-	r.outbox = rollout.NewOutbox(uint32(randomNumber()), r.maxBytes/8)
-	handleCall(calls, callReports, func(_ context.Context, b rollout.Batch) (struct{}, error) {
-		return struct{}{}, r.withTable(func(t *rollout.Table, now time.Time) { t.Add(&b, now) })
+	r.outbox = readertable.NewOutbox(uint32(randomNumber()), r.maxBytes/8)
+	handleCall(calls, callReports, func(_ context.Context, b readertable.Batch) (struct{}, error) {
+		return struct{}{}, r.withTable(func(t *readertable.Table, now time.Time) { t.Add(&b, now) })
 	})
-	handleCall(calls, callReaders, func(_ context.Context, q rollout.Query) (page rollout.Page, err error) {
-		err = r.withTable(func(t *rollout.Table, now time.Time) { page = t.List(&q, now) })
+	handleCall(calls, callReaders, func(_ context.Context, q readertable.Query) (page readertable.Page, err error) {
+		err = r.withTable(func(t *readertable.Table, now time.Time) { page = t.List(&q, now) })
 		return page, err
 	})
 	return r
 }
 
 // withTable calls use if this member leads. Each leadership starts with an empty table.
-func (r *readers) withTable(use func(*rollout.Table, time.Time)) error {
+func (r *readers) withTable(use func(*readertable.Table, time.Time)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !r.calls.replicator.leads() {
@@ -65,7 +65,7 @@ func (r *readers) withTable(use func(*rollout.Table, time.Time)) error {
 	}
 	now, changes := time.Now(), r.calls.replicator.replica.Load().LeaderChanges()
 	if r.table == nil || changes != r.changes || now.Sub(r.used) > stallLimit {
-		r.table, r.changes = rollout.NewTable(r.maxBytes, now), changes
+		r.table, r.changes = readertable.NewTable(r.maxBytes, now), changes
 	}
 	r.used = now
 	use(r.table, now)
@@ -73,23 +73,23 @@ func (r *readers) withTable(use func(*rollout.Table, time.Time)) error {
 }
 
 // channel returns a channel's readers, if this member leads.
-func (r *readers) channel(namespace, name string) (found rollout.Readers, leads bool) {
-	err := r.withTable(func(t *rollout.Table, _ time.Time) { found = t.Channel(namespace, name) })
+func (r *readers) channel(namespace, name string) (found readertable.Readers, leads bool) {
+	err := r.withTable(func(t *readertable.Table, _ time.Time) { found = t.Channel(namespace, name) })
 	return found, err == nil
 }
 
 // Report implements gate.Readers.
-func (r *readers) Report(report rollout.Report) {
+func (r *readers) Report(report readertable.Report) {
 	r.outboxMu.Lock()
 	defer r.outboxMu.Unlock()
 	r.outbox.Add(report, time.Now())
 }
 
 // List implements gate.Readers.
-func (r *readers) List(ctx context.Context, q rollout.Query) (rollout.Page, error) {
-	page, err := askLeader[rollout.Page](ctx, r.calls, callReaders, q)
+func (r *readers) List(ctx context.Context, q readertable.Query) (readertable.Page, error) {
+	page, err := askLeader[readertable.Page](ctx, r.calls, callReaders, q)
 	if errors.Is(err, transport.ErrNotServed) {
-		return rollout.Page{Incomplete: "the leader's version keeps no reports; upgrade all members"}, nil
+		return readertable.Page{Incomplete: "the leader's version keeps no reports; upgrade all members"}, nil
 	}
 	return page, err
 }
@@ -101,7 +101,7 @@ func (r *readers) run(ctx context.Context) {
 	tasks.Go(func() { r.pingMembers(ctx) })
 	tasks.Go(func() {
 		for bounded.Sleep(ctx, reportInterval) {
-			_ = r.withTable((*rollout.Table).Forget) // On a follower, this frees the table.
+			_ = r.withTable((*readertable.Table).Forget) // On a follower, this frees the table.
 		}
 	})
 	for delay := reportInterval; bounded.Sleep(ctx, delay); {
@@ -153,7 +153,7 @@ func (r *readers) pingMembers(ctx context.Context) {
 			if errors.Is(errs[i], transport.ErrNotServed) || errs[i] != nil && old[m.ID] {
 				stillOld[m.ID] = true
 				cause := fmt.Sprintf("member %s runs a version that forwards no reports, so upgrade it", m.Name)
-				_ = r.withTable(func(t *rollout.Table, now time.Time) { t.Doubt(cause, now) })
+				_ = r.withTable(func(t *readertable.Table, now time.Time) { t.Doubt(cause, now) })
 			}
 		}
 		old = stillOld

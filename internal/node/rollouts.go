@@ -15,6 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -43,7 +44,7 @@ type rollouts struct {
 	readers *readers
 	calls   *leaderCalls
 	logger  *slog.Logger
-	compare func(context.Context, *config.View, *config.Channel, *rollout.Request) (rollout.Effect, error)
+	compare func(context.Context, *config.View, *config.Channel, *readertable.Request) (rollout.Effect, error)
 
 	mu sync.Mutex
 	// running holds the rollouts by their starting revision. It is empty on a follower.
@@ -54,7 +55,7 @@ type rollouts struct {
 type runningRollout struct {
 	// Only the loop uses these.
 	timers  rollout.Timers
-	effects map[rollout.Request]rollout.Effect
+	effects map[readertable.Request]rollout.Effect
 	// due is the time of the next decision. reverts is nil before the first.
 	due     time.Time
 	reverts *bool
@@ -66,7 +67,7 @@ type runningRollout struct {
 
 func (n *node) newRollouts() *rollouts {
 	r := &rollouts{store: n.store, readers: n.readers, calls: n.leader, logger: n.options.Logger, running: map[uint64]*runningRollout{}}
-	r.compare = func(ctx context.Context, view *config.View, c *config.Channel, request *rollout.Request) (rollout.Effect, error) {
+	r.compare = func(ctx context.Context, view *config.View, c *config.Channel, request *readertable.Request) (rollout.Effect, error) {
 		return n.ports.API.Compare(ctx, view, c, request)
 	}
 	handleCall(n.leader, callProgress, func(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
@@ -170,11 +171,11 @@ func (r *rollouts) decide(ctx, comparing context.Context, view *config.View, nam
 }
 
 // counted returns the rows of a policy's reporters. It changes rows.
-func counted(rows []rollout.Row, reporters []string, policy *access.Policy) []rollout.Row {
+func counted(rows []readertable.Row, reporters []string, policy *access.Policy) []readertable.Row {
 	if len(reporters) == 0 {
 		return rows
 	}
-	return slices.DeleteFunc(rows, func(row rollout.Row) bool {
+	return slices.DeleteFunc(rows, func(row readertable.Row) bool {
 		caller := access.Caller{Name: cmp.Or(row.Identity, access.Anonymous)}
 		if row.Teams != "" {
 			caller.Teams = access.NewTeams(strings.Split(row.Teams, "\n")...)
@@ -185,9 +186,9 @@ func counted(rows []rollout.Row, reporters []string, policy *access.Policy) []ro
 
 // addEffects sets in.Effects and in.Comparing. It renders only the requests that known
 // lacks, and returns the effects to keep.
-func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollout.Input, known map[rollout.Request]rollout.Effect) map[rollout.Request]rollout.Effect {
-	kept := map[rollout.Request]rollout.Effect{}
-	in.Effects = map[*rollout.Request]rollout.Effect{}
+func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollout.Input, known map[readertable.Request]rollout.Effect) map[readertable.Request]rollout.Effect {
+	kept := map[readertable.Request]rollout.Effect{}
+	in.Effects = map[*readertable.Request]rollout.Effect{}
 	for _, request := range in.Readers.Requests() {
 		effect, compared := known[*request]
 		if !compared {

@@ -8,27 +8,27 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 // readerTable is the table of a leader that has led for an hour.
 type readerTable struct {
 	mu    sync.Mutex
-	table *rollout.Table
+	table *readertable.Table
 }
 
 func newReaderTable() *readerTable {
-	return &readerTable{table: rollout.NewTable(1<<20, time.Now().Add(-time.Hour))}
+	return &readerTable{table: readertable.NewTable(1<<20, time.Now().Add(-time.Hour))}
 }
 
-func (r *readerTable) Report(report rollout.Report) {
+func (r *readerTable) Report(report readertable.Report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.table.Add(&rollout.Batch{Reports: []rollout.Report{report}}, time.Now())
+	r.table.Add(&readertable.Batch{Reports: []readertable.Report{report}}, time.Now())
 }
 
-func (r *readerTable) List(_ context.Context, q rollout.Query) (rollout.Page, error) {
+func (r *readerTable) List(_ context.Context, q readertable.Query) (readertable.Page, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.table.List(&q, time.Now()), nil

@@ -122,6 +122,10 @@ var dataPlane = Law{
 	"internal/node/opsapi":   {May: slices.Concat([]string{"github.com/go-json-experiment/json/..."}, prometheus)},
 	"internal/node/peers":    {May: []string{"./pkg/raft", "./pkg/raft/replica", "./pkg/raft/transport", "./pkg/raft/wire"}},
 	"internal/node/problem":  {Never: []Ban{{network, "it classifies errors; internal/node/httpapi encodes them"}}},
+	"internal/node/readertable": {
+		Never:     []Ban{{network, "it keeps reports; internal/node sends them"}, {[]string{"./internal/node/rollout"}, "the decision reads the table"}},
+		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
+	},
 	"internal/node/rendercache": {
 		May:   []string{"github.com/klauspost/compress/flate"},
 		Never: []Ban{{network, "it keeps documents; internal/node/httpapi sends them"}},

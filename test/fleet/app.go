@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 )
 
 // kind is how an app's pods get their document.
@@ -41,7 +41,7 @@ const (
 type app struct {
 	w        *world
 	name     string
-	request  rollout.Request
+	request  readertable.Request
 	kind     kind
 	strategy strategy
 	// startup and drain are how long a program takes to get ready, and to stop.
@@ -62,7 +62,7 @@ func newApp(w *world, number int, k kind) *app {
 	a := &app{w: w, name: fmt.Sprint("app", number), kind: k, startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40)}
 	a.strategy, a.shared = oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), oldVersion
 	a.restarts = map[string]int{}
-	a.request = rollout.Request{Namespace: "pay", Channel: "live", Layers: "app/base/\x00app/" + a.name + "/"}
+	a.request = readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/base/\x00app/" + a.name + "/"}
 	return a
 }
 
@@ -95,7 +95,8 @@ func (a *app) tick() {
 }
 
 func (a *app) add(name string) *pod {
-	if a.made++; name == "" {
+	a.made++
+	if name == "" {
 		name = fmt.Sprint(a.name, "-", a.generation, "-", a.made)
 	}
 	p := &pod{app: a, name: name, generation: a.generation, image: a.image, startAt: a.w.now + 1, created: a.w.now}

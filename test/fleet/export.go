@@ -67,14 +67,16 @@ func (a *app) runExport() {
 		a.nextReport = trial.Greeting(in)
 	}
 	in.Document = w.ask(a, a.name, &a.exchange, a.nextReport)
-	if in.Stable = a.versionIn(w.channel.Stable.Name); in.Document.Candidate {
+	in.Stable = a.versionIn(w.channel.Stable.Name)
+	if in.Document.Candidate {
 		in.Candidate = in.Document.ETag
 	}
 	plan, shared := trial.Decide(in), in.Stable
 	if plan.Verdict != a.nextReport {
 		w.log("%s reports %+v: %s", a.name, plan.Verdict, plan.Message)
 	}
-	if a.recorded, a.nextReport = plan.Memory, plan.Verdict; plan.Share {
+	a.recorded, a.nextReport = plan.Memory, plan.Verdict
+	if plan.Share {
 		shared = in.Candidate
 	}
 	if shared != a.shared {

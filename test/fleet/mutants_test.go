@@ -121,7 +121,8 @@ func bodies(t *testing.T, source string) (pkg string, list []body) {
 	for _, declaration := range file.Decls {
 		if f, ok := declaration.(*ast.FuncDecl); ok {
 			b := body{at: int(f.Body.Lbrace-file.FileStart) + 1}
-			if b.text = source[b.at : f.Body.Rbrace-file.FileStart]; f.Type.Results == nil {
+			b.text = source[b.at : f.Body.Rbrace-file.FileStart]
+			if f.Type.Results == nil {
 				b.text += "\nreturn\n"
 			}
 			list = append(list, b)

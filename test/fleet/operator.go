@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -52,7 +53,7 @@ func (w *world) commit(keys string) {
 func (w *world) observe() *decision.Observed {
 	c, r := w.channel, &w.channel.Rollout
 	o := &decision.Observed{
-		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round, //nolint:gosec // small
+		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
 		Keys:    decision.Keys{Revision: w.revision, Newest: w.written, Count: 1, Digest: w.keys, Changed: w.changedAt},
 		Matches: r.Release.Name == w.keys, MatchesStable: c.Stable.Name == w.keys, Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
@@ -62,10 +63,10 @@ func (w *world) observe() *decision.Observed {
 	}}
 	o.Channel.Rollout = &client.Rollout{
 		ID: r.Start, State: client.RolloutState(r.State.String()), Release: r.Release.Name, ReleaseRevision: 1, By: r.Starter, Reason: r.Reason,
-		Started: time.UnixMilli(int64(r.StartMillis)), Step: int(r.Step), Halted: c.Fleet.Halted, //nolint:gosec // small
+		Started: time.UnixMilli(int64(r.StartMillis)), Step: int(r.Step), Halted: c.Fleet.Halted,
 		Progress: &client.RolloutProgress{Waiting: w.progress.Waiting, BakeLeftMillis: w.progress.BakeLeftMillis, Readers: w.progress.Readers},
 	}
-	page := w.table.List(&rollout.Query{Namespace: "pay", Channel: "live", Stable: c.StableSince, Limit: 1}, w.time())
+	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: c.StableSince, Limit: 1}, w.time())
 	o.Readers.Complete = page.Incomplete == ""
 	for _, d := range page.Documents {
 		o.Readers.Documents = append(o.Readers.Documents, client.DocumentReaders{Name: d.Request.Name(), Readers: d.Readers, Working: d.Working, Failing: d.Failing})
@@ -104,9 +105,13 @@ func (w *world) act(n *decision.Next) {
 			step, _ := config.ParseStep(name) // The simulator wrote it.
 			policy.Steps = append(policy.Steps, step)
 		}
-		if next, err := rollout.SetPolicy(c, policy, w.level); err != nil {
+		next, err := rollout.SetPolicy(c, policy, w.level)
+		if err != nil {
 			w.fail("the operator set a policy that the store refuses: %v", err)
-		} else if w.status.ClusterID = w.clusterID; next != c {
+			return
+		}
+		w.status.ClusterID = w.clusterID
+		if next != c {
 			w.write(next, "")
 		}
 	case decision.Start, decision.StartNow:
@@ -129,7 +134,7 @@ func (w *world) act(n *decision.Next) {
 // runChecks is Prometheus: a query fails for the pods that answer with errors.
 func (w *world) runChecks(n *decision.Next) {
 	for _, check := range n.Passed {
-		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()} //nolint:gosec // small
+		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()}
 		w.round.Posted = true
 	}
 	if n.Query == nil {

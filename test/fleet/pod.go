@@ -88,7 +88,8 @@ func (p *pod) faultOf(version string) fault {
 
 func (p *pod) tick() {
 	w := p.w
-	if p.gone = p.gone || p.removed && w.now >= p.stopsAt; p.gone || p.frozen || !p.up && (w.now < p.startAt || p.removed) {
+	p.gone = p.gone || p.removed && w.now >= p.stopsAt
+	if p.gone || p.frozen || !p.up && (w.now < p.startAt || p.removed) {
 		return
 	}
 	if !p.up {
@@ -137,7 +138,8 @@ func (p *pod) verdict() client.Verdict {
 
 func (p *pod) receive(d client.Document) {
 	offer := verdict.Document{ETag: d.ETag, Candidate: d.Candidate}
-	if p.held, p.offered = d.ETag, d; p.removed {
+	p.held, p.offered = d.ETag, d
+	if p.removed {
 		return
 	}
 	if d.Candidate && p.w.now < p.w.outageUntil {
@@ -160,7 +162,8 @@ func (p *pod) receive(d client.Document) {
 }
 
 func (p *pod) run(version string, candidate bool) {
-	if p.candidate = candidate; p.version != version {
+	p.candidate = candidate
+	if p.version != version {
 		p.w.log("%s runs %s", p.name, version)
 		p.version, p.got = version, p.w.now
 	}
@@ -188,7 +191,8 @@ func (p *pod) live() bool {
 		p.frozen = true
 		return false
 	case failsProbe:
-		if condition = verdict.ProbeFails; !p.candidate && !p.removed && age > 10 {
+		condition = verdict.ProbeFails
+		if !p.candidate && !p.removed && age > 10 {
 			p.starve()
 		}
 	case healthy:
@@ -224,7 +228,8 @@ func (p *pod) end(how faultKind) {
 	if (p.kind == wrapped || p.kind == oldAgent) && w.serves() {
 		w.ask(p.app, p.name, &p.poll, p.verdict())
 	}
-	if p.memory = p.judge.Memory(); p.kind == oldAgent {
+	p.memory = p.judge.Memory()
+	if p.kind == oldAgent {
 		p.memory.Failed = ""
 	} else if p.kind != wrapped {
 		p.memory = verdict.Memory{}
@@ -254,7 +259,8 @@ func (p *pod) remove() {
 	p.removed, p.stopsAt = true, w.now+p.drain
 	p.judge.Leave()
 	if p.strategy == statefulSet && p.poll.choice.Rollout != 0 {
-		if p.restarts[p.name]++; p.restarts[p.name] >= 3 {
+		p.restarts[p.name]++
+		if p.restarts[p.name] >= 3 {
 			w.excuse = "a third restart"
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -29,8 +30,10 @@ func (s *witness) see(p *pod) {
 	if !p.ready {
 		return
 	}
-	if s.lastWorked = p.w.now; p.version == newVersion && p.fault().kind != answersErrors {
-		if s.longestRun = max(s.longestRun, p.w.now-p.got); p.kind == export && p.shared == newVersion { // Its pods are one reader.
+	s.lastWorked = p.w.now
+	if p.version == newVersion && p.fault().kind != answersErrors {
+		s.longestRun = max(s.longestRun, p.w.now-p.got)
+		if p.kind == export && p.shared == newVersion { // Its pods are one reader.
 			s.longestRun = max(s.longestRun, p.w.now-p.sharedAt)
 		}
 	}
@@ -136,7 +139,7 @@ func (p *pod) starve() {
 // checkStatus checks promise 5 for the ConfigChannel.
 func (w *world) checkStatus(reason string) {
 	if a := w.apps[0]; reason == v1.ReasonSynced && w.change == reverted && w.keys == newVersion && !a.scaled &&
-		w.now-max(a.lastWorked, a.disturbed, w.downUntil) > seconds(rollout.SilentAfter)+10 && (w.shaken == 0 || w.now-w.shaken > 360) {
+		w.now-max(a.lastWorked, a.disturbed, w.downUntil) > seconds(readertable.SilentAfter)+10 && (w.shaken == 0 || w.now-w.shaken > 360) {
 		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.lastWorked)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -21,14 +22,14 @@ type store struct {
 	queue []delivery
 	sent  uint64
 
-	table    *rollout.Table
+	table    *readertable.Table
 	timers   rollout.Timers
 	passes   map[string]rollout.Pass
 	progress rollout.Progress
 }
 
 type delivery struct {
-	report    rollout.Report
+	report    readertable.Report
 	made, due int
 	// member took a report that comes late, and is otherwise 0.
 	member uint32
@@ -53,11 +54,12 @@ func (w *world) write(next *config.Channel, by string) {
 	}
 	old, r := w.channel, &next.Rollout
 	w.revision++
-	if next.Revision = w.revision; next.Stable != old.Stable {
+	next.Revision = w.revision
+	if next.Stable != old.Stable {
 		next.StableSince = w.revision
 	}
 	if r.Start == 0 {
-		r.Start, r.StartMillis, r.Starter = w.revision, uint64(w.time().UnixMilli()), by //nolint:gosec // after 1970
+		r.Start, r.StartMillis, r.Starter = w.revision, uint64(w.time().UnixMilli()), by
 		w.passes, w.progress = map[string]rollout.Pass{}, rollout.Progress{}
 		w.began()
 	}
@@ -71,7 +73,7 @@ func (w *world) start(by string, now bool) {
 
 // elect forgets all that only the leader knew.
 func (w *world) elect() {
-	w.table, w.timers, w.passes, w.shaken = rollout.NewTable(1<<30, w.time()), rollout.Timers{}, map[string]rollout.Pass{}, w.now
+	w.table, w.timers, w.passes, w.shaken = readertable.NewTable(1<<30, w.time()), rollout.Timers{}, map[string]rollout.Pass{}, w.now
 }
 
 func (w *world) restore() {
@@ -94,8 +96,8 @@ func (w *world) document(a *app, choice rollout.Choice) client.Document {
 	d := client.Document{ETag: a.versionIn(choice.Release), Release: choice.Release}
 	d.Candidate = choice.Rollout != 0 && d.ETag != a.versionIn(w.channel.Stable.Name)
 	d.Channel = client.ChannelAdvice{
-		Level: int(w.level), Last: d.Candidate && choice.Last, Rescue: d.Candidate && choice.Rescue, //nolint:gosec // small
-		Bake: p.Bake, Timeout: p.Timeout, Silence: p.Silence, TolerancePercent: int(p.TolerancePercent), //nolint:gosec // small
+		Level: int(w.level), Last: d.Candidate && choice.Last, Rescue: d.Candidate && choice.Rescue,
+		Bake: p.Bake, Timeout: p.Timeout, Silence: p.Silence, TolerancePercent: int(p.TolerancePercent),
 	}
 	if r.State == config.RolloutRunning {
 		d.Channel.Rollout = r.Start
@@ -108,7 +110,7 @@ func (w *world) document(a *app, choice rollout.Choice) client.Document {
 
 // poll is a reader's open request.
 type poll struct {
-	report rollout.Report
+	report readertable.Report
 	choice rollout.Choice
 	// revision is that of the channel at the last look, and ends the time of the next request.
 	revision uint64
@@ -119,16 +121,16 @@ type poll struct {
 // ask is a member's answer to a request with a verdict.
 func (w *world) ask(a *app, name string, p *poll, v client.Verdict) client.Document {
 	f := v.Facts
-	p.verdict, p.report = v, rollout.Report{
-		Name: name, Request: a.request, State: rollout.State(cmp.Or(v.State, client.ReaderApplying)), Reason: string(v.Reason),
+	p.verdict, p.report = v, readertable.Report{
+		Name: name, Request: a.request, State: readertable.State(cmp.Or(v.State, client.ReaderApplying)), Reason: string(v.Reason),
 		Started: v.ETag == "" && v.State == client.ReaderApplying,
-		Facts: rollout.Facts{
+		Facts: readertable.Facts{
 			Kind: string(f.Kind), Stable: string(f.Stable), Waiting: string(f.Waiting), Pods: f.Pods,
 			Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial,
 		},
 	}
 	p.choice, p.revision = rollout.Choose(w.channel, &p.report), w.channel.Revision
-	p.ends = w.now + seconds(min(p.choice.MaxWait, rollout.MaxPoll)) - w.random.IntN(3)
+	p.ends = w.now + seconds(min(p.choice.MaxWait, readertable.MaxPoll)) - w.random.IntN(3)
 	d := w.document(a, p.choice)
 	w.send(p.choice.Stamp(p.report, d.ETag == v.ETag, w.revision))
 	return d
@@ -140,10 +142,12 @@ func (w *world) wake(a *app, p *poll) (d client.Document, ended bool) {
 		return d, false
 	}
 	choice := rollout.Choose(w.channel, &p.report)
-	if p.revision = w.channel.Revision; choice == p.choice {
+	p.revision = w.channel.Revision
+	if choice == p.choice {
 		return d, false
 	}
-	if d, p.ends = w.document(a, choice), 0; choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != rollout.Leaving {
+	d, p.ends = w.document(a, choice), 0
+	if choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != readertable.Leaving {
 		sent := choice.Stamp(p.report, false, 0)
 		sent.Sent = true
 		w.send(sent)
@@ -152,10 +156,11 @@ func (w *world) wake(a *app, p *poll) (d client.Document, ended bool) {
 }
 
 // send queues a report. While reports come late, each goes through any of three members.
-func (w *world) send(r rollout.Report) {
+func (w *world) send(r readertable.Report) {
 	w.sent++
 	d := delivery{report: r, made: w.now, due: w.now}
-	if d.report.Number = w.sent; w.now < w.lateUntil {
+	d.report.Number = w.sent
+	if w.now < w.lateUntil {
 		d.due, d.member = w.now+w.random.IntN(4), 1+w.random.Uint32N(3)
 	}
 	w.queue = append(w.queue, d)
@@ -168,27 +173,28 @@ func (w *world) deliver() {
 	var repeats []delivery
 	waiting := w.queue[:0]
 	for _, d := range w.queue {
-		if blocked[d.member] = blocked[d.member] || d.due > w.now; blocked[d.member] {
+		blocked[d.member] = blocked[d.member] || d.due > w.now
+		if blocked[d.member] {
 			waiting = append(waiting, d)
 			continue
 		}
 		if d.report.Started && slices.ContainsFunc(waiting, func(earlier delivery) bool {
-			return earlier.report.Name == d.report.Name && earlier.report.State == rollout.Leaving && earlier.report.Rollout != 0
+			return earlier.report.Name == d.report.Name && earlier.report.State == readertable.Leaving && earlier.report.Rollout != 0
 		}) {
 			w.excuse = "a reader vanished" // The leader hears of its successor first, as after a kill.
 		}
 		now := w.time()
 		if d.member != 0 { // Real clocks tell the reports of one second apart.
-			now = now.Add(time.Duration(d.report.Number)) //nolint:gosec // far below a second
+			now = now.Add(time.Duration(d.report.Number))
 		}
 		d.report.Age = time.Duration(w.now-d.made) * time.Second
-		w.table.Add(&rollout.Batch{From: d.member, Reports: []rollout.Report{d.report}}, now)
+		w.table.Add(&readertable.Batch{From: d.member, Reports: []readertable.Report{d.report}}, now)
 		if d.member != 0 && w.now < w.lateUntil && w.chance(30) {
 			d.due = w.now + w.between(1, 3)
 			repeats = append(repeats, d)
 		}
 	}
-	w.queue = append(waiting, repeats...) //nolint:gocritic // waiting is the queue's own memory
+	w.queue = append(waiting, repeats...)
 }
 
 func (w *world) runLeader() {
@@ -209,11 +215,12 @@ func (w *world) runLeader() {
 func (w *world) decide() {
 	c := w.channel
 	in := rollout.Input{
-		Channel: c, Level: w.level, Readers: w.table.Channel("pay", "live"), Effects: map[*rollout.Request]rollout.Effect{},
+		Channel: c, Level: w.level, Readers: w.table.Channel("pay", "live"), Effects: map[*readertable.Request]rollout.Effect{},
 		Reverts: c.Previous == c.Rollout.Release, Passes: w.passes, Now: w.time(),
 	}
 	for _, request := range in.Readers.Requests() {
-		if in.Effects[request] = rollout.Unchanged; w.apps[slices.IndexFunc(w.apps, func(a *app) bool { return a.request.Layers == request.Layers })].changed {
+		in.Effects[request] = rollout.Unchanged
+		if w.apps[slices.IndexFunc(w.apps, func(a *app) bool { return a.request.Layers == request.Layers })].changed {
 			in.Effects[request] = rollout.Changed
 		}
 	}
@@ -221,7 +228,8 @@ func (w *world) decide() {
 	if d.Progress.Waiting != w.progress.Waiting {
 		w.log("waiting for %s", d.Progress.Waiting)
 	}
-	if w.timers, w.progress = d.Timers, d.Progress; d.Next != nil {
+	w.timers, w.progress = d.Timers, d.Progress
+	if d.Next != nil {
 		w.write(d.Next, "")
 		w.checkEnd()
 	}

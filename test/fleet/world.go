@@ -174,7 +174,8 @@ func (w *world) setUpApps() {
 		case rescued && a.kind > sidecar && (a.kind != export || w.change == reverted), a.kind == export && (w.level < config.FleetLevel || documents > 3):
 			a.kind = wrapped
 		}
-		if a.changed = a.changed || a.victim; a.kind == export {
+		a.changed = a.changed || a.victim
+		if a.kind == export {
 			a.replicas = min(a.replicas, 8)
 		} else if a.strategy == statefulSet {
 			a.replicas = min(a.replicas, 12)

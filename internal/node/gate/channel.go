@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -85,7 +86,7 @@ type Served struct {
 // RenderChannel is Render for the release that a channel gives a reader, which may be nil. The
 // standing has the store's revision, and the document the release's. A failed render still returns the choice.
 func (c *Call) RenderChannel(
-	ctx context.Context, key rendercache.Key, fresh config.ReadOptions, name string, reader *rollout.Report,
+	ctx context.Context, key rendercache.Key, fresh config.ReadOptions, name string, reader *readertable.Report,
 ) (*rendercache.Document, config.Standing, Served, error) {
 	var served Served
 	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
@@ -161,7 +162,7 @@ func (g *Gate) renderRelease(ctx context.Context, deadline time.Time, key render
 
 // Compare returns what the candidate of a view's channel does to a request's document. It
 // reveals no value, so it needs no call. After an error, try again.
-func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.Channel, r *rollout.Request) (rollout.Effect, error) {
+func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request) (rollout.Effect, error) {
 	if !covers(channel, r.Layers) {
 		return rollout.Unchanged, nil
 	}
@@ -191,5 +192,5 @@ func (c *Call) ChannelWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
 		return rollout.Choose(channel, nil).MaxWait
 	}
-	return rollout.MaxPoll
+	return readertable.MaxPoll
 }

@@ -3,6 +3,7 @@ package gate
 import (
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -27,7 +28,7 @@ func TestACandidateThatBreaksASchemaOnceMergedIsBroken(t *testing.T) {
 		must(g.store.MakeRelease(ctx, config.MakeRelease{Namespace: "pay", Name: name}))
 	}
 	must(g.store.AttachSchema(ctx, config.AttachSchema{Namespace: "pay", Prefix: "base/", Document: []byte(`{"maxProperties":1}`)}))
-	request := &rollout.Request{Namespace: "pay", Layers: "base/" + rendercache.LayerSeparator + "prod/", Format: "json"}
+	request := &readertable.Request{Namespace: "pay", Layers: "base/" + rendercache.LayerSeparator + "prod/", Format: "json"}
 	for names, want := range map[[2]string]rollout.Effect{{"good", "bad"}: rollout.Broken, {"bad", "good"}: rollout.Changed, {"bad", "worse"}: rollout.Changed} {
 		var channel config.Channel
 		channel.Stable.Name, channel.Rollout.Release.Name = names[0], names[1]

@@ -4,22 +4,22 @@ import (
 	"context"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
 // Readers is the way to the leader's table of readers.
 type Readers interface {
 	// Report queues a report for the leader, and returns at once.
-	Report(rollout.Report)
+	Report(readertable.Report)
 	// List asks the leader.
-	List(context.Context, rollout.Query) (rollout.Page, error)
+	List(context.Context, readertable.Query) (readertable.Page, error)
 }
 
 // Report passes on a reader's report under the caller's identity. It drops the report
 // unless the newest rules admit the call. A reader of a release gets the revision of the
 // release's keys, however far the store has moved on, or through if that is later.
-func (c *Call) Report(r rollout.Report, release string, through uint64) {
+func (c *Call) Report(r readertable.Report, release string, through uint64) {
 	if c.gate.options.Readers == nil || c.confirm(nil) != nil {
 		return
 	}
@@ -37,14 +37,14 @@ func (c *Call) Report(r rollout.Report, release string, through uint64) {
 }
 
 // Readers returns a page of readers. The call's needs must cover the query's prefix.
-func (c *Call) Readers(ctx context.Context, q rollout.Query) (rollout.Page, error) {
-	page := rollout.Page{Incomplete: "this server keeps no reports"}
+func (c *Call) Readers(ctx context.Context, q readertable.Query) (readertable.Page, error) {
+	page := readertable.Page{Incomplete: "this server keeps no reports"}
 	var err error
 	if c.gate.options.Readers != nil {
 		page, err = c.gate.options.Readers.List(ctx, q)
 	}
 	if err := c.confirm(err); err != nil {
-		return rollout.Page{}, err
+		return readertable.Page{}, err
 	}
 	return page, nil
 }

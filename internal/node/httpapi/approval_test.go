@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -345,13 +346,13 @@ func (h *reviewHistory) approve(who string) {
 
 // lead lets the leader decide, with readers that accept everything.
 func (h *reviewHistory) lead() {
-	c, now, request := h.channel(), time.Now(), &rollout.Request{}
+	c, now, request := h.channel(), time.Now(), &readertable.Request{}
 	if c.Rollout.State != config.RolloutRunning {
 		return
 	}
-	in := rollout.Input{Channel: c, Now: now, Effects: map[*rollout.Request]rollout.Effect{request: rollout.Effect(h.random.IntN(2)) + rollout.Unchanged}}
+	in := rollout.Input{Channel: c, Now: now, Effects: map[*readertable.Request]rollout.Effect{request: rollout.Effect(h.random.IntN(2)) + rollout.Unchanged}}
 	for _, name := range []string{"first", "second"} {
-		row := rollout.Row{Name: name, Request: request, State: rollout.Accepted, Seen: now}
+		row := readertable.Row{Name: name, Request: request, State: readertable.Accepted, Seen: now}
 		if c.Rollout.Selects(name) {
 			row.Rollout = c.Rollout.Start
 		}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -65,7 +66,7 @@ func (h *Handler) Decisions() Decisions { return h.gate.Decisions() }
 
 // Compare returns what the candidate of a view's channel does to a request's document. It
 // shares the cache and the limits of renders.
-func (h *Handler) Compare(ctx context.Context, view *config.View, c *config.Channel, r *rollout.Request) (rollout.Effect, error) {
+func (h *Handler) Compare(ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request) (rollout.Effect, error) {
 	return h.gate.Compare(ctx, view, c, r)
 }
 

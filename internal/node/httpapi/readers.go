@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -31,26 +32,26 @@ func (q *renderRead) readReader(header http.Header) error {
 	case len(lines) > 1:
 		return problem.Malformed.Because("Conclave-Reader appears %d times; send it once", len(lines))
 	}
-	report, err := rollout.ParseReport(lines[0])
+	report, err := readertable.ParseReport(lines[0])
 	if err != nil {
 		return problem.Malformed.Because("Conclave-Reader: %v", err)
 	}
 	if len(facts) > 0 {
-		if report.Facts, err = rollout.ParseFacts(strings.Join(facts, ";"), report.State); err != nil {
+		if report.Facts, err = readertable.ParseFacts(strings.Join(facts, ";"), report.State); err != nil {
 			return problem.Malformed.Because("Conclave-Reader-Facts: %v", err)
 		}
 	}
 	report.Started = report.Started && q.known == nil
-	report.Request = rollout.Request{
+	report.Request = readertable.Request{
 		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
 		Format: string(q.Format), Profile: q.Profile, Separator: q.Separator, KeepCase: q.KeepCase,
 	}
 	if q.reader = &report; q.channel != nil {
 		report.Request.Channel = q.channel.name
 	}
-	if q.wait.longest > rollout.MaxPoll {
-		if q.wait.longest = rollout.MaxPoll; q.wait.applied != "" {
-			q.wait.applied = fmt.Sprint("wait=", rollout.MaxPoll.Seconds())
+	if q.wait.longest > readertable.MaxPoll {
+		if q.wait.longest = readertable.MaxPoll; q.wait.applied != "" {
+			q.wait.applied = fmt.Sprint("wait=", readertable.MaxPoll.Seconds())
 		}
 	}
 	return nil
@@ -70,14 +71,14 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRe
 		release = choice.Release
 	}
 	switch {
-	case ctx.Err() != nil && (later || r.State != rollout.Rejected):
+	case ctx.Err() != nil && (later || r.State != readertable.Rejected):
 		return // The reader has moved on to a newer verdict.
-	case later && (choice.Rollout == 0 || found.doc == nil || r.State == rollout.Leaving):
+	case later && (choice.Rollout == 0 || found.doc == nil || r.State == readertable.Leaving):
 		return
 	case later:
 		r.Sent = true
-	case unrenderable && r.State != rollout.Leaving:
-		r.State, r.Reason, current = rollout.Rejected, "check", true
+	case unrenderable && r.State != readertable.Leaving:
+		r.State, r.Reason, current = readertable.Rejected, "check", true
 	case err == nil && found.doc == nil && !found.missing && q.known != nil && len(q.known.tags) == 1:
 		current = true
 	}
@@ -88,16 +89,16 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRe
 var readersParameters = append([]string{"prefix", "channel", "state", "behind", "limit", "cursor"}, readParameters...)
 
 // readerStates are the states that a listing shows.
-var readerStates = []rollout.State{rollout.Applying, rollout.Accepted, rollout.Rejected, rollout.Leaving, rollout.Silent}
+var readerStates = []readertable.State{readertable.Applying, readertable.Accepted, readertable.Rejected, readertable.Leaving, readertable.Silent}
 
 type readersBody struct {
-	Complete   bool                  `json:"complete"`
-	Incomplete string                `json:"incomplete,omitempty"`
-	Counts     map[rollout.State]int `json:"counts"`
-	Matching   int                   `json:"matching"`
-	Readers    []readerBody          `json:"readers"`
-	Next       string                `json:"next,omitempty"`
-	Documents  []documentReaders     `json:"documents,omitempty"`
+	Complete   bool                      `json:"complete"`
+	Incomplete string                    `json:"incomplete,omitempty"`
+	Counts     map[readertable.State]int `json:"counts"`
+	Matching   int                       `json:"matching"`
+	Readers    []readerBody              `json:"readers"`
+	Next       string                    `json:"next,omitempty"`
+	Documents  []documentReaders         `json:"documents,omitempty"`
 }
 
 type documentReaders struct {
@@ -108,21 +109,21 @@ type documentReaders struct {
 }
 
 type readerBody struct {
-	Name          string        `json:"name"`
-	Identity      string        `json:"identity,omitempty"`
-	State         rollout.State `json:"state"`
-	Reason        string        `json:"reason,omitempty"`
-	Revision      uint64        `json:"revision,omitempty"`
-	AgeMillis     int64         `json:"ageMillis"`
-	Channel       string        `json:"channel,omitempty"`
-	Candidate     bool          `json:"candidate,omitempty"`
-	FailsOnStable bool          `json:"failsOnStable,omitempty"`
-	Kind          string        `json:"kind,omitempty"`
-	Unverified    bool          `json:"unverified,omitempty"`
-	Trial         bool          `json:"trial,omitempty"`
-	NoTrial       bool          `json:"noTrial,omitempty"`
-	Waiting       string        `json:"waiting,omitempty"`
-	Pods          []string      `json:"pods,omitempty"`
+	Name          string            `json:"name"`
+	Identity      string            `json:"identity,omitempty"`
+	State         readertable.State `json:"state"`
+	Reason        string            `json:"reason,omitempty"`
+	Revision      uint64            `json:"revision,omitempty"`
+	AgeMillis     int64             `json:"ageMillis"`
+	Channel       string            `json:"channel,omitempty"`
+	Candidate     bool              `json:"candidate,omitempty"`
+	FailsOnStable bool              `json:"failsOnStable,omitempty"`
+	Kind          string            `json:"kind,omitempty"`
+	Unverified    bool              `json:"unverified,omitempty"`
+	Trial         bool              `json:"trial,omitempty"`
+	NoTrial       bool              `json:"noTrial,omitempty"`
+	Waiting       string            `json:"waiting,omitempty"`
+	Pods          []string          `json:"pods,omitempty"`
 	// Layers and Keys are omitted unless the caller may read all layers.
 	Layers []string `json:"layers,omitempty"`
 	Keys   []string `json:"keys,omitempty"`
@@ -136,7 +137,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 		return err
 	}
 	view, standing, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
-	var page rollout.Page
+	var page readertable.Page
 	if err == nil {
 		if c := view.Channel(to.namespace, query.Channel); c != nil {
 			query.Stable = c.StableSince
@@ -148,7 +149,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	}
 	body := readersBody{
 		Complete: page.Incomplete == "", Incomplete: page.Incomplete, Matching: page.Matching,
-		Counts: map[rollout.State]int{}, Readers: make([]readerBody, len(page.Rows)),
+		Counts: map[readertable.State]int{}, Readers: make([]readerBody, len(page.Rows)),
 	}
 	for _, state := range readerStates {
 		body.Counts[state] = page.Counts[state]
@@ -168,7 +169,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	return writeJSON(w, standing, body)
 }
 
-func readerOf(call *gate.Call, row *rollout.Listed) readerBody {
+func readerOf(call *gate.Call, row *readertable.Listed) readerBody {
 	request, f := row.Request, &row.Facts
 	body := readerBody{
 		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, Revision: row.Revision,
@@ -188,14 +189,14 @@ func readerOf(call *gate.Call, row *rollout.Listed) readerBody {
 }
 
 // mayRead reports whether the caller may read all layers of a request.
-func mayRead(call *gate.Call, request *rollout.Request) bool {
+func mayRead(call *gate.Call, request *readertable.Request) bool {
 	return !slices.ContainsFunc(strings.Split(request.Layers, rendercache.LayerSeparator), func(layer string) bool {
 		return !call.May(access.Need{Right: access.Read, Namespace: request.Namespace, Name: layer, Prefix: true})
 	})
 }
 
-func readReadersQuery(namespace string, query url.Values) (q rollout.Query, err error) {
-	q = rollout.Query{Namespace: namespace, Prefix: query.Get("prefix"), Channel: query.Get("channel"), State: rollout.State(query.Get("state"))}
+func readReadersQuery(namespace string, query url.Values) (q readertable.Query, err error) {
+	q = readertable.Query{Namespace: namespace, Prefix: query.Get("prefix"), Channel: query.Get("channel"), State: readertable.State(query.Get("state"))}
 	if q.Limit, err = readLimit(query); err != nil {
 		return q, err
 	}
@@ -220,7 +221,7 @@ func readReadersQuery(namespace string, query url.Values) (q rollout.Query, err 
 		if !cut || numberErr != nil || textErr != nil {
 			return q, &config.InvalidError{What: "cursor", Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor)}
 		}
-		q.After = rollout.Cursor{Who: string(who), Request: request}
+		q.After = readertable.Cursor{Who: string(who), Request: request}
 	}
 	return q, nil
 }

@@ -10,23 +10,23 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
-	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
 // localReaders is a leader's table without the network.
-type localReaders struct{ table *rollout.Table }
+type localReaders struct{ table *readertable.Table }
 
-func (l localReaders) Report(r rollout.Report) {
-	l.table.Add(&rollout.Batch{Reports: []rollout.Report{r}}, time.Now())
+func (l localReaders) Report(r readertable.Report) {
+	l.table.Add(&readertable.Batch{Reports: []readertable.Report{r}}, time.Now())
 }
 
-func (l localReaders) List(_ context.Context, q rollout.Query) (rollout.Page, error) {
+func (l localReaders) List(_ context.Context, q readertable.Query) (readertable.Page, error) {
 	return l.table.List(&q, time.Now()), nil
 }
 
-func (a *api) keepReaders() *rollout.Table {
-	table := rollout.NewTable(1<<20, time.Now())
+func (a *api) keepReaders() *readertable.Table {
+	table := readertable.NewTable(1<<20, time.Now())
 	a.reconfigure(func(o *httpapi.Options) { o.Readers = localReaders{table} })
 	return table
 }
@@ -75,7 +75,7 @@ func TestAWaitReportsOnceAndEndsWithinThirtySeconds(t *testing.T) {
 		a.put("a", "1")
 		tag, start := a.do(getOf("/v1/render/pay")).header.Get("ETag"), time.Now()
 		a.do(getOf("/v1/render/pay?wait=10m", "Conclave-Reader: r; state=accepted", "If-None-Match: "+tag)).want(t, 304, "")
-		if waited := time.Since(start); waited > rollout.MaxPoll {
+		if waited := time.Since(start); waited > readertable.MaxPoll {
 			t.Errorf("waited %v", waited)
 		}
 		a.do(getOf("/v1/readers/pay")).wantText(t, fmt.Sprint(`"ageMillis":`, time.Since(start).Milliseconds()), `"complete":false`)
@@ -106,13 +106,13 @@ func TestReadersNeedTheRightToReadThePrefix(t *testing.T) {
 
 type reportLog struct {
 	localReaders
-	reports chan rollout.Report
+	reports chan readertable.Report
 }
 
-func (l reportLog) Report(r rollout.Report) { l.reports <- r }
+func (l reportLog) Report(r readertable.Report) { l.reports <- r }
 
 func TestOnlyApplyingWithoutATagAnnouncesAStart(t *testing.T) {
-	a, log := newAPI(t, nil), reportLog{reports: make(chan rollout.Report, 1)}
+	a, log := newAPI(t, nil), reportLog{reports: make(chan readertable.Report, 1)}
 	a.reconfigure(func(o *httpapi.Options) { o.Readers = log })
 	a.put("app/a", "1")
 	for i, headers := range [][]string{

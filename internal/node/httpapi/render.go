@@ -10,8 +10,8 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
-	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -32,7 +32,7 @@ type renderRead struct {
 	// channel is nil unless the render reads through one.
 	channel *channelRead
 	// reader is nil without Conclave-Reader. reported is set after the first render.
-	reader   *rollout.Report
+	reader   *readertable.Report
 	reported bool
 	// found is the last result.
 	found foundRender

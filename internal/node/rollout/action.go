@@ -4,8 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -20,7 +19,8 @@ var ErrState = errors.New("not possible in the channel's state")
 // approval, it completes at once if now is set, or if it has no stable release to protect.
 func Start(c *config.Channel, release config.ReleaseRef, now bool) *config.Channel {
 	next := *c
-	next.Rollout, next.Fleet = config.Rollout{State: config.RolloutRunning, Release: release, Now: now}, config.Fleet{}
+	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: now}
+	next.Fleet = config.Fleet{}
 	if c.Stable == release {
 		return Complete(&next, "the release was already stable")
 	}
@@ -44,15 +44,20 @@ func skipSteps(c *config.Channel) *config.Channel {
 // It ends a hold.
 func Complete(c *config.Channel, reason string) *config.Channel {
 	next := end(c, config.RolloutCompleted, reason)
-	if next.Held = ""; c.Stable != c.Rollout.Release {
-		next.Previous, next.Stable, next.StableThrough = c.Stable, c.Rollout.Release, 0
+	next.Held = ""
+	if c.Stable != c.Rollout.Release {
+		next.Previous = c.Stable
+		next.Stable = c.Rollout.Release
+		next.StableThrough = 0
 	}
 	return next
 }
 
 func end(c *config.Channel, state config.RolloutState, reason string) *config.Channel {
 	next := *c
-	next.Rollout.State, next.Rollout.Reason, next.Fleet = state, clip(reason, config.MaxRolloutReasonBytes), config.Fleet{Steps: c.Fleet.Steps}
+	next.Rollout.State = state
+	next.Rollout.Reason = clip(reason, config.MaxRolloutReasonBytes)
+	next.Fleet = config.Fleet{Steps: c.Fleet.Steps}
 	return &next
 }
 
@@ -100,57 +105,24 @@ func Undo(c *config.Channel, releases []*config.Release) (*config.Channel, error
 		return nil, fmt.Errorf("%w: its previous release %s was deleted; start the release that you want, and skip the steps", ErrState, c.Previous.Name)
 	}
 	next := end(c, config.RolloutUndone, fmt.Sprintf("the channel returned from %s to %s", c.Stable.Name, c.Previous.Name))
-	next.Stable, next.Previous, next.StableThrough, next.Rollout.EndMillis = c.Previous, config.ReleaseRef{}, 0, 0
+	next.Stable = c.Previous
+	next.Previous = config.ReleaseRef{}
+	next.StableThrough = 0
+	next.Rollout.EndMillis = 0
 	return next, nil
 }
 
-// KeptReleases is the number of generated releases that a channel keeps. It keeps fewer if
-// the namespace's channels would otherwise reach its limit of releases.
-const KeptReleases = 5
-
-// GeneratedName returns the name of the release that a start makes from the keys at a revision.
-func GeneratedName(channel string, revision uint64) string {
-	return channel + "-r" + strconv.FormatUint(revision, 10)
-}
-
-// Surplus returns the generated releases that must go before c generates another. In a full
-// namespace, those include the releases of the other channels under the prefix within. It
-// spares every release that one of the namespace's channels serves or can return to.
-func Surplus(c *config.Channel, within string, releases []*config.Release, channels []*config.Channel) (surplus []*config.Release) {
-	kept := min(KeptReleases, config.MaxReleases/max(1, len(channels)))
-	full := len(releases) >= config.MaxReleases
-	for _, owner := range channels {
-		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, within)) {
-			continue
-		}
-		generated := slices.DeleteFunc(slices.Clone(releases), func(r *config.Release) bool {
-			return r.Prefix != owner.Policy.Prefix || r.Name != GeneratedName(owner.Name, r.Revision)
-		})
-		excess := max(0, len(generated)-kept+count(owner.Name == c.Name))
-		if kept == KeptReleases && !full { // Otherwise newer releases go in place of those that must stay.
-			generated = generated[:excess]
-		}
-		unused := slices.DeleteFunc(generated, func(r *config.Release) bool {
-			return slices.ContainsFunc(channels, func(c *config.Channel) bool { return c.Serves(r.Name) || c.Previous == r.Ref() })
-		})
-		surplus = append(surplus, unused[:min(excess, len(unused))]...)
+// Overdue reports whether a rollout has run longer than all its steps may take. The wait
+// for approval doesn't count.
+func Overdue(c *config.Channel, now time.Time) bool {
+	if c.Rollout.State != config.RolloutRunning || c.AwaitsApproval() {
+		return false
 	}
-	return surplus
-}
-
-// NoDifference reports whether both sides of a diff exist and have the same values.
-func NoDifference(view *config.View, namespace string, o config.DiffOptions) bool {
-	for o.Limit = 1; ; {
-		page, err := view.Diff(namespace, o)
-		if o.After = page.Next; err != nil || len(page.Differences) > 0 || page.Next == "" {
-			return err == nil && len(page.Differences) == 0
-		}
+	bakes := len(c.Steps())
+	if c.Fleet.Wide {
+		bakes++
 	}
-}
-
-// Reverts reports whether the candidate of a view's channel has the values of its previous release.
-func Reverts(view *config.View, namespace string, c *config.Channel) bool {
-	previous, err := view.Release(namespace, c.Previous.Name)
-	return err == nil && previous.Ref() == c.Previous &&
-		NoDifference(view, namespace, config.DiffOptions{Prefix: c.Policy.Prefix, FromRelease: previous.Name, ToRelease: c.Rollout.Release.Name})
+	longestStep := c.Policy.Timeout + c.Policy.Bake + c.Policy.Silence
+	began := time.UnixMilli(int64(max(c.Rollout.StartMillis, c.Rollout.ApprovedMillis)))
+	return now.Sub(began) > time.Duration(bakes)*longestStep
 }

@@ -91,16 +91,18 @@ func changedKeys(view *config.View, namespace string, c *config.Channel, visit f
 		}
 		return err
 	}
-	for o := (config.DiffOptions{Prefix: c.Policy.Prefix, FromRelease: c.Stable.Name, ToRelease: c.Rollout.Release.Name}); ; {
+	o := config.DiffOptions{Prefix: c.Policy.Prefix, FromRelease: c.Stable.Name, ToRelease: c.Rollout.Release.Name}
+	for {
 		page, err := view.Diff(namespace, o)
 		for _, d := range page.Differences {
 			if !visit(d.Key, d.After) {
 				return nil
 			}
 		}
-		if o.After = page.Next; err != nil || page.Next == "" {
+		if err != nil || page.Next == "" {
 			return err
 		}
+		o.After = page.Next
 	}
 }
 

@@ -9,9 +9,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
+
+var tableStart = time.Unix(1_000_000, 0)
 
 func cpuTime(b *testing.B) time.Duration {
 	var usage syscall.Rusage
@@ -24,11 +27,13 @@ func cpuTime(b *testing.B) time.Duration {
 // fleetBatches returns one encoded batch for each second of a poll. Together they hold
 // one acceptance of each reader.
 func fleetBatches(b *testing.B, readers int, r *config.Rollout) [][]byte {
-	batches := make([]rollout.Batch, rollout.MaxPoll/time.Second)
+	batches := make([]readertable.Batch, readertable.MaxPoll/time.Second)
 	for i := range readers {
-		report := verdictOf("pay", fmt.Sprintf("checkout-7f9c6d5b8-%05d", i), rollout.Accepted)
-		report.Facts, report.Stable = rollout.Facts{Kind: "agent", Stable: "worked"}, 400
-		if report.Identity, report.Revision = "serviceaccount:pay/checkout", 473; r.Selects(report.Name) {
+		report := readertable.Report{Name: fmt.Sprintf("checkout-7f9c6d5b8-%05d", i), State: readertable.Accepted}
+		report.Request = readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/", Format: "json"}
+		report.Facts, report.Stable = readertable.Facts{Kind: "agent", Stable: "worked"}, 400
+		report.Identity, report.Revision = "serviceaccount:pay/checkout", 473
+		if r.Selects(report.Name) {
 			report.Rollout = r.Start
 		}
 		batches[i%len(batches)].Reports = append(batches[i%len(batches)].Reports, report)
@@ -54,10 +59,10 @@ func BenchmarkLeaderSecond(b *testing.B) {
 	batches := fleetBatches(b, readers, &channel.Rollout)
 	for _, name := range []string{"reports", "rollout"} {
 		b.Run(name, func(b *testing.B) {
-			table, second, decision := rollout.NewTable(32<<20, tableStart), 0, rollout.Decision{}
+			table, second, decision := readertable.NewTable(32<<20, tableStart), 0, rollout.Decision{}
 			receive := func() time.Time {
 				second++
-				now, batch := tableStart.Add(time.Duration(second)*time.Second), rollout.Batch{}
+				now, batch := tableStart.Add(time.Duration(second)*time.Second), readertable.Batch{}
 				if err := json.Unmarshal(batches[second%len(batches)], &batch); err != nil {
 					b.Fatal(err)
 				}
@@ -72,8 +77,9 @@ func BenchmarkLeaderSecond(b *testing.B) {
 			for b.Loop() {
 				if now := receive(); name == "rollout" {
 					in := rollout.Input{Channel: channel, Level: config.FleetLevel, Readers: table.Channel("pay", "live"), Now: now}
-					in.Effects = map[*rollout.Request]rollout.Effect{in.Readers.Requests()[0]: rollout.Changed}
-					if decision = rollout.Decide(in, decision.Timers); decision.Next != nil {
+					in.Effects = map[*readertable.Request]rollout.Effect{in.Readers.Requests()[0]: rollout.Changed}
+					decision = rollout.Decide(in, decision.Timers)
+					if decision.Next != nil {
 						channel = decision.Next
 					}
 				}

@@ -4,11 +4,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
-
-// otherDocuments is the ID under which a rollout records all documents that have no entry of their own.
-const otherDocuments = 1
 
 // Choice is what a channel gives one reader. A poll ends when it changes.
 type Choice struct {
@@ -24,26 +22,28 @@ type Choice struct {
 	step, round, stableSince, stableThrough uint64
 }
 
+// longestPoll lets two polls of a reader end within the policy's silence.
+func longestPoll(p *config.ChannelPolicy) time.Duration { return p.Silence * 2 / 5 }
+
+// refillTime is how long a new table takes to hear from every reader of a channel: a poll and a half.
+func refillTime(p *config.ChannelPolicy) time.Duration { return p.Silence * 3 / 5 }
+
 // Choose returns the release of the reader that sends a report. Without one, it is the stable release.
-func Choose(c *config.Channel, reader *Report) Choice {
-	choice := Choice{Release: c.Stable.Name, MaxWait: c.Policy.Silence * 2 / 5, stableSince: c.StableSince, stableThrough: c.StableThrough}
-	r := &c.Rollout
-	if reader == nil || r.State != config.RolloutRunning {
+func Choose(c *config.Channel, report *readertable.Report) Choice {
+	choice := Choice{Release: c.Stable.Name, MaxWait: longestPoll(&c.Policy), stableSince: c.StableSince, stableThrough: c.StableThrough}
+	if report == nil || c.Rollout.State != config.RolloutRunning {
 		return choice
 	}
-	who := asker{name: reader.Name, hash: r.Hash(reader.Name), traits: reader.Facts.traits()}
-	for i := range c.Fleet.Documents {
-		document := &c.Fleet.Documents[i]
-		who.trier, who.rescuer = who.trier || document.Trier == who.hash, who.rescuer || document.Rescuer == who.hash
+	who := applicantOf(c, report)
+	if !who.isSelected(c) {
+		return choice
 	}
-	if who.needsRescue {
-		document := findDocument(c.Fleet.Documents, reader.Request.id())
-		who.rescued = document != nil && document.Rescued
-	}
-	if who.selected(c) {
-		choice.Release, choice.Rollout, choice.Last, choice.Rescue = r.Release.Name, r.Start, inLastStep(c), who.needsRescue
-		choice.step, choice.round = r.Step, c.Fleet.Round
-	}
+	choice.Release = c.Rollout.Release.Name
+	choice.Rollout = c.Rollout.Start
+	choice.Last = inLastStep(c)
+	choice.Rescue = who.traits.NeedsRescue
+	choice.step = c.Rollout.Step
+	choice.round = c.Fleet.Round
 	return choice
 }
 
@@ -57,67 +57,104 @@ func (c Choice) StableThrough() uint64 {
 
 // Stamp completes a report with the choice for its reader. A verdict says nothing unless the
 // reader's document is the current one, which the member read at revision.
-func (c Choice) Stamp(r Report, current bool, revision uint64) Report {
-	r.Rollout, r.Step, r.Stable = c.Rollout, uint8(c.step), c.stableSince //nolint:gosec // at most 8 steps
+func (c Choice) Stamp(r readertable.Report, current bool, revision uint64) readertable.Report {
+	r.Rollout, r.Step, r.Stable = c.Rollout, uint8(c.step), c.stableSince
 	if current {
 		r.Revision = revision
-	} else if r.State != Leaving {
-		r.State, r.Reason = Applying, ""
+	} else if r.State != readertable.Leaving {
+		r.State, r.Reason = readertable.Applying, ""
 	}
 	return r
 }
 
-// asker is all that selects a reader.
-type asker struct {
-	name string
-	hash uint64
-	traits
-	// trier and rescuer are set if any document names the reader so. rescued is its own document's flag.
-	trier, rescuer, rescued bool
+// applicant is all that decides which release a reader gets. A member builds it from a
+// report, and the leader from a row, so that both select alike.
+type applicant struct {
+	name   string
+	hash   uint64
+	traits readertable.Traits
+	roles  roles
+	// documentRescued is the flag Rescued of the reader's document.
+	documentRescued bool
 }
 
-// selected reports whether a reader gets the candidate of a running rollout.
-func (a *asker) selected(c *config.Channel) bool {
-	f, r := &c.Fleet, &c.Rollout
-	switch {
-	case slices.Contains(f.Suspects, a.hash) || slices.Contains(f.Retries, a.hash):
-		return false
-	case a.rescuer || a.rescued && a.needsRescue:
-		return true
-	case f.Halted != "":
-		return false
-	case a.kind == kindExport && (inLastStep(c) || f.Wide && !a.noTrial):
-		return true
+// roles say as what the record's documents name a reader. A role holds for all requests of that name.
+type roles struct{ trier, rescueReader bool }
+
+// namedReaders has the roles of readers by their hashes.
+type namedReaders map[uint64]roles
+
+func rolesOf(fleet *config.Fleet, hash uint64) (r roles) {
+	for i := range fleet.Documents {
+		entry := &fleet.Documents[i]
+		r.trier = r.trier || entry.Trier == hash
+		r.rescueReader = r.rescueReader || entry.Rescuer == hash
 	}
-	return !a.noTrial && (a.trier || a.name == r.First || a.hash < r.Cut)
+	return r
 }
 
-// findDocument returns the entry that covers a document, or nil.
-func findDocument(documents []config.RolloutDocument, id uint64) (found *config.RolloutDocument) {
-	for i := range documents {
-		if documents[i].ID == id || documents[i].ID == otherDocuments && found == nil {
-			found = &documents[i]
+// namedReadersOf returns the roles of all readers that have one.
+func namedReadersOf(fleet *config.Fleet) namedReaders {
+	named := namedReaders{}
+	for i := range fleet.Documents {
+		for _, hash := range [...]uint64{fleet.Documents[i].Trier, fleet.Documents[i].Rescuer} {
+			if hash != 0 {
+				named[hash] = rolesOf(fleet, hash)
+			}
 		}
 	}
-	return found
+	return named
+}
+
+func applicantOf(c *config.Channel, report *readertable.Report) applicant {
+	who := applicant{name: report.Name, hash: c.Rollout.Hash(report.Name), traits: report.Facts.Traits()}
+	who.roles = rolesOf(&c.Fleet, who.hash)
+	if who.traits.NeedsRescue { // No other reader depends on its document.
+		entry := entryFor(&c.Fleet, documentID(&report.Request))
+		who.documentRescued = entry != nil && entry.Rescued
+	}
+	return who
+}
+
+// isSelected reports whether a reader gets the candidate of a running rollout. The first case that applies decides.
+func (a *applicant) isSelected(c *config.Channel) bool {
+	fleet, isExport := &c.Fleet, a.traits.Kind == readertable.Export
+	switch {
+	case slices.Contains(fleet.Suspects, a.hash), slices.Contains(fleet.Retries, a.hash):
+		return false
+	case a.roles.rescueReader, a.documentRescued && a.traits.NeedsRescue:
+		return true
+	case fleet.Halted != "":
+		return false
+	case isExport && inLastStep(c):
+		return true
+	case a.traits.NoTrial:
+		return false
+	case isExport && fleet.Wide: // It runs only a trial pod so far.
+		return true
+	}
+	return a.roles.trier || a.name == c.Rollout.First || a.hash < c.Rollout.Cut
+}
+
+// entryFor returns a document's own entry, or else the one for all others, or nil.
+func entryFor(fleet *config.Fleet, id uint64) (pool *config.RolloutDocument) {
+	for i := range fleet.Documents {
+		switch entry := &fleet.Documents[i]; entry.ID {
+		case id:
+			return entry
+		case otherDocuments:
+			pool = entry
+		}
+	}
+	return pool
 }
 
 // inLastStep reports whether the rollout completes when the current bake passes.
 func inLastStep(c *config.Channel) bool {
 	steps := c.Steps()
-	return c.Rollout.Step >= uint64(len(steps)) && (steps[len(steps)-1] != config.StepOne || c.Fleet.Wide)
-}
-
-// refillTime is how long a new table takes to hear from every reader of a channel.
-func refillTime(p *config.ChannelPolicy) time.Duration { return p.Silence * 3 / 5 }
-
-// Overdue reports whether a rollout has run longer than all its steps may take. The wait
-// for approval doesn't count.
-func Overdue(c *config.Channel, now time.Time) bool {
-	p, bakes := &c.Policy, len(c.Steps())
-	if c.Fleet.Wide {
-		bakes++
+	if c.Rollout.Step < uint64(len(steps)) {
+		return false
 	}
-	began := time.UnixMilli(int64(max(c.Rollout.StartMillis, c.Rollout.ApprovedMillis))) //nolint:gosec // a wall clock
-	return c.Rollout.State == config.RolloutRunning && !c.AwaitsApproval() && now.Sub(began) > time.Duration(bakes)*(p.Timeout+p.Bake+p.Silence)
+	inFirstHalf := steps[len(steps)-1] == config.StepOne && !c.Fleet.Wide
+	return !inFirstHalf
 }

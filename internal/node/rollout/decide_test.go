@@ -8,22 +8,23 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // behaviour returns what a reader reports in a second, or "" for nothing.
-type behaviour func(f *fleet, name string) rollout.State
+type behaviour func(f *fleet, name string) readertable.State
 
-func accepts(*fleet, string) rollout.State { return rollout.Accepted }
+func accepts(*fleet, string) readertable.State { return readertable.Accepted }
 
 // withCandidate accepts the stable release, and reports state for the candidate.
-func withCandidate(state rollout.State) behaviour {
-	return func(f *fleet, name string) rollout.State {
+func withCandidate(state readertable.State) behaviour {
+	return func(f *fleet, name string) readertable.State {
 		if f.selects(name) {
 			return state
 		}
-		return rollout.Accepted
+		return readertable.Accepted
 	}
 }
 
@@ -35,13 +36,14 @@ func (f *fleet) play(readers int, behave behaviour) (expected []uint64) {
 		for i := range readers {
 			if name := fmt.Sprint("pod-", i); behave(f, name) != "" {
 				f.deliver(f.stamp(name, behave(f, name)))
-			} else if sent := f.stamp(name, rollout.Applying); sent.Rollout != 0 && !had[name] { // Its last poll ends with the candidate.
+			} else if sent := f.stamp(name, readertable.Applying); sent.Rollout != 0 && !had[name] { // Its last poll ends with the candidate.
 				sent.Sent = true
 				f.deliver(sent)
 			}
 			had[fmt.Sprint("pod-", i)] = f.selects(fmt.Sprint("pod-", i))
 		}
-		if f.apply(f.decide()); f.channel.Rollout.Step > uint64(len(expected)) {
+		f.apply(f.decide())
+		if f.channel.Rollout.Step > uint64(len(expected)) {
 			expected = append(expected, f.channel.Rollout.Expected)
 		}
 	}
@@ -49,27 +51,27 @@ func (f *fleet) play(readers int, behave behaviour) (expected []uint64) {
 }
 
 // leavesOnce reports leaving with the candidate, and then what after returns.
-func leavesOnce(after rollout.State) behaviour {
+func leavesOnce(after readertable.State) behaviour {
 	left := map[string]time.Time{}
-	return func(f *fleet, name string) rollout.State {
+	return func(f *fleet, name string) readertable.State {
 		if left[name].IsZero() && f.selects(name) {
 			left[name] = f.now
 		}
 		if left[name].IsZero() {
-			return rollout.Accepted
+			return readertable.Accepted
 		} else if left[name].Equal(f.now) {
-			return rollout.Leaving
+			return readertable.Leaving
 		}
 		return after
 	}
 }
 
 // keepsRestarting is stopped every 5 s while it has the candidate, as by a liveness probe.
-func keepsRestarting(f *fleet, name string) rollout.State {
+func keepsRestarting(f *fleet, name string) readertable.State {
 	if f.selects(name) && f.now.Unix()%5 == 0 {
-		return rollout.Leaving
+		return readertable.Leaving
 	}
-	return rollout.Accepted
+	return readertable.Accepted
 }
 
 func TestRolloutEnds(t *testing.T) {
@@ -85,22 +87,22 @@ func TestRolloutEnds(t *testing.T) {
 		{"completed: it changes no reader's document", 3, accepts, func(f *fleet) { f.effects["app/"] = rollout.Unchanged }, nil},
 		{"running: a reader that reports", 0, accepts, nil, nil},
 		{"withdrawn: the candidate doesn't render", 3, accepts, func(f *fleet) { f.effects["app/"] = rollout.Broken }, nil},
-		{"rejected the candidate", 9, withCandidate(rollout.Rejected), nil, []uint64{1}},
+		{"rejected the candidate", 9, withCandidate(readertable.Rejected), nil, []uint64{1}},
 		{"was silent for 20s", 9, withCandidate(""), nil, []uint64{1}},
-		{"timed out: it didn't accept the candidate within 40s", 9, withCandidate(rollout.Applying), nil, []uint64{1}},
-		{"completed: every step passed", 1, leavesOnce(rollout.Accepted), nil, []uint64{1, 1, 1, 1}},
+		{"timed out: it didn't accept the candidate within 40s", 9, withCandidate(readertable.Applying), nil, []uint64{1}},
+		{"completed: every step passed", 1, leavesOnce(readertable.Accepted), nil, []uint64{1, 1, 1, 1}},
 		{"restarted with the candidate", 9, keepsRestarting, nil, []uint64{1}},
 		{"withdrawn: inconclusive: 3 readers in a row left", 9, leavesOnce(""), nil, []uint64{1}},
 		{"withdrawn: inconclusive: check errors didn't pass for 20s", 9, accepts, func(f *fleet) { f.channel.Policy.Checks = []string{"errors"} }, []uint64{1}},
 		{"running: a silent reader", 0, accepts, func(f *fleet) {
-			f.deliver(f.stamp("frozen", rollout.Accepted))
+			f.deliver(f.stamp("frozen", readertable.Accepted))
 			f.now = f.now.Add(time.Minute)
 		}, nil},
-		{"completed: every step passed", 3, func(f *fleet, name string) rollout.State { // The rollout fixes a rejected release.
+		{"completed: every step passed", 3, func(f *fleet, name string) readertable.State { // The rollout fixes a rejected release.
 			if f.selects(name) {
-				return rollout.Accepted
+				return readertable.Accepted
 			}
-			return rollout.Rejected
+			return readertable.Rejected
 		}, nil, []uint64{1, 1, 1, 1}},
 	} {
 		f := newFleet(config.StepOne, 10, 50, 100)
@@ -117,11 +119,11 @@ func TestRolloutEnds(t *testing.T) {
 func TestToleranceRoundsDown(t *testing.T) {
 	for readers, want := range map[int]config.RolloutState{99: config.RolloutWithdrawn, 100: config.RolloutCompleted} {
 		f := newFleet(100)
-		f.play(readers, func(f *fleet, name string) rollout.State {
+		f.play(readers, func(f *fleet, name string) readertable.State {
 			if name == "pod-7" {
-				return withCandidate(rollout.Rejected)(f, name)
+				return withCandidate(readertable.Rejected)(f, name)
 			}
-			return rollout.Accepted
+			return readertable.Accepted
 		})
 		if got := f.channel.Rollout; got.State != want {
 			t.Errorf("one rejection among %d readers ended as %+v, want %v", readers, got, want)
@@ -131,7 +133,7 @@ func TestToleranceRoundsDown(t *testing.T) {
 
 func TestReadersThatVanishDuringAnElectionDontCount(t *testing.T) {
 	f, elected := newFleet(100), false
-	f.play(10, func(f *fleet, name string) rollout.State {
+	f.play(10, func(f *fleet, name string) readertable.State {
 		if f.progress.BakeLeftMillis > 0 && !elected {
 			f.elect()
 			elected = true
@@ -139,7 +141,7 @@ func TestReadersThatVanishDuringAnElectionDontCount(t *testing.T) {
 		if elected && name > "pod-4" {
 			return ""
 		}
-		return rollout.Accepted
+		return readertable.Accepted
 	})
 	if r := f.channel.Rollout; r.State != config.RolloutCompleted {
 		t.Errorf("the rollout ended as %+v", r)
@@ -165,14 +167,15 @@ func TestTheResultNamesWhatLimitsTheEvidence(t *testing.T) {
 	for ; f.running(); f.apply(f.decide()) {
 		f.now = f.now.Add(time.Second)
 		for i := range 100 {
-			r := f.stamp(fmt.Sprint("pod-", i), rollout.Accepted)
-			if r.Facts = (rollout.Facts{Kind: "agent", Unverified: true}); i == 7 && r.Rollout != 0 {
-				r.State = rollout.Rejected
+			r := f.stamp(fmt.Sprint("pod-", i), readertable.Accepted)
+			r.Facts = (readertable.Facts{Kind: "agent", Unverified: true})
+			if i == 7 && r.Rollout != 0 {
+				r.State = readertable.Rejected
 			}
 			f.deliver(r)
 		}
 		if f.channel.Rollout.Step == 0 {
-			gone := f.stamp("batch-0", rollout.Rejected)
+			gone := f.stamp("batch-0", readertable.Rejected)
 			gone.Request.Layers += "\x00app/batch/"
 			f.deliver(gone)
 		}
@@ -194,7 +197,8 @@ func TestEveryChannelCanKeepGeneratingReleases(t *testing.T) {
 			for _, c := range channels {
 				surplus := rollout.Surplus(c, "", releases, channels)
 				releases = slices.DeleteFunc(releases, func(r *config.Release) bool { return slices.Contains(surplus, r) })
-				if revision++; len(releases) == config.MaxReleases {
+				revision++
+				if len(releases) == config.MaxReleases {
 					t.Fatalf("with %d channels, %s finds the namespace full", len(channels), c.Name)
 				}
 				made := &config.Release{Name: rollout.GeneratedName(c.Name, revision), Prefix: c.Policy.Prefix, Revision: revision, CreateRevision: revision}
@@ -230,7 +234,7 @@ func BenchmarkDecideFor100000Readers(b *testing.B) {
 	f.now = f.now.Add(time.Minute)
 	for range 2 { // The first decision begins the step, and the second its bake.
 		for i := range 100_000 {
-			f.deliver(f.stamp(fmt.Sprint("pod-", i), rollout.Accepted))
+			f.deliver(f.stamp(fmt.Sprint("pod-", i), readertable.Accepted))
 		}
 		f.apply(f.decide())
 	}
@@ -241,11 +245,11 @@ func BenchmarkDecideFor100000Readers(b *testing.B) {
 
 func TestReaderWithTwoRequestsMustAcceptBoth(t *testing.T) {
 	f := newFleet(100)
-	expected := f.play(2, func(f *fleet, name string) rollout.State {
-		second := f.stamp("pod-0", withCandidate(rollout.Applying)(f, "pod-0"))
+	expected := f.play(2, func(f *fleet, name string) readertable.State {
+		second := f.stamp("pod-0", withCandidate(readertable.Applying)(f, "pod-0"))
 		second.Request.Format = "yaml"
 		f.deliver(second)
-		return rollout.Accepted
+		return readertable.Accepted
 	})
 	if r := f.channel.Rollout; len(expected) != 1 || !strings.Contains(r.Reason, "pod-0") {
 		t.Errorf("the rollout ended as %+v after steps of %v readers", r, expected)
@@ -261,11 +265,12 @@ func TestAReaderThatDiesWithoutAReportWithdrawsTheCandidate(t *testing.T) {
 		f := newFleet(config.StepOne)
 		for held := false; f.running(); f.apply(f.decide()) {
 			f.now = f.now.Add(time.Second)
-			accepted := f.stamp("a", rollout.Accepted)
+			accepted := f.stamp("a", readertable.Accepted)
 			accepted.Revision = 2
-			if f.deliver(accepted); accepted.Rollout != 0 && !held {
+			f.deliver(accepted)
+			if accepted.Rollout != 0 && !held {
 				held, f.now = true, f.now.Add(c.after)
-				started := f.stamp("a", rollout.Applying)
+				started := f.stamp("a", readertable.Applying)
 				started.Started = true
 				f.deliver(started)
 			}
@@ -282,19 +287,20 @@ func TestAnOvertakenStartCountsUnlessTheReaderLeft(t *testing.T) {
 		f := newFleet(config.StepOne)
 		for !f.selects("a") {
 			f.now = f.now.Add(time.Second)
-			f.deliver(f.stamp("a", rollout.Accepted))
+			f.deliver(f.stamp("a", readertable.Accepted))
 			f.apply(f.decide())
 		}
-		f.deliver(f.stamp("a", rollout.Accepted))
+		f.deliver(f.stamp("a", readertable.Accepted))
 		f.now = f.now.Add(8 * time.Second)
-		f.deliver(f.stamp("a", rollout.Applying))
-		leaving, started := f.stamp("a", rollout.Leaving), f.stamp("a", rollout.Applying)
+		f.deliver(f.stamp("a", readertable.Applying))
+		leaving, started := f.stamp("a", readertable.Leaving), f.stamp("a", readertable.Applying)
 		leaving.Age, started.Age, started.Started, started.Revision = 3*time.Second, time.Second, true, 0
 		if left {
 			f.deliver(leaving)
 		}
 		f.deliver(started)
-		if f.apply(f.decide()); f.running() != left {
+		f.apply(f.decide())
+		if f.running() != left {
 			t.Errorf("left is %v, but the rollout is %+v", left, f.channel.Rollout)
 		}
 	}
@@ -304,12 +310,12 @@ func TestAnOvertakenStartCountsUnlessTheReaderLeft(t *testing.T) {
 func TestOnlyRepeatedEarlyDeathsAreAFailureOnTheStableRelease(t *testing.T) {
 	for lives, want := range map[[3]int]bool{{60, 60, 10}: false, {10, 60, 10}: false, {60, 10, 10}: true} {
 		f := newFleet(config.StepOne)
-		started := f.stamp("a", rollout.Applying)
+		started := f.stamp("a", readertable.Applying)
 		started.Started, started.Revision = true, 0
 		for _, seconds := range lives {
-			f.deliver(f.stamp("a", rollout.Accepted))
+			f.deliver(f.stamp("a", readertable.Accepted))
 			f.now = f.now.Add(time.Duration(seconds) * time.Second)
-			f.deliver(f.stamp("a", rollout.Accepted))
+			f.deliver(f.stamp("a", readertable.Accepted))
 			f.deliver(started)
 		}
 		f.apply(f.decide())
@@ -322,12 +328,12 @@ func TestOnlyRepeatedEarlyDeathsAreAFailureOnTheStableRelease(t *testing.T) {
 func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 	f := newFleet(config.StepOne)
 	f.now = f.now.Add(time.Minute)
-	other := f.stamp("other", rollout.Accepted)
+	other := f.stamp("other", readertable.Accepted)
 	other.Request.Layers = "app/other/"
 	f.deliver(other)
-	f.deliver(f.stamp("restarting", rollout.Leaving))
+	f.deliver(f.stamp("restarting", readertable.Leaving))
 	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Now: f.now}
-	in.Effects = map[*rollout.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
+	in.Effects = map[*readertable.Request]rollout.Effect{in.Readers.Rows[0].Request: rollout.Unchanged, in.Readers.Rows[1].Request: rollout.Changed}
 	if d := rollout.Decide(in, rollout.Timers{}); d.Next != nil && d.Next.Rollout != f.channel.Rollout || !strings.Contains(d.Progress.Waiting, "restarting has left") {
 		t.Errorf("decided %+v, waiting for %s", d.Next, d.Progress.Waiting)
 	}
@@ -337,15 +343,15 @@ func TestARolloutWaitsForItsOnlyAffectedReaderToReturn(t *testing.T) {
 func TestNoRolloutWaitsForTheDocumentThatAnExportLeft(t *testing.T) {
 	for name, want := range map[string]config.RolloutState{"web": config.RolloutCompleted, "other": config.RolloutRunning} {
 		f := newFleet(config.StepOne, 100)
-		report := func(name, format string, state rollout.State) {
+		report := func(name, format string, state readertable.State) {
 			r := f.stamp(name, state)
 			r.Request.Format, r.Facts.Kind = format, "export"
 			f.deliver(r)
 		}
-		report(name, "tree", rollout.Leaving)
+		report(name, "tree", readertable.Leaving)
 		for i := 0; i < 200 && f.running(); i++ {
 			f.now = f.now.Add(time.Second)
-			report("web", "env", rollout.Accepted)
+			report("web", "env", readertable.Accepted)
 			f.apply(f.decide())
 		}
 		if got := f.channel.Rollout; got.State != want {

@@ -3,6 +3,7 @@ package rollout_test
 import (
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -12,9 +13,9 @@ type fleet struct {
 	level   uint64
 	now     time.Time
 	channel *config.Channel
-	request rollout.Request
+	request readertable.Request
 
-	table    *rollout.Table
+	table    *readertable.Table
 	timers   rollout.Timers
 	passes   map[string]rollout.Pass
 	progress rollout.Progress
@@ -27,7 +28,7 @@ type fleet struct {
 func newFleet(steps ...config.Step) *fleet {
 	policy := config.DefaultChannelPolicy("app/")
 	policy.Steps, policy.Bake, policy.Timeout, policy.Silence = steps, 10*time.Second, 40*time.Second, 20*time.Second
-	f := &fleet{level: config.FleetLevel, now: time.Unix(1e9, 0), effects: map[string]rollout.Effect{}, request: rollout.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
+	f := &fleet{level: config.FleetLevel, now: time.Unix(1e9, 0), effects: map[string]rollout.Effect{}, request: readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
 	stable := &config.Channel{Name: "live", Policy: policy, StableSince: 1, Stable: config.ReleaseRef{Name: "v1", CreateRevision: 1}}
 	f.channel = rollout.Start(stable, config.ReleaseRef{Name: "v2", CreateRevision: 2}, false)
 	f.channel.Rollout.Start = 3
@@ -37,19 +38,19 @@ func newFleet(steps ...config.Step) *fleet {
 
 // elect forgets all that only the leader knew.
 func (f *fleet) elect() {
-	f.table, f.timers, f.passes = rollout.NewTable(1<<30, f.now), rollout.Timers{}, map[string]rollout.Pass{}
+	f.table, f.timers, f.passes = readertable.NewTable(1<<30, f.now), rollout.Timers{}, map[string]rollout.Pass{}
 }
 
 // stamp returns a report as a node makes it.
-func (f *fleet) stamp(name string, state rollout.State) rollout.Report {
-	r := rollout.Report{Name: name, Request: f.request, State: state}
+func (f *fleet) stamp(name string, state readertable.State) readertable.Report {
+	r := readertable.Report{Name: name, Request: f.request, State: state}
 	return rollout.Choose(f.channel, &r).Stamp(r, true, 2)
 }
 
-func (f *fleet) selects(name string) bool { return f.stamp(name, rollout.Applying).Rollout != 0 }
+func (f *fleet) selects(name string) bool { return f.stamp(name, readertable.Applying).Rollout != 0 }
 
-func (f *fleet) deliver(r rollout.Report) {
-	f.table.Add(&rollout.Batch{Reports: []rollout.Report{r}}, f.now)
+func (f *fleet) deliver(r readertable.Report) {
+	f.table.Add(&readertable.Batch{Reports: []readertable.Report{r}}, f.now)
 }
 
 func (f *fleet) effectOn(layers string) rollout.Effect {
@@ -60,7 +61,7 @@ func (f *fleet) effectOn(layers string) rollout.Effect {
 }
 
 func (f *fleet) decide() rollout.Decision {
-	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Passes: f.passes, Now: f.now, Effects: map[*rollout.Request]rollout.Effect{}}
+	in := rollout.Input{Channel: f.channel, Level: f.level, Readers: f.table.Channel("pay", "live"), Passes: f.passes, Now: f.now, Effects: map[*readertable.Request]rollout.Effect{}}
 	for _, request := range in.Readers.Requests() {
 		in.Effects[request] = f.effectOn(request.Layers)
 	}

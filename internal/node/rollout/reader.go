@@ -1,109 +1,168 @@
 package rollout
 
 import (
-	"hash/fnv"
-	"strconv"
-	"strings"
 	"time"
 
-	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 )
 
-// State is a reader's verdict on the document that it has.
-type State string
-
-// The states of a reader. All but Silent appear in the Conclave-Reader header.
 const (
-	Applying State = "applying"
-	Accepted State = "accepted"
-	Rejected State = "rejected"
-	Leaving  State = "leaving"
-	// Silent describes a reader whose last report is too old. No row stores it.
-	Silent State = "silent"
+	// earlyExit is how soon after its acceptance a program's exit still counts as caused by the candidate.
+	earlyExit = 10 * time.Second
+	// drainTime is how long a reader must keep saying that it leaves to show that it drains.
+	drainTime = 5 * time.Second
 )
 
-// Request is what a reader renders. Readers with equal requests get equal documents from
-// one release.
-type Request struct {
-	Namespace string
-	// Channel is empty for a reader of the live keys.
-	Channel string
-	// Layers are the prefix and its overlays, and Keys the selected keys, both as in
-	// rendercache.Key.
-	Layers, Keys               string
-	Format, Profile, Separator string
-	KeepCase                   bool
+// health is how a reader does on one release.
+type health = readertable.Health
+
+const (
+	unknown = readertable.Unknown
+	works   = readertable.Works
+	fails   = readertable.Fails
+)
+
+// presence says whether a reader is there.
+type presence uint8
+
+const (
+	// reporting readers have reported within the policy's silence.
+	reporting presence = iota
+	// backingOff readers are silent after a failure. The kubelet may still start them again.
+	backingOff
+	// vanished readers are silent, and no longer expected back.
+	vanished
+	// departed readers have said that they leave.
+	departed
+)
+
+// failure is how a reader failed on the candidate.
+type failure uint8
+
+const (
+	// noFailure means that the reader hasn't failed, or that its failure is outdated.
+	noFailure failure = iota
+	// rejected means that the reader said so.
+	rejected
+	// restarted means that it died with the candidate and came back, or returned too often.
+	restarted
+	// fellSilent means that it got the candidate, and then sent nothing for the policy's silence.
+	fellSilent
+	// timedOut means that it was still applying the candidate after the policy's timeout.
+	timedOut
+)
+
+// reader is a row of the table whose document the candidate changes. A program with two
+// requests is two readers, with one name and hash.
+type reader struct {
+	row      *readertable.Row
+	document *document
+	// hash stands for the reader's name in the record.
+	hash uint64
+	// seen is the time of its last report.
+	seen time.Duration
+
+	// selected is set if the record gives it the candidate.
+	selected bool
+	// hasCandidate is set if its member had chosen the candidate at its last report.
+	hasCandidate bool
+	presence     presence
+	failure      failure
+	// stable and candidate are its health on each release.
+	stable, candidate health
+	// baseline is the health on the stable release that the judge compares with. It differs
+	// from stable only after a failure on the candidate; see decider.baselineOf.
+	baseline health
+
+	// standing is the judge's result.
+	standing standing
 }
 
-// id identifies the request's document in a channel's record.
-func (r *Request) id() uint64 {
-	sum := fnv.New64a()
-	for _, part := range []string{r.Layers, r.Keys, r.Format, r.Profile, r.Separator, strconv.FormatBool(r.KeepCase)} {
-		_, _ = sum.Write([]byte(part + "\xff"))
+func (r *reader) name() string { return r.row.Name }
+
+func (r *reader) reports() bool { return r.presence == reporting }
+
+func (r *reader) failed() bool { return r.failure != noFailure }
+
+func (r *reader) isExport() bool { return r.row.History.Kind == readertable.Export }
+
+// sendsFacts is false for scripts, and for agents of 0.3.0.
+func (r *reader) sendsFacts() bool { return r.row.History.Kind != readertable.NoFacts }
+
+// allowsTrial is false for an export whose workloads can't run a trial pod. It gets the
+// candidate only in the last step.
+func (r *reader) allowsTrial() bool { return !r.row.History.NoTrial }
+
+// verifies reports whether the reader's acceptance means that its program read the document.
+func (r *reader) verifies() bool { return !r.row.History.Unverified }
+
+// waitsForRoom reports whether the reader is an export whose trial pod can't run.
+func (r *reader) waitsForRoom() bool { return r.row.History.Waits == readertable.WaitRoom }
+
+// explainsDelay reports whether the reader says why it is still applying.
+func (r *reader) explainsDelay() bool { return r.row.History.Waits != readertable.NoWait }
+
+// acceptsItsDocument reports whether the last report was an acceptance, of either release.
+func (r *reader) acceptsItsDocument() bool { return r.row.State == readertable.Accepted }
+
+// acceptedAt is when the reader's current acceptance began.
+func (r *reader) acceptedAt() time.Duration { return r.row.History.AcceptedAt }
+
+// joinedAt is when the reader first reported, or last returned.
+func (r *reader) joinedAt() time.Duration { return r.row.History.JoinedAt }
+
+// failedOnStableAt is when the reader last failed on the stable release.
+func (r *reader) failedOnStableAt() time.Duration { return r.row.History.FailedOnStableAt }
+
+// wasNewAtFailure reports whether the reader's health on the stable release was unknown when
+// it reported its failure on the candidate.
+func (r *reader) wasNewAtFailure() bool { return r.row.History.StableAtFailure == unknown }
+
+// keepsRestarting reports whether the reader's next return with the candidate would be a failure.
+func (r *reader) keepsRestarting() bool {
+	return r.hasCandidate && r.row.History.Returns >= readertable.MaxReturns && !r.isExport()
+}
+
+// exitedEarly reports whether the reader's program ended by itself as soon as it had the candidate.
+func (r *reader) exitedEarly() bool {
+	h := &r.row.History
+	exited := r.row.State == readertable.Leaving && h.Exited
+	switch {
+	case !exited, !r.hasCandidate, r.stable == fails:
+		return false
+	case !h.Accepts:
+		return true
 	}
-	return max(sum.Sum64(), otherDocuments+1)
+	// A short run says something only about a program that ran on the stable release.
+	return r.stable == works && h.Since-h.AcceptedAt < earlyExit
 }
 
-// Name names the request's document for people: its last layer, followed by its files.
-func (r *Request) Name() string {
-	name := r.Layers[strings.LastIndexByte(r.Layers, 0)+1:] + strings.ReplaceAll(r.Keys, "\x00", ",")
-	if name == "" {
-		return "/"
+// mayHaveEndedOnCandidate reports whether the candidate may be why a reader has left.
+func (r *reader) mayHaveEndedOnCandidate() bool {
+	if r.exitedEarly() {
+		return true
 	}
-	return clip(name, config.MaxDocumentNameBytes)
+	// A reader without facts says no more than that it leaves, whatever the cause.
+	return !r.sendsFacts() && r.hasCandidate && r.stable != fails
 }
 
-// clip shortens a text to a number of bytes.
-func clip(text string, limit int) string {
-	if len(text) <= limit {
-		return text
+// mayReturn reports whether a reader that has left with the candidate may come back under its
+// name, as after a failed liveness probe.
+func (d *decider) mayReturn(r *reader) bool {
+	h := &r.row.History
+	leftAt := h.Since
+	drains := r.seen-leftAt >= drainTime
+	return r.hasCandidate && !h.Exited && !drains && d.now-leftAt <= d.policy.Silence
+}
+
+// failedAt returns the time of a reader's failure on the candidate. It must have one.
+func (d *decider) failedAt(r *reader) time.Duration {
+	switch r.failure {
+	case fellSilent:
+		return r.seen + d.policy.Silence
+	case timedOut:
+		return r.row.History.Since + d.policy.Timeout
+	default:
+		return r.row.History.FailedAt
 	}
-	return strings.ToValidUTF8(text[:limit-3], "") + "..."
-}
-
-// Row is what the leader knows about one reader and request.
-//
-// A rollout is identified by its starting revision, config.Rollout.Start.
-type Row struct {
-	// Identity is the caller's subject, or empty for an anonymous caller.
-	Identity, Name string
-	// Teams has the teams of a person, one on each line.
-	Teams string
-	// Request is shared by all rows of a table with an equal request. Don't change it.
-	Request *Request
-
-	// State and Reason are those of the newest report. Seen is its time, by the leader's clock.
-	State  State
-	Reason string
-	Seen   time.Time
-	// Revision is the revision of the document that the report judges, or 0 if that
-	// document was outdated.
-	Revision uint64
-	// Rollout is the rollout whose candidate the node chose for the newest report. It is 0
-	// for the stable release and for live keys.
-	Rollout uint64
-
-	// Failed is the last rollout whose candidate the reader rejected, or with which it
-	// restarted. Failure is the rejection's reason, or ReasonRestarted. Later reports
-	// don't clear them, so a decision can't miss a failure between two reports.
-	Failed  uint64
-	Failure string
-
-	past past
-	// pods is Facts.Pods.
-	pods string
-}
-
-// ReasonRestarted is the Failure of a reader that had a candidate, and then died and returned, or
-// left and returned too often.
-const ReasonRestarted = "restarted"
-
-// Readers are the rows of one channel at one moment.
-type Readers struct {
-	Rows []Row
-	// Since is when the table began to collect reports, or last lost a row of the
-	// namespace for lack of room. A reader that hasn't reported since then is missing.
-	Since time.Time
-	// start is the zero of the times in the rows' past.
-	start time.Time
 }

@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -58,6 +59,17 @@ var blameRules = []rule{
 		dead.quiet = true
 		s.finish()
 	}, everyStepPassed},
+	{"it counts if its member is of 0.3.0, which doesn't say what it has sent", func(s *scene) {
+		dead := s.add("web", 3)[2]
+		s.untilBake(1)
+		dead.quiet = true
+		report, choice := s.ask(dead)
+		report.State = readertable.Accepted
+		report = choice.Stamp(report, true, 2)
+		report.Stable = 0
+		s.deliver(report)
+		s.finish()
+	}, "withdrawn: inconclusive: reader web-2 was silent for 1m15s after it got the candidate; see whether it or its machine died"},
 	{"a failure is inconclusive if the document's readers fail on the stable release too", func(s *scene) {
 		first := s.add("web", 2)[0]
 		sick := s.addOne("web")
@@ -208,6 +220,17 @@ var exitRules = []rule{
 		s.expectHolders("web-1")
 		s.finish()
 	}, everyStepPassed},
+	{"an exit long after the acceptance isn't due to the candidate", func(s *scene) {
+		s.steps(100)
+		jobs := s.add("web", 5)[:3]
+		s.untilBake(1)
+		s.run(20 * time.Second)
+		for _, job := range jobs {
+			job.facts.Exited = true
+			s.leave(job)
+		}
+		s.finish()
+	}, everyStepPassed},
 	{"two exits in a document don't withdraw", func(s *scene) {
 		s.steps(100)
 		onCandidate(exits, s.add("web", 5)[:2]...)
@@ -229,7 +252,7 @@ var exitRules = []rule{
 	}, everyStepPassed},
 	{"three readers without facts that leave in a row are inconclusive", func(s *scene) {
 		for _, script := range s.add("web", 5) {
-			script.facts = rollout.Facts{}
+			script.facts = readertable.Facts{}
 			onCandidate(leaves, script)
 		}
 		s.finish()

@@ -93,6 +93,18 @@ var exportRules = []rule{
 		s.leave(export)
 		s.finish()
 	}, everyStepPassed},
+	{"an export may leave its document while the leader compares the releases", func(s *scene) {
+		s.add("web", 1)
+		export := s.addExport("shop")
+		s.tick()
+		s.leave(export)
+		export.document, export.quiet = "web", false
+		s.comparing = true
+		s.tick()
+		s.equal("the recorded documents", len(s.channel.Fleet.Documents), 1)
+		s.comparing = false
+		s.finish()
+	}, everyStepPassed},
 	{"no rollout waits for the document that an export has left for another", func(s *scene) {
 		export := s.addExport("shop")
 		s.tick()

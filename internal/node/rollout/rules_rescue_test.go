@@ -66,6 +66,18 @@ var rescueRules = []rule{
 		s.expectHolders("web-1")
 		s.finish()
 	}, everyStepPassed},
+	{"if it leaves, another failing reader gets the candidate at once", func(s *scene) {
+		first := s.addFailing("web", 2)[0]
+		s.tick()
+		s.leave(first)
+		s.tick()
+		s.expectHolders("web-1")
+	}, "step 0: the leader to hear from every reader"},
+	{"a reader that is silent on the candidate after it failed on the stable release doesn't count", func(s *scene) {
+		s.add("web", 2)
+		onCandidate(freezes, s.addFailing("web", 1)...)
+		s.finish()
+	}, everyStepPassed},
 	{"a failing reader keeps the candidate for 6 minutes of crash back-off", func(s *scene) {
 		crashed := s.addFailing("web", 1)[0]
 		s.tick()

@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -204,6 +205,15 @@ var bakeRules = []rule{
 		s.check = s.passing
 		s.tick()
 	}, everyStepPassed},
+	{"the tolerance doesn't replace the report of a whole document", func(s *scene) {
+		s.steps(100)
+		s.add("web", 100)
+		late := s.addOne("cron")
+		s.untilBake(1)
+		s.run(bake - time.Second)
+		late.quiet = true
+		s.run(10 * time.Second)
+	}, "step 1: a reader to report after the bake"},
 	{"a reader that joins during the bake doesn't hold it up", func(s *scene) {
 		s.steps(100)
 		s.add("web", 2)
@@ -335,7 +345,7 @@ var electionRules = []rule{
 		s.add("web", 2)
 		s.untilBake(1)
 		for range 10 {
-			s.table.Add(&rollout.Batch{Lost: []string{"pay"}}, s.now)
+			s.table.Add(&readertable.Batch{Lost: []string{"pay"}}, s.now)
 			s.run(refill - time.Second)
 		}
 	}, "step 1: the leader to hear from every reader"},

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -67,7 +68,7 @@ const (
 // pod is a reader that reports once a second.
 type pod struct {
 	name, document        string
-	facts                 rollout.Facts
+	facts                 readertable.Facts
 	onStable, onCandidate conduct
 	// quiet stops its reports.
 	quiet bool
@@ -105,7 +106,7 @@ func (s *scene) add(document string, n int) []*pod {
 	}
 	var added []*pod
 	for i := range n {
-		added = append(added, &pod{name: fmt.Sprint(document, "-", first+i), document: document, facts: rollout.Facts{Kind: "agent"}})
+		added = append(added, &pod{name: fmt.Sprint(document, "-", first+i), document: document, facts: readertable.Facts{Kind: "agent"}})
 	}
 	s.pods = append(s.pods, added...)
 	return added
@@ -116,7 +117,7 @@ func (s *scene) addOne(document string) *pod { return s.add(document, 1)[0] }
 // addExport adds an export whose workload works on the stable release.
 func (s *scene) addExport(document string) *pod {
 	p := s.addOne(document)
-	p.facts = rollout.Facts{Kind: "export", Stable: "worked"}
+	p.facts = readertable.Facts{Kind: "export", Stable: "worked"}
 	return p
 }
 
@@ -143,8 +144,8 @@ func (s *scene) passing() rollout.Pass { return rollout.Pass{Step: s.channel.Rol
 func (s *scene) withoutResult() rollout.Pass { return rollout.Pass{Pending: s.now} }
 
 // ask returns a pod's request, with the member's choice for it.
-func (s *scene) ask(p *pod) (rollout.Report, rollout.Choice) {
-	r := rollout.Report{Name: p.name, Request: s.request, Facts: p.facts}
+func (s *scene) ask(p *pod) (readertable.Report, rollout.Choice) {
+	r := readertable.Report{Name: p.name, Request: s.request, Facts: p.facts}
 	r.Request.Layers = p.document
 	if p.onStable == rejects {
 		r.Facts.Stable = "failed"
@@ -167,15 +168,15 @@ func (s *scene) report(p *pod) {
 	}
 	switch does {
 	case works:
-		r.State = rollout.Accepted
+		r.State = readertable.Accepted
 	case rejects:
-		r.State, r.Reason = rollout.Rejected, "check"
+		r.State, r.Reason = readertable.Rejected, "check"
 	case hangs:
-		r.State = rollout.Applying
+		r.State = readertable.Applying
 	case freezes: // Only its member reports, when it sends the document.
-		r.State, r.Sent = rollout.Applying, true
+		r.State, r.Sent = readertable.Applying, true
 	case exits, leaves, drains:
-		r.State, r.Facts.Exited = rollout.Leaving, does == exits
+		r.State, r.Facts.Exited = readertable.Leaving, does == exits
 	}
 	p.quiet = does == freezes || does == exits || does == leaves
 	s.deliver(choice.Stamp(r, does != freezes && does != exits, 2))
@@ -184,7 +185,7 @@ func (s *scene) report(p *pod) {
 // leave makes a pod say once that it leaves.
 func (s *scene) leave(p *pod) {
 	r, choice := s.ask(p)
-	r.State = rollout.Leaving
+	r.State = readertable.Leaving
 	s.deliver(choice.Stamp(r, true, 2))
 	p.quiet = true
 }
@@ -192,7 +193,7 @@ func (s *scene) leave(p *pod) {
 // start makes a pod announce that it has started, and has no document yet.
 func (s *scene) start(p *pod) {
 	r, choice := s.ask(p)
-	r.State, r.Started = rollout.Applying, true
+	r.State, r.Started = readertable.Applying, true
 	s.deliver(choice.Stamp(r, false, 0))
 	p.quiet = false
 }

@@ -35,10 +35,19 @@ function waiting({ policy }, { awaitsApproval, progress }) {
   return `Waiting for ${progress.waiting}${left}.`;
 }
 
+/**
+ * Whether the leader withdrew the rollout because of its first reader. The record has only the reason's text.
+ * @param {Rollout} rollout
+ */
+function blamesFirstReader({ first, endedBy, reason = '' }) {
+  return !endedBy && reason.includes(`reader ${first} `);
+}
+
 /** @param {Channel} channel @param {Rollout} rollout */
-function steps({ policy }, { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy, endedBy, reason = '' }) {
+function steps({ policy }, rollout) {
+  const { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy } = rollout;
   // A cross beside a reader's name blames that reader.
-  const blamed = !endedBy && reason.includes(`reader ${first} `);
+  const blamed = blamesFirstReader(rollout);
   const current = (state !== 'withdrawn' && 'current') || (blamed ? 'failed' : 'stopped');
   const finished = state === 'completed' || state === 'undone';
   const list = shares.map((share, i) => {

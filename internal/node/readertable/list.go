@@ -1,4 +1,4 @@
-package rollout
+package readertable
 
 import (
 	"cmp"
@@ -55,7 +55,7 @@ type Page struct {
 	Now  time.Time
 	// Next is nil on the last page.
 	Next *Cursor
-	// Documents has up to MaxCompared documents of the query's channel. Those without a
+	// Documents has up to MaxDocuments documents of the query's channel. Those without a
 	// working reader come first, and then the largest.
 	Documents []DocumentReaders
 }
@@ -84,7 +84,8 @@ func (c documentCounts) add(r *row, state State, failing bool) {
 		d = &DocumentReaders{Request: &r.request.Request}
 		c[r.request] = d
 	}
-	if d.Readers++; failing {
+	d.Readers++
+	if failing {
 		d.Failing++
 	} else if state == Accepted {
 		d.Working++
@@ -93,12 +94,15 @@ func (c documentCounts) add(r *row, state State, failing bool) {
 
 // first returns Page.Documents. They take at most pageBytes/4.
 func (c documentCounts) first() (list []DocumentReaders) {
-	broken := func(d *DocumentReaders) int { return min(d.Failing, 1) - min(d.Working, 1) }
+	// trouble is 1 with only failing readers, -1 with only working ones, and 0 with both or neither.
+	trouble := func(d *DocumentReaders) int { return min(d.Failing, 1) - min(d.Working, 1) }
+	worstFirst := func(a, b *DocumentReaders) int {
+		return cmp.Or(trouble(b)-trouble(a), b.Readers-a.Readers, a.Request.compare(b.Request))
+	}
 	size := int64(0)
-	for _, d := range slices.SortedFunc(maps.Values(c), func(a, b *DocumentReaders) int {
-		return cmp.Or(broken(b)-broken(a), b.Readers-a.Readers, a.Request.compare(b.Request))
-	}) {
-		if size += d.Request.textBytes(); len(list) == MaxCompared || size > pageBytes/4 {
+	for _, d := range slices.SortedFunc(maps.Values(c), worstFirst) {
+		size += d.Request.textBytes()
+		if len(list) == MaxDocuments || size > pageBytes/4 {
 			break
 		}
 		list = append(list, *d)
@@ -120,13 +124,16 @@ func (t *Table) List(q *Query, now time.Time) Page {
 			continue
 		}
 		state := q.stateOf(r, silent)
-		if page.Counts[state]++; q.Channel != "" {
-			documents.add(r, state, r.healthOn(q.Stable) == fails && now.Sub(t.start)-r.seen < maxBackOff)
+		page.Counts[state]++
+		if q.Channel != "" {
+			mayReturn := now.Sub(t.start)-r.seen < MaxBackOff
+			documents.add(r, state, mayReturn && r.HealthOn(q.Stable) == Fails)
 		}
-		if q.State != "" && q.State != state || q.Behind > 0 && (state == Leaving || state == Accepted && r.revision >= q.Behind) {
+		if !q.matches(r, state) {
 			continue
 		}
-		if page.Matching++; r.cursor().compare(q.After) > 0 {
+		page.Matching++
+		if r.cursor().compare(q.After) > 0 {
 			first.add(r)
 		}
 	}
@@ -134,11 +141,13 @@ func (t *Table) List(q *Query, now time.Time) Page {
 	page.Documents = documents.first()
 	size := int64(0)
 	for i, r := range first.rows {
-		if size += rowBytes + int64(len(r.who)) + t.texts[r].bytes() + r.request.textBytes(); i == first.limit-1 || i > 0 && size > pageBytes {
+		size += rowBytes + int64(len(r.who)) + t.texts[r].bytes() + r.request.textBytes()
+		tooLarge := i > 0 && size > pageBytes
+		if tooLarge || i == first.limit-1 {
 			page.Next = new(first.rows[i-1].cursor())
 			break
 		}
-		listed := Listed{Facts: r.facts(t.texts[r].pods), FailsOnStable: r.request.Channel != "" && r.healthOn(q.Stable) == fails}
+		listed := Listed{Facts: r.facts(t.texts[r].pods), FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails}
 		t.expand(r, &listed.Row)
 		listed.State = q.stateOf(r, silent)
 		page.Rows = append(page.Rows, listed)
@@ -146,10 +155,24 @@ func (t *Table) List(q *Query, now time.Time) Page {
 	return page
 }
 
+// matches reports whether a selected row belongs on the query's pages.
+func (q *Query) matches(r *row, state State) bool {
+	switch {
+	case q.State != "" && q.State != state:
+		return false
+	case q.Behind == 0:
+		return true
+	}
+	upToDate := state == Accepted && r.revision >= q.Behind
+	return !upToDate && state != Leaving
+}
+
 // stateOf keeps a rejection of the revision that the query waits for. A crashed reader
 // falls silent, and a caller may ignore silent readers.
 func (q *Query) stateOf(r *row, silent time.Duration) State {
-	if state := states[r.state]; state == Leaving || r.seen > silent || state == Rejected && q.Behind > 0 && r.revision >= q.Behind {
+	state := states[r.state]
+	rejectedAwaited := state == Rejected && q.Behind > 0 && r.revision >= q.Behind
+	if state == Leaving || r.seen > silent || rejectedAwaited {
 		return state
 	}
 	return Silent
@@ -179,7 +202,8 @@ func (f *firstRows) add(r *row) {
 	if f.last != nil && r.cursor().compare(f.last.cursor()) > 0 {
 		return
 	}
-	if f.rows = append(f.rows, r); len(f.rows) == 2*f.limit {
+	f.rows = append(f.rows, r)
+	if len(f.rows) == 2*f.limit {
 		f.trim()
 	}
 }

@@ -1,4 +1,4 @@
-package rollout
+package readertable
 
 import (
 	"maps"
@@ -56,9 +56,14 @@ func (o *Outbox) Add(r Report, now time.Time) {
 	r.Number = o.added
 	q := queued{r, now}
 	o.queue = append(o.queue, q)
-	if o.bytes += q.bytes(); o.bytes <= o.maxBytes {
-		return
+	o.bytes += q.bytes()
+	if o.bytes > o.maxBytes {
+		o.evict()
 	}
+}
+
+// evict frees a quarter of the outbox.
+func (o *Outbox) evict() {
 	o.drops++
 	sizes := map[string]int64{}
 	for i := range o.queue {
@@ -86,14 +91,17 @@ func (o *Outbox) Next(now time.Time) (b Batch, delivered func()) {
 		return b, nil
 	}
 	b.From = o.id
-	if b.LostAll = len(o.lost) > maxLost; !b.LostAll {
+	b.LostAll = len(o.lost) > maxLost
+	if !b.LostAll {
 		b.Lost = slices.Sorted(maps.Keys(o.lost))
 	}
 	last, drops := uint64(0), o.drops
 	for i, size := 0, int64(0); i < len(o.queue) && size < batchBytes; i++ {
 		q := o.queue[i]
 		q.Age = now.Sub(q.at)
-		b.Reports, last, size = append(b.Reports, q.Report), q.Number, size+q.bytes()
+		b.Reports = append(b.Reports, q.Report)
+		last = q.Number
+		size += q.bytes()
 	}
 	return b, func() {
 		n := 0

@@ -1,4 +1,4 @@
-package rollout
+package readertable
 
 import (
 	"fmt"
@@ -21,15 +21,36 @@ type Facts struct {
 	Trial      bool   `json:",omitempty"`
 }
 
-// The table stores an index into these lists.
-var (
-	kinds = []string{"", "agent", "program", "export"}
-	waits = []string{"", "progress", "room"}
-)
+// Kind is the kind of software that a reader is.
+type Kind uint8
 
 const (
-	kindExport = 3
-	waitRoom   = 2
+	// NoFacts is a reader that sends no facts: a script, or an agent of 0.3.0.
+	NoFacts Kind = iota
+	// Agent is conclave agent.
+	Agent
+	// Program is a program that follows its document with package client.
+	Program
+	// Export is a ConfigExport, which reports for all pods of its workloads.
+	Export
+)
+
+// Wait says why a reader is still applying. The time of a wait doesn't count towards its timeout.
+type Wait uint8
+
+const (
+	// NoWait means that the reader gives no reason.
+	NoWait Wait = iota
+	// WaitProgress means that an update of several pods makes progress.
+	WaitProgress
+	// WaitRoom means that no pod can run to try the document.
+	WaitRoom
+)
+
+// These are the header's words for each Kind and Wait.
+var (
+	kinds = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export"}
+	waits = []string{NoWait: "", WaitProgress: "progress", WaitRoom: "room"}
 )
 
 // factValues lists the values of each fact but pods.
@@ -70,28 +91,42 @@ func ParseFacts(header string, state State) (Facts, error) {
 		return f, fmt.Errorf("exit needs state=leaving, not %s", state)
 	case f.Waiting != "" && state != Applying:
 		return f, fmt.Errorf("waiting needs state=applying, not %s", state)
-	case (f.NoTrial || f.Trial) && f.Kind != kinds[kindExport]:
+	case (f.NoTrial || f.Trial) && f.Kind != kinds[Export]:
 		return f, fmt.Errorf("trial and scope need kind=export, not %s", f.Kind)
 	}
 	return f, nil
 }
 
-// traits are compact Facts.
-type traits struct {
-	kind, waiting                                   uint8
-	exited, unverified, noTrial, trial, needsRescue bool
+// Traits are Facts as compact values.
+type Traits struct {
+	Kind  Kind
+	Waits Wait
+	// Exited is set if the reader leaves because its program ended by itself, with status 0.
+	Exited bool
+	// Unverified is set if the reader can't tell whether its program read the document.
+	Unverified bool
+	// NoTrial is set if an export's workloads allow no trial pod.
+	NoTrial bool
+	// Trial is set if an export's verdict covers only its trial pods.
+	Trial bool
+	// NeedsRescue is set if the reader says that it fails on the stable release.
+	NeedsRescue bool
 }
 
-// traits turns a word of a later version into the first of its list.
-func (f *Facts) traits() traits {
-	return traits{
-		kind: index(kinds, f.Kind), waiting: index(waits, f.Waiting),
-		exited: f.Exited, unverified: f.Unverified, noTrial: f.NoTrial, trial: f.Trial, needsRescue: f.Stable == "failed",
+// Traits returns the facts as values. A word of a later version becomes the zero value.
+func (f *Facts) Traits() Traits {
+	return Traits{
+		Kind: Kind(index(kinds, f.Kind)), Waits: Wait(index(waits, f.Waiting)),
+		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
 	}
 }
 
-func (t traits) facts(pods string) Facts {
-	return Facts{Kind: kinds[t.kind], Waiting: waits[t.waiting], Pods: pods, Exited: t.exited, Unverified: t.unverified, NoTrial: t.noTrial, Trial: t.trial}
+func (t Traits) facts(pods string) Facts {
+	return Facts{
+		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: pods,
+		Exited: t.Exited, Unverified: t.Unverified, NoTrial: t.NoTrial, Trial: t.Trial,
+	}
 }
 
-func index[T comparable](list []T, value T) uint8 { return uint8(max(slices.Index(list, value), 0)) } //nolint:gosec // the lists are short
+// index returns a value's place in a short list, or 0 if the list lacks it.
+func index[T comparable](list []T, value T) uint8 { return uint8(max(slices.Index(list, value), 0)) }

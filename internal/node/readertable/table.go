@@ -1,4 +1,4 @@
-package rollout
+package readertable
 
 import (
 	"strings"
@@ -49,7 +49,7 @@ type row struct {
 	older, newer              *row
 	seen                      time.Duration
 	revision, rollout, failed uint64
-	past
+	History
 	// from and number identify the last report.
 	from, number           uint32
 	state, reason, failure uint8
@@ -114,30 +114,32 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 	}
 	seen := now.Sub(t.start) - max(report.Age, 0)
 	r, n, known := t.find(report)
-	late := known && seen < r.seen
-	if known && from != 0 && from == r.from {
-		// One node's order is exact. Times are not, because batches take time to arrive.
-		if late = false; int32(uint32(report.Number)-r.number) <= 0 {
-			return
-		}
-	}
+	// One node's order is exact. Times are not, because batches take time to arrive.
+	sameNode := from != 0 && from == r.from
 	switch {
 	case !known:
-		r.born, r.since = seen, seen
-	case late:
+		r.JoinedAt, r.Since = seen, seen
+	case sameNode && int32(uint32(report.Number)-r.number) <= 0:
+		return // The node has repeated a batch.
+	case !sameNode && seen < r.seen:
 		r.noteLate(report, seen)
 		return
-	case report.Sent && (states[r.state] == Leaving || r.rollout == report.Rollout): // That poll may be an abandoned one.
-		return
+	case report.Sent && (r.hasLeft() || r.rollout == report.Rollout):
+		return // The member may have answered a poll that the reader has abandoned.
 	}
 	r.note(report, seen)
+	r.seen, r.revision, r.rollout = seen, report.Revision, report.Rollout
 	// A state or reason of a later version becomes the first of its list.
-	r.seen, r.state, r.reason, r.revision, r.rollout = seen, index(states, report.State), index(reasons, report.Reason), report.Revision, report.Rollout
-	t.setTexts(n, r, texts{report.Teams, report.Facts.Pods})
+	r.state, r.reason = index(states, report.State), index(reasons, report.Reason)
 	r.from, r.number = from, uint32(report.Number)
+	t.setTexts(n, r, texts{report.Teams, report.Facts.Pods})
 	if known {
 		r.unlink()
 	}
+	n.linkNewest(r)
+}
+
+func (n *namespace) linkNewest(r *row) {
 	r.older, r.newer = n.ring.older, &n.ring
 	r.older.newer, n.ring.older = r, r
 }
@@ -146,7 +148,8 @@ func (r *row) unlink() { r.older.newer, r.newer.older = r.newer, r.older }
 
 // find returns a report's row. A row that wasn't known isn't linked yet.
 func (t *Table) find(report *Report) (r *row, n *namespace, known bool) {
-	if n = t.namespaces[report.Request.Namespace]; n == nil {
+	n = t.namespaces[report.Request.Namespace]
+	if n == nil {
 		n = &namespace{}
 		n.ring.older, n.ring.newer = &n.ring, &n.ring
 		t.namespaces[strings.Clone(report.Request.Namespace)] = n
@@ -160,7 +163,8 @@ func (t *Table) find(report *Report) (r *row, n *namespace, known bool) {
 		t.charge(n, requestBytes+q.textBytes())
 	}
 	key := rowKey{q, report.Name + "\x00" + report.Identity}
-	if r = t.rows[key]; r != nil {
+	r = t.rows[key]
+	if r != nil {
 		return r, n, true
 	}
 	r = &row{rowKey: key, nameBytes: uint8(len(report.Name))}
@@ -175,7 +179,8 @@ func (t *Table) setTexts(n *namespace, r *row, next texts) {
 		return
 	}
 	t.charge(n, next.bytes()-t.texts[r].bytes())
-	if r.hasTexts = next != (texts{}); r.hasTexts {
+	r.hasTexts = next != (texts{})
+	if r.hasTexts {
 		t.texts[r] = next
 	} else {
 		delete(t.texts, r)
@@ -199,7 +204,8 @@ func (t *Table) drop(name string, while func(*row) bool) (gone bool) {
 		t.setTexts(n, r, texts{})
 		delete(t.rows, r.rowKey)
 		t.charge(n, -rowBytes-int64(len(r.who)))
-		if r.request.rows--; r.request.rows == 0 {
+		r.request.rows--
+		if r.request.rows == 0 {
 			delete(t.requests, r.request.Request)
 			t.charge(n, -requestBytes-r.request.textBytes())
 		}
@@ -220,7 +226,9 @@ func (t *Table) evict(now time.Time) {
 		if n.bytes <= share {
 			continue
 		}
-		if n.lost = now; t.drop(name, func(*row) bool { return n.bytes > share }) {
+		n.lost = now
+		gone := t.drop(name, func(*row) bool { return n.bytes > share })
+		if gone { // The namespace can't remember its loss, so the whole table does.
 			t.Doubt(gapMemory, now)
 		}
 	}
@@ -230,7 +238,8 @@ func (t *Table) evict(now time.Time) {
 func (t *Table) Forget(now time.Time) {
 	oldest := now.Sub(t.start) - ForgetAfter
 	for name, n := range t.namespaces {
-		if t.drop(name, func(r *row) bool { return r.seen <= oldest }) && now.Sub(n.lost) < RefillTime {
+		gone := t.drop(name, func(r *row) bool { return r.seen <= oldest })
+		if gone && now.Sub(n.lost) < RefillTime {
 			t.Doubt(gapMemory, n.lost)
 		}
 	}
@@ -257,10 +266,10 @@ func (t *Table) expand(r *row, into *Row) {
 	*into = Row{
 		Name: r.who[:r.nameBytes], Identity: r.who[int(r.nameBytes)+1:], Request: &r.request.Request,
 		State: states[r.state], Reason: reasons[r.reason], Seen: t.start.Add(r.seen),
-		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure], past: r.past,
+		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure], History: r.History,
 	}
 	if r.hasTexts {
-		into.Teams, into.pods = t.texts[r].teams, t.texts[r].pods
+		into.Teams, into.Pods = t.texts[r].teams, t.texts[r].pods
 	}
 }
 
@@ -272,7 +281,7 @@ func (t *Table) Channel(namespace, channel string) Readers {
 			count += q.rows
 		}
 	}
-	readers := Readers{Rows: make([]Row, 0, count), start: t.start}
+	readers := Readers{Rows: make([]Row, 0, count), Start: t.start}
 	readers.Since, _ = t.gapOf(n)
 	for r := range n.each {
 		if r.request.Channel == channel {

@@ -1,0 +1,115 @@
+package readertable
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// MaxDocuments limits Readers.Requests and Page.Documents. A rollout's record has room for
+// as many, and for one entry that stands for all others.
+const MaxDocuments = config.MaxRolloutDocuments - 1
+
+// State is a reader's verdict on the document that it has.
+type State string
+
+// The states of a reader. All but Silent appear in the Conclave-Reader header.
+const (
+	Applying State = "applying"
+	Accepted State = "accepted"
+	Rejected State = "rejected"
+	Leaving  State = "leaving"
+	// Silent describes a reader whose last report is too old. No row stores it.
+	Silent State = "silent"
+)
+
+// Request is what a reader renders. Readers with equal requests get equal documents from
+// one release.
+type Request struct {
+	Namespace string
+	// Channel is empty for a reader of the live keys.
+	Channel string
+	// Layers are the prefix and its overlays, and Keys the selected keys, both as in
+	// rendercache.Key.
+	Layers, Keys               string
+	Format, Profile, Separator string
+	KeepCase                   bool
+}
+
+func (r *Request) compare(other *Request) int {
+	return cmp.Or(cmp.Compare(r.Layers, other.Layers), cmp.Compare(r.Keys, other.Keys), cmp.Compare(r.Format, other.Format))
+}
+
+// Name names the request's document for people: its last layer, followed by its files.
+func (r *Request) Name() string {
+	name := r.Layers[strings.LastIndexByte(r.Layers, 0)+1:] + strings.ReplaceAll(r.Keys, "\x00", ",")
+	switch {
+	case name == "":
+		return "/"
+	case len(name) > config.MaxDocumentNameBytes:
+		return strings.ToValidUTF8(name[:config.MaxDocumentNameBytes-len("...")], "") + "..."
+	}
+	return name
+}
+
+// Row is what the leader knows about one reader and request.
+//
+// A rollout is identified by its starting revision, config.Rollout.Start.
+type Row struct {
+	// Identity is the caller's subject, or empty for an anonymous caller.
+	Identity, Name string
+	// Teams has the teams of a person, one on each line.
+	Teams string
+	// Request is shared by all rows of a table with an equal request. Don't change it.
+	Request *Request
+
+	// State and Reason are those of the newest report. Seen is its time, by the leader's clock.
+	State  State
+	Reason string
+	Seen   time.Time
+	// Revision is the revision of the document that the report judges, or 0 if that
+	// document was outdated.
+	Revision uint64
+	// Rollout is the rollout whose candidate the node chose for the newest report. It is 0
+	// for the stable release and for live keys.
+	Rollout uint64
+
+	// Failed is the last rollout whose candidate the reader rejected, or with which it
+	// restarted. Failure is the rejection's reason, or ReasonRestarted. Later reports
+	// don't clear them, so a decision can't miss a failure between two reports.
+	Failed  uint64
+	Failure string
+
+	// History and Pods stay on the leader. Pods is Facts.Pods.
+	History History `json:"-"`
+	Pods    string  `json:"-"`
+}
+
+// ReasonRestarted is the Failure of a reader that had a candidate, and then died and returned, or
+// left and returned too often.
+const ReasonRestarted = "restarted"
+
+// Readers are the rows of one channel at one moment.
+type Readers struct {
+	Rows []Row
+	// Since is when the table began to collect reports, or last lost a row of the
+	// namespace for lack of room. A reader that hasn't reported since then is missing.
+	Since time.Time
+	// Start is when the table was made. The times in the rows' histories count from it.
+	Start time.Time
+}
+
+// Requests returns the requests of most rows, at most MaxDocuments.
+func (r *Readers) Requests() []*Request {
+	rows := map[*Request]int{}
+	for i := range r.Rows {
+		rows[r.Rows[i].Request]++
+	}
+	mostRowsFirst := func(a, b *Request) int { return cmp.Or(cmp.Compare(rows[b], rows[a]), a.compare(b)) }
+	requests := slices.SortedFunc(maps.Keys(rows), mostRowsFirst)
+	return requests[:min(len(requests), MaxDocuments)]
+}

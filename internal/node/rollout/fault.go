@@ -1,0 +1,163 @@
+package rollout
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxExits is how many readers of a document are replaced after they ended with the candidate.
+const maxExits = 2
+
+// fault is evidence against the candidate that the policy doesn't tolerate.
+type fault struct {
+	// text says what happened.
+	text string
+	// inconclusive is set if the cause may lie outside the candidate.
+	inconclusive bool
+	// document is the ID of the document whose reader failed, or 0 for a check.
+	document uint64
+}
+
+// reason returns the fault as the record has it.
+func (f *fault) reason() string {
+	if f.inconclusive {
+		return "inconclusive: " + f.text
+	}
+	return f.text
+}
+
+// findFault returns the first reason to stop the rollout, or nil.
+func (d *decider) findFault() *fault {
+	if f := d.brokenRender(); f != nil {
+		return f
+	}
+	if f := d.tooManyFailures(); f != nil {
+		return f
+	}
+	for _, doc := range d.documents {
+		if f := d.documentFault(doc); f != nil {
+			return f
+		}
+	}
+	return d.silentCheck()
+}
+
+// brokenRender finds a reporting reader for which the candidate doesn't render.
+func (d *decider) brokenRender() *fault {
+	anyBroken := false
+	for _, effect := range d.in.Effects {
+		anyBroken = anyBroken || effect == Broken
+	}
+	if !anyBroken {
+		return nil // This saves a pass over all readers.
+	}
+	r := d.firstReader(func(r *reader) bool { return r.reports() && d.in.Effects[r.row.Request] == Broken })
+	if r == nil {
+		return nil
+	}
+	text := fmt.Sprintf("the candidate doesn't render for reader %s, or breaks a schema once merged; "+
+		"to see why, run conclave render with --release %s and that reader's options", r.name(), d.rollout.Release.Name)
+	return &fault{text: text, document: r.document.ID}
+}
+
+// tooManyFailures applies the tolerance. It doesn't cover an export, which stands for many pods.
+func (d *decider) tooManyFailures() *fault {
+	failures, tolerated := d.failures(), d.tolerated()
+	exportIsBlamed := d.all.blamed > 0 && d.all.blamedExample.isExport()
+	if failures <= tolerated && !exportIsBlamed {
+		return nil
+	}
+	f := d.faultOf(cmp.Or(d.all.blamedExample, d.all.lostExample))
+	if failures > 1 {
+		f.text += fmt.Sprintf("; %d readers failed, and the policy tolerates %d", failures, tolerated)
+	}
+	return f
+}
+
+// failures returns how many readers count against the candidate.
+func (d *decider) failures() int {
+	failures := d.all.blamed
+	if d.all.failing == 0 { // Otherwise the lost readers probably fail on both releases too.
+		failures += d.all.lost
+	}
+	if failures > 0 && len(d.fleet.Suspects) == config.MaxSparedReaders {
+		// The suspects beyond the full list can't show how they do on the stable release.
+		failures += max(0, d.all.suspects-config.MaxSparedReaders)
+	}
+	return failures
+}
+
+// tolerated returns how many of the step's readers may fail.
+func (d *decider) tolerated() int { return int(d.rollout.Expected * d.policy.TolerancePercent / 100) }
+
+// documentFault finds what stops the rollout whatever the tolerance is.
+func (d *decider) documentFault(doc *document) *fault {
+	allFailed := doc.blamed > 0 && doc.trying == 0
+	switch {
+	case allFailed && doc.ID != otherDocuments:
+		f := d.faultOf(doc.blamedExample)
+		f.text += fmt.Sprintf("; no reader of %s accepts the candidate", doc.Name)
+		return f
+	case doc.Exits <= maxExits:
+		return nil
+	case doc.exited > 0:
+		text := fmt.Sprintf("%d readers of %s exited with status 0 right after they got the candidate; see their logs", doc.Exits, doc.Name)
+		return &fault{text: text, document: doc.ID}
+	}
+	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs", doc.Exits, doc.Name)
+	return &fault{text: text, inconclusive: true, document: doc.ID}
+}
+
+// silentCheck finds a check that nobody runs. That is no reason to return to a broken stable release.
+func (d *decider) silentCheck() *fault {
+	for _, check := range d.policy.Checks {
+		pass := d.in.Passes[check]
+		lastSign := max(d.timers.checksSince, d.clock(pass.At), d.clock(pass.Pending))
+		if d.now-lastSign > d.policy.Silence && !d.stableIsBroken() {
+			text := fmt.Sprintf("check %s didn't pass for %v; make sure that something runs it", check, d.policy.Silence)
+			return &fault{text: text, inconclusive: true}
+		}
+	}
+	return nil
+}
+
+// faultOf describes the failure of a blamed or lost reader.
+func (d *decider) faultOf(r *reader) *fault {
+	// The console finds the failed reader by these first words.
+	f := &fault{text: "reader " + r.name() + " " + d.describeFailure(r), document: r.document.ID}
+	wasSuspect := d.can.spare && r.wasNewAtFailure() && !r.hasCandidate
+	switch {
+	case r.failure == fellSilent:
+		f.text += "; see whether it or its machine died"
+		f.inconclusive = true
+	case wasSuspect && r.standing == blamed:
+		f.text += ", and works on the stable release"
+	case r.stable == unknown && r.wasNewAtFailure():
+		f.text += ", and wasn't seen on the stable release"
+		f.inconclusive = true
+	case r.document.failing > r.document.rescued:
+		f.text += ", while readers of its document fail on the stable release too"
+		f.inconclusive = true
+	}
+	return f
+}
+
+func (d *decider) describeFailure(r *reader) string {
+	switch r.failure {
+	case rejected:
+		if r.row.Failure == "" {
+			return "rejected the candidate"
+		}
+		return "rejected the candidate (" + r.row.Failure + ")"
+	case restarted:
+		return "restarted with the candidate"
+	case fellSilent:
+		return fmt.Sprintf("was silent for %v after it got the candidate", d.policy.Silence)
+	case timedOut:
+		return fmt.Sprintf("timed out: it didn't accept the candidate within %v", d.policy.Timeout)
+	default: // Only the list of suspects remembers it.
+		return "failed on the candidate"
+	}
+}

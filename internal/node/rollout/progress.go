@@ -1,0 +1,114 @@
+package rollout
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+const (
+	// MaxNamedReaders limits Progress.Readers.
+	MaxNamedReaders = 100
+	// maxDroppedBytes limits the names of the dropped documents in a note.
+	maxDroppedBytes = 160
+)
+
+// Progress describes a running rollout for people and checks.
+type Progress struct {
+	// Waiting says what the rollout waits for. It is empty if the decision has moved it on.
+	Waiting string `json:"waiting"`
+	// These count the readers of the current step.
+	Accepted int `json:"accepted"`
+	Pending  int `json:"pending"`
+	Failed   int `json:"failed"`
+	// Rescued counts the accepted readers that fail on the stable release.
+	Rescued int `json:"rescued,omitempty"`
+	// BakeLeftMillis is 0 outside a bake.
+	BakeLeftMillis int64 `json:"bakeLeftMillis"`
+	// Readers names up to MaxNamedReaders readers that have accepted the candidate, or their pods.
+	Readers []string `json:"readers"`
+	// Notes say what limits the evidence.
+	Notes []string `json:"notes,omitempty"`
+}
+
+// checkToPass begins Progress.Waiting for a wait that only a check can end.
+// client.RolloutProgress.AwaitsCheck knows such a wait by its first word.
+func checkToPass(check string) string { return "check " + check + " to pass" }
+
+// describeProgress returns all but Waiting and BakeLeftMillis, which the plan sets.
+func (d *decider) describeProgress() Progress {
+	p := Progress{Failed: d.failures(), Rescued: d.all.rescued, Readers: []string{}, Notes: d.reservations()}
+	lastStep := inLastStep(d.channel)
+	for i := range d.readers {
+		r := &d.readers[i]
+		switch {
+		case r.acceptsCandidate():
+			p.Accepted++
+		case r.isPending(), r.standing == suspect:
+			p.Pending++
+		}
+		namesPods := r.hasCandidate && r.isExport() && r.row.Pods != ""
+		updatesPods := lastStep && r.isPending()
+		switch {
+		case namesPods && (r.acceptsCandidate() || updatesPods):
+			for pod := range strings.SplitSeq(r.row.Pods, ",") {
+				p.addReader(pod)
+			}
+		case r.acceptsCandidate():
+			p.addReader(r.name())
+		}
+	}
+	higherLevelWouldHelp := len(d.documents) > 1 || d.all.failing > 0
+	if !d.can.tryEachDocument && higherLevelWouldHelp {
+		p.Notes = append(p.Notes, "feature level 6 would try each document first, and rescue readers that fail on the stable release")
+	}
+	return p
+}
+
+// addReader keeps the first names in alphabetical order, so that a check follows the same readers.
+func (p *Progress) addReader(name string) {
+	full := len(p.Readers) == MaxNamedReaders
+	if full && name > p.Readers[MaxNamedReaders-1] {
+		return
+	}
+	at, found := slices.BinarySearch(p.Readers, name)
+	if found {
+		return
+	}
+	if full {
+		p.Readers = p.Readers[:MaxNamedReaders-1]
+	}
+	p.Readers = slices.Insert(p.Readers, at, name)
+}
+
+// reservations returns what limits the evidence for the candidate.
+func (d *decider) reservations() (notes []string) {
+	if d.all.blamed > 0 {
+		notes = append(notes, fmt.Sprintf("the policy tolerated the failure of %d of %d readers, such as %s",
+			d.all.blamed, d.rollout.Expected, d.all.blamedExample.name()))
+	}
+	var names []string
+	for _, doc := range d.documents {
+		if doc.Dropped {
+			names = append(names, doc.Name)
+		}
+	}
+	if len(names) > 0 {
+		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, clip(strings.Join(names, ", "), maxDroppedBytes)))
+	}
+	if d.pooledRequests > 0 && !d.in.Comparing {
+		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first", d.pooledRequests, MaxCompared))
+	}
+	if e := d.all.evidence(); e.baked && !e.verified && len(d.policy.Checks) == 0 {
+		notes = append(notes, "no reader could tell whether its program read the change (--on-change nothing)")
+	}
+	return notes
+}
+
+// clip shortens a text to a number of bytes.
+func clip(text string, limit int) string {
+	if len(text) <= limit {
+		return text
+	}
+	return strings.ToValidUTF8(text[:limit-len("...")], "") + "..."
+}

@@ -1,0 +1,69 @@
+package rollout
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// KeptReleases is the number of generated releases that a channel keeps. It keeps fewer if
+// the namespace's channels would otherwise reach its limit of releases.
+const KeptReleases = 5
+
+// GeneratedName returns the name of the release that a start makes from the keys at a revision.
+func GeneratedName(channel string, revision uint64) string {
+	return channel + "-r" + strconv.FormatUint(revision, 10)
+}
+
+// Surplus returns the generated releases that must go before c generates another. In a full
+// namespace, those include the releases of the other channels under the prefix within. It
+// spares every release that one of the namespace's channels serves or can return to.
+func Surplus(c *config.Channel, within string, releases []*config.Release, channels []*config.Channel) (surplus []*config.Release) {
+	kept := min(KeptReleases, config.MaxReleases/max(1, len(channels)))
+	full := len(releases) >= config.MaxReleases
+	for _, owner := range channels {
+		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, within)) {
+			continue
+		}
+		generated := slices.DeleteFunc(slices.Clone(releases), func(r *config.Release) bool {
+			return r.Prefix != owner.Policy.Prefix || r.Name != GeneratedName(owner.Name, r.Revision)
+		})
+		total := len(generated)
+		if owner.Name == c.Name {
+			total++ // It is about to generate one.
+		}
+		excess := max(0, total-kept)
+		if kept == KeptReleases && !full { // Otherwise newer releases go in place of those that must stay.
+			generated = generated[:excess]
+		}
+		unused := slices.DeleteFunc(generated, func(r *config.Release) bool {
+			return slices.ContainsFunc(channels, func(c *config.Channel) bool { return c.Serves(r.Name) || c.Previous == r.Ref() })
+		})
+		surplus = append(surplus, unused[:min(excess, len(unused))]...)
+	}
+	return surplus
+}
+
+// NoDifference reports whether both sides of a diff exist and have the same values.
+func NoDifference(view *config.View, namespace string, o config.DiffOptions) bool {
+	o.Limit = 1
+	for {
+		page, err := view.Diff(namespace, o)
+		if err != nil || len(page.Differences) > 0 {
+			return false
+		}
+		if page.Next == "" {
+			return true
+		}
+		o.After = page.Next
+	}
+}
+
+// Reverts reports whether the candidate of a view's channel has the values of its previous release.
+func Reverts(view *config.View, namespace string, c *config.Channel) bool {
+	previous, err := view.Release(namespace, c.Previous.Name)
+	return err == nil && previous.Ref() == c.Previous &&
+		NoDifference(view, namespace, config.DiffOptions{Prefix: c.Policy.Prefix, FromRelease: previous.Name, ToRelease: c.Rollout.Release.Name})
+}

@@ -17,6 +17,7 @@ const (
 	nameVariable  = "CONCLAVE_KUBE_NAME"
 	logsVariable  = "CONCLAVE_KUBE_LOGS"
 	assetVariable = "KUBEBUILDER_ASSETS"
+	helmVariable  = "HELM"
 )
 
 func newRootCommand() *cobra.Command {
@@ -56,11 +57,11 @@ func buildCommand() *cobra.Command {
 		Long:      "Build the programs of a cluster, those that are missing or out of date.\nComponents: " + strings.Join(componentNames(), ", ") + " (default: all).",
 		ValidArgs: componentNames(),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			wanted, err := selectComponents(args)
+			cache, err := findCache()
 			if err != nil {
 				return err
 			}
-			cache, err := findCache()
+			wanted, err := cache.componentsToBuild(args, os.Getenv(assetVariable))
 			if err != nil {
 				return err
 			}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -143,7 +144,8 @@ func (c *cluster) userEnv() map[string]string {
 		"PATH":        filepath.Dir(c.tool()) + ":" + c.Bin + ":" + os.Getenv("PATH"),
 		nameVariable:  c.name,
 		logsVariable:  c.path("log"),
-		assetVariable: c.Bin,
+		assetVariable: cmp.Or(os.Getenv(assetVariable), c.Bin),
+		helmVariable:  filepath.Join(c.Bin, "helm"),
 	}
 }
 

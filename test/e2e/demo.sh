@@ -4,6 +4,7 @@
 # In such a line, ... stands for anything. The cluster and the sample stay.
 set -eu
 cd "$(dirname "$0")/../.."
+. test/e2e/lib.sh
 image=conclave:demo
 work=bin/demo
 
@@ -19,9 +20,7 @@ show helm upgrade --install conclave charts/conclave --namespace conclave-system
 	--set image.tag="${image#*:}" --set rbac.restartWorkloads=true --wait
 
 # For the same reason, this machine's shell stands in for the sample's image.
-programs=$(for name in sh cat sleep; do command -v $name; done)
-libraries=$(for file in $programs; do ldd "$file"; done | grep -o '/[^ ]*' | sort -u)
-bin/kube image conclave-shell:demo $programs $(for file in $libraries; do echo "$file=$file"; done)
+bin/kube image conclave-shell:demo $(image_files sh cat sleep)
 rm -rf $work
 mkdir $work
 cp -R config $work

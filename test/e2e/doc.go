@@ -6,5 +6,7 @@
 //	history  checks recorded requests against a model of the store
 //	writer   a pod that records such requests
 //
-// demo.sh runs the Kubernetes tutorial, and image.sh builds the image.
+// demo.sh runs the Kubernetes tutorial, and rollout-demo.sh shows rollouts on this machine.
+// check-demo.sh checks what each prints. image.sh builds the image from the programs in bin,
+// and source-image.sh builds and runs the README's image.
 package e2e

@@ -1,80 +1,149 @@
 #!/bin/sh
-# kube.sh [ROW] tells the story of TestKube, or the one row of it, or ROW|ROW...: on the Kubernetes
-# of KUBECONFIG when CONCLAVE_IMAGE names an image that its nodes can pull (and
-# CONCLAVE_WRITER_IMAGE one of test/e2e/writer), otherwise on one of test/kube, which
-# is started for it and removed again, whatever happens. A row alone is told on the
-# Kubernetes of `make kube-up` if that is up, and leaves it so.
-# FAILURES=docs/contribute/testing.md writes what came of each row there; RARE=1 runs all
-# rows, each in its full form. `make e2e` has built the programs in bin.
+# kube.sh [ROW] runs the rows of TestKube. It needs the programs of `make build bin/writer bin/kube`.
+#
+# It starts a Kubernetes of test/kube, and removes it again whatever happens. A named row uses
+# the Kubernetes of `make kube-up` if that is up, and leaves it so.
+#
+#   ROW or ROW|ROW   runs only these rows, whatever their tier
+#   CONCLAVE_TIER    ci or long runs that tier's rows, and release all rows in their full form; default: ci and long
+#   STRICT=1         fails instead of skipping
+#   TEST_EVENTS      names a file that gets the events of `go test -json` appended
+#   FAILURES         names docs/contribute/testing.md, whose table gets each row's result
+#   KUBECONFIG       with CONCLAVE_IMAGE, selects another Kubernetes and an image that its nodes can pull;
+#                    CONCLAVE_WRITER_IMAGE then names an image of test/e2e/writer
 set -eu
+rows=${1:-}
+events=${TEST_EVENTS:-}
+case $events in '' | /*) ;; *) events=$PWD/$events ;; esac
 cd "$(dirname "$0")/../.."
+. test/e2e/lib.sh
+root=$PWD
 
-# go test needs no network any more once the binary is there. Compiled as the programs are, it shares their packages.
-CGO_ENABLED=0 go test -c -trimpath -o bin/e2e.test ./test/e2e/kube
-E2E_RUN="^TestKube$" E2E_FLAGS="${RARE:+-rare} ${FAILURES:+-failures=$(realpath "${FAILURES:-.}")}"
-if [ -n "${1:-}" ]; then E2E_RUN="^TestKube$/^($(echo "$1" | tr ' ' _))$"; fi
-export E2E_RUN E2E_FLAGS
-story='cd test/e2e/kube && exec ../../../bin/e2e.test -test.v -test.timeout 4h -test.run "$E2E_RUN" $E2E_FLAGS'
+# The rows "upgrade from VERSION" start from these commits.
+releases='
+0.2.0=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02
+0.3.0=fd9ea61124434ec2904e151ffae693b01514b107
+0.4.0=fb3cae3eecf8629933ddcabde47317816a344e02'
+release_cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}/releases
+
+work=$(mktemp -d)
+own_cluster=''
+clean_up() {
+	rm -rf "$work"
+	if [ -n "$own_cluster" ]; then "$root/bin/kube" down; fi
+}
+trap clean_up EXIT
+trap 'exit 130' INT
+trap 'exit 143' TERM
+
+# build_test compiles the test as the programs are compiled, so it shares their packages.
+# The binary needs no network, which the Kubernetes of test/kube lacks.
+build_test() {
+	CGO_ENABLED=0 go test -c -vet=off -trimpath -o bin/e2e.test ./test/e2e/kube
+}
+
+# run_test [PREFIX...] runs the test binary behind a prefix, such as `kube exec --`.
+run_test() {
+	pattern='^TestKube$'
+	if [ -n "$rows" ]; then pattern="$pattern/^($(echo "$rows" | tr ' ' _))\$"; fi
+	set -- "$@" "$root/bin/e2e.test" -test.timeout 4h -test.run "$pattern"
+	if [ -n "${FAILURES:-}" ]; then set -- "$@" "-failures=$(realpath "$FAILURES")"; fi
+	cd test/e2e/kube
+	if [ -z "$events" ]; then
+		"$@" -test.v
+		return
+	fi
+	# A pipeline has the status of its last command, so a file keeps the test's.
+	{
+		{ "$@" -test.v=test2json 2>&1 || echo $? >"$work/failed"; } |
+			tee /dev/fd/3 |
+			go tool test2json -t -p "$(go list .)" >>"$events" || echo $? >"$work/failed"
+	} 3>&1 | without_marks
+	if [ -f "$work/failed" ]; then return 1; fi
+}
+
+# without_marks copies lines without the byte that -test.v=test2json puts before some.
+without_marks() {
+	mark=$(printf '\026')
+	while IFS= read -r line; do
+		[ "$line" != "$mark=== NAME  " ] || continue # It tells only test2json that no test is running.
+		printf '%s\n' "${line#"$mark"}"
+	done
+}
+
+load_images() {
+	test/e2e/image.sh conclave:e2e "$work/conclave.tar"
+	bin/kube load conclave:e2e "$work/conclave.tar"
+	bin/kube image --user 65532:65532 conclave-writer:e2e bin/writer=/writer
+	# The samples' applications need curl and a shell.
+	bin/kube image conclave-curl:e2e $shell
+	export CONCLAVE_IMAGE=conclave:e2e CONCLAVE_WRITER_IMAGE=conclave-writer:e2e
+}
+
+# package_chart lets the test install the chart as a release packages it.
+package_chart() {
+	DIST=$work/chart VERSION=e2e IMAGE=conclave:e2e tools/dist.sh chart
+	CONCLAVE_CHART=$(echo "$work"/chart/*.tgz)
+	export CONCLAVE_CHART
+}
+
+# prepare_release_rows provides what only rows of the release tier need.
+prepare_release_rows() {
+	bin/kube image conclave-shell:e2e bin/conclave=/conclave $shell
+	# The same programs, and another version.
+	CGO_ENABLED=0 go build -trimpath -ldflags '-s -w -X main.version=99.0.0' -o bin/next/node ./cmd/node
+	bin/kube image --user 65532:65532 conclave-next:e2e bin/next/node=/node bin/conclave=/conclave
+	export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
+	# The S3 server's first build needs the network, which the test lacks.
+	go -C test/s3/server mod download
+
+	export CONCLAVE_RELEASED_CHARTS="$work/released"
+	mkdir "$CONCLAVE_RELEASED_CHARTS"
+	for release in $releases; do
+		version=${release%=*} commit=${release#*=}
+		echo "upgrade from $version" | grep -Eqx "${rows:-.*}" || continue
+		git cat-file -e "$commit" 2>/dev/null || continue # The row reports that a shallow clone lacks the commit.
+		built=$release_cache/$version-$(go env GOARCH)
+		[ -d "$built" ] || build_release "$version" "$commit" "$built"
+		ln -s "$(realpath "$built")" "$CONCLAVE_RELEASED_CHARTS/$version"
+		bin/kube load "conclave:$version" "$built"/*.tar
+		bin/kube image "conclave-shell:$version" "$built/conclave=/conclave" $shell
+	done
+}
+
+# build_release VERSION COMMIT FOLDER builds a release's chart, image and command line with its own scripts.
+# The folder appears only when it is whole.
+build_release() {
+	source=$work/source-$1
+	mkdir -p "$source" "$release_cache"
+	git archive --output "$source.tar" "$2"
+	tar -xf "$source.tar" -C "$source"
+	make -s -C "$source" build VERSION="$1"
+	DIST=$source/dist VERSION=$1 IMAGE=conclave:$1 "$source/tools/dist.sh" chart image
+	cp "$source/bin/conclave" "$source/dist"
+	mv "$source/dist" "$3.$$" # This may copy to another file system.
+	mv "$3.$$" "$3"
+}
 
 if [ -n "${KUBECONFIG:-}" ] && [ -n "${CONCLAVE_IMAGE:-}" ]; then
-	exec sh -c "$story"
+	build_test
+	run_test
+	exit
 fi
-if [ "$(uname -s)" != Linux ]; then
-	echo "SKIPPED: end-to-end on Kubernetes: needs Linux, or KUBECONFIG and CONCLAVE_IMAGE"
-	exit 0
-fi
-if ! lacks=$(bin/kube doctor 2>&1); then
-	echo "SKIPPED: end-to-end on Kubernetes:" "$(echo "$lacks" | sed 's/^kube: //' | paste -s -d ';' -)"
-	exit 0
-fi
-if ! command -v buildah >/dev/null; then
-	echo "SKIPPED: end-to-end on Kubernetes: buildah is missing, which builds the image (Debian: buildah)"
-	exit 0
-fi
+lacks=$(kube_lacks)
+[ -z "$lacks" ] || skip "end-to-end on Kubernetes" "$lacks"
+command -v curl >/dev/null || skip "end-to-end on Kubernetes" "needs curl (Debian: curl)"
+build_test
 
-if [ -z "${1:-}" ] || ! bin/kube exec -- true 2>/dev/null; then
-	CONCLAVE_KUBE_NAME="e$(($$ % 1000000))" # of its own: several may run at a time
-	export CONCLAVE_KUBE_NAME
-	trap 'bin/kube down' EXIT
-	trap 'exit 130' INT
-	trap 'exit 143' TERM
+if [ -z "$rows" ] || ! bin/kube exec -- true 2>/dev/null; then
+	own_cluster=e$(($$ % 1000000)) # Several may run at a time.
+	export CONCLAVE_KUBE_NAME="$own_cluster"
 	bin/kube up
 fi
-test/e2e/image.sh conclave:e2e bin/conclave.tar
-bin/kube load conclave:e2e bin/conclave.tar
-bin/kube image --user 65532:65532 conclave-writer:e2e bin/writer=/writer
-# The same programs, and another version.
-CGO_ENABLED=0 go build -trimpath -ldflags '-s -w -X main.version=99.0.0' -o bin/next/node ./cmd/node
-bin/kube image --user 65532:65532 conclave-next:e2e bin/next/node=/node bin/conclave=/conclave
-export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
-# The production sample's application needs curl and a shell: this machine's, with their libraries.
-programs=$(for name in sh curl cat sleep; do command -v $name; done)
-libraries=$(for file in $programs; do ldd "$file"; done | grep -o '/[^ ]*' | sort -u)
-shell="$programs $(for file in $libraries; do echo "$file=$file"; done)"
-bin/kube image conclave-curl:e2e $shell
-[ -z "${RARE:-}" ] || bin/kube image conclave-shell:e2e bin/conclave=/conclave $shell
-# The S3 server's first build needs the network, which the test lacks.
-go -C test/s3/server mod download
-# The test installs the chart as a release packages it.
-rm -rf bin/chart
-HELM=$(bin/kube env KUBEBUILDER_ASSETS)/helm
+HELM=$(bin/kube env HELM)
 export HELM
-DIST=bin/chart VERSION=e2e IMAGE=conclave:e2e tools/dist.sh chart
-CONCLAVE_CHART=$(realpath bin/chart/*.tgz)
-export CONCLAVE_CHART
-# An upgrade starts from a release, as its own scripts build it. A shallow clone lacks the commit.
-export CONCLAVE_RELEASED_CHARTS="$PWD/bin/chart/released"
-for released in 0.2.0=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02 0.3.0=fd9ea61124434ec2904e151ffae693b01514b107; do
-	version=${released%=*} commit=${released#*=}
-	[ -n "${RARE:-}" ] && echo "upgrade from $version" | grep -Eqx "${1:-.*}" && git cat-file -e "$commit" 2>/dev/null || continue
-	(
-		source=$(mktemp -d)
-		trap 'rm -rf "$source"' EXIT
-		git archive "$commit" | tar -x -C "$source"
-		make -s -C "$source" build VERSION="$version"
-		DIST=$CONCLAVE_RELEASED_CHARTS/$version VERSION=$version IMAGE=conclave:$version "$source/tools/dist.sh" chart image
-		bin/kube load "conclave:$version" "$CONCLAVE_RELEASED_CHARTS/$version"/*.tar
-		bin/kube image "conclave-shell:$version" "$source/bin/conclave=/conclave" $shell
-	)
-done
-CONCLAVE_IMAGE=conclave:e2e CONCLAVE_WRITER_IMAGE=conclave-writer:e2e bin/kube exec -- sh -c "$story"
+shell=$(image_files sh curl cat sleep)
+load_images
+package_chart
+if [ -n "$rows" ] || [ "${CONCLAVE_TIER:-}" = release ]; then prepare_release_rows; fi
+run_test "$root/bin/kube" exec --

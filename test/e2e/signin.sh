@@ -1,8 +1,9 @@
 #!/bin/sh
 # signin.sh runs test/console/keycloak.js against a real Keycloak: with a local node, and with
-# the image on a Kubernetes of test/kube. `make evidence-signin` has built the programs in bin.
+# the image on a Kubernetes of test/kube. It needs the programs of `make build bin/kube`.
 set -eu
 cd "$(dirname "$0")/../.."
+. test/e2e/lib.sh
 version=26.5.6
 sha256=fa3dd5df90b9ac006712c2f0991be4e8a6cb30ac538e0439ce2f45fc40f4c692
 home=bin/keycloak-$version
@@ -31,7 +32,7 @@ if [ $# = 1 ]; then
 fi
 
 for program in java mvn node openssl; do
-	command -v $program >/dev/null || { echo "SKIPPED: sign-in at Keycloak: needs $program"; exit 0; }
+	command -v $program >/dev/null || skip "sign-in at Keycloak" "needs $program"
 done
 if [ ! -d $home ]; then
 	archive=bin/keycloak-quarkus-dist-$version.tar.gz
@@ -40,9 +41,10 @@ if [ ! -d $home ]; then
 	tar -xzf $archive -C bin
 	rm $archive
 fi
-if ! bin/kube doctor >/dev/null 2>&1 || ! command -v buildah >/dev/null; then
-	echo "SKIPPED: sign-in at Keycloak on Kubernetes: needs buildah, and what bin/kube doctor lists"
-	exec test/e2e/signin.sh 127.0.0.1
+lacks=$(kube_lacks)
+if [ -n "$lacks" ]; then
+	test/e2e/signin.sh 127.0.0.1
+	skip "sign-in at Keycloak on Kubernetes" "$lacks"
 fi
 export CONCLAVE_KUBE_NAME="s$(($$ % 1000000))" CONCLAVE_IMAGE=conclave:signin
 trap 'bin/kube down' EXIT

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // useProjectedTokens runs the sample's application and two that must be refused. The
@@ -30,7 +31,7 @@ func (s *story) useProjectedTokens(t *testing.T) {
 	shop.expect(0, token, "GET /v1/kv/pay/other", "", "403")
 	shop.expect(1, token, "PUT /v1/kv/pay/db/url", "1", "403")
 	shop.expect(2, "", "GET /v1/kv/pay/db/url", "", "401")
-	if !*tellRare {
+	if !tier.Full() {
 		return
 	}
 

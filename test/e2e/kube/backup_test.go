@@ -11,6 +11,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // controlPlaneIP is where pods of test/kube reach the test's own network namespace.
@@ -83,7 +84,7 @@ func (s *story) restoreDeletedNamespace(t *testing.T) {
 	s.measured("production sample: apply -> Ready", time.Since(began))
 	p.fill()
 	schedule := "@every 10s"
-	if *tellRare {
+	if tier.Full() {
 		schedule = "* * * * *"
 	}
 	p.patch(`{"backup":{"schedule":"` + schedule + `"}}`)

@@ -20,10 +20,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var channelRows = []row{
-	{name: "check and restore channels", needs: anOperator | cables, tell: (*story).checkAndRestoreChannels, rare: true},
+	{name: "check and restore channels", tier: tier.Release, needs: anOperator | cables, tell: (*story).checkAndRestoreChannels},
 }
 
 // checkAndRestoreChannels runs its stories side by side, because they mostly wait for bakes and scrapes.
@@ -54,7 +55,7 @@ func (p *site) sampleChannel() string {
 // newCheckedSite runs the samples of ConfigSet, ConfigChannel and the agent, with four pods that Prometheus doesn't scrape yet.
 func (s *story) newCheckedSite(t *testing.T, name, targets string) *site {
 	if targets == "" {
-		t.Skip("SKIPPED: needs prometheus in the PATH (Debian: prometheus)")
+		tier.Missing(t, "needs prometheus in the PATH (Debian: prometheus)")
 	}
 	p := s.newConfigSite(t, name, 1)
 	p.create(p.sampleChannel())

@@ -13,15 +13,17 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // configRows use the samples of ConfigSet, ConfigExport and the agent, with access enforced.
 var configRows = []row{
-	{name: "deliver a ConfigSet to pods", needs: anOperator | cables, tell: (*story).deliverConfigSet},
-	{name: "deliver files from kustomize", needs: anOperator, tell: (*story).deliverFiles},
-	{name: "undo a bad release", needs: anOperator | cables, tell: (*story).undoBadRelease},
-	{name: "deliver through drains and a total loss", needs: anOperator | cables, tell: (*story).deliverThroughLosses},
-	{name: "roll out in a changing fleet", needs: anOperator | cables, tell: (*story).rollOutInChangingFleets, rare: true},
+	{name: "deliver a ConfigSet to pods", tier: tier.Long, needs: anOperator | cables, tell: (*story).deliverConfigSet},
+	{name: "deliver files from kustomize", tier: tier.CI, needs: anOperator, tell: (*story).deliverFiles},
+	{name: "undo a bad release", tier: tier.Long, needs: anOperator | cables, tell: (*story).undoBadRelease},
+	{name: "deliver through drains and a total loss", tier: tier.Long, needs: anOperator | cables, tell: (*story).deliverThroughLosses},
+	{name: "roll out in a changing fleet", tier: tier.Release, needs: anOperator | cables, tell: (*story).rollOutInChangingFleets},
 }
 
 // newConfigSite starts the production sample's cluster, without backups, and applies configset.yaml.

@@ -17,6 +17,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // copyNamespace holds the copy of the sample cluster.
@@ -59,7 +60,7 @@ func (s *story) copyCluster(t *testing.T) {
 			t.Errorf("the copy of %s connected to the original:\n%s", pod.Name, logs)
 		}
 	}
-	if *tellRare {
+	if tier.Full() {
 		began := time.Now()
 		inCopy("patch", "raftcluster", sampleCluster, "--type=merge", "--patch",
 			fmt.Sprintf(`{"spec":{"recovery":{"quorumLoss":{"survivor":%q,"confirmClusterID":%q}}}}`, sampleCluster+"-2", clone.Status.ClusterID))

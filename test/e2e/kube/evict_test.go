@@ -14,6 +14,8 @@ import (
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // evictWithCachingDNS evicts the members in turn, each as soon as the disruption
@@ -23,7 +25,7 @@ func (s *story) evictWithCachingDNS(t *testing.T) {
 	w := s.startWitness(t, "while-evicting", "", "--attempts=2", "--timeout=2s")
 	members := s.members(t)
 	w.mark(t, "asked")
-	evictions, stale, began := 3*rowSize(1, 10), 0, time.Now()
+	evictions, stale, began := 3*tier.Size(1, 10), 0, time.Now()
 	var last *corev1.Pod
 	for i := range evictions {
 		pod := s.pod(t, storyNamespace, fmt.Sprintf("%s-%d", sampleCluster, i%3))
@@ -50,7 +52,7 @@ func (s *story) evictWithCachingDNS(t *testing.T) {
 	s.awaitSize(t, 3)
 	s.settled(fmt.Sprintf("%d evictions, DNS caching for 30 s", evictions), began)
 	s.measured("  members that rejoined while DNS was stale", stale)
-	if stale == 0 && *tellRare { // in a single round, the records may expire by chance
+	if stale == 0 && tier.Full() { // in a single round, the records may expire by chance
 		t.Error("no member rejoined before DNS knew its new address")
 	}
 	w.mark(t, "recovered")

@@ -17,12 +17,13 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	conclave "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var exportScenes = flag.Int("export-scenes", 5, "on Kubernetes: how many scenes of ConfigExports run side by side")
 
 // exportRows has the full form. The short one is "deliver files from kustomize".
-var exportRows = []row{{name: "protect unmodified workloads", needs: anOperator | cables, tell: (*story).protectWorkloads, rare: true}}
+var exportRows = []row{{name: "protect unmodified workloads", tier: tier.Release, needs: anOperator | cables, tell: (*story).protectWorkloads}}
 
 type webScene struct {
 	name string
@@ -110,7 +111,7 @@ func (w *webSite) stopLateCrash() {
 
 func (w *webSite) stopErrors() {
 	if w.targets == "" {
-		w.t.Skip("SKIPPED: needs prometheus in the PATH (Debian: prometheus)")
+		tier.Missing(w.t, "needs prometheus in the PATH (Debian: prometheus)")
 	}
 	var listing sync.WaitGroup
 	w.t.Cleanup(listing.Wait)

@@ -35,8 +35,7 @@ func (s *story) deliverFiles(t *testing.T) {
 	p.awaitField("configchannel/web", ".status.conditions", v1.ReasonWithdrawn)
 	p.awaitField("configexport/web", ".status.conditions", "exited with code 1 (Error)")
 	expect("32", "1")
-	if *tellRare {
-		commit("64")
-		expect("64", "2")
-	}
+	commit("64")
+	expect("64", "2")
+	p.awaitField("configchannel/web", ".status.conditions", v1.ReasonSynced)
 }

@@ -19,16 +19,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // limitRows create their own clusters, on file systems of 1 GiB.
 var limitRows = []row{
 	{
-		name: "rewrite one large key", needs: anOperator | cables, tell: (*story).rewriteLargeKey, rare: true,
+		name: "rewrite one large key", tier: tier.Release, needs: anOperator | cables, tell: (*story).rewriteLargeKey,
 		must: "the sample, with 512 MiB and 1 GiB enforced, acknowledges every write of 500 KB; no pod restarts",
 	},
 	{
-		name: "run under an arbitrary UID", needs: anOperator | cables, tell: (*story).runUnderArbitraryUID,
+		name: "run under an arbitrary UID", tier: tier.Long, needs: anOperator | cables, tell: (*story).runUnderArbitraryUID,
 		must: "with IDs like those that OpenShift assigns, the operator works, and members read their Secrets and write their volumes",
 	},
 }
@@ -36,7 +37,7 @@ var limitRows = []row{
 // rewriteLargeKey rewrites one key until the values add up to more than the memory
 // limit, and in the full form to more than twice the volume.
 func (s *story) rewriteLargeKey(t *testing.T) {
-	writes := rowSize(1100, 5000)
+	writes := tier.Size(1100, 5000)
 	if _, err := s.cluster(t.Context(), sampleCluster); err == nil {
 		s.edit(t, `{"spec":{"storage":{"retention":{"whenDeleted":"Delete"}}}}`)
 		s.eraseCluster(t, sampleCluster)

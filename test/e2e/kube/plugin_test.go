@@ -13,9 +13,11 @@ import (
 
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var pluginRows = []row{{name: "use kubectl conclave", needs: aCluster, tell: (*story).usePlugin}}
+var pluginRows = []row{{name: "use kubectl conclave", tier: tier.Long, needs: aCluster, tell: (*story).usePlugin}}
 
 // pluginUsers has one user with the least rights that the plugin needs, and one with none.
 const pluginUsers = `

@@ -18,15 +18,16 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // productionRows use config/samples/production.yaml, each in its own namespaces.
 var productionRows = []row{
-	{name: "read with projected tokens", needs: anOperator | cables, tell: (*story).useProjectedTokens},
-	{name: "restore a deleted namespace from S3", needs: anOperator | cables, tell: (*story).restoreDeletedNamespace, rare: true},
-	{name: "restore beside the original", needs: anOperator | cables, tell: (*story).restoreBesideOriginal, rare: true},
-	{name: "restore from a volume claim", needs: anOperator | cables, tell: (*story).restoreFromClaim, rare: true},
-	{name: "encrypt and deliver a password", needs: anOperator | cables, tell: (*story).encryptAndDeliverPassword, rare: true},
+	{name: "read with projected tokens", tier: tier.Long, needs: anOperator | cables, tell: (*story).useProjectedTokens},
+	{name: "restore a deleted namespace from S3", tier: tier.Release, needs: anOperator | cables, tell: (*story).restoreDeletedNamespace},
+	{name: "restore beside the original", tier: tier.Release, needs: anOperator | cables, tell: (*story).restoreBesideOriginal},
+	{name: "restore from a volume claim", tier: tier.Release, needs: anOperator | cables, tell: (*story).restoreFromClaim},
+	{name: "encrypt and deliver a password", tier: tier.Release, needs: anOperator | cables, tell: (*story).encryptAndDeliverPassword},
 }
 
 // siteTimeout covers a schedule's next minute, or a restore and its scale-out.

@@ -14,16 +14,17 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // recoveryRows are the loss of volumes for good, of a quorum of them at last.
 var recoveryRows = []row{
 	{
-		name: "delete all volume claims", needs: aCluster | aWriter, tell: (*story).loseAllClaims, rare: true,
+		name: "delete all volume claims", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).loseAllClaims,
 		must: "no pod is stopped; people delete one after the other, which are replaced by new members, and the last follows by itself",
 	},
 	{
-		name: "lose two volumes of three and recover from the third", needs: aCluster | aWriter, tell: (*story).recoverFromSurvivor, rare: true,
+		name: "lose two volumes of three and recover from the third", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).recoverFromSurvivor,
 		must: "nothing happens until a survivor is named; it goes on under a new cluster ID with all that it held, and two new members join",
 	},
 }

@@ -14,6 +14,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // nextVersion is what the nodes of the other image say of themselves.
@@ -22,26 +23,26 @@ const nextVersion = "99.0.0"
 // rolloutRows replace pods on purpose. The writers may send each request twice.
 var rolloutRows = []row{
 	{
-		name: "restart the pods one by one", needs: aCluster | aWriter, tell: (*story).restartPods,
+		name: "restart the pods one by one", tier: tier.CI, needs: aCluster | aWriter, tell: (*story).restartPods,
 		must: "the leader's pod goes last, after another one leads; no write fails",
 	},
 	{
-		name: "upgrade to another version and back", needs: aCluster | aWriter, tell: (*story).upgrade, rare: true,
+		name: "upgrade to another version and back", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).upgrade,
 		must: "two versions run beside one another meanwhile; no write fails",
 	},
 	{
-		name: "roll out a bad image and take it back", needs: aCluster | aWriter, tell: (*story).rollOutBadImage, rare: true,
+		name: "roll out a bad image and take it back", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).rollOutBadImage,
 		must: "one pod is replaced, named, and replaced again when the change is taken back; no write fails",
 	},
 	{
-		name: "drain the leader's node", needs: aCluster | aWriter | cables, tell: (*story).drainNode, rare: true,
+		name: "drain the leader's node", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).drainNode,
 		must: "the leader hands over, the pod starts elsewhere with its volume; the membership stays; no write fails",
 	},
 }
 
 // restartPods changes restartedTime under load.
 func (s *story) restartPods(t *testing.T) {
-	w := s.startWitness(t, "while-restarting", "", patientWriter...)
+	w := s.startWitness(t, "while-restarting", "", "--attempts=2")
 	before := s.podUIDs(t)
 	w.mark(t, "asked")
 	began := time.Now()
@@ -63,7 +64,7 @@ func (s *story) restartPods(t *testing.T) {
 func (s *story) upgrade(t *testing.T) {
 	image := os.Getenv(variableNextImage)
 	if image == "" {
-		t.Skipf("needs %s, an image whose nodes have the version %s", variableNextImage, nextVersion)
+		tier.Missing(t, "needs %s, an image whose nodes have the version %s", variableNextImage, nextVersion)
 	}
 	w := s.startWitness(t, "while-upgrading", "", "--attempts=2")
 	first := s.versions(t)

@@ -1,15 +1,18 @@
 package kube
 
 import (
+	"flag"
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // row is one thing that is done to a cluster, and what has to come of it: a
@@ -17,14 +20,14 @@ import (
 // says by its needs that the next row makes it anew.
 type row struct {
 	// name is the subtest's name, for -run 'TestKube/NAME' with underscores for spaces.
-	name  string
+	name string
+	// tier is tier.CI, tier.Long or tier.Release.
+	tier  func(testing.TB)
 	needs needs
 	tell  func(*story, *testing.T)
 	// must is the behaviour that is asked for, in a line of docs/contribute/testing.md. It is
 	// empty in rows that put nothing to the test.
 	must string
-	// rare is set in rows that are long or vary another row. They run only with -rare.
-	rare bool
 }
 
 // needs is what has to be there before a row is told. What is missing is made.
@@ -48,13 +51,14 @@ const (
 var rows = slices.Concat(
 	upgradeRows,
 	[]row{
-		{name: "install the chart", needs: nothing, tell: (*story).installChart},
-		{name: "test the chart", needs: anOperator, tell: (*story).testChart},
-		{name: "form a cluster of three", needs: anOperator, tell: (*story).formCluster},
-		{name: "write in one pod and read in another", needs: aCluster, tell: (*story).useCluster},
-		{name: "restart the operator", needs: aCluster, tell: (*story).restartOperator},
+		{name: "follow the README", tier: tier.CI, needs: nothing, tell: (*story).followReadme},
+		{name: "install the chart", tier: tier.Long, needs: nothing, tell: (*story).installChart},
+		{name: "test the chart", tier: tier.Long, needs: anOperator, tell: (*story).testChart},
+		{name: "form a cluster of three", tier: tier.CI, needs: anOperator, tell: (*story).formCluster},
+		{name: "write in one pod and read in another", tier: tier.Long, needs: aCluster, tell: (*story).useCluster},
+		{name: "restart the operator", tier: tier.Long, needs: aCluster, tell: (*story).restartOperator},
 		{
-			name: "renew the certificates", needs: aCluster | aWriter, tell: (*story).renewCertificates,
+			name: "renew the certificates", tier: tier.CI, needs: aCluster | aWriter, tell: (*story).renewCertificates,
 			must: "all members read new ones while they run; no write fails",
 		},
 	},
@@ -64,13 +68,13 @@ var rows = slices.Concat(
 	rolloutRows,
 	[]row{
 		{
-			name: "scale to five, three, one and three", needs: aCluster | aWriter, tell: (*story).scaleCluster, rare: true,
+			name: "scale to five, three, one and three", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).scaleCluster,
 			must: "also when the operator is replaced on the way; no write fails",
 		},
-		{name: "refuse an invalid resource", needs: aCluster, tell: (*story).refuseInvalid},
-		{name: "name an image that doesn't exist", needs: anOperator, tell: (*story).nameMissingImage, rare: true},
-		{name: "delete the cluster and take its volumes up again", needs: aCluster, tell: (*story).deleteAndAdopt},
-		{name: "delete the cluster with its volumes", needs: aCluster, tell: (*story).deleteWithVolumes},
+		{name: "refuse an invalid resource", tier: tier.Long, needs: aCluster, tell: (*story).refuseInvalid},
+		{name: "name an image that doesn't exist", tier: tier.Release, needs: anOperator, tell: (*story).nameMissingImage},
+		{name: "delete the cluster and take its volumes up again", tier: tier.Long, needs: aCluster, tell: (*story).deleteAndAdopt},
+		{name: "delete the cluster with its volumes", tier: tier.Long, needs: aCluster, tell: (*story).deleteWithVolumes},
 	},
 	productionRows,
 	configRows,
@@ -78,7 +82,7 @@ var rows = slices.Concat(
 	exportRows,
 	limitRows,
 	[]row{
-		{name: "uninstall the chart and keep the type", needs: anOperator, tell: (*story).uninstallChart},
+		{name: "uninstall the chart and keep the type", tier: tier.Long, needs: anOperator, tell: (*story).uninstallChart},
 	},
 )
 
@@ -88,6 +92,9 @@ func (s *story) tellRow(t *testing.T, r row) bool {
 	began := time.Now()
 	selected, skipped := false, false
 	ok := t.Run(r.name, func(t *testing.T) {
+		if !rowsAreNamed() {
+			r.tier(t)
+		}
 		selected = true
 		t.Cleanup(func() {
 			skipped = t.Skipped()
@@ -101,6 +108,7 @@ func (s *story) tellRow(t *testing.T, r row) bool {
 		r.tell(s, t)
 	})
 	if selected {
+		s.told++
 		t.Logf("%s: %v", r.name, time.Since(began).Round(time.Millisecond))
 		s.note(r, ok, skipped)
 		s.writeTable(t)
@@ -108,12 +116,14 @@ func (s *story) tellRow(t *testing.T, r row) bool {
 	return ok
 }
 
+// rowsAreNamed reports whether -run names rows, as in TestKube/NAME. Such rows run whatever their tier.
+func rowsAreNamed() bool {
+	return strings.Contains(flag.Lookup("test.run").Value.String(), "/")
+}
+
 // provide makes what a row needs, or skips it.
 func (s *story) provide(t *testing.T, r row) {
 	t.Helper()
-	if r.rare && !*tellRare {
-		t.Skip("runs in `make evidence`, or with RARE=1")
-	}
 	if r.needs&aWriter != 0 {
 		s.needWriter(t)
 	}

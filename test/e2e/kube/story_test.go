@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // Variables that tell the story where to play.
@@ -57,6 +57,8 @@ type story struct {
 	client    client.Client
 	clientset *kubernetes.Clientset
 	figures   []figure
+	// told counts the rows that this run has selected.
+	told int
 	// provided is set once the present row has what it needs.
 	provided bool
 	// now is what the present row has found, and lines are the table's of those told.
@@ -68,6 +70,7 @@ type story struct {
 // install, use and break it. Each row finds what it needs or makes it, so that
 // any of them can be told alone: -run 'TestKube/delete_the_leader'.
 func TestKube(t *testing.T) {
+	tier.AboveShort(t)
 	s := newStory(t)
 	s.prepare(t)
 	t.Cleanup(func() { s.printFigures() })
@@ -75,6 +78,9 @@ func TestKube(t *testing.T) {
 		if !s.tellRow(t, r) && !s.provided {
 			t.Fatalf("the story ends at %q, since what it needs isn't there", r.name)
 		}
+	}
+	if s.told == 0 {
+		t.Error("no row has that name; rows_test.go lists the rows")
 	}
 }
 
@@ -85,17 +91,11 @@ func newStory(t *testing.T) *story {
 		image: os.Getenv(variableImage), writerImage: os.Getenv(variableWriterImage), ownKube: os.Getenv(variableKube) != "",
 		lines: make(map[string]string),
 	}
-	switch {
-	case testing.Short():
-		t.Skip("end-to-end on Kubernetes: not in a short run")
-	case os.Getenv("KUBECONFIG") == "" || s.image == "":
-		t.Skipf("end-to-end on Kubernetes: needs KUBECONFIG and %s; `make e2e` provides them", variableImage)
+	if os.Getenv("KUBECONFIG") == "" || s.image == "" {
+		tier.Missing(t, "needs KUBECONFIG and %s; test/e2e/kube.sh provides them", variableImage)
 	}
-	for _, program := range []string{"kubectl", "helm"} {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("end-to-end on Kubernetes: needs %s in the PATH", program)
-		}
-	}
+	tier.Program(t, "kubectl", "bin/kube build kubectl")
+	tier.Program(t, "helm", "bin/kube build helm")
 	if _, _, err := splitImage(s.image); err != nil {
 		t.Fatalf("%s: %v", variableImage, err)
 	}
@@ -133,14 +133,14 @@ func splitImage(image string) (name, tag string, err error) {
 // needWriter skips a row that isn't worth much without a witness.
 func (s *story) needWriter(t *testing.T) {
 	if s.writerImage == "" {
-		t.Skipf("needs %s, an image of test/e2e/writer", variableWriterImage)
+		tier.Missing(t, "needs %s, an image of test/e2e/writer", variableWriterImage)
 	}
 }
 
 // needCables skips a row that cuts nodes off.
 func (s *story) needCables(t *testing.T) {
 	if !s.ownKube {
-		t.Skip("needs `kube cut`, which only the Kubernetes in test/kube has")
+		tier.Missing(t, "needs `kube cut`, which only the Kubernetes in test/kube has")
 	}
 }
 

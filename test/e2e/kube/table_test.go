@@ -10,17 +10,6 @@ import (
 	"time"
 )
 
-// tellRare selects all rows, each in its full form.
-var tellRare = flag.Bool("rare", false, "on Kubernetes: all rows, each in its full form")
-
-// rowSize returns the size of a row: full with -rare, otherwise short.
-func rowSize(short, full int) int {
-	if *tellRare {
-		return full
-	}
-	return short
-}
-
 // failuresFile is where the table of failures goes.
 var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, docs/contribute/testing.md")
 
@@ -140,8 +129,11 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 			t.Errorf("two rows are named %q", r.name)
 		}
 		names[r.name] = true
+		if r.tier == nil {
+			t.Errorf("the row %q names no tier", r.name)
+		}
 		if r.must != "" && !strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s | passes |", r.name, r.must)) {
-			t.Errorf("want a line that %q passes and must: %s\nhave %q\ntell it with RARE=1 FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q", r.name, r.must, lines[r.name], r.name)
+			t.Errorf("want a line that %q passes and must: %s\nhave %q\ntell it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q", r.name, r.must, lines[r.name], r.name)
 		}
 	}
 	for name := range lines {

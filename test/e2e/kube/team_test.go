@@ -21,6 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // team is a namespace with the samples of ConfigSet, ConfigExport and the agent. Their
@@ -60,11 +61,11 @@ func (s *story) deliverThroughLosses(t *testing.T) {
 	m.store.backUpNow("now")
 	m.store.awaitReason(v1.ConditionBackupsCurrent, v1.ReasonBackupSucceeded, "")
 
-	for node := range rowSize(1, 3) {
+	for node := range tier.Size(1, 3) {
 		m.drain(fmt.Sprint("node", node+1))
 	}
 	m.rename("app-v2", false)
-	if *tellRare {
+	if tier.Full() {
 		m.rename("app-v3", true)
 	}
 	m.recreateExport()
@@ -284,7 +285,7 @@ func (m *team) loseAndRestore(secrets, sample string) {
 	m.awaitSet(m.set, v1.ReasonClusterMissing)
 	m.awaitExport("app", v1.ReasonClusterMissing, 0)
 	m.awaitExport("reader-fallback", v1.ReasonClusterMissing, 0)
-	if *tellRare { // New pods start without the store.
+	if tier.Full() { // New pods start without the store.
 		m.ctl("delete", "pods", "--all")
 	}
 	m.awaitApplications()

@@ -19,7 +19,7 @@ const readAgain = "reloaded the certificate"
 // over TLS that may send each request twice. All members read them while they run.
 func (s *story) renewCertificates(t *testing.T) {
 	s.checkEncrypted(t)
-	w := s.startWitness(t, "while-renewing", "", patientWriter...)
+	w := s.startWitness(t, "while-renewing", "", "--attempts=2")
 	before, err := s.pods(t.Context(), sampleCluster)
 	if err != nil {
 		t.Fatal(err)

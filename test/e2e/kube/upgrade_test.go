@@ -15,14 +15,15 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	releases "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
 var upgradeRows = []row{{
-	name: "upgrade from 0.2.0", needs: aWriter | cables, tell: (*story).upgradeFrom020, rare: true,
+	name: "upgrade from 0.2.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom020,
 	must: "no application restarts through the upgrade and level 5; old agents and exports follow the next change; a rollout completes; no write fails",
 }, {
-	name: "upgrade from 0.3.0", needs: aWriter | cables, tell: (*story).upgradeFrom030, rare: true,
+	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom030,
 	must: "no application restarts through the upgrade and level 6; a running rollout completes with old and new agents and an export; no write fails",
 }}
 
@@ -109,7 +110,7 @@ func (s *story) installRelease(t *testing.T, from releases.Release) *installatio
 	u := &installation{site: &site{story: s, t: t, namespace: storyNamespace, keys: []string{newKey()}}, from: from, source: from.Source(t)}
 	u.chart = fmt.Sprintf("%s/%s/conclave-%[2]s.tgz", os.Getenv(variableReleasedCharts), from.Version)
 	if _, err := os.Stat(u.chart); err != nil {
-		t.Skipf("needs %s; RARE=1 test/e2e/kube.sh provides it: %v", variableReleasedCharts, err)
+		tier.Missing(t, "needs %s; test/e2e/kube.sh provides it: %v", variableReleasedCharts, err)
 	}
 	t.Cleanup(func() {
 		if t.Failed() {
@@ -131,7 +132,7 @@ func (u *installation) upgradeUnderLoad(check func()) *witness {
 	before := u.applications()
 	t.Log(before)
 	// A busy machine can stall a write for the default timeout. The table has the longest pause.
-	w := u.startWitness(t, "while-upgrading", "", patientWriter...)
+	w := u.startWitness(t, "while-upgrading", "", "--attempts=2", "--timeout=5s")
 	w.mark(t, "asked")
 
 	u.backUpNow("before-upgrade")

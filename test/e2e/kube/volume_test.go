@@ -4,12 +4,12 @@ import (
 	"context"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // memberData is the data directory in a member's container.
@@ -35,11 +35,9 @@ spec:
 // formatVolume returns an ext4 image of 1 GiB. Flags are those of mkfs.ext4.
 func (s *story) formatVolume(t *testing.T, flags ...string) string {
 	t.Helper()
-	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
-		t.Skip("needs mkfs.ext4 (Debian: e2fsprogs)")
-	}
+	tier.Program(t, "mkfs.ext4", "Debian: e2fsprogs")
 	if _, err := os.Stat("/dev/loop-control"); err != nil {
-		t.Skip("needs loop devices")
+		tier.Missing(t, "needs loop devices")
 	}
 	image := filepath.Join(t.TempDir(), "volume")
 	s.run(t, "mkfs.ext4", append(flags, "-q", "-m0", image, "1G")...)

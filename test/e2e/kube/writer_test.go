@@ -27,10 +27,6 @@ const enoughWrites = 200
 // notablePause is a pause of writes that the output tells of.
 const notablePause = 200 * time.Millisecond
 
-// patientWriter holds the writer's flags for rows in which no write may fail although the
-// machine is busy. A healthy cluster can then take more than the default of 1 s.
-var patientWriter = []string{"--attempts=2", "--timeout=5s"}
-
 // witness is a pod with test/e2e/writer in it.
 type witness struct {
 	*story

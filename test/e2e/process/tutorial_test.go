@@ -31,9 +31,7 @@ var varying = regexp.MustCompile(`(?m)^live-r\d+ (started|step .*)\n|live-r\d+|r
 // followTutorial types each sh block into one shell, as a reader does.
 // It waits for the output that the page shows in the text block that follows.
 func followTutorial(t *testing.T, path string) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed")
-	}
+	needShell(t)
 	page, err := os.ReadFile(path)
 	mustSucceed(t, err)
 	// The cluster of make run, on ports that are free.

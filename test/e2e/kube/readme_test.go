@@ -1,0 +1,95 @@
+package kube
+
+import (
+	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"reflect"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"sigs.k8s.io/yaml"
+)
+
+// readmeTimeout covers the two waits in the README's commands.
+const readmeTimeout = 7 * time.Minute
+
+// readmeCommands returns the README's sh block that starts with Helm.
+func readmeCommands(t *testing.T) string {
+	t.Helper()
+	page, err := os.ReadFile("../../../README.md")
+	if err != nil {
+		t.Fatal(err)
+	}
+	block := regexp.MustCompile("(?s)```sh\n(helm .*?)```").FindSubmatch(page)
+	if block == nil {
+		t.Fatal("README.md has no sh block that starts with helm")
+	}
+	return string(block[1])
+}
+
+// followReadme runs the README's commands with only the names of images replaced.
+// It leaves a Kubernetes without the operator, as it found it.
+func (s *story) followReadme(t *testing.T) {
+	p := s.newSite(t, "readme")
+	name, tag, _ := splitImage(s.image) // newStory has checked it.
+	commands := p.edit(readmeCommands(t), "=registry.example/conclave", "="+name, "image.tag=dev", "image.tag="+tag)
+	if s.ownKube {
+		commands = p.edit(commands, "curlimages/curl:8.17.0", "conclave-curl:e2e")
+	}
+
+	// The commands name no namespace, so they get a kubeconfig whose default is a new one.
+	s.run(t, "kubectl", "create", "namespace", p.namespace)
+	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
+	p.must(os.WriteFile(kubeconfig, []byte(s.run(t, "kubectl", "config", "view", "--minify", "--flatten")), 0o600))
+	s.run(t, "kubectl", "--kubeconfig", kubeconfig, "config", "set-context", "--current", "--namespace", p.namespace)
+
+	ctx, cancel := context.WithTimeout(t.Context(), readmeTimeout)
+	defer cancel()
+	shell := exec.CommandContext(ctx, "sh", "-ec", commands)
+	shell.Dir = "../../.."
+	shell.Env = append(os.Environ(), "KUBECONFIG="+kubeconfig)
+	shell.WaitDelay = time.Second
+	began := time.Now()
+	output, err := shell.CombinedOutput()
+	t.Logf("the README's commands print:\n%s", output)
+	p.must(err)
+	s.measured("README: helm -> read from a pod", time.Since(began))
+
+	if !strings.Contains(string(output), "\nHello\n") {
+		t.Error("the second curl didn't print Hello")
+	}
+	if got := p.ctl("get", "statefulset/cfg", "--output=jsonpath={.status.readyReplicas} {.spec.serviceName}"); got != "3 cfg-peers" {
+		t.Errorf("the StatefulSet's ready pods and Service are %q, want 3 and cfg-peers", got)
+	}
+	if got := p.ctl("get", "service/cfg-peers", "--output=jsonpath={.spec.clusterIP}"); got != "None" {
+		t.Errorf("the Service cfg-peers has the address %q, but should be headless", got)
+	}
+	p.ctl("delete", "raftcluster", sampleCluster)
+	s.uninstallChart(t)
+}
+
+// TestTheReadmeShowsTheSampleCluster lets the README share what the tests prove about the sample, such as its memory.
+func TestTheReadmeShowsTheSampleCluster(t *testing.T) {
+	manifest := regexp.MustCompile(`(?s)<<'END'\n(.*?)\nEND\n`).FindStringSubmatch(readmeCommands(t))
+	if manifest == nil {
+		t.Fatal("the README's commands have no manifest")
+	}
+	sample, err := os.ReadFile("../../../config/samples/raftcluster.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var got, want any
+	if err := yaml.Unmarshal([]byte(manifest[1]), &got); err != nil {
+		t.Fatal(err)
+	}
+	if err := yaml.Unmarshal(sample, &want); err != nil {
+		t.Fatal(err)
+	}
+	if !reflect.DeepEqual(got, want) {
+		t.Errorf("the README shows\n%v\nbut config/samples/raftcluster.yaml is\n%v", got, want)
+	}
+}

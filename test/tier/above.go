@@ -1,0 +1,24 @@
+package tier
+
+import (
+	"os"
+	"testing"
+)
+
+// AboveShort keeps a test out of the short tier only. It is for a test with a costly
+// setup, whose subtests each name their own tier.
+func AboveShort(t testing.TB) {
+	t.Helper()
+	if isShort(Name(os.Getenv(Variable)), testing.Short()) {
+		t.Skipf("%s%s=%s, %s or %s", Elsewhere, Variable, NameCI, NameLong, NameRelease)
+	}
+}
+
+// isShort reports whether a run includes only the short tier.
+// The run's name is empty for a plain go test, where -short decides.
+func isShort(run Name, short bool) bool {
+	if run == "" {
+		return short
+	}
+	return run == NameShort
+}

@@ -289,7 +289,7 @@ func TestRefusedKeysNeverReturn(t *testing.T) {
 			event := events[random.IntN(len(events))]
 			if event == "commit" {
 				event = fmt.Sprint("v", step)
-			} else if event == "recreate" && w.observe().storeIsBehind() {
+			} else if event == "recreate" && w.observe().storeLacksRollout() {
 				continue
 			}
 			before, served, wasHeld := len(w.starts), w.channel.Stable, w.channel.Held != ""

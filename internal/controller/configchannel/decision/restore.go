@@ -5,87 +5,203 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// storeIsBehind reports whether the store lacks the recorded rollout, as after a restore.
+// After a restore, the status's record knows more than the store. The operator then has three means:
+//
+//	repair    repeats the end of the backup's last rollout, or an undo
+//	hold      keeps readers from a release that is older than the one they run
+//	catchUp   decides about the keys by the record, because the store lacks their rollout
+//
+// A deleted channel looks like a restore without a backup, except that the cluster ID stays.
+
+// holdLevel is the feature level at which a channel can be held.
+const holdLevel = 6
+
+// storeLacksRollout reports whether the recorded rollout is later than any in the store.
 // It also compares times, because a new, empty cluster counts its revisions from 1.
-func (o *Observed) storeIsBehind() bool {
-	last, r := o.Status.Rollout, o.rollout()
-	return last != nil && (r == nil || int64(r.ID) < last.ID && r.Started.Before(last.StartedTime.Time))
-}
-
-// rewound reports whether the store lacks the recorded rollout, or its end.
-func (o *Observed) rewound() bool {
-	if r := o.rollout(); r != nil && o.isRecorded(r) {
-		was := store.RolloutState(o.Status.Rollout.State)
-		return was != r.State && was != store.RolloutRunning && r.State != store.RolloutUndone
+func (o *Observed) storeLacksRollout() bool {
+	record, r := o.Status.Rollout, o.lastRollout()
+	switch {
+	case record == nil:
+		return false
+	case r == nil:
+		return true
 	}
-	return o.storeIsBehind()
+	return int64(r.ID) < record.ID && r.Started.Before(record.StartedTime.Time)
 }
 
-// keysWereStable reports whether a rollout made the keys with its digest the stable release.
-func keysWereStable(last *v1.ChannelRollout) bool {
-	return last.State == string(store.RolloutCompleted) && !last.Overrides
+// storeLacksEnd reports whether the store has the recorded rollout, but in an earlier state.
+func (o *Observed) storeLacksEnd() bool {
+	r := o.lastRollout()
+	if r == nil || !o.isRecorded(r) {
+		return false
+	}
+	recorded := stateOf(o.Status.Rollout)
+	storeMovedOn := recorded == store.RolloutRunning || r.State == store.RolloutUndone
+	return r.State != recorded && !storeMovedOn
+}
+
+// storeWentBack reports whether the store lacks something that the record has. The record is then not nil.
+func (o *Observed) storeWentBack() bool {
+	return o.storeLacksRollout() || o.storeLacksEnd()
+}
+
+// madeKeysStable reports whether a rollout made the keys that it settles the stable release.
+func madeKeysStable(record *v1.ChannelRollout) bool {
+	return stateOf(record) == store.RolloutCompleted && !record.Overrides
+}
+
+// stableDiffers reports whether the record names another stable release than the store.
+func (o *Observed) stableDiffers() bool {
+	recorded := o.Status.Rollout.Stable
+	return recorded != "" && recorded != o.Channel.Stable
 }
 
 // lostStable reports whether the store serves other values than the recorded stable release.
 func (o *Observed) lostStable() bool {
-	last := o.Status.Rollout
-	return o.rewound() && last.Stable != "" && last.Stable != o.Channel.Stable &&
-		(!keysWereStable(last) || last.Digest != o.Keys.Digest || !o.MatchesStable)
-}
-
-// mustHold reports whether readers would return to an older release. Once the resource
-// has caught up with a cluster, its readers have that release, and a hold is too late.
-func (o *Observed) mustHold() bool {
-	return o.Level >= holdLevel && o.Status.CaughtUpClusterID != o.ClusterID && o.lostStable()
+	if !o.storeWentBack() || !o.stableDiffers() {
+		return false
+	}
+	record := o.Status.Rollout
+	onlyTheNameDiffers := madeKeysStable(record) && o.settlesKeys(record) && o.MatchesStable
+	return !onlyTheNameDiffers
 }
 
 // lostApprovers reports whether the channel had approvers after the backup, and has none now.
 func (o *Observed) lostApprovers() bool {
-	return o.storeIsBehind() && o.Status.Rollout.Guarded && len(o.Channel.Policy.Approvers) == 0
+	return o.storeLacksRollout() && o.Status.Rollout.Guarded && !o.guarded()
 }
 
-// repair repeats what happened to the channel after the backup, and reports whether it had to.
-func (o *Observed) repair(n *Next) bool {
-	last, r := o.Status.Rollout, o.rollout()
-	if r == nil || !o.rewound() {
-		return false
+// wasCaughtUp reports whether an earlier decision has called markCaughtUp in this cluster.
+func (o *Observed) wasCaughtUp() bool {
+	return o.Status.CaughtUpClusterID == o.ClusterID
+}
+
+// markCaughtUp says that readers need not wait for this resource. A restored cluster waits for that
+// before it serves them, for a limited time.
+func (o *Observed) markCaughtUp(n *Next) {
+	n.Status.CaughtUpClusterID = o.ClusterID
+}
+
+// A repair is an action that repeats what happened after the backup. The zero value is none.
+type repair struct {
+	action Action
+	reason string
+}
+
+func (o *Observed) dueRepair() repair {
+	record, r := o.Status.Rollout, o.lastRollout()
+	if r == nil || !o.storeWentBack() {
+		return repair{}
 	}
-	switch was, running := store.RolloutState(last.State), r.State == store.RolloutRunning; {
-	case running && r.Release == last.Stable && !r.AwaitsApproval:
-		n.Action = Promote
-	case running && o.storeIsBehind():
-		n.Action, n.Reason = Withdraw, "a later rollout had replaced it before the store was restored"
-	case running && was == store.RolloutWithdrawn:
-		n.Action, n.Reason = Withdraw, last.Reason
-	case running && was == store.RolloutUndone:
-		n.Action, n.Reason = Withdraw, "it had been undone before the store was restored"
-	case !running && last.Stable != "" && last.Stable != o.Channel.Stable && last.Stable == o.Channel.Previous:
-		n.Action = Undo
-	default:
-		return false
+	if r.State != store.RolloutRunning {
+		if o.stableDiffers() && record.Stable == o.Channel.Previous {
+			return repair{action: Undo}
+		}
+		return repair{}
 	}
+	switch {
+	case r.Release == record.Stable && !r.AwaitsApproval:
+		return repair{action: Promote}
+	case o.storeLacksRollout():
+		return repair{Withdraw, "a later rollout had replaced it before the store was restored"}
+	case stateOf(record) == store.RolloutWithdrawn:
+		return repair{Withdraw, record.Reason}
+	case stateOf(record) == store.RolloutUndone:
+		return repair{Withdraw, "it had been undone before the store was restored"}
+	}
+	return repair{}
+}
+
+func (o *Observed) repair(n *Next) {
+	due := o.dueRepair()
+	n.Action = due.action
+	n.Reason = due.reason
 	n.Why = progressing("The operator is repeating what happened after the backup.")
-	return true
 }
 
-// held decides for a held channel. The operator ends the hold only with the keys of the lost release.
-func (o *Observed) held(n *Next) {
-	n.Status.CaughtUpClusterID = o.ClusterID // The hold now protects this channel's readers.
-	if r := o.rollout(); r != nil && !o.rewound() {
-		n.Status.Rollout = o.record(r)
+// mustHold reports whether only a hold keeps readers from an older release.
+func (o *Observed) mustHold() bool {
+	switch {
+	case o.Level < holdLevel || !o.lostStable():
+		return false
+	case o.wasCaughtUp():
+		return false // The readers have the older release already.
 	}
-	n.Why = o.describeHold()
-	switch last := o.Status.Rollout; {
-	case o.paused() || !o.rewound() || !keysWereStable(last) || o.lostApprovers():
-	case last.Digest == o.Keys.Digest:
-		n.Action, n.Why = StartNow, stableAgain
-	case o.untilQuiet() > 0:
-		n.Why, n.Wait = progressing("The channel is held while the keys catch up with the restore."), o.untilQuiet()
+	repairComesFirst := !o.paused() && o.dueRepair().action != None
+	return !repairComesFirst
+}
+
+func (o *Observed) hold(n *Next) {
+	n.Action = Hold
+	n.Reason = "the restored store lacks release " + o.Status.Rollout.Stable + ", which was stable"
+	n.Why = progressing("The operator is holding the channel.")
+}
+
+// tendHold is the step for a held channel. The operator ends a hold only with the keys of the
+// lost release. Any other way on is for a person to choose.
+func (o *Observed) tendHold(n *Next) {
+	o.markCaughtUp(n) // The hold now protects this channel's readers.
+	if r := o.lastRollout(); r != nil && !o.storeWentBack() {
+		n.Status.Rollout = o.recordOf(r)
+	}
+	switch {
+	case o.mayEndHold() && o.settlesKeys(o.Status.Rollout):
+		makeStableAgain(n)
+	case o.mayEndHold() && o.untilQuiet() > 0:
+		n.Why = progressing("The channel is held while the keys catch up with the restore.")
+		n.Wait = o.untilQuiet()
+	default:
+		n.Why = o.describeHold()
+	}
+}
+
+// mayEndHold reports whether the record has the digest of the lost release, and the operator may start that.
+func (o *Observed) mayEndHold() bool {
+	knowsLostKeys := o.storeWentBack() && madeKeysStable(o.Status.Rollout)
+	return knowsLostKeys && !o.paused() && !o.lostApprovers()
+}
+
+func makeStableAgain(n *Next) {
+	n.Action = StartNow
+	n.Why = progressing("The operator is making the keys stable again, as they were after the backup.")
+}
+
+// catchUp takes the place of follow while the store lacks the recorded rollout. It keeps the
+// record, which alone knows how that rollout ended. The next start in the store ends this state.
+func (o *Observed) catchUp(n *Next) {
+	record, r := o.Status.Rollout, o.lastRollout()
+	if r != nil && r.State == store.RolloutUndone && o.wasCaughtUp() {
+		n.Status.Rollout.Stable = o.Channel.Stable // An undo starts no rollout, so the store stays behind.
+	}
+
+	settled := o.settlesKeys(record)
+	stableInBackup := o.Matches && r.State == store.RolloutCompleted
+	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides
+	// Readers wait while the store lacks the keys that the recorded rollout gave them.
+	if !madeKeysStable(record) || (settled && stableInBackup) {
+		o.markCaughtUp(n)
+	}
+	switch {
+	case stableInBackup, o.Matches && !settled:
+		n.Why = o.describe(o.recordOf(r)) // The backup's last rollout settles the keys.
+	case !settled, wasRollingOut:
+		o.startWhenReady(n)
+	case madeKeysStable(record):
+		makeStableAgain(n)
+	default:
+		n.Why = o.describe(record) // The keys were withdrawn, undone or overridden.
+	}
+
+	starts := n.Action == Start || n.Action == StartNow
+	if starts && o.lostApprovers() {
+		n.cancel(o.approversLost())
+		o.markCaughtUp(n)
 	}
 }
 
 // warnOfLoss reports a lost stable release that no hold keeps from the readers.
 func (o *Observed) warnOfLoss(n *Next) {
+	// The step before may have recorded the store's stable release, which ends the loss.
 	if !o.lostStable() || n.Status.Rollout.Stable == o.Channel.Stable {
 		return
 	}
@@ -93,7 +209,9 @@ func (o *Observed) warnOfLoss(n *Next) {
 	if o.Level < holdLevel {
 		loss.Message += " At feature level 6, the operator would have held the channel."
 	}
-	if o.Status.CaughtUpClusterID != o.ClusterID && (n.Action == Start || n.Status.CaughtUpClusterID == o.ClusterID) {
+	// The event comes once, when the operator goes on without that release.
+	goesOn := n.Action == Start || n.Status.CaughtUpClusterID == o.ClusterID
+	if goesOn && !o.wasCaughtUp() {
 		n.Warnings = append(n.Warnings, loss)
 	}
 	if n.Why.Reason != v1.ReasonProgressing {

@@ -1,0 +1,94 @@
+package decision
+
+import (
+	"cmp"
+	"time"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// Observed is everything that a decision depends on.
+type Observed struct {
+	Resource *v1.ConfigChannel
+	// Status is the resource's, with what this pass has learned.
+	Status v1.ConfigChannelStatus
+	// Others are all ConfigChannels, which may include this one.
+	Others []v1.ConfigChannel
+	// Failure says why the store can't be read, or refused an action. The store's fields are then void.
+	Failure Why
+	// ClusterID changes with each restore. Level is the store's feature level.
+	ClusterID string
+	Level     int64
+	// Channel is nil if the store has none.
+	Channel *store.Channel
+	// Readers is the first page of the channel's accepted readers, or the zero value.
+	Readers store.ReaderPage
+	Keys    Keys
+	// Matches is set if the release of the channel's last rollout has the keys' content,
+	// and MatchesStable if the stable release has.
+	Matches, MatchesStable bool
+	// Round is the last finished round of checks, or nil.
+	Round *Round
+
+	Now time.Time
+	// Quiet is how long the keys must stay unchanged before a start, and the longest time between passes.
+	Quiet         time.Duration
+	HasPrometheus bool
+}
+
+// Keys describes the keys under the prefix, without their values.
+type Keys struct {
+	// Revision is the store's revision at the read. Newest is the last write of an existing key.
+	Revision, Newest uint64
+	Count            int
+	// Digest is a hash of their content.
+	Digest string
+	// Changed is when the operator first saw these writes.
+	Changed time.Time
+}
+
+func (o *Observed) paused() bool {
+	return o.Resource.Spec.ReconcilePolicy == v1.ReconcilePaused
+}
+
+// lastRollout returns the store's running or last rollout, or nil.
+func (o *Observed) lastRollout() *store.Rollout {
+	if o.Channel == nil {
+		return nil
+	}
+	return o.Channel.Rollout
+}
+
+// runningRollout returns the store's running rollout, or nil. It may be halted, or await approval.
+func (o *Observed) runningRollout() *store.Rollout {
+	r := o.lastRollout()
+	if r == nil || r.State != store.RolloutRunning {
+		return nil
+	}
+	return r
+}
+
+// guarded reports whether the channel has approvers.
+func (o *Observed) guarded() bool {
+	return len(o.Channel.Policy.Approvers) > 0
+}
+
+// untilQuiet returns how much longer the keys must stay unchanged. It is 0 or less once they are quiet.
+func (o *Observed) untilQuiet() time.Duration {
+	return o.Keys.Changed.Add(o.Quiet).Sub(o.Now)
+}
+
+// failingDocuments names the documents that have a reader that fails on the stable release, and none that works.
+func (o *Observed) failingDocuments() (names []string) {
+	for _, document := range o.Readers.Documents {
+		if document.Failing > 0 && document.Working == 0 {
+			names = append(names, document.Name)
+		}
+	}
+	return names
+}
+
+func storeNamespace(resource *v1.ConfigChannel) string {
+	return cmp.Or(resource.Spec.Namespace, resource.Namespace)
+}

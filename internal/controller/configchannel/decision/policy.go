@@ -1,0 +1,100 @@
+package decision
+
+import (
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// keptStepsLevel is the feature level from which a rollout keeps the steps that it began with.
+const keptStepsLevel = 6
+
+// claimsChannel reports whether a resource has set its channel's policy in this cluster.
+// Only one with the right to write can do that.
+func (o *Observed) claimsChannel(status *v1.ConfigChannelStatus) bool {
+	return status.ClusterID == o.ClusterID
+}
+
+// otherOwner returns the ConfigChannel of another Kubernetes namespace that owns the channel, or nil.
+// If two claim it, the one whose namespace sorts first keeps it.
+func (o *Observed) otherOwner() *v1.ConfigChannel {
+	own := o.Resource
+	for i := range o.Others {
+		other := &o.Others[i]
+		sameChannel := other.Name == own.Name && storeNamespace(other) == storeNamespace(own)
+		isRival := sameChannel && other.Namespace != own.Namespace && other.DeletionTimestamp == nil
+		if !isRival || !o.claimsChannel(&other.Status) {
+			continue
+		}
+		if !o.claimsChannel(&o.Status) || other.Namespace < own.Namespace {
+			return other
+		}
+	}
+	return nil
+}
+
+// hasPolicy reports whether this resource has claimed the channel, and the channel has its policy.
+func (o *Observed) hasPolicy() bool {
+	return o.Channel != nil && o.claimsChannel(&o.Status) && samePolicy(o.Channel.Policy, o.wantedPolicy())
+}
+
+func (o *Observed) setPolicy(n *Next) {
+	n.Action = SetPolicy
+	n.Policy = o.wantedPolicy()
+	n.Why = progressing("The operator is setting the channel's policy.")
+}
+
+// wantedPolicy returns the spec's policy, with the channel's approvers.
+func (o *Observed) wantedPolicy() store.ChannelPolicy {
+	spec := &o.Resource.Spec
+	policy := store.ChannelPolicy{
+		Prefix:        spec.Prefix,
+		Steps:         spec.Steps,
+		Reporters:     spec.Reporters,
+		BakeMillis:    millis(spec.Bake),
+		TimeoutMillis: millis(spec.Timeout),
+		SilenceMillis: millis(spec.Silence),
+	}
+	if spec.TolerancePercent != nil {
+		policy.TolerancePercent = new(int(*spec.TolerancePercent))
+	}
+	for _, check := range spec.Checks {
+		policy.Checks = append(policy.Checks, check.Name)
+	}
+	if o.Channel != nil {
+		policy.Approvers = o.Channel.Policy.Approvers
+	}
+	if o.storeRefusesNewSteps() {
+		policy.Steps = o.Channel.Policy.Steps
+	}
+	return policy
+}
+
+// storeRefusesNewSteps reports whether other steps must wait until the rollout has ended.
+func (o *Observed) storeRefusesNewSteps() bool {
+	r := o.runningRollout()
+	return o.Level < keptStepsLevel && r != nil && r.Step > 0
+}
+
+func millis(d *metav1.Duration) *int64 {
+	if d == nil {
+		return nil
+	}
+	return new(d.Milliseconds())
+}
+
+// samePolicy ignores the approvers, which only people with the right access set.
+func samePolicy(a, b store.ChannelPolicy) bool {
+	return a.Prefix == b.Prefix &&
+		slices.Equal(a.Steps, b.Steps) &&
+		slices.Equal(a.Checks, b.Checks) &&
+		slices.Equal(a.Reporters, b.Reporters) &&
+		ptr.Equal(a.BakeMillis, b.BakeMillis) &&
+		ptr.Equal(a.TimeoutMillis, b.TimeoutMillis) &&
+		ptr.Equal(a.SilenceMillis, b.SilenceMillis) &&
+		ptr.Equal(a.TolerancePercent, b.TolerancePercent)
+}

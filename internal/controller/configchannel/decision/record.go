@@ -1,0 +1,95 @@
+package decision
+
+import (
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// operatorSubject begins the subject under which the operator acts for a ConfigChannel.
+const operatorSubject = "configchannel:"
+
+func stateOf(record *v1.ChannelRollout) store.RolloutState {
+	return store.RolloutState(record.State)
+}
+
+// isRecorded reports whether the status's record is about this rollout.
+func (o *Observed) isRecorded(r *store.Rollout) bool {
+	record := o.Status.Rollout
+	return record != nil && record.ID == int64(r.ID) && record.StartedTime.Time.Equal(r.Started)
+}
+
+// settlesKeys reports whether a record, which may be nil, is about the present keys.
+func (o *Observed) settlesKeys(record *v1.ChannelRollout) bool {
+	return record != nil && record.Digest == o.Keys.Digest
+}
+
+// recordOf returns the record of the store's last rollout.
+func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
+	digest, overrides := o.keysSettledBy(r)
+	return &v1.ChannelRollout{
+		ID:          int64(r.ID),
+		StartedTime: metav1.NewMicroTime(r.Started),
+		Release:     r.Release,
+		State:       string(r.State),
+		Reason:      r.Reason,
+		EndedBy:     r.EndedBy,
+		Stable:      o.Channel.Stable,
+		Guarded:     o.guarded(),
+		Digest:      digest,
+		Overrides:   overrides,
+		Replaced:    o.replacedBefore(r),
+	}
+}
+
+// keysSettledBy returns the digest of the keys that the store's last rollout settles, or "".
+// overrides is set if somebody chose a release that differs from those keys.
+func (o *Observed) keysSettledBy(r *store.Rollout) (digest string, overrides bool) {
+	switch {
+	case o.Matches:
+		return o.Keys.Digest, false
+	case o.isRecorded(r):
+		return o.Status.Rollout.Digest, o.Status.Rollout.Overrides
+	case o.Keys.Newest >= r.ID:
+		return "", false // The keys are newer than the rollout.
+	case r.ReleaseRevision == 0:
+		return o.Keys.Digest, false // The release is deleted. It may have had these keys, and been withdrawn.
+	case !strings.HasPrefix(r.By, operatorSubject):
+		return o.Keys.Digest, true // A person chose it over these keys.
+	}
+	return "", false // The operator started it for other keys.
+}
+
+// replacedBefore counts the rollouts in a row that were replaced before this one.
+func (o *Observed) replacedBefore(r *store.Rollout) int32 {
+	record := o.Status.Rollout
+	switch {
+	case record == nil:
+		return 0
+	case o.isRecorded(r):
+		return record.Replaced
+	case stateOf(record) == store.RolloutRunning && r.State == store.RolloutRunning:
+		return record.Replaced + 1
+	}
+	return 0
+}
+
+// announce adds the event for a record whose rollout or state is new.
+func (o *Observed) announce(n *Next, record *v1.ChannelRollout) {
+	old := o.Status.Rollout
+	if old != nil && old.ID == record.ID && old.State == record.State {
+		return
+	}
+	switch {
+	case stateOf(record) == store.RolloutCompleted:
+		n.Notices = append(n.Notices, because("RolloutCompleted", "Release %s is stable: %s.", record.Release, record.Reason))
+	case stateOf(record) == store.RolloutWithdrawn && !o.settlesKeys(record):
+		// Ready describes newer keys, so it won't report this withdrawal.
+		n.Warnings = append(n.Warnings, Why{v1.ReasonWithdrawn, withdrawal(record)})
+	case o.replacedTooOften(record):
+		n.Warnings = append(n.Warnings, Why{"RolloutsReplaced", replacements(record)})
+	}
+}

@@ -1,0 +1,87 @@
+package decision
+
+import (
+	"cmp"
+	"fmt"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// manyReplacements is the number of replacements in a row that gives a warning.
+const manyReplacements = 3
+
+// showKeys says which keys the status describes. Writes outside the prefix don't move its revision.
+func (o *Observed) showKeys(n *Next) {
+	keysChanged := o.Status.Digest != o.Keys.Digest || o.Status.Revision < int64(o.Keys.Newest)
+	if keysChanged {
+		n.Status.Digest = o.Keys.Digest
+		n.Status.Revision = int64(o.Keys.Revision)
+	}
+}
+
+// showColumns sets what kubectl get prints.
+func (o *Observed) showColumns(n *Next) {
+	n.Status.Stable, n.Status.Step, n.Status.Readers = "", "", nil
+	if o.Readers.Complete {
+		counts := o.Readers.Counts
+		n.Status.Readers = new(int32(counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]))
+	}
+	if o.Channel.Held != "" {
+		return
+	}
+	n.Status.Stable = o.Channel.Stable
+	if r := o.runningRollout(); r != nil {
+		n.Status.Step = fmt.Sprintf("%d/%d", r.Step, o.stepCount(r))
+	}
+}
+
+// stepCount falls back on the policy, because a member of 0.3.0 omits a rollout's steps.
+func (o *Observed) stepCount(r *store.Rollout) int {
+	return cmp.Or(len(r.Steps.List()), len(o.Channel.Policy.Steps))
+}
+
+// replacedTooOften reports whether a record, which may be nil, should advise whileRunning: Wait.
+func (o *Observed) replacedTooOften(record *v1.ChannelRollout) bool {
+	if record == nil || o.Resource.Spec.WhileRunning == v1.WhileRunningWait {
+		return false
+	}
+	return stateOf(record) == store.RolloutRunning && record.Replaced >= manyReplacements
+}
+
+func (o *Observed) showReplacements(n *Next) {
+	if o.replacedTooOften(n.Status.Rollout) {
+		n.Why.Message += " " + replacements(n.Status.Rollout)
+	}
+}
+
+// showFailingReaders keeps Ready from saying Synced while some document has no working reader.
+func (o *Observed) showFailingReaders(n *Next) {
+	failing := o.failingDocuments()
+	synced := n.Why.Reason == v1.ReasonSynced
+	switch {
+	case len(failing) > 0 && synced:
+		n.Why = o.readersFailing(failing)
+	case len(failing) > 0:
+		n.Why.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", some(failing), n.Why.Message)
+	case synced && o.readersMayStillFail():
+		n.Why = o.lastReady()
+	}
+}
+
+// readersMayStillFail reports whether readers failed on this stable release, and a new leader hasn't heard from all yet.
+func (o *Observed) readersMayStillFail() bool {
+	failedOnIt := o.lastReady().Reason == v1.ReasonReadersFailing && o.Status.Stable == o.Channel.Stable
+	return failedOnIt && !o.Readers.Complete
+}
+
+// lastReady returns what the status says now, or the zero value.
+func (o *Observed) lastReady() Why {
+	ready := meta.FindStatusCondition(o.Status.Conditions, v1.ConditionReady)
+	if ready == nil {
+		return Why{}
+	}
+	return Why{ready.Reason, ready.Message}
+}

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestACopyStaysOutOfAClusterOfTheRelease(t *testing.T) {
+	tier.Long(t)
 	released, current, base := release.V010.Program(t, "node"), program(t, "node"), t.TempDir()
 	// Each node has a peer port and an operations port.
 	peers, ops := freeAddresses(t), freeAddresses(t)

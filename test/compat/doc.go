@@ -1,11 +1,14 @@
 // Package compat checks the work tree against records of the releases. It holds
 // only tests, and the records need no git history. Never rewrite a fixture.
 //
-//	testdata/stores   data directories, with the answers and the state hash of their node
-//	testdata/backups  backup files, with the answers of the store that they hold
-//	testdata/copies   the agent's copies, with what its program got
-//	testdata/renders  writes, and the bytes and ETags of their renders in every format
-//	testdata/surface  what programs, scripts and manifests may depend on, one fact a line
+//	testdata/stores     data directories, with the answers and the state hash of their node
+//	testdata/backups    backup files, with the answers of the store that they hold
+//	testdata/copies     the agent's copies, with what its program got
+//	testdata/renders    writes, and the bytes and ETags of their renders in every format
+//	testdata/contexts   the file of conclave context
+//	testdata/followers  the file of conclave log --follow --state
+//	testdata/exports    the status of a ConfigExport at each step of a rollout
+//	testdata/surface    what programs, scripts and manifests may depend on, one fact a line
 //
 // A store measures age by the elapsed time in its log, so idempotency keys and
 // history don't expire in a fixture. An encrypted fixture holds its key.
@@ -13,13 +16,14 @@
 // A new surface fact passes; a missing or changed one fails. Edit a line only for a
 // change that breaks nobody, such as a raised limit.
 //
-// For a new feature level, add its writes to writeStory and record its stores, backup and copies:
+// With -record, each test first records a new fixture. For a new feature level, add its
+// writes to writeStory and record the work tree:
 //
-//	go test ./test/compat -run 'Stores|Backups|Copies' -record-stores level6 -record-files
+//	go test ./test/compat -short -record level7
 //
-// After a release, add it to release.All and record it with its own programs:
+// Right after a release, add it to release.All and record it with its own programs:
 //
-//	go test ./test/compat -from-release 0.4.0 -record-files -record-surface
+//	go test ./test/compat -short -record 0.4.0
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

@@ -2,46 +2,17 @@ package compat
 
 import (
 	"encoding/json"
-	"flag"
 	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var recordFiles = flag.Bool("record-files", false, "record a backup, the agent's copies and the renders, under the name of -record-stores or -from-release")
-
-// eachFixture runs a test on every fixture in a folder of testdata. With
-// -record-files, record first fills a directory, which becomes a new fixture.
-func eachFixture(t *testing.T, folder string, record, test func(t *testing.T, dir string)) {
-	if *recordFiles {
-		name := *recordStores
-		if name == "" && fromRelease != nil {
-			name = fromRelease.Version
-		}
-		if name == "" {
-			t.Fatal("-record-files needs -record-stores or -from-release")
-		}
-		dir := t.TempDir()
-		record(t, dir)
-		pack(t, dir, filepath.Join("testdata", folder, name+".zip"))
-	}
-	fixtures, _ := filepath.Glob(filepath.Join("testdata", folder, "*.zip"))
-	if len(fixtures) == 0 {
-		t.Fatalf("testdata/%s has no fixtures", folder)
-	}
-	for _, fixture := range fixtures {
-		t.Run(filepath.Base(fixture), func(t *testing.T) {
-			skipNewer(t, fixture)
-			test(t, unzip(t, fixture))
-		})
-	}
-}
 
 // recordReads saves the successful answers to some reads, without the store's revision.
 func (n *node) recordReads(dir string, reads []request) {
@@ -124,21 +95,18 @@ func runAgent(t *testing.T, dir, endpoint, wait string, use []string) string {
 }
 
 func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("needs cat and printenv")
-	}
+	tier.Program(t, "cat", "Debian: coreutils")
+	tier.Program(t, "printenv", "Debian: coreutils")
 	eachFixture(t, "copies", func(t *testing.T, dir string) {
 		n := startNode(t, t.TempDir())
 		for key, value := range map[string]string{"base/db/host": `"größe"`, "base/db/pool": "8", "prod/db/pool": "32"} {
 			n.expect(201, request{"PUT", "/v1/kv/pay/" + key, nil, value})
 		}
 		uses := maps.Clone(agentUses)
-		if knowsLevel(5) {
-			maps.Copy(uses, level5AgentUses)
-			s := &story{node: n}
-			s.write(201, "PUT", "/v1/kv/pay/files/app.yaml", "db: {pool: 8}\n---\nspring.profiles: prod\ndb: {pool: 32}\n", "Content-Type", "application/yaml")
-			s.channel("pay", "live", `{"prefix":"base/"}`, `{"action":"start"}`)
-		}
+		maps.Copy(uses, level5AgentUses)
+		s := &story{node: n}
+		s.write(201, "PUT", "/v1/kv/pay/files/app.yaml", "db: {pool: 8}\n---\nspring.profiles: prod\ndb: {pool: 32}\n", "Content-Type", "application/yaml")
+		s.channel("pay", "live", `{"prefix":"base/"}`, `{"action":"start"}`)
 		for name, use := range uses {
 			writeFile(t, filepath.Join(dir, name+".txt"), runAgent(t, dir, n.client, "10s", use))
 		}

@@ -58,9 +58,6 @@ func raiseToLevel6(n *node) {
 }
 
 func TestACorrectedRenderChangesWithTheLevel(t *testing.T) {
-	if fromRelease != nil {
-		t.Skip("no release has level 6")
-	}
 	n := openLevel5(t)
 	n.expect(201, request{"PUT", "/v1/kv/renders/a.yaml", headers{"Content-Type": yamlType}, "db: {host: a}\n"})
 	n.expect(201, request{"PUT", "/v1/kv/renders/b.yaml", headers{"Content-Type": yamlType}, "db:\n"})

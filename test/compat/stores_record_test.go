@@ -4,7 +4,6 @@ import (
 	"archive/zip"
 	"encoding/base64"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -13,10 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
-	"github.com/conclave-dev/conclave/test/compat/release"
 )
-
-var recordStores = flag.String("record-stores", "", "record a new set of fixtures with this name")
 
 // hashIndex is the first log index at which a node keeps its state hash.
 const hashIndex = 1024
@@ -24,7 +20,7 @@ const hashIndex = 1024
 // A storeShape is one way in which a fixture is written.
 type storeShape struct {
 	settings, snapshot bool
-	// raised is set if the release before begins the store, and the node then raises its level.
+	// raised is set if a release of the level before begins the store, and the node then raises its level.
 	raised, encrypted bool
 	end               os.Signal
 }
@@ -37,14 +33,9 @@ var storeShapes = map[string]storeShape{
 	"encrypted": {snapshot: true, encrypted: true, end: os.Kill},
 }
 
-func TestRecordStores(t *testing.T) {
-	if *recordStores == "" {
-		t.Skip("writes fixtures; runs with -record-stores NAME")
-	}
+// recordStores writes a new fixture of each shape.
+func recordStores(t *testing.T) {
 	for name, shape := range storeShapes {
-		if (shape.raised || shape.encrypted) && !knowsLevel(5) {
-			continue
-		}
 		dir := t.TempDir()
 		if shape.encrypted {
 			writeFile(t, filepath.Join(dir, keyFile), "# Only for this fixture.\n"+base64.StdEncoding.EncodeToString([]byte("compatibility-fixture-not-secret"))+"\n")
@@ -59,7 +50,7 @@ func TestRecordStores(t *testing.T) {
 		check(t, err)
 		writeFile(t, filepath.Join(dir, "recording.json"), string(text))
 
-		pack(t, dir, filepath.Join(storesDir, *recordStores+"-"+name+".zip"))
+		pack(t, dir, filepath.Join(storesDir, recorded.name+"-"+name+".zip"))
 	}
 }
 
@@ -95,12 +86,8 @@ func pack(t *testing.T, dir, fixture string) {
 // beginStore starts a node on a new store, and makes the writes that precede the stories.
 func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":340,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
-	before := release.V020
-	if knowsLevel(6) {
-		before = release.V030
-	}
 	if shape.raised {
-		n = startNodeWith(t, before.Program(t, "node"), filepath.Join(dir, "data"), alone)
+		n = startNodeWith(t, recorded.levelBefore(t).Program(t, "node"), filepath.Join(dir, "data"), alone)
 	} else {
 		n = openStore(t, dir)
 	}
@@ -113,7 +100,7 @@ func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`}) // Below level 5, this revision has no namespace.
 		n.stop(syscall.SIGTERM)
 		n = openStore(t, dir)
-		n.expect(200, request{"PUT", "/v1/settings", nil, fmt.Sprintf(`{%s,"featureLevel":%d}`, settings, before.Level+1)})
+		n.expect(200, request{"PUT", "/v1/settings", nil, fmt.Sprintf(`{%s,"featureLevel":%d}`, settings, recorded.level)})
 	}
 	return n
 }
@@ -135,14 +122,13 @@ func (n *node) countTo(index uint64) {
 func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
 	tell := func(namespace string) {
 		probes = append(probes, n.writeStory(namespace)...)
-		if shape.settings && knowsLevel(5) {
+		if shape.settings {
 			probes = append(probes, n.overflowHistory(namespace+"-noisy")...)
 		}
 	}
 	if shape.snapshot {
-		if tell("early"); knowsLevel(5) {
-			n.awaitRewrite("early-purged")
-		}
+		tell("early")
+		n.awaitRewrite("early-purged")
 		n.snapshot()
 		unblock = n.blockSnapshots()
 	} else {
@@ -201,20 +187,14 @@ func (n *node) writeStory(namespace string) (probes []request) {
 	write(200, "PATCH", at("kv", "/listen/http"), headers{"Content-Type": "application/merge-patch+json", "If-Match": "*"}, `{"port":8080,"old":null}`)
 	write(422, "PUT", at("kv", "/listen/https"), nil, `{"port":80800}`)
 
-	if knowsLevel(4) {
-		probes = append(probes, n.writeAccessStory(namespace+"-enforced")...)
-		probes = append(probes, n.writeReleaseStory(namespace+"-released")...)
-		write(201, "PUT", at("schemas", "/draft7/"), nil, `{"$schema":"http://json-schema.org/draft-07/schema#","items":[{"type":"integer"}]}`)
-		write(201, "PUT", at("kv", "/draft7/good"), keyed("draft7"), `[1,"x"]`)
-		write(422, "PUT", at("kv", "/draft7/bad"), nil, `["x"]`)
-	}
+	probes = append(probes, n.writeAccessStory(namespace+"-enforced")...)
+	probes = append(probes, n.writeReleaseStory(namespace+"-released")...)
+	write(201, "PUT", at("schemas", "/draft7/"), nil, `{"$schema":"http://json-schema.org/draft-07/schema#","items":[{"type":"integer"}]}`)
+	write(201, "PUT", at("kv", "/draft7/good"), keyed("draft7"), `[1,"x"]`)
+	write(422, "PUT", at("kv", "/draft7/bad"), nil, `["x"]`)
 
-	if knowsLevel(5) {
-		probes = append(probes, n.writeLevel5Story(namespace)...)
-	}
-	if knowsLevel(6) {
-		probes = append(probes, n.writeLevel6Story(namespace)...)
-	}
+	probes = append(probes, n.writeLevel5Story(namespace)...)
+	probes = append(probes, n.writeLevel6Story(namespace)...)
 
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))
 	write(201, "PUT", at("settings", "-large"), nil, `{"quotaBytes":1048576}`)
@@ -240,10 +220,7 @@ func gets(paths ...string) (requests []request) {
 func (n *node) record(probes []request) recording {
 	status, err := n.admin().Status(n.t.Context())
 	check(n.t, err)
-	r := recording{Version: status.Version, SnapshotIndex: status.SnapshotIndex}
-	if knowsLevel(5) {
-		r.Purged = "late-purged"
-	}
+	r := recording{Version: status.Version, SnapshotIndex: status.SnapshotIndex, Purged: "late-purged"}
 	for _, probe := range probes {
 		a := n.send(n.client, probe)
 		if a.Status == 400 {

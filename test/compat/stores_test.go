@@ -40,13 +40,15 @@ type exchange struct {
 }
 
 func TestRecordedStoresOpenWhole(t *testing.T) {
+	if recorded.name != "" {
+		recordStores(t)
+	}
 	fixtures, err := filepath.Glob(filepath.Join(storesDir, "*.zip"))
 	if err != nil || len(fixtures) < len(storeShapes) {
 		t.Fatalf("%s has the fixtures %q: %v", storesDir, fixtures, err)
 	}
 	for _, fixture := range fixtures {
 		t.Run(filepath.Base(fixture), func(t *testing.T) {
-			skipNewer(t, fixture)
 			dir, want := unpack(t, fixture)
 			n := openStore(t, dir)
 			if want.Purged != "" {

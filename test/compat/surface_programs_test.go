@@ -7,7 +7,6 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -175,11 +174,7 @@ func opsPortFacts(t *testing.T, root string) facts {
 func metricFacts(t *testing.T, root string) facts {
 	f := facts{}
 	rows := regexp.MustCompile("(?m)^\\| `(conclave_\\w+)` \\| (\\w+) \\|([^|]*)\\|")
-	page := "docs/reference/metrics.md"
-	if _, err := os.Stat(filepath.Join(root, page)); err != nil {
-		page = filepath.Join("docs", "metrics.md") // up to 0.3.0
-	}
-	for _, row := range rows.FindAllStringSubmatch(readFile(t, root, page), -1) {
+	for _, row := range rows.FindAllStringSubmatch(readFile(t, root, "docs/reference/metrics.md"), -1) {
 		f[row[1]] = row[2]
 		f.addMatches(row[1]+" label", `(\w+)`, row[3])
 	}

@@ -8,8 +8,6 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/conclave-dev/conclave/test/compat/release"
 )
 
 // A document is an object of YAML or JSON.
@@ -137,11 +135,7 @@ func chartFacts(t *testing.T, root string) facts {
 // clientPortFacts describes the client port. Tests of internal/node/httpapi keep the
 // OpenAPI document equal to the handler's routes and error codes.
 func clientPortFacts(t *testing.T, root string) facts {
-	file := "internal/node/httpapi/openapi.json"
-	if fromRelease != nil && fromRelease.Level <= release.V030.Level {
-		file = "internal/httpapi/openapi.json"
-	}
-	f, api := facts{}, readDocument(t, root, file)
+	f, api := facts{}, readDocument(t, root, "internal/node/httpapi/openapi.json")
 	for name, schema := range object(api, "components", "schemas") {
 		f.addSchema("schema "+name, object(schema), false)
 	}

@@ -1,7 +1,6 @@
 package compat
 
 import (
-	"flag"
 	"fmt"
 	"maps"
 	"path/filepath"
@@ -9,8 +8,6 @@ import (
 	"strings"
 	"testing"
 )
-
-var recordSurface = flag.Bool("record-surface", false, "record the surface of -from-release")
 
 // facts map what a user may depend on to its value, which may be empty.
 type facts map[string]string
@@ -47,14 +44,11 @@ func breaks(released, current facts) (found []string) {
 }
 
 func TestReleasedSurfaceIsKept(t *testing.T) {
-	if *recordSurface && fromRelease == nil {
-		t.Fatal("-record-surface needs -from-release: a list of the work tree would hide its breaks")
-	}
 	root := sourceRoot(t)
 	hold := func(name string, read func(t *testing.T, released facts) facts) {
 		t.Run(name, func(t *testing.T) {
-			if *recordSurface {
-				writeFile(t, filepath.Join("testdata", "surface", fromRelease.Version, name+".txt"), read(t, nil).String())
+			if recorded.release != nil { // A list of the work tree would hide its breaks.
+				writeFile(t, filepath.Join("testdata", "surface", recorded.name, name+".txt"), read(t, nil).String())
 			}
 			paths, _ := filepath.Glob(filepath.Join("testdata", "surface", "*", name+".txt"))
 			if len(paths) == 0 {

@@ -1,5 +1,6 @@
 // Package release gives tests the source and the programs of each release.
 //
-// It takes them from the repository's history. Where the history lacks a
-// commit, as in a shallow clone, it skips the calling test and says why.
+// It takes them from the repository's history, and builds each program once into
+// conclave/releases in the user's cache. Where it needs a commit that the history lacks,
+// as in a shallow clone, it ends the calling test with [tier.Missing].
 package release

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A Release is a commit that users run.
@@ -23,9 +25,20 @@ var (
 	V010 = Release{"0.1.0", "47f964031892024c4b683234e8b36ef60846601f", 1}
 	V020 = Release{"0.2.0", "cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02", 4}
 	V030 = Release{"0.3.0", "fd9ea61124434ec2904e151ffae693b01514b107", 5}
+	V040 = Release{"0.4.0", "fb3cae3eecf8629933ddcabde47317816a344e02", 6}
 	// All lists them, oldest first.
-	All = []Release{V010, V020, V030}
+	All = []Release{V010, V020, V030, V040}
 )
+
+// Last returns the newest release.
+func Last() Release {
+	return All[len(All)-1]
+}
+
+// Older returns the releases before the newest, oldest first.
+func Older() []Release {
+	return All[:len(All)-1]
+}
 
 // Source extracts the released source into a temporary directory and returns it.
 func (r Release) Source(t testing.TB) string {
@@ -37,38 +50,57 @@ func (r Release) Source(t testing.TB) string {
 }
 
 // Program returns the path of a released program: "node", "conclave" or "operator".
-// The first call builds it into bin/release, where later runs find it.
+// The first call builds it into the user's cache, where later runs and other work trees find it.
 func (r Release) Program(t testing.TB, name string) string {
 	t.Helper()
-	cache := filepath.Join(r.repository(t), "bin", "release", r.Version+"-"+runtime.GOOS+"-"+runtime.GOARCH)
-	program := filepath.Join(cache, name)
-	if _, err := os.Stat(program); err == nil {
-		return program
-	}
-	if err := os.MkdirAll(cache, 0o755); err != nil {
-		t.Fatal(err)
-	}
-	// The rename keeps a concurrent test from running a half-written file.
-	staging, err := os.MkdirTemp(cache, "build-")
+	cache, err := os.UserCacheDir()
 	if err != nil {
-		t.Fatal(err)
+		tier.Missing(t, "needs a cache directory for the programs of %s: %v", r.Version, err)
 	}
-	defer func() { _ = os.RemoveAll(staging) }() // make clean removes a leftover.
-	built := filepath.Join(staging, name)
-	run(t, r.Source(t), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.Version, "-o", built, "./cmd/"+name)
-	if err := os.Rename(built, program); err != nil {
+	program := r.cachedAt(cache, name)
+	err = buildOnce(program, func(output string) {
+		run(t, r.Source(t), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags", "-s -w -X main.version="+r.Version, "-o", output, "./cmd/"+name)
+	})
+	if err != nil {
 		t.Fatal(err)
 	}
 	return program
 }
 
-// repository returns the root of the work tree, or skips the test if its history
-// lacks the release.
+// cachedAt returns the place of a program in a cache directory.
+func (r Release) cachedAt(cache, name string) string {
+	key := strings.Join([]string{r.Version, r.Commit, runtime.GOOS, runtime.GOARCH}, "-")
+	return filepath.Join(cache, "conclave", "releases", key, name)
+}
+
+// buildOnce calls build unless the program exists. Several processes may call it at once:
+// each builds under a name of its own, so none can run a half-written file.
+func buildOnce(program string, build func(output string)) error {
+	if _, err := os.Stat(program); err == nil {
+		return nil
+	}
+	dir, name := filepath.Split(program)
+	if err := os.MkdirAll(dir, 0o755); err != nil {
+		return err
+	}
+	staging, err := os.MkdirTemp(dir, "build-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(staging) }() // Nothing reads a leftover.
+	output := filepath.Join(staging, name)
+	build(output)
+	return os.Rename(output, program)
+}
+
+// repository returns the root of the work tree. It ends the test if the history lacks the release.
 func (r Release) repository(t testing.TB) string {
 	t.Helper()
-	if out, err := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}").CombinedOutput(); err != nil {
-		t.Skipf("SKIPPED: %s: needs commit %s; in a shallow clone, run git fetch --unshallow (git: %v: %s)",
-			t.Name(), r.Commit, err, strings.TrimSpace(string(out)))
+	tier.Program(t, "git", "Debian: git")
+	out, err := exec.Command("git", "cat-file", "-e", r.Commit+"^{commit}").CombinedOutput()
+	if err != nil {
+		tier.Missing(t, "needs commit %s in the git history; in a shallow clone, run git fetch --unshallow (git: %v: %s)",
+			r.Commit, err, strings.TrimSpace(string(out)))
 	}
 	return run(t, ".", "git", "rev-parse", "--show-toplevel")
 }
@@ -79,7 +111,7 @@ func run(t testing.TB, dir, name string, args ...string) string {
 	var stderr strings.Builder
 	cmd := exec.Command(name, args...)
 	cmd.Dir, cmd.Stderr = dir, &stderr
-	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0")
+	cmd.Env = append(cmd.Environ(), "CGO_ENABLED=0", "GOOS="+runtime.GOOS, "GOARCH="+runtime.GOARCH)
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%s: %v\n%s", cmd, err, &stderr)

@@ -14,9 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
+	tier.Long(t)
 	released, issuer, flags := firstReleasedNode(t), identitytest.New(t), tokenFile(t)
 	c := newCluster(t, 3, flags...)
 	oldCLI, cli := c.commandLine(compat.V010.Program(t, "conclave")), c.commandLine(buildCLI(t), "--client-token-file", flags[1])
@@ -40,7 +42,7 @@ func TestAccessIsAdoptedAfterAnUpgradeWithoutARefusal(t *testing.T) {
 	l := startLoad(t, c, requestTimeout)
 	for _, n := range c.nodes {
 		l.era.Add(1)
-		l.awaitWrites(accessSize(50, 1000))
+		l.awaitWrites(tier.Size(50, 1000))
 		n.stop()
 		n.program, n.args = current, append(n.args, "--identity-file", issuer.File)
 		n.start()
@@ -115,7 +117,7 @@ func (a *applications) awaitPasses() {
 		before = append(before, int(passes.Load()))
 	}
 	for i, passes := range a.passes {
-		a.awaitCount(fmt.Sprint("application ", i, " is served"), passes.Load, before[i]+accessSize(10, 200))
+		a.awaitCount(fmt.Sprint("application ", i, " is served"), passes.Load, before[i]+tier.Size(10, 200))
 	}
 }
 
@@ -138,9 +140,6 @@ func (c *cluster) commandLine(program string, flags ...string) func(input string
 
 func TestAccessPageExamplesRun(t *testing.T) {
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("builds the client; runs without -short")
-	}
 	flags := append(tokenFile(t), "--initial-access-mode", "enforced")
 	c := startCluster(t, 1, flags...)
 	shell := exec.Command("sh", "-exc", strings.Join(shellExamples(t, "../../../docs/access.md"), "\n"))

@@ -5,7 +5,6 @@ package process
 import (
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -21,9 +20,8 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var followRounds = flag.Int("follow-rounds", 1, "rollouts in the webhook's test; each kills log --follow and the leader once")
 
 // A chat receives webhooks. While it is stalled, it reads a message and never takes it.
 type chat struct {
@@ -69,6 +67,7 @@ func (c *chat) await(t *testing.T, list *[]string, part string) {
 }
 
 func TestAWebhookHearsOfTheWaitAndTheWithdrawalDespiteKills(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	const secret = "hunter2"
 	c := startCluster(t, 3, tokenFile(t)...)
@@ -90,8 +89,9 @@ func TestAWebhookHearsOfTheWaitAndTheWithdrawalDespiteKills(t *testing.T) {
 	follower.awaitText("the first position", func() string { return follower.read("state") }, strings.HasSuffix, "\n")
 	conclave := c.commandLine(program, connection...)
 
+	rounds := tier.Size(1, 5) // Each kills log --follow and the leader once.
 	var want []string
-	for round := range *followRounds {
+	for round := range rounds {
 		conclave("", "put", namespace, "app/secret/pin", "--value", fmt.Sprint(secret, round), "--reason", fmt.Sprintf("put %d!", round))
 		room.await(t, &room.messages, fmt.Sprintf("put %d!", round))
 		room.stall(true)
@@ -121,14 +121,12 @@ func TestAWebhookHearsOfTheWaitAndTheWithdrawalDespiteKills(t *testing.T) {
 	if sent := strings.Join(room.seen, "\n"); strings.Contains(sent+string(log), secret) || strings.Contains(sent, "@channel") || !strings.Contains(sent, "secret/pin (sensitive)") {
 		t.Errorf("the webhook got\n%s\nand the log has\n%s", sent, log)
 	}
-	t.Logf("%d rounds: the receiver took %d messages of %d attempts", *followRounds, len(room.messages), len(room.seen))
+	t.Logf("%d rounds: the receiver took %d messages of %d attempts", rounds, len(room.messages), len(room.seen))
 }
 
-func TestTheLogWorksBetweenThisVersionAndTheLastRelease(t *testing.T) {
+func TestTheLogWorksBetweenThisVersionAndOneWithoutEvents(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("builds the last release; runs without -short")
-	}
 	program, err := builtBackupCLI()
 	mustSucceed(t, err)
 	c := startCluster(t, 1)

@@ -9,10 +9,17 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestRollingUpgradeAndDowngradeLoseNothing(t *testing.T) {
-	for _, r := range compat.All {
+	tier.CI(t)
+	upgradeAndDowngrade(t, compat.Last())
+}
+
+func TestRollingUpgradeFromOlderReleasesLosesNothing(t *testing.T) {
+	tier.Long(t)
+	for _, r := range compat.Older() {
 		t.Run(r.Version, func(t *testing.T) { upgradeAndDowngrade(t, r) })
 	}
 }
@@ -50,6 +57,7 @@ func upgradeAndDowngrade(t *testing.T, r compat.Release) {
 }
 
 func TestMixedVersionsFormAClusterAndExchangeSnapshots(t *testing.T) {
+	tier.Long(t)
 	current, mixes := nodeBinary(t), map[string][]string{}
 	for _, r := range compat.All {
 		released := releasedNode(t, r)
@@ -97,9 +105,6 @@ func firstReleasedNode(t *testing.T) string { return releasedNode(t, compat.V010
 // releasedNode returns the path of a released node program.
 func releasedNode(t *testing.T, r compat.Release) string {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("builds the released node; runs without -short")
-	}
 	return r.Program(t, "node")
 }
 

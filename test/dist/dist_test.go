@@ -14,6 +14,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const checkout = "../.."
@@ -31,15 +33,15 @@ func run(t *testing.T, dir, program string, args ...string) string {
 }
 
 func needCheckout(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds programs; runs without -short")
-	}
+	t.Helper()
+	tier.Program(t, "git", "Debian: git")
 	if _, err := os.Stat(filepath.Join(checkout, ".git")); err != nil {
-		t.Skip("needs a git checkout")
+		tier.Missing(t, "needs a git checkout")
 	}
 }
 
 func TestTheArchiveRunsACluster(t *testing.T) {
+	tier.Long(t)
 	needCheckout(t)
 	dir, name := t.TempDir(), "conclave-v9.8.7-linux-"+runtime.GOARCH
 	run(t, checkout, "env", "DIST="+dir, "VERSION=v9.8.7", "PLATFORMS=linux/"+runtime.GOARCH, "tools/dist.sh", "archives", "checksums")
@@ -54,6 +56,7 @@ func TestTheArchiveRunsACluster(t *testing.T) {
 }
 
 func TestGoInstallFromACloneRunsACluster(t *testing.T) {
+	tier.Long(t)
 	needCheckout(t)
 	clone, bin := t.TempDir(), t.TempDir()
 	run(t, checkout, "git", "clone", "--quiet", "--no-tags", ".", clone)

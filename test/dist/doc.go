@@ -5,5 +5,5 @@
 //
 // It never builds for another platform; make dist does.
 //
-// make test runs it.
+// make test-long runs those tests. A short one checks that Dependabot watches every manifest.
 package dist

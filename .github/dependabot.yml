@@ -1,0 +1,56 @@
+# A test in test/dist checks that every Go module and npm folder is listed.
+version: 2
+updates:
+  - package-ecosystem: gomod
+    directories:
+      - /
+    schedule: {interval: weekly}
+    groups:
+      kubernetes: {patterns: ["k8s.io/*", "sigs.k8s.io/*"]}
+      others: {patterns: ["*"], exclude-patterns: ["k8s.io/*", "sigs.k8s.io/*"]}
+
+  # Only tests and tools use these modules. Most pin a program, which go.mod marks as indirect.
+  - package-ecosystem: gomod
+    directories:
+      - /test/bench
+      - /test/console
+      - /test/e2e/consul/flagd
+      - /test/e2e/consul/template
+      - /test/kube
+      - /test/kube/components/cni
+      - /test/kube/components/containerd
+      - /test/kube/components/coredns
+      - /test/kube/components/etcd
+      - /test/kube/components/helm
+      - /test/kube/components/hyperkube
+      - /test/kube/components/pause
+      - /test/s3/server
+      - /tools
+    schedule: {interval: monthly}
+    allow:
+      - dependency-type: all
+    groups:
+      test-modules: {patterns: ["*"]}
+
+  - package-ecosystem: npm
+    directories:
+      - /internal/node/console
+      - /test/console
+      - /test/e2e/consul/flagd-node
+      - /test/e2e/consul/nodejs
+    schedule: {interval: monthly}
+    groups:
+      npm: {patterns: ["*"]}
+
+  - package-ecosystem: docker
+    directories:
+      - /
+    schedule: {interval: weekly}
+
+  - package-ecosystem: github-actions
+    directories:
+      - /
+      - /.github/actions/debian
+    schedule: {interval: monthly}
+    groups:
+      actions: {patterns: ["*"]}

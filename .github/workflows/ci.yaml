@@ -1,0 +1,60 @@
+name: ci
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ci-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  # As a newcomer runs it: without root, packages or git history.
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: |
+            go.sum
+            tools/go.sum
+      - run: STRICT=1 make test
+
+  # .ci/run installs Debian packages and runs STRICT=1 make ci.
+  ci:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 120
+    # The tests make namespaces, control groups and loop devices, and mount overlays below the volumes.
+    container:
+      image: golang:1.26-trixie
+      options: --privileged --cgroupns=host --init
+      volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", /tmp, /var/lib/conclave-kube]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The tests build the released commits.
+          persist-credentials: false
+      - uses: ./.github/actions/debian
+      - run: .ci/run
+
+  vulncheck:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          check-latest: true # An older patch release has known faults of its own.
+      - run: make vulncheck

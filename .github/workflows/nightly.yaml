@@ -1,0 +1,63 @@
+name: nightly
+
+on:
+  schedule:
+    - cron: "17 2 * * *"
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+jobs:
+  areas:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 10
+    outputs:
+      list: ${{ steps.areas.outputs.list }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache: false
+      - id: areas
+        shell: bash # This sets pipefail.
+        run: |
+          list=$(make --silent areas | jq --raw-input --null-input --compact-output '[inputs]')
+          echo "list=$list" >> "$GITHUB_OUTPUT"
+
+  long:
+    needs: areas
+    strategy:
+      fail-fast: false
+      matrix:
+        area: ${{ fromJSON(needs.areas.outputs.list) }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    # The same container as in ci.yaml.
+    container:
+      image: golang:1.26-trixie
+      options: --privileged --cgroupns=host --init
+      volumes: ["/dev:/dev", "/lib/modules:/lib/modules:ro", /tmp, /var/lib/conclave-kube]
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # The tests build the released commits.
+          persist-credentials: false
+      - uses: ./.github/actions/debian
+      - name: Install the Debian packages
+        shell: bash
+        env:
+          DEBIAN_FRONTEND: noninteractive
+        run: |
+          apt-get update
+          make --silent debian-packages | xargs apt-get install --yes --no-install-recommends
+      # The Makefile takes Consul and Traefik from conda-forge.
+      - uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - run: STRICT=1 make test-long AREA="$AREA"
+        env:
+          AREA: ${{ matrix.area }}

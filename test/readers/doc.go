@@ -5,8 +5,8 @@
 // At most 5 % of the sets may get a warning although the results are equal.
 //
 // testdata/answers has each reader's verdicts on the first sets, so go test needs no reader.
-// make evidence-files runs the readers themselves, and the recipes of the manual.
+// The release tier runs the readers themselves, and the recipes of the manual.
 // After a change to a generator or to a render's bytes, record the verdicts again:
 //
-//	make evidence-files READERS=-record
+//	CONCLAVE_TIER=release go test -timeout 1h ./test/readers -run RealReaders -record
 package readers

@@ -13,6 +13,9 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // The versions of the readers that the tests install into bin/readers.
@@ -30,14 +33,6 @@ func absolute(t *testing.T, path ...string) string {
 	return name
 }
 
-func need(t *testing.T, programs ...string) {
-	for _, program := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("SKIPPED: %s: needs %s", t.Name(), program)
-		}
-	}
-}
-
 // quiet turns off .NET's telemetry and update checks.
 var quiet = []string{
 	"DOTNET_CLI_TELEMETRY_OPTOUT=1", "DOTNET_NOLOGO=1", "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1",
@@ -46,7 +41,6 @@ var quiet = []string{
 
 func output(t *testing.T, dir string, line ...string) string {
 	t.Helper()
-	need(t, line[0])
 	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Minute)
 	defer cancel()
 	var log strings.Builder
@@ -69,9 +63,10 @@ func install(t *testing.T, name string, line func(dir string) []string) string {
 }
 
 func classPath(t *testing.T, name, version string) string {
-	need(t, "java")
+	harness.Outside(t, "Debian: default-jdk-headless", "java", "-version")
 	return filepath.Join(install(t, name+"-"+version, func(dir string) []string {
-		return []string{"mvn", "--quiet", "--batch-mode", "--file", filepath.Join("testdata", name, "pom.xml"), "-Dreader.version=" + version,
+		maven := harness.Outside(t, "Debian: maven", "mvn", "--version")
+		return []string{maven, "--quiet", "--batch-mode", "--file", filepath.Join("testdata", name, "pom.xml"), "-Dreader.version=" + version,
 			"org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies", "-DoutputDirectory=" + dir}
 	}), "*")
 }
@@ -85,7 +80,8 @@ func runJava(name, version string) func(*testing.T, string, []trial) string {
 // dotnetProgram builds testdata/dotnet with no package source, and returns the command that runs it.
 func dotnetProgram(t *testing.T) []string {
 	dotnet := filepath.Join(install(t, "dotnet", func(dir string) []string {
-		return []string{"micromamba", "create", "--yes", "--quiet", "--prefix", dir, "--channel", "conda-forge", "dotnet-sdk=" + dotnetSDK, "dotnet-aspnetcore"}
+		micromamba := tier.Program(t, "micromamba", "conda-forge: micromamba")
+		return []string{micromamba, "create", "--yes", "--quiet", "--prefix", dir, "--channel", "conda-forge", "dotnet-sdk=" + dotnetSDK, "dotnet-aspnetcore"}
 	}), "lib", "dotnet", "dotnet")
 	source, err := os.ReadFile(filepath.Join("testdata", "dotnet", "Program.cs"))
 	check(t, err)
@@ -102,23 +98,27 @@ func runDotnet(t *testing.T, dir string, _ []trial) string {
 }
 
 func runBash(t *testing.T, dir string, _ []trial) string {
+	tier.Program(t, "bash", "Debian: bash")
 	return output(t, dir, "env", "-i", "HOME=/home/app", "bash", absolute(t, "testdata", "dotenv", "compare.bash"))
 }
 
 func runPython(t *testing.T, dir string, _ []trial) string {
-	need(t, "python3")
+	harness.Outside(t, "Debian: python3", "python3", "--version")
 	return output(t, dir, "python3", absolute(t, "testdata", "dotenv", "compare.py"), install(t, "python-dotenv-"+pythonDotenv, func(dir string) []string {
-		return []string{"pip", "install", "--quiet", "--disable-pip-version-check", "--target", dir, "python-dotenv==" + pythonDotenv}
+		pip := harness.Outside(t, "Debian: python3-pip", "pip", "--version")
+		return []string{pip, "install", "--quiet", "--disable-pip-version-check", "--target", dir, "python-dotenv==" + pythonDotenv}
 	}))
 }
 
 func runNode(t *testing.T, dir string, _ []trial) string {
-	return output(t, dir, "node", absolute(t, "testdata", "dotenv", "compare.mjs"))
+	node := harness.Outside(t, "Debian: nodejs", "node", "--version")
+	return output(t, dir, node, absolute(t, "testdata", "dotenv", "compare.mjs"))
 }
 
 // runHelm puts each set under a name of its own in one chart, whose defaults are the file
 // beside the sources. The sources or the render come with --values.
 func runHelm(t *testing.T, dir string, trials []trial) (verdicts string) {
+	helm := tier.Program(t, cmp.Or(os.Getenv("HELM"), "helm"), "or its path in HELM; bin/kube build helm builds it")
 	lineStart := regexp.MustCompile(`(?m)^`)
 	names := []string{"values.yaml", "render.yaml", "1.yaml", "2.yaml", "3.yaml"}
 	texts := make([]strings.Builder, len(names))
@@ -134,7 +134,7 @@ func runHelm(t *testing.T, dir string, trials []trial) (verdicts string) {
 	writeFiles(t, dir, file{"Chart.yaml", "{apiVersion: v2, name: sets, version: 1.0.0}"})
 	writeFiles(t, filepath.Join(dir, "templates"), file{"values.yaml", "values: {{ toJson .Values }}"})
 	load := func(files string) (all map[string]any) {
-		_, text, _ := strings.Cut(output(t, dir, cmp.Or(os.Getenv("HELM"), "helm"), "template", ".", "--values", files), "\nvalues: ")
+		_, text, _ := strings.Cut(output(t, dir, helm, "template", ".", "--values", files), "\nvalues: ")
 		check(t, json.Unmarshal([]byte(text), &all))
 		return all
 	}

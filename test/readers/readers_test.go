@@ -15,15 +15,18 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
+// These flags apply to TestRealReaders.
 var (
-	realReaders = flag.Bool("real", false, "run the readers themselves")
-	setCount    = flag.Int("sets", 2000, "with -real, the number of valid sets for each reader")
-	record      = flag.Bool("record", false, "with -real, rewrite testdata/answers")
-	ownSets     = flag.String("own", "", "with -real, read the sets from `DIR`/READER.json instead of generating them")
-	keep        = flag.String("keep", "", "with -real, leave the sets and renders in this `directory`")
+	record  = flag.Bool("record", false, "rewrite testdata/answers")
+	ownSets = flag.String("own", "", "read the sets from `DIR`/READER.json instead of generating them")
+	keep    = flag.String("keep", "", "leave the sets and renders in this `directory`")
 )
+
+// realSets is the number of valid sets that each real reader judges.
+const realSets = 2000
 
 // recordedSets is the number of each reader's sets in testdata/answers.
 const recordedSets = 300
@@ -90,17 +93,29 @@ var readers = []reader{
 	{"helm", helmSet, runHelm},
 }
 
-func (r reader) trials(t *testing.T, count int) (trials []trial) {
-	var sets []set
-	if *ownSets == "" {
-		for seed := range count {
-			sets = append(sets, r.generate(dice{rand.New(rand.NewPCG(uint64(seed), 1))}))
-		}
-	} else if text, err := os.ReadFile(filepath.Join(*ownSets, r.name+".json")); err != nil {
-		t.Skip(err)
-	} else {
-		check(t, json.Unmarshal(text, &sets))
+// generated returns the reader's first sets.
+func (r reader) generated(count int) (sets []set) {
+	for seed := range count {
+		sets = append(sets, r.generate(dice{rand.New(rand.NewPCG(uint64(seed), 1))}))
 	}
+	return sets
+}
+
+// setsToRun returns the sets for the real reader. With -own, a reader without a file has none.
+func (r reader) setsToRun(t *testing.T) (sets []set) {
+	if *ownSets == "" {
+		return r.generated(realSets * 11 / 10) // The reader refuses some.
+	}
+	text, err := os.ReadFile(filepath.Join(*ownSets, r.name+".json"))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	check(t, err)
+	check(t, json.Unmarshal(text, &sets))
+	return sets
+}
+
+func trialsOf(sets []set) (trials []trial) {
 	for _, s := range sets {
 		result, err := s.render(true)
 		trials = append(trials, trial{set: s, result: result, refusal: err})
@@ -113,7 +128,7 @@ func TestRendersMatchTheRecordedAnswers(t *testing.T) {
 		t.Run(r.name, func(t *testing.T) {
 			text, err := os.ReadFile(filepath.Join("testdata", "answers", r.name))
 			check(t, err)
-			trials, answers := r.trials(t, recordedSets), strings.Split(string(text), "\n")
+			trials, answers := trialsOf(r.generated(recordedSets)), strings.Split(string(text), "\n")
 			for i := range trials {
 				digest, verdict, _ := strings.Cut(answers[i], " ")
 				if trials[i].verdict = verdict; digest != trials[i].digest() {
@@ -126,12 +141,16 @@ func TestRendersMatchTheRecordedAnswers(t *testing.T) {
 }
 
 func TestRealReaders(t *testing.T) {
-	if !*realReaders {
-		t.Skip("make evidence-files runs the readers")
-	}
+	tier.Release(t)
+	started := 0
 	for _, r := range readers {
+		sets := r.setsToRun(t)
+		if len(sets) == 0 {
+			continue
+		}
+		started++
 		t.Run(r.name, func(t *testing.T) {
-			trials, dir := r.trials(t, max(recordedSets, *setCount*11/10)), t.TempDir()
+			trials, dir := trialsOf(sets), t.TempDir()
 			if *keep != "" {
 				dir = filepath.Join(*keep, r.name)
 			}
@@ -149,19 +168,26 @@ func TestRealReaders(t *testing.T) {
 			if *record {
 				writeFiles(t, filepath.Join("testdata", "answers"), file{r.name, answers})
 			}
-			if valid := judge(t, trials, *setCount); valid < *setCount && *ownSets == "" {
-				t.Errorf("the reader accepts only %d sets, want %d", valid, *setCount)
+			valid, needless := judge(t, trials, realSets)
+			if valid < realSets && *ownSets == "" {
+				t.Errorf("the reader accepts only %d sets, want %d", valid, realSets)
+			}
+			if needless*20 > valid {
+				t.Errorf("%d of %d sets have a needless warning, want at most 5 %%", needless, valid)
 			}
 		})
+	}
+	if started == 0 {
+		t.Errorf("-own: %s has no sets; name each file after its reader, such as bash.json", *ownSets)
 	}
 }
 
 // hasPlace matches a message with a key, a line and a remedy.
 var hasPlace = regexp.MustCompile(`"[^"]+".* line \d+: .*; `)
 
-// judge counts the first valid trials, up to a limit.
-func judge(t *testing.T, trials []trial, limit int) (valid int) {
-	var equal, warned, refused, needless, silent int
+// judge counts the first valid trials, up to a limit, and those of them with a needless warning.
+func judge(t *testing.T, trials []trial, limit int) (valid, needless int) {
+	var equal, warned, refused, silent int
 	causes := map[string]int{}
 	for i, tr := range trials {
 		if tr.verdict == "invalid" || valid == limit {
@@ -191,16 +217,14 @@ func judge(t *testing.T, trials []trial, limit int) (valid int) {
 	}
 	t.Logf("EVIDENCE %s: %d sets: %d equal, %d warned, %d refused, %d needless warnings, %d silent differences",
 		t.Name(), valid, equal, warned, refused, needless, silent)
-	if t.Logf("needless warnings: %v", causes); *realReaders && needless*20 > valid {
-		t.Errorf("%d of %d sets have a needless warning, want at most 5 %%", needless, valid)
-	}
-	return valid
+	t.Logf("needless warnings: %v", causes)
+	return valid, needless
 }
 
 func TestEveryCorrectionIsAnnouncedBelowLevel6(t *testing.T) {
 	kinds := map[string]int{}
 	for _, r := range readers {
-		for i, tr := range r.trials(t, recordedSets) {
+		for i, tr := range trialsOf(r.generated(recordedSets)) {
 			before, err := tr.render(false)
 			if err != nil || tr.refusal == nil && string(before.Bytes) == string(tr.result.Bytes) {
 				continue

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // start runs a program until the test ends, and returns the file with its output.
@@ -52,9 +53,7 @@ func startNode(t *testing.T) (endpoint string) {
 
 // Each application starts from its recipe in docs/use/recipes.md, and takes a change.
 func TestRealRecipes(t *testing.T) {
-	if !*realReaders {
-		t.Skip("make evidence-files runs the recipes")
-	}
+	tier.Release(t)
 	manual, err := os.ReadFile(filepath.Join("..", "..", "docs", "use", "recipes.md"))
 	check(t, err)
 	for _, c := range []struct {

@@ -13,7 +13,7 @@ import (
 const module = "github.com/versity/versitygw"
 
 // Binary returns the path of the static server program, and builds it if needed.
-// With -short, it skips the test instead of building.
+// The build takes minutes, so no test of the short tier may call it.
 func Binary(tb testing.TB) string {
 	tb.Helper()
 	root, err := exec.CommandContext(tb.Context(), "go", "env", "GOMOD").Output()
@@ -38,9 +38,6 @@ func Binary(tb testing.TB) string {
 	binary := filepath.Join(dir, "versitygw")
 	if _, err := os.Stat(binary); err == nil {
 		return binary
-	}
-	if testing.Short() {
-		tb.Skip("the S3 server is not built yet; run once without -short")
 	}
 	build := exec.CommandContext(tb.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w",
 		"-o", binary+".tmp", module+"/cmd/versitygw")

@@ -12,9 +12,11 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestBlockingQueries(t *testing.T) {
+	tier.Long(t)
 	for _, path := range []string{"pay/db/url?", "pay/db/?recurse", "pay/db/?keys&stale"} {
 		t.Run(path, func(t *testing.T) {
 			s := startStore(t, 1)
@@ -50,6 +52,7 @@ func TestBlockingQueries(t *testing.T) {
 }
 
 func TestAnIndexOlderThanHistoryWaitsAndThenAdvances(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t, 1)
 	a := s.startAdapter()
 	s.cli("settings", "set", "--history-revisions", "1", "--history-age", "1s")
@@ -100,6 +103,7 @@ func TestWritesGetAMediaTypeAndObeySchemas(t *testing.T) {
 }
 
 func TestSizeLimits(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t, 1)
 	a := s.startAdapter("--timeout=1m")
 	txn := client.Txn{Namespace: "pay"}
@@ -121,7 +125,7 @@ func TestSizeLimits(t *testing.T) {
 }
 
 func TestFiguresOfASidecar(t *testing.T) {
-	needAll(t)
+	tier.Release(t)
 	s := startStore(t, 3)
 	a, index := s.startAdapter(), s.put("pay/db/url", "start")
 	var delays []time.Duration
@@ -138,7 +142,7 @@ func TestFiguresOfASidecar(t *testing.T) {
 }
 
 func TestAGatewayUnderLoad(t *testing.T) {
-	needAll(t)
+	tier.Release(t)
 	s := startStore(t, 1)
 	a, index := s.startAdapter("--forward-tokens", "--timeout=1m"), s.put("pay/db/url", "start")
 	var clients sync.WaitGroup

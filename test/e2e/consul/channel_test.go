@@ -7,9 +7,11 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAChannelShowsOnlyItsStableRelease(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
 	token := writeFile(t, t.TempDir(), "token", s.cli("access", "token", "create", "app"))
 	s.setRules(`{"who": ["token:app"], "may": ["read", "write"], "keys": ["app/"]}`)

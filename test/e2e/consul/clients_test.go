@@ -19,6 +19,9 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // observer is a proxy between a client and the adapter. It records which blocking queries were woken.
@@ -85,7 +88,9 @@ func (o *observer) follow(path, value string, read func() string, first, changed
 }
 
 func TestNodeJSClient(t *testing.T) {
-	node, npm := needProgram(t, "node", "Debian: nodejs"), needProgram(t, "npm", "Debian: npm")
+	tier.Long(t)
+	node := harness.Outside(t, "Debian: nodejs", "node", "--version")
+	npm := tier.Program(t, "npm", "Debian: npm")
 	o, dir := observe(t), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("nodejs")))
 	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).CombinedOutput(); err != nil {
@@ -97,10 +102,9 @@ func TestNodeJSClient(t *testing.T) {
 }
 
 func TestPythonClient(t *testing.T) {
+	tier.Long(t)
 	const python = "/usr/bin/python3" // Another python3 on the PATH doesn't see Debian's packages.
-	if _, err := run(t, t.TempDir(), nil, python, "-c", "import consul"); err != nil {
-		t.Skipf("SKIPPED: needs python-consul for %s (Debian: python3-consul)", python)
-	}
+	harness.Outside(t, "Debian: python3-consul", python, "-c", "import consul")
 	o, dir := observe(t), t.TempDir()
 	o.put("pay/db/url", "one")
 	p := start(t, dir, nil, python, writeFile(t, dir, "watch.py", snippet(t, "consul.md", "import consul", o.addresses()...)))
@@ -116,14 +120,15 @@ func startTemplate(t *testing.T, extra string, addresses ...string) (history fun
 }
 
 func TestConsulTemplate(t *testing.T) {
+	tier.Long(t)
 	o := observe(t)
 	o.put("pay/db/url", "one")
 	o.follow("pay/db/url", "two", startTemplate(t, "", o.addresses()...), "^url=one;\n$", "^url=one;\nurl=two;\n$", "^url=one;\nurl=two;\n\n$")
 }
 
 func TestConsulCommand(t *testing.T) {
-	needAll(t)
-	program := needProgram(t, "consul", "conda-forge: consul=1.7.3")
+	tier.Release(t)
+	program := tier.Program(t, "consul", "conda-forge: consul=1.7.3")
 	o := observe(t)
 	p := start(t, "", nil, "sh", "-ec", snippet(t, "consul.md", "consul watch", o.addresses()...))
 	awaitText(t, p.output, "Success! Data written to: pay/db/url\npay/db/url:postgres://db\n")
@@ -143,8 +148,8 @@ func TestConsulCommand(t *testing.T) {
 }
 
 func TestTraefik(t *testing.T) {
-	needAll(t)
-	needProgram(t, "traefik", "conda-forge: traefik=3.7.1")
+	tier.Release(t)
+	tier.Program(t, "traefik", "conda-forge: traefik=3.7.1")
 	o, web := observe(t), newAddress()
 	backend := func(name string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) }))

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // exchange is a request and its summarized answer. In a request, $MODIFY is the last
@@ -164,8 +166,8 @@ func TestTheAdapterGivesTheListedAnswers(t *testing.T) {
 }
 
 func TestConsulGivesTheListedAnswers(t *testing.T) {
-	needAll(t)
-	program, port := needProgram(t, "consul", "conda-forge: consul=1.7.3"), newPort()
+	tier.Release(t)
+	program, port := tier.Program(t, "consul", "conda-forge: consul=1.7.3"), newPort()
 	start(t, t.TempDir(), nil, program, "agent", "-dev", "-node=test", "-bind="+host, "-client="+host, "-hcl", fmt.Sprintf(
 		"disable_update_check = true\ndisable_anonymous_signature = true\nconnect { enabled = false }\n"+
 			"ports {\nhttp = %d\nserver = %d\nserf_lan = %d\nserf_wan = -1\ndns = -1\ngrpc = -1\n}", port, newPort(), newPort()))

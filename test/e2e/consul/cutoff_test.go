@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // relayFirstMember restarts the first member as a follower behind a relay. Adapters ask that
@@ -47,6 +48,7 @@ func (s *store) relayFirstMember() (cut func()) {
 }
 
 func TestACutOffMemberHidesNoRolloutOrRelease(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t, 3)
 	s.put("pay/db/url", "one")
 	_, err := s.SetChannel(t.Context(), "pay", "live", client.ChannelPolicy{Prefix: "db/"}, client.ChannelWriteOptions{})
@@ -74,7 +76,7 @@ func TestACutOffMemberHidesNoRolloutOrRelease(t *testing.T) {
 
 // It takes half a minute, which is the length of one poll or watch.
 func TestBlockingQueriesLeaveACutOffMember(t *testing.T) {
-	needAll(t)
+	tier.Release(t)
 	s := startStore(t, 3)
 	cut, index := s.relayFirstMember(), s.put("pay/db/url", "one")
 	results := []func() answer{s.startAdapter().block("pay/db/url?", index), s.startAdapter().block("pay/db/?recurse", index)}

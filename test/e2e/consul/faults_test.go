@@ -6,9 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestConsulTemplateKeepsItsFileThroughFaults(t *testing.T) {
+	tier.Long(t)
 	s, dir := startStore(t, 3, "--initial-access-mode", "enforced"), t.TempDir()
 	s.setRules(`{"who": ["token:first", "token:second", "token:third"], "may": ["read"], "keys": ["db/"]}`)
 	issue := func(name string) string { return writeFile(t, dir, "token", s.cli("access", "token", "create", name)) }

@@ -8,10 +8,12 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestFlagdTakesAChangeFromALayer(t *testing.T) {
-	needAll(t)
+	tier.Release(t)
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
 	_, err := run(t, "", s.env(), "sh", "-ec", snippet(t, "flags.md", "put pay base/flags/"))
 	must(t, err)
@@ -34,8 +36,8 @@ func TestFlagdTakesAChangeFromALayer(t *testing.T) {
 }
 
 func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
-	needAll(t)
-	needProgram(t, "jq", "Debian: jq")
+	tier.Release(t)
+	tier.Program(t, "jq", "Debian: jq")
 	s, dir := startStore(t, 1), t.TempDir()
 	build(t, "flagd", "flagd", ".") // downloads the schemas
 	module, err := exec.Command("go", "list", "-C", "flagd", "-m", "-f", "{{.Dir}}", "github.com/open-feature/flagd-schemas").Output()
@@ -57,8 +59,8 @@ func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
 }
 
 func TestFlagdsNodeJSProviderReadsTheAgentsFile(t *testing.T) {
-	needAll(t)
-	npm := needProgram(t, "npm", "Debian: npm")
+	tier.Release(t)
+	npm := tier.Program(t, "npm", "Debian: npm")
 	s, dir := startStore(t, 1), t.TempDir()
 	must(t, os.CopyFS(dir, os.DirFS("flagd-node")))
 	if out, err := exec.Command(npm, "ci", "--prefer-offline", "--no-update-notifier", "--prefix", dir).CombinedOutput(); err != nil {

@@ -4,7 +4,6 @@ package consul
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -25,8 +24,6 @@ import (
 const patience = 60 * time.Second
 
 var (
-	all = flag.Bool("all", false, "also run Consul, Traefik, flagd and the loads")
-
 	binDir string
 	builds sync.Map
 	// host is a loopback address that other runs are unlikely to use.
@@ -64,22 +61,6 @@ func awaitText(t *testing.T, read func() string, want string) {
 		}
 		return nil
 	})
-}
-
-func needAll(t *testing.T) {
-	t.Helper()
-	if !*all {
-		t.Skip("SKIPPED: runs in make evidence-consul")
-	}
-}
-
-func needProgram(t *testing.T, name, source string) string {
-	t.Helper()
-	path, err := exec.LookPath(name)
-	if err != nil {
-		t.Skipf("SKIPPED: needs %s on the PATH (%s)", name, source)
-	}
-	return path
 }
 
 // build compiles a package of the module in dir, once per run.

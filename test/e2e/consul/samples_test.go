@@ -6,6 +6,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // startSample runs the adapter with a sample's flags. It replaces addresses and files, and leaves out TLS.
@@ -23,7 +25,8 @@ func startSample(s *store, name, token string) (a *adapter, sample string) {
 }
 
 func TestSamples(t *testing.T) {
-	needProgram(t, "curl", "Debian: curl")
+	tier.Long(t)
+	tier.Program(t, "curl", "Debian: curl")
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
 	token := writeFile(t, t.TempDir(), "token", adminToken)
 	s.put("shop/app/greeting", "one")

@@ -14,6 +14,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // springAgent is the User-Agent of Spring Cloud Consul 5 with its default HTTP library.
@@ -21,6 +24,7 @@ const springAgent = "User-Agent: Java-http-client/17.0.15"
 
 // TestWhatSpringNeeds is the short form of TestSpringCloudConsul.
 func TestWhatSpringNeeds(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t, 3, "--initial-access-mode", "enforced")
 	a, token := s.startAdapter("--forward-tokens", "--timeout=3s"), "X-Consul-Token: "+adminToken
 	health := func(path string, headers ...string) answer {
@@ -51,7 +55,8 @@ type springApp struct {
 }
 
 func buildSpringApp(t *testing.T, boot, cloud string) *springApp {
-	maven, javac := needProgram(t, "mvn", "Debian: maven"), needProgram(t, "javac", "Debian: default-jdk-headless")
+	javac := harness.Outside(t, "Debian: default-jdk-headless", "javac", "-version")
+	maven := harness.Outside(t, "Debian: maven", "mvn", "--version")
 	dir := t.TempDir()
 	libraries := filepath.Join(dir, "libraries")
 	if out, err := exec.Command(maven, "--batch-mode", "--quiet", "--file", "spring/pom.xml", "-Dboot="+boot, "-Dcloud="+cloud,
@@ -90,7 +95,7 @@ func (app *springApp) start(adapter, token string) bool {
 func (app *springApp) values() string { return send(app.t, "GET "+app.url, "").String() }
 
 func TestSpringCloudConsul(t *testing.T) {
-	needAll(t)
+	tier.Release(t)
 	for _, version := range [][3]string{{"4.3", "3.5.16", "2025.0.0"}, {"5.0", "4.0.10", "2025.1.5"}} {
 		t.Run(version[0], func(t *testing.T) {
 			app := buildSpringApp(t, version[1], version[2])

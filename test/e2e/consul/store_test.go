@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const adminToken = "the-token-of-the-admin"
@@ -29,10 +30,7 @@ type store struct {
 
 func startStore(t *testing.T, size int, flags ...string) *store {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("starts processes")
-	}
-	if !*all { // The figures of -all need the machine to themselves.
+	if !tier.Full() { // The figures of the release tier need the machine to themselves.
 		t.Parallel()
 	}
 	s, dir := &store{t: t, nodes: make([]*process, size)}, t.TempDir()

@@ -7,7 +7,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"io"
 	"net/http"
@@ -18,16 +17,6 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 )
-
-var fullAccess = flag.Bool("full-access", false, "run the TestAccess tests with their full loads")
-
-// accessSize picks the short or the full form of a count.
-func accessSize(short, full int) int {
-	if *fullAccess {
-		return full
-	}
-	return short
-}
 
 // secretValue is part of every value that the access tests write.
 const secretValue = "value-that-no-log-may-show"

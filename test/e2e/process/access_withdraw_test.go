@@ -13,14 +13,16 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAccessWithdrawnWhileMembersAreKilled(t *testing.T) {
+	tier.Long(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--identity-file", issuer.File, "--snapshot-entries", "200", "--log-level", "debug")...)
 	var tokens []string
 	var written, refused, byes int64
-	rounds := accessSize(3, 45)
+	rounds := tier.Size(3, 45)
 	for round := range rounds {
 		w := newWithdrawal(c, issuer, round)
 		w.run(round)

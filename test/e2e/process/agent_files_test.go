@@ -9,6 +9,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAgentMergesAKeyAndRejectsALostSource(t *testing.T) {
@@ -57,11 +60,9 @@ func TestAgentTemplatePrintsStoredBytes(t *testing.T) {
 
 // strace kills the agent on entry to system calls before and after the rename of ..data.
 func TestAgentTreeSurvivesKills(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	strace := programOrSkip(t, "strace")
-	if out, err := exec.Command(strace, "true").CombinedOutput(); err != nil {
-		t.Skipf("strace can't trace here: %s", out)
-	}
+	strace := needStrace(t)
 	c := startCluster(t, 1)
 	a := c.newAgent("--to-dir=DIR/etc", "--once")
 	set := func(n int) {
@@ -124,8 +125,9 @@ func TestAgentSupervisesAServerUnderAStartScript(t *testing.T) {
 }
 
 func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	script := programOrSkip(t, "script")
+	script := harness.Outside(t, "Debian: bsdutils", "script", "--version")
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
 	a := c.newAgent()
@@ -140,11 +142,9 @@ func TestAgentLetsAProgramReadItsTerminal(t *testing.T) {
 }
 
 func TestAgentNamesTheRemedyForAMountedFile(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	wrap := []string{programOrSkip(t, "unshare"), "--map-root-user", "--mount"}
-	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("can't create a mount namespace: %s", out)
-	}
+	wrap := needUnshare(t, "--mount")
 	c := startCluster(t, 1)
 	c.setKey("app/v", "1")
 	a := c.newAgent("--to=DIR/out")

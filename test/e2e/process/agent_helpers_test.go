@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // An agentProcess is "conclave agent" for the prefix app/. Its status port is ops.
@@ -115,13 +117,27 @@ func (c *cluster) setKey(key, value string) {
 	c.mustCall("PUT /v1/kv/"+namespace+"/"+key, value)
 }
 
-func programOrSkip(t *testing.T, name string) string {
+// needNginx returns the path of nginx. Debian keeps it outside the PATH of ordinary users.
+func needNginx(t *testing.T) string {
 	t.Helper()
-	for _, candidate := range []string{name, "/usr/sbin/" + name} {
-		if path, err := exec.LookPath(candidate); err == nil {
-			return path
-		}
+	name := "nginx"
+	if _, err := exec.LookPath(name); err != nil {
+		name = "/usr/sbin/nginx"
 	}
-	t.Skipf("%s is not installed", name)
-	return ""
+	return harness.Outside(t, "Debian: nginx", name, "-v")
+}
+
+// needStrace returns the path of strace, if it may trace here.
+func needStrace(t *testing.T) string {
+	t.Helper()
+	return harness.Outside(t, "Debian: strace", "strace", "true")
+}
+
+// needUnshare returns a command that runs a program as root of a new user namespace.
+// The flags ask for more namespaces.
+func needUnshare(t *testing.T, flags ...string) []string {
+	t.Helper()
+	flags = append([]string{"--map-root-user"}, flags...)
+	unshare := harness.Outside(t, "Debian: util-linux", "unshare", append(flags, "true")...)
+	return append([]string{unshare}, flags...)
 }

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const agentNginxTemplate = `daemon off; pid nginx.pid; error_log error.log;
@@ -31,12 +31,13 @@ http {
 func newNginxAgent(t *testing.T, c *cluster) (agentProcess, string) {
 	a := c.newAgent("--template=DIR/template", "--to=DIR/nginx.conf", "--copy=DIR/copy")
 	a.write("template", fmt.Sprintf(agentNginxTemplate, a.http))
-	nginx := programOrSkip(t, "nginx") + " -e error.log -p " + a.dir + " -c "
+	nginx := needNginx(t) + " -e error.log -p " + a.dir + " -c "
 	a.args = append(a.args, "--check", nginx+"{} -t", "--on-change=signal:HUP")
 	return a, nginx
 }
 
 func TestAgentWithNginx(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 3)
 	a, nginx := newNginxAgent(t, c)
@@ -84,11 +85,9 @@ func TestAgentWithNginx(t *testing.T) {
 
 // strace kills the agent on entry to the system call that begins each step.
 func TestAgentKilledAtEveryStep(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	strace := programOrSkip(t, "strace")
-	if out, err := exec.Command(strace, "true").CombinedOutput(); err != nil {
-		t.Skipf("strace can't trace here: %s", out)
-	}
+	strace := needStrace(t)
 	c := startCluster(t, 1)
 	c.setKey("app/size", "1m")
 	a, nginx := newNginxAgent(t, c)
@@ -170,6 +169,7 @@ func TestAgentWithLayersReleasesAndFallback(t *testing.T) {
 }
 
 func TestAgentRotatesItsTokenAndUsesNoCopyAfterADenial(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 1, append(tokenFile(t), "--identity-file", issuer.File)...)
@@ -233,11 +233,9 @@ func TestAgentRestartsAProgramThatIgnoresSIGTERM(t *testing.T) {
 }
 
 func TestAgentAsProcessOne(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	wrap := []string{programOrSkip(t, "unshare"), "--map-root-user", "--pid", "--kill-child"}
-	if out, err := exec.Command(wrap[0], append(wrap[1:], "true")...).CombinedOutput(); err != nil {
-		t.Skipf("can't create a PID namespace: %s", out)
-	}
+	wrap := needUnshare(t, "--pid", "--kill-child")
 	c := startCluster(t, 1)
 	c.setKey("app/a", "1")
 	// kill -0 succeeds for a zombie. The shutdown outlasts the second that other commands get.

@@ -18,7 +18,7 @@ import (
 //
 // An edit is bound to a line of a function rather than to a line number, so it
 // keeps its place when the code around it moves. When that line goes, the test
-// TestAlterationsFit fails, which builds nothing and is a part of make check.
+// TestAlterationsFit fails, which builds nothing and is in the short tier.
 type alteration struct {
 	// name is that of the program.
 	name  string

@@ -11,9 +11,11 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAgentsOfAGuardedChannelRunOnlyApprovedValues(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	issuer := identitytest.New(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--identity-file", issuer.File)...)

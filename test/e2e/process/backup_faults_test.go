@@ -21,6 +21,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // withBackupHeader edits a backup's header and corrects the header's checksum.
@@ -39,6 +40,7 @@ func withFlippedBit(file []byte, at int) []byte {
 }
 
 func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
@@ -116,6 +118,7 @@ func (c *cluster) refusesBadStreams(plain []byte) {
 }
 
 func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	stored := &dataset{cluster: c, size: 1 << 20}
@@ -154,6 +157,7 @@ func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
 }
 
 func TestBackupKilledBeforeItsReadBackIsNotListed(t *testing.T) {
+	tier.Long(t)
 	cli := newBackupCLI(startCluster(t, 1, tokenFile(t)...))
 	server, err := url.Parse(cli.s3.Endpoint)
 	mustSucceed(t, err)

@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const holdOperatorToken = "the-token-of-the-operator"
@@ -63,6 +64,7 @@ func (h heldCaller) expectHeld(n *node) {
 }
 
 func TestARestoredMemberHoldsReadersUntilItIsReleased(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	lost := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(lost)

@@ -9,9 +9,12 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli, n := newBackupCLI(c), c.nodes[0]
 	early := c.awaitPut(n, "db/url", "early")
@@ -65,6 +68,7 @@ func TestBackupRestoresKeysIntoARunningStore(t *testing.T) {
 }
 
 func TestBackupRestoreNeverOverwritesAConcurrentWrite(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli, n := newBackupCLI(c), c.nodes[0]

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // incompressibleWrites returns writes of random values that cycle over keys.
@@ -26,7 +27,8 @@ func incompressibleWrites(keys, size int) func(int) request {
 }
 
 func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
-	c := newConfinedCluster(t, shortOrFull(1, 3), 512<<20)
+	tier.Long(t)
+	c := newConfinedCluster(t, tier.Size(1, 3), 512<<20)
 	if c == nil {
 		return
 	}
@@ -35,7 +37,7 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 	cli, job := newBackupCLI(c), &node{t: t}
 	job.confine(128 << 20)
 	cli.wrap = job.wrap
-	size := shortOrFull(256<<10, 1000)
+	size := tier.Size(256<<10, 1000)
 	nth := incompressibleWrites(1_000_000, size)
 	keys, _ := c.from64Clients(c.nodes, 1_000_000, "quota_exceeded", nth)
 	overwrite := func(times int) {
@@ -49,7 +51,7 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 		stream := c.openBackup(c.nodes[0])
 		cli.on(c.nodes[0]).expect(1, "already running", "backup", "save", backupBucket, "--retry-for", "0s")
 		// The full form outlasts the port's ordinary deadlines.
-		stall := time.After(time.Duration(shortOrFull(0, 70)) * time.Second)
+		stall := time.After(tier.Size(0, 70*time.Second))
 		overwrite(2)
 		<-stall
 		file, err := os.Create(filepath.Join(t.TempDir(), "slow"))
@@ -62,7 +64,7 @@ func TestMemoryOfTheSampleHoldsABackupAndItsRestore(t *testing.T) {
 		unconfined.expect(0, "is intact", "backup", "verify", file.Name())
 		return "a backup's reader stalls while all keys and history are replaced"
 	})
-	if *fullMemory {
+	if tier.Full() {
 		cli.refusesSmallVolumes(t)
 	}
 	each(c.nodes, (*node).kill)
@@ -99,9 +101,7 @@ func (b backupCLI) refusesSmallVolumes(t *testing.T) {
 
 // Settings that exceed the memory leave no room for a second copy of the store.
 func TestMemoryPressureEndsAStalledBackup(t *testing.T) {
-	if !*fullMemory {
-		t.Skip("runs with -full-memory")
-	}
+	tier.Release(t)
 	c := newCluster(t, 1, tokenFile(t)...)
 	c.nodes[0].confine(512 << 20)
 	c.start()

@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -20,11 +19,11 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var backupRounds = flag.Int("backup-rounds", 2, "rounds of TestBackupsHoldEveryWriteWhileMembersAreKilled")
-
 func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "500")...)
 	cli := newBackupCLI(c)
 	cli.save(backupBucket)
@@ -33,7 +32,7 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 	l := startLoad(t, c, requestTimeout)
 	counters := startLedger(l)
 	began := map[string]time.Duration{}
-	for round := range *backupRounds {
+	for round := range tier.Size(2, 20) {
 		l.awaitWrites(50)
 		victim := c.nodes[0] // It sends the backup.
 		if round%2 == 1 {
@@ -74,6 +73,7 @@ func TestBackupsHoldEveryWriteWhileMembersAreKilled(t *testing.T) {
 }
 
 func TestBackupRestoresHistoryAndRefusesLostRevisions(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
@@ -130,10 +130,8 @@ func (c *cluster) requireResync(n *node, cursor uint64) {
 }
 
 func TestBackupWithoutAQuorumNeedsLocalConsistency(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
-	if testing.Short() {
-		t.Skip("waits for a timeout; runs without -short")
-	}
 	c := startCluster(t, 2, tokenFile(t)...)
 	cli := newBackupCLI(c).on(c.nodes[0])
 	revision := c.awaitPut(c.nodes[0], "k", "v")

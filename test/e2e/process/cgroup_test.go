@@ -11,10 +11,12 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // confine runs the node's next processes in a new cgroup with a memory limit and
-// no swap. It skips the test if the machine can't create one.
+// no swap. It ends the test with tier.Missing if the machine can't create one.
 func (n *node) confine(limitBytes int64) {
 	n.t.Helper()
 	parent, limitFile, swapFile := "/sys/fs/cgroup", "memory.max", "memory.swap.max"
@@ -26,14 +28,14 @@ func (n *node) confine(limitBytes int64) {
 	}
 	dir, err := os.MkdirTemp(parent, "conclave-e2e-")
 	if err != nil {
-		n.t.Skipf("this machine can't create a cgroup: %v", err)
+		tier.Missing(n.t, "this machine can't create a cgroup: %v", err)
 	}
 	n.t.Cleanup(func() {
 		n.discard()
 		await(n.t, "remove the cgroup", func() error { return os.Remove(dir) })
 	})
 	if err := os.WriteFile(filepath.Join(dir, limitFile), fmt.Append(nil, limitBytes), 0); err != nil {
-		n.t.Skipf("this machine's cgroups can't limit memory: %v", err)
+		tier.Missing(n.t, "this machine's cgroups can't limit memory: %v", err)
 	}
 	os.WriteFile(filepath.Join(dir, swapFile), []byte("0"), 0) // A kernel without swap lacks the file.
 	n.wrap = []string{"sh", "-c", `echo $$ > "$0" && exec "$@"`, filepath.Join(dir, "cgroup.procs")}

@@ -8,6 +8,8 @@ import (
 	"os"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // clockEnv names the file that holds by how many seconds a stepped node's wall
@@ -87,9 +89,7 @@ func (n *node) stepClock(step time.Duration) {
 }
 
 func TestClockStepsChangeNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds a node, and all that it is made of, with another clock; runs without -short")
-	}
+	tier.Long(t)
 	c := newCluster(t, 3, "--snapshot-entries", "200")
 	for _, n := range c.nodes {
 		n.program = alteredNode(t, steppedNode)

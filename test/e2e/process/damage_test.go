@@ -17,21 +17,21 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var (
-	flips    = flag.Int("flips", 0, "how many files TestDamagedFilesLoseNothing damages (default one of each kind)")
-	flipSeed = flag.Uint64("flip-seed", 0, "where in the files it does so (default random; it tells)")
-)
+var flipSeed = flag.Uint64("flip-seed", 0, "the seed that picks the places of damage in TestDamagedFilesLoseNothing (default random; the test logs it)")
+
+// fullFlips is how many files the full form damages. The usual form damages one of each kind.
+const fullFlips = 150
 
 // TestDamagedFilesLoseNothing damages files of a killed member, one bit or all
 // behind a place, where that matters most: the member is one of two that know of
 // the last writes, and the other of the two is down. If it came back without
 // knowing what it has lost, the third would make a majority with it.
 func TestDamagedFilesLoseNothing(t *testing.T) {
-	if testing.Short() && *flips == 0 {
-		t.Skip("damages a file of each kind; runs without -short, or with -flips")
-	}
+	tier.Long(t)
 	seed := *flipSeed
 	for seed == 0 {
 		seed = rand.Uint64()
@@ -43,8 +43,7 @@ func TestDamagedFilesLoseNothing(t *testing.T) {
 	d := &damager{
 		t: t, cluster: c, load: startLoad(t, c, requestTimeout), dice: rand.New(rand.NewPCG(seed, 0)), outcomes: map[string]map[string]int{},
 	}
-	rounds := *flips
-	for round := 0; round < rounds || rounds == 0 && d.left != 0 || round == 0; round++ {
+	for round := 0; d.wantsRound(round); round++ {
 		d.round(round)
 	}
 	d.load.use(c.nodes)
@@ -86,6 +85,14 @@ var shares = map[string]int{"log/N/N.mem": 6, "log/N/N.sst": 6, "watermark": 3, 
 
 // setAside is a part of the names of directories that a member has given up.
 const setAside = ".damaged-"
+
+// wantsRound reports whether another file is to be damaged after so many rounds.
+func (d *damager) wantsRound(done int) bool {
+	if tier.Full() {
+		return done < fullFlips
+	}
+	return done == 0 || d.left > 0
+}
 
 // round damages one file of one member.
 func (d *damager) round(round int) {
@@ -215,7 +222,7 @@ func (d *damager) damage(n *node, round int) (file, what string) {
 		for _, count := range d.outcomes[kind] {
 			sum += count
 		}
-		if *flips == 0 {
+		if !tier.Full() {
 			return sum
 		}
 		return sum / max(1, shares[kind])

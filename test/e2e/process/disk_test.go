@@ -8,6 +8,8 @@ import (
 	"os/exec"
 	"path/filepath"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // diskPrograms are what the disks of these tests need, with their packages.
@@ -47,7 +49,7 @@ func newDisks(t testing.TB, outer string, count int) *disks {
 		t.Fatal(err)
 	}
 	if out, err := exec.Command("mount", "-o", "loop", file, below).CombinedOutput(); err != nil {
-		t.Skipf("this machine mounts no %s in a file: %v %s", outer, err, out)
+		tier.Missing(t, "this machine mounts no %s in a file: %v %s", outer, err, out)
 	}
 	t.Cleanup(func() { run(t, "umount", below) })
 	d := &disks{t: t, image: filepath.Join(below, "disks")}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // versions holds the values of the key "file" by revision.
@@ -38,6 +39,7 @@ func (v versions) check(c *cluster) {
 }
 
 func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
+	tier.Long(t)
 	released := releasedNode(t, compat.V030)
 	sideBySide(t)
 	c, file := newCluster(t, 3, tokenFile(t)...), versions{}
@@ -85,10 +87,8 @@ func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
 // The versions are the worst for history. They look like edits, so it cuts them, but they
 // share nearly nothing.
 func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills members in cgroups; runs without -short")
-	}
-	c := newCluster(t, shortOrFull(1, 3), tokenFile(t)...)
+	tier.Long(t)
+	c := newCluster(t, tier.Size(1, 3), tokenFile(t)...)
 	for _, n := range c.nodes {
 		n.confine(512 << 20)
 	}
@@ -97,7 +97,7 @@ func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 	const size, files, kept = 1 << 20, 6, 54
 	var last uint64
 	c.survives(func() string {
-		summary := (&dataset{cluster: c, size: size}).fill(shortOrFull(4, 56))
+		summary := (&dataset{cluster: c, size: size}).fill(tier.Size(4, 56))
 		for i := range 70 {
 			value := []byte(noise(i, size))
 			for quarter := 1; quarter <= 3; quarter++ {
@@ -122,7 +122,7 @@ func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 			if refusal := c.tryOnce(f); refusal != "" {
 				t.Error(refusal)
 			}
-			statuses := f.run(c.nodes[0].http, shortOrFull(600, 1000), time.Duration(shortOrFull(300, 5000))*time.Millisecond)
+			statuses := f.run(c.nodes[0].http, tier.Size(600, 1000), tier.Size(300*time.Millisecond, 5*time.Second))
 			for _, n := range c.nodes {
 				c.awaitPut(n, "small", "small")
 			}
@@ -135,7 +135,7 @@ func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 		if len(c.nodes) > 1 {
 			late.kill()
 		}
-		written, _ := c.from64Clients(writers, shortOrFull(40, 600), "", func(i int) request {
+		written, _ := c.from64Clients(writers, tier.Size(40, 600), "", func(i int) request {
 			return request{method: http.MethodPut, key: "files/0", value: numbered(i, config.MaxValueBytes)}
 		})
 		late.discard()

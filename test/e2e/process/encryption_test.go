@@ -14,9 +14,10 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var encrypted = flag.Bool("encrypted", false, "give every node an encryption key; for the kill, power-cut, damage and recovery tests")
+var encrypted = flag.Bool("encrypted", false, "give every node an encryption key, as TestFaultsLoseNothingWithEncryption does")
 
 const keyFileFlag = "--encryption-key-file"
 
@@ -68,9 +69,7 @@ func (n *node) awaitKey(key diskkey.Key) {
 // TestKilledAtEachStepOfAKeyRotationLosesNothing rotates one member's key for each step.
 // Each rotation drops the key before the last, as the status allowed.
 func TestKilledAtEachStepOfAKeyRotationLosesNothing(t *testing.T) {
-	if testing.Short() && *killPoints == 0 {
-		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
-	}
+	tier.Long(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	keys := map[*node]diskkey.Key{}
 	for _, n := range c.nodes {

@@ -27,6 +27,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // tlsFleet is readers that long-poll one document over TLS, each with its own ServiceAccount token.
@@ -149,17 +150,18 @@ func (f *tlsFleet) awaitReaders(count int, nodes ...*node) {
 	}
 }
 
-// needFiles skips a test that can't open a connection for each reader.
+// needFiles ends a test that can't open a connection for each reader.
 func needFiles(t testing.TB, readers int) {
 	t.Helper()
 	var limit syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) != nil || limit.Cur < uint64(readers*6/5+1100) {
-		t.Skipf("%d readers need a higher limit on open files than %d", readers, limit.Cur)
+		tier.Missing(t, "%d readers need a higher limit on open files than %d", readers, limit.Cur)
 	}
 }
 
 func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
-	readers := shortOrFull(1000, sizing.BudgetsFor(512<<20).Connections*httpserver.ParkedPerServed*5/6)
+	tier.Long(t)
+	readers := tier.Size(1000, sizing.BudgetsFor(512<<20).Connections*httpserver.ParkedPerServed*5/6)
 	needFiles(t, readers)
 	c := newConfinedCluster(t, 1, 512<<20)
 	if c == nil {
@@ -168,14 +170,14 @@ func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
 	f, n := newTLSFleet(c), c.nodes[0]
 	stored := &dataset{cluster: c, size: 64 << 10}
 	c.survives(func() string {
-		summary := stored.fill(shortOrFull(100, 1_000_000))
-		stored.churn(c.nodes, shortOrFull(10, 2000))
+		summary := stored.fill(tier.Size(100, 1_000_000))
+		stored.churn(c.nodes, tier.Size(10, 2000))
 		return summary
 	})
 	c.survives(func() string {
 		f.join(readers, n)
 		f.awaitReaders(readers, n)
-		for range shortOrFull(2, 5) {
+		for range tier.Size(2, 5) {
 			stored.churn(c.nodes, 10)
 			f.change(n)
 			f.awaitReaders(readers, n)
@@ -187,7 +189,7 @@ func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
 	})
 	// A snapshot then keeps a third copy of the keys alive, so the node may close connections.
 	c.survives(func() string {
-		stored.churn(c.nodes, shortOrFull(10, 1000))
+		stored.churn(c.nodes, tier.Size(10, 1000))
 		f.change(n)
 		f.awaitReaders(readers, n)
 		return fmt.Sprintf("they get the next change after 64 clients have rewritten the store; %d polls failed", f.failed.Load())
@@ -195,10 +197,9 @@ func TestMemoryHoldsAFullStoreAndAFleetAtItsLimit(t *testing.T) {
 	stored.check(n)
 }
 
+// This test needs idle CPUs.
 func TestKilledMembersReadersReturnWithoutAnElection(t *testing.T) {
-	if !*fullMemory {
-		t.Skip("needs idle CPUs; runs with -full-memory")
-	}
+	tier.Release(t)
 	const readers = 10_000
 	needFiles(t, readers)
 	f := newTLSFleet(newCluster(t, 3, tokenFile(t)...))

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A flood is the largest request of one kind that a route allows.
@@ -200,7 +201,7 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 		}
 		return revision
 	}
-	before.many = manyKeys(shortOrFull(10, 50), "old")
+	before.many = manyKeys(tier.Size(10, 50), "old")
 	c.floodCall("PUT /v1/channels/many/live", `{"prefix":"0/"}`)
 	c.floodCall("POST /v1/rollouts/many/live", `{"action":"start"}`)
 	for i := range config.MaxChannels {
@@ -211,14 +212,14 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	for round := range 20 {
 		c.floodCall("POST /v1/txn", putAll("long", 100, func(i int) string { return longKey(round%10*100 + i) }, numbered(round+1, 1000)))
 	}
-	for i := range shortOrFull(100, 1000) {
+	for i := range tier.Size(100, 1000) {
 		c.floodCall("PUT /v1/kv/versions/k", numbered(i, 2000))
 		c.floodCall(fmt.Sprintf("PUT /v1/kv/%s/k", numbered(i, config.MaxNamespaceBytes)), "v")
 	}
-	for i := range shortOrFull(20, config.MaxReleases) {
+	for i := range tier.Size(20, config.MaxReleases) {
 		c.floodCall(fmt.Sprint("PUT /v1/releases/long/r", i), fmt.Sprintf(`{"prefix":%q}`, longKey(i)))
 	}
-	for i := range shortOrFull(20, config.MaxSchemas) {
+	for i := range tier.Size(20, config.MaxSchemas) {
 		c.floodCall("PUT /v1/schemas/checked/"+longKey(i), "{}")
 	}
 	for name, line := range map[string]string{"0.yaml": "a%d: 1 #c\n", "1.yaml": "b%d: 1 #c\n", "2.toml": "c%d=1\n", "3.properties": "d%d=1\n"} {

@@ -18,12 +18,11 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var (
-	floodOnly = flag.String("flood-only", "", "flood only the routes that match this regular expression")
-	floodTime = flag.Duration("flood-time", 0, "flood each route for this long (default 200ms, or 10s with -full-memory)")
-)
+var floodOnly = flag.String("flood-only", "", "flood only the routes that match this regular expression")
 
 // The API's own tests hold its document to the route table.
 func TestEveryRouteHasAFloodRequest(t *testing.T) {
@@ -50,10 +49,8 @@ func TestEveryRouteHasAFloodRequest(t *testing.T) {
 }
 
 func TestMemoryHoldsAFloodOfEveryRoute(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills members in cgroups; runs without -short")
-	}
-	c := newCluster(t, shortOrFull(1, 3), tokenFile(t)...)
+	tier.Long(t)
+	c := newCluster(t, tier.Size(1, 3), tokenFile(t)...)
 	for _, n := range c.nodes {
 		n.confine(512 << 20)
 	}
@@ -64,10 +61,7 @@ func TestMemoryHoldsAFloodOfEveryRoute(t *testing.T) {
 		revisions = c.fillForFloods()
 		return "a full store: " + c.floodCall("GET /v1/usage", "").value
 	})
-	duration := time.Duration(shortOrFull(200, 10_000)) * time.Millisecond
-	if *floodTime != 0 {
-		duration = *floodTime
-	}
+	duration := tier.Size(200*time.Millisecond, 10*time.Second)
 	only := regexp.MustCompile(*floodOnly)
 	var failures []string
 	defer func() {
@@ -83,7 +77,7 @@ func TestMemoryHoldsAFloodOfEveryRoute(t *testing.T) {
 			if refusal := c.tryOnce(f); refusal != "" {
 				failures = append(failures, refusal)
 			}
-			statuses := f.run(c.nodes[0].http, shortOrFull(200, 1000), duration)
+			statuses := f.run(c.nodes[0].http, tier.Size(200, 1000), duration)
 			for _, n := range c.nodes {
 				if c.awaitSmallRead(n); n.alive() != nil {
 					failures = append(failures, fmt.Sprintf("the flood of %s %s killed node %s", f.route, f.variant, n.name))

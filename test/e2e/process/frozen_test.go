@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // roundRobin forwards each new connection to the next node, as a Service does while all
@@ -120,6 +121,7 @@ func freeze(t *testing.T, n *node) {
 }
 
 func TestClientsPassOverAFrozenMember(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, 3)
 	for _, role := range []string{"follower", "leader"} {
 		frozen := c.awaitLeader(c.nodes)

@@ -16,6 +16,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const (
@@ -90,9 +91,7 @@ func (k *tank) empty() {
 // TestFullDisksRefuseWritesAndRecover fills the disk of a follower, then that of
 // the leader, then all, each up to the last byte.
 func TestFullDisksRefuseWritesAndRecover(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills file systems in memory; runs without -short")
-	}
+	tier.Long(t)
 	if !insideOwnMounts(t, map[string]string{"mount": "mount", "umount": "mount"}) {
 		return
 	}

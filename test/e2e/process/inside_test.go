@@ -3,13 +3,14 @@
 package process
 
 import (
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // insideEnv is set in a test that runs in namespaces of its own.
@@ -33,7 +34,7 @@ func insideOwnMounts(t *testing.T, programs map[string]string, altered ...*alter
 // inside runs the calling test once more, as a process of its own in namespaces
 // of its own, which end with it: whatever happens, no network and no mount of it
 // stays on the machine. It returns true inside; outside it returns false when the
-// other has ended, and the test is over. The test is skipped where that can't be:
+// other has ended, and the test is over. It calls tier.Missing where that can't be:
 // programs names what it needs, and the Debian package of each.
 func inside(t *testing.T, what string, namespaces uintptr, programs map[string]string, altered ...*alteration) bool {
 	t.Helper()
@@ -43,38 +44,23 @@ func inside(t *testing.T, what string, namespaces uintptr, programs map[string]s
 		return true
 	}
 	if os.Geteuid() != 0 {
-		t.Skipf("making %s needs root", what)
+		tier.Missing(t, "needs root to make %s", what)
 	}
 	for program, from := range programs {
-		if _, err := exec.LookPath(program); err != nil {
-			t.Skipf("making %s needs %s (Debian: %s)", what, program, from)
-		}
+		tier.Program(t, program, "Debian: "+from)
 	}
 	trial := exec.Command("true")
 	trial.SysProcAttr = &syscall.SysProcAttr{Cloneflags: namespaces}
 	if out, err := trial.CombinedOutput(); err != nil {
-		t.Skipf("this machine gives root no namespaces: %v %s", err, out)
+		tier.Missing(t, "this machine gives root no namespaces: %v %s", err, out)
 	}
-	args := []string{"-test.run", "^" + t.Name() + "$", "-test.v", "-test.timeout", flag.Lookup("test.timeout").Value.String()}
-	flag.Visit(func(f *flag.Flag) {
-		if !strings.HasPrefix(f.Name, "test.") || f.Name == "test.short" {
-			args = append(args, "-"+f.Name+"="+f.Value.String())
-		}
-	})
-	again := exec.Command(os.Args[0], args...)
-	again.Env = append(os.Environ(), insideEnv+"=1", nodeEnv+"="+nodeBinary(t))
+	again := commandOfTest(t.Name())
+	again.Env = append(again.Env, insideEnv+"=1", nodeEnv+"="+nodeBinary(t))
 	for _, a := range altered {
 		again.Env = append(again.Env, alteredEnv+"="+filepath.Dir(alteredNode(t, a)))
 	}
-	again.SysProcAttr = &syscall.SysProcAttr{Cloneflags: namespaces, Pdeathsig: syscall.SIGKILL}
-	out, err := again.CombinedOutput()
-	t.Logf("in namespaces of its own:\n%s", out)
-	if err != nil {
-		t.Error(err)
-	}
-	if strings.Contains(string(out), "--- SKIP: "+t.Name()) {
-		t.Skip("as told above")
-	}
+	again.SysProcAttr.Cloneflags = namespaces
+	adoptResult(t, t.Name(), again)
 	return false
 }
 

@@ -3,7 +3,6 @@
 package process
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,23 +11,17 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var killRounds = flag.Int("kill-rounds", 0, "rounds of TestKilledMembersLoseNothing (default 6, with -short 3)")
-
-var faultRepeats = flag.Int("repeats", 1, "how often the tests of pauses, cut links and rolling restarts repeat their faults")
+// faultRepeats returns how often the tests of pauses, cut links and rolling restarts repeat their faults.
+func faultRepeats() int { return tier.Size(1, 5) }
 
 // A round kills one member, and every wholeRound-th round all of them at once.
 const wholeRound = 5
 
 func TestKilledMembersLoseNothing(t *testing.T) {
-	rounds := *killRounds
-	if rounds == 0 {
-		rounds = 6
-		if testing.Short() {
-			rounds = 3
-		}
-	}
+	rounds := tier.Size(6, 300)
 	// Snapshots are taken often, so that kills hit them and what they leave behind.
 	c := startCluster(t, 3, "--snapshot-entries", "200")
 	l := startLoad(t, c, requestTimeout)

@@ -3,12 +3,11 @@
 package process
 
 import (
-	"flag"
 	"testing"
 	"time"
-)
 
-var leaderKills = flag.Int("leader-kills", 0, "how often each TestKilledLeaderIsReplaced kills the leader (default 3)")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // slowDisk is how long each write of a slow node takes at least.
 const slowDisk = 50 * time.Millisecond
@@ -20,27 +19,27 @@ var slowNode = &alteration{
 		dir: inReplica, function: "runStorage", line: "if err := r.options.Storage.Save(w); err != nil {", before: "time.Sleep(slowDisk); ",
 	}},
 	common: `
-import "time"
+import (
+	"time"
+)
 
 const slowDisk = ` + "50 * time.Millisecond\n",
 }
 
-func TestKilledLeaderIsReplaced(t *testing.T) { testLeaderKills(t, "all disks as they are") }
+func TestKilledLeaderIsReplaced(t *testing.T) {
+	tier.Long(t)
+	testLeaderKills(t, "all disks as they are")
+}
 
 func TestKilledLeaderIsReplacedBesideASlowDisk(t *testing.T) {
+	tier.Long(t)
 	testLeaderKills(t, "one disk slow, "+slowDisk.String()+" a write", slowNode)
 }
 
 // testLeaderKills kills the leader time after time and tells how long clients had
 // none. The last members run the altered programs.
 func testLeaderKills(t *testing.T, what string, altered ...*alteration) {
-	kills := *leaderKills
-	if kills == 0 {
-		kills = 3
-		if testing.Short() {
-			t.Skip("kills leaders; runs without -short, or with -leader-kills")
-		}
-	}
+	kills := tier.Size(3, 100)
 	c := newCluster(t, 3)
 	for i, a := range altered {
 		c.nodes[len(c.nodes)-1-i].program = alteredNode(t, a)

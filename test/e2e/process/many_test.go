@@ -6,7 +6,6 @@ import (
 	"bufio"
 	"context"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -16,9 +15,9 @@ import (
 	"sync"
 	"testing"
 	"time"
-)
 
-var manyKeys = flag.Int("many-keys", 10_000, "keys of TestANodeOfManyKeysServesAndRestarts; a million takes some minutes")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // manyValueBytes is the size of their values.
 const manyValueBytes = 100
@@ -31,13 +30,11 @@ var patientNode = &alteration{name: "node-patient", edits: []edit{
 
 // TestANodeOfManyKeysServesAndRestarts fills a node in transactions, restarts it on
 // its log, reads and writes while its snapshot is written, restarts it on that,
-// and then wants all keys. It logs times and memory; with -many-keys=1000000 -v it is
-// a measurement.
+// and then wants all keys. It logs times and memory.
 func TestANodeOfManyKeysServesAndRestarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds an altered node; runs without -short")
-	}
-	m := &many{t: t, cluster: newCluster(t, 1, append(tokenFile(t), "--snapshot-entries", "10000000")...), keys: *manyKeys}
+	tier.Long(t)
+	keys := tier.Size(10_000, 1_000_000)
+	m := &many{t: t, cluster: newCluster(t, 1, append(tokenFile(t), "--snapshot-entries", "10000000")...), keys: keys}
 	m.node = m.cluster.nodes[0]
 	m.node.program = alteredNode(t, patientNode)
 	m.cluster.start()

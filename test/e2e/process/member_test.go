@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // adminToken is what these tests show to the operations ports.
@@ -38,9 +39,7 @@ func tokenFile(t testing.TB) []string {
 // TestMembershipGrowsAndShrinksUnderLoad takes a cluster from one member to five
 // and back, while clients use it.
 func TestMembershipGrowsAndShrinksUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("runs up to five nodes; runs without -short")
-	}
+	tier.CI(t)
 	c := newCluster(t, 5, append(tokenFile(t), "--snapshot-entries", "300")...)
 	all := c.nodes
 	// The first node forms the cluster; the others come to what exists.

@@ -21,6 +21,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func succeeded(a answer) bool { return a.status/100 == 2 }
@@ -245,7 +246,7 @@ func (f *dataset) slowClients(n *node) string {
 	if watches < limit*5/6 || watches > limit*5/6 && n.metric(f.t, "conclave_memory_shed_connections_total") == 0 {
 		f.t.Errorf("the node took %d watches, want %d", watches, limit*5/6)
 	}
-	for range shortOrFull(4, 10) {
+	for range tier.Size(4, 10) {
 		f.churn(f.nodes, len(f.keys))
 		open("/v1/keys/"+namespace+"?values=1", 30)
 		open("/v1/watch/"+namespace+"?initial=1", 30)

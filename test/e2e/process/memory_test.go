@@ -3,32 +3,19 @@
 package process
 
 import (
-	"flag"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var fullMemory = flag.Bool("full-memory", false, "run the TestMemory tests with their full loads")
-
-// shortOrFull picks a count by -full-memory.
-func shortOrFull(short, full int) int {
-	if *fullMemory {
-		return full
-	}
-	return short
-}
 
 // newConfinedCluster lays out nodes that each have a memory limit and a file
 // system of 1 GiB. It returns nil in the outer process; see inside.
 func newConfinedCluster(t *testing.T, size int, limitBytes int64) *cluster {
 	t.Helper()
-	if testing.Short() {
-		t.Skip("fills members in cgroups; runs without -short")
-	}
 	if !insideOwnMounts(t, map[string]string{"mount": "mount", "umount": "mount", "mkfs.ext4": "e2fsprogs"}) {
 		return nil
 	}
@@ -42,22 +29,23 @@ func newConfinedCluster(t *testing.T, size int, limitBytes int64) *cluster {
 
 // The members get no flag about memory and no settings, as in the sample.
 func TestMemoryOfTheSampleHoldsEveryLoad(t *testing.T) {
+	tier.Long(t)
 	c := newConfinedCluster(t, 3, 512<<20)
 	if c == nil {
 		return
 	}
 	c.start()
 	c.awaitReady()
-	c.survives(func() string { return c.rewriteWithoutRetry(shortOrFull(700, 5000)) })
-	c.survives(func() string { return c.keyedWrites(shortOrFull(1000, 70_000)) })
+	c.survives(func() string { return c.rewriteWithoutRetry(tier.Size(700, 5000)) })
+	c.survives(func() string { return c.keyedWrites(tier.Size(1000, 70_000)) })
 	var stored *dataset
 	for _, size := range []int{100, 64 << 10, 2 << 20} {
 		if stored != nil {
 			stored.delete()
 		}
 		stored = &dataset{cluster: c, size: size}
-		c.survives(func() string { return stored.fill(shortOrFull(2000, 1_000_000)) })
-		if *fullMemory || size == 2<<20 {
+		c.survives(func() string { return stored.fill(tier.Size(2000, 1_000_000)) })
+		if tier.Full() || size == 2<<20 {
 			c.survives(stored.restartAndCatchUp)
 		}
 	}
@@ -67,9 +55,7 @@ func TestMemoryOfTheSampleHoldsEveryLoad(t *testing.T) {
 }
 
 func TestMemoryOf256MiBHoldsRewrites(t *testing.T) {
-	if !*fullMemory {
-		t.Skip("runs with -full-memory")
-	}
+	tier.Release(t)
 	c := newConfinedCluster(t, 3, 256<<20)
 	if c == nil {
 		return
@@ -87,9 +73,7 @@ func TestMemoryOf256MiBHoldsRewrites(t *testing.T) {
 // An upgraded store keeps settings that exceed its members' memory. The state then
 // reaches its limit, and no member can hold two copies of it.
 func TestMemoryHoldsAStoreWhoseSettingsDoNotFit(t *testing.T) {
-	if !*fullMemory {
-		t.Skip("runs with -full-memory")
-	}
+	tier.Release(t)
 	c := newCluster(t, 3)
 	for _, n := range c.nodes {
 		n.confine(512 << 20)
@@ -108,25 +92,23 @@ func TestMemoryHoldsAStoreWhoseSettingsDoNotFit(t *testing.T) {
 }
 
 func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
-	if testing.Short() {
-		t.Skip("fills a member in a cgroup; runs without -short")
-	}
-	if *encrypted {
-		t.Skip("0.1.0 has no encryption")
-	}
+	tier.Long(t)
 	c := newCluster(t, 1)
 	n := c.nodes[0]
 	n.program = firstReleasedNode(t)
+	if *encrypted { // 0.1.0 has no encryption.
+		n.dropFlag(keyFileFlag)
+	}
 	n.confine(512 << 20)
 	c.start()
 	c.awaitReady()
 	// The full form writes until the kernel ends the release. The short form
 	// kills it once its history is full.
 	acknowledged := 0
-	for acknowledged < shortOrFull(600, 5000) && succeeded(c.do(n, rewrite(acknowledged+1))) {
+	for acknowledged < tier.Size(600, 5000) && succeeded(c.do(n, rewrite(acknowledged+1))) {
 		acknowledged++
 	}
-	if *fullMemory {
+	if tier.Full() {
 		t.Logf("EVIDENCE memory: the release ended after %d writes: %v", acknowledged, n.wait())
 	}
 	n.discard()
@@ -148,7 +130,7 @@ func TestMemoryHoldsTheStoreThatKilledTheRelease(t *testing.T) {
 	if fit := n.metric(t, "conclave_settings_fit"); fit != 0 {
 		t.Errorf("conclave_settings_fit is %v for settings that don't fit", fit)
 	}
-	c.survives(func() string { return "the release's store, " + c.rewriteWithoutRetry(shortOrFull(200, 1500)) })
+	c.survives(func() string { return "the release's store, " + c.rewriteWithoutRetry(tier.Size(200, 1500)) })
 	c.survives(c.refusesUntilHistoryIsLowered)
 }
 

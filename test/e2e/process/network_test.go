@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A network is a router, this process's namespace, and hosts, each a namespace at
@@ -31,7 +33,7 @@ func newNetwork(t *testing.T, size int) *network {
 	net.run("mount", "-t", "tmpfs", "tmpfs", "/run/netns")
 	net.run("ip", "link", "set", "lo", "up")
 	if err := os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0o644); err != nil {
-		t.Skipf("this machine lets nobody route: %v", err)
+		tier.Missing(t, "this machine lets nobody route: %v", err)
 	}
 	for i := range size {
 		net.addHost(i)

@@ -4,25 +4,19 @@ package process
 
 import (
 	"context"
-	"flag"
 	"fmt"
 	"testing"
-)
 
-var retries = flag.Int("retries", 0, "how many requests of TestRetriesPastKilledLeadersAreDoneOnce are repeated at least (default 500, with -short 150)")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // retriesPerRound is how many requests are repeated while nothing else happens to
 // the members.
 const retriesPerRound = 25
 
 func TestRetriesPastKilledLeadersAreDoneOnce(t *testing.T) {
-	wanted := *retries
-	if wanted == 0 {
-		wanted = 500
-		if testing.Short() {
-			wanted = 150
-		}
-	}
+	tier.Long(t)
+	wanted := tier.Size(500, 5000)
 	// Snapshots are taken often, so that members know answers from them too.
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
 	l := startKeyedLoad(t, c)

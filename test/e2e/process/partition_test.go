@@ -9,14 +9,14 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // TestPartitionPlaysScenes20To25 plays the scenes of a partition on five real
 // processes: nodes a and b, one of them the leader, are cut off from c, d and e.
 func TestPartitionPlaysScenes20To25(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes a network of five hosts; runs without -short")
-	}
+	tier.CI(t)
 	if !insideOwnNetwork(t) {
 		return
 	}
@@ -140,9 +140,7 @@ func refuses(t *testing.T, c *cluster, n *node, cut time.Time) {
 // TestCutMembersLoseNothing cuts one member off after the other, and then one
 // leader after the other, under load.
 func TestCutMembersLoseNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes a network of three hosts; runs without -short")
-	}
+	tier.CI(t)
 	if !insideOwnNetwork(t) {
 		return
 	}
@@ -150,7 +148,7 @@ func TestCutMembersLoseNothing(t *testing.T) {
 	c := startClusterIn(t, net)
 	l := startLoad(t, c, 500*time.Millisecond) // A member that is cut off lets its clients wait.
 	var cuts []time.Duration
-	for round := range 3 + 2*(*faultRepeats) {
+	for round := range 3 + 2*(faultRepeats()) {
 		l.era.Store(int64(round))
 		l.awaitWrites(20)
 		victim := c.nodes[round%3]

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // pauseTimeout is how long clients wait for a member that is paused: longer than
@@ -21,17 +22,19 @@ const pauseTimeout = 20 * time.Second
 const pauseMin = 500 * time.Millisecond
 
 func TestPausedLeaderServesNothingStale(t *testing.T) {
+	tier.Long(t)
 	testPauses(t, func(c *cluster) *node { return c.awaitLeader(c.nodes) })
 }
 
 func TestPausedFollowerServesNothingStale(t *testing.T) {
+	tier.Long(t)
 	testPauses(t, func(c *cluster) *node { return c.without(c.awaitLeader(c.nodes).name)[0] })
 }
 
 func testPauses(t *testing.T, choose func(*cluster) *node) {
 	c := startCluster(t, 3)
 	l := startLoad(t, c, pauseTimeout)
-	for round := range *faultRepeats {
+	for round := range faultRepeats() {
 		l.era.Store(int64(round))
 		l.awaitWrites(20)
 		pause(t, c, l, choose(c), round)

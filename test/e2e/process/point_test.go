@@ -3,7 +3,6 @@
 package process
 
 import (
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -11,9 +10,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-var killPoints = flag.Int("kill-points", 0, "how often TestKilledAtNamedPoints kills members at each point (default 1)")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // A killPoint is a place in the node where a crash may leave something half done.
 type killPoint struct {
@@ -147,10 +146,8 @@ func (n *node) live() {
 func (n *node) pointFile() string { return n.dir + ".point" }
 
 func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
-	passes := max(*killPoints, 1)
-	if testing.Short() && *killPoints == 0 {
-		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
-	}
+	tier.Long(t)
+	passes := tier.Size(1, 5)
 	c := mortalCluster(t)
 	c.start()
 	c.awaitReady()
@@ -180,9 +177,7 @@ func TestKilledAtNamedPointsLosesNothing(t *testing.T) {
 }
 
 func TestKilledWhileItFormsAClusterStillForms(t *testing.T) {
-	if testing.Short() && *killPoints == 0 {
-		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
-	}
+	tier.Long(t)
 	for i, p := range allKillPoints {
 		// The first is passed for one file after the other.
 		for before := 0; p.forming && before < 3 && (before == 0 || i == 0); before++ {
@@ -205,9 +200,7 @@ func TestKilledWhileItFormsAClusterStillForms(t *testing.T) {
 
 // The only member dies, so no peer can make up for a loss.
 func TestKilledWhileALargeWriteBeginsASegmentLosesNothing(t *testing.T) {
-	if testing.Short() && *killPoints == 0 {
-		t.Skip("builds a node that dies at named points; runs without -short, or with -kill-points")
-	}
+	tier.Long(t)
 	for i, p := range allKillPoints {
 		if !p.growing {
 			continue

@@ -4,7 +4,6 @@ package process
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -12,9 +11,8 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var powerCuts = flag.Int("power-cuts", 0, "how often each TestPowerCutLosesNothing cuts the power (default 2)")
 
 // forgetfulNode doesn't sync what it writes. It is what the tests of power cuts
 // are tried on: they prove nothing if they don't find it out.
@@ -25,17 +23,18 @@ var forgetfulNode = &alteration{
 	}},
 }
 
-func TestPowerCutOnXFSLosesNothing(t *testing.T)   { testPowerCuts(t, "xfs") }
-func TestPowerCutOnBtrfsLosesNothing(t *testing.T) { testPowerCuts(t, "btrfs") }
+func TestPowerCutOnXFSLosesNothing(t *testing.T) {
+	tier.CI(t)
+	testPowerCuts(t, "xfs")
+}
+
+func TestPowerCutOnBtrfsLosesNothing(t *testing.T) {
+	tier.Long(t)
+	testPowerCuts(t, "btrfs")
+}
 
 func testPowerCuts(t *testing.T, outer string) {
-	rounds := *powerCuts
-	if rounds == 0 {
-		rounds = 2
-		if testing.Short() {
-			t.Skip("makes disks and cuts their power; runs without -short, or with -power-cuts")
-		}
-	}
+	rounds := tier.Size(2, 50)
 	if !insideOwnMounts(t, diskPrograms(outer)) {
 		return
 	}
@@ -52,9 +51,7 @@ func testPowerCuts(t *testing.T, outer string) {
 }
 
 func TestPowerCutFindsANodeThatDoesNotSync(t *testing.T) {
-	if testing.Short() && *powerCuts == 0 {
-		t.Skip("builds a node that doesn't sync, and cuts its power; runs without -short, or with -power-cuts")
-	}
+	tier.Long(t)
 	if !insideOwnMounts(t, diskPrograms("xfs"), forgetfulNode) {
 		return
 	}

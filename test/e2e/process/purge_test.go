@@ -12,6 +12,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // filesHolding returns the files under the nodes' data directories that hold a text.
@@ -77,6 +79,7 @@ func requireMarker(t *testing.T, cli backupCLI, marker string) {
 }
 
 func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
+	tier.Long(t)
 	const marker = "marker-7f3a9c51e0"
 	c := startCluster(t, 3, tokenFile(t)...)
 	cli, down := newPurgeCLI(c), c.nodes[2]
@@ -142,9 +145,7 @@ func TestAPurgedValueIsInNoFileAndNoLaterBackup(t *testing.T) {
 }
 
 func TestKilledAtEachStepOfAPurgeLosesNothing(t *testing.T) {
-	if *killPoints == 0 {
-		t.Skip("runs with -kill-points")
-	}
+	tier.Release(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	for _, n := range c.nodes {
 		n.program, n.env = alteredNode(t, mortalNode), []string{pointEnv + "=" + n.pointFile()}

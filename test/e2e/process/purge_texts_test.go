@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // newPurgeCLI starts no S3 server.
@@ -56,6 +57,7 @@ func markEveryText(cli backupCLI) (remove func()) {
 }
 
 func TestAPurgedMarkerIsInNoFileOrThePurgeNamesItsPlace(t *testing.T) {
+	tier.Long(t)
 	const release, channel = "until you delete them and purge again: mk-release-x", "channel mk-channel-x keeps its"
 	// namedBy has the words that name each place while its text is current. The purge removes the others.
 	namedBy := map[string]string{

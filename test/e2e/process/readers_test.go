@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	compat "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func (n *node) awaitReaders(part string) {
@@ -25,6 +26,7 @@ func (n *node) awaitReaders(part string) {
 }
 
 func TestReadersAreIncompleteWhileAMemberIsOld(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	old, current := c.nodes[0], c.nodes[1]
@@ -44,6 +46,7 @@ func TestReadersAreIncompleteWhileAMemberIsOld(t *testing.T) {
 }
 
 func TestAgentsFailedProbeWithdrawsARollout(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 1)
 	store, err := client.New(client.Options{Endpoints: []string{"http://" + c.nodes[0].http}})

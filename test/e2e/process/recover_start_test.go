@@ -9,12 +9,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled gives all nodes of a lost
 // cluster the same settings, as an operator does: one recovers, killed in the middle
 // again and again, another that has its disk doesn't start, and one without joins.
 func TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "100")...)
 	survivor, away := c.nodes[0], c.nodes[2]
 	var newest uint64

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // recoverNode runs "node recover" on a node's directory and returns what it said.
@@ -25,6 +26,7 @@ func recoverNode(t *testing.T, n *node, flags ...string) (string, error) {
 // TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain loses two disks of three,
 // and makes a cluster of the third.
 func TestSurvivorOfALostMajorityIsRecoveredAndGrowsAgain(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "100")...)
 	survivor, wiped, away := c.nodes[0], c.nodes[1], c.nodes[2]

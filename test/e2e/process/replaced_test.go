@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // gatedTransport holds new requests back while its lock is taken.
@@ -27,6 +28,7 @@ func (g *gatedTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 
 // The new cluster has the same name, address and cluster ID.
 func TestCacheDropsEntriesOfReplacedStore(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	for name, otherWrites := range map[string]int{"behind the cursor": 0, "at the cursor": 4, "past the cursor": 9} {
 		t.Run(name, func(t *testing.T) {

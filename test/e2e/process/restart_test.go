@@ -10,13 +10,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestRollingRestartLosesNothing(t *testing.T) {
+	tier.Long(t)
 	c := startCluster(t, 3)
 	l := startLoad(t, c, requestTimeout)
 	var stops []time.Duration
-	for range *faultRepeats {
+	for range faultRepeats() {
 		for _, n := range c.nodes {
 			l.era.Add(1)
 			l.awaitWrites(20)
@@ -36,6 +39,7 @@ func TestRollingRestartLosesNothing(t *testing.T) {
 const manyElections = 2 * time.Second
 
 func TestWipedMemberWaitsToBeAddedAndNeverVotes(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 3)
 	keeper, helper, wiped := c.nodes[0], c.nodes[1], c.nodes[2]
@@ -72,6 +76,7 @@ func TestWipedMemberWaitsToBeAddedAndNeverVotes(t *testing.T) {
 }
 
 func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	for _, state := range []string{"existing", "new"} {
 		t.Run(state, func(t *testing.T) {
@@ -115,6 +120,7 @@ func TestWipedMajorityFormsNoEmptyCluster(t *testing.T) {
 }
 
 func TestMemberOfAnotherClusterIsRefused(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 3)
 	own := c.nodes[2]

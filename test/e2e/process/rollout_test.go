@@ -3,7 +3,6 @@
 package process
 
 import (
-	"flag"
 	"fmt"
 	"strings"
 	"syscall"
@@ -11,9 +10,8 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var fullRollouts = flag.Bool("full-rollouts", false, "run TestRolloutsProtectAFleet with every fault")
 
 func TestRolloutsProtectAFleet(t *testing.T) {
 	sideBySide(t)
@@ -24,7 +22,7 @@ func TestRolloutsProtectAFleet(t *testing.T) {
 		command.kill()
 		return f.killLeader()
 	})
-	if !*fullRollouts {
+	if !tier.Full() {
 		return
 	}
 	for i := range 5 {
@@ -136,6 +134,7 @@ func (f *fleet) freezeFirst() {
 
 // A new image crashes on the stable release, and needs the candidate, although another reader is the first.
 func TestARolloutRescuesAProgramThatNeedsIt(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	f := startFleet(t, 2)
 	a := f.newAgent("--channel=live", "--reader=new-image", "--copy=DIR/copy", "--on-change=restart", "--",

@@ -4,7 +4,6 @@ package process
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net/url"
 	"os"
@@ -13,9 +12,9 @@ import (
 	"strings"
 	"testing"
 	"time"
-)
 
-var fullScale = flag.Bool("full-scale", false, "run TestBulkCommandsScaleLinearly with 100,000 keys too")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // cpuTime returns the processor time that the node's process has used.
 func (n *node) cpuTime() time.Duration {
@@ -38,8 +37,9 @@ type scaleRun struct {
 
 // The guard is the node's allocations, which don't depend on the machine's load.
 func TestBulkCommandsScaleLinearly(t *testing.T) {
+	tier.Long(t)
 	sizes := []int{1000, 10_000}
-	if *fullScale {
+	if tier.Full() {
 		sizes = append(sizes, 100_000)
 	}
 	var smaller map[string]float64

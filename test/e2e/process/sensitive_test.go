@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // markerCLI runs conclave as admin in one directory, with NS for the namespace.
@@ -158,6 +160,7 @@ func (m markerCLI) expectMaskedApproval() {
 }
 
 func TestASensitiveValueAppearsOnlyWhereItIsAskedFor(t *testing.T) {
+	tier.Long(t)
 	sideBySide(t)
 	c := startCluster(t, 1, "--admin-token-file", backupTestFile(t, adminToken), "--log-level", "debug")
 	m := markerCLI{c, t.TempDir()}

@@ -9,9 +9,11 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestReleasedMembersApplyFittedSettingsAndCleanupAlike(t *testing.T) {
+	tier.Long(t)
 	released := firstReleasedNode(t)
 	c := newCluster(t, 3, tokenFile(t)...)
 	current, old := c.nodes[0], c.nodes[1]

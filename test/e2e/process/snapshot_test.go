@@ -7,12 +7,12 @@ import (
 	"math/rand/v2"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestLaggingFollowerCatchesUpBySnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes over a thousand times; runs without -short")
-	}
+	tier.Long(t)
 	c := startCluster(t, 3, "--snapshot-entries", "100")
 	l := startLoad(t, c, requestTimeout)
 	l.awaitWrites(20)

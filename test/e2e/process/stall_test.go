@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/test/e2e/history"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // stallWrites is how many writes have to go through while a disk stands still:
@@ -21,10 +22,8 @@ import (
 const stallWrites = 200
 
 func TestStalledDisksStopNoWrites(t *testing.T) {
+	tier.Long(t)
 	rounds := 3
-	if testing.Short() {
-		t.Skip("makes disks and freezes them; runs without -short")
-	}
 	programs := diskPrograms("xfs")
 	programs["fsfreeze"] = "util-linux"
 	if !insideOwnMounts(t, programs) {

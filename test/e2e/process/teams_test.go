@@ -5,7 +5,6 @@ package process
 import (
 	"bufio"
 	"encoding/json"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,9 +13,9 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-)
 
-var fullTeams = flag.Bool("full-teams", false, "run TestTeamsShareANode at default limits for 60 s")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // openWatch returns the status of a new watch, and its stream.
 func openWatch(t *testing.T, n *node, target string) (int, *bufio.Reader) {
@@ -53,8 +52,9 @@ func floodHistory(c *cluster, ended *atomic.Bool, writers *sync.WaitGroup) (larg
 
 // TestTeamsShareANode lets one namespace take every watch and overflow history twice.
 func TestTeamsShareANode(t *testing.T) {
+	tier.Long(t)
 	flags, least := tokenFile(t), time.Minute
-	if !*fullTeams {
+	if !tier.Full() {
 		flags, least = append(flags, "--memory-limit", "256MiB"), 0
 	}
 	c := startCluster(t, 1, flags...)

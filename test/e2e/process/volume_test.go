@@ -3,7 +3,6 @@
 package process
 
 import (
-	"flag"
 	"fmt"
 	"net/http"
 	"os/exec"
@@ -16,20 +15,17 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var fullVolume = flag.Bool("full-volume", false, "run TestRewritesStayWithinTheVolume on 1 GiB with 5,000 rewrites")
 
 // The store is as large as internal/sizing allows for the volume, and full.
 func TestRewritesStayWithinTheVolume(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes to ext4 images; runs without -short")
-	}
+	tier.Long(t)
 	if !insideOwnMounts(t, map[string]string{"mount": "mount", "umount": "mount", "mkfs.ext4": "e2fsprogs"}) {
 		return
 	}
 	store, imageBytes, rewrites := sizing.Store{QuotaBytes: 8 << 20, HistoryBytes: 8 << 20}, int64(528<<20), 300
-	if *fullVolume {
+	if tier.Full() {
 		// History takes the place of the kept answers.
 		store, imageBytes, rewrites = sizing.Limits{VolumeBytes: 973 << 20}.Fit(), 1<<30, 5000
 		store.HistoryBytes += store.KeptBytes()
@@ -61,7 +57,7 @@ func mountExt4Image(t *testing.T, bytes int64) string {
 	makeHole(t, image, bytes)
 	run(t, "mkfs.ext4", "-q", "-F", image)
 	if out, err := exec.Command("mount", "-o", "loop", image, dir).CombinedOutput(); err != nil {
-		t.Skipf("this machine can't mount an image: %v %s", err, out)
+		tier.Missing(t, "this machine can't mount an image: %v %s", err, out)
 	}
 	t.Cleanup(func() { run(t, "umount", dir) })
 	return dir

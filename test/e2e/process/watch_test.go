@@ -4,27 +4,21 @@ package process
 
 import (
 	"errors"
-	"flag"
 	"fmt"
 	"sync"
 	"testing"
 	"time"
-)
 
-var watchRounds = flag.Int("watch-rounds", 0, "how often TestWatchersOfKilledMembersMissNothing does something to the members (default 4, with -short 2)")
+	"github.com/conclave-dev/conclave/test/tier"
+)
 
 // watchRepetitions is how many repeated writes there are at least between two
 // things that happen to the members.
 const watchRepetitions = 25
 
 func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
-	rounds := *watchRounds
-	if rounds == 0 {
-		rounds = 4
-		if testing.Short() {
-			rounds = 2
-		}
-	}
+	tier.Long(t)
+	rounds := tier.Size(4, 60)
 	// Snapshots are taken often, so that members have their journal from them too.
 	c := startCluster(t, 3, append(tokenFile(t), "--snapshot-entries", "200")...)
 	l := startKeyedLoad(t, c)
@@ -43,9 +37,7 @@ func TestWatchersOfKilledMembersMissNothing(t *testing.T) {
 // TestWatchersOfCutMembersMissNothing cuts the links of one member after the
 // other; its watchers still reach it.
 func TestWatchersOfCutMembersMissNothing(t *testing.T) {
-	if testing.Short() {
-		t.Skip("makes a network of three hosts; runs without -short")
-	}
+	tier.CI(t)
 	if !insideOwnNetwork(t) {
 		return
 	}
@@ -53,7 +45,7 @@ func TestWatchersOfCutMembersMissNothing(t *testing.T) {
 	c := startClusterIn(t, net)
 	l := startKeyedLoad(t, c)
 	a := startAudience(l)
-	cuts := 2 * *faultRepeats
+	cuts := 2 * faultRepeats()
 	for round := range cuts {
 		l.awaitRepetitions(watchRepetitions)
 		if round == cuts/2 {

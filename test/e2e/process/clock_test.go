@@ -6,9 +6,11 @@ import (
 	"fmt"
 	"net/http"
 	"os"
+	"strings"
 	"testing"
 	"time"
 
+	"github.com/conclave-dev/conclave/test/e2e/history"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -88,45 +90,106 @@ func (n *node) stepClock(step time.Duration) {
 	})
 }
 
+// The timeouts of TestClockStepsChangeNothing are far above the pauses of a busy
+// machine, and far below a step. So only a step can cause an election.
+const (
+	steppedHeartbeat   = 500 * time.Millisecond
+	steppedElectionMin = 5 * time.Second
+	steppedElectionMax = 6 * time.Second
+)
+
+// TestClockStepsChangeNothing steps the wall clocks of the leader and of a follower by an
+// hour, with and without load. No member may campaign, and no write may fail.
 func TestClockStepsChangeNothing(t *testing.T) {
 	tier.Long(t)
-	c := newCluster(t, 3, "--snapshot-entries", "200")
+	c := newCluster(t, 3, "--snapshot-entries", "200", "--heartbeat-interval", steppedHeartbeat.String(),
+		"--election-timeout-min", steppedElectionMin.String(), "--election-timeout-max", steppedElectionMax.String())
 	for _, n := range c.nodes {
 		n.program = alteredNode(t, steppedNode)
 		n.env = []string{clockEnv + "=" + n.clockFile()}
 	}
 	c.start()
 	c.awaitReady()
-	l := startLoad(t, c, requestTimeout)
-	began, err := c.view(c.nodes[0])
-	if err != nil {
-		t.Fatal(err)
+	for _, n := range c.nodes { // Each member knows the leader.
+		c.awaitPut(n, "probe", "value")
 	}
+	leader := c.awaitLeader(c.nodes)
+	follower := c.without(leader.name)[0]
+	before := c.electionState()
+
+	l := startLoad(t, c, patience)
 	moment := l.record.now()
 	for _, step := range []time.Duration{time.Hour, -time.Hour, 0} {
-		for _, leads := range []bool{true, false} {
-			victim := c.awaitLeader(c.nodes)
-			if !leads {
-				victim = c.without(victim.name)[0]
-			}
+		for _, n := range []*node{leader, follower} {
 			l.era.Add(1)
-			victim.stepClock(step)
+			n.stepClock(step)
 			l.awaitWrites(50)
 		}
 	}
 	pause := l.record.longestPause(moment)
+	l.end()
+	if failed := l.record.failedWrites(); failed > 0 {
+		t.Errorf("%d writes were rejected or have an unknown outcome", failed)
+	}
+
+	// Without load, only heartbeats keep the leader in office.
+	c.stepIdleClock(leader, -time.Hour)
+	c.stepIdleClock(follower, time.Hour)
+	time.Sleep(steppedElectionMax + 2*steppedHeartbeat)
+	if after := c.electionState(); after != before {
+		t.Errorf("before the steps:\n%safter them:\n%s", before, after)
+	}
+
+	l = l.again()
 	for _, n := range c.nodes { // A member starts with a wrong clock as well.
 		n.stepClock(-time.Hour)
 		n.stop()
 		n.start()
 		n.awaitReady()
 	}
-	ended, err := c.view(c.nodes[0])
-	if err != nil {
-		t.Fatal(err)
-	}
 	l.awaitWrites(20)
 	l.finish(t)
-	t.Logf("EVIDENCE clock steps of an hour: longest time without an acknowledged write %v; terms %d to %d, three restarts included",
-		pause, began.Term, ended.Term)
+	t.Logf("EVIDENCE clock steps of an hour: no election and no failed write; longest time without an acknowledged write %v", pause)
+}
+
+// electionState describes each member's leader and term, and how often it has campaigned.
+func (c *cluster) electionState() string {
+	c.t.Helper()
+	var state strings.Builder
+	for _, n := range c.nodes {
+		view, err := c.view(n)
+		mustSucceed(c.t, err)
+		fmt.Fprintf(&state, "%s follows %q in term %d, and has started %v pre-votes\n",
+			n.name, view.Leader, view.Term, n.metric(c.t, "conclave_raft_pre_votes_total"))
+	}
+	return state.String()
+}
+
+// stepIdleClock steps a member's clock between a linear and a local read. The linear read
+// confirms the leader, so the local one can't be older than that.
+func (c *cluster) stepIdleClock(n *node, step time.Duration) {
+	c.t.Helper()
+	began := time.Now()
+	if a := c.do(n, request{method: http.MethodGet, key: "probe", timeout: patience}); a.value != "value" {
+		c.t.Fatalf("a linear read at node %s: %v", n.name, a)
+	}
+	n.stepClock(step)
+	a := c.local(n, "probe")
+	oldest := time.Since(began) + time.Millisecond // The age has whole milliseconds.
+	if a.value != "value" || a.age < 0 || a.age > oldest {
+		c.t.Errorf("after a step of %v, a local read at node %s has the age %v, want at most %v: %v", step, n.name, a.age, oldest, a)
+	}
+}
+
+// failedWrites counts the writes that were rejected or have an unknown outcome.
+func (r *record) failedWrites() int {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	failed := r.rejected
+	for _, o := range r.history.Operations {
+		if o.Outcome == history.Unknown {
+			failed++
+		}
+	}
+	return failed
 }

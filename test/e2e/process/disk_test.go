@@ -9,13 +9,66 @@ import (
 	"path/filepath"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// diskPrograms are what the disks of these tests need, with their packages.
-func diskPrograms(outer string) map[string]string {
-	packages := map[string]string{"xfs": "xfsprogs", "btrfs": "btrfs-progs"}
-	return map[string]string{"mount": "mount", "umount": "mount", "mkfs.ext4": "e2fsprogs", "mkfs." + outer: packages[outer]}
+// A fileSystem is a kind of file system that can hold a member's data.
+type fileSystem struct {
+	// name is the suffix of its mkfs program, and debian is that program's package.
+	name, debian string
+	// magic is the type that statfs reports.
+	magic uint32
+}
+
+var (
+	ext4  = fileSystem{"ext4", "e2fsprogs", unix.EXT4_SUPER_MAGIC}
+	xfs   = fileSystem{"xfs", "xfsprogs", unix.XFS_SUPER_MAGIC}
+	btrfs = fileSystem{"btrfs", "btrfs-progs", unix.BTRFS_SUPER_MAGIC}
+)
+
+// format makes a new file that holds an empty file system.
+func (f fileSystem) format(t testing.TB, image string, size int64) {
+	t.Helper()
+	makeHole(t, image, size)
+	run(t, "mkfs."+f.name, "-q", image)
+}
+
+// mount mounts the file system that is in a file.
+func (f fileSystem) mount(image, at, options string) error {
+	out, err := exec.Command("mount", "-t", f.name, "-o", options, image, at).CombinedOutput()
+	if err != nil {
+		return fmt.Errorf("mount %s from %s: %w: %s", f.name, image, err, out)
+	}
+	return nil
+}
+
+// requireSupport ends the test with tier.Missing unless this machine mounts the file system from a file.
+func (f fileSystem) requireSupport(t testing.TB) {
+	t.Helper()
+	image, at := filepath.Join(t.TempDir(), "trial"), t.TempDir()
+	f.format(t, image, diskBytes)
+	if err := f.mount(image, at, "loop"); err != nil {
+		tier.Missing(t, "needs loop devices, and %s in the kernel: %v", f.name, err)
+	}
+	run(t, "umount", at)
+	mustSucceed(t, os.Remove(image))
+}
+
+// requireHolds fails the test unless a path is on this kind of file system.
+func (f fileSystem) requireHolds(t testing.TB, path string) {
+	t.Helper()
+	var stat unix.Statfs_t
+	mustSucceed(t, unix.Statfs(path, &stat))
+	if uint32(stat.Type) != f.magic {
+		t.Fatalf("%s is on a file system of type %#x, want %s (%#x)", path, uint32(stat.Type), f.name, f.magic)
+	}
+}
+
+// diskPrograms returns the programs that disks with a file system need, with their packages.
+func diskPrograms(data fileSystem) map[string]string {
+	return map[string]string{"mount": "mount", "umount": "mount", "mkfs.xfs": xfs.debian, "mkfs." + data.name: data.debian}
 }
 
 const (
@@ -26,45 +79,57 @@ const (
 	outerBytes = 16 << 30
 )
 
-// disks are file systems of their own for members: ext4, one beside the other in
-// one file, which lies on a file system that can clone a file in one instant.
+// disks are the members' file systems, one beside the other in one file. That file
+// is on an outer XFS, which can clone it in one instant.
 type disks struct {
 	t testing.TB
+	// data is the kind of the members' file systems.
+	data fileSystem
 	// image is that file, and mounts are where its parts are mounted.
 	image  string
 	mounts []string
 }
 
-// newDisks makes disks on an outer file system, xfs or btrfs, which is itself in a
-// file. They end with the test, and with the mount namespace at the latest.
-func newDisks(t testing.TB, outer string, count int) *disks {
+// newDisks makes disks with a file system for the members' data. They end with the
+// test, and with the mount namespace at the latest.
+func newDisks(t testing.TB, data fileSystem, count int) *disks {
 	t.Helper()
+	xfs.requireSupport(t)
+	data.requireSupport(t)
 	dir := t.TempDir()
-	below, file := filepath.Join(dir, "outer"), filepath.Join(dir, "outer.img")
-	makeHole(t, file, outerBytes)
-	if out, err := exec.Command("mkfs."+outer, "-q", file).CombinedOutput(); err != nil {
-		t.Fatalf("mkfs.%s: %v %s", outer, err, out)
-	}
-	if err := os.Mkdir(below, 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if out, err := exec.Command("mount", "-o", "loop", file, below).CombinedOutput(); err != nil {
-		tier.Missing(t, "this machine mounts no %s in a file: %v %s", outer, err, out)
-	}
-	t.Cleanup(func() { run(t, "umount", below) })
-	d := &disks{t: t, image: filepath.Join(below, "disks")}
+	outer, outerImage := filepath.Join(dir, "outer"), filepath.Join(dir, "outer.img")
+	xfs.format(t, outerImage, outerBytes)
+	mustSucceed(t, os.Mkdir(outer, 0o700))
+	mustSucceed(t, xfs.mount(outerImage, outer, "loop"))
+	t.Cleanup(func() { run(t, "umount", outer) })
+	d := &disks{t: t, data: data, image: filepath.Join(outer, "disks")}
 	makeHole(t, d.image, int64(count)*diskBytes)
 	for i := range count {
-		run(t, "mkfs.ext4", "-q", "-F", "-E", fmt.Sprintf("offset=%d", i*diskBytes), d.image, fmt.Sprint(diskBytes>>10))
+		d.format(i)
 		at := filepath.Join(dir, fmt.Sprint("disk", i))
-		if err := os.Mkdir(at, 0o700); err != nil {
-			t.Fatal(err)
-		}
+		mustSucceed(t, os.Mkdir(at, 0o700))
 		d.mounts = append(d.mounts, at)
 	}
 	d.mount()
 	t.Cleanup(d.unmount)
 	return d
+}
+
+// format puts an empty file system on a disk. Only mkfs.ext4 takes an offset, so the
+// file system is made in a file of its own and cloned into its place.
+func (d *disks) format(disk int) {
+	d.t.Helper()
+	empty := d.image + ".empty"
+	d.data.format(d.t, empty, diskBytes)
+	source, err := os.Open(empty)
+	mustSucceed(d.t, err)
+	defer source.Close()
+	target, err := os.OpenFile(d.image, os.O_WRONLY, 0)
+	mustSucceed(d.t, err)
+	defer target.Close()
+	place := unix.FileCloneRange{Src_fd: int64(source.Fd()), Src_length: diskBytes, Dest_offset: uint64(disk) * diskBytes}
+	mustSucceed(d.t, unix.IoctlFileCloneRange(int(target.Fd()), &place))
+	mustSucceed(d.t, os.Remove(empty))
 }
 
 // makeHole makes a file that takes no space yet.
@@ -83,7 +148,8 @@ func makeHole(t testing.TB, path string, size int64) {
 func (d *disks) mount() {
 	d.t.Helper()
 	for i, at := range d.mounts {
-		run(d.t, "mount", "-o", fmt.Sprintf("loop,offset=%d,sizelimit=%d", i*diskBytes, diskBytes), d.image, at)
+		options := fmt.Sprintf("loop,offset=%d,sizelimit=%d", i*diskBytes, diskBytes)
+		mustSucceed(d.t, d.data.mount(d.image, at, options))
 	}
 }
 

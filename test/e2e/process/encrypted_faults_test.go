@@ -29,6 +29,7 @@ var faultTests = []func(*testing.T){
 	TestKilledWhileItFormsAClusterStillForms,
 	TestPowerCutFindsANodeThatDoesNotSync,
 	TestPowerCutOnBtrfsLosesNothing,
+	TestPowerCutOnExt4LosesNothing,
 	TestPowerCutOnXFSLosesNothing,
 	TestRecoveryAtTheStartIsFinishedHoweverOftenItIsKilled,
 	TestRetriesPastKilledLeadersAreDoneOnce,

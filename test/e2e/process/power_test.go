@@ -23,22 +23,28 @@ var forgetfulNode = &alteration{
 	}},
 }
 
-func TestPowerCutOnXFSLosesNothing(t *testing.T) {
+func TestPowerCutOnExt4LosesNothing(t *testing.T) {
 	tier.CI(t)
-	testPowerCuts(t, "xfs")
+	testPowerCuts(t, ext4)
+}
+
+func TestPowerCutOnXFSLosesNothing(t *testing.T) {
+	tier.Long(t)
+	testPowerCuts(t, xfs)
 }
 
 func TestPowerCutOnBtrfsLosesNothing(t *testing.T) {
 	tier.Long(t)
-	testPowerCuts(t, "btrfs")
+	testPowerCuts(t, btrfs)
 }
 
-func testPowerCuts(t *testing.T, outer string) {
+// testPowerCuts cuts the power of a cluster whose data is on a file system.
+func testPowerCuts(t *testing.T, data fileSystem) {
 	rounds := tier.Size(2, 50)
-	if !insideOwnMounts(t, diskPrograms(outer)) {
+	if !insideOwnMounts(t, diskPrograms(data)) {
 		return
 	}
-	d := newDisks(t, outer, 3)
+	d := newDisks(t, data, 3)
 	p := startCutting(t, newClusterOn(t, d, "--snapshot-entries", "500"), d)
 	for range rounds {
 		if err := p.cut(t); err != nil {
@@ -46,16 +52,25 @@ func testPowerCuts(t *testing.T, outer string) {
 		}
 	}
 	p.load.finish(t)
-	t.Logf("EVIDENCE power cuts, ext4 on %s: %d cuts of all three members at one instant, %d of %d counted writes lost that were "+
-		"acknowledged before; clones took at most %v; %s", outer, rounds, p.lost, p.counted, p.longest, p.load.record.figures())
+	if p.counted == 0 {
+		t.Error("no counted write was acknowledged before a cut")
+	}
+	t.Logf("EVIDENCE power cuts with the data on %s: %d cuts of all three members at one instant, %d of %d counted writes lost that were "+
+		"acknowledged before; clones took at most %v; %s", data.name, rounds, p.lost, p.counted, p.longest, p.load.record.figures())
 }
 
 func TestPowerCutFindsANodeThatDoesNotSync(t *testing.T) {
 	tier.Long(t)
-	if !insideOwnMounts(t, diskPrograms("xfs"), forgetfulNode) {
+	for _, data := range []fileSystem{ext4, xfs, btrfs} {
+		t.Run(data.name, func(t *testing.T) { findForgetfulNode(t, data) })
+	}
+}
+
+func findForgetfulNode(t *testing.T, data fileSystem) {
+	if !insideOwnMounts(t, diskPrograms(data), forgetfulNode) {
 		return
 	}
-	d := newDisks(t, "xfs", 3)
+	d := newDisks(t, data, 3)
 	c := newClusterOn(t, d)
 	for _, n := range c.nodes {
 		n.program = alteredNode(t, forgetfulNode)
@@ -64,11 +79,11 @@ func TestPowerCutFindsANodeThatDoesNotSync(t *testing.T) {
 	const tries = 5
 	for try := range tries {
 		if err := p.cut(t); err != nil {
-			t.Logf("EVIDENCE power cuts, control without syncs: found at cut %d: %v", try+1, err)
+			t.Logf("EVIDENCE power cuts with the data on %s, control without syncs: found at cut %d: %v", data.name, try+1, err)
 			return
 		}
 	}
-	t.Errorf("a node that doesn't sync went through %d power cuts without a loss: these tests prove nothing", tries)
+	t.Errorf("a node that doesn't sync went through %d power cuts on %s without a loss: these tests prove nothing", tries, data.name)
 }
 
 // A powerCutter cuts the power of a whole cluster, time after time.
@@ -95,6 +110,9 @@ func (p *powerCutter) cut(t *testing.T) error {
 	t.Helper()
 	l := p.load
 	c, book := l.cluster, startLedger(l)
+	for _, n := range c.nodes {
+		p.disks.data.requireHolds(t, n.dir)
+	}
 	l.awaitWrites(100)
 	written := l.writeLarge()
 	time.Sleep(rand.N(100 * time.Millisecond)) // Any moment will do.

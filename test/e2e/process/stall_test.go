@@ -24,12 +24,12 @@ const stallWrites = 200
 func TestStalledDisksStopNoWrites(t *testing.T) {
 	tier.Long(t)
 	rounds := 3
-	programs := diskPrograms("xfs")
+	programs := diskPrograms(ext4)
 	programs["fsfreeze"] = "util-linux"
 	if !insideOwnMounts(t, programs) {
 		return
 	}
-	d := newDisks(t, "xfs", 3)
+	d := newDisks(t, ext4, 3)
 	c := newClusterOn(t, d)
 	c.start()
 	c.awaitReady()

@@ -3,6 +3,7 @@
 package process
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"net/http"
@@ -23,7 +24,7 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 		offline    bool
 	}{{"open", "report", false}, {"enforced", "enforced", false}, {"enforced", "enforced", true}} {
 		c := newRestoreCluster(t, 1, "--plaintext-tokens=allowed", "--initial-access-mode", floor.flag)
-		cli, n := newBackupCLI(c), c.nodes[0]
+		n := c.nodes[0]
 		if floor.offline {
 			files, _ := filepath.Glob(backupFixture + "*/*.gz")
 			restore := func() string {
@@ -37,7 +38,7 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 		}
 		c.start()
 		if !floor.offline {
-			cli.expect(0, "later revocation", "backup", "bootstrap", backupFixture)
+			bootstrapFromFixture(t, n)
 		}
 		c.awaitReady()
 		if a := c.local(n, "db/url"); succeeded(a) != (floor.mode == "report") {
@@ -65,5 +66,19 @@ func TestBackupOfFormat1RestoresUnderAnAccessFloor(t *testing.T) {
 			}
 		}
 		n.kill()
+	}
+}
+
+// bootstrapFromFixture restores the fixture to a waiting node. Unlike backupCLI, it builds no S3 server.
+func bootstrapFromFixture(t *testing.T, n *node) {
+	t.Helper()
+	program := buildCLI(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 5*patience)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, program, "backup", "bootstrap", backupFixture)
+	cmd.Env = []string{"CONCLAVE_ENDPOINT=http://" + n.http, "CONCLAVE_OPS=http://" + n.ops, "CONCLAVE_ADMIN_TOKEN=" + adminToken}
+	out, err := cmd.CombinedOutput()
+	if err != nil || !strings.Contains(string(out), "later revocation") {
+		t.Fatalf("conclave backup bootstrap: %v, want a warning about a later revocation:\n%s", err, out)
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
-	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -60,9 +59,11 @@ type Agent struct {
 
 	// unsignalled is set while --pid-file has named no process since the last change.
 	unsignalled bool
-	health      health
-	judge       verdict.Judge
-	verdicts    verdicts
+	// announced is set once the agent has said that it is ready.
+	announced bool
+	health    health
+	judge     verdict.Judge
+	verdicts  verdicts
 }
 
 // New validates the options and reads the template. It changes no file.
@@ -160,8 +161,6 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 	a.watchHealth()
 	a.unsignalled = a.options.PIDFile != "" && a.nextNotify.due == nil // The last run's signal may have reached nobody.
 	a.lookForProgram()
-	a.status.update(func() { a.status.Ready = true })
-	httpserver.NotifyReady(a.log)
 	if a.destination != nil {
 		a.nextUpkeep = time.After(upkeepPauseMin)
 	}
@@ -171,6 +170,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 	for ctx.Err() == nil {
 		a.observe()
+		a.announceReady()
 		var look <-chan time.Time
 		if at := a.judge.NextLook(); !at.IsZero() {
 			look = time.After(time.Until(at))

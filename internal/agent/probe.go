@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"net/url"
 	"time"
+
+	"github.com/conclave-dev/conclave/internal/httpserver"
 )
 
 // probeFailures failed probes in a row reject a document.
@@ -28,6 +30,20 @@ func (a *Agent) watchHealth() {
 	if a.options.Probe == "" && len(a.options.Program) == 0 {
 		a.health = health{passed: true}
 	}
+}
+
+// announceReady tells systemd and /readyz, once, that what depends on the agent may start.
+//
+// The agent's own program must first be healthy, as for the verdict accepted. Any other
+// program may be waiting for the agent, so it needs only the file.
+func (a *Agent) announceReady() {
+	ownProgram := len(a.options.Program) > 0
+	if a.announced || ownProgram && !a.health.passed {
+		return
+	}
+	a.announced = true
+	a.status.update(func() { a.status.Ready = true })
+	httpserver.NotifyReady(a.log)
 }
 
 func (a *Agent) startProbe(ctx context.Context) {

@@ -105,8 +105,9 @@ func serveConsole(ctx context.Context, env *command.Env, port uint16, printOnly 
 		token = rand.Text()
 		upstream = &sessionTransport{&env.Login, token, transport}
 	}
+	proxy := localproxy.New(listener.Addr().(*net.TCPAddr).Port, env.Endpoints, upstream)
 	server := &http.Server{
-		Handler:           localproxy.New(listener.Addr().(*net.TCPAddr).Port, env.Endpoints, upstream),
+		Handler:           withClusterName(env.ClusterName(), proxy),
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute,
 	}
 	defer func() { _ = server.Close() }()
@@ -140,6 +141,14 @@ func serveConsole(ctx context.Context, env *command.Env, port uint16, printOnly 
 			}
 		}
 	}
+}
+
+// withClusterName tells the page which cluster is behind the proxy, because its own address is always loopback.
+func withClusterName(name string, next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		w.Header().Set("Conclave-Cluster-Name", url.PathEscape(name))
+		next.ServeHTTP(w, r)
+	})
 }
 
 // loginPage returns what the browser should open. Other users can see a process's

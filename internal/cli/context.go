@@ -30,7 +30,9 @@ func contextCommand(env *command.Env) *cobra.Command {
 		Short: "Save a cluster's endpoints, CA and token file under a name",
 		Long: `Commands use the context that CONCLAVE_CONTEXT names, or else the current one. Flags and
 variables win. If one of them names the cluster, the context isn't used at all. Commands
-with --ops and "kubectl conclave" use none, and --context names a kubeconfig context.`,
+with --ops and "kubectl conclave" use none, and --context names a kubeconfig context.
+A command warns if it goes to another cluster than the context's. "context set" replaces
+the whole context, and names the settings that it drops.`,
 		Example: "  conclave context use prod\n  CONCLAVE_CONTEXT=staging conclave log",
 	},
 		sub("set NAME", "Save --endpoint, --ca, --cert, --cert-key and --client-token-file as a context", "set prod --endpoint https://cfg:8443 --ca ca.crt", setContext),
@@ -61,11 +63,40 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 			return fmt.Errorf("--%s: expected the name of an existing file", flag) // The value may be a token.
 		}
 	}
+	dropped := droppedBy(next, saved)
+	if len(dropped) > 0 {
+		env.Warnf("this replaces the context %q, and drops %s; to keep a setting, pass it again", name, strings.Join(dropped, ", "))
+	}
 	saved.Contexts = append(slices.DeleteFunc(saved.Contexts, func(c command.SavedContext) bool { return c.Name == name }), next)
 	if saved.Current != name {
 		env.Notef("select it with: conclave context use %s", command.ShellWord(name))
 	}
 	return saved.Write()
+}
+
+// droppedBy returns the settings that the saved context of the same name has, and next lacks.
+func droppedBy(next command.SavedContext, saved *command.Contexts) (flags []string) {
+	at, err := saved.Find(next.Name)
+	if err != nil {
+		return nil
+	}
+	old := saved.Contexts[at]
+	for _, endpoint := range old.Endpoints {
+		if !slices.Contains(next.Endpoints, endpoint) {
+			flags = append(flags, "--endpoint "+command.ShellWord(endpoint))
+		}
+	}
+	for _, file := range []struct{ flag, old, next string }{
+		{"ca", old.CA, next.CA},
+		{"cert", old.Cert, next.Cert},
+		{"cert-key", old.CertKey, next.CertKey},
+		{"client-token-file", old.TokenFile, next.TokenFile},
+	} {
+		if file.old != "" && file.next == "" {
+			flags = append(flags, "--"+file.flag+" "+command.ShellWord(file.old))
+		}
+	}
+	return flags
 }
 
 func useContext(env *command.Env, saved *command.Contexts, name string) error {
@@ -91,13 +122,15 @@ func listContexts(env *command.Env, saved *command.Contexts, _ string) error {
 	})
 }
 
-func deleteContext(_ *command.Env, saved *command.Contexts, name string) error {
+func deleteContext(env *command.Env, saved *command.Contexts, name string) error {
 	at, err := saved.Find(name)
 	if err != nil {
 		return err
 	}
-	if saved.Contexts = slices.Delete(saved.Contexts, at, at+1); saved.Current == name {
+	saved.Contexts = slices.Delete(saved.Contexts, at, at+1)
+	if saved.Current == name {
 		saved.Current = ""
+		env.Notef("no context is current now, so commands go to %s; select one with: conclave context use NAME", env.ClusterName())
 	}
 	return saved.Write()
 }

@@ -97,7 +97,8 @@ func deletePrefix(ctx context.Context, env *command.Env, opts *deleteOptions) er
 		env.WarnIfEmpty(ctx, c, namespace, prefix, client.ReadOptions{})
 	} else if !opts.yes && !dryRun {
 		p.Quiet = true
-		if err := env.Ask(fmt.Sprintf("%sDelete these keys (%d) from %s?", command.DeleteLines(p.Listed), len(p.Listed), namespace)); err != nil {
+		fmt.Fprint(env.Stderr, command.DeleteLines(p.Listed))
+		if err := env.Ask(fmt.Sprintf("Delete these keys (%d) from %s?", len(p.Listed), namespace)); err != nil {
 			return err
 		}
 	}

@@ -79,8 +79,8 @@ test('the summary says "Healthy" only if every member has reported', () => {
     label([true, true, true]), label([true, undefined, true]), label([true, false, true]), label([true, false, false]),
     label([true], { stale: true }), label([true], { hasLeader: false }), label([true], { offline: true }), summarize(undefined, { hasLeader: true }).label,
   ], ['Healthy', 'Has a leader', '1 of 3 down', 'No quorum', 'Stale', 'No leader', 'Offline', 'Health unknown']);
-  const name = (...names) => clusterName({ clusterID: '0123456789abcdef', members: names.map((member) => ({ name: member })) });
-  assert.deepEqual([name('cfg-0', 'cfg-1'), name('east', 'west')], ['cfg', '01234567']);
+  const name = (...names) => clusterName({ clusterID: '0123456789abcdef', members: names.map((member) => ({ name: member })) }, 'prod.example');
+  assert.deepEqual([name('cfg-0', 'cfg-1'), name('east', 'west')], ['cfg at prod.example', 'prod.example']);
 });
 
 test('times read and print as people write them', () => {

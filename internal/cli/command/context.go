@@ -87,6 +87,7 @@ func (env *Env) ApplyContext() error {
 		return err
 	}
 	c := saved.Contexts[at]
+	env.contextName = c.Name
 	env.noContext, env.Endpoints, env.TLS.CA = true, c.Endpoints, cmp.Or(env.TLS.CA, c.CA)
 	if env.TLS.Certificate == "" && !hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") && len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) == 0 {
 		env.TLS.Certificate, env.TLS.Key, env.Login.contextFile = c.Cert, c.CertKey, c.TokenFile

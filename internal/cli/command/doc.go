@@ -10,6 +10,7 @@
 //	complete.go, help.go     shell completion; groups of flags in the help
 //	connect.go, adapter.go   clients for the client ports
 //	login.go, kube.go        credentials; reaching a RaftCluster through kubectl
+//	context.go, cluster.go   saved contexts; naming the cluster that a command reaches
 //	idempotency.go           generated idempotency keys
 //	txn_limit.go, prune.go   transaction limits; deleting many keys, and the undo hint
 //	input.go, editor.go      files, prompts and the editor

@@ -60,6 +60,8 @@ type Env struct {
 	pending sync.Map
 	// noContext is set once ApplyContext has nothing more to do.
 	noContext bool
+	// contextName is the saved context that gave the endpoints, or "".
+	contextName string
 }
 
 // ProgramName returns "conclave", or "kubectl conclave" for the plugin.

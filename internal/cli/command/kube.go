@@ -109,8 +109,13 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 			return err
 		}
 	}
-	if uses, err := UsesKube(env, flag, variable, urls); err != nil || !uses {
+	usesKube, err := UsesKube(env, flag, variable, urls)
+	if err != nil {
 		return err
+	}
+	env.warnOfUnusedContext(flag, variable, urls, usesKube)
+	if !usesKube {
+		return nil
 	}
 	if err := checkLoginFlags(env); err != nil {
 		return err

@@ -1,5 +1,6 @@
 // The serving node's latest view of the cluster. It is renewed with each heartbeat, and dropped when the node doesn't answer.
 import { emit, keepFresh } from './events.js';
+import { clusterName } from './health.js';
 import { connection, get } from './http.js';
 import { session } from './session.js';
 /** @import {Cluster} from './health.js' */
@@ -28,3 +29,6 @@ export function watchCluster() {
 
 /** Reports whether the store's feature level has messages. */
 export const takesMessages = () => (cluster.last?.featureLevel ?? MESSAGE_LEVEL) >= MESSAGE_LEVEL;
+
+/** Names the cluster that this page changes. */
+export const thisCluster = () => connection.proxyFor || clusterName(cluster.last, location.host);

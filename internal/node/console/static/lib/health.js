@@ -52,10 +52,14 @@ export function summarize(cluster, { offline, hasLeader, stale }) {
   return cluster.members.every(({ reachable }) => reachable) ? { tone: 'ok', label: 'Healthy' } : { tone: '', label: 'Has a leader' };
 }
 
-/** Members of the cluster cfg are named cfg-0, cfg-1 and so on. Otherwise the start of its ID names it. @param {Cluster} cluster */
-export function clusterName({ clusterID, members }) {
-  const stems = new Set(members.map(({ name }) => name.replace(/-?\d+$/, '')));
-  return (stems.size === 1 && [...stems][0]) || clusterID.slice(0, 8);
+/**
+ * Names a cluster in words. Members of the cluster cfg are named cfg-0, cfg-1 and so on. Staging and production may share that name, so the host follows.
+ * @param {Cluster | undefined} cluster @param {string} host the page's
+ */
+export function clusterName(cluster, host) {
+  const stems = new Set(cluster?.members.map(({ name }) => name.replace(/-?\d+$/, '')));
+  const [stem] = stems;
+  return stems.size === 1 && stem ? `${stem} at ${host}` : host;
 }
 
 const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL * limit;

@@ -19,8 +19,11 @@ const TIMEOUT_MS = 30_000;
 /** The routes that read stored data, and so take `consistency`. */
 const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|namespaces|releases|render|revision-at|revisions|schemas|settings|usage)(\/|$)/;
 
-/** `stale` says that the latest read came from the member's own copy, because it couldn't ask a leader. */
-export const connection = { hasLeader: true, stale: false };
+/**
+ * `stale` says that the latest read came from the member's own copy, because it couldn't ask a leader.
+ * `proxyFor` is the cluster's name as `conclave console` gives it, or empty without that proxy.
+ */
+export const connection = { hasLeader: true, stale: false, proxyFor: '' };
 
 /** A failed request. Status 0 means that the node gave no complete reply. */
 export class Problem extends Error {
@@ -67,6 +70,7 @@ export async function stream(path, { query = {}, reveal, ...options }) {
   }
   const reply = await fetch(url, { ...options, headers, cache: 'no-store', redirect: 'error' }).catch(noReply);
   learnSensitive(reply.headers.get('Conclave-Sensitive'));
+  connection.proxyFor = decodeURIComponent(reply.headers.get('Conclave-Cluster-Name') ?? '');
   if (reply.headers.has('Conclave-Leader')) connection.hasLeader = reply.headers.get('Conclave-Leader') !== 'unknown';
   if (reply.headers.get('Content-Type') === 'application/problem+json') throw new Problem(await reply.json().catch(noReply));
   if (reply.status === 413) {

@@ -1,7 +1,11 @@
+import { thisCluster } from '../lib/cluster.js';
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
-import { button, problemNotice } from './parts.js';
+import { button, isolated, problemNotice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
+
+/** Says which cluster an action changes. A dialog covers the top bar, which says so too. */
+export const clusterLine = () => h('p', { class: 'muted small cluster-name' }, 'Cluster: ', isolated(thisCluster()));
 
 /**
  * Opens a modal form. It closes when the action succeeds, and shows the error otherwise.
@@ -35,7 +39,7 @@ export function openDialog(title, content, action) {
   }
 
   const dialog = h('dialog', { 'aria-label': title, onclose },
-    h('form', { class: 'stack', onsubmit }, h('h2', {}, title), content, failure,
+    h('form', { class: 'stack', onsubmit }, h('h2', {}, title), content, failure, action && clusterLine(),
       h('div', { class: 'row end' }, button(action ? 'Cancel' : 'Close', close), action && confirm)));
   addEventListener('hashchange', close);
   document.body.append(dialog);

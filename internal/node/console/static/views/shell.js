@@ -1,11 +1,11 @@
 // The top bar and the banner: navigation, search, pending changes, health and identity.
-import { cluster } from '../lib/cluster.js';
+import { cluster, thisCluster } from '../lib/cluster.js';
 import { token } from '../lib/credential.js';
 import { byID, fill, h, refill } from '../lib/dom.js';
 import { drafts } from '../lib/drafts.js';
 import { on } from '../lib/events.js';
 import { count } from '../lib/format.js';
-import { clusterName, summarize } from '../lib/health.js';
+import { summarize } from '../lib/health.js';
 import { connection } from '../lib/http.js';
 import { link } from '../lib/route.js';
 import { session } from '../lib/session.js';
@@ -115,9 +115,9 @@ function update() {
   for (const [control, label] of /** @type {const} */ ([[review, `Review ${count(changes, 'change')}`], [unsaved, `${drafts.size} unsaved`]])) {
     if (control.textContent !== label) control.textContent = label;
   }
-  const name = cluster.last ? clusterName(cluster.last) : '';
+  const name = cluster.last ? thisCluster() : '';
   const { tone, label } = summarize(cluster.current, { ...connection, offline: Boolean(problem) && problem?.status !== 401 });
-  redraw(byID('health'), [name, label], () => [h('bdi', {}, name), ' ', badge(label, `dot ${tone}`)]);
+  redraw(byID('health'), [name, label], () => [h('bdi', { title: name }, name), ' ', badge(label, `dot ${tone}`)]);
   redraw(byID('account'), [caller?.who, problem?.status, Boolean(token)], accountButton);
   redraw(byID('banner'), [problem?.message, connection, Boolean(token), cluster.last?.name], banner);
 }

@@ -9,7 +9,7 @@ import { recall, remember } from '../lib/storage.js';
 import { readKeys } from '../lib/store.js';
 import { reread, tick, trayAtRisk, trayItems, unstage } from '../lib/tray.js';
 import { sameEntry, sameValue } from '../lib/value.js';
-import { openDialog } from '../ui/dialog.js';
+import { clusterLine, openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { button, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { signIn } from '../ui/signin.js';
@@ -64,6 +64,7 @@ class Drawer {
       h('form', { class: 'stack tight', onsubmit: (event) => this.submit(event) },
         this.status,
         takesMessages() ? field('Message', this.message) : h('p', { class: 'muted small' }, 'Messages need feature level 5.'),
+        clusterLine(),
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }
 

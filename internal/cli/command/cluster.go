@@ -1,0 +1,107 @@
+package command
+
+import (
+	"cmp"
+	"fmt"
+	"net/url"
+	"slices"
+	"strings"
+)
+
+// ClusterName names the cluster for people, as in "prod at https://cfg.example:8443".
+// Call ReachCluster first.
+func (env *Env) ClusterName() string {
+	cluster := env.Kube.Cluster
+	if cluster != nil {
+		name := fmt.Sprintf("RaftCluster %s/%s", cluster.Namespace, cluster.Name)
+		if env.Kube.config.Context != "" {
+			name += " in kubeconfig context " + env.Kube.config.Context
+		}
+		return name
+	}
+	address := "an unknown address"
+	if len(env.Endpoints) > 0 {
+		address = withoutUser(env.Endpoints[0])
+	}
+	if env.contextName != "" {
+		return env.contextName + " at " + address
+	}
+	return address
+}
+
+// withoutUser returns a URL without its user, password and final slash.
+func withoutUser(address string) string {
+	parsed, err := url.Parse(address)
+	if err != nil {
+		return "an invalid address"
+	}
+	parsed.User = nil
+	return strings.TrimSuffix(parsed.String(), "/")
+}
+
+// warnOfUnusedContext warns if the user selected a context, and the command goes elsewhere.
+// The command's urls come from the named flag, the named variable or the default.
+func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKube bool) {
+	if env.contextName != "" {
+		return
+	}
+	saved, err := env.ReadContexts()
+	if err != nil {
+		saved = &Contexts{} // The command doesn't need the file.
+	}
+	named := env.Getenv("CONCLAVE_CONTEXT")
+	name := cmp.Or(named, saved.Current)
+	// The current context is only a default, so a flag or the plugin's name replaces it without a word.
+	chosenNow := usesKube || env.Changed(flag)
+	if name == "" || named == "" && chosenNow {
+		return
+	}
+	at, err := saved.Find(name)
+	if err == nil && !usesKube && shareNode(saved.Contexts[at].Endpoints, urls, flag == "ops") {
+		return
+	}
+	unused := fmt.Sprintf("the current context %q", name)
+	if named != "" {
+		unused = "CONCLAVE_CONTEXT=" + named
+	}
+	env.WarnOnce(unused + " is not used: " + env.whyNoContext(flag, variable, urls, usesKube))
+}
+
+// whyNoContext says where the command goes instead, and how to settle that.
+func (env *Env) whyNoContext(flag, variable string, urls []string, usesKube bool) string {
+	if usesKube {
+		return "this command reaches a RaftCluster through kubectl; unset the variable"
+	}
+	target := "its default address"
+	if len(urls) > 0 {
+		target = withoutUser(urls[0])
+	}
+	switch {
+	case env.Changed(flag):
+		return fmt.Sprintf("--%s sends this command to %s; drop one of the two", flag, target)
+	case flag == "endpoint" && env.Getenv(variable) != "":
+		return fmt.Sprintf("%s sends this command to %s; unset one of the two, or pass --endpoint", variable, target)
+	}
+	return fmt.Sprintf("this command takes no context, and goes to %s; name its cluster with --%s", target, flag)
+}
+
+// shareNode reports whether two lists of URLs name a common node. A node's operations port
+// differs from its client port, so anyPort compares only hosts.
+func shareNode(some, others []string, anyPort bool) bool {
+	node := func(address string) string {
+		parsed, err := url.Parse(address)
+		switch {
+		case err != nil:
+			return address
+		case anyPort:
+			return strings.ToLower(parsed.Hostname())
+		}
+		return strings.ToLower(parsed.Host) + strings.TrimSuffix(parsed.Path, "/")
+	}
+	for _, address := range some {
+		if slices.ContainsFunc(others, func(other string) bool { return node(other) == node(address) }) {
+			return true
+		}
+	}
+	return false
+}

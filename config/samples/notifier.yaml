@@ -48,6 +48,7 @@ spec:
         - --follow
         - --kind=waiting,withdrawn,undone,halted,held
         - --webhook-file=/webhook/url
+        - --label=production # names this cluster in each message
         - --state=/state/revision
         - --endpoint=https://cfg:8443
         - --ca=/credentials/ca.crt

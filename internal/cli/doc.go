@@ -12,6 +12,7 @@
 //	main.go              the process: streams and signals
 //	root.go              the tree, global flags and error output
 //	exit.go              exit statuses
+//	log_follow.go        log --follow, with log_position.go and log_outputs.go
 //	txn_file.go          the parser of transaction files
 //	txn_types.go         media types for a transaction's puts
 //	other files          one command each, with its subcommands

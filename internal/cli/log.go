@@ -24,7 +24,7 @@ type logOptions struct {
 	count    int
 	follow   bool
 	// These need follow.
-	exec, webhookFile, state string
+	exec, webhookFile, state, label string
 }
 
 func logCommand(env *command.Env) *cobra.Command {
@@ -55,6 +55,7 @@ so each arrives at least once. If history lost some meanwhile, an event of kind 
 	flags.BoolVarP(&opts.follow, "follow", "f", false, "wait for new revisions; start now, or after --from")
 	flags.StringVar(&opts.exec, "exec", "", "run this shell `command` for each revision, with its JSON on standard input")
 	flags.StringVar(&opts.webhookFile, "webhook-file", "", "post each revision, without values, to the Slack or Mattermost URL in this `file`")
+	flags.StringVar(&opts.label, "label", "", "the cluster's `name` for the webhook and --exec (default: its context and address)")
 	flags.StringVar(&opts.state, "state", "", "keep the last delivered revision in this `file`, and resume after it")
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	for _, name := range []string{"to", "count", "consistency", "min-revision", "max-staleness"} {
@@ -72,14 +73,16 @@ func (o *logOptions) check(env *command.Env) error {
 		return errors.New("NAMESPACE is empty; omit it for all namespaces")
 	case env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision, !o.to.Time.IsZero() && o.to.Time.Before(o.from.Time):
 		return errors.New("--to must be later than --from, and than revision 0")
-	case !o.follow && o.exec+o.webhookFile+o.state != "":
-		return errors.New("--exec, --webhook-file and --state need --follow")
+	case !o.follow && o.exec+o.webhookFile+o.state+o.label != "":
+		return errors.New("--exec, --webhook-file, --label and --state need --follow")
+	case len(o.label) > labelBytesMax:
+		return fmt.Errorf("--label has %d bytes; shorten it to %d", len(o.label), labelBytesMax)
 	case o.webhookFile != "":
 		if _, err := readWebhook(o.webhookFile); err != nil {
 			return err
 		}
 	}
-	return command.RefuseEmpty(env.GivenFlags("author", "kind", "exec", "webhook-file", "state"))
+	return command.RefuseEmpty(env.GivenFlags("author", "kind", "exec", "webhook-file", "state", "label"))
 }
 
 func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {

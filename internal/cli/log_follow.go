@@ -9,8 +9,6 @@ import (
 	"math"
 	"net/http"
 	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
@@ -33,10 +31,7 @@ type follower struct {
 	*command.Env
 	*logOptions
 	client *client.Client
-	// after is the revision up to which everything was delivered.
-	after uint64
-	// store is the ID of the cluster that after belongs to, or empty.
-	store string
+	position
 	// toldFloor ends the last gap that was reported.
 	toldFloor uint64
 }
@@ -64,21 +59,15 @@ func (f *follower) start(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.store = cluster.ClusterID; cluster.FeatureLevel < eventLevel {
+	if cluster.FeatureLevel < eventLevel {
 		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d", f.ProgramName(), eventLevel)
 	}
-	saved, err := bounded.ReadFile(f.state, 128)
-	switch after := uint64(0); {
+	f.warnOfEmptySelection(ctx)
+	f.belongTo(cluster)
+	text, err := bounded.ReadFile(f.state, positionBytesMax)
+	switch {
 	case err == nil:
-		revision, store, _ := strings.Cut(command.Trim(string(saved)), " ")
-		if after, err = strconv.ParseUint(revision, 10, 64); err != nil {
-			return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", f.state)
-		}
-		if after != 0 { // Otherwise the last run was still looking for the time of --from.
-			f.Since = time.Time{}
-		}
-		f.store = cmp.Or(store, f.store)
-		return f.advance(after)
+		return f.resume(string(text))
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("--state: %w", err)
 	case f.Changed("from"):
@@ -87,11 +76,42 @@ func (f *follower) start(ctx context.Context) error {
 	return f.advance(present.Revision)
 }
 
+// warnOfEmptySelection warns of a name that may be mistyped. The follower would wait for ever.
+func (f *follower) warnOfEmptySelection(ctx context.Context) {
+	if f.Namespace != "" {
+		f.WarnIfEmpty(ctx, f.client, f.Namespace, f.Prefix, client.ReadOptions{})
+	}
+	if f.Author == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	page, err := f.client.Activity(ctx, client.ActivityOptions{Namespace: f.Namespace, Author: f.Author, Events: true, Limit: 1})
+	if err == nil && len(page.Revisions) == 0 && page.Next == 0 {
+		f.Warnf("history has no change by %q; name the author as the log prints it, such as token:ci", f.Author)
+	}
+}
+
+// resume continues at the position in the text of --state.
+func (f *follower) resume(text string) error {
+	saved, ok := parsePosition(text)
+	if !ok {
+		return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", f.state)
+	}
+	if saved.after != 0 { // Otherwise the last run was still looking for the time of --from.
+		f.Since = time.Time{}
+	}
+	saved.store = cmp.Or(saved.store, f.store)
+	f.position = saved
+	return f.advance(saved.after)
+}
+
 func (f *follower) advance(revision uint64) error {
-	if f.after = revision; f.state == "" {
+	f.after = revision
+	if f.state == "" {
 		return nil
 	}
-	return atomicfile.Write(f.state, fmt.Appendln(nil, revision, f.store))
+	return atomicfile.Write(f.state, f.encode())
 }
 
 func (f *follower) cluster(ctx context.Context) (cluster *client.Cluster, err error) {
@@ -113,12 +133,13 @@ func (f *follower) catchUp(ctx context.Context, wait time.Duration) error {
 	if err != nil {
 		return err
 	}
-	if cmp.Or(cluster.ClusterID, f.store) != f.store || page.Revision < f.after {
-		position := f.after // A restored store's history up to there was delivered.
-		if f.store = cluster.ClusterID; page.Revision < max(f.after, restoredRevisions) {
-			position, f.toldFloor = 0, 0
-		}
-		return f.gap(ctx, position, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", f.after))
+	replaced, err := f.storeWasReplaced(ctx, cluster, page.Revision)
+	if err != nil {
+		return err
+	}
+	f.belongTo(cluster)
+	if replaced {
+		return f.startOver(ctx, page.Revision)
 	}
 	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = f.read(ctx, f.after, cursors[len(cursors)-1], 0) {
 		if page.Next != 0 {
@@ -134,6 +155,42 @@ func (f *follower) catchUp(ctx context.Context, wait time.Duration) error {
 	return err
 }
 
+// storeWasReplaced reports whether the position belongs to another history than that of a
+// store at a revision. A store that is created again may have the old ID and more revisions.
+func (f *follower) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
+	otherID := cluster.ClusterID != "" && cluster.ClusterID != f.store
+	if otherID || revision < f.after {
+		return true, nil
+	}
+	if f.witness.revision == 0 {
+		return f.knowsNoMember(cluster), nil
+	}
+	var page *client.ActivityPage
+	only := client.ActivityOptions{Namespace: f.Namespace, After: f.witness.revision - 1, Before: f.witness.revision + 1, Events: true}
+	err := f.retry(ctx, "reading the log", f.Timeout, func(ctx context.Context) (err error) {
+		page, err = f.client.Activity(ctx, only)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	if len(page.Revisions) == 0 { // History may have dropped it.
+		return f.knowsNoMember(cluster), nil
+	}
+	return page.Revisions[0].Time.UnixMilli() != f.witness.millis, nil
+}
+
+// startOver reports a replaced store that is at a revision, and moves to its first new event.
+func (f *follower) startOver(ctx context.Context, revision uint64) error {
+	next := f.after // A restored store's history up to there was delivered.
+	if revision < max(f.after, restoredRevisions) {
+		next = 0
+		f.toldFloor = 0
+	}
+	f.witness = witness{}
+	return f.gap(ctx, next, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", f.after))
+}
+
 func (f *follower) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
 	if page.Floor > f.toldFloor {
 		f.toldFloor = page.Floor
@@ -143,6 +200,7 @@ func (f *follower) deliverPage(ctx context.Context, page *client.ActivityPage, e
 		}
 	}
 	for _, r := range slices.Backward(page.Revisions) {
+		f.witness = witness{r.Revision, r.Time.UnixMilli()}
 		if err := f.deliver(ctx, r, r.Revision); err != nil {
 			return err
 		}
@@ -161,12 +219,13 @@ func (f *follower) gap(ctx context.Context, position uint64, text string) error 
 
 // deliver saves the position only after every output has taken the revision.
 func (f *follower) deliver(ctx context.Context, r client.Activity, position uint64) error {
+	cluster := cmp.Or(f.label, f.ClusterName())
 	err := f.Show(r, func() error { return f.PrintLines(describeActivity(r)) })
 	if err == nil && f.exec != "" {
-		err = f.retry(ctx, "--exec", f.Timeout, func(ctx context.Context) error { return execEvent(ctx, f.Env, f.exec, r) })
+		err = f.retry(ctx, "--exec", f.Timeout, func(ctx context.Context) error { return execEvent(ctx, f.Env, f.exec, cluster, r) })
 	}
 	if err == nil && f.webhookFile != "" {
-		err = f.retry(ctx, "the webhook", f.Timeout, func(ctx context.Context) error { return postEvent(ctx, f.webhookFile, r) })
+		err = f.retry(ctx, "the webhook", f.Timeout, func(ctx context.Context) error { return postEvent(ctx, f.webhookFile, cluster, r) })
 	}
 	if err != nil {
 		return err
@@ -195,7 +254,12 @@ func (f *follower) retry(ctx context.Context, what string, timeout time.Duration
 			return err
 		}
 		pause := pauses.Next()
-		if f.Warnf("%s failed: %v; retrying in %v", what, command.Message(err), pause); !bounded.Sleep(ctx, pause) {
+		busy, fromWebhook := errors.AsType[*webhookError](err)
+		if fromWebhook {
+			pause = max(pause, busy.retryAfter)
+		}
+		f.Warnf("%s failed: %v; retrying in %v", what, command.Message(err), pause)
+		if !bounded.Sleep(ctx, pause) {
 			return err
 		}
 	}

@@ -6,9 +6,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"os"
+	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode"
@@ -21,18 +24,26 @@ import (
 const (
 	webhookURLBytesMax = 8 << 10
 	// chatRunesMax keeps a message within the limits of Slack and Mattermost, also when every character is escaped.
-	chatRunesMax = 2500
+	chatRunesMax  = 2500
+	labelBytesMax = 200
+	// A refusal's body is read up to refusalBytesMax, and quoted up to refusalRunesMax.
+	refusalBytesMax = 64 << 10
+	refusalRunesMax = 300
+	// secretBytesMin is the length from which a part of a webhook's path may be its secret.
+	secretBytesMin = 8
+	// retryAfterMax limits the pause that a receiver can ask for.
+	retryAfterMax = time.Hour
 )
 
 // execEvent runs a command for a revision. No text of the store becomes part of the command line.
-func execEvent(ctx context.Context, env *command.Env, line string, r client.Activity) error {
+func execEvent(ctx context.Context, env *command.Env, line, cluster string, r client.Activity) error {
 	event, _ := json.Marshal(r) // It came from JSON.
 	kinds := "keys"
 	if r.Event != nil {
 		kinds = strings.Join(r.Event.Kinds, ",")
 	}
 	cmd := command.ShellCommand(ctx, line)
-	cmd.Env = append(os.Environ(), "CONCLAVE_EVENT_KINDS="+kinds, fmt.Sprint("CONCLAVE_EVENT_REVISION=", r.Revision))
+	cmd.Env = append(os.Environ(), "CONCLAVE_EVENT_CLUSTER="+cluster, "CONCLAVE_EVENT_KINDS="+kinds, fmt.Sprint("CONCLAVE_EVENT_REVISION=", r.Revision))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(event, '\n')), env.RawErr, env.RawErr, time.Second
 	if err := cmd.Run(); cmd.ProcessState == nil || !cmd.ProcessState.Success() {
 		return errors.Join(ctx.Err(), err)
@@ -57,25 +68,95 @@ func readWebhook(file string) (string, error) {
 }
 
 // postEvent sends a revision to a webhook. It reads the file each time, so the URL may change. It follows no redirect.
-func postEvent(ctx context.Context, file string, r client.Activity) error {
+func postEvent(ctx context.Context, file, cluster string, r client.Activity) error {
 	target, err := readWebhook(file)
 	if err != nil {
 		return err
 	}
-	body, _ := json.Marshal(map[string]string{"text": chatText(strings.Join(describeActivity(r), "\n"))}) // A string always encodes.
+	lines := describeActivity(r)
+	lines[0] += "  (cluster " + cluster + ")"
+	body, _ := json.Marshal(map[string]string{"text": chatText(strings.Join(lines, "\n"))}) // A string always encodes.
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, target, bytes.NewReader(body))
 	if err != nil {
 		return errors.New("the URL is invalid")
 	}
 	request.Header.Set("Content-Type", "application/json")
+	user := request.URL.User
+	if user != nil {
+		password, _ := user.Password()
+		request.SetBasicAuth(user.Username(), password)
+	}
 	reply, err := http.DefaultTransport.RoundTrip(request) // Unlike a client's, its errors don't quote the URL.
 	if err != nil {
 		return err
 	}
-	if _ = reply.Body.Close(); reply.StatusCode/100 != 2 {
-		return fmt.Errorf("the receiver answered HTTP %d", reply.StatusCode)
+	defer reply.Body.Close()
+	answer, _ := io.ReadAll(io.LimitReader(reply.Body, refusalBytesMax)) // The status decides.
+	if reply.StatusCode/100 == 2 {
+		return nil
 	}
-	return nil
+	return &webhookError{
+		status:     reply.StatusCode,
+		reason:     quoteRefusal(string(answer), request),
+		retryAfter: retryAfter(reply.Header.Get("Retry-After"), time.Now()),
+	}
+}
+
+// webhookError is a receiver's refusal.
+type webhookError struct {
+	status int
+	reason string
+	// retryAfter is the pause that the receiver asked for, or 0.
+	retryAfter time.Duration
+}
+
+func (e *webhookError) Error() string {
+	text := fmt.Sprintf("the receiver answered HTTP %d", e.status)
+	switch {
+	case e.status/100 == 3: // Its body repeats the new URL, which is a secret too.
+		return text + ", a redirect; put the final URL into --webhook-file"
+	case e.reason != "":
+		return text + ": " + e.reason
+	}
+	return text
+}
+
+// quoteRefusal returns the start of a reply's body as one line. An error page may repeat the
+// request, so it leaves out whatever may be a secret of the URL.
+func quoteRefusal(body string, request *http.Request) string {
+	target := request.URL
+	isSeparator := func(r rune) bool { return strings.ContainsRune("/&=", r) }
+	secrets := strings.FieldsFunc(target.Path+"/"+target.EscapedPath()+"/"+target.RawQuery, isSeparator)
+	for _, values := range target.Query() {
+		secrets = append(secrets, values...)
+	}
+	secrets = slices.DeleteFunc(secrets, func(part string) bool { return len(part) < secretBytesMin })
+	password, _ := target.User.Password()
+	secrets = append(secrets, password, strings.TrimPrefix(request.Header.Get("Authorization"), "Basic "))
+	slices.SortFunc(secrets, func(a, b string) int { return len(b) - len(a) }) // One may contain another.
+	for _, secret := range secrets {
+		if secret != "" {
+			body = strings.ReplaceAll(body, secret, "***")
+		}
+	}
+	line := []rune(strings.Join(strings.Fields(body), " "))
+	if len(line) > refusalRunesMax {
+		return string(line[:refusalRunesMax]) + "..."
+	}
+	return string(line)
+}
+
+// retryAfter reads the header Retry-After, which has seconds or a date. It returns 0 for anything else.
+func retryAfter(header string, now time.Time) time.Duration {
+	seconds, err := strconv.ParseUint(header, 10, 32)
+	if err == nil {
+		return min(time.Duration(seconds)*time.Second, retryAfterMax)
+	}
+	date, err := http.ParseTime(header)
+	if err != nil {
+		return 0
+	}
+	return min(max(date.Sub(now).Round(time.Second), 0), retryAfterMax)
 }
 
 // chatText keeps a text from mentioning anybody or forming a link. It escapes Slack's

@@ -210,3 +210,15 @@ test('whatever differs looks different in the diff of a rollout', async (t) => {
   await page.setViewportSize({ width: 1280, height: 1900 });
   await look(page, 'diffs');
 });
+
+test('Home and Rollouts show readers that fail after a completed rollout', async (t) => {
+  await withChannel('quiet', { 'prod/pool': '8' });
+  const page = await visit(t, '#/rollouts/quiet/');
+  await see(page.locator('.release-row'), 'Completed');
+  await cluster.request('GET', '/v1/render/quiet?prefix=prod/&channel=live').then((reply) => cluster.request('GET', '/v1/render/quiet?prefix=prod/&channel=live', {
+    headers: { 'Conclave-Reader': 'r1; state=rejected; reason=crash', 'If-None-Match': reply.headers.get('ETag') },
+  }).catch((error) => assert.match(String(error), /304/)));
+  await see(page.locator('.release-row'), '1 of 1 rejected (r1: crash)');
+  await go(page, '#/');
+  await see(page.locator('.home-rollouts li', { hasText: 'quiet / live' }), 'Readers fail');
+});

@@ -139,7 +139,7 @@ func channelListCommand(env *command.Env) *cobra.Command {
 	return opts.addFlag(env, &cobra.Command{
 		Use:     "list NAMESPACE",
 		Short:   "List the channels of a namespace",
-		Long:    `List channels by name, each with its stable release and its running or last rollout.`,
+		Long:    `List channels by name, each with its stable release, its running or last rollout, and its failing readers.`,
 		Example: "  conclave channel list pay",
 		RunE:    command.RunE(env, runChannelList, &opts, &opts.namespace),
 	})
@@ -155,8 +155,16 @@ func runChannelList(ctx context.Context, env *command.Env, opts *channelTarget) 
 	if err != nil {
 		return err
 	}
-	return command.ShowTable(env, "NAME\tPREFIX\tSTABLE\tROLLOUT", channels, func(channel client.Channel) string {
-		return strings.Join([]string{channel.Name, cmp.Or(channel.Policy.Prefix, "''"), cmp.Or(channel.Stable, "-"), describeRollout(&channel)}, "\t")
+	summaries := make([]summary, len(channels))
+	for i := range channels {
+		summaries[i] = summarize(env, c, opts.namespace, &channels[i])
+	}
+	if len(summaries) > 0 {
+		summaries[0].warnIfIncomplete(env) // The cause is the same for the whole namespace.
+	}
+	return command.ShowTable(env, "NAME\tPREFIX\tSTABLE\tROLLOUT", summaries, func(s summary) string {
+		state := describeRollout(s.Channel) + s.troubleAfter("; READERS FAIL: ")
+		return strings.Join([]string{s.Name, cmp.Or(s.Policy.Prefix, "''"), cmp.Or(s.Stable, "-"), state}, "\t")
 	})
 }
 
@@ -165,14 +173,15 @@ func channelGetCommand(env *command.Env) *cobra.Command {
 	return opts.addFlag(env, &cobra.Command{
 		Use:     "get NAMESPACE CHANNEL",
 		Short:   "Print a channel's policy and releases",
-		Long:    `Print a channel's policy, its releases, and its running or last rollout.`,
+		Long:    `Print a channel's policy, its releases, its running or last rollout, and its failing readers.`,
 		Example: "  conclave channel get pay live",
 		RunE:    command.RunE(env, runChannelGet, &opts, &opts.namespace, &opts.name),
 	})
 }
 
 func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.show(ctx, env, opts.read, func(channel *client.Channel) string {
+	return opts.showSummary(ctx, env, func(s summary) string {
+		channel := s.Channel
 		p, lines := &channel.Policy, []string(nil)
 		add := func(name string, value any) { lines = append(lines, fmt.Sprintf("%-16s%v", name, value)) }
 		add("prefix", cmp.Or(p.Prefix, "''"))
@@ -187,6 +196,9 @@ func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) e
 		add("stable", cmp.Or(channel.Stable, "-"))
 		add("previous", cmp.Or(channel.Previous, "-"))
 		add("rollout", describeRollout(channel))
+		if s.trouble() != "" {
+			add("readers fail", s.trouble())
+		}
 		return strings.Join(lines, "\n")
 	})
 }

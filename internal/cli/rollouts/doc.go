@@ -6,5 +6,6 @@
 //	readers.go   readers list and wait
 //	rollout.go   rollout start, wait, status, promote, withdraw and undo
 //	approve.go   rollout approve
+//	health.go    the failing readers in every summary
 //	wait.go      following a rollout; check.go runs its checks
 package rollouts

@@ -105,7 +105,9 @@ func rolloutStatusCommand(env *command.Env) *cobra.Command {
 }
 
 func runRolloutStatus(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	return opts.show(ctx, env, opts.read, describeStatus)
+	return opts.showSummary(ctx, env, func(s summary) string {
+		return describeStatus(s.Channel) + s.troubleAfter("\nreaders fail: ")
+	})
 }
 
 func rolloutPromoteCommand(env *command.Env) *cobra.Command {
@@ -121,7 +123,11 @@ func rolloutPromoteCommand(env *command.Env) *cobra.Command {
 
 func runRolloutPromote(ctx context.Context, env *command.Env, opts *channelTarget) error {
 	return opts.show(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		return c.PromoteRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+		channel, err := c.PromoteRollout(ctx, opts.namespace, opts.name, client.RolloutOptions{ChannelWriteOptions: opts.write()})
+		if err == nil {
+			opts.warnOfReaders(env, c, channel)
+		}
+		return channel, err
 	}, describeRollout)
 }
 
@@ -179,6 +185,7 @@ func (t *channelTarget) retreat(ctx context.Context, env *command.Env, act func(
 		return err
 	}
 	defer t.showRollback(env, c, channel)
+	t.warnOfReaders(env, c, channel)
 	return env.ShowLine(channel, describeRollout(channel))
 }
 

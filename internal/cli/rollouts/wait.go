@@ -158,6 +158,9 @@ func (w *rolloutWaiter) showResult() error {
 	default:
 		line, failed = release+" didn't become stable; the channel's rollout is now: "+line, true
 	}
+	if !failed { // Otherwise the line has the cause.
+		w.target.warnOfReaders(w.env, w.client, channel)
+	}
 	if err := w.env.ShowLine(channel, line); err != nil || !failed {
 		return err
 	}

@@ -36,7 +36,7 @@ export function childOf(parent) {
 
 /**
  * Runs task now and after each notification, never concurrently. The pause between runs
- * grows with their duration, which limits the load on a busy store.
+ * grows with their duration, which limits the load on a busy store. Returns a function that asks for another run.
  * @param {AbortSignal} signal
  * @param {() => Promise<boolean>} task returns false to be retried
  * @param {Topic} [topic]
@@ -59,4 +59,5 @@ export function keepFresh(signal, task, topic = 'change') {
   }
   on(topic, run, signal);
   run();
+  return run;
 }

@@ -27,16 +27,18 @@ export async function attempt(status, task) {
  * Renders what load returns, and again when that differs.
  * @template T
  * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render
+ * @param {(signal: AbortSignal, refresh: () => unknown) => void} [schedule] asks for loads that no change announces
  */
-export function live(signal, load, render) {
+export function live(signal, load, render, schedule) {
   const status = h('div', { role: 'status' }, loading());
   const content = h('div', { class: 'stack' });
   let shown = '';
-  keepFresh(signal, () => attempt(status, async () => {
+  const refresh = keepFresh(signal, () => attempt(status, async () => {
     const data = await load();
     const current = JSON.stringify(data);
     if (current !== shown && !signal.aborted) refill(content, render(data));
     shown = current;
   }));
+  schedule?.(signal, refresh);
   return h('div', { class: 'stack' }, status, content);
 }

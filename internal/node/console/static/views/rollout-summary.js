@@ -6,6 +6,7 @@ import { count, visible } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
+import { pollReaders, readTrouble } from '../lib/trouble.js';
 import { isText } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
 import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
@@ -14,7 +15,10 @@ import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
 /** @import {Caller} from '../lib/rights.js' */
 /** @import {Value} from '../lib/value.js' */
 
-/** `drift` has the first keys whose stored values differ from the stable release. @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string}} Summary */
+/**
+ * `drift` has the first keys whose stored values differ from the stable release. `trouble` is the result of readTrouble.
+ * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string, trouble?: string}} Summary
+ */
 
 const MAX_NAMESPACES = 30;
 const END_SHOWN_MS = 3_600_000;
@@ -34,10 +38,16 @@ export function stateBadge({ rollout, policy }) {
   return badge(label, `${tone} dot`);
 }
 
+/** Stands beside stateBadge, which is green after a completed rollout. @param {string | undefined} trouble */
+const troubleBadge = (trouble) => (trouble === undefined ? badge('Readers unknown', 'warn') : trouble !== '' && badge('Readers fail', 'danger'));
+
+/** @param {Place} place @returns {Promise<Summary[]>} */
+export const listWithTrouble = async (place) => Promise.all((await listChannels(place)).map(async (channel) => ({ ...channel, trouble: await readTrouble(place, channel) })));
+
 /** Returns a value that fits a row. @param {Value} [value] */
 const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && visible(value.text ?? '') : 'absent') || undefined;
 
-/** @param {Place} place @param {Channel} channel @returns {Promise<Summary>} */
+/** @param {Place} place @param {Summary} channel @returns {Promise<Summary>} */
 export async function summarize(place, channel) {
   if (!channel.stable) return channel;
   const { items, more } = await differences(place, channel, channel.stable);
@@ -47,28 +57,29 @@ export async function summarize(place, channel) {
 
 /** @param {string} namespace @param {Summary} channel @param {string} [title] */
 export function channelRow(namespace, channel, title = channel.name) {
-  const { policy, stable, rollout, drift = [], others } = channel;
+  const { policy, stable, rollout, drift = [], others, trouble } = channel;
   const retreated = rollout && ['withdrawn', 'undone'].includes(rollout.state);
   const comment = rollout?.state === 'withdrawn' ? rollout.reason : !retreated && rollout?.message;
   const by = retreated ? rollout.endedBy : rollout?.by;
   const time = rollout?.ended ?? rollout?.started;
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
-    h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel)),
+    h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), troubleBadge(trouble)),
     h('span', { class: 'muted small' }, policy.prefix && [h('code', {}, isolated(policy.prefix)), ' · '],
       retreated ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, running(channel)?.release].filter(Boolean).join(' → ') || 'no release',
       comment && [' · ', isolated(comment)]),
     h('span', { class: 'muted small' }, time && (by || !retreated ? byline(by, time) : relativeTime(time))),
+    Boolean(trouble) && h('span', { class: 'drift small' }, 'Readers: ', isolated(trouble ?? '')),
     !running(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, isolated(one.key)),
       one.running && one.stored ? [' runs as ', h('code', {}, isolated(one.running)), ', but is stored as ', h('code', {}, isolated(one.stored))] : ` is stored with another value than in ${stable}`)),
     !running(channel) && others && h('span', { class: 'drift small' }, others)));
 }
 
-/** @param {Channel} channel */
-const needsAttention = ({ rollout, previous }) => rollout?.state === 'running'
+/** @param {Summary} channel */
+const needsAttention = ({ rollout, previous, trouble }) => Boolean(trouble) || rollout?.state === 'running'
   || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
 
 /**
- * Lists the rollouts that run, wait or ended in the last hour. It is empty without any, and omits namespaces that it can't read.
+ * Lists the channels whose readers fail, and the rollouts that run, wait or ended in the last hour. It is empty without any, and omits namespaces that it can't read.
  * @param {{namespaces: string[], signal: AbortSignal}} options
  */
 export function runningRollouts({ namespaces, signal }) {
@@ -80,10 +91,10 @@ export function runningRollouts({ namespaces, signal }) {
     const caller = callers.get(namespace) ?? await get('whoami', { namespace }, signal);
     callers.set(namespace, caller);
     const place = { namespace, path: '', caller, signal };
-    return Promise.all((await listChannels(place)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await summarize(place, channel) })));
+    return Promise.all((await listWithTrouble(place)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await summarize(place, channel) })));
   }
   let shown = '[]';
-  keepFresh(signal, async () => {
+  const refresh = keepFresh(signal, async () => {
     const results = await Promise.allSettled(namespaces.slice(0, MAX_NAMESPACES).map(read));
     const found = results.flatMap((result) => (result.status === 'fulfilled' ? result.value : []));
     if (JSON.stringify(found) !== shown) {
@@ -97,5 +108,6 @@ export function runningRollouts({ namespaces, signal }) {
     }
     return !results.some((result) => result.status === 'rejected' && result.reason.retryable);
   });
+  pollReaders(signal, refresh);
   return element;
 }

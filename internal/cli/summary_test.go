@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+)
+
+// completedWith is a node whose channel has completed a rollout, and whose readers are as given.
+func completedWith(readers http.HandlerFunc) http.HandlerFunc {
+	const channel = `{"name":"live","stable":"live-r6","policy":{"prefix":"app/"},"rollout":{"id":7,"state":"completed","release":"live-r6"}}`
+	return func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasPrefix(r.URL.Path, "/v1/readers/") {
+			readers(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		w.Header().Set("Conclave-Revision", "48")
+		if r.URL.Path == "/v1/channels/pay" {
+			fmt.Fprint(w, `{"channels":[`+channel+`]}`)
+			return
+		}
+		fmt.Fprint(w, channel)
+	}
+}
+
+func TestEverySummaryShowsFailingReaders(t *testing.T) {
+	for want, readers := range map[string]http.HandlerFunc{
+		"2 of 3 rejected (r1: crash, ...)": readersPage(`"complete":true,"counts":{"rejected":2,"accepted":1,"leaving":4},"readers":[{"name":"r1","reason":"crash"}]`),
+		"2 of 2 silent, 2 of 2 failed on":  readersPage(`"complete":true,"counts":{"silent":2},"documents":[{"failing":1},{"failing":1}]`),
+		"their state is unknown":           refuse(http.StatusForbidden, `"code":"forbidden","title":"Forbidden"`),
+	} {
+		for _, line := range []string{
+			"channel list pay", "channel get pay live", "rollout status pay live", "rollout wait pay live",
+			"rollout start pay live --now", "rollout promote pay live", "rollout undo pay live", "rollout withdraw pay live",
+		} {
+			got := conclave(t, completedWith(readers), "", words(line)...)
+			if got.status != 0 || !strings.Contains(got.out+got.err, want) {
+				t.Errorf("%s: got %+v, want %q", line, got, want)
+			}
+		}
+	}
+}
+
+func TestASummaryOfWorkingReadersSaysNothingOfThem(t *testing.T) {
+	node := completedWith(readersPage(`"complete":true,"counts":{"accepted":2,"applying":1,"leaving":1}`))
+	if got := conclave(t, node, "", "channel", "list", "pay"); strings.Contains(got.out, "READERS") || got.err != "" {
+		t.Errorf("got %+v", got)
+	}
+	got := conclave(t, node, "", "channel", "list", "pay", "-o", "json")
+	if !strings.HasPrefix(got.out, `{"name":"live",`) || !strings.Contains(got.out, `"readers":{"total":3,"rejected":0,`) {
+		t.Errorf("got %+v", got)
+	}
+	node = completedWith(readersPage(`"incomplete":"the leader is new"`))
+	if got := conclave(t, node, "", "channel", "list", "pay"); !strings.Contains(got.err, "readers may be missing: the leader is new") {
+		t.Errorf("got %+v", got)
+	}
+}

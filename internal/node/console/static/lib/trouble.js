@@ -1,0 +1,37 @@
+// Tells whether a channel's readers fail. A rollout's state doesn't: all readers may crash after it has completed.
+import { get } from './http.js';
+/** @import {Channel} from './channels.js' */
+
+/** @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string}[], documents?: {failing: number}[]}} Rejections */
+
+const NAMED = 3;
+const POLL_MS = 5000;
+
+/** Describes the failing readers, or returns '' if there are none. @param {Rejections} page */
+export function describeTrouble({ counts, readers, documents = [] }) {
+  const total = Object.entries(counts).reduce((sum, [state, count]) => (state === 'leaving' ? sum : sum + count), 0);
+  const onStable = documents.reduce((sum, { failing }) => sum + failing, 0);
+  const names = readers.map(({ name, reason }) => `${name}: ${reason}`);
+  if (counts.rejected > names.length) names.push('…');
+  return [
+    counts.rejected > 0 && `${counts.rejected} of ${total} rejected (${names.join(', ')})`,
+    counts.silent > 0 && `${counts.silent} of ${total} silent`,
+    onStable > 0 && `${onStable} of ${total} failed on the stable release`,
+  ].filter(Boolean).join(', ');
+}
+
+/**
+ * Returns describeTrouble's text, or undefined if the leader doesn't answer.
+ * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel
+ */
+export function readTrouble({ namespace, signal }, { name, policy }) {
+  const query = { prefix: policy.prefix, channel: name, state: 'rejected', limit: NAMED };
+  return get(`readers/${namespace}`, query, signal).then(describeTrouble, () => undefined);
+}
+
+/** Calls refresh now and then while the tab is visible, because a reader's report makes no revision. @param {AbortSignal} signal @param {() => unknown} refresh */
+export function pollReaders(signal, refresh) {
+  if (signal.aborted) return;
+  const timer = setInterval(() => document.hidden || refresh(), POLL_MS);
+  signal.addEventListener('abort', () => clearInterval(timer));
+}

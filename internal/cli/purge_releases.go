@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -110,6 +111,7 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	for _, name := range names {
 		for _, ch := range channels {
 			if ch.Stable == name || ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning && ch.Rollout.Release == name {
+				rollouts.WarnOfWithdrawn(env, c, command.Pending{Namespace: opts.namespace, Channel: ch.Name})
 				steps = append(steps, fmt.Sprintf("Channel %s serves %s. Roll out the new value first: {conclave} rollout start %s %[1]s%[4]s", ch.Name, name, opts.namespace, flags))
 			}
 		}

@@ -222,3 +222,16 @@ test('Home and Rollouts show readers that fail after a completed rollout', async
   await go(page, '#/');
   await see(page.locator('.home-rollouts li', { hasText: 'quiet / live' }), 'Readers fail');
 });
+
+test('a start names the withdrawn change that it brings back, and its cluster', async (t) => {
+  await withChannel('again', { 'prod/workers': '4' });
+  await commit(cluster, 'again', { 'prod/workers': '0' });
+  const { rollout: { release } } = await act('again', { action: 'start' });
+  await act('again', { action: 'withdraw' });
+  const page = await visit(t, '#/rollouts/again/prod/?channel=live');
+  await see(page.locator('main'), `prod/workers was withdrawn with ${release}`);
+  await click(page, 'Start rollout');
+  const start = dialog(page, 'Roll out the live keys to channel live');
+  await see(start, `prod/workers was withdrawn with ${release}`);
+  await see(start.locator('.cluster-name'), new URL(cluster.url).host);
+});

@@ -87,6 +87,7 @@ func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c 
 	if err := out.Flush(); err != nil {
 		return nil, err
 	}
+	o.warnOfWithdrawn(env, c, client.StartOptions{Release: r.Release})
 	if env.HidesAny() {
 		fmt.Fprintln(env.Stderr, "Sensitive values are hidden. To review them too, answer no and pass --reveal.")
 	}

@@ -7,5 +7,6 @@
 //	rollout.go   rollout start, wait, status, promote, withdraw and undo
 //	approve.go   rollout approve
 //	health.go    the failing readers in every summary
+//	withdrawn.go the warning of a withdrawn change that a rollout brings back
 //	wait.go      following a rollout; check.go runs its checks
 package rollouts

@@ -10,7 +10,18 @@ import (
 
 // NotePending names the channels whose readers lack what the command wrote.
 func NotePending(env *command.Env) {
-	for _, p := range env.TakePending() {
+	pending := env.TakePending()
+	if len(pending) == 0 {
+		return
+	}
+	c, err := env.Open()
+	if err == nil {
+		defer c.Close()
+	}
+	for _, p := range pending {
+		if err == nil { // Otherwise the start warns.
+			WarnOfWithdrawn(env, c, p)
+		}
 		notePending(env, p, "To roll it out, run: "+rolloutLine(env, p, "start"))
 	}
 }
@@ -30,7 +41,7 @@ func notePending(env *command.Env, p command.Pending, remedy string) {
 }
 
 func rolloutLine(env *command.Env, p command.Pending, action string) string {
-	return fmt.Sprintf("%s rollout %s %s", env.ProgramName(), action, (&channelTarget{p.Namespace, p.Channel, p.Prefix}).arguments(env))
+	return fmt.Sprintf("%s rollout %s %s", env.ProgramName(), action, targetOf(p).arguments(env))
 }
 
 // wayBack skips the steps only for a release that was stable. Other keys may hold untried changes.
@@ -47,6 +58,7 @@ func wayBack(ctx context.Context, env *command.Env, c *client.Client, p command.
 	switch channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix}); {
 	case err != nil || channel.Rollout == nil:
 	case channel.Held != "":
+		WarnOfWithdrawn(env, c, p)
 		return "The channel is held. To serve the live keys, run: " + rolloutLine(env, p, "start") + " --now"
 	case channel.Rollout.State == client.RolloutRunning && equalsLive(channel.Stable):
 		return "The stable release has these values. To return to it, run: " + rolloutLine(env, p, "withdraw")
@@ -55,6 +67,9 @@ func wayBack(ctx context.Context, env *command.Env, c *client.Client, p command.
 		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "undo")
 	default:
 		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "start") + " --now --release " + channel.Previous
+	}
+	if WarnOfWithdrawn(env, c, p) {
+		return "To roll it out, run: " + rolloutLine(env, p, "start")
 	}
 	return "To roll it out, run this, with --now to skip the steps: " + rolloutLine(env, p, "start")
 }

@@ -30,7 +30,7 @@ silent. Readers that fail on the stable release get the candidate early.`,
 type rolloutStartOptions struct {
 	rolloutWaitOptions
 	client.StartOptions
-	noWait bool
+	noWait, yes bool
 }
 
 func rolloutStartCommand(env *command.Env) *cobra.Command {
@@ -41,6 +41,9 @@ func rolloutStartCommand(env *command.Env) *cobra.Command {
 		Long: `Roll out the live keys or a release. This replaces a running rollout. The keys become a release
 named CHANNEL-rREVISION, and the newest five of those are kept. A channel's first release
 takes effect at once. If the channel has approvers, every release waits for "rollout approve".
+
+A warning names the withdrawn or undone changes that the rollout brings back. With --now,
+a terminal then asks first.
 
 ` + waitHelp,
 		Example: `  conclave rollout start pay live
@@ -55,6 +58,7 @@ takes effect at once. If the channel has approvers, every release waits for "rol
 	cmd.Flags().BoolVar(&opts.Now, "now", false, "skip the steps: every reader gets the release at once")
 	cmd.Flags().StringVar(&opts.Reason, "reason", "", "one line that describes the change, for its approver")
 	cmd.Flags().BoolVar(&opts.noWait, "no-wait", false, "return once the rollout has started")
+	cmd.Flags().BoolVar(&opts.yes, "yes", false, "with --now, don't ask before a withdrawn change returns")
 	cmd.MarkFlagsMutuallyExclusive("check", "no-wait")
 	cmd.MarkFlagsMutuallyExclusive("check", "now")
 	return cmd
@@ -62,6 +66,9 @@ takes effect at once. If the channel has approvers, every release waits for "rol
 
 func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOptions) error {
 	opts.ChannelWriteOptions = opts.write()
+	if err := opts.confirmNow(env); err != nil {
+		return err
+	}
 	return opts.follow(ctx, env, !opts.noWait, func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
 		channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
 		if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {

@@ -34,6 +34,7 @@
 //	activity.go  changes across namespaces, and revisions by time
 //	channel.go   changes of channels, and renders through them
 //	approval.go  who may approve a rollout, or change a guarded channel
+//	withdrawn.go the withdrawn changes that a rollout would bring back
 //	owner.go     the warning for a write to a ConfigSet's key
 //	access.go    changes of access rules, and questions about them
 //	wait.go      Wait: a read that waits for a change

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -47,6 +48,8 @@ type channelBody struct {
 	StableSince uint64       `json:"stableSince,omitempty"`
 	Held        string       `json:"held,omitempty"`
 	Rollout     *rolloutBody `json:"rollout,omitempty"`
+	// Withdrawn answers the parameter withdrawn.
+	Withdrawn *gate.Withdrawn `json:"withdrawn,omitempty"`
 }
 
 type rolloutBody struct {
@@ -175,6 +178,9 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 		return err
 	}
 	body := describeChannel(view, to.namespace, c)
+	if body.Withdrawn, err = readWithdrawn(r, to, view, c); err != nil {
+		return err
+	}
 	if body.Rollout != nil {
 		if body.Rollout.Progress, err = to.call.Progress(r.Context(), c); err != nil {
 			return err

@@ -69,6 +69,7 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	if err := body.admit(r, to); err != nil {
 		return err
 	}
+	warning := ""
 	result, err := changeChannel(r, to, func(ctx context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
 		c, err := findChannel(view, to)
 		if err != nil {
@@ -77,12 +78,20 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 		if err := body.checkUndo(c, r.Header.Get("If-Match") != ""); err != nil {
 			return nil, err
 		}
-		return to.call.Act(ctx, view, to.query.Get("prefix"), c, (*gate.RolloutAction)(&body))
+		action := (*gate.RolloutAction)(&body)
+		next, err := to.call.Act(ctx, view, to.query.Get("prefix"), c, action)
+		if err == nil {
+			warning = to.call.WithdrawnIn(ctx, view, c, action)
+		}
+		return next, err
 	})
 	if errors.Is(err, rollout.ErrState) {
 		return problem.ChannelState.Because("%s of channel %s: %v", body.Action, to.name, err)
 	} else if err != nil {
 		return err
+	}
+	if warning != "" {
+		w.Header().Add("Conclave-Warning", warning)
 	}
 	return replyChannel(w, r, to, result)
 }

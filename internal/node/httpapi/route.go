@@ -143,7 +143,7 @@ var routes = []route{
 		needs: on(queryPrefix, access.Read), serve: (*Handler).listChannels,
 	},
 	{
-		methods: reading, path: "/v1/channels/{namespace}/{channel}", query: releaseParameters,
+		methods: reading, path: "/v1/channels/{namespace}/{channel}", query: channelParameters,
 		needs: on(queryPrefix, access.Read), serve: (*Handler).getChannel,
 	},
 	{

@@ -2,11 +2,11 @@
 import { DURATION_PATTERN, act, formatDuration, parseDuration, running, unchanged } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { childOf, emit } from '../lib/events.js';
-import { Problem, request } from '../lib/http.js';
+import { Problem, get, request } from '../lib/http.js';
 import { reasonHeader } from '../lib/publish.js';
 import { RELEASE_PATTERN } from '../lib/releases.js';
 import { openDialog } from '../ui/dialog.js';
-import { command, field, notice, problemNotice, toast } from '../ui/parts.js';
+import { command, field, isolated, notice, problemNotice, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
@@ -17,6 +17,20 @@ import { channelLink } from './rollout-summary.js';
 
 /** @param {string} text */
 const words = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
+
+/**
+ * Returns a notice of the withdrawn or undone changes that a rollout brings back, or false if there are none.
+ * `prefix` must cover the channel, and the release.
+ * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel @param {{release?: string, revision?: number, prefix?: string}} source
+ */
+export async function withdrawnNotice({ namespace, signal }, { name, policy }, { release, revision, prefix = policy.prefix }) {
+  /** @type {{changes: {key: string, release: string, state: string}[], more?: boolean} | undefined} */
+  const found = await get(`channels/${namespace}/${name}`, { prefix, release, revision, withdrawn: 1 }, signal).then(({ withdrawn }) => withdrawn, () => undefined);
+  if (!found) return notice('warn', 'The rollout was not checked for withdrawn changes');
+  return found.changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
+    h('div', {}, found.changes.map((change) => h('p', {}, h('code', {}, isolated(change.key)), ` was ${change.state} with ${change.release}.`))),
+    h('p', {}, found.more && 'There may be more. ', 'To leave them out, restore those keys first.'));
+}
 
 /** Creates a channel, or changes `old`. @param {string} namespace @param {string} folder @param {Channel} [old] */
 export function channelDialog(namespace, folder, old) {
@@ -56,9 +70,10 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
   const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal }).catch(Problem.from);
+  const revision = release || reply instanceof Problem ? undefined : reply.revision;
+  const withdrawn = !(reply instanceof Problem) && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
   if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (reply instanceof Problem) return openDialog(title, problemNotice(reply));
-  const revision = release ? undefined : reply.revision;
   const life = childOf(signal);
   const replaced = running(channel);
   const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why', value: offer.reason });
@@ -69,6 +84,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   now.addEventListener('change', describe);
   const dialog = openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, describe()),
+    withdrawn,
     replaced && notice('warn', `This replaces the rollout of ${replaced.release}`),
     stable && policy.checks.length > 0 && notice('warn', "The console doesn't run the channel's checks",
       h('p', {}, 'Unless a ConfigChannel runs them, the rollout is withdrawn without this command:'),

@@ -10,7 +10,7 @@ import { badge, button, emptyState, facts, isolated, loading, needs, notice, pro
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
 import { mayRestore, restoreRelease } from './release-restore.js';
-import { channelDialog, endDialog, startDialog } from './rollout-dialogs.js';
+import { channelDialog, endDialog, startDialog, withdrawnNotice } from './rollout-dialogs.js';
 import { progressCard } from './rollout-progress.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
@@ -132,7 +132,13 @@ class ChannelPage {
     };
     const empty = !to && h('div', { class: 'card' }, stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
       : emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.'));
+    const withdrawn = h('div', { hidden: true });
+    withdrawnNotice({ ...this.context, signal }, this.channel, { release: to }).then((found) => {
+      withdrawn.hidden = !found;
+      fill(withdrawn, found);
+    });
     return [
+      withdrawn,
       h('h3', {}, to ? `Changes in ${to}` : 'Changes that are not rolled out'),
       releaseChanges({ ...this.context, signal }, { prefix: policy.prefix, from: stable, to }, { onEnd, empty: empty || undefined }),
     ];

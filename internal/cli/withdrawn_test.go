@@ -1,0 +1,134 @@
+package cli
+
+import (
+	"io"
+	"strings"
+	"testing"
+)
+
+const bringsBack = "brings back changes"
+
+// withdraw rolls out the live keys, and withdraws them.
+func (g *guarded) withdraw() {
+	g.want("rollout start pay live --no-wait", "", 0, "")
+	g.want("rollout withdraw pay live", "", 0, "")
+}
+
+func TestWhateverStartsOrAdvisesARolloutNamesAWithdrawnChange(t *testing.T) {
+	for state, retreat := range map[string]func(*guarded){
+		"withdrawn": (*guarded).withdraw,
+		"undone": func(g *guarded) {
+			g.want("rollout start pay live --now", "", 0, "")
+			g.want("rollout undo pay live", "", 0, "")
+		},
+	} {
+		t.Run(state, func(t *testing.T) {
+			g := newServing(t)
+			g.want("put pay app/v --value bad", "", 0, "8")
+			retreat(g)
+			named := `"app/v" (` + state + " with live-r8)"
+			g.want("put pay app/other --value 1", "", 0, named)
+			revision := strings.TrimSpace(g.want("put pay app/other --value 2", "", 0, named).out)
+			if got := g.want("revert pay --yes "+revision, "", 0, named); strings.Contains(got.err, "--now") {
+				t.Errorf("the advice skips the steps: %s", got.err)
+			}
+			g.want("rollout start pay live --no-wait --release live-r8", "", 0, named)
+			g.want("rollout start pay live --no-wait --revision 8", "", 0, named)
+			if got := g.want("rollout start pay live --no-wait", "", 0, named); strings.Contains(got.err, "app/other") {
+				t.Errorf("a new change counts as withdrawn: %s", got.err)
+			}
+			g.want("rollout promote pay live", "", 0, named)
+
+			// The retry has worked, so the value is an ordinary one.
+			g.want("put pay app/v --value good", "", 0, "")
+			g.want("rollout start pay live --now", "", 0, "")
+			if got := g.want("put pay app/v --value bad", "", 0, ""); strings.Contains(got.err, bringsBack) {
+				t.Errorf("after a completed retry: %s", got.err)
+			}
+		})
+	}
+}
+
+func TestAWithdrawnChangeIsFoundAfterLaterEdits(t *testing.T) {
+	for name, c := range map[string]struct {
+		good, bad, later string
+		returns          bool
+	}{
+		"another line":              {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 0\nb: 2\n", true},
+		"another field of one line": {`{"a":4,"b":1}`, `{"a":0,"b":1}`, `{"a":0,"b":2}`, true},
+		"a removed line":            {"a=4\nb=1\n", "b=1\n", "b=2\n", true},
+		"a removed item":            {"l: [x, y]\nb: 1\n", "l: [x]\nb: 1\n", "l: [x]\nb: 2\n", true},
+		"an indentation":            {"a:\n  b: 1\nc: 1\n", "a:\nb: 1\nc: 1\n", "a:\nb: 1\nc: 2\n", true},
+		"one of two mistakes":       {"a=4\nb=1\n", "a=0\n", "a=5\n", true},
+		"a line that occurs twice":  {"x:\n n: 0\ny:\n n: 4\n", "x:\n n: 0\ny:\n n: 0\n", "x:\n n: 0\ny:\n n: 0\nz: 1\n", true},
+		"binary":                    {"\xff1", "\xff2", "\xff2", true},
+		"a corrected value":         {"4", "0", "5", false},
+		"a corrected field":         {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 5\nb: 1\n", false},
+		"a corrected item":          {"l: [x, y]\n", "l: [x, y, bad]\n", "l: [x, y, z]\n", false},
+		"a field that is back":      {"a=4\nb=1\n", "b=1\n", "a=5\nb=1\n", false},
+		"a restored line":           {"a: 4\nb: 1\n", "a: 0\nb: 1\n", "a: 4\nb: 2\n", false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newServing(t)
+			g.want("put pay app/f -", c.good, 0, "")
+			g.want("rollout start pay live --now", "", 0, "")
+			g.want("put pay app/f -", c.bad, 0, "")
+			g.withdraw()
+			g.want("put pay app/f -", c.later, 0, "")
+			if got := g.want("rollout start pay live --no-wait", "", 0, ""); strings.Contains(got.err, bringsBack) != c.returns {
+				t.Errorf("got %q, want a warning: %v", got.err, c.returns)
+			}
+		})
+	}
+}
+
+func TestAnEarlierWithdrawalIsNamedAfterAnotherRollout(t *testing.T) {
+	g := newServing(t)
+	g.want("delete pay app/v", "", 0, "8")
+	g.withdraw()
+	g.want("rollout start pay live --now --revision 4", "", 0, "")
+	g.want("put pay app/w --value 1", "", 0, `"app/v" (withdrawn with live-r8)`)
+}
+
+func TestTheLastWithdrawalIsNamedWithoutEvents(t *testing.T) {
+	g := newGuarded(t)
+	for _, line := range []string{
+		"settings set --feature-level 5", "put pay app/v --value good", "channel set pay live --prefix app/", "rollout start pay live", "put pay app/v --value bad",
+	} {
+		g.want(line, "", 0, "")
+	}
+	g.withdraw()
+	g.want("rollout start pay live --no-wait", "", 0, `"app/v" (withdrawn with `)
+}
+
+// keyboard is standard input at a terminal.
+type keyboard struct{ io.Reader }
+
+func (keyboard) IsTerminal() bool { return true }
+
+func TestATerminalAsksBeforeAWithdrawnChangeSkipsTheSteps(t *testing.T) {
+	for _, c := range []struct {
+		value, flags, answer string
+		asks                 bool
+		serves               string
+	}{
+		{"bad", "", "n\n", true, "good"},
+		{"bad", "", "y\n", true, "bad"},
+		{"bad", " --yes", "", false, "bad"},
+		{"fixed", "", "", false, "fixed"},
+	} {
+		g := newServing(t)
+		g.want("put pay app/v --value bad", "", 0, "")
+		g.withdraw()
+		g.want("put pay app/v --value "+c.value, "", 0, "")
+		screen := new(fakeTerminal)
+		p := g.program("", io.Discard, screen)
+		p.Stdin = keyboard{strings.NewReader(c.answer)}
+		status := run(t.Context(), p, words("rollout start pay live --now"+c.flags))
+		said := screen.String()
+		if strings.Contains(said, "[y/N]") != c.asks || strings.Count(said, bringsBack) > 1 || (status != 0) != (c.serves == "good") {
+			t.Errorf("%+v: status %d after %s", c, status, said)
+		}
+		g.want("render pay --prefix app/ --channel live", "", 0, c.serves)
+	}
+}

@@ -1,0 +1,178 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// parserPatience is how long a warning waits for a parser. The request must keep most of its time.
+const parserPatience = 500 * time.Millisecond
+
+// Limits of one search for withdrawn changes.
+const (
+	maxRolloutEnds      = 50
+	maxWithdrawnPages   = 10
+	maxWithdrawnChanges = 100
+	// namedWithdrawn changes are named in the warning, which must fit into a header.
+	namedWithdrawn = 5
+)
+
+// Withdrawn lists the withdrawn or undone changes that a rollout would give to readers again.
+// A withdrawal or undo changes no key, so the keys keep such a change until somebody restores them.
+type Withdrawn struct {
+	Changes []WithdrawnChange `json:"changes"`
+	// More is set if a limit ended the search.
+	More bool `json:"more,omitempty"`
+	// Warning is a sentence for people, or empty without Changes.
+	Warning string `json:"warning,omitempty"`
+}
+
+// WithdrawnChange is a key that still holds a change of a release. State is withdrawn or undone.
+type WithdrawnChange struct {
+	Key     string `json:"key"`
+	Release string `json:"release"`
+	State   string `json:"state"`
+}
+
+// retreat is a withdrawal or undo.
+type retreat struct {
+	release, state string
+	// bad is that release, and good the one to which readers returned.
+	bad, good *config.View
+	// provedSince are the releases that completed later. A change in one of them was retried, and worked.
+	provedSince []*config.View
+}
+
+// Withdrawn compares a channel's stable release with a release, or else with the keys at a
+// revision, where 0 is the newest. The call's needs must cover the channel's prefix.
+func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config.Channel, release string, revision uint64) (Withdrawn, error) {
+	namespace := c.request.Namespace
+	found := Withdrawn{Changes: []WithdrawnChange{}}
+	retreats := retreatsOf(view, namespace, channel)
+	if len(retreats) == 0 {
+		return found, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, parserPatience)
+	defer cancel()
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return found, err
+	}
+	defer c.gate.LeaveParser()
+
+	options := config.DiffOptions{Prefix: channel.Policy.Prefix, FromRelease: channel.Stable.Name, ToRelease: release, Limit: config.MaxListLimit}
+	if release == "" {
+		options.To = cmp.Or(revision, view.Revision)
+	}
+	search := changeSearch{namespace: namespace}
+	for range maxWithdrawnPages {
+		page, err := view.Diff(namespace, options)
+		if err != nil {
+			return found, err
+		}
+		for _, d := range page.Differences {
+			at := slices.IndexFunc(retreats, func(r retreat) bool { return search.returns(r, d) })
+			if at >= 0 {
+				found.Changes = append(found.Changes, WithdrawnChange{d.Key, retreats[at].release, retreats[at].state})
+			}
+		}
+		options.After = page.Next
+		if page.Next == "" || len(found.Changes) > maxWithdrawnChanges {
+			break
+		}
+	}
+	found.More = options.After != "" || search.exhausted() || len(found.Changes) > maxWithdrawnChanges
+	found.Changes = found.Changes[:min(len(found.Changes), maxWithdrawnChanges)]
+	found.Warning = found.describe(channel.Name)
+	return found, nil
+}
+
+// WithdrawnIn returns the warning for an action that gives readers a release, or "". A
+// failed search must not stop a rollout, which may be the way out of an outage.
+func (c *Call) WithdrawnIn(ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction) string {
+	release := a.Release
+	switch a.Action {
+	case "start":
+	case "promote", ActionApprove:
+		release = channel.Rollout.Release.Name
+	default:
+		return ""
+	}
+	found, err := c.Withdrawn(ctx, view, channel, release, a.Revision)
+	if err != nil {
+		return asciiLine("the rollout was not checked for withdrawn changes: " + err.Error())
+	}
+	return found.Warning
+}
+
+func (w *Withdrawn) describe(channel string) string {
+	if len(w.Changes) == 0 {
+		return ""
+	}
+	var names []string
+	for _, change := range w.Changes[:min(len(w.Changes), namedWithdrawn)] {
+		names = append(names, fmt.Sprintf("%+.100q (%s with %s)", change.Key, change.State, change.Release))
+	}
+	switch rest := len(w.Changes) - len(names); {
+	case w.More:
+		names = append(names, "and maybe more")
+	case rest > 0:
+		names = append(names, fmt.Sprintf("and %d more", rest))
+	}
+	return fmt.Sprintf("a rollout to channel %s brings back changes that were taken from its readers: %s; to leave them out, restore those keys first",
+		channel, strings.Join(names, ", "))
+}
+
+// retreatsOf returns a channel's withdrawals and undos whose releases still exist, newest first.
+func retreatsOf(view *config.View, namespace string, channel *config.Channel) (retreats []retreat) {
+	open := func(release string) *config.View {
+		pinned, _ := view.AtRelease(namespace, release) // It is nil for a deleted release.
+		return pinned
+	}
+	stable := open(channel.Stable.Name)
+	if stable == nil {
+		return nil
+	}
+	var proved []*config.View
+	undone := map[string]bool{}
+	for _, end := range rolloutEnds(view, namespace, channel) {
+		release := open(end.Release)
+		state := end.Kinds[0]
+		switch {
+		case release == nil:
+		case state != "completed":
+			retreats = append(retreats, retreat{end.Release, state, release, cmp.Or(open(end.Stable), stable), slices.Clip(proved)})
+			undone[end.Release] = undone[end.Release] || state == "undone"
+		case !undone[end.Release]:
+			proved = append(proved, release)
+		}
+	}
+	return retreats
+}
+
+// rolloutEnds returns how a channel's rollouts ended, newest first. Each event has one kind:
+// completed, withdrawn or undone.
+func rolloutEnds(view *config.View, namespace string, channel *config.Channel) (ends []config.Event) {
+	kinds := []string{"completed", "withdrawn", "undone"}
+	page, _ := view.Activity(config.ActivityOptions{ // The options are valid.
+		Namespace: namespace, Kinds: kinds, Limit: maxRolloutEnds,
+		Visible: func(_ string, e config.Event) bool { return e.Channel == channel.Name },
+	})
+	for _, revision := range page.Revisions {
+		end := revision.Event
+		end.Kinds = slices.DeleteFunc(end.Kinds, func(kind string) bool { return !slices.Contains(kinds, kind) })
+		ends = append(ends, end)
+	}
+	// History has no events below their feature level, and may have dropped them.
+	last := &channel.Rollout
+	retreated := last.State == config.RolloutWithdrawn || last.State == config.RolloutUndone
+	if retreated && len(ends) == 0 {
+		ends = append(ends, config.Event{Kinds: []string{last.State.String()}, Release: last.Release.Name, Stable: channel.Stable.Name})
+	}
+	return ends
+}

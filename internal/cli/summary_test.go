@@ -57,3 +57,16 @@ func TestASummaryOfWorkingReadersSaysNothingOfThem(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestTheLogShowsTwoDifferentSides(t *testing.T) {
+	g := newGuarded(t)
+	for _, c := range [][4]string{
+		{"db1", "db1\n", `db1 -> "db1\n"`, "host"},
+		{"l: [alpha, beta]\n", "l: [alpha]\n", "l[1]: beta -> (absent)", "a.yaml"},
+		{"a {\n  listen 80;\n}\n", "a {\n  listen 81;\n}\n", `line 2: "  listen 80;" -> "  listen 81;"`, "nginx.conf"},
+	} {
+		g.want("put pay "+c[3]+" -", c[0], 0, "")
+		g.want("put pay "+c[3]+" -", c[1], 0, "")
+		g.want("log pay --count 1", "", 0, c[2])
+	}
+}

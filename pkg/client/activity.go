@@ -87,7 +87,8 @@ type KeyChange struct {
 	// Before and After are the values, if each is absent or one short line.
 	Before *string `json:"before,omitempty"`
 	After  *string `json:"after,omitempty"`
-	// Fields are the first three changed fields of a small file. ChangedFields counts all.
+	// Fields are the first three changed fields of a small file, or else its changed lines,
+	// such as "line 3". ChangedFields counts all.
 	Fields        []FieldChange `json:"fields,omitempty"`
 	ChangedFields int           `json:"changedFields,omitempty"`
 }

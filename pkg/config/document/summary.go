@@ -1,7 +1,10 @@
 package document
 
 import (
+	"bytes"
 	"fmt"
+	"hash/maphash"
+	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -20,11 +23,12 @@ const (
 )
 
 // Summary describes a change of a value in a few words. It is empty for a value that is
-// long or binary and has no fields.
+// large or binary. Its two sides never look equal.
 type Summary struct {
 	// Before and After are set if each side is absent or one short line.
 	Before, After *string
-	// Fields are the first changed fields of a file. ChangedFields counts all.
+	// Fields are the first changed fields of a file, or else its changed lines, such as "line 3".
+	// ChangedFields counts all.
 	Fields        []FieldChange
 	ChangedFields int
 }
@@ -39,26 +43,52 @@ type FieldChange struct {
 type Summarizer struct {
 	Workspace    *Workspace
 	bytes, nodes int
+	// lineBytes counts the texts that were compared by lines.
+	lineBytes int
 }
 
-// Summarize compares two versions of a key. A side is nil if the key is absent.
+// Summarize compares two versions of a key. A side is nil if the key is absent. It shows
+// the changed fields, or else two short values, or else the changed lines.
 func (s *Summarizer) Summarize(before, after *Part) (summary Summary) {
-	if before != nil && after != nil {
-		if old, next := s.documents(before), s.documents(after); len(old) > 0 && len(old) == len(next) {
-			for i := range old {
-				summary.compare("", old[i].root, next[i].root)
-			}
+	if before == nil || after == nil {
+		return summarizeValues(before, after)
+	}
+	if bytes.Equal(before.Value, after.Value) {
+		if before.MediaType != after.MediaType {
+			summary.addTexts("media type", before.MediaType, after.MediaType)
 		}
-		if summary.ChangedFields > 0 && summary.Fields[0].Path != "" {
-			return summary
+		return summary
+	}
+	old, next := s.documents(before), s.documents(after)
+	if len(old) == len(next) {
+		for i := range old {
+			summary.compare("", old[i].root, next[i].root)
 		}
 	}
+	if summary.ChangedFields > 0 && summary.Fields[0].Path != "" {
+		return summary
+	}
+	summary = summarizeValues(before, after)
+	if summary.Before == nil {
+		return s.summarizeLines(before.Value, after.Value)
+	}
+	return summary
+}
+
+// summarizeValues returns both values, if each is absent or one short line.
+func summarizeValues(before, after *Part) Summary {
 	old, oldFits := shortText(before)
 	next, nextFits := shortText(after)
-	if oldFits && nextFits {
-		return Summary{Before: old, After: next}
+	switch {
+	case !oldFits || !nextFits:
+		return Summary{}
+	case old == nil || next == nil:
+	case *old == *next: // Only one has a final newline.
+		*old, *next = string(before.Value), string(after.Value)
+	case lookAlike(*old, *next):
+		*old, *next = distinguish(*old, *next)
 	}
-	return Summary{}
+	return Summary{Before: old, After: next}
 }
 
 func shortText(p *Part) (text *string, fits bool) {
@@ -71,6 +101,40 @@ func shortText(p *Part) (text *string, fits bool) {
 	line := strings.TrimSuffix(string(p.Value), "\n")
 	return &line, utf8.ValidString(line) && !strings.ContainsFunc(line, unicode.IsControl)
 }
+
+// summarizeLines returns the changed lines of two texts, if the budget allows it.
+func (s *Summarizer) summarizeLines(before, after []byte) (summary Summary) {
+	size := len(before) + len(after)
+	if max(len(before), len(after)) > summaryValueBytes || s.lineBytes+size > summaryBytes || !utf8.Valid(before) || !utf8.Valid(after) {
+		return summary
+	}
+	s.lineBytes += size
+	old, next := splitLines(before), splitLines(after)
+	align(old, next, func(i, j int) {
+		switch {
+		case j == absent:
+			summary.add(lineName(i), new(shortLine(old[i])), nil)
+		case i == absent:
+			summary.add(lineName(j), nil, new(shortLine(next[j])))
+		case old[i] != next[j]:
+			summary.addTexts(lineName(j), old[i], next[j])
+		}
+	})
+	if summary.ChangedFields == 0 {
+		ending := func(text []byte) *string { return new(strconv.FormatBool(bytes.HasSuffix(text, []byte("\n")))) }
+		summary.add("final newline", ending(before), ending(after))
+	}
+	return summary
+}
+
+func splitLines(text []byte) (lines []string) {
+	for line := range strings.Lines(string(text)) {
+		lines = append(lines, strings.TrimSuffix(line, "\n"))
+	}
+	return lines
+}
+
+func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
 
 // documents parses a file, if the budget allows it.
 func (s *Summarizer) documents(p *Part) []*section {
@@ -87,10 +151,30 @@ func (s *Summarizer) documents(p *Part) []*section {
 	return file.sections
 }
 
+// add counts a changed field, and lists it if it is among the first.
+func (s *Summary) add(path string, before, after *string) {
+	s.ChangedFields++
+	if len(s.Fields) < MaxSummaryFields {
+		s.Fields = append(s.Fields, FieldChange{path, before, after})
+	}
+}
+
+// addTexts is add for two texts that differ.
+func (s *Summary) addTexts(path, before, after string) {
+	if len(s.Fields) < MaxSummaryFields { // Otherwise they are only counted.
+		before, after = distinguish(before, after)
+	}
+	s.add(path, &before, &after)
+}
+
 // compare adds the differences between two nodes, either of which may be nil.
 func (s *Summary) compare(path string, old, next *node) {
-	switch both := old != nil && next != nil && old.kind == next.kind; {
-	case both && old.kind == kindObject:
+	switch {
+	case old == nil || next == nil:
+		s.add(path, old.brief(), next.brief())
+	case old.kind != next.kind:
+		s.add(path, old.briefBeside(next), next.briefBeside(old))
+	case old.kind == kindObject:
 		for _, member := range next.children {
 			s.compare(memberPath(path, member.name), old.member(member.name), member)
 		}
@@ -99,16 +183,45 @@ func (s *Summary) compare(path string, old, next *node) {
 				s.compare(memberPath(path, member.name), member, nil)
 			}
 		}
-	case both && old.kind == kindList && len(old.children) == len(next.children):
-		for i, item := range next.children {
-			s.compare(fmt.Sprintf("%s[%d]", path, i), old.children[i], item)
-		}
-	case both && old.kind != kindList && old.text == next.text:
-	default:
-		if s.ChangedFields++; len(s.Fields) < MaxSummaryFields {
-			s.Fields = append(s.Fields, FieldChange{path, old.brief(), next.brief()})
-		}
+	case old.kind == kindList:
+		s.compareItems(path, old.children, next.children)
+	case old.text != next.text:
+		s.addTexts(path, old.text, next.text)
 	}
+}
+
+// compareItems names a removed item by its old place, and any other by its new one.
+func (s *Summary) compareItems(path string, old, next []*node) {
+	seed := maphash.MakeSeed()
+	hashes := func(items []*node) []uint64 {
+		list := make([]uint64, len(items))
+		if len(old) != len(next) { // Otherwise align needs none.
+			for i, item := range items {
+				list[i] = item.hash(seed)
+			}
+		}
+		return list
+	}
+	align(hashes(old), hashes(next), func(i, j int) {
+		switch {
+		case j == absent:
+			s.compare(fmt.Sprintf("%s[%d]", path, i), old[i], nil)
+		case i == absent:
+			s.compare(fmt.Sprintf("%s[%d]", path, j), nil, next[j])
+		default:
+			s.compare(fmt.Sprintf("%s[%d]", path, j), old[i], next[j])
+		}
+	})
+}
+
+// hash is the same for equal nodes. It reads only the start of a long text, which aliases may repeat.
+func (n *node) hash(seed maphash.Seed) uint64 {
+	const textBytes = 256
+	sum := maphash.String(seed, n.name[:min(len(n.name), textBytes)]) ^ 31*maphash.String(seed, n.text[:min(len(n.text), textBytes)])
+	for _, child := range n.children {
+		sum = 31*sum + child.hash(seed)
+	}
+	return sum
 }
 
 func memberPath(path, name string) string {
@@ -120,22 +233,58 @@ func memberPath(path, name string) string {
 
 // brief returns a node's value as one short line, or nil for no node.
 func (n *node) brief() *string {
-	switch {
-	case n == nil:
+	if n == nil {
 		return nil
-	case n.kind == kindNull:
-		return new("null")
-	case n.kind == kindObject:
-		return new("{...}")
-	case n.kind == kindList:
-		return new(fmt.Sprintf("list of %d", len(n.children)))
 	}
-	line, _, cut := strings.Cut(n.text, "\n")
-	if len(line) > shortTextBytes {
-		line, cut = strings.ToValidUTF8(line[:shortTextBytes], ""), true
+	var line strings.Builder
+	n.writeBrief(&line)
+	return new(shortLine(line.String()))
+}
+
+// briefBeside is brief beside a node of another kind. Quotes tell the text "1" from the number 1.
+func (n *node) briefBeside(other *node) *string {
+	text := n.brief()
+	if n.kind == kindString && *text == *other.brief() {
+		return new(strconv.Quote(*text))
 	}
-	if cut {
-		line += "..."
+	return text
+}
+
+// writeBrief writes a node in YAML's flow style, without quotes, until the line is too long.
+func (n *node) writeBrief(line *strings.Builder) {
+	if n.kind == kindNull {
+		line.WriteString("null")
+		return
 	}
-	return &line
+	if n.kind != kindList && n.kind != kindObject {
+		line.WriteString(excerpt(n.text, 0))
+		return
+	}
+	start, end := "[", "]"
+	if n.kind == kindObject {
+		start, end = "{", "}"
+	}
+	line.WriteString(start)
+	for i, child := range n.children {
+		if line.Len() > shortTextBytes {
+			break
+		}
+		if i > 0 {
+			line.WriteString(", ")
+		}
+		if n.kind == kindObject {
+			line.WriteString(excerpt(child.name, 0) + ": ")
+		}
+		child.writeBrief(line)
+	}
+	line.WriteString(end)
+}
+
+// shortLine returns the start of a text, in quotes if it has control characters.
+func shortLine(text string) string {
+	text = excerpt(text, 0)
+	if strings.ContainsFunc(text, unicode.IsControl) {
+		return strconv.Quote(text)
+	}
+	return text
 }

@@ -46,3 +46,6 @@ const INVISIBLE = /(?![\t\n\r ])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u280
 /** Writes characters as their codes, such as ⟨U+200B⟩. @param {string} text */
 export const visible = (text, characters = INVISIBLE) =>
   text.replace(characters, (one) => `⟨U+${one.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')}⟩`);
+
+/** Shows a short value within a line. Quotes show the blanks that a page would drop. @param {string} text */
+export const inline = (text) => visible(/^$|^\s|\s$|\s\s|[\t\r\n]/.test(text) ? JSON.stringify(text) : text);

@@ -1,6 +1,6 @@
 // The feed of changes across namespaces, with filters and Revert.
 import { fill, h } from '../lib/dom.js';
-import { count, shortName, visible } from '../lib/format.js';
+import { count, inline, shortName } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { listNamespaces } from '../lib/namespaces.js';
 import { may } from '../lib/rights.js';
@@ -129,6 +129,6 @@ function changeLine(namespace, { key, change, sensitive, fields = [], changedFie
 
 /** @param {Sides} sides */
 function arrow({ before, after }) {
-  const [from, to] = [before, after].map((text) => (text === '' ? '""' : text && visible(text)));
+  const [from, to] = [before, after].map((text) => (text === undefined ? text : inline(text)));
   return (from ?? to) && h('span', {}, from && h('del', {}, isolated(from)), from && to && ' → ', to && h('ins', {}, isolated(to)));
 }

@@ -2,7 +2,7 @@
 import { differences, listChannels, running } from '../lib/channels.js';
 import { h, refill } from '../lib/dom.js';
 import { keepFresh } from '../lib/events.js';
-import { count, visible } from '../lib/format.js';
+import { count, inline } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
@@ -45,7 +45,7 @@ const troubleBadge = (trouble) => (trouble === undefined ? badge('Readers unknow
 export const listWithTrouble = async (place) => Promise.all((await listChannels(place)).map(async (channel) => ({ ...channel, trouble: await readTrouble(place, channel) })));
 
 /** Returns a value that fits a row. @param {Value} [value] */
-const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && visible(value.text ?? '') : 'absent') || undefined;
+const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && inline(value.text ?? '') : 'absent') || undefined;
 
 /** @param {Place} place @param {Summary} channel @returns {Promise<Summary>} */
 export async function summarize(place, channel) {
@@ -70,7 +70,7 @@ export function channelRow(namespace, channel, title = channel.name) {
     h('span', { class: 'muted small' }, time && (by || !retreated ? byline(by, time) : relativeTime(time))),
     Boolean(trouble) && h('span', { class: 'drift small' }, 'Readers: ', isolated(trouble ?? '')),
     !running(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, isolated(one.key)),
-      one.running && one.stored ? [' runs as ', h('code', {}, isolated(one.running)), ', but is stored as ', h('code', {}, isolated(one.stored))] : ` is stored with another value than in ${stable}`)),
+      one.running && one.stored && one.running !== one.stored ? [' runs as ', h('code', {}, isolated(one.running)), ', but is stored as ', h('code', {}, isolated(one.stored))] : ` is stored with another value than in ${stable}`)),
     !running(channel) && others && h('span', { class: 'drift small' }, others)));
 }
 

@@ -14,6 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// ownReasonBytesMax is the length of the longest reason of a rollout.
+const ownReasonBytesMax = 512
+
 // ReasonFlag adds --reason to a command that writes.
 func ReasonFlag(env *Env, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&env.reason, "reason", "", "reason to record in history")
@@ -22,14 +25,44 @@ func ReasonFlag(env *Env, cmd *cobra.Command) {
 
 // ApplyReason checks --reason, and adds it to the command's context.
 func ApplyReason(env *Env) error {
-	switch env.reason = Trim(env.reason); {
+	if err := foldReasonFlag(env); err != nil {
+		return err
+	}
+	env.reason = Trim(env.reason)
+	switch {
 	case len(env.reason) > client.MaxReasonBytes:
 		return fmt.Errorf("--reason has %d bytes; shorten it to %d", len(env.reason), client.MaxReasonBytes)
 	case !utf8.ValidString(env.reason) || strings.ContainsFunc(env.reason, unicode.IsControl):
-		return errors.New("--reason must be one line of UTF-8, without tabs or other control characters")
+		return errors.New("--reason must be UTF-8 without control characters")
 	}
 	env.Cmd.SetContext(client.WithReason(env.Cmd.Context(), env.reason))
 	return nil
+}
+
+// foldReasonFlag turns a --reason of several lines, such as a commit message, into the one line
+// that the store takes. It also covers the commands that have a --reason of their own.
+func foldReasonFlag(env *Env) error {
+	flag := env.Cmd.Flag("reason")
+	if flag == nil || !strings.ContainsAny(flag.Value.String(), "\t\r\n") {
+		return nil
+	}
+	var paragraphs []string
+	for paragraph := range strings.SplitSeq(strings.ReplaceAll(flag.Value.String(), "\r\n", "\n"), "\n\n") {
+		words := strings.Fields(paragraph)
+		if len(words) > 0 {
+			paragraphs = append(paragraphs, strings.Join(words, " "))
+		}
+	}
+	line := strings.Join(paragraphs, "; ")
+	limit := client.MaxReasonBytes
+	if env.reason == "" { // The flag is the command's own, and a channel keeps less than history.
+		limit = ownReasonBytesMax
+	}
+	if len(line) > limit {
+		env.Warnf("--reason has %d bytes, so only its start is recorded", len(line))
+		line = strings.ToValidUTF8(line[:limit-len("...")], "") + "..."
+	}
+	return flag.Value.Set(line)
 }
 
 // checkReasonKept refuses a node that would drop the reason without an error. Such a

@@ -32,11 +32,11 @@ func TestAPrefixIsRenderedInEachFormatWithItsType(t *testing.T) {
 		"":                       {`{"db":{"url":"postgres://x"},"name":"it's"}` + "\n", "application/json"},
 		"&format=json":           {`{"db":{"url":"postgres://x"},"name":"it's"}` + "\n", "application/json"},
 		"&format=yaml":           {"db:\n  url: \"postgres://x\"\nname: \"it's\"\n", "application/yaml"},
-		"&format=env&names=keep": {"db_url='postgres://x'\nname='it'\\''s'\n", "text/plain"},
+		"&format=env&names=keep": {"db_url='postgres://x'\nname='it'\\''s'\n", "text/plain; charset=utf-8"},
 		"&format=dotenv":         {"DB_URL='postgres://x'\nNAME=\"it's\"\n", "text/plain; charset=utf-8"},
 		"&format=env-file":       {"DB_URL=postgres://x\nNAME=it's\n", "text/plain; charset=utf-8"},
 		"&format=properties":     {"db.url=postgres://x\nname=it's\n", "text/plain; charset=utf-8"},
-		"&format=env":            {"DB_URL='postgres://x'\nNAME='it'\\''s'\n", "text/plain"},
+		"&format=env":            {"DB_URL='postgres://x'\nNAME='it'\\''s'\n", "text/plain; charset=utf-8"},
 	} {
 		got := send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=api/" + format})
 		got.want(t, 200, want[0])

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -211,6 +212,10 @@ func (c *Cache) render(ctx context.Context, doc *Document, j job, layers func() 
 	}
 	sum.Write(result.Bytes)
 	doc.Plain = newEncoded(result.Bytes, fmt.Sprintf(`"%.16x"`, sum.Sum(nil)), nil)
+	// Variables may hold bytes of any encoding. The charset follows from the bytes, so it is no part of the tag.
+	if result.MediaType == document.Env.MediaType() && doc.key.Format == document.Env && utf8.Valid(result.Bytes) {
+		doc.Type[0] += "; charset=utf-8"
+	}
 	return nil
 }
 

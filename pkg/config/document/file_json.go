@@ -2,6 +2,7 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -87,7 +88,8 @@ func (p *parser) jsonToken(tokens *json.Decoder) (token json.Token, line int, er
 	if err != nil {
 		rest := p.text[min(offset, len(p.text)):]
 		offset += len(rest) - len(bytes.TrimLeft(rest, " \t\n"))
-		return nil, 0, badLine(p.lineAt(offset), "invalid JSON at or near this line; check its commas, quotes and brackets")
+		cause := pastedCause(bytes.TrimLeft(rest, " \t\r\n,:"))
+		return nil, 0, badLine(p.lineAt(offset), "%s", cmp.Or(cause, "invalid JSON at or near this line; check its commas, quotes and brackets"))
 	}
 	return token, p.lineAt(offset), nil
 }

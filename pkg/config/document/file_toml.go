@@ -52,6 +52,7 @@ func (p *parser) parseTOML() error {
 		if place, ok := errors.AsType[*unstable.ParserError](err); ok && place.Highlight != nil {
 			offset := min(max(cap(p.text)-cap(place.Highlight), 0), len(p.text))
 			refusal.Line, refusal.Column = p.lineAt(offset), columnAfter(p.text[:offset])
+			refusal.Reason = cmp.Or(pastedCause(p.text[offset:]), refusal.Reason)
 		}
 		return refusal
 	}

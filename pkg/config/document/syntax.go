@@ -2,6 +2,7 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io"
@@ -61,7 +62,7 @@ func locateJSON(refusal *DecodeError, text []byte) error {
 	before := text[:min(max(int(syntax.Offset)-1, 0), len(text))]
 	return &DecodeError{
 		Line: 1 + bytes.Count(before, []byte("\n")), Column: columnAfter(before),
-		Reason: "invalid JSON; check its commas, quotes and brackets",
+		Reason: cmp.Or(pastedCause(text[len(before):]), "invalid JSON; check its commas, quotes and brackets"),
 	}
 }
 

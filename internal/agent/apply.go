@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -29,8 +30,12 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	if err != nil {
 		return fmt.Errorf("revision %d was not applied: %w", document.Revision, err)
 	}
+	mistakes := a.syntaxWarnings(document.Source, next)
 	if changed || a.current == nil {
 		a.log.Info("applied", "revision", document.Revision, "from", document.origin)
+		for _, mistake := range mistakes {
+			a.log.Warn(mistake, "revision", document.Revision)
+		}
 	}
 	a.logWarnings(document.Copy)
 	if changed || a.notifiesOthers() && exists(a.destination.marker()) {
@@ -47,7 +52,7 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	a.status.update(func() {
 		a.status.From, a.status.Revision, a.status.ReadAt = document.origin, document.Revision, document.Time
 		a.status.Candidate = document.candidate
-		a.status.Sources, a.status.Warnings = document.Sources, document.Warnings
+		a.status.Sources, a.status.Warnings = document.Sources, slices.Concat(document.Warnings, mistakes)
 	})
 	return nil
 }

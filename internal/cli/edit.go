@@ -87,7 +87,7 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, ke
 		return os.RemoveAll(dir)
 	}
 	if err == nil {
-		err = cmp.Or(checkSaved(env, file, entry.Value, changed, strict), env.CheckValue(file, changed, options.Type, strict))
+		err = cmp.Or(checkSaved(env, file, entry.Value, changed, strict), env.CheckValue(file, key, changed, options.Type, strict))
 	}
 	if err == nil {
 		var revision uint64

@@ -55,8 +55,9 @@ input and other files keep the key's current media type; a new key gets
 application/octet-stream. --value is plain text, unless the key is JSON or YAML and the
 value parses as that.
 
-put warns about JSON or YAML that render can't read, and about scalars that YAML 1.1 and
-1.2 read differently, such as no and 0755. --strict refuses such a value with exit status 2.
+put warns about a file that render can't read, by its media type or else by the key's
+extension, and about scalars that YAML 1.1 and 1.2 read differently, such as no and 0755.
+--strict refuses such a value with exit status 2.
 --dry-run also warns if the key would break a render of its folder, or if a ConfigSet
 manages it. With --strict, a broken render gives exit status 2.`,
 		Example: `  conclave put pay db/url --value postgres://db
@@ -106,10 +107,10 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 func (p *putter) send(w command.Conn, o client.PutOptions) (uint64, error) {
 	if o.Type != p.checkedType {
 		p.checkedType = o.Type
-		if p.strict && !o.DryRun && textfile.SyntaxOf(o.Type) == textfile.Other {
+		if p.strict && !o.DryRun && !exchange.HasSyntax(p.key, o.Type) {
 			p.Warnf("--strict has no effect on the media type %s; for JSON or YAML, pass --type", o.Type)
 		}
-		if err := p.CheckValue(p.source.Name, p.source.Data, o.Type, p.strict); err != nil {
+		if err := p.CheckValue(p.source.Name, p.key, p.source.Data, o.Type, p.strict); err != nil {
 			return 0, err
 		}
 	}
@@ -129,7 +130,7 @@ func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 	o := p.PutOptions
 	switch entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{}); {
 	case err == nil && textfile.SyntaxOf(entry.Type) != textfile.Other:
-		if err := p.CheckValue(p.source.Name, p.source.Data, entry.Type, true); err != nil {
+		if err := p.CheckValue(p.source.Name, p.key, p.source.Data, entry.Type, true); err != nil {
 			return 0, err
 		}
 		p.checkedType = o.Type

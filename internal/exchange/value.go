@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/conclave-dev/conclave/internal/textfile"
@@ -25,20 +26,31 @@ func CheckValue(value []byte, mediaType string) []textfile.Warning {
 	return warnings
 }
 
-// FileNote returns what a render with a key makes of a file, where CheckValue says otherwise:
-// it reads JSON with comments, and refuses invalid TOML, properties and dotenv.
-// The note continues a sentence that starts with the file's name.
-func FileNote(key string, value []byte, mediaType string) string {
+// CheckKey is CheckValue for the value of a key. Unless the media type is JSON or YAML, the
+// key's name decides the format, as it does in a render.
+func CheckKey(key string, value []byte, mediaType string) []textfile.Warning {
+	if textfile.SyntaxOf(mediaType) != textfile.Other {
+		return CheckValue(value, mediaType)
+	}
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
-	switch textfile.SyntaxOf(mediaType) {
-	case textfile.JSON:
-		if text := bytes.TrimPrefix(value, []byte("\ufeff")); !json.Valid(text) && json.Valid(document.StrictJSON(text)) {
-			return "may keep its comments and trailing commas if you read it with --key or --to-dir"
-		}
-	case textfile.Other:
-		if refusal, ok := errors.AsType[*document.RenderError](new(document.Workspace).CheckFile(file)); ok {
-			return refusal.Reason
-		}
+	mistake := new(document.Workspace).Mistake(file)
+	if mistake == nil {
+		return nil
+	}
+	return []textfile.Warning{{Line: max(1, mistake.Line), Message: fmt.Sprintf("can't be read as %s: %s", document.FileFormat(file), mistake.Reason)}}
+}
+
+// HasSyntax reports whether CheckKey checks a key's value.
+func HasSyntax(key, mediaType string) bool {
+	return document.FileFormat(document.Part{Key: key, MediaType: mediaType}) != ""
+}
+
+// FileNote returns a remark on JSON with comments, which CheckValue refuses and a render with
+// a key reads, or "". The note continues a sentence that starts with the file's name.
+func FileNote(value []byte, mediaType string) string {
+	text := bytes.TrimPrefix(value, []byte("\ufeff"))
+	if textfile.SyntaxOf(mediaType) == textfile.JSON && !json.Valid(text) && json.Valid(document.StrictJSON(text)) {
+		return "may keep its comments and trailing commas if you read it with --key or --to-dir"
 	}
 	return ""
 }

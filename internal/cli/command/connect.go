@@ -58,7 +58,7 @@ func (env *Env) open() (*client.Client, error) {
 	patience := cmp.Or(env.RetryNote, fmt.Sprintf("retrying for %v", env.Timeout))
 	c, err := env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: pauseMax,
-		OnWarning: env.WarnOnce,
+		OnWarning: env.passWarning,
 		OnPending: func(namespace, channel, prefix string) { env.pending.Store(Pending{namespace, channel, prefix}, true) },
 		OnRetry: func(failure *client.Error, _ time.Duration) {
 			if env.dropKey != nil && noRoomForKey(failure) {

@@ -58,6 +58,8 @@ type Env struct {
 	Kube   KubeTarget
 	// pending holds the Pending channels that replies have named.
 	pending sync.Map
+	// checksSyntax is set once CheckValue has run.
+	checksSyntax atomic.Bool
 	// noContext is set once ApplyContext has nothing more to do.
 	noContext bool
 	// contextName is the saved context that gave the endpoints, or "".

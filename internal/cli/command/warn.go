@@ -13,6 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // probeTimeout limits a read that only serves a warning.
@@ -30,6 +31,13 @@ func (env *Env) Warnf(format string, args ...any) {
 func (env *Env) WarnOnce(warning string) {
 	if _, repeated := env.warned.LoadOrStore(warning, true); !repeated {
 		env.Warnf("%s", warning)
+	}
+}
+
+// passWarning prints a node's warning, unless CheckValue has said the same.
+func (env *Env) passWarning(warning string) {
+	if !env.checksSyntax.Load() || !strings.Contains(warning, document.WrittenBroken) {
+		env.WarnOnce(warning)
 	}
 }
 
@@ -63,13 +71,14 @@ func (env *Env) Notef(format string, args ...any) {
 
 // StrictFlag adds the flag that makes CheckValue refuse.
 func StrictFlag(cmd *cobra.Command, strict *bool) {
-	cmd.Flags().BoolVar(strict, "strict", false, "refuse invalid or ambiguous JSON and YAML instead of warning")
+	cmd.Flags().BoolVar(strict, "strict", false, "refuse a file that doesn't parse, or ambiguous JSON and YAML, instead of warning")
 }
 
-// CheckValue warns about the mistakes in a JSON or YAML value from the named source.
+// CheckValue warns about the mistakes in the value for a key, which comes from the named source.
 // If strict is set and there are any, it returns ErrStrict.
-func (env *Env) CheckValue(name string, value []byte, mediaType string, strict bool) error {
-	warnings := exchange.CheckValue(value, mediaType)
+func (env *Env) CheckValue(name, key string, value []byte, mediaType string, strict bool) error {
+	env.checksSyntax.Store(true)
+	warnings := exchange.CheckKey(key, value, mediaType)
 	for _, w := range warnings {
 		env.Warnf("%s, %v", name, w)
 	}

@@ -225,10 +225,10 @@ func (i *importer) checkItem(one exchange.Item, mediaType string) error {
 	name := one.Origin
 	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+one.Key) { // lines count from the start of the value
 		name += fmt.Sprintf(", value of %q", one.Key)
-		return i.CheckValue(name, one.Value, mediaType, i.strict)
+		return i.CheckValue(name, one.Key, one.Value, mediaType, i.strict)
 	}
-	err := i.CheckValue(name, one.Value, mediaType, i.strict)
-	if note := exchange.FileNote(one.Key, one.Value, mediaType); note != "" {
+	err := i.CheckValue(name, one.Key, one.Value, mediaType, i.strict)
+	if note := exchange.FileNote(one.Value, mediaType); note != "" {
 		i.WarnOnce(name + " " + note)
 	}
 	return err

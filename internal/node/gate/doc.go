@@ -35,6 +35,7 @@
 //	channel.go   changes of channels, and renders through them
 //	approval.go  who may approve a rollout, or change a guarded channel
 //	withdrawn.go the withdrawn changes that a rollout would bring back
+//	syntax.go    the warning for a written file that doesn't parse
 //	owner.go     the warning for a write to a ConfigSet's key
 //	access.go    changes of access rules, and questions about them
 //	wait.go      Wait: a read that waits for a change

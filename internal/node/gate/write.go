@@ -56,7 +56,7 @@ func write[T any](ctx context.Context, c *Call, change T, method func(context.Co
 
 // Put writes a key.
 func (c *Call) Put(ctx context.Context, change config.Put) (config.Result, error) {
-	return write(ctx, c, change, c.gate.store.Put)
+	return writeValues(ctx, c, change, c.gate.store.Put)
 }
 
 // Delete removes a key.
@@ -96,7 +96,7 @@ func (c *Call) PutSettings(ctx context.Context, change config.PutSettings) (conf
 
 // Txn runs a transaction. It also returns each operation's entry.
 func (c *Call) Txn(ctx context.Context, txn config.Txn) (result config.Result, entries []*config.Entry, err error) {
-	result, err = write(ctx, c, txn, func(ctx context.Context, txn config.Txn) (result config.Result, err error) {
+	result, err = writeValues(ctx, c, txn, func(ctx context.Context, txn config.Txn) (result config.Result, err error) {
 		result, entries, err = c.gate.store.Txn(ctx, txn)
 		return result, err
 	})

@@ -1,0 +1,51 @@
+package agent
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// syntaxWarningsMax limits the warnings for one tree.
+const syntaxWarningsMax = 8
+
+// syntaxWarnings names the files of a content that don't parse. A node passes a single stored
+// file on as it is. The agent delivers it too, because it may be the program's own template.
+func (a *Agent) syntaxWarnings(source client.CopySource, c *content) (warnings []string) {
+	for _, file := range a.filesOf(source, c) {
+		mistake := new(document.Workspace).Mistake(file)
+		if mistake != nil {
+			warnings = append(warnings, fmt.Sprintf("%q doesn't parse as %s: %v; to reject such a file, use --check", file.Key, document.FileFormat(file), mistake))
+		}
+		if len(warnings) == syntaxWarningsMax {
+			break
+		}
+	}
+	return warnings
+}
+
+// filesOf returns the files of a content that no node has parsed, under names that give their formats.
+func (a *Agent) filesOf(source client.CopySource, c *content) (files []document.Part) {
+	for _, file := range c.files {
+		files = append(files, document.Part{Key: file.Path, Value: file.Bytes})
+	}
+	written := document.Part{Key: a.options.To, Value: c.data}
+	switch {
+	case a.options.To == "":
+		return files
+	case a.template != nil:
+		return []document.Part{written}
+	case len(source.Keys) == 0:
+		return nil
+	}
+	stored := document.Part{Key: source.Keys[0], Value: c.data}
+	format := document.FileFormat(stored)
+	switch {
+	case format == "" && source.Format == "":
+		return []document.Part{written}
+	case source.Format == "" || document.Format(source.Format) == format:
+		return []document.Part{stored}
+	}
+	return nil // The node converted it.
+}

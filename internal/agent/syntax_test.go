@@ -1,0 +1,51 @@
+//go:build unix
+
+package agent
+
+import (
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+func TestTheAgentWarnsOfAFileThatDoesNotParse(t *testing.T) {
+	for _, c := range []struct{ key, to, template, good, broken string }{
+		{"a.json", "out", "", `{"pool":8} // a comment`, `{"pool":`},
+		{"a.toml", "out", "", "pool = 8\n", "pool =\n"},
+		{"settings", "out.yaml", "", "a: 1\n---\nb: 2\n", "a: [\n"},
+		{"", "out.json", `{"pool":{{.pool}}}`, `{"pool":"8"}`, `{"pool":"8 or 9"}`},
+	} {
+		o := Options{To: filepath.Join(t.TempDir(), c.to)}
+		if c.key != "" {
+			o.Render.Keys = []string{c.key}
+		} else {
+			o.Template = filepath.Join(t.TempDir(), "template")
+			must(t, os.WriteFile(o.Template, []byte(c.template), 0o600))
+		}
+		a, err := build(o)
+		must(t, err)
+		var log strings.Builder
+		a.log = slog.New(slog.NewTextHandler(&log, nil))
+		for _, text := range []string{c.good, c.broken, c.good, c.broken} {
+			log.Reset()
+			must(t, offer(t, a, text))
+			broken := text == c.broken
+			if strings.Contains(log.String(), "doesn't parse") != broken || (len(a.status.Warnings) > 0) != broken {
+				t.Errorf("%q: the status has %q, and the log %s", text, a.status.Warnings, &log)
+			}
+		}
+	}
+}
+
+func TestTheAgentWarnsOfEachBrokenFileOfATree(t *testing.T) {
+	a, err := build(Options{ToDir: t.TempDir()})
+	must(t, err)
+	tree := &content{files: []client.TreeFile{{Path: "a.json", Bytes: []byte("{}")}, {Path: "b/c.yaml", Bytes: []byte("a: [")}, {Path: "d.conf", Bytes: []byte("{")}}}
+	if got := a.syntaxWarnings(a.copies.source, tree); len(got) != 1 || !strings.Contains(got[0], "b/c.yaml") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -1,0 +1,46 @@
+package cli
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+func TestEveryWayToWriteChecksTheSyntaxByTypeOrName(t *testing.T) {
+	for key, value := range map[string]string{"a.toml": "pool = ", "a.json": `{"pool":`, "a.yaml": "a: [", "a.env": "A='x"} {
+		g := newGuarded(t)
+		g.check(os.Mkdir("dir", 0o700))
+		g.save("dir/"+key, value)
+		g.save("unnamed", value)
+		for i, line := range []string{"put NS KEY dir/KEY", "put NS KEY unnamed", "put NS KEY -", "import NS dir", `put NS KEY --value "VALUE"`} {
+			namespace := fmt.Sprint("n", i)
+			args := words(strings.NewReplacer("NS", namespace, "KEY", key).Replace(line))
+			if strings.Contains(line, "VALUE") {
+				args[len(args)-1] = value
+			}
+			write := func(flags ...string) (int, string) {
+				var out, messages strings.Builder
+				return run(t.Context(), g.program(value, &out, &messages), append(args, flags...)), messages.String()
+			}
+			if status, said := write("--strict"); status != exitUsage || !strings.Contains(said, "nothing was written") {
+				t.Errorf("%s --strict: status %d after %s", args, status, said)
+			}
+			g.want("get "+namespace+" "+key, "", 3, "")
+			if status, said := write(); status != 0 || strings.Count(said, "warning:") != 1 {
+				t.Errorf("%s: status %d after %s", args, status, said)
+			}
+		}
+		// The command line doesn't check a transaction, so this warning is the node's.
+		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value), 0, "was written, but doesn't parse as")
+	}
+}
+
+func TestANodeDoesNotWarnOfAFileThatARenderCanRead(t *testing.T) {
+	g := newGuarded(t)
+	for key, value := range map[string]string{"a.json": "{} // a comment", "a.yaml": "a: 1\n---\nb: !include x\n", "a.toml": "", "a.conf": "{"} {
+		if got := g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":%q,"text":%q}]}`, key, value), 0, ""); got.err != "" {
+			t.Errorf("%s: %s", key, got.err)
+		}
+	}
+}

@@ -83,14 +83,14 @@ func TestRetryAfterHasSecondsOrADate(t *testing.T) {
 
 // cancelOn keeps what is written to it, and calls cancel once that contains a text.
 type cancelOn struct {
-	strings.Builder
+	said   strings.Builder
 	text   string
 	cancel func()
 }
 
 func (c *cancelOn) Write(data []byte) (int, error) {
-	c.Builder.Write(data)
-	if strings.Contains(c.String(), c.text) {
+	c.said.Write(data)
+	if strings.Contains(c.said.String(), c.text) {
 		c.cancel()
 	}
 	return len(data), nil
@@ -103,8 +103,8 @@ func (g *guarded) followUntil(line, text string) {
 	defer cancel()
 	messages := &cancelOn{text: text, cancel: cancel}
 	run(ctx, g.program("", io.Discard, messages), words(line))
-	if !strings.Contains(messages.String(), text) {
-		g.t.Errorf("%s says %q, want %q", line, messages.String(), text)
+	if !strings.Contains(messages.said.String(), text) {
+		g.t.Errorf("%s says %q, want %q", line, messages.said.String(), text)
 	}
 }
 

@@ -21,7 +21,7 @@ func TestTheAgentWarnsOfAFileThatDoesNotParse(t *testing.T) {
 	} {
 		o := Options{To: filepath.Join(t.TempDir(), c.to)}
 		if c.key != "" {
-			o.Render.Keys = []string{c.key}
+			o.Render.Keys = client.Keys(c.key)
 		} else {
 			o.Template = filepath.Join(t.TempDir(), "template")
 			must(t, os.WriteFile(o.Template, []byte(c.template), 0o600))

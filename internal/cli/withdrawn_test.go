@@ -84,10 +84,11 @@ func TestAWithdrawnChangeIsFoundAfterLaterEdits(t *testing.T) {
 
 func TestAnEarlierWithdrawalIsNamedAfterAnotherRollout(t *testing.T) {
 	g := newServing(t)
-	g.want("delete pay app/v", "", 0, "8")
+	g.want("put pay app/w --value 1", "", 0, "8")
+	g.want("delete pay app/v", "", 0, "9")
 	g.withdraw()
-	g.want("rollout start pay live --now --revision 4", "", 0, "")
-	g.want("put pay app/w --value 1", "", 0, `"app/v" (withdrawn with live-r8)`)
+	g.want("rollout start pay live --now --revision 8", "", 0, "completed")
+	g.want("put pay app/w --value 2", "", 0, `readers: "app/v" (withdrawn with live-r9);`)
 }
 
 func TestTheLastWithdrawalIsNamedWithoutEvents(t *testing.T) {

@@ -220,8 +220,8 @@ func TestActivitySummarizesValuesButNoSensitiveOnes(t *testing.T) {
 	}
 	send(t, a.serve(), as(adminToken, getOf("/v1/activity?values=1"))).wantText(t,
 		`{"key":"pool","change":"modified","before":"32","after":"2"}`, `{"key":"pool","change":"created","after":"32"}`,
-		`{"key":"secret/pin","change":"modified","sensitive":true}`, `{"key":"long","change":"modified"}`,
-		`"fields":[{"path":"db.pool","before":"32","after":"2"},{"path":"v2","after":"list of 1"},{"path":"v32","before":"list of 1"}],"changedFields":3`)
+		`{"key":"secret/pin","change":"modified","sensitive":true}`, `{"key":"long","change":"created"}`, `"after":"`+strings.Repeat("2", 80)+`..."`,
+		`"fields":[{"path":"db.pool","before":"32","after":"2"},{"path":"v2","after":"[1]"},{"path":"v32","before":"[1]"}],"changedFields":3`)
 	if got := a.do(getOf("/v1/activity?values=1&namespace=pay")); got.status != 200 || strings.Contains(got.body, "secret") {
 		t.Errorf("anonymous gets %s", got.body)
 	}

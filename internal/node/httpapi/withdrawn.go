@@ -30,10 +30,10 @@ func readWithdrawn(r *http.Request, to target, view *config.View, channel *confi
 		return nil, err
 	}
 	name, err := readRelease(to.query, "release", "revision")
-	if err != nil {
-		return nil, err
+	if err == nil {
+		err = checkSource(to, view, name, revision)
 	}
-	if err := checkSource(to, view, name, revision); err != nil {
+	if err != nil {
 		return nil, problem.Malformed.Because("nothing to compare with: %v", err)
 	}
 	found, err := to.call.Withdrawn(r.Context(), view, channel, name, revision)

@@ -215,9 +215,10 @@ test('Home and Rollouts show readers that fail after a completed rollout', async
   await withChannel('quiet', { 'prod/pool': '8' });
   const page = await visit(t, '#/rollouts/quiet/');
   await see(page.locator('.release-row'), 'Completed');
-  await cluster.request('GET', '/v1/render/quiet?prefix=prod/&channel=live').then((reply) => cluster.request('GET', '/v1/render/quiet?prefix=prod/&channel=live', {
-    headers: { 'Conclave-Reader': 'r1; state=rejected; reason=crash', 'If-None-Match': reply.headers.get('ETag') },
-  }).catch((error) => assert.match(String(error), /304/)));
+  const render = `${cluster.url}/v1/render/quiet?prefix=prod/&channel=live`;
+  const tag = (await fetch(render)).headers.get('ETag');
+  const report = await fetch(render, { headers: { 'Conclave-Reader': 'r1; state=rejected; reason=crash', 'If-None-Match': tag } });
+  assert.equal(report.status, 304);
   await see(page.locator('.release-row'), '1 of 1 rejected (r1: crash)');
   await go(page, '#/');
   await see(page.locator('.home-rollouts li', { hasText: 'quiet / live' }), 'Readers fail');

@@ -10,9 +10,12 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAccessRulesHoldThroughBothForms(t *testing.T) {
+	tier.Long(t)
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
 	app, writer := s.cli("access", "token", "create", "app"), s.cli("access", "token", "create", "writer")
 	s.setRules(`{"who": ["token:app"], "may": ["read"], "keys": ["db/", "app.json"]},

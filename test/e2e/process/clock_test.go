@@ -99,7 +99,8 @@ const (
 )
 
 // TestClockStepsChangeNothing steps the wall clocks of the leader and of a follower by an
-// hour, with and without load. No member may campaign, and no write may fail.
+// hour, with and without load. No member may campaign, and no write may fail. A killed
+// leader must still be replaced.
 func TestClockStepsChangeNothing(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, 3, "--snapshot-entries", "200", "--heartbeat-interval", steppedHeartbeat.String(),
@@ -132,7 +133,7 @@ func TestClockStepsChangeNothing(t *testing.T) {
 		t.Errorf("%d writes were rejected or have an unknown outcome", failed)
 	}
 
-	// Without load, only heartbeats keep the leader in office.
+	// Without load, no write resets the followers' election timers.
 	c.stepIdleClock(leader, -time.Hour)
 	c.stepIdleClock(follower, time.Hour)
 	time.Sleep(steppedElectionMax + 2*steppedHeartbeat)
@@ -140,9 +141,13 @@ func TestClockStepsChangeNothing(t *testing.T) {
 		t.Errorf("before the steps:\n%safter them:\n%s", before, after)
 	}
 
+	// Followers whose clocks went back still notice that the leader is gone.
 	l = l.again()
-	for _, n := range c.nodes { // A member starts with a wrong clock as well.
+	for _, n := range c.nodes {
 		n.stepClock(-time.Hour)
+	}
+	c.replace(leader, func() { c.awaitLeader(c.without(leader.name)) })
+	for _, n := range c.nodes { // A member starts with a wrong clock as well.
 		n.stop()
 		n.start()
 		n.awaitReady()

@@ -78,13 +78,20 @@ func findForgetfulNode(t *testing.T, data fileSystem) {
 	p := startCutting(t, c, d)
 	const tries = 5
 	for try := range tries {
-		if err := p.cut(t); err != nil {
+		err := p.cut(t)
+		if errors.Is(err, errLoss) {
 			t.Logf("EVIDENCE power cuts with the data on %s, control without syncs: found at cut %d: %v", data.name, try+1, err)
 			return
+		}
+		if err != nil {
+			t.Fatalf("cut %d failed without a proof of a loss: %v", try+1, err)
 		}
 	}
 	t.Errorf("a node that doesn't sync went through %d power cuts on %s without a loss: these tests prove nothing", tries, data.name)
 }
+
+// errLoss is the result of a power cut that lost something acknowledged.
+var errLoss = errors.New("the power cut lost acknowledged data")
 
 // A powerCutter cuts the power of a whole cluster, time after time.
 type powerCutter struct {
@@ -132,29 +139,35 @@ func (p *powerCutter) cut(t *testing.T) error {
 	lost, counted := book.lost(t, c.random(), moment)
 	p.lost, p.counted = p.lost+lost, p.counted+counted
 	if lost > 0 {
-		return fmt.Errorf("%d of %d writes are lost that were acknowledged before the power was cut", lost, counted)
+		return fmt.Errorf("%w: %d of %d writes", errLoss, lost, counted)
 	}
 	p.load = l.again()
 	return nil
 }
 
-// comesBack waits until all members are ready, or one of them can't be.
+// comesBack waits until all members are ready, or one of them can't be. Members that
+// stay faulty lack entries that nobody can resend, which is an errLoss.
 func (c *cluster) comesBack() (err error) {
+	faulty := 0
 	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(pollPause) {
-		err = nil
-		lossy := 0
+		err, faulty = nil, 0
 		for _, n := range c.nodes {
 			if ended := n.alive(); ended != nil {
 				return ended
 			}
 			if status, text := n.health("/readyz"); status != 200 {
 				err = errors.Join(err, fmt.Errorf("node %s isn't ready: %s", n.name, text))
-				lossy += strings.Count(text, "the disk lost")
+			}
+			if _, metrics := n.health("/metrics"); strings.Contains(metrics, "\nconclave_raft_faulty 1\n") {
+				faulty++
 			}
 		}
-		if err == nil || lossy == len(c.nodes) { // Nobody has what all have lost.
-			return err
+		if err == nil || faulty == len(c.nodes) { // Nobody has what all have lost.
+			break
 		}
+	}
+	if err != nil && faulty > 0 {
+		return fmt.Errorf("%w: %d of %d members are faulty: %w", errLoss, faulty, len(c.nodes), err)
 	}
 	return err
 }

@@ -46,6 +46,7 @@ chart() {
 image() {
 	if [ "$(uname -s)" != Linux ] || ! command -v buildah >/dev/null; then
 		echo "SKIPPED: the image needs Linux and buildah. Build it with: docker build --build-arg VERSION=$VERSION --tag $IMAGE ."
+		[ "${STRICT:-}" != 1 ]
 		return
 	fi
 	test/e2e/image.sh "$IMAGE" "$DIST/conclave-$VERSION-image-$(go env GOARCH).tar"

@@ -6,10 +6,11 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"regexp"
-	"runtime"
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // newServing returns a store whose channel live serves app/v=good.
@@ -134,9 +135,7 @@ func TestFollowDeliversABacklogInOrderAndNamesAGap(t *testing.T) {
 }
 
 func TestFollowRetriesItsOutputs(t *testing.T) {
-	if runtime.GOOS == "windows" {
-		t.Skip("the command is for sh")
-	}
+	tier.Program(t, "sh", "any Unix")
 	g := newServing(t)
 	var attempts atomic.Int32
 	bodies := make(chan string, 10)

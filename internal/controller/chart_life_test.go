@@ -22,6 +22,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // installation is an API server of a test's own, on which a chart is installed.
@@ -35,7 +36,7 @@ type installation struct {
 func bareAPIServer(t *testing.T) *installation {
 	t.Helper()
 	if os.Getenv(assetsVariable) == "" {
-		t.Skip("needs a real API server: make envtest builds one and sets " + assetsVariable)
+		tier.Missing(t, "needs a real API server: make ci builds one and sets %s", assetsVariable)
 	}
 	_, _ = helm(t, "version") // skips early without helm
 	env := &envtest.Environment{ControlPlaneStartTimeout: time.Minute, ControlPlaneStopTimeout: time.Minute}

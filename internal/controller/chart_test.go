@@ -19,6 +19,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // helmVariable names the helm program; without it the one in PATH is used.
@@ -36,7 +37,7 @@ func helm(t *testing.T, args ...string) (string, error) {
 	if program == "" {
 		var err error
 		if program, err = exec.LookPath("helm"); err != nil {
-			t.Skip("needs helm, in PATH or named by " + helmVariable)
+			tier.Missing(t, "needs helm, in PATH or named by %s", helmVariable)
 		}
 	}
 	command := exec.CommandContext(t.Context(), program, args...)

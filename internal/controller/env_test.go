@@ -32,6 +32,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // assetsVariable names the directory with kube-apiserver and etcd. When it is set
@@ -97,7 +98,7 @@ type environment struct {
 func apiServer(t *testing.T) *environment {
 	t.Helper()
 	if os.Getenv(assetsVariable) == "" {
-		t.Skip("needs a real API server: make envtest builds one and sets " + assetsVariable)
+		tier.Missing(t, "needs a real API server: make ci builds one and sets %s", assetsVariable)
 	}
 	shared.start.Do(func() { shared.err = shared.run() })
 	if shared.err != nil {

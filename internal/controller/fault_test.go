@@ -26,6 +26,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // errInjected is what a call ends with that was made to fail.
@@ -187,10 +188,7 @@ func (c *fakeCluster) keepsVoters(g *group) {
 // TestScalingSurvivesFaultsOfEveryCall scales out and in while calls fail at
 // random, before or after they have had their effect, and the cache lags behind.
 func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
-	seeds := uint64(6)
-	if testing.Short() {
-		seeds = 2
-	}
+	seeds := tier.Size[uint64](2, 6)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			cluster := fixture.Cluster(3)

@@ -22,6 +22,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // This file kills the operator at every step of every operation: right after it has
@@ -305,7 +306,7 @@ func TestOperatorKilledAtAnyStepOfAnyOperationIsFollowedByOneThatEndsIt(t *testi
 			killed := map[deadline]int{}
 			all := dramas[operation].perform(t, func(int, deadline) bool { return false })
 			for nth, at := range all {
-				if testing.Short() && killed[at] > 0 && at.operation != "" {
+				if !tier.Full() && killed[at] > 0 && at.operation != "" {
 					continue
 				}
 				dramas[operation].perform(t, func(n int, here deadline) bool {

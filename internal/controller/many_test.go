@@ -4,7 +4,6 @@ import (
 	"crypto/tls"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -24,12 +23,13 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var (
-	manyClusters = flag.Int("clusters", 20, "RaftClusters of three members that one operator runs")
-	manyPatience = flag.Duration("many-patience", 3*time.Minute, "how long to wait for all of them")
-	restPasses   = flag.Int("rest-passes", 1, "passes over each idle RaftCluster in which no write may happen")
+	manyClusters = tier.Size(20, 1000)                      // RaftClusters of three members that one operator runs
+	manyPatience = tier.Size(3*time.Minute, 10*time.Minute) // how long to wait for all of them
+	restPasses   = tier.Size(1, 3)                          // passes over each idle RaftCluster in which no write may happen
 )
 
 // memoryBoundMiB is what an operator of up to 1,000 RaftClusters may hold.
@@ -51,7 +51,7 @@ func (f *fakeMembers) ServeHTTP(reply http.ResponseWriter, request *http.Request
 func ownAPIServer(t *testing.T) *environment {
 	t.Helper()
 	if os.Getenv(assetsVariable) == "" {
-		t.Skip("needs a real API server: make envtest builds one and sets " + assetsVariable)
+		tier.Missing(t, "needs a real API server: make ci builds one and sets %s", assetsVariable)
 	}
 	e := &environment{}
 	t.Cleanup(func() {
@@ -155,7 +155,7 @@ func (e *environment) settled(t *testing.T, namespace string, n int) string {
 func (p *process) rested(t *testing.T, passes int) time.Duration {
 	t.Helper()
 	before := p.passes(t)
-	return await(t, *manyPatience, func() string {
+	return await(t, manyPatience, func() string {
 		if now := p.passes(t); now < before+float64(passes) {
 			return fmt.Sprintf("%v of %d passes", now-before, passes)
 		}
@@ -167,19 +167,19 @@ func (p *process) rested(t *testing.T, passes int) time.Duration {
 // 1000 those are the figures of docs/contribute/testing.md.
 func TestManyClustersCostAnOperatorLittle(t *testing.T) {
 	e := ownAPIServer(t)
-	n := *manyClusters
+	n := manyClusters
 	namespace := e.namespace(t)
 	operator := e.startProcess(t, "")
 	began := time.Now()
 	e.populate(t, namespace, n)
-	await(t, *manyPatience, func() string { return e.settled(t, namespace, n) })
+	await(t, manyPatience, func() string { return e.settled(t, namespace, n) })
 	t.Logf("EVIDENCE %d RaftClusters: all ready after %v, 99 of 100 passes within %v, peak of resident memory %d MiB",
 		n, time.Since(began).Round(time.Second), operator.slowest(t), operator.residentPeak(t))
 	e.restsWithoutAWrite(t, "the operator that made them", operator, n)
 
 	operator.kill()
 	next := e.startProcess(t, "")
-	took := await(t, *manyPatience, func() string {
+	took := await(t, manyPatience, func() string {
 		if passes := next.passes(t); passes < float64(n) {
 			return fmt.Sprintf("a new operator has made %v passes over %d RaftClusters", passes, n)
 		}
@@ -198,9 +198,9 @@ func (e *environment) restsWithoutAWrite(t *testing.T, who string, operator *pro
 	t.Helper()
 	operator.rested(t, n) // late events are over
 	writes := operator.writes(t)
-	took := operator.rested(t, *restPasses*n)
+	took := operator.rested(t, restPasses*n)
 	if after := operator.writes(t); after != writes {
-		t.Errorf("%s has made %v writes in %d passes over clusters at rest", who, after-writes, *restPasses*n)
+		t.Errorf("%s has made %v writes in %d passes over clusters at rest", who, after-writes, restPasses*n)
 	}
 	if refused := operator.refused(t); refused > 0 {
 		t.Errorf("%s was refused %v requests for lack of rights", who, refused)
@@ -212,7 +212,7 @@ func (e *environment) restsWithoutAWrite(t *testing.T, who string, operator *pro
 	heap := operator.sum(t, "go_memstats_heap_inuse_bytes", nil) / (1 << 20)
 	resident := operator.sum(t, "process_resident_memory_bytes", nil) / (1 << 20)
 	t.Logf("EVIDENCE %s, at rest: %d passes in %v without a write, heap in use %.0f MiB, resident memory %.0f MiB, peak %d MiB, processor time %.0f s",
-		who, *restPasses*n, took.Round(time.Second), heap, resident, operator.residentPeak(t), operator.sum(t, "process_cpu_seconds_total", nil))
+		who, restPasses*n, took.Round(time.Second), heap, resident, operator.residentPeak(t), operator.sum(t, "process_cpu_seconds_total", nil))
 	if peak := operator.residentPeak(t); peak > memoryBoundMiB {
 		t.Errorf("%s has had %d MiB of memory, more than %d", who, peak, memoryBoundMiB)
 	}
@@ -239,9 +239,9 @@ func TestOperatorThatIsKilledIsFollowedByAnother(t *testing.T) {
 	}
 	first := e.startProcess(t, namespace)
 	e.populate(t, namespace, 1)
-	await(t, *manyPatience, func() string { return e.settled(t, namespace, 1) })
+	await(t, manyPatience, func() string { return e.settled(t, namespace, 1) })
 	second := e.startProcess(t, namespace)
-	await(t, *manyPatience, func() string {
+	await(t, manyPatience, func() string {
 		if second.families(t) == nil {
 			return "the second operator hasn't started"
 		}
@@ -252,7 +252,7 @@ func TestOperatorThatIsKilledIsFollowedByAnother(t *testing.T) {
 		t.Fatalf("without the lease the second operator has made %v passes", passes)
 	}
 	first.kill()
-	took := await(t, *manyPatience, func() string {
+	took := await(t, manyPatience, func() string {
 		if second.passes(t) == 0 {
 			return "the second operator does nothing"
 		}

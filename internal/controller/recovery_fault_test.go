@@ -16,6 +16,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // wreck is what is left of a cluster of three after it has lost its quorum: which
@@ -135,10 +136,7 @@ func (w *wreck) loseQuorum() {
 // TestRecoverySurvivesFaultsOfEveryCall recovers a cluster while calls fail at random,
 // before or after they have had their effect, and the cache lags behind.
 func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
-	seeds := uint64(8)
-	if testing.Short() {
-		seeds = 3
-	}
+	seeds := tier.Size[uint64](3, 8)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			cluster := fixture.Cluster(3)

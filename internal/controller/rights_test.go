@@ -3,11 +3,14 @@ package controller
 import (
 	"flag"
 	"net/http"
+	"os"
 	"slices"
 	"strings"
 	"testing"
 
 	rbacv1 "k8s.io/api/rbac/v1"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // rightsUsedOtherwise are those that no request of the tests' operator has to show.
@@ -60,7 +63,9 @@ func rightsOf(request *http.Request, status int) []string {
 // unusedRights are those that the chart grants and the operator has made no use of.
 // They can be told only once all tests have run.
 func (e *environment) unusedRights() []string {
-	if e.env == nil || flag.Lookup("test.run").Value.String()+flag.Lookup("test.skip").Value.String() != "" {
+	filtered := flag.Lookup("test.run").Value.String()+flag.Lookup("test.skip").Value.String() != ""
+	allTiers := tier.Full() || os.Getenv(tier.Variable) == "" && !testing.Short()
+	if e.env == nil || filtered || !allTiers {
 		return nil
 	}
 	rules, _ := shippedRules() // the operator ran with them

@@ -15,6 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // This file lets people and mishaps do anything to a cluster, at random, and judges
@@ -23,8 +24,8 @@ import (
 // the cluster is as asked and nothing is written any more.
 
 var (
-	walkSeeds = flag.Uint64("walks", 0, "random walks of edits; 0 for a few")
-	apiWalks  = flag.Uint64("api-walks", 1, "those of them on an API server")
+	walkSeeds = flag.Uint64("walks", tier.Size[uint64](4, 500), "random walks of edits")
+	apiWalks  = flag.Uint64("api-walks", tier.Size[uint64](1, 10), "those of them on an API server")
 	walkFirst = flag.Uint64("first-walk", 1, "seed of the first random walk")
 	walkSteps = flag.Int("walk-edits", 12, "edits in each random walk")
 )
@@ -134,13 +135,6 @@ func (w *walk) take(edits, faultsOneIn int) {
 // -walks 1.
 func TestRandomEditsNeverHarmACluster(t *testing.T) {
 	seeds := *walkSeeds
-	switch {
-	case seeds > 0:
-	case testing.Short():
-		seeds = 4
-	default:
-		seeds = 100
-	}
 	var passes, kept, changes int
 	for seed := *walkFirst; seed < *walkFirst+seeds; seed++ {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -7,13 +7,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // TestAStartWithALargeSnapshotHasItsHeapInHugePages also sees that the heap takes no memory
 // before there is anything in it.
 func TestAStartWithALargeSnapshotHasItsHeapInHugePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
-		t.Skip("this kernel has no transparent huge pages")
+		tier.Missing(t, "this kernel has no transparent huge pages")
 	}
 	const snapshots = 64 << 20
 	if err := preferHugePages(snapshots); err != nil {

@@ -22,6 +22,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -216,9 +217,7 @@ func TestLocalReadsStayYoungWithoutAnybodyAskingForLinearOnes(t *testing.T) {
 }
 
 func TestABoundedReadIsServedWithinItsBoundAndNoLongerWithoutAQuorum(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits for a read to run out of its time: runs without -short")
-	}
+	tier.Long(t)
 	c := newTrio(t)
 	for i := range 3 {
 		c.start(i)

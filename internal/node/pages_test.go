@@ -14,6 +14,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var rewrite = flag.Bool("rewrite", false, "write into the pages of docs what their examples print")
@@ -128,9 +130,7 @@ func (c *trio) clients() (here, there *strings.Replacer) {
 // with the real curl and a real shell. With -rewrite it writes what differs into
 // the page.
 func TestTheExamplesOfTheAPIPagePrintWhatItSays(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed here")
-	}
+	tier.Program(t, "curl", "Debian: curl")
 	path := filepath.Join("..", "..", "docs", "reference", "api.md")
 	page, err := os.ReadFile(path)
 	if err != nil {

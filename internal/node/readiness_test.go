@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAMemberWithoutALeaderIsReadyOnlyIfTheQuorumAppearsLost(t *testing.T) {
@@ -36,9 +37,7 @@ func TestAMemberWithoutALeaderIsReadyOnlyIfTheQuorumAppearsLost(t *testing.T) {
 }
 
 func TestAMemberThatTheLeaderCannotReachIsUnreadyUntilTheQuorumIsLost(t *testing.T) {
-	if testing.Short() {
-		t.Skip("waits 10 s for a leader")
-	}
+	tier.Long(t)
 	c := newTrio(t)
 	c.runReady()
 	c.stop(0)

@@ -8,14 +8,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // TestTheCertificatesOfThePageAreThoseThatNodesWant makes certificates as docs/operate/tls.md
 // tells, with the real openssl and a real shell.
 func TestTheCertificatesOfThePageAreThoseThatNodesWant(t *testing.T) {
-	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl is not installed here")
-	}
+	tier.CI(t)
+	tier.Program(t, "openssl", "Debian: openssl")
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate", "tls.md"))
 	if err != nil {
 		t.Fatal(err)

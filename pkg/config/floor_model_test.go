@@ -181,7 +181,7 @@ func TestFloorsAndPurgesDoWhatTheModelDoes(t *testing.T) {
 	m.reverts = map[config.Outcome]int{}
 	again := newFloorModelState()
 	held := again.View()
-	for step := range *steps {
+	for step := range steps {
 		m.author = strings.Repeat("a", m.random.IntN(3)*m.random.IntN(20))
 		m.reason = strings.Repeat("é", m.random.IntN(2)*m.random.IntN(20))
 		before := m.l.state.View()
@@ -212,12 +212,12 @@ func TestFloorsAndPurgesDoWhatTheModelDoes(t *testing.T) {
 			m.l.state = fresh
 		}
 	}
-	t.Logf("%d commands, %d purges, %d floors raised by the size limit", *steps, m.purges, m.evictions)
-	if m.purges < *steps/1000 || m.evictions < *steps/20 {
+	t.Logf("%d commands, %d purges, %d floors raised by the size limit", steps, m.purges, m.evictions)
+	if m.purges < steps/1000 || m.evictions < steps/20 {
 		t.Error("the test should see more of both")
 	}
 	t.Logf("reverts by outcome: %v", m.reverts)
-	if min(m.reverts[config.OutcomeApplied], m.reverts[config.OutcomeConflict], m.reverts[config.OutcomeNotFound]) < *steps/500 {
+	if min(m.reverts[config.OutcomeApplied], m.reverts[config.OutcomeConflict], m.reverts[config.OutcomeNotFound]) < steps/500 {
 		t.Error("the test should see more of each")
 	}
 	if !bytes.Equal(snapshot(t, m.l.state), snapshot(t, again)) || m.l.state.View().Hash != again.View().Hash {

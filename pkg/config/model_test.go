@@ -3,7 +3,6 @@ package config_test
 import (
 	"bytes"
 	"cmp"
-	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -12,9 +11,11 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-var steps = flag.Int("steps", 20_000, "commands of the model test; a million takes some minutes")
+// steps is the number of commands in a model test.
+var steps = tier.Size(20_000, 1_000_000)
 
 // model is the store as one would explain it: a map, the whole map again as it
 // was at each revision, and a few counters.
@@ -355,8 +356,8 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 	l := &log{t: t, state: newModelState()}
 	m := &model{keys: modelMap{}, quota: modelQuota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}}
 	again := newModelState()
-	for step := range *steps {
-		if step >= *steps/2 { // The second half has authors.
+	for step := range steps {
+		if step >= steps/2 { // The second half has authors.
 			config.SetLevel(l.state, config.AccessLevel)
 			config.SetLevel(again, config.AccessLevel)
 			m.author = strings.Repeat("a", random.IntN(3)*random.IntN(200))
@@ -381,7 +382,7 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 		}
 	}
 	for _, outcome := range []config.Outcome{config.OutcomeApplied, config.OutcomeConflict, config.OutcomeNotFound, config.OutcomeQuota} {
-		if m.outcomes[outcome] < *steps/100 {
+		if m.outcomes[outcome] < steps/100 {
 			t.Errorf("outcomes %v: the test should see many of each", m.outcomes)
 		}
 	}
@@ -405,7 +406,7 @@ func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 		return s
 	}
 	l, replayed, cut := &log{t: t, state: fresh()}, fresh(), 0
-	for step := range *steps / 5 {
+	for step := range steps / 5 {
 		m.author = strings.Repeat("a", random.IntN(3))
 		one := m.step(t, random, l)
 		replayed.Apply(l.index, one.stamp, config.Origin{}, m.signed(one.command))

@@ -102,7 +102,7 @@ func (d *draw) origin() config.Origin {
 // snapshot was made: one of two members is restored from the other now and then.
 func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 	runTwins(t, 1)
-	if seen := runTwins(t, config.AccessLevel); seen[config.OutcomeAccessRace] < *steps/3000 {
+	if seen := runTwins(t, config.AccessLevel); seen[config.OutcomeAccessRace] < steps/3000 {
 		t.Errorf("outcomes %v: the test should see some access races", seen)
 	}
 }
@@ -122,7 +122,7 @@ func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
 	config.SetLevel(one, level)
 	config.SetLevel(other, level)
 	seen := map[config.Outcome]int{}
-	for index := range uint64(*steps / 3) {
+	for index := range uint64(steps / 3) {
 		var command []byte
 		if d.IntN(50) != 0 {
 			command = encode(t, d.command(one.View()))
@@ -156,7 +156,7 @@ func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
 		config.OutcomeApplied, config.OutcomeConflict, config.OutcomeNotFound, config.OutcomeQuota, config.OutcomeForgotten, config.OutcomePruned,
 		config.OutcomeFutureRevision, config.OutcomeNamespaceQuota, config.OutcomeIdempotencyReused, config.OutcomeSchemaRace,
 	} {
-		if seen[outcome] < *steps/3000 {
+		if seen[outcome] < steps/3000 {
 			t.Errorf("outcomes %v: the test should see some of each", seen)
 		}
 	}

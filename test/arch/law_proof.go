@@ -69,6 +69,10 @@ var proof = Law{
 		May:   []string{"std"},
 		Never: []Ban{{project, "the tests of every package import it"}},
 	},
+	"test/tier/runner": {
+		May:   []string{"std", "./test/tier"},
+		Never: []Ban{{product, "it must report on a product that doesn't compile"}},
+	},
 	"test/s3": {
 		May:   []string{"std", "./test/tier"},
 		Never: []Ban{{product, "it only builds and starts an S3 server"}},

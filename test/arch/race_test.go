@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // startsGoroutine reports whether a file has a go statement, or calls a Go or AfterFunc method or function.
@@ -24,10 +26,8 @@ func startsGoroutine(f *File) (found bool) {
 }
 
 func TestTheRaceRunCoversEveryPackageThatStartsGoroutines(t *testing.T) {
-	if _, err := exec.LookPath("make"); err != nil {
-		t.Skip("SKIPPED: needs make")
-	}
-	if _, err := os.Stat("../../Makefile"); err != nil { // The test cache must see the file.
+	tier.Program(t, "make", "Debian: make")
+	if _, err := os.Stat("../tiers.mk"); err != nil { // The test cache must see the file.
 		t.Fatal(err)
 	}
 	out, err := exec.Command("make", "--silent", "--no-print-directory", "-C", "../..", "race-packages").Output()
@@ -41,7 +41,7 @@ func TestTheRaceRunCoversEveryPackageThatStartsGoroutines(t *testing.T) {
 			continue
 		}
 		if concurrent++; !slices.Contains(raced, "./"+f.Dir) {
-			t.Errorf("%s starts a goroutine, but make race skips its package: remove it from NO_GOROUTINES in the Makefile", f.Path)
+			t.Errorf("%s starts a goroutine, but no race run has its package: remove it from NO_GOROUTINES in test/tiers.mk", f.Path)
 		}
 	}
 	if concurrent < 20 {

@@ -1,4 +1,4 @@
-// A promotion or a revert changes exactly the chosen fields, or is refused. The node's parsers judge. RARE=1 runs 4,000 edits.
+// A promotion or a revert changes exactly the chosen fields, or is refused. The node's parsers judge. The release tier runs 4,000 edits.
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
@@ -11,7 +11,7 @@ const cluster = await startCluster();
 after(() => cluster.stop());
 
 /** Edits of each format and kind. Every fourth is of awkward files. */
-const EDITS = process.env.RARE ? 400 : 20;
+const EDITS = process.env.CONCLAVE_TIER === 'release' ? 400 : 20;
 const SEED = Number(process.env.SEED ?? 1);
 
 /** Stores texts as one revision. The file's name tells its format. */

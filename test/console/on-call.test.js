@@ -1,4 +1,4 @@
-// What runs, what changed, and the way back. RARE=1 takes ten agents through the steps of a rollout.
+// What runs, what changed, and the way back. The release tier takes ten agents through the steps of a rollout.
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -48,12 +48,13 @@ async function startAgents(t, namespace, count) {
 }
 
 test('from Home, three clicks take a completed bad change off every reader, and the feed says who and why', async (t) => {
-  const readers = process.env.RARE ? 10 : 3;
+  const full = process.env.CONCLAVE_TIER === 'release';
+  const readers = full ? 10 : 3;
   const good = await withChannel('pay', { 'prod/pool': '16', 'prod/retries': '3' });
   const having = await startAgents(t, 'pay', readers);
   const revision = await commit(cluster, 'pay', { 'prod/pool': '2' }, { token: tokens.alice, message: 'Shrink the pool' });
   // A new leader takes no step for 45 s.
-  const { rollout: { release: bad } } = await act('pay', { action: 'start', reason: 'Save connections', now: !process.env.RARE });
+  const { rollout: { release: bad } } = await act('pay', { action: 'start', reason: 'Save connections', now: !full });
   await until('the bad change completes', async () => (await channel('pay')).stable === bad && having('pool=2') === readers);
 
   const page = await visit(t, '#/');

@@ -13,10 +13,11 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/conclave-dev/conclave/test/sim"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var (
-	seeds      = flag.Uint64("seeds", 0, "how many seeds TestSeeds plays")
+	seeds      = flag.Uint64("seeds", 5000, "how many seeds TestSeeds plays")
 	first      = flag.Uint64("first", 1, "the first of them")
 	one        = flag.Uint64("seed", 0, "play only this seed")
 	tracing    = flag.Bool("trace", false, "with -seed: tell every event")
@@ -90,8 +91,10 @@ func TestSeeds(t *testing.T) {
 		t.Logf("seed %d: %v by its own clock, hash %016x; %v", *one, report.Virtual, report.Hash, &report.Counts)
 		return
 	}
-	if *seeds == 0 {
-		t.Skip("no seeds were asked for: -seeds N; make check plays the corpus")
+	seedsAsked := false
+	flag.Visit(func(f *flag.Flag) { seedsAsked = seedsAsked || f.Name == "seeds" })
+	if !seedsAsked {
+		tier.Release(t)
 	}
 	began := time.Now()
 	next := func(i int) (uint64, bool) { return *first + uint64(i), uint64(i) < *seeds }

@@ -22,6 +22,7 @@ func Missing(t testing.TB, format string, args ...any) {
 	reason := fmt.Sprintf(format, args...)
 	if Strict() {
 		t.Fatalf("%s, and %s=1 allows no skip", reason, StrictVariable)
+		return
 	}
 	t.Skip(reason)
 }

@@ -5,11 +5,13 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestVariableLimitEqualsThatOfExecve(t *testing.T) {
 	if os.Getpagesize() != 4096 {
-		t.Skip("the limit is 32 pages, and exports assume the smallest page size")
+		tier.Missing(t, "the limit is 32 pages, and exports assume the smallest page size")
 	}
 	for size, fits := range map[int]bool{maxVariableBytes: true, maxVariableBytes + 1: false} {
 		value := strings.Repeat("x", size-len("A="))

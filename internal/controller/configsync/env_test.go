@@ -36,6 +36,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const (
@@ -56,7 +57,7 @@ type kube struct {
 // TestWithAnAPIServerAndNodes runs its rows on one API server. The first installs the CRDs.
 func TestWithAnAPIServerAndNodes(t *testing.T) {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
-		t.Skip("needs a real API server: make envtest builds one and sets KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
 	}
 	log, err := os.Create(filepath.Join(t.TempDir(), "operator.log"))
 	must(t, err)

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const otherReferences = `
@@ -32,7 +34,7 @@ const otherReferences = `
 func TestKustomizeNamePrefixKeepsReferences(t *testing.T) {
 	kubectl, err := exec.LookPath(filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kubectl"))
 	if err != nil {
-		t.Skip("needs kubectl: make envtest builds it and sets KUBEBUILDER_ASSETS")
+		tier.Missing(t, "needs kubectl: make ci builds it and sets KUBEBUILDER_ASSETS")
 	}
 	for _, namespace := range []string{"", "shop"} {
 		dir := t.TempDir()

@@ -1,7 +1,6 @@
 package configsync_test
 
 import (
-	"flag"
 	"fmt"
 	"runtime"
 	"slices"
@@ -12,9 +11,8 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var resourceCount = flag.Int("resources", 0, "measure with this many ConfigSets and ConfigExports together, at the default periods")
 
 func manyKeys(stem string, count int, value string) string {
 	var pairs []string
@@ -80,8 +78,8 @@ func liveMiB() float64 {
 
 func (k *kube) many(t *testing.T) {
 	count, changes, members, period := 10, 3, 1, quick
-	if *resourceCount > 0 {
-		count, changes, members, period = *resourceCount, 100, 3, 0
+	if tier.Full() { // at the default periods
+		count, changes, members, period = 500, 100, 3, 0
 	}
 	s := k.newSite(t, members)
 	s.protect("", access.Enforced)

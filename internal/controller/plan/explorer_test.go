@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // explorer knows all states found so far, each with the one before it.
@@ -126,7 +127,7 @@ func TestEveryReachableStateSettlesAndNoStepIsWrong(t *testing.T) {
 		{sizes: []uint8{1, 3}, rolls: true}, {sizes: []uint8{1, 3}, stale: true, rolls: true}, {sizes: []uint8{3}, losses: 1, down: true, rolls: true},
 		{sizes: []uint8{1, 3}, stuck: true},
 	}
-	if !testing.Short() {
+	if tier.Full() {
 		all = []limits{
 			{sizes: []uint8{1, 3, 5, 7}}, {sizes: []uint8{1, 3, 5}, down: true}, {sizes: []uint8{3, 5}, losses: 1}, {sizes: []uint8{1, 3}, losses: 2, down: true},
 			{sizes: []uint8{1, 3}, losses: 1, down: true, silent: true}, {sizes: []uint8{1, 3, 5}, losses: 1, foreign: true},

@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // curl runs a line of sh with $U set to the API, in a folder of its own.
@@ -28,9 +30,7 @@ func curl(t *testing.T, base, line string) string {
 }
 
 func TestCurlOneLinersWork(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed here")
-	}
+	tier.Program(t, "curl", "Debian: curl")
 	a := newAPI(t, nil)
 	a.put("db/url", "postgres://x")
 	a.put("app.json", "{}")
@@ -69,9 +69,7 @@ func TestCurlOneLinersWork(t *testing.T) {
 }
 
 func TestCurlWaitsForAChange(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed here")
-	}
+	tier.Program(t, "curl", "Debian: curl")
 	a := newAPI(t, nil)
 	a.put("db/url", "old")
 	base := a.serve()

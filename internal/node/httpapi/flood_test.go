@@ -3,7 +3,6 @@ package httpapi_test
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"net"
 	"net/http"
@@ -15,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // slowly are requests that clients send without reading the replies, or not to
@@ -37,7 +37,8 @@ var slowly = map[string]string{
 
 // flooding is how many clients of each kind there are. Under the race detector thirty
 // take so long to be served that the first are given up before the last begin.
-var flooding = flag.Int("flooding", 8, "slow clients of each of 13 kinds")
+// flooding is the number of slow clients of each of 13 kinds.
+var flooding = tier.Size(8, 30)
 
 // idle tells whether a kind of slow client never ends its request's head.
 func idle(name string) bool { return name == "head" || name == "nothing" }
@@ -46,7 +47,7 @@ func idle(name string) bool { return name == "head" || name == "nothing" }
 // of each kind, more than may be.
 func TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut(t *testing.T) {
 	const mostBytes = 256 << 20
-	each := *flooding
+	each := flooding
 	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.Logger = nil })
 	for i := range 3 { // six bytes of JSON for each byte
 		a.put(fmt.Sprint("k", i), strings.Repeat("\x01", config.MaxValueBytes))

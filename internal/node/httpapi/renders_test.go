@@ -2,7 +2,6 @@ package httpapi_test
 
 import (
 	"bytes"
-	"flag"
 	"fmt"
 	"math/rand/v2"
 	"net/http"
@@ -15,9 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var cacheSeeds = flag.Uint64("cache-seeds", 4, "histories of TestACachedAnswerEqualsAFreshOne")
 
 // keepLittleHistory makes ageHistory prune all but one revision.
 func (a *api) keepLittleHistory() {
@@ -106,7 +104,7 @@ func comparableReply(t *testing.T, r reply) string {
 
 func TestACachedAnswerEqualsAFreshOne(t *testing.T) {
 	seen := map[string]int{}
-	for seed := range *cacheSeeds {
+	for seed := range tier.Size[uint64](4, 100) {
 		h := &cacheHistory{api: guarded(t), Rand: rand.New(rand.NewPCG(seed, 0))}
 		h.keepLittleHistory()
 		h.grant("", access.Read)

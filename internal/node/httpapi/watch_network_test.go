@@ -7,7 +7,6 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"os/exec"
 	"slices"
 	"strings"
 	"sync"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // listening is a client of a watch on a real connection.
@@ -157,9 +157,7 @@ func TestWatchersAreLimitedAndLeaveTheirPlaceWhenTheyGo(t *testing.T) {
 }
 
 func TestCurlWatches(t *testing.T) {
-	if _, err := exec.LookPath("curl"); err != nil {
-		t.Skip("curl is not installed here")
-	}
+	tier.Program(t, "curl", "Debian: curl")
 	a := newAPI(t, nil)
 	a.put("db/url", "x")
 	base := a.serve()

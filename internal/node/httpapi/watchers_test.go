@@ -42,10 +42,14 @@ type watchersReport struct {
 // takes here; with -watchers=10000 -watched-pause=100ms -watched-writes=100 -v it
 // is a measurement.
 func TestManyWatchesOfOnePrefix(t *testing.T) {
+	if n, err := strconv.Atoi(os.Getenv("WATCHERS")); err == nil {
+		runClientsOfManyWatches(t, n)
+		return
+	}
 	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.WatchWriteTimeout = time.Minute })
 	base := a.serve()
 	before := memoryInUse()
-	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestClientsOfManyWatches$", "-test.count=1")
+	child := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestManyWatchesOfOnePrefix$", "-test.count=1")
 	child.Env = append(os.Environ(), "WATCHERS="+fmt.Sprint(*watchersFlag), "WRITES="+fmt.Sprint(*writesFlag), "PAUSE="+pauseFlag.String(), "SLOW="+fmt.Sprint(*slowFlag), "ADDRESS="+strings.TrimPrefix(base, "http://"))
 	child.Stderr = os.Stderr
 	output, err := child.StdoutPipe()
@@ -115,12 +119,8 @@ func cpuTime(t *testing.T) time.Duration {
 	return time.Duration(user+system) * 10 * time.Millisecond // in ticks of 1/100 s
 }
 
-// TestClientsOfManyWatches is the other process of TestManyWatchesOfOnePrefix.
-func TestClientsOfManyWatches(t *testing.T) {
-	n, err := strconv.Atoi(os.Getenv("WATCHERS"))
-	if err != nil {
-		t.Skip("this is a part of TestManyWatchesOfOnePrefix")
-	}
+// runClientsOfManyWatches is the other process of TestManyWatchesOfOnePrefix.
+func runClientsOfManyWatches(t *testing.T, n int) {
 	writes, _ := strconv.Atoi(os.Getenv("WRITES"))
 	pause, _ := time.ParseDuration(os.Getenv("PAUSE"))
 	slow, _ := strconv.Atoi(os.Getenv("SLOW"))

@@ -17,6 +17,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // fragments are special to at least one reader.
@@ -65,7 +66,7 @@ func runReader(t *testing.T, program string, args ...string) []byte {
 		path, err = exec.LookPath(filepath.Join(cmp.Or(os.Getenv("CONCLAVE_KUBE_CACHE"), filepath.Join(cache, "conclave-kube")), "bin", program))
 	}
 	if err != nil {
-		t.Skipf("%s is not installed", program)
+		tier.Missing(t, "needs %s in the PATH", program)
 	}
 	var stderr bytes.Buffer
 	command := exec.CommandContext(t.Context(), path, args...)
@@ -95,7 +96,7 @@ func readWithShell(t *testing.T, path string) map[string]string {
 
 func readWithNode(t *testing.T, path string) map[string]string {
 	if !bytes.HasPrefix(runReader(t, "node", "-p", "typeof util.parseEnv"), []byte("function")) {
-		t.Skip("node is older than 20.12 and reads no multi-line values")
+		tier.Missing(t, "node is older than 20.12 and reads no multi-line values")
 	}
 	return parse[map[string]string](t, runReader(t, "node", "--env-file="+path, "-p", "JSON.stringify(process.env)"))
 }
@@ -108,13 +109,16 @@ func readWithKubectl(t *testing.T, path string) map[string]string {
 }
 
 func readWithJava(t *testing.T, path string) map[string]string {
-	if !bytes.Contains(runReader(t, "java", "--list-modules"), []byte("jdk.compiler")) {
-		t.Skip("java has no compiler; install a JDK")
+	// macOS has a java that only prints how to install one, and fails.
+	modules, err := exec.CommandContext(t.Context(), "java", "--list-modules").Output()
+	if err != nil || !bytes.Contains(modules, []byte("jdk.compiler")) {
+		tier.Missing(t, "needs a java with a compiler (Debian: default-jdk-headless)")
 	}
 	return parse[map[string]string](t, runReader(t, "java", "-XX:TieredStopAtLevel=1", "testdata/ReadProperties.java", path))
 }
 
 func TestRealReadersGetTheStoredValues(t *testing.T) {
+	tier.CI(t)
 	for format, read := range map[document.Format]func(*testing.T, string) map[string]string{
 		document.Env: readWithShell, document.Dotenv: readWithNode, document.EnvFile: readWithKubectl, document.Properties: readWithJava,
 	} {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // compile returns a schema that is known to be good.
@@ -259,9 +260,7 @@ func TestCostlyValidationsAreGivenUp(t *testing.T) {
 
 // TestLongestChainsFitTheStack: a stack that overflows ends the process.
 func TestLongestChainsFitTheStack(t *testing.T) {
-	if testing.Short() {
-		t.Skip("takes half a gigabyte: runs without -short")
-	}
+	tier.Long(t)
 	var schema strings.Builder
 	schema.WriteString(`{"$ref":"#/$defs/d0","$defs":{`)
 	const links = document.MaxSubschemas - 4

@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func BenchmarkOpenClose(b *testing.B) {
@@ -177,7 +178,7 @@ func memory(b *testing.B, name string) int {
 	b.Helper()
 	data, err := os.ReadFile("/proc/self/status")
 	if err != nil {
-		b.Skip("this needs Linux: ", err)
+		tier.Missing(b, "needs Linux: %v", err)
 	}
 	_, rest, _ := strings.Cut(string(data), name+":")
 	kib := 0

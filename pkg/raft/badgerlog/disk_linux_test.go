@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // writtenBytes returns what this process has given the kernel to write to disks.
@@ -20,7 +21,7 @@ func writtenBytes(t *testing.T) int64 {
 	t.Helper()
 	data, err := os.ReadFile("/proc/self/io")
 	if err != nil {
-		t.Skip("the kernel doesn't count what is written:", err)
+		tier.Missing(t, "the kernel doesn't count what is written: %v", err)
 	}
 	var read, written int64
 	var ignored string
@@ -60,7 +61,7 @@ func residentBytes(t *testing.T, pattern string) (total int) {
 	t.Helper()
 	smaps, err := os.ReadFile("/proc/self/smaps")
 	if err != nil {
-		t.Skip("the kernel doesn't list mappings:", err)
+		tier.Missing(t, "the kernel doesn't list mappings: %v", err)
 	}
 	for _, m := range regexp.MustCompile(pattern+`\n(?s:.*?)\nRss: +(\d+) kB`).FindAllSubmatch(smaps, -1) {
 		kib, _ := strconv.Atoi(string(m[1]))
@@ -88,7 +89,7 @@ func needPageOut(t *testing.T, dir string) {
 	defer func() { _ = unix.Munmap(mapped) }()
 	clear(mapped)
 	if unix.Msync(mapped, unix.MS_SYNC) != nil || unix.Madvise(mapped, unix.MADV_PAGEOUT) != nil || residentBytes(t, regexp.QuoteMeta(f.Name())) > size/2 {
-		t.Skip("the kernel doesn't page out files in", dir)
+		tier.Missing(t, "the kernel doesn't page out files in %v", dir)
 	}
 }
 

@@ -3,9 +3,7 @@ package badgerlog_test
 import (
 	"bufio"
 	"bytes"
-	"cmp"
 	"context"
-	"flag"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -28,8 +26,6 @@ const writerSegments = "BADGERLOG_WRITER_SEGMENTS"
 // writerSmall, when set, has it alternate between a small write to a small segment, and a large
 // write that must begin a normal one. With the value "encrypted", the log has a key.
 const writerSmall = "BADGERLOG_WRITER_SMALL"
-
-var killRounds = flag.Int("kill-rounds", 0, "how often a writer is killed (default 10, or 3 in a large write)")
 
 func writerOptions() badgerlog.Options {
 	options := badgerlog.Options{Logger: quiet(), LowMemory: os.Getenv(writerSmall) != ""}
@@ -60,7 +56,7 @@ func TestWhatWasSavedInManySegmentsOutlivesKill(t *testing.T) {
 // outlivesKill goes on in each round with the directory that the one before left.
 func outlivesKill(t *testing.T, rounds int) {
 	dir := formatted(t)
-	for round := range cmp.Or(*killRounds, rounds) {
+	for round := range rounds {
 		saved := killWriter(t, dir)
 		l, err := badgerlog.Open(dir, writerOptions())
 		if err != nil {

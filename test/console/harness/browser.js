@@ -6,13 +6,13 @@ import axe from 'axe-core';
 import { chromium } from 'playwright-core';
 import { TIMEOUT } from './cluster.js';
 
-/** Starts $CHROMIUM or a Chromium on the PATH. Without one, it ends the process as skipped: call it first. It reaches only 127.0.0.1 and `hosts`. */
+/** Starts $CHROMIUM or a Chromium on the PATH. Without one, it ends the process as skipped, or as failed with STRICT=1: call it first. It reaches only 127.0.0.1 and `hosts`. */
 export async function launch(hosts = []) {
   const executablePath = process.env.CHROMIUM ?? ['chromium', 'chromium-browser', 'google-chrome']
     .flatMap((name) => process.env.PATH.split(delimiter).map((directory) => join(directory, name))).find(existsSync);
   if (!executablePath) {
     console.log('SKIPPED: the console in a browser: needs Chromium on the PATH or in $CHROMIUM (Debian: chromium)');
-    process.exit(0);
+    process.exit(process.env.STRICT === '1' ? 1 : 0);
   }
   const rules = ['MAP * ~NOTFOUND', '127.0.0.1', ...hosts].join(', EXCLUDE ');
   return chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic', `--host-resolver-rules=${rules}`] });

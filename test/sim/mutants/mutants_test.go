@@ -16,15 +16,16 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const root = "../../.."
 
 var (
-	hunt  = flag.Bool("hunt", false, "hunt for the bugs; it takes long")
-	only  = flag.String("only", "", "with -hunt: these numbers, with commas between")
-	seeds = flag.Int("seeds", 0, "with -hunt: another budget than README.md's")
-	into  = flag.String("into", "", "with -hunt: the file to write the table into")
+	only  = flag.String("only", "", "for TestHunt: these numbers, with commas between")
+	seeds = flag.Int("seeds", 0, "for TestHunt: another budget than README.md's")
+	into  = flag.String("into", "", "for TestHunt: the file to write the table into")
 )
 
 func list(t *testing.T) ([]Bug, int) {
@@ -135,9 +136,7 @@ func typeCheck(dir string, changed, compiled map[string]string) error {
 // TestHunt plays the simulator without a bug, which must pass the whole budget, and
 // then with every bug, and wants each caught within it. make sim-mutants runs it.
 func TestHunt(t *testing.T) {
-	if !*hunt {
-		t.Skip("it takes long: make sim-mutants")
-	}
+	tier.Release(t)
 	bugs, budget := list(t)
 	if *seeds > 0 {
 		budget = *seeds

@@ -1,0 +1,118 @@
+package main
+
+import (
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// eventsVariable names the file to which a phase appends its events.
+const eventsVariable = "TEST_EVENTS"
+
+// modulePrefix is left out of the names of packages.
+const modulePrefix = "github.com/conclave-dev/conclave/"
+
+// event is a line of go test -json.
+type event struct {
+	Action  string
+	Package string
+	Test    string
+	Output  string
+	Elapsed float64
+}
+
+// parseEvent reads a line of go test -json. Any other line becomes the output of a build.
+func parseEvent(line []byte) event {
+	var e event
+	if err := json.Unmarshal(line, &e); err != nil {
+		return event{Action: "build-output", Output: string(line) + "\n"}
+	}
+	e.Package = strings.TrimPrefix(e.Package, modulePrefix)
+	return e
+}
+
+// testID names a test or a subtest. An empty test stands for the package itself.
+type testID struct {
+	pkg  string
+	test string
+}
+
+func (id testID) String() string {
+	return strings.TrimSpace(id.pkg + " " + id.test)
+}
+
+// timing is the time that a top-level test took.
+type timing struct {
+	id   testID
+	took time.Duration
+}
+
+// tally counts the results of tests. It leaves out the tests of other tiers.
+type tally struct {
+	passed  int
+	failed  []testID
+	skips   []string
+	timings []timing
+
+	// output holds what each test has printed, until the test ends.
+	output map[testID][]string
+}
+
+// add counts an event. If the event ends a test or a package, add returns what that has printed.
+func (t *tally) add(e event) (printed []string) {
+	id := testID{e.Package, e.Test}
+	if e.Action == "output" {
+		if t.output == nil {
+			t.output = map[testID][]string{}
+		}
+		t.output[id] = append(t.output[id], e.Output)
+		return nil
+	}
+	ends := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"
+	if !ends {
+		return nil
+	}
+	printed = t.output[id]
+	delete(t.output, id)
+	if e.Test != "" {
+		t.count(e, printed)
+	}
+	return printed
+}
+
+func (t *tally) count(e event, printed []string) {
+	id := testID{e.Package, e.Test}
+	switch e.Action {
+	case "pass":
+		t.passed++
+	case "fail":
+		t.failed = append(t.failed, id)
+	case "skip":
+		reason := skipReason(printed)
+		if !strings.HasPrefix(reason, tier.Elsewhere) {
+			t.skips = append(t.skips, fmt.Sprintf("%s: %s", id, reason))
+		}
+		return
+	}
+	if !strings.Contains(e.Test, "/") {
+		t.timings = append(t.timings, timing{id, time.Duration(e.Elapsed * float64(time.Second))})
+	}
+}
+
+// logLine matches the first line of a message that a test has logged.
+var logLine = regexp.MustCompile(`^\s*[\w.-]+\.(?:go|js):\d+: (.*)`)
+
+// skipReason returns the last message of a skipped test.
+func skipReason(printed []string) string {
+	reason := "no reason was given"
+	for _, line := range printed {
+		if match := logLine.FindStringSubmatch(line); match != nil {
+			reason = match[1]
+		}
+	}
+	return reason
+}

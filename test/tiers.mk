@@ -1,0 +1,222 @@
+# The four tiers of tests, and their phases. The Makefile includes this file.
+# A test names its own tier (test/tier), so no rule here names a test, except the tools at the end.
+# STRICT=1 makes every skip a failure.
+
+# Debian packages that the tiers above make test need. .ci/run installs them. gcc is for the race detector,
+# openssl for docs/operate/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
+PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
+# Programs that tests run beside Conclave. An installed one is left alone.
+PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
+PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
+PACKAGES += $(shell command -v prometheus >/dev/null || echo prometheus)
+PACKAGES += $(shell PATH=$$PATH:/usr/sbin command -v nginx >/dev/null || echo nginx)
+# The Python client of test/e2e/consul.
+PACKAGES += python3-consul
+# The console's tools and browser, and the fonts that its layout checks measure.
+PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium fonts-inter fonts-jetbrains-mono
+
+.PHONY: debian-packages
+debian-packages: ## list the Debian packages that make ci, test-long and kube-demo need
+	@echo $(PACKAGES)
+
+bin/runner: FORCE
+	@go build -o $@ ./test/tier/runner
+PHASES := MAKE='$(MAKE)' bin/runner phases
+GOTEST := $(CURDIR)/bin/runner test -vet=off -count=1
+# skip reports what this machine can't run.
+skip = echo "SKIPPED: $(1)"; test "$$STRICT" != 1
+
+MODULE        := github.com/conclave-dev/conclave
+list-packages  = $(patsubst $(MODULE)/%,./%,$(shell go list $(1)))
+# packages-except lists the module's packages that match none of the patterns.
+packages-except = $(filter-out $(call list-packages,$(1)),$(call list-packages,./...))
+
+# The tiers.
+
+.PHONY: test ci test-long release-check areas
+test: bin/runner ## check the source, and run the short tests; needs only Go
+	@$(PHASES) fmt-check lint vet-darwin fresh unit short-process
+ci: bin/runner ## also test races, the console, faults and Kubernetes (Linux, root, Debian packages)
+	@$(PHASES) test console-lint ci-race ci-packages ci-process ci-console ci-kube
+
+AREAS := raft store node client operator race process consul console kube demos
+AREA  ?= $(AREAS)
+areas:
+	@printf '%s\n' $(AREAS)
+test-long: bin/runner ## run the long tests (as make ci); AREA=raft picks one of `make areas`
+	$(if $(filter-out $(AREAS),$(AREA)),$(error AREA=$(AREA) names no area. The areas are: $(AREAS)))
+	@$(PHASES) $(addprefix long-,$(AREA))
+
+# The work tree's content names the folder of passed phases, so a change starts over. RESUME=NAME keeps an earlier folder.
+RESUME ?= $(shell (git rev-parse 'HEAD^{tree}' && git diff HEAD) | git hash-object --stdin | cut -c 1-12)
+release-check: bin/runner ## run every test in its full form, strictly (many hours); a second call runs what hasn't passed
+	@echo "Passed phases are noted in bin/release-check/$(RESUME)."
+	@STRICT=1 $(PHASES) -done 'bin/release-check/$(RESUME)' test console-lint $(addprefix release-,$(AREAS)) \
+		release-signin release-bench fuzz
+
+# Quicker than a tier.
+
+# make quick compares the work tree with this commit.
+BASE ?= HEAD
+.PHONY: quick check
+quick: fmt-check bin/runner ## lint the packages that differ from BASE=HEAD, and run their short tests and their importers'
+	@changed=$$(tools/changed.sh '$(BASE)') && tested=$$(tools/changed.sh '$(BASE)' importers) && set -x \
+		&& { test -z "$$changed" || $(TOOL) golangci-lint run --allow-parallel-runners $$changed; } \
+		&& CONCLAVE_TIER=short bin/runner test -vet=off -short -- ./test/arch $$tested
+check: bin/runner ## run all linters, the console's too, and the short tests except those of processes
+	@$(PHASES) fmt-check lint console-lint fresh unit
+
+# What the phases share.
+
+PROCESS_PACKAGES := ./test/e2e/process ./test/e2e/consul
+# Modules with tests besides the main one. test/arch checks that none is missing.
+KUBE_MODULE  := test/kube
+BENCH_MODULE := test/bench
+
+# with-assets starts a command that needs an API server, kubectl and Helm. A given KUBEBUILDER_ASSETS is used as it is.
+ifdef KUBE
+with-assets = bin/kube build envtest $(if $(HELM),,helm) && assets=$$(bin/kube env KUBEBUILDER_ASSETS) \
+	&& export KUBEBUILDER_ASSETS="$$assets" HELM="$${HELM:-$$(bin/kube env HELM)}" &&
+endif
+
+# race runs the race detector with the flags $(1) on the packages $(2).
+ifneq ($(shell command -v gcc),)
+race = CGO_ENABLED=1 $(GOTEST) -race $(1) -- $(2)
+else
+race = $(call skip,the race detector: needs a C compiler (Debian: gcc libc6-dev))
+endif
+
+# processes runs the tests of real processes with the flags $(1) in the packages $(2), one package at a time.
+ifeq ($(shell uname -s),Linux)
+processes = $(GOTEST) -p 1 $(1) -- $(2)
+else
+processes = $(call skip,the tests of processes: need Linux)
+endif
+
+# console runs the console's test files $(1). A file with the line "// Tier: ci" belongs to make ci, and any other to make test-long.
+CONSOLE_FILES := $(wildcard test/console/*.test.js)
+CONSOLE_CI     = $(shell grep -l '^// Tier: ci$$' $(CONSOLE_FILES))
+.PHONY: console-lint console-test
+ifneq ($(shell command -v npm),)
+CONSOLE_TOOLS := bin/node bin/conclave $(JS_TOOLS)
+console = $(NPM) run test-files -- $(notdir $(1))
+console-lint: $(JS_TOOLS)
+	$(NPM) run lint
+	$(NPM) run types
+else
+console = $(call skip,$@: needs Node.js 18.19 or later (Debian: nodejs npm))
+console-lint:
+	@$(console)
+endif
+console-test: $(CONSOLE_TOOLS) ## test the console in Chromium against real nodes
+	$(call console,$(CONSOLE_FILES))
+
+# The phases of make test.
+
+.PHONY: unit short-process
+unit: bin/runner
+	@CONCLAVE_TIER=short $(GOTEST) -short -timeout 20m -- $(call packages-except,$(PROCESS_PACKAGES))
+short-process: bin/runner
+	@export CONCLAVE_TIER=short; $(call processes,-short -timeout 20m -parallel 4,$(PROCESS_PACKAGES))
+
+# The phases of make ci.
+
+# The packages whose goroutines a request meets: replica, transport, the servers, the gate, the client and the agent.
+CI_RACE := ./pkg/raft/replica ./pkg/raft/transport ./internal/httpserver ./internal/node/clientport ./internal/node/opsapi
+CI_RACE += ./internal/node/httpapi ./internal/node/gate ./pkg/client ./internal/agent
+.PHONY: ci-race ci-packages ci-process ci-console ci-kube
+ci-race: bin/runner
+	@export CONCLAVE_TIER=short; $(call race,-short -timeout 20m,$(CI_RACE))
+ci-packages: bin/runner $(KUBE)
+	@$(with-assets) CONCLAVE_TIER=ci $(GOTEST) -timeout 30m -- $(call packages-except,$(PROCESS_PACKAGES) ./test/e2e/kube)
+	@cd $(KUBE_MODULE) && $(if $(KUBE),$(GOTEST) -- ./...,$(call skip,$(KUBE_MODULE): needs Linux))
+ci-process: bin/runner
+	@export CONCLAVE_TIER=ci; $(call processes,-timeout 20m -parallel 4,$(PROCESS_PACKAGES))
+ci-console: $(CONSOLE_TOOLS)
+	@$(call console,$(CONSOLE_CI))
+ci-kube: build bin/writer $(KUBE)
+	CONCLAVE_TIER=ci test/e2e/kube.sh
+
+# The phases of make test-long and make release-check: long-AREA and release-AREA.
+# Both run the area's short tests again, in their longer form.
+
+long-%: export CONCLAVE_TIER = long
+long-%: TIMEOUT = 45m
+release-%: TIMEOUT = 6h
+in-both = long-$(1) release-$(1)
+$(addprefix release-,$(AREAS) signin bench): export CONCLAVE_TIER = release
+.PHONY: $(foreach area,$(AREAS),$(call in-both,$(area))) release-signin release-bench
+
+RAFT_PACKAGES     := ./pkg/raft/... ./test/sim/...
+STORE_PACKAGES    := ./pkg/config/... ./pkg/access/... ./test/readers/... ./test/compat/...
+NODE_PACKAGES     := ./cmd/node/... ./internal/node/... ./internal/httpserver/... ./internal/pki/... ./test/fleet/...
+OPERATOR_PACKAGES := ./cmd/operator/... ./internal/controller/...
+# The client's area takes every package that no other area has.
+CLIENT_PACKAGES    = $(call packages-except,$(RAFT_PACKAGES) $(STORE_PACKAGES) $(NODE_PACKAGES) $(OPERATOR_PACKAGES) $(PROCESS_PACKAGES) ./test/e2e/kube)
+
+$(call in-both,raft): bin/runner
+	@$(GOTEST) -timeout $(TIMEOUT) -- $(RAFT_PACKAGES)
+$(call in-both,store): bin/runner $(KUBE)
+	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(STORE_PACKAGES)
+$(call in-both,node): bin/runner
+	@$(GOTEST) -timeout $(TIMEOUT) -- $(NODE_PACKAGES)
+$(call in-both,client): bin/runner
+	@$(GOTEST) -timeout $(TIMEOUT) -- $(CLIENT_PACKAGES)
+# Only a run of all tests on the API server can tell which of the chart's rights go unused. So this one includes those of make ci.
+long-operator: export CONCLAVE_TIER =
+$(call in-both,operator): bin/runner $(KUBE)
+	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(OPERATOR_PACKAGES)
+
+# The race runs take all shipped packages but these. test/arch checks that none of them starts a goroutine.
+NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/exchange internal/sizing internal/textfile
+NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources cmd/operator
+NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial internal/controller/configexport internal/controller/configset
+CONCURRENT = $(filter-out $(addprefix ./,$(NO_GOROUTINES)),$(call list-packages,./cmd/... ./internal/... ./pkg/...))
+.PHONY: race-packages
+race-packages:
+	@echo $(CONCURRENT)
+long-race: bin/runner
+	@export CONCLAVE_TIER=short; $(call race,-short -timeout $(TIMEOUT),$(filter-out $(CI_RACE),$(CONCURRENT)))
+# The detector is too slow for the full sizes, so it gets the tests of the three other tiers in their usual size.
+release-race: bin/runner $(KUBE)
+	@$(with-assets) export CONCLAVE_TIER= && $(call race,-timeout $(TIMEOUT),$(CONCURRENT))
+
+long-process: bin/runner
+	@$(call processes,-timeout $(TIMEOUT) -parallel 4,./test/e2e/process)
+release-process: bin/runner
+	@$(call processes,-timeout $(TIMEOUT) -parallel 1,./test/e2e/process)
+release-consul: $(CONSUL_TOOLS)
+$(call in-both,consul): bin/runner
+	@export PATH="$(CURDIR)/bin/consul-tools/bin:$$PATH"; $(call processes,-timeout $(TIMEOUT) -parallel 4,./test/e2e/consul)
+long-console: $(CONSOLE_TOOLS)
+	@$(call console,$(filter-out $(CONSOLE_CI),$(CONSOLE_FILES)))
+release-console: $(CONSOLE_TOOLS)
+	@$(call console,$(CONSOLE_FILES))
+release-kube: export FAILURES = docs/contribute/testing.md
+$(call in-both,kube): build bin/writer $(KUBE)
+	test/e2e/kube.sh
+$(call in-both,demos): $(KUBE)
+	test/e2e/check-demo.sh demo
+	test/e2e/check-demo.sh kube-demo
+	test/e2e/source-image.sh
+release-signin: build $(KUBE) $(CONSOLE_TOOLS)
+	test/e2e/signin.sh
+release-bench: bin/runner
+	@cd $(BENCH_MODULE) && $(GOTEST) -- ./...
+
+# Tools for work on one part.
+
+SEEDS    ?= 1000
+FIRST    ?= 1
+FUZZTIME ?= 1m
+.PHONY: sim sim-mutants fleet fleet-mutants fuzz
+sim: ## simulate Raft clusters; SEEDS=1000 FIRST=1
+	go test ./test/sim -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
+sim-mutants: ## check that the simulator catches each planted bug (10 minutes or more); MUTANTS=10,13
+	CONCLAVE_TIER=release go test ./test/sim/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -only '$(MUTANTS)' $(if $(MUTANTS),,-into RESULTS.md)
+fleet: ## simulate rollouts in a fleet; SEEDS=1000 FIRST=1
+	go test ./test/fleet -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
+fleet-mutants: ## check that the fleet simulator catches each planted bug
+	CONCLAVE_TIER=release go test ./test/fleet -count=1 -timeout 0 -v -run '^TestPlantedBugs$$'
+fuzz: bin/runner ## run each fuzz test for FUZZTIME=1m, and for at least 10,000 inputs
+	bin/runner fuzz $(FUZZTIME) ./...

@@ -62,11 +62,14 @@ var controlPlane = Law{
 	"internal/controller/configsync": configKind,
 	"internal/controller/configset":  configKind,
 	"internal/controller/configexport": {
-		May: append([]string{"./internal/controller/configexport/trial"}, configKind.May...), Never: configKind.Never,
+		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"}, configKind.May...), Never: configKind.Never,
+	},
+	"internal/controller/configexport/stamp": {
+		May: []string{"fmt", "strings", "./api/v1", "k8s.io/api/core/v1"},
 	},
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "fmt", "maps", "slices", "strings", "time", "./api/v1", "./pkg/client",
-			"k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...", "k8s.io/utils/ptr"},
+			"./internal/controller/configexport/stamp", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...", "k8s.io/utils/ptr"},
 		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},
 		NeverUses: []NameBan{
 			{"./pkg/client", "Client|New", decidesOnly},

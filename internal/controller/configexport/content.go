@@ -103,7 +103,9 @@ func render(ctx context.Context, s *configsync.Store, o store.RenderOptions) (*s
 		return nil, errors.New("the reply lacks the header Conclave-Keys")
 	}
 	if o.Format == store.FormatDotenv || o.Format == store.FormatEnvFile {
-		if o.Format = store.FormatEnv; o.Channel != "" {
+		// The second render must see the same keys as the first.
+		o.Format = store.FormatEnv
+		if o.Channel != "" {
 			o.Channel, o.Release = "", rendered.Release
 		} else if o.Release == "" {
 			o.Revision = rendered.Revision
@@ -205,7 +207,8 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	}
 	var reserved int64
 	workspace := document.Workspace{Reserve: func(bytes int64) (func(), error) {
-		if reserved += bytes; reserved > maxMergeBytes {
+		reserved += bytes
+		if reserved > maxMergeBytes {
 			return nil, fmt.Errorf("merging the layers needs over %d MiB; use format JSON or YAML, which the nodes merge", maxMergeBytes>>20)
 		}
 		return func() {}, nil

@@ -1,192 +1,217 @@
 package configexport
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 	"strings"
 	"time"
 
-	"sigs.k8s.io/controller-runtime/pkg/client"
+	appsv1 "k8s.io/api/apps/v1"
+	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// observed is everything that a decision depends on.
-type observed struct {
-	export *v1.ConfigExport
-	// object is the ConfigMap or Secret with the export's name, or nil.
-	object client.Object
-	// oldTargetRemains is set if the export also owns an object of the other kind.
-	oldTargetRemains bool
-	// digestKey is set for a Secret. sensitive lists the sensitive prefixes that the source overlaps.
-	digestKey []byte
-	sensitive []string
-	// content is void after a failure.
-	content content
-	failure configsync.Why
-	// undone is set if the content is a channel's stable release after an undo.
-	undone bool
-	// workloads has the entries of spec.restart, unless restarts are off.
-	workloads map[v1.Workload]workload
+// rolloutLevel is the feature level at which the leader knows exports.
+const rolloutLevel = 6
 
-	now           time.Time
-	mayRestart    bool
-	restartPeriod time.Duration
-}
-
-// decision is the next step. Its status and why hold once the writes have succeeded.
+// decision is everything that a pass does.
 type decision struct {
-	// object is nil if it stays unchanged.
-	object  client.Object
-	restart []v1.Workload
-	// record lists the workloads that get their first digest label, without a restart.
-	record []v1.Workload
-	status v1.ConfigExportStatus
-	why    configsync.Why
-	// wait is the time until pending restarts are due.
-	wait time.Duration
+	delivery delivery
+	rollout  rolloutDecision
 }
 
+// decide chooses the content for the object, and how it reaches the workloads. It does no I/O.
 func decide(o *observed) decision {
-	d := decision{status: *o.export.Status.DeepCopy(), why: o.obstacle()}
+	rollout := decideRollout(o)
+	chosen, restartGap := o.stable, o.period
 	switch {
-	case d.why.Reason == v1.ReasonSyncPaused && o.owns(o.object):
-		// Pods may start on manual changes, so undoing those must restart them.
-		d.status.Digest = o.digest(filesOf(o.object))
-	case d.why.Reason == v1.ReasonSensitiveKeys && o.object == nil:
-		d.status.Digest, d.status.PreviousDigest = "", "" // They could confirm a guess of the deleted ConfigMap's values.
-	case d.why.Reason == "" && o.missedCandidate():
-		d.status.Digest = o.digest(filesOf(o.object))
+	case o.hindrance() == readFailed:
+		chosen = reading{failure: o.readFailure()}
+	case rollout.plan.Share:
+		chosen = o.rollout.candidate
 	}
-	if d.status.SecretName = ""; o.toSecret() && (d.why.Reason == "" || o.owns(o.object)) || !o.toSecret() && o.oldTargetRemains {
-		d.status.SecretName = o.export.Name
+	if rollout.mode == on {
+		restartGap = 0 // The way back must not wait.
 	}
-	if d.why.Reason != "" {
-		return d
-	}
-	spec, status, digest, kind := &o.export.Spec, &d.status, o.digest(o.content.files), o.target().kind
-	if !o.isCurrent(digest) {
-		d.object = o.desired(digest)
-	}
-	status.FilledOverlays, status.Sources = o.overlays(true), o.content.sources
-	changed := status.Digest != digest
-	if changed {
-		// No pod has read an object that never existed.
-		if status.Digest != "" || o.object != nil && filesOf(o.object).digest() != o.content.files.digest() {
-			status.PendingRestarts = slices.Clone(spec.Restart)
-		}
-		// A Secret's status must not keep the plain digest of its former ConfigMap.
-		if status.PreviousDigest = ""; spec.Source.Channel != "" && (!o.toSecret() || strings.HasPrefix(status.Digest, digest[:keyIDLength])) {
-			status.PreviousDigest = status.Digest
-		}
-		status.Digest, status.Revision, status.Changes = digest, int64(o.content.revision), status.Changes+1
-	}
-	if status.RestartedTime != nil {
-		d.wait = status.RestartedTime.Add(o.restartPeriod).Sub(o.now)
-	}
-	d.why = o.synced()
-	trouble := o.compareWorkloads(&d)
+	return decision{delivery: decideDelivery(o, chosen, restartGap), rollout: rollout}
+}
+
+// hindrance says why an export can't follow a rollout. Of those that apply, the first in this list counts.
+type hindrance int
+
+const (
+	// unhindered: none applies.
+	unhindered hindrance = iota
+	// notWanted: the export has no spec.rollout, is paused, or doesn't own its object.
+	notWanted
+	// noRights: the operator may not restart workloads, or list trials.
+	noRights
+	// storeDown: the store doesn't answer.
+	storeDown
+	// storeRefuses: the store can't be used for any other cause, such as missing access.
+	storeRefuses
+	// lowLevel: the leader doesn't know exports yet.
+	lowLevel
+	// uncounted: the export isn't among the channel's reporters.
+	uncounted
+	// sensitiveSource: a ConfigMap would get sensitive keys.
+	sensitiveSource
+	// readFailed: a read of the stable content or of the candidate failed, and that says nothing about either.
+	readFailed
+)
+
+// hindrance also answers in the middle of an observation. What hasn't been read yet doesn't hinder.
+func (o *observed) hindrance() hindrance {
 	switch {
-	case len(spec.Restart) > 0 && !o.mayRestart:
-		d.why = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. "+
-			"Set the chart value rbac.restartWorkloads, or remove spec.restart.", kind)
-	case len(status.PendingRestarts) == 0:
-	case changed || d.wait > 0:
-		d.why = configsync.Because(v1.ReasonSyncing, "The %s is current, and a restart is pending.", kind)
-	default:
-		d.restart, status.PendingRestarts = status.PendingRestarts, nil
+	case o.export.Spec.Rollout == nil || o.paused() || o.objectIsTaken():
+		return notWanted
+	case !o.mayRestart || o.rollout.forbidden:
+		return noRights
+	case configsync.Explain(o.storeErr).Reason == v1.ReasonStoreUnavailable:
+		return storeDown
+	case o.storeErr != nil:
+		return storeRefuses
+	case o.level < rolloutLevel:
+		return lowLevel
+	case o.rollout.uncounted:
+		return uncounted
+	case o.wouldExposeSecrets():
+		return sensitiveSource
+	case o.readFailure().Reason != "":
+		return readFailed
 	}
-	if other := o.target().other; trouble.Reason == "" && o.oldTargetRemains {
-		trouble = configsync.Because(v1.ReasonOldTargetRemains, "The %s is current, but %s %s keeps old values. Move its pods to the %[1]s, then run: %[4]s",
-			kind, other, o.export.Name, o.deleteCommand(other))
-	}
-	if trouble.Reason != "" && d.why.Reason == v1.ReasonSynced {
-		d.why = trouble
-	}
-	return d
+	return unhindered
 }
 
-// missedCandidate reports whether the operator died after it wrote a candidate that is now
-// withdrawn. Pods may have started with it, so they need a restart.
-func (o *observed) missedCandidate() bool {
-	r := o.export.Status.Rollout
-	return r != nil && r.SharedTime != nil && o.object != nil && filesOf(o.object).digest() != o.content.files.digest()
-}
-
-// lostRestart reports whether a workload needs another restart while pods may run a candidate.
-// kubectl replace drops the label and the annotation. kubectl rollout undo can bring back the
-// annotation of a withdrawn candidate.
-func (o *observed) lostRestart(w workload) bool {
-	r := o.export.Status.Rollout
-	if r == nil || r.SharedTime == nil || w.object == nil || w.missing || w.err != nil {
-		return false
-	}
-	_, template, _ := w.describe()
-	return w.digest == "" || r.Digest != o.export.Status.Digest && template != nil && !trial.Stamped(o.export, template)
-}
-
-// compareWorkloads updates the pending restarts and the missing records. It returns
-// why a workload can't follow the content, or the zero value.
-func (o *observed) compareWorkloads(d *decision) (trouble configsync.Why) {
-	var pending []v1.Workload
-	var missing []string
-	for _, name := range o.export.Spec.Restart {
-		switch w, known := o.workloads[name]; {
-		case w.missing: // Its first pods will read the current content.
-			missing = append(missing, name.Kind+"/"+name.Name)
-		case slices.Contains(d.status.PendingRestarts, name) || w.digest != "" && w.digest != digestLabel(&d.status) || o.lostRestart(w):
-			pending = append(pending, name)
-		case w.err != nil:
-			trouble = o.restartFailed(name, w.err)
-		case known && w.digest == "":
-			d.record = append(d.record, name)
+// readFailure returns the failure of a read that isn't the content's fault, or the zero value.
+func (o *observed) readFailure() configsync.Why {
+	for _, failure := range []configsync.Why{o.stable.failure, o.rollout.candidate.failure} {
+		switch failure.Reason {
+		case "", v1.ReasonRenderFailed, v1.ReasonSourceEmpty, v1.ReasonTooLarge:
+		default:
+			return failure
 		}
-	}
-	d.status.PendingRestarts = pending
-	if trouble.Reason == "" && len(missing) > 0 {
-		return configsync.Because(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
-			o.target().kind, configsync.NameSome(missing))
-	}
-	return trouble
-}
-
-// obstacle returns why the object must stay unchanged, or the zero value.
-func (o *observed) obstacle() configsync.Why {
-	if why := o.stopped(); why.Reason != "" {
-		return why
-	}
-	return o.unusable()
-}
-
-// stopped returns why the export may write no content at all, or the zero value.
-func (o *observed) stopped() configsync.Why {
-	switch {
-	case o.export.Spec.ReconcilePolicy == v1.ReconcilePaused:
-		return configsync.Paused()
-	case len(o.sensitive) > 0 && !o.toSecret():
-		return o.sensitiveKeys()
-	case o.object != nil && !o.owns(o.object):
-		return configsync.Because(o.target().taken, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", o.target().kind, o.export.Name)
 	}
 	return configsync.Why{}
 }
 
-// unusable returns why the content can't be exported, or the zero value.
-func (o *observed) unusable() configsync.Why {
-	if o.failure.Reason != "" {
-		return o.failure
+// mode says what a pass does about spec.rollout.
+type mode int
+
+const (
+	// off removes the trials. The export acts as without spec.rollout.
+	off mode = iota
+	// frozen keeps the trials and the object as they are, until the store answers.
+	frozen
+	// on follows the plan.
+	on
+)
+
+// rolloutDecision is the part of a decision that serves spec.rollout.
+type rolloutDecision struct {
+	mode mode
+	// noEffect says why spec.rollout is off, if Ready's reason doesn't say so by itself.
+	noEffect string
+	// leave is set if the export stops being a reader of its channel.
+	leave bool
+	// plan is the zero value unless the mode is on.
+	plan trial.Plan
+	// remove lists the trials that must go.
+	remove []appsv1.ReplicaSet
+	// wait is the time until the next pass.
+	wait time.Duration
+}
+
+func decideRollout(o *observed) rolloutDecision {
+	var d rolloutDecision
+	switch o.hindrance() {
+	case notWanted, sensitiveSource:
+		d = rolloutDecision{mode: off, leave: true}
+	case noRights:
+		d = rolloutDecision{mode: off, leave: true, noEffect: "the operator may not run trials. Set the chart value rbac.restartWorkloads."}
+	case storeDown:
+		d = rolloutDecision{mode: frozen}
+	case storeRefuses:
+		d = rolloutDecision{mode: off}
+	case lowLevel:
+		d = rolloutDecision{mode: off, leave: true,
+			noEffect: fmt.Sprintf("it needs feature level %d. Upgrade the RaftCluster, and set its spec.store.featureLevel.", rolloutLevel)}
+	case uncounted: // It goes on asking, to notice when it counts.
+		d = rolloutDecision{mode: off,
+			noEffect: fmt.Sprintf("channel %s doesn't count its reports. Add configexports:%s to the channel's reporters.", o.export.Spec.Source.Channel, o.export.Namespace)}
+	case readFailed:
+		d = rolloutDecision{mode: frozen, leave: !o.givesVerdict()}
+	case unhindered:
+		d = rolloutDecision{mode: on, leave: !o.givesVerdict(), plan: trial.Decide(o.trialInput())}
 	}
-	return cmp.Or(o.missingSource(), o.content.files.check(o.target().kind))
+	for _, set := range o.rollout.sets {
+		if d.mode != frozen && d.plan.Trials[set.Name] == "" {
+			d.remove = append(d.remove, set)
+		}
+	}
+	d.wait = o.rolloutWait(&d)
+	return d
 }
 
-// stamp is the pod template annotation for the current change. It includes the
-// count, because a pod may have started between a change and its reversal.
-func stamp(status *v1.ConfigExportStatus) string {
-	return fmt.Sprintf("%d-%.16s", status.Changes, status.Digest)
+// rolloutWait returns how soon spec.rollout needs another pass.
+func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
+	soon, advice := o.period/5, o.rollout.reply.Channel
+	switch {
+	case d.mode == off && len(d.remove) == 0:
+		return never
+	case d.mode == off || d.mode == frozen:
+		return soon
+	case advice.Rollout != 0 || d.plan.Memory.SharedTime != nil:
+		return soon // A rollout runs, or the workloads are on their way back from one.
+	case advice.Silence > 0:
+		return min(o.period, advice.Silence/4) // The leader must not take the export for silent.
+	}
+	return o.period
 }
 
-// digestLabel is a workload's record of the current content. A label holds 63 characters.
-func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
+// recordedRollout returns what the last pass has recorded, or the zero value.
+func (o *observed) recordedRollout() v1.ExportRolloutStatus {
+	return ptr.Deref(o.export.Status.Rollout, v1.ExportRolloutStatus{})
+}
+
+func (o *observed) trialPods() int32 { return ptr.Deref(o.export.Spec.Rollout.TrialPods, 1) }
+
+// trialSetup returns the part of trialInput that is known before the channel has answered.
+func (o *observed) trialSetup() *trial.Input {
+	return &trial.Input{Export: string(o.export.UID), TrialPods: int(o.trialPods()), Workloads: o.rollout.workloads, Memory: o.recordedRollout()}
+}
+
+func (o *observed) trialInput() *trial.Input {
+	in := o.trialSetup()
+	in.Trials = o.trials()
+	in.Document = o.rollout.reply
+	in.Delivered = o.delivered()
+	in.Now = o.now
+	if o.unusable(o.stable).Reason == "" {
+		in.Stable = o.digest(o.stable.content.files)
+	}
+	if !o.rollout.reply.Candidate {
+		return in
+	}
+	if why := o.unusable(o.rollout.candidate); why.Reason != "" {
+		in.Invalid = strings.TrimSuffix(why.Message, ".")
+	} else {
+		in.Candidate = o.digest(o.rollout.candidate.content.files)
+	}
+	return in
+}
+
+// trials describes the trials that exist, and those that the API server has refused.
+func (o *observed) trials() map[string]trial.Trial {
+	trials := map[string]trial.Trial{}
+	for i := range o.rollout.sets {
+		set := &o.rollout.sets[i]
+		trials[set.Name] = trial.ObserveTrial(set, o.rollout.pods)
+	}
+	for name, refusal := range o.rollout.refusals {
+		trials[name] = trial.Trial{Blocked: refusal, Pods: trials[name].Pods}
+	}
+	return trials
+}

@@ -1,15 +1,22 @@
 // Package configexport keeps a ConfigMap or Secret equal to a prefix of a store, and restarts
-// the workloads that use it.
+// the workloads that use it. That ConfigMap or Secret is called the object.
 //
-// A pass reads one revision, decides without I/O, and then writes. A failed or
-// empty read leaves the object unchanged, and so does another owner. The status
+// A pass has three parts:
+//
+//	observe  observe.go reads Kubernetes and one revision of the store. With spec.rollout,
+//	         reader.go also asks the channel what it gives the export.
+//	decide   decide.go chooses between the stable content and the candidate, with package trial.
+//	         delivery.go turns that content into a write of the object, and restarts. Neither does I/O.
+//	act      act.go writes the object and the workloads, and then the status that report.go
+//	         words. Only then does act_rollout.go send the verdict and change the trials.
+//
+// A failed or empty read leaves the object unchanged, and so does another owner. The status
 // records a due restart first, and the restart is idempotent, so it happens once
 // even if the operator crashes. A label on each workload records the content that it
 // runs, and outlives the ConfigExport.
 //
-// With spec.rollout, the export also reports to its channel, and package trial chooses
-// between the stable content and the candidate. The export owns each trial's ReplicaSet,
-// and that owns the copy of the candidate, so Kubernetes removes both.
+// The export owns each trial's ReplicaSet, and that owns the copy of the candidate, so
+// Kubernetes removes both.
 //
 // Sensitive keys go only to a Secret. No message quotes them, and their digest is keyed.
 //

@@ -13,9 +13,9 @@ func fallback(s *configsync.Store, o store.RenderOptions, rendered *store.Docume
 	return string(encoded), err
 }
 
-// timeless reduces a fallback to its sources and document, so a later read of the
+// sourcesAndDocument reduces a fallback to its sources and document, so a later read of the
 // same document is no change. It returns other values unchanged.
-func timeless(value string) string {
+func sourcesAndDocument(value string) string {
 	saved, err := store.DecodeCopy([]byte(value))
 	if err != nil {
 		return value

@@ -38,11 +38,13 @@ func filesOf(object client.Object) files {
 func (f files) fill(object client.Object, immutable bool) {
 	switch object := object.(type) {
 	case *corev1.ConfigMap:
-		if object.Data, object.BinaryData = f.split(); immutable {
+		object.Data, object.BinaryData = f.split()
+		if immutable {
 			object.Immutable = &immutable
 		}
 	case *corev1.Secret:
-		if object.Data = map[string][]byte{}; immutable {
+		object.Data = map[string][]byte{}
+		if immutable {
 			object.Immutable = &immutable
 		}
 		for name, value := range f {
@@ -68,7 +70,7 @@ func (f files) digest() string {
 	for _, name := range slices.Sorted(maps.Keys(f)) {
 		value := f[name]
 		if name == v1.FallbackKey {
-			value = timeless(value)
+			value = sourcesAndDocument(value)
 		}
 		fmt.Fprintf(hash, "%q %d %s", name, len(value), value)
 	}

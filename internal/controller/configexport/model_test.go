@@ -12,6 +12,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
@@ -37,26 +38,26 @@ func (w *world) require(ok bool, rule string) {
 }
 
 func (w *world) store(f files) {
-	w.content = content{files: f, keys: []int{len(f)}, revision: w.content.revision + 1}
+	w.stable.content = content{files: f, keys: []int{len(f)}, revision: w.stable.content.revision + 1}
 }
 
 // pass crashes after a number of its three steps.
-func (w *world) pass(steps int) decision {
-	d := decide(&w.observed)
-	_, nested := w.content.files["a/b"]
-	if w.failure.Reason != "" || len(w.content.files) == 0 || nested || w.object != nil && len(w.object.GetOwnerReferences()) == 0 {
+func (w *world) pass(steps int) delivery {
+	d := decide(&w.observed).delivery
+	_, nested := w.stable.content.files["a/b"]
+	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested || w.object != nil && len(w.object.GetOwnerReferences()) == 0 {
 		w.require(d.object == nil && d.restart == nil && d.why.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")
 	}
 	if d.object != nil {
-		w.owed = w.owed || w.exported != nil && !maps.Equal(w.exported, w.content.files)
-		w.object, w.exported = d.object, w.content.files
+		w.owed = w.owed || w.exported != nil && !maps.Equal(w.exported, w.stable.content.files)
+		w.object, w.exported = d.object, w.stable.content.files
 	}
 	if steps > 1 && len(d.restart) > 0 {
 		w.require(w.mayRestart, "restarts need the chart's consent")
-		if next := stamp(&w.export.Status); next != w.stamp {
+		if next := stamp.Value(w.export, &w.export.Status); next != w.stamp {
 			w.require(w.owed, "one change restarts once, and equal bytes never")
 			w.stamp, w.running, w.owed, w.restarts = next, filesOf(w.object), false, w.restarts+1
-			w.require(maps.Equal(w.running, w.content.files), "restarted pods read the new content")
+			w.require(maps.Equal(w.running, w.stable.content.files), "restarted pods read the new content")
 		}
 		d.status.RestartedTime = &metav1.Time{Time: w.now}
 	}
@@ -71,7 +72,7 @@ func (w *world) disturb(r *rand.Rand) {
 	case 0, 1:
 		w.store([]files{{}, {"a": "1"}, {"a": "2"}, {"a": "1", "b": "\xff"}, {"a/b": "1"}}[r.IntN(5)])
 	case 2:
-		w.failure = []configsync.Why{{}, {}, {Reason: v1.ReasonStoreUnavailable}}[r.IntN(3)]
+		w.stable.failure = []configsync.Why{{}, {}, {Reason: v1.ReasonStoreUnavailable}}[r.IntN(3)]
 	case 3:
 		w.object = []client.Object{nil, nil, w.target().empty()}[r.IntN(3)]
 	case 4:
@@ -91,7 +92,7 @@ func (w *world) disturb(r *rand.Rand) {
 func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 	restarts := 0
 	for seed := range uint64(2000) {
-		w := &world{t: t, seed: seed, running: files{"a": "1"}, observed: observed{restartPeriod: 10 * time.Second, export: &v1.ConfigExport{
+		w := &world{t: t, seed: seed, running: files{"a": "1"}, observed: observed{period: 10 * time.Second, export: &v1.ConfigExport{
 			ObjectMeta: metav1.ObjectMeta{Name: "app", UID: "1"}, Spec: v1.ConfigExportSpec{Restart: []v1.Workload{{Kind: "Deployment", Name: "app"}}},
 		}}}
 		if seed >= 1000 {
@@ -104,10 +105,10 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 			w.disturb(r)
 		}
 		w.store(files{"a": "2"})
-		w.failure, w.object, w.mayRestart, w.now = configsync.Why{}, nil, true, w.now.Add(time.Minute)
+		w.stable.failure, w.object, w.mayRestart, w.now = configsync.Why{}, nil, true, w.now.Add(time.Minute)
 		w.pass(3)
 		w.pass(3)
-		w.require(maps.Equal(w.running, w.content.files), "the workload ends with the stored content")
+		w.require(maps.Equal(w.running, w.stable.content.files), "the workload ends with the stored content")
 		w.store(files{"a": "2"})
 		before := w.export.Status
 		d := w.pass(3)

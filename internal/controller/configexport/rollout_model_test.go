@@ -221,12 +221,9 @@ func (s *stage) admit(old, object client.Object) error {
 func (s *stage) run(d time.Duration) {
 	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(tick) {
 		for again := 0; again < 4 && !s.now.Before(s.downUntil); again++ {
-			p := &pass{
-				controller: s.controller, Driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, source: s, level: 6,
-				observed: observed{export: s.export().DeepCopy(), now: s.now, mayRestart: true, digestKey: []byte("key")},
-			}
-			p.Period = 10 * time.Second
-			_, wait, err := p.sync(s.t.Context())
+			p := &pass{driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, readers: &s.controller.readers, source: s}
+			o := &observed{export: s.export().DeepCopy(), level: 6, digestKey: []byte("key"), now: s.now, mayRestart: true, period: 10 * time.Second}
+			_, wait, err := p.sync(s.t.Context(), o)
 			s.require(err == nil || s.now.Before(s.downUntil), fmt.Sprint("a pass failed: ", err))
 			if wait > settleTime {
 				break

@@ -2,7 +2,6 @@ package configexport
 
 import (
 	"cmp"
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
@@ -41,25 +40,11 @@ func (o *observed) owns(object client.Object) bool {
 	return object != nil && metav1.IsControlledBy(object, o.export)
 }
 
-// readTargets reads the export's object, and the one of the other kind if the export may own it.
-func (o *observed) readTargets(ctx context.Context, live client.Reader) (err error) {
-	if _, known := targets[o.target().kind]; !known {
-		return fmt.Errorf("this operator doesn't know target %s; upgrade it", o.export.Spec.Target)
-	}
-	read := func(kind v1.ExportTarget) (client.Object, error) {
-		object := targets[kind].empty()
-		if err := live.Get(ctx, client.ObjectKeyFromObject(o.export), object); err != nil {
-			return nil, client.IgnoreNotFound(err)
-		}
-		return object, nil
-	}
-	if o.object, err = read(o.target().kind); err != nil || !o.toSecret() && o.export.Status.SecretName == "" {
-		return err
-	}
-	other, err := read(o.target().other)
-	o.oldTargetRemains = o.owns(other)
-	return err
-}
+// objectIsTaken reports whether an object with the export's name exists, but isn't the export's.
+func (o *observed) objectIsTaken() bool { return o.object != nil && !o.owns(o.object) }
+
+// wouldExposeSecrets reports whether the source has sensitive keys, and the object is a ConfigMap.
+func (o *observed) wouldExposeSecrets() bool { return len(o.sensitive) > 0 && !o.toSecret() }
 
 // keyIDLength is the number of characters at the start of a keyed digest that identify its key.
 const keyIDLength = 8
@@ -95,13 +80,20 @@ func isDigest(text string) bool {
 }
 
 // isCurrent reports whether the object has the content and the operator's metadata.
-func (o *observed) isCurrent(digest string) bool {
-	return o.object != nil && filesOf(o.object).digest() == o.content.files.digest() && o.object.GetLabels()[v1.LabelExport] == o.export.Name &&
-		(!o.toSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest)
+func (o *observed) isCurrent(f files, digest string) bool {
+	if o.object == nil || o.objectDiffers(f) || o.object.GetLabels()[v1.LabelExport] != o.export.Name {
+		return false
+	}
+	return !o.toSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest
+}
+
+// objectDiffers reports whether the object exists, and has other files.
+func (o *observed) objectDiffers(f files) bool {
+	return o.object != nil && filesOf(o.object).digest() != f.digest()
 }
 
 // desired keeps the metadata that others have added.
-func (o *observed) desired(digest string) client.Object {
+func (o *observed) desired(f files, digest string) client.Object {
 	object := o.target().empty()
 	if o.object != nil {
 		object, _ = o.object.DeepCopyObject().(client.Object)
@@ -114,7 +106,7 @@ func (o *observed) desired(digest string) client.Object {
 	if secret, ok := object.(*corev1.Secret); ok {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}
-	o.content.files.fill(object, false)
+	f.fill(object, false)
 	return object
 }
 
@@ -122,16 +114,6 @@ func ownedBy(owner client.Object, kind schema.GroupVersionKind) []metav1.OwnerRe
 	reference := metav1.NewControllerRef(owner, kind)
 	reference.BlockOwnerDeletion = nil // It would need a right to the owner's finalizers.
 	return []metav1.OwnerReference{*reference}
-}
-
-func writeTarget(ctx context.Context, c client.Client, current, desired client.Object) error {
-	switch {
-	case desired == nil:
-		return nil
-	case current == nil:
-		return c.Create(ctx, desired)
-	}
-	return c.Patch(ctx, desired, configsync.Locked(current))
 }
 
 // deleteCommand deletes the export's object of a kind.
@@ -147,4 +129,22 @@ func (o *observed) sensitiveKeys() configsync.Why {
 	}
 	return configsync.Because(v1.ReasonSensitiveKeys, "The source overlaps the sensitive prefixes %s, which no ConfigMap may hold. "+
 		"Set spec.target to Secret, or narrow spec.source.%s", configsync.NameSome(o.sensitive), old)
+}
+
+// oldTargetTrouble reports an object of the other kind that the export still owns, or is the zero value.
+func (o *observed) oldTargetTrouble() configsync.Why {
+	if !o.oldTargetRemains {
+		return configsync.Why{}
+	}
+	kind, other := o.target().kind, o.target().other
+	return configsync.Because(v1.ReasonOldTargetRemains, "The %s is current, but %s %s keeps old values. Move its pods to the %[1]s, then run: %[4]s",
+		kind, other, o.export.Name, o.deleteCommand(other))
+}
+
+// ownsSecret reports whether the export has a Secret, as its object or as its old one.
+func (o *observed) ownsSecret() bool {
+	if o.toSecret() {
+		return o.owns(o.object)
+	}
+	return o.oldTargetRemains
 }

@@ -3,9 +3,6 @@ package configexport
 import (
 	"context"
 	"errors"
-	"fmt"
-	"strings"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -18,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
 // workload is the observed state of one entry of spec.restart.
@@ -28,8 +24,9 @@ type workload struct {
 	// record is a label, because a Deployment copies annotations to its ReplicaSets.
 	digest  string
 	missing bool
-	// err is why the operator can't restart the workload.
-	err error
+	// err is why the operator can't restart the workload. unread is set if that is a failed read.
+	err    error
+	unread bool
 }
 
 func emptyWorkload(kind string) client.Object {
@@ -52,41 +49,32 @@ func hasWorkloadRef(object client.Object) bool {
 	return ok
 }
 
-// describe returns a workload's selector and template, and whether its controller says
-// that pods are missing or outdated. It returns nil for Argo's Rollout.
-func (w workload) describe() (_ *metav1.LabelSelector, _ *corev1.PodTemplateSpec, short bool) {
+// pods returns a workload's selector and template. It returns nil for Argo's Rollout.
+func (w workload) pods() (*metav1.LabelSelector, *corev1.PodTemplateSpec) {
 	switch o := w.object.(type) {
 	case *appsv1.Deployment:
-		s := &o.Status
-		short = s.ObservedGeneration == o.Generation && (s.AvailableReplicas < ptr.Deref(o.Spec.Replicas, 1) || s.UpdatedReplicas < s.Replicas)
-		return o.Spec.Selector, &o.Spec.Template, short
+		return o.Spec.Selector, &o.Spec.Template
 	case *appsv1.StatefulSet:
-		return o.Spec.Selector, &o.Spec.Template, o.Status.ObservedGeneration == o.Generation && o.Status.AvailableReplicas < ptr.Deref(o.Spec.Replicas, 1)
+		return o.Spec.Selector, &o.Spec.Template
 	case *appsv1.DaemonSet:
-		return o.Spec.Selector, &o.Spec.Template, o.Status.ObservedGeneration == o.Generation && o.Status.NumberUnavailable > 0
+		return o.Spec.Selector, &o.Spec.Template
 	}
-	return nil, nil, false
+	return nil, nil
 }
 
-// startTime is how long a restarted workload may take before Ready names it.
-const startTime = 30 * time.Second
-
-// unavailable returns a sentence about the first restarted workload that lacks available pods.
-// soon is set while that can change without an event that the operator watches.
-func (o *observed) unavailable(status *v1.ConfigExportStatus) (note string, soon bool) {
-	if status.RestartedTime == nil {
-		return "", false
+// lacksPods reports whether a workload's controller has seen its spec, and says that pods are missing or outdated.
+func (w workload) lacksPods() bool {
+	switch o := w.object.(type) {
+	case *appsv1.Deployment:
+		missing := o.Status.AvailableReplicas < ptr.Deref(o.Spec.Replicas, 1)
+		outdated := o.Status.UpdatedReplicas < o.Status.Replicas
+		return o.Status.ObservedGeneration == o.Generation && (missing || outdated)
+	case *appsv1.StatefulSet:
+		return o.Status.ObservedGeneration == o.Generation && o.Status.AvailableReplicas < ptr.Deref(o.Spec.Replicas, 1)
+	case *appsv1.DaemonSet:
+		return o.Status.ObservedGeneration == o.Generation && o.Status.NumberUnavailable > 0
 	}
-	if o.now.Sub(status.RestartedTime.Time) < startTime {
-		return "", true
-	}
-	for _, name := range o.export.Spec.Restart {
-		if _, template, short := o.workloads[name].describe(); short && template.Annotations[v1.AnnotationExportPrefix+o.export.Name] != "" {
-			return fmt.Sprintf("Warning: %s %s is not fully available after its restart. Run: kubectl -n %s rollout status %s/%[2]s",
-				name.Kind, name.Name, o.export.Namespace, strings.ToLower(name.Kind)), true
-		}
-	}
-	return "", false
+	return false
 }
 
 func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExport) map[v1.Workload]workload {
@@ -97,7 +85,7 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 		case apierrors.IsNotFound(err) || meta.IsNoMatchError(err):
 			w.missing = true
 		case err != nil:
-			w.err = err
+			w.err, w.unread = err, true
 		case w.object.GetLabels()[v1.LabelCluster] != "":
 			w.err = errors.New("it belongs to a RaftCluster; remove it from spec.restart")
 		case hasWorkloadRef(w.object):
@@ -110,30 +98,6 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 	return all
 }
 
-// updateWorkloads writes the records and restarts of a decision. A failed restart stays pending.
-func updateWorkloads(ctx context.Context, d *configsync.Driver, o *observed, next *decision) {
-	export := o.export
-	record := fmt.Sprintf(`"metadata":{"labels":{%q:%q}}`, v1.LabelDigestPrefix+export.Name, digestLabel(&next.status))
-	// The UID makes the stamps of a re-created export differ from earlier ones.
-	restart := fmt.Sprintf(`"spec":{"template":{"metadata":{"annotations":{%q:"%s-%.8s"}}}}`,
-		v1.AnnotationExportPrefix+export.Name, stamp(&next.status), export.UID)
-	for _, name := range next.record {
-		if err := o.workloads[name].patch(ctx, d.Client, "{"+record+"}"); err != nil {
-			next.why = o.restartFailed(name, err)
-		}
-	}
-	for _, name := range next.restart {
-		w := o.workloads[name]
-		if err := w.patch(ctx, d.Client, "{"+record+","+restart+"}"); err != nil {
-			next.status.PendingRestarts, next.why = append(next.status.PendingRestarts, name), o.restartFailed(name, err)
-			continue
-		}
-		next.status.RestartedTime = &metav1.Time{Time: o.now}
-		d.Record(export, w.object, corev1.EventTypeNormal,
-			configsync.Because("Restarted", "Restarted %s %s for revision %d.", name.Kind, name.Name, next.status.Revision))
-	}
-}
-
 // patch writes under the operator's field manager, so other managers' applies keep
 // the fields. Unlike an apply, a merge patch never creates the workload.
 func (w workload) patch(ctx context.Context, c client.Client, patch string) error {
@@ -141,8 +105,4 @@ func (w workload) patch(ctx context.Context, c client.Client, patch string) erro
 		return w.err
 	}
 	return c.Patch(ctx, w.object, client.RawPatch(types.MergePatchType, []byte(patch)))
-}
-
-func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
-	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
 }

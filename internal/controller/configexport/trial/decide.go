@@ -74,7 +74,8 @@ func newDecider(in *Input) *decider {
 		default:
 			d.tried = append(d.tried, w)
 		}
-		if d.judges = append(d.judges, w); w.NoProbe {
+		d.judges = append(d.judges, w)
+		if w.NoProbe {
 			d.note("Warning: %s has no readiness probe, so only a crash rejects a change.", w)
 		}
 	}
@@ -86,7 +87,8 @@ func newDecider(in *Input) *decider {
 // It needs only TrialPods, Workloads and Memory.
 func Greeting(in *Input) store.Verdict {
 	v := newDecider(in).Verdict
-	if v.Facts.Trial = in.Memory.Phase == v1.ExportTrial && !v.Facts.NoTrial; in.Memory.FailsOnStable {
+	v.Facts.Trial = in.Memory.Phase == v1.ExportTrial && !v.Facts.NoTrial
+	if in.Memory.FailsOnStable {
 		v.Facts.Stable = store.StableFailed
 	}
 	return v
@@ -132,7 +134,7 @@ func shared(phase v1.ExportPhase) bool {
 
 // remember drops what the memory holds of an earlier candidate, and reports whether there is one now.
 func (d *decider) remember() (offered bool) {
-	m, id := d.m, int64(d.advice.Rollout) //nolint:gosec // a revision
+	m, id := d.m, int64(d.advice.Rollout)
 	if m.Digest == d.Stable && shared(m.Phase) {
 		m.SharedTime = nil // The rollout has completed.
 	}
@@ -167,7 +169,8 @@ func (d *decider) retreat() (pending bool) {
 			if !d.mayRunCandidate(&p) {
 				continue
 			}
-			if pending = true; w.keeps(&p) {
+			pending = true
+			if w.keeps(&p) {
 				d.Stuck = append(d.Stuck, p.Name)
 			}
 		}
@@ -202,7 +205,8 @@ func (d *decider) judgeStable() {
 			}
 		}
 	}
-	if d.m.FailsOnStable = d.failure.text != ""; working == len(d.judges) {
+	d.m.FailsOnStable = d.failure.text != ""
+	if working == len(d.judges) {
 		d.Verdict.Facts.Stable = store.StableWorked
 	}
 }
@@ -244,7 +248,8 @@ func (d *decider) time() *metav1.Time { return &metav1.Time{Time: d.Now.Truncate
 // wait gives no verdict, and suspends the leader's timeout.
 func (d *decider) wait(kind store.ReaderWait, format string, args ...any) {
 	d.Verdict.State, d.Verdict.Facts.Waiting = store.ReaderApplying, kind
-	if d.say(v1.ReasonProgressing, format, args...); kind == store.WaitRoom {
+	d.say(v1.ReasonProgressing, format, args...)
+	if kind == store.WaitRoom {
 		d.Reason = v1.ReasonCandidateBlocked
 	}
 }

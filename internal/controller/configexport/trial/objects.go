@@ -15,6 +15,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 )
 
 // Observe describes a Deployment, StatefulSet or DaemonSet. sets and pods are those that its selector matches.
@@ -43,8 +44,8 @@ func Observe(export *v1.ConfigExport, object metav1.Object, sets []appsv1.Replic
 	case *appsv1.DaemonSet:
 		template = &o.Spec.Template
 		w = Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled)}
-		stamp := v1.AnnotationExportPrefix + export.Name
-		w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool { return p.Annotations[stamp] == template.Annotations[stamp] })
+		key := stamp.Key(export)
+		w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool { return p.Annotations[key] == template.Annotations[key] })
 		if o.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
 			w.NoVerdict = "its strategy is OnDelete"
 		}
@@ -54,14 +55,9 @@ func Observe(export *v1.ConfigExport, object metav1.Object, sets []appsv1.Replic
 	if w.Kind != "Deployment" {
 		w.NoTrial = "it allows no extra pod"
 	}
-	w.Name, w.Template, w.Unstamped = object.GetName(), templateHash(template), !Stamped(export, template)
+	w.Name, w.Template, w.Unstamped = object.GetName(), templateHash(template), !stamp.IsCurrent(export, template)
 	w.NoProbe = !slices.ContainsFunc(slices.Concat(template.Spec.Containers, template.Spec.InitContainers), func(c corev1.Container) bool { return c.ReadinessProbe != nil })
 	return w
-}
-
-// Stamped reports whether a template has the restart annotation for the content in the export's status.
-func Stamped(export *v1.ConfigExport, template *corev1.PodTemplateSpec) bool {
-	return strings.Contains(template.Annotations[v1.AnnotationExportPrefix+export.Name], fmt.Sprintf("-%.16s-", export.Status.Digest))
 }
 
 func observeDeployment(o *appsv1.Deployment, sets []appsv1.ReplicaSet, pods []corev1.Pod) Workload {
@@ -74,7 +70,8 @@ func observeDeployment(o *appsv1.Deployment, sets []appsv1.ReplicaSet, pods []co
 		template := set.Spec.Template.DeepCopy()
 		delete(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 		current := equality.Semantic.DeepEqual(template, &o.Spec.Template)
-		if w.Pods = append(w.Pods, podsOf(set, pods, func(*corev1.Pod) bool { return current })...); current {
+		w.Pods = append(w.Pods, podsOf(set, pods, func(*corev1.Pod) bool { return current })...)
+		if current {
 			w.Blocked = refusal(set)
 		}
 	}

@@ -105,7 +105,8 @@ func (d *decider) judgeTrials() (ready []string, held time.Duration, done bool) 
 			d.m.FailsOnStable = true // One of its pods has had 30 s more than the trial needed.
 		}
 	}
-	if d.m.Excused = excused; retry {
+	d.m.Excused = excused
+	if retry {
 		d.m.Retries, d.m.Excused, d.Plan.Trials = d.m.Retries+1, nil, nil
 		d.wait(store.WaitProgress, "The trial of release %s starts again.", d.m.Release)
 	}
@@ -133,7 +134,7 @@ func (d *decider) watch() {
 		}
 	}
 	d.Verdict.Facts.Pods = store.JoinPods(ready)
-	switch last, count := d.m.Progress, int32(len(ready)); { //nolint:gosec // a count of pods
+	switch last, count := d.m.Progress, int32(len(ready)); {
 	case complete || d.m.Phase == v1.ExportUpdated:
 		d.m.Phase, d.m.Progress, d.Verdict.State = v1.ExportUpdated, nil, store.ReaderAccepted
 		d.say(v1.ReasonProgressing, "The workloads run release %s, which isn't stable yet.", d.m.Release)

@@ -1,0 +1,86 @@
+package configexport
+
+import (
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// observed is everything that a decision depends on. Its methods are questions: they do no I/O,
+// and change nothing.
+type observed struct {
+	export *v1.ConfigExport
+	// object is the ConfigMap or Secret with the export's name, or nil.
+	object client.Object
+	// oldTargetRemains is set if the export also owns an object of the other kind.
+	oldTargetRemains bool
+	// workloads has the entries of spec.restart, unless restarts are off.
+	workloads map[v1.Workload]workload
+
+	// storeErr says why the store can't be opened, or didn't take the export's report.
+	storeErr error
+	// level is the store's feature level.
+	level int64
+	// digestKey is set for a Secret. sensitive lists the sensitive prefixes that the source overlaps.
+	digestKey []byte
+	sensitive []string
+	// stable is the content that the spec names. For a channel, that is its stable release.
+	stable  reading
+	rollout observedRollout
+
+	now        time.Time
+	mayRestart bool
+	// period is the time between passes that poll, and between the restarts of a plain export.
+	period time.Duration
+}
+
+// reading is the result of one read of the export's source.
+type reading struct {
+	// content is void after a failure.
+	content content
+	failure configsync.Why
+	// undone is set if the content is a channel's stable release after an undo.
+	undone bool
+}
+
+// observedRollout is what spec.rollout adds to a pass. An export with a hindrance may lack all but sets.
+type observedRollout struct {
+	// sets are the ReplicaSets of the export's trials. forbidden is set if the operator may not list them.
+	sets      []appsv1.ReplicaSet
+	forbidden bool
+	// pods are those of all workloads, trial pods included.
+	pods      []corev1.Pod
+	workloads []trial.Workload
+	// refusals holds, by a trial's name, why the API server refused one of its objects in the last pass.
+	refusals map[string]string
+
+	// reply is the channel's answer to the verdict sent. uncounted is set instead if the channel ignores the export.
+	sent      store.Verdict
+	reply     store.Document
+	uncounted bool
+	// candidate is read only if the reply offers one.
+	candidate reading
+}
+
+func (o *observed) paused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
+
+func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
+
+// givesVerdict reports whether the pods of some workload can judge a change. Only then is the export a reader.
+func (o *observed) givesVerdict() bool {
+	return slices.ContainsFunc(o.rollout.workloads, func(w trial.Workload) bool { return w.Judges() })
+}
+
+// podsMayRunCandidate reports whether the workloads got a candidate that has neither become stable nor left all pods.
+func (o *observed) podsMayRunCandidate() bool {
+	record := o.export.Status.Rollout
+	return record != nil && record.SharedTime != nil
+}

@@ -1,0 +1,45 @@
+package configexport
+
+import (
+	"context"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// source is an export's way to its store.
+type source interface {
+	// read returns the export's content in a release, or for "" the one that the spec names.
+	read(ctx context.Context, release string) (content, error)
+	// report sends a verdict to the channel, and returns what the channel gives the export.
+	report(ctx context.Context, v store.Verdict) (*store.Document, error)
+	// undone reports whether the channel is known to have returned to its previous release.
+	undone(ctx context.Context) bool
+}
+
+// storeSource is the source of one version of an export's spec.
+type storeSource struct {
+	store  *configsync.Store
+	spec   v1.ConfigExportSpec
+	reader string
+}
+
+func (s *storeSource) read(ctx context.Context, release string) (content, error) {
+	spec := s.spec
+	if release != "" {
+		spec.Source.Release, spec.Source.Channel = release, ""
+	}
+	return read(ctx, s.store, &spec)
+}
+
+func (s *storeSource) report(ctx context.Context, v store.Verdict) (*store.Document, error) {
+	options := renderOptions(&s.spec)
+	options.Reader = s.reader
+	return s.store.Report(ctx, s.store.Namespace, options, v)
+}
+
+func (s *storeSource) undone(ctx context.Context) bool {
+	channel, err := s.store.Channel(ctx, s.store.Namespace, s.spec.Source.Channel, store.ChannelOptions{})
+	return err == nil && channel.Rollout != nil && channel.Rollout.State == store.RolloutUndone
+}

@@ -25,23 +25,39 @@ type revertOptions struct {
 	yes, dryRun         bool
 }
 
-// revertConflictError names the keys that changed after a revision.
+// revertConflictError names the keys that changed after a revision and don't merge.
 type revertConflictError struct{ preview *client.RevertPreview }
 
 func (e *revertConflictError) Error() string {
-	var keys []string
 	p := e.preview
-	for _, c := range p.Changes[:min(p.Conflicts, len(p.Changes), conflictsNamed)] {
-		if c.Before == nil {
-			keys = append(keys, fmt.Sprintf("%q (deleted)", c.Key))
-		} else {
-			keys = append(keys, fmt.Sprintf("%q (revision %d)", c.Key, c.Before.Revision))
+	var keys []string
+	unnamed := p.Conflicts
+	for _, c := range p.Changes[:min(p.Conflicts, len(p.Changes))] {
+		switch {
+		case c.Merged != nil:
+			unnamed--
+		case len(keys) < conflictsNamed:
+			unnamed--
+			keys = append(keys, describeConflict(c))
 		}
 	}
-	if more := p.Conflicts - len(keys); more > 0 {
-		keys = append(keys, fmt.Sprintf("%d more", more))
+	if unnamed > 0 {
+		keys = append(keys, fmt.Sprintf("%d more", unnamed))
+	}
+	if len(keys) == 0 {
+		return fmt.Sprintf("nothing was written: keys changed after revision %d, and it is too large to merge", p.Reverts)
 	}
 	return fmt.Sprintf("nothing was written: these keys changed after revision %d: %s", p.Reverts, strings.Join(keys, ", "))
+}
+
+func describeConflict(c client.RevertChange) string {
+	switch {
+	case c.Before == nil:
+		return fmt.Sprintf("%q (deleted)", c.Key)
+	case c.Refusal == "":
+		return fmt.Sprintf("%q (revision %d)", c.Key, c.Before.Revision)
+	}
+	return fmt.Sprintf("%q (revision %d: %s)", c.Key, c.Before.Revision, c.Refusal)
 }
 
 // Is gives the error the exit status of a failed condition.
@@ -106,6 +122,8 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	}
 	if merges(preview) {
 		result, err = writeMerged(ctx, env, c, preview)
+	} else if preview != nil && preview.Conflicts > 0 {
+		err = &explainedConflict{preview, err}
 	}
 	if err != nil {
 		return err
@@ -116,6 +134,23 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	defer rollouts.NoteWayBack(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
 }
+
+// explainedConflict is the node's refusal of a revert, and why the first key doesn't merge.
+type explainedConflict struct {
+	preview *client.RevertPreview
+	cause   error
+}
+
+func (e *explainedConflict) Error() string {
+	for _, c := range e.preview.Changes {
+		if c.Refusal != "" {
+			return fmt.Sprintf("%v; %q doesn't merge: %s", e.cause, c.Key, c.Refusal)
+		}
+	}
+	return e.cause.Error()
+}
+
+func (e *explainedConflict) Unwrap() error { return e.cause }
 
 // merges reports whether a preview has conflicts, all of which merge, and lists every key.
 func merges(p *client.RevertPreview) bool {

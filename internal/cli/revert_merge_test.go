@@ -2,7 +2,6 @@ package cli
 
 import (
 	"encoding/json"
-	"flag"
 	"fmt"
 	"io"
 	"maps"
@@ -13,9 +12,8 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
 )
-
-var fullReverts = flag.Bool("full-reverts", false, "revert 2,500 generated edits instead of 250")
 
 // A settingsFile has a value, or "", for each field of each section. Section 0 is the top level.
 // Sections share their field names and draw from few values, so lines repeat as in real files.
@@ -125,10 +123,8 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 	c, err := client.New(client.Options{Endpoints: []string{g.server.URL}})
 	g.check(err)
 	defer c.Close()
-	rounds, ordinary, refused, sameBytes := 250, 0, 0, 0
-	if *fullReverts {
-		rounds = 2500
-	}
+	rounds := tier.Size(250, 2500)
+	ordinary, refused, sameBytes := 0, 0, 0
 	for round := range rounds {
 		random := rand.New(rand.NewPCG(1, uint64(round)))
 		flip := func() bool { return random.IntN(2) == 0 }
@@ -176,6 +172,9 @@ func TestARevertChangesExactlyItsFieldsOrIsRefused(t *testing.T) {
 	t.Logf("%d edits; of %d ordinary ones, %d were refused, and %d gave the very bytes of the model", rounds, ordinary, refused, sameBytes)
 	if refused*20 > ordinary {
 		t.Error("more than 5 % were refused")
+	}
+	if sameBytes*2 < ordinary {
+		t.Error("fewer than half kept the layout of the model")
 	}
 }
 
@@ -225,4 +224,25 @@ func TestAMergedRevertWritesOnlyWhatItShowed(t *testing.T) {
 	}
 	g.want("revert pay 5 --yes --reason why", "", 0, "8")
 	g.want("log pay --count 1", "", 0, "why\n    modified a.env\n      A: 2 -> 1\n    deleted new")
+}
+
+func TestARefusedRevertNamesOnlyWhatDoesNotMerge(t *testing.T) {
+	g := newGuarded(t)
+	g.want("settings set --feature-level 6", "", 0, "")
+	write := func(list, variables, revision string) {
+		g.want("txn pay -", fmt.Sprintf(`{"then":[{"op":"put","key":"a.env","text":%q},{"op":"put","key":"l.yaml","text":%q}]}`, variables, list), 0, revision)
+	}
+	write("flags: [{host: a, n: 1}]", "A=1\nB=1\n", "4")
+	write("flags: [{host: a, n: 2}]", "A=2\nB=1\n", "5")
+	write("flags: [{host: b, n: 2}]", "A=2\nB=2\n", "6")
+	const cause = `it is unclear which item of the field "flags" the revision changed`
+	g.want("revert pay 5 --dry-run", "", exitChanged, `after revision 5: "l.yaml" (revision 6: `+cause+")\n")
+	g.want("revert pay 5 --yes", "", exitChanged, `"l.yaml" doesn't merge: `+cause)
+
+	// A key that somebody repaired by hand doesn't hold up the others.
+	g.want("put pay l.yaml -", "flags: [{host: a, n: 1}, {host: b, n: 2}]", 0, "7")
+	g.want("revert pay 5 --yes", "", 0, "8")
+	g.want("get pay a.env", "", 0, "A=1\nB=2\n")
+	g.want("get pay l.yaml", "", 0, "flags: [{host: a, n: 1}, {host: b, n: 2}]")
+	g.want("revert pay 5 --yes", "", exitChanged, "a later change undid the revision")
 }

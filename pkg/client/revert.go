@@ -65,6 +65,8 @@ type RevertChange struct {
 	// Merged is set for a conflict that merges: it is Before without the revision's change.
 	// Revert still fails. Write it in a Txn that requires Before's revision.
 	Merged *Entry `json:"merged,omitempty"`
+	// Refusal says why a conflict doesn't merge. Nodes up to 0.4.0 leave it empty.
+	Refusal string `json:"refusal,omitempty"`
 }
 
 // PreviewRevert returns what Revert would do now. Conflicts are no error.

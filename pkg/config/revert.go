@@ -60,6 +60,8 @@ type Undo struct {
 	Conflict bool
 	// Merged is Now without the revision's change, or nil. Store.MergeConflicts sets it.
 	Merged *Entry
+	// Refusal says why Store.MergeConflicts didn't merge a conflict.
+	Refusal string
 }
 
 // undos leaves out the keys that the revision wrote without changing their content.

@@ -63,6 +63,7 @@ test('a revert skips a key that changed again, and needs only the rollback right
   await page.getByLabel('Filter by namespace').selectOption('undo');
   await click(page, `Revert revision ${bad}`);
   await see(tray(page), 'This key changed again later');
+  await see(tray(page), /can't be separated: the text changed again at or near line 1/);
   await publish(page);
   assert.deepEqual(await values('undo'), { a: '1', b: '3' });
   await page.getByLabel('Filter by author').fill('on-call');

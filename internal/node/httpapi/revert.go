@@ -31,6 +31,7 @@ type undoHead struct {
 	Key      string `json:"key"`
 	Change   string `json:"change"`
 	Conflict bool   `json:"conflict,omitempty"`
+	Refusal  string `json:"refusal,omitempty"`
 }
 
 // postRevert serves /v1/revert/{namespace}.
@@ -95,7 +96,7 @@ func writePreview(w http.ResponseWriter, standing config.Standing, revert config
 	})
 	d.each("changes", len(shown), func(i int) {
 		u := shown[i]
-		d.open(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict})
+		d.open(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict, Refusal: u.Refusal})
 		d.sides(revert.Namespace, u.Now, u.Then)
 		if u.Merged != nil {
 			d.text(`,"merged":`)

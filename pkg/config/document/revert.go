@@ -1,180 +1,240 @@
 package document
 
 import (
-	"cmp"
-	"maps"
-	"regexp"
+	"bytes"
+	"errors"
+	"fmt"
 	"slices"
-	"strconv"
 	"strings"
-
-	"github.com/aymanbagabas/go-udiff/lcs"
 )
 
 const (
 	// MaxRevertBytes limits each version of a file that Revert merges.
 	MaxRevertBytes = 256 << 10
 	// pieceBytes is the memory of one piece of text during a merge. A piece may be one byte.
-	pieceBytes = 128
+	pieceBytes = 192
+	// matchBytes is the memory of one node while the items of lists are matched.
+	matchBytes = 2 * nodeBytes
 )
 
-// These cut a text into pieces. The end of a string or comment is optional, so matching takes linear time.
+// A revert works on three versions of a file: then is the one before the revision, made is
+// what the revision wrote, and now is the current one.
+type versions[T any] struct{ then, made, now T }
+
+func (v versions[T]) all() []T { return []T{v.then, v.made, v.now} }
+
 var (
-	linePieces   = regexp.MustCompile(`.*\n`)
-	memberPieces = regexp.MustCompile(`(?:"(?:[^"\\\n]|\\.)*"?|[^,{\[\n])*[,{\[\n]`)
-	wordPieces   = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"?|//.*|/\*(?s:.*?)(?:\*/|\z)|[\w.+-]+|(?s:.)`)
+	errRevertSize    = fmt.Errorf("a version has more than %d KiB, which is too much to merge", MaxRevertBytes>>10)
+	errRevertBinary  = errors.New("a binary value can't be merged")
+	errRevertCharset = errors.New("the versions have different charsets")
+	errRevertSyntax  = errors.New("a merge by lines would break the file's syntax")
+	errRevertLayout  = errors.New("no merge of the text changes only the revision's fields")
 )
 
-// Revert merges three ways: it takes the change from then to made out of now, and keeps
-// now's other changes, comments and layout. It returns nil if it can't.
-//
-// It merges the text by lines, by members and by words. It returns the first result that
-// parses, and in which exactly the change's fields are restored. A text without fields
-// merges only by lines, and only if the changes don't touch.
+// Revert returns the value of MergeRevert's result, or nil if that fails.
 func (w *Workspace) Revert(then, made, now Part) (merged []byte) {
-	var texts [3]string
-	var trees [3]*node
-	format := formatOf(now)
-	for i, p := range []Part{then, made, now} {
-		if len(p.Value) > MaxRevertBytes || p.MediaType != now.MediaType || format == "" && slices.Contains(p.Value, 0) {
-			return nil
-		}
-		if trees[i] = w.documentsOf(p); format != "" && trees[i] == nil {
-			return nil
-		}
-		texts[i] = strings.TrimSuffix(string(p.Value), "\n") + "\n"
+	result, err := w.MergeRevert(then, made, now)
+	if err != nil {
+		return nil
 	}
-	for attempt := range 6 {
-		result := now
-		err := w.Run(pieceBytes*int64(len(texts[0])+len(texts[1])+len(texts[2])), func() error {
-			result.Value = mergeTexts(texts, format, []*regexp.Regexp{linePieces, memberPieces, wordPieces}[attempt/2], attempt%2 == 1)
-			return nil
-		})
-		if n := len(result.Value); n > 0 && !slices.Equal(now.Value[max(0, len(now.Value)-1):], []byte("\n")) {
-			result.Value = result.Value[:n-1]
+	return result.Value
+}
+
+// MergeRevert merges three ways: it takes the change from then to made out of now, and keeps
+// now's other changes, comments and layout. An error says why it can't. It names a field or
+// a line of now, and quotes no value.
+//
+// If all versions parse, exactly the change's fields go back. An item of a list is found by
+// its content or its name, never by its position. Other texts merge by lines, and the result
+// must parse if now does.
+func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
+	parts := versions[Part]{then, made, now}
+	result := now
+	if made.MediaType == now.MediaType {
+		result.MediaType = then.MediaType
+	}
+	if err := w.checkMergeable(parts, result.MediaType); err != nil {
+		return Part{}, err
+	}
+	r := &fileRevert{
+		workspace: w,
+		parts:     parts,
+		readAs:    now,
+		texts:     versions[string]{withFinalNewline(then), withFinalNewline(made), withFinalNewline(now)},
+	}
+	if formatOf(now) == "" { // A later upload may have lost the media type.
+		r.readAs = made
+	}
+	var err error
+	result.Value, err = r.merge()
+	if err != nil {
+		return Part{}, err
+	}
+	return result, nil
+}
+
+// checkMergeable refuses versions whose bytes can't stand together in a text of one media type.
+func (w *Workspace) checkMergeable(parts versions[Part], mediaType string) error {
+	for _, p := range parts.all() {
+		if len(p.Value) > MaxRevertBytes {
+			return errRevertSize
 		}
-		if err != nil || format == "" || result.Value != nil && restores(trees[0], trees[1], trees[2], w.documentsOf(result)) {
-			return result.Value
+		if p.MediaType == mediaType {
+			continue
+		}
+		own, ownErr := w.toUTF8(p.Value, p.MediaType)
+		shared, sharedErr := w.toUTF8(p.Value, mediaType)
+		if err := errors.Join(ownErr, sharedErr); err != nil {
+			return err
+		}
+		mark := []byte(utf8Mark)
+		if !bytes.Equal(bytes.TrimPrefix(own, mark), bytes.TrimPrefix(shared, mark)) {
+			return errRevertCharset
 		}
 	}
 	return nil
 }
 
-// documentsOf returns a file's documents as a list, or nil if it has no format or doesn't parse.
-func (w *Workspace) documentsOf(p Part) *node {
-	file, list := w.newFile(), &node{kind: kindList}
-	if formatOf(p) == "" || file.parse(&p) != nil {
-		return nil
+// fileRevert is the state of one MergeRevert.
+type fileRevert struct {
+	workspace *Workspace
+	parts     versions[Part]
+	// readAs has the key and the media type with which each version is parsed.
+	readAs Part
+	// texts end in a newline, so that the last line is like any other.
+	texts versions[string]
+}
+
+func (r *fileRevert) merge() ([]byte, error) {
+	then, thenErr := r.parse(r.parts.then.Value)
+	made, madeErr := r.parse(r.parts.made.Value)
+	now, nowErr := r.parse(r.parts.now.Value)
+	if err := errors.Join(thenErr, madeErr, nowErr); err != nil {
+		return nil, err
 	}
+	if then == nil || made == nil || now == nil {
+		return r.mergeByLines(now != nil)
+	}
+	return r.mergeByFields(versions[*node]{then, made, now})
+}
+
+// parse returns a text's documents as a list, or nil if it has no format or a syntax error.
+// Any other error must end the revert: a node that lacks memory must not merge by lines instead.
+func (r *fileRevert) parse(text []byte) (*node, error) {
+	part := r.readAs
+	part.Value = text
+	if formatOf(part) == "" {
+		return nil, nil
+	}
+	file := r.workspace.newFile()
+	err := file.parse(&part)
+	if _, broken := errors.AsType[*DecodeError](err); broken {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	list := &node{kind: kindList}
 	for _, s := range file.sections {
 		list.children = append(list.children, s.root)
 	}
-	return list
+	return list, nil
 }
 
-// edit replaces the pieces from start up to end.
-type edit struct {
-	start, end int
-	text       string
+func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
+	if slices.ContainsFunc(r.texts.all(), func(text string) bool { return strings.Contains(text, "\x00") }) {
+		return nil, errRevertBinary
+	}
+	var text string
+	err := r.workspace.Run(r.textBytes(), func() (err error) {
+		text, err = mergeLines(r.texts)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	merged := r.finish(text)
+	if !mustParse {
+		return merged, nil
+	}
+	documents, err := r.parse(merged)
+	if err == nil && documents == nil {
+		err = errRevertSyntax
+	}
+	return merged, err
 }
 
-// mergeTexts applies the edits from made to then, and those from made to now. It returns nil
-// if they collide. swap puts now's insertion first where both insert at one place.
-func mergeTexts(texts [3]string, format Format, cut *regexp.Regexp, swap bool) []byte {
-	var pieces [3][]string
-	for i, text := range texts {
-		if format == JSON { // With a comma after each member, adding one doesn't change its neighbour.
-			text = setTrailingCommas(text, true)
+// mergeByFields computes the fields that the result must have. Writing them out would lose
+// comments and layout, so it returns the first merge of the texts that has those fields.
+func (r *fileRevert) mergeByFields(trees versions[*node]) ([]byte, error) {
+	var wanted []*node
+	var places linePlaces
+	size := r.textBytes() + matchBytes*(trees.then.count()+trees.made.count()+trees.now.count())
+	err := r.workspace.Run(size, func() error {
+		for _, fields := range []fieldRevert{{laterFirst: false}, {laterFirst: true}} {
+			documents, err := fields.documents(trees)
+			if err != nil {
+				return err
+			}
+			wanted = append(wanted, documents)
 		}
-		pieces[i] = cut.FindAllString(text, -1)
+		places = placesOf(trees.made, trees.now)
+		return nil
+	})
+	if err != nil {
+		return nil, err
 	}
-	sides, made := [][]string{pieces[0], pieces[2]}, pieces[1]
-	if swap {
-		slices.Reverse(sides)
-	}
-	var edits []edit
-	for _, side := range sides {
-		for _, d := range lcs.DiffLines(made, side) {
-			edits = append(edits, edit{d.Start, d.End, strings.Join(side[d.ReplStart:d.ReplEnd], "")})
-		}
-	}
-	slices.SortStableFunc(edits, func(a, b edit) int { return cmp.Or(a.start-b.start, a.end-b.end) })
-	var out strings.Builder
-	at := 0
-	for i, e := range slices.Compact(edits) {
-		if e.start < at && e.end > e.start || format == "" && i > 0 && e.start <= at {
+	for _, attempt := range textMerges(formatOf(r.readAs), places) {
+		var text string
+		var merges bool
+		err := r.workspace.Run(r.textBytes(), func() error {
+			text, merges = attempt(r.texts)
 			return nil
+		})
+		if err != nil {
+			return nil, err
 		}
-		out.WriteString(strings.Join(made[at:max(at, e.start)], "") + e.text)
-		at = max(at, e.end)
-	}
-	text := out.String() + strings.Join(made[at:], "")
-	if format == JSON && setTrailingCommas(texts[2], false) == texts[2] {
-		text = setTrailingCommas(text, false)
-	}
-	return []byte(text)
-}
-
-// setTrailingCommas adds or removes the comma after the last member of each JSON object and list.
-func setTrailingCommas(text string, wanted bool) string {
-	words, last := wordPieces.FindAllString(text, -1), 0
-	for i, word := range words {
-		switch {
-		case strings.TrimSpace(word) == "" || word[0] == '/':
+		if !merges {
 			continue
-		case word != "}" && word != "]":
-		case !wanted && words[last] == ",":
-			words[last] = ""
-		case wanted && !strings.Contains("{[,", words[last]):
-			words[last] += ","
 		}
-		last = i
+		merged := r.finish(text)
+		got, err := r.parse(merged)
+		if err != nil {
+			return nil, err
+		}
+		if slices.ContainsFunc(wanted, func(want *node) bool { return sameValue(want, got) }) {
+			return merged, nil
+		}
 	}
-	return strings.Join(words, "")
+	undoneAlready := !sameValue(trees.then, trees.made) && sameValue(wanted[0], trees.now)
+	if undoneAlready {
+		return r.parts.now.Value, nil
+	}
+	return nil, errRevertLayout
 }
 
-// restores reports whether got has then's value wherever then and made differ, and now's
-// everywhere else. It is false if now has a third value in such a place. Nil is an absent field.
-func restores(then, made, now, got *node) bool {
-	switch {
-	case sameValue(then, made):
-		return sameValue(now, got)
-	case sameValue(now, made), sameValue(now, then):
-		return sameValue(then, got)
-	}
-	var members [4]map[string]*node
-	names := map[string]*node{}
-	for i, n := range []*node{then, made, now, got} {
-		if n == nil || n.kind < kindList || n.kind != then.kind || n.tag != then.tag {
-			return false
-		}
-		members[i] = n.members()
-		maps.Copy(names, members[i])
-	}
-	for name := range names {
-		if !restores(members[0][name], members[1][name], members[2][name], members[3][name]) {
-			return false
-		}
-	}
-	return true
+func (r *fileRevert) textBytes() int64 {
+	return pieceBytes * int64(len(r.texts.then)+len(r.texts.made)+len(r.texts.now))
 }
 
-func sameValue(a, b *node) bool {
-	if a == nil || b == nil {
-		return a == b
+// finish gives a merged text the ending of now, unless the revision made that ending.
+func (r *fileRevert) finish(text string) []byte {
+	newline := hasFinalNewline(r.parts.now)
+	if newline == hasFinalNewline(r.parts.made) {
+		newline = hasFinalNewline(r.parts.then)
 	}
-	return a.kind == b.kind && a.text == b.text && a.tag == b.tag && (a.kind < kindList || maps.EqualFunc(a.members(), b.members(), sameValue))
+	if !newline {
+		text = strings.TrimSuffix(text, "\n")
+	}
+	return append([]byte{}, text...)
 }
 
-// members returns the children by name, or those of a list by position. Of two equal names, the later counts.
-func (n *node) members() map[string]*node {
-	members := make(map[string]*node, len(n.children))
-	for i, child := range n.children {
-		if n.kind == kindList {
-			members[strconv.Itoa(i)] = child
-		} else {
-			members[child.name] = child
-		}
+// hasFinalNewline is true of an empty value too, which has no unfinished line.
+func hasFinalNewline(p Part) bool { return len(p.Value) == 0 || bytes.HasSuffix(p.Value, []byte("\n")) }
+
+func withFinalNewline(p Part) string {
+	if hasFinalNewline(p) {
+		return string(p.Value)
 	}
-	return members
+	return string(p.Value) + "\n"
 }

@@ -10,10 +10,11 @@ import { sameValue } from './value.js';
 
 /**
  * `base` is the entry that the user saw, or null if the key was absent. A null `value` deletes the key.
- * `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that changed again later.
+ * `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that changed again later,
+ * and `refusal` says why the node didn't merge it.
  * @typedef {{namespace: string, key: string, base: Entry | null, value: Value | null,
  *   kind: 'edit' | 'delete' | 'promotion' | 'upload' | 'revert' | 'restore', note?: string, source?: {key: string, revision: number},
- *   overwrites?: boolean}} Proposal
+ *   overwrites?: boolean, refusal?: string}} Proposal
  */
 
 /**

@@ -17,7 +17,8 @@ import { announce } from './running.js';
 
 /**
  * `before` is today's entry, and `after` the one to restore. After a conflict, `merged` undoes the revision and keeps the later changes.
- * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
+ * Otherwise `refusal` says why it can't.
+ * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
  */
 
 const MAX_QUOTED = 200;
@@ -44,9 +45,9 @@ async function revert(namespace, revision) {
     revertAtOnce(namespace, revision, preview, message);
     return;
   }
-  stage(...changes.map(({ key, before, after, merged, conflict }) => ({
+  stage(...changes.map(({ key, before, after, merged, conflict, refusal }) => ({
     namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
-    source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged,
+    source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged, refusal,
   })));
   const only = changes.filter(({ conflict, merged }) => !conflict || merged).map(({ key }) => key);
   if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only });

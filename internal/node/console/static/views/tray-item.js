@@ -43,7 +43,8 @@ export function itemCard(item, leave) {
     const configSet = owner?.configSet ?? ownerOf(base);
     refill(notes,
       lost && notice('warn', 'The reload dropped this value', h('p', {}, 'The browser never stores a value that may be sensitive. Enter it again.')),
-      item.overwrites && notice('warn', 'This key changed again later', h('p', {}, "The changes overlap, so they can't be separated. Tick it only if you also want to undo the later one.")),
+      item.overwrites && notice('warn', 'This key changed again later', h('p', {},
+        `The changes can't be separated: ${item.refusal ?? 'they overlap'}. Tick it only if you also want to undo the later one.`)),
       configSet ? ownerNotice(configSet) : owner && notice('warn', owner.message),
       theirs !== undefined && conflict(item, theirs),
       findings.filter((finding) => !['owner', 'conflict'].includes(finding.kind)).map(({ kind: sort, severity, line, message }) =>

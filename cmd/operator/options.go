@@ -64,7 +64,8 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 		return options{}, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
 	for name := range strings.SplitSeq(namespaces, ",") {
-		if name = strings.TrimSpace(name); name != "" && !slices.Contains(o.namespaces, name) {
+		name = strings.TrimSpace(name)
+		if name != "" && !slices.Contains(o.namespaces, name) {
 			o.namespaces = append(o.namespaces, name)
 		}
 	}

@@ -200,7 +200,8 @@ func (a *Agent) loop(ctx context.Context, readings <-chan reading) int {
 			err := a.notify(ctx)
 			a.reportAction(err)
 			a.nextNotify.retryIf(err != nil)
-			if a.watchHealth(); err != nil && a.action.restart {
+			a.watchHealth()
+			if err != nil && a.action.restart {
 				a.failToStart()
 				return 1
 			}

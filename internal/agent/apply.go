@@ -45,7 +45,9 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 		a.watchHealth()
 	}
 	a.judge.Use(document.judged())
-	if a.current, a.accepted = next, document; !document.candidate {
+	a.current = next
+	a.accepted = document
+	if !document.candidate {
 		a.had = layersOf(document.Copy)
 	}
 	a.status.report("destination", nil)
@@ -114,7 +116,8 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 			return false, err
 		}
 	}
-	if save(); a.destination == nil {
+	save()
+	if a.destination == nil {
 		return isNew, nil
 	}
 	return isNew && a.current != nil, a.destination.tidy(next)

@@ -121,7 +121,8 @@ func parseVariables(env []byte) ([]string, error) {
 	}
 	pairs, total := make([]string, len(variables)), 0
 	for i, v := range variables {
-		if pairs[i] = v.Name + "=" + v.Value; len(pairs[i]) > variableBytesMax {
+		pairs[i] = v.Name + "=" + v.Value
+		if len(pairs[i]) > variableBytesMax {
 			return nil, fmt.Errorf("variable %s has %d bytes, over the limit of %d; use --to FILE", v.Name, len(pairs[i]), variableBytesMax)
 		}
 		total += len(pairs[i]) + variableOverhead

@@ -53,7 +53,8 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 	if err != nil || !q.withFiles || files.ETag == v.ETag {
 		return files, err
 	}
-	if v.Reason = ""; v.State != "" && v.State != client.ReaderLeaving {
+	v.Reason = ""
+	if v.State != "" && v.State != client.ReaderLeaving {
 		v.State = client.ReaderApplying
 	}
 	for {
@@ -127,7 +128,8 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts
 			got = q.awaitRescue(poll, c, judge, got)
 		}
 		interrupted = err != nil && poll.Err() != nil
-		if interrupt(); interrupted {
+		interrupt()
+		if interrupted {
 			continue
 		}
 		r := reading{err: err}

@@ -27,7 +27,8 @@ type action struct {
 
 func parseAction(o Options) (a action, err error) {
 	kind, argument, hasArgument := strings.Cut(strings.TrimSpace(o.OnChange), ":")
-	switch kind = strings.ToLower(kind); {
+	kind = strings.ToLower(kind)
+	switch {
 	case o.PIDFile != "" && kind != "signal":
 		err = errors.New("--pid-file needs signal:NAME")
 	case !hasArgument && (kind == "" || kind == "nothing"):
@@ -35,7 +36,8 @@ func parseAction(o Options) (a action, err error) {
 			err = errors.New("--spread needs an action to delay")
 		}
 	case !hasArgument && kind == "restart":
-		if a.restart = true; len(o.Program) == 0 {
+		a.restart = true
+		if len(o.Program) == 0 {
 			err = errors.New("name the program after --")
 		}
 	case kind != "signal" && kind != "run":
@@ -47,7 +49,8 @@ func parseAction(o Options) (a action, err error) {
 	case (len(o.Program) == 0) == (o.PIDFile == ""):
 		err = errors.New("pass either a program after --, or --pid-file")
 	default:
-		if a.signal = signalsByName[strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(argument)), "SIG")]; a.signal == nil {
+		a.signal = signalsByName[strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(argument)), "SIG")]
+		if a.signal == nil {
 			err = fmt.Errorf("this system has the signals %v; use one of them, or run:COMMAND", slices.Sorted(maps.Keys(signalsByName)))
 		}
 	}
@@ -103,7 +106,8 @@ func (a *Agent) reportAction(err error) {
 // signalPIDFile sets unsignalled if the program hasn't started. "nginx -t" creates an empty PID file.
 func (a *Agent) signalPIDFile(s os.Signal) error {
 	text, err := os.ReadFile(a.options.PIDFile)
-	if a.unsignalled = errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0; a.unsignalled {
+	a.unsignalled = errors.Is(err, fs.ErrNotExist) || err == nil && len(text) == 0
+	if a.unsignalled {
 		return nil
 	}
 	if err != nil {

@@ -22,7 +22,8 @@ type process struct {
 }
 
 func (p *process) finish(status syscall.WaitStatus) {
-	if p.code = status.ExitStatus(); status.Signaled() {
+	p.code = status.ExitStatus()
+	if status.Signaled() {
 		p.code = 128 + int(status.Signal())
 	}
 	close(p.exited)
@@ -48,7 +49,8 @@ func (s *processes) start(cmd *exec.Cmd) (*process, error) {
 		return p, nil
 	}
 	go func() {
-		if _ = cmd.Wait(); cmd.ProcessState == nil {
+		_ = cmd.Wait()
+		if cmd.ProcessState == nil {
 			p.code = 1
 			close(p.exited)
 			return

@@ -27,7 +27,8 @@ func (v *verdicts) set(judge verdict.Judge) {
 	}
 	next := judge.Verdict()
 	news := next != v.judge.On(next.ETag)
-	if v.judge = judge; news && v.interrupt != nil {
+	v.judge = judge
+	if news && v.interrupt != nil {
 		v.interrupt()
 	}
 }
@@ -45,7 +46,8 @@ func (v *verdicts) leave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	v.judge.Leave()
-	if v.draining = true; v.interrupt != nil {
+	v.draining = true
+	if v.interrupt != nil {
 		v.interrupt()
 	}
 }

@@ -20,7 +20,8 @@ func (a *Agent) awaitFirst(ctx context.Context, readings <-chan reading) error {
 		case <-ctx.Done():
 			return nil
 		case r := <-readings:
-			if failure = a.receive(ctx, r); isOutage(r.err) {
+			failure = a.receive(ctx, r)
+			if isOutage(r.err) {
 				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
 			} else if errors.Is(failure, errCrashed) && a.applyCopy(ctx) {
 				return nil

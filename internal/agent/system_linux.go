@@ -26,7 +26,8 @@ func onlyZombies(group int) bool {
 		// The state, the parent and the group follow the command's name.
 		fields := strings.Fields(string(stat)[strings.LastIndexByte(string(stat), ')')+1:])
 		if len(fields) > 2 && fields[2] == strconv.Itoa(group) {
-			if found = true; fields[0] != "Z" {
+			found = true
+			if fields[0] != "Z" {
 				return false
 			}
 		}

@@ -57,14 +57,16 @@ func (t *templateFile) reread() (changed bool, err error) {
 	}
 	text, err := readTemplateText(t.name)
 	stable := bytes.Equal(text, t.seen)
-	switch t.seen = text; {
+	t.seen = text
+	switch {
 	case !stable:
 		return false, t.problem
 	case err == nil && !bytes.Equal(text, t.text):
 		err = t.use(text)
 		changed = err == nil
 	}
-	if t.problem = nil; err != nil {
+	t.problem = nil
+	if err != nil {
 		t.problem = fmt.Errorf("the previous template stays in use: %w", err)
 	}
 	return changed, t.problem

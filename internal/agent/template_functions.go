@@ -81,7 +81,8 @@ func printf(format string, values ...any) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		switch blanks[i] = value; value.(type) {
+		blanks[i] = value
+		switch value.(type) {
 		case string, decimal, null:
 			values[i], blanks[i] = s, ""
 		}

@@ -137,7 +137,8 @@ func sortAlpha(list []any) (_ []any, err error) {
 // fromJSON keeps the digits of numbers, and refuses invalid text.
 func fromJSON(text string) (value any, err error) {
 	decoder := json.NewDecoder(strings.NewReader(text))
-	if decoder.UseNumber(); !json.Valid([]byte(text)) || decoder.Decode(&value) != nil {
+	decoder.UseNumber()
+	if !json.Valid([]byte(text)) || decoder.Decode(&value) != nil {
 		return nil, advice("the value is not valid JSON")
 	}
 	return exact(value), nil

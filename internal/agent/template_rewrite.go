@@ -29,7 +29,8 @@ func (r *rewriter) list(list *parse.ListNode) {
 	for _, node := range list.Nodes {
 		switch n := node.(type) {
 		case *parse.ActionNode:
-			if r.pipe(n.Pipe); len(n.Pipe.Decl) == 0 {
+			r.pipe(n.Pipe)
+			if len(n.Pipe.Decl) == 0 {
 				n.Pipe.Cmds = append(n.Pipe.Cmds, call(printFunction, n.Pos))
 			}
 		case *parse.IfNode:
@@ -68,7 +69,8 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0):
 			command.Args[0], r.readsFiles = parse.NewIdentifier(fileFunction).SetPos(command.Pos), true
 		case calls(command, "coalesce"), calls(command, "empty"):
-			if allowMissingIn(command.Args[1:]); i > 0 {
+			allowMissingIn(command.Args[1:])
+			if i > 0 {
 				allowMissing(pipe.Cmds[i-1])
 			}
 		case !calls(command, "default") && !calls(command, "required"):

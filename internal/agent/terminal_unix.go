@@ -30,7 +30,8 @@ func foreground() int {
 // lend lets programs have the terminal until takeBack is called. It undoes Ctrl-Z: the shell
 // watches only the agent, so it would not take the terminal from a suspended program.
 func (t *terminal) lend(program func() *process) (takeBack func()) {
-	if t.lent = foreground() == syscall.Getpgrp(); !t.lent {
+	t.lent = foreground() == syscall.Getpgrp()
+	if !t.lent {
 		return func() {}
 	}
 	inForeground := func() bool { return program() != nil && foreground() == program().Pid }

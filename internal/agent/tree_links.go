@@ -158,7 +158,8 @@ func (r root) unlinkIfDead(path string) {
 	}
 	r.step()
 	for err := os.Remove(r.join(path)); err == nil && filepath.Dir(path) != "."; err = os.Remove(r.join(path)) {
-		if path = filepath.Dir(path); !isDirectory(r.join(path)) {
+		path = filepath.Dir(path)
+		if !isDirectory(r.join(path)) {
 			return
 		}
 	}

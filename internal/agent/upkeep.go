@@ -45,7 +45,8 @@ func (a *Agent) rereadTemplate(ctx context.Context) {
 		return
 	}
 	changed, err := a.template.reread()
-	if a.status.report("template", err); !changed {
+	a.status.report("template", err)
+	if !changed {
 		return
 	}
 	a.log.Info("the template has changed", "file", a.options.Template)

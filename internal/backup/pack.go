@@ -95,7 +95,8 @@ func (s *Source) Read(p []byte) (int, error) {
 		return 0, s.Err
 	}
 	n, err := s.From.Read(p)
-	if s.Bytes += int64(n); s.Progress != nil {
+	s.Bytes += int64(n)
+	if s.Progress != nil {
 		s.Progress(s.Bytes)
 	}
 	if err == io.ErrUnexpectedEOF { //nolint:errorlint // An inner Source has explained a wrapped one.

@@ -97,7 +97,8 @@ func (r *Reader) nextChunk() error {
 	if length > maxChunkBytes {
 		return Damaged("the chunk at byte %d has an invalid length", r.offset)
 	}
-	if r.left = int(length); length > 0 {
+	r.left = int(length)
+	if length > 0 {
 		return nil
 	}
 	want, got := r.sum.Sum(nil), make([]byte, sha256.Size)

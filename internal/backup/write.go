@@ -67,7 +67,8 @@ func (w chunkWriter) Write(p []byte) (written int, err error) {
 			return written, err
 		}
 		n, err := w.to.Write(chunk)
-		if written += n; err != nil {
+		written += n
+		if err != nil {
 			return written, err
 		}
 	}

@@ -131,7 +131,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	code, err := a.Run(ctx, c, signals)
 	if err != nil {
 		log.Error("can't start", "error", err)
-		if code = exitStatus(err); errors.Is(err, agent.ErrUnavailable) {
+		code = exitStatus(err)
+		if errors.Is(err, agent.ErrUnavailable) {
 			code = exitUnavailable
 		}
 	}

@@ -21,7 +21,8 @@ func warnOfOverlays(ctx context.Context, env *command.Env, c *client.Client, set
 			base, known := declared[[2]string{set.Namespace, key}]
 			if key != "" && !known {
 				entry, err := c.Get(ctx, set.Namespace, key, client.ReadOptions{})
-				if known = err == nil; known {
+				known = err == nil
+				if known {
 					base = document.Part{Key: key, MediaType: entry.Type, Value: entry.Value}
 				} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
 					return err

@@ -71,7 +71,8 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 		if err != nil {
 			return err
 		}
-		if shown++; shown == opts.count {
+		shown++
+		if shown == opts.count {
 			break
 		}
 	}

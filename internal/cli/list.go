@@ -128,7 +128,8 @@ func entryPrinter(env *command.Env, names bool) (show func(*client.Entry) error,
 	rows := 0
 	return func(e *client.Entry) error {
 		fmt.Fprintf(table, "%s\t%d\t%d\t%s\n", e.Key, e.Revision, e.Version, e.Type)
-		if rows++; rows%tableRows == 0 {
+		rows++
+		if rows%tableRows == 0 {
 			return table.Flush()
 		}
 		return nil

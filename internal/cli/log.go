@@ -90,7 +90,8 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 	if err := opts.check(env); err != nil {
 		return err
 	}
-	if opts.Kind = strings.Join(command.SplitList(opts.Kind), ","); opts.follow {
+	opts.Kind = strings.Join(command.SplitList(opts.Kind), ",")
+	if opts.follow {
 		env.RetryNote = "retrying"
 	}
 	c, err := env.Open()
@@ -110,7 +111,8 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 	for shown := 0; ; {
 		request, cancel := context.WithTimeout(ctx, env.Timeout)
 		page, err := c.Activity(request, *o)
-		if cancel(); errors.Is(err, client.CodeUnsupported) && o.Events && o.Kind == "" {
+		cancel()
+		if errors.Is(err, client.CodeUnsupported) && o.Events && o.Kind == "" {
 			env.Notef("the node is too old to show rollouts")
 			o.Events = false
 			continue
@@ -127,7 +129,8 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 			}
 			shown++
 		}
-		if o.Before = page.Next; o.Before == 0 {
+		o.Before = page.Next
+		if o.Before == 0 {
 			if shown == 0 {
 				env.Notef("history has no matching change that you may read%s%s", inUTC(" from ", o.Since), inUTC(" to ", o.Until))
 			}

@@ -131,13 +131,15 @@ func awaitDisks(ctx context.Context, env *command.Env, c *client.Client, opts *p
 	for end, missed := time.Now().Add(opts.wait), 0; ; {
 		asking, cancel := context.WithTimeout(ctx, env.Timeout)
 		status, err := c.PurgeStatus(asking, opts.namespace)
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return nil, err
 		}
 		some := func(state client.DiskState) bool {
 			return slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == state })
 		}
-		if missed++; !some(client.DiskUnreachable) {
+		missed++
+		if !some(client.DiskUnreachable) {
 			missed = 0
 		}
 		if !some(client.DiskRewriting) && (missed == 0 || missed >= downAfter) || !time.Now().Before(end) {

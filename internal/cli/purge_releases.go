@@ -149,7 +149,8 @@ func olderReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 func holdsOlder(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, r client.Release) (bool, error) {
 	o := client.DiffOptions{Prefix: r.Prefix, FromRelease: r.Name}
 	if opts.key != "" {
-		if o.Prefix = opts.key; !strings.HasPrefix(opts.key, r.Prefix) {
+		o.Prefix = opts.key
+		if !strings.HasPrefix(opts.key, r.Prefix) {
 			return false, nil
 		}
 	}

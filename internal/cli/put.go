@@ -90,7 +90,9 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 	switch byName, known := exchange.TypeByExtension(p.source.Name); {
 	case p.Type != "":
 	case env.Changed("value"):
-		if p.Type, p.KeepType = textType, true; p.strict {
+		p.Type = textType
+		p.KeepType = true
+		if p.strict {
 			return env.Write(ctx, p.sendStrictValue)
 		}
 	case known:
@@ -196,7 +198,8 @@ func (p *putter) sendRepeatable(w command.Conn, o client.PutOptions) (uint64, er
 	}
 	types, seen := []string{binaryType}, 0
 	for version, err := range w.History(w.Ctx, p.namespace, p.key, client.ReadOptions{}) {
-		if seen++; err != nil || seen > replayVersionsMax {
+		seen++
+		if err != nil || seen > replayVersionsMax {
 			break
 		}
 		if !version.Deleted && !slices.Contains(types, version.Entry.Type) {

@@ -119,7 +119,8 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 
 func printDocument(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions) error {
 	document, err := c.Render(ctx, namespace, o)
-	if warnLayers(ctx, env, c, namespace, o, err); err != nil {
+	warnLayers(ctx, env, c, namespace, o, err)
+	if err != nil {
 		return err
 	}
 	warnUnusedSources(env, o, document)
@@ -142,7 +143,8 @@ func printDocument(ctx context.Context, env *command.Env, c *client.Client, name
 
 func explainDocument(ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions) error {
 	fields, err := c.Explain(ctx, namespace, o)
-	if warnLayers(ctx, env, c, namespace, o, err); err != nil {
+	warnLayers(ctx, env, c, namespace, o, err)
+	if err != nil {
 		return err
 	}
 	return env.Show(map[string]any{"fields": fields}, func() error {

@@ -37,7 +37,8 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	root.SetOut(p.RawOut)
 	root.SetErr(p.Stderr)
 	called, err := root.ExecuteContextC(client.WithSensitive(ctx, &env.Sensitive))
-	if rollouts.NotePending(env); err == nil {
+	rollouts.NotePending(env)
+	if err == nil {
 		return exitOK
 	}
 	if status, ok := errors.AsType[exitError](err); ok {

@@ -47,7 +47,8 @@ func warnOfLostVoters(env *command.Env, members []client.Member) {
 	voters, lost := 0, 0
 	for _, m := range members {
 		if m.Role == "Voter" {
-			if voters++; m.Reachable != nil && !*m.Reachable {
+			voters++
+			if m.Reachable != nil && !*m.Reachable {
 				lost++
 			}
 		}

@@ -94,7 +94,8 @@ func checkTxn(ctx context.Context, env *command.Env, c *client.Client, txn clien
 	var lines []string
 	status := exitUsage
 	for _, f := range result.Findings {
-		if lines = append(lines, f.Severity+": "+f.String()); f.Kind == "conflict" {
+		lines = append(lines, f.Severity+": "+f.String())
+		if f.Kind == "conflict" {
 			status = exitChanged
 		}
 	}

@@ -75,7 +75,8 @@ func runWatch(ctx context.Context, env *command.Env, opts *watchOptions) error {
 		if err := env.Show(shownEvent{event.Kind, event.Revision, event.Changes}, func() error { return showEvent(env, event, opts.authors) }); err != nil {
 			return err
 		}
-		if told++; told == opts.count {
+		told++
+		if told == opts.count {
 			return nil
 		}
 	}

@@ -91,7 +91,8 @@ func readToken(r *http.Request, query url.Values) (string, error) {
 }
 
 func (q *request) setWait() (err error) {
-	if q.unread = q.query.Get("index") == "-1"; q.unread {
+	q.unread = q.query.Get("index") == "-1"
+	if q.unread {
 		return nil
 	}
 	if q.index, err = strconv.ParseUint(cmp.Or(q.query.Get("index"), "0"), 10, 64); err != nil {

@@ -61,7 +61,8 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 				check = bundleCheck{o.Now, bundle, problem}
 			}
 		}
-		switch checks[namespace] = check; {
+		checks[namespace] = check
+		switch {
 		case check.bundle != bundle:
 			o.Bundles.Pending = append(o.Bundles.Pending, namespace)
 		case check.problem != "":

@@ -34,7 +34,8 @@ func (r *Reconciler) observeIdentitySecret(ctx context.Context, o *plan.Observed
 func (r *Reconciler) readProviderCA(ctx context.Context, key client.ObjectKey) (bundle, problem string) {
 	var configMap corev1.ConfigMap
 	err := r.Live.Get(ctx, key, &configMap)
-	switch bundle = configMap.Data[pki.FileAuthorities]; {
+	bundle = configMap.Data[pki.FileAuthorities]
+	switch {
 	case apierrors.IsNotFound(err):
 		return "", "it doesn't exist; create it with the entry " + pki.FileAuthorities
 	case err != nil:

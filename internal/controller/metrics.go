@@ -39,7 +39,8 @@ var (
 
 // isMeasured includes AccessGuarded only where False contradicts the spec.
 func isMeasured(cluster *v1.RaftCluster, condition string) bool {
-	if access := cluster.Spec.Access; condition == v1.ConditionAccessGuarded {
+	if condition == v1.ConditionAccessGuarded {
+		access := cluster.Spec.Access
 		return access != nil && access.Mode != nil && *access.Mode == v1.AccessEnforced
 	}
 	return slices.Contains(measuredConditions, condition)

@@ -74,7 +74,8 @@ func (r *Reconciler) listConfigSets(ctx context.Context, cluster *v1.RaftCluster
 				sets = append(sets, set)
 			}
 		}
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			return sets, nil
 		}
 	}

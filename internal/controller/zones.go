@@ -66,7 +66,8 @@ func listZones(ctx context.Context, reader client.Reader) (plan.Zones, error) {
 			zone := page.Items[i].Labels[corev1.LabelTopologyZone]
 			ofNode[page.Items[i].Name], names[zone] = zone, true
 		}
-		if next = page.Continue; next == "" {
+		next = page.Continue
+		if next == "" {
 			delete(names, "")
 			return plan.Zones{OfNode: ofNode, Count: len(names)}, nil
 		}

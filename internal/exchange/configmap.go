@@ -84,7 +84,8 @@ func (c *configMapWriter) Add(i Item) error {
 	if !configMapKey.MatchString(i.Key) || i.Key == "." || i.Key == ".." {
 		return fmt.Errorf("%q is not a valid ConfigMap key (letters, digits, -, _ and . only); select other keys with --prefix", i.Key)
 	}
-	if c.bytes += len(i.Key) + len(i.Value); c.bytes > configMapBytesMax {
+	c.bytes += len(i.Key) + len(i.Value)
+	if c.bytes > configMapBytesMax {
 		return fmt.Errorf("the keys exceed a ConfigMap's limit of %d bytes; select fewer with --prefix", configMapBytesMax)
 	}
 	c.types.record(i)
@@ -163,7 +164,8 @@ func (m *manifest) addTo(s *Source, at string) error {
 	}
 	if m.Kind == "List" || m.Kind == "ConfigMapList" {
 		for n := range m.Items {
-			if item := &m.Items[n]; m.Kind == "ConfigMapList" { // the API server omits both fields
+			if m.Kind == "ConfigMapList" { // the API server omits both fields
+				item := &m.Items[n]
 				item.Kind, item.APIVersion = cmp.Or(item.Kind, "ConfigMap"), cmp.Or(item.APIVersion, m.APIVersion)
 			}
 			if err := m.Items[n].addTo(s, fmt.Sprintf("%s, item %d", at, n+1)); err != nil {

@@ -55,7 +55,8 @@ type configSetWriter struct {
 
 func (c *configSetWriter) Add(i Item) error {
 	c.keys++
-	if c.bytes += len(i.Key) + len(i.Value); c.bytes > configMapBytesMax || c.keys > configSetKeysMax {
+	c.bytes += len(i.Key) + len(i.Value)
+	if c.bytes > configMapBytesMax || c.keys > configSetKeysMax {
 		return fmt.Errorf("a ConfigSet holds at most %d keys and %d bytes; select fewer with --prefix", configSetKeysMax, configMapBytesMax)
 	}
 	c.spec.MediaTypes.record(i)

@@ -77,7 +77,8 @@ func checkStart(text []byte, name string) error {
 // skipComments returns text from its first line that is neither blank nor a comment.
 func skipComments(text []byte) []byte {
 	for {
-		if text = bytes.TrimLeftFunc(text, flatfile.IsBlank); !bytes.HasPrefix(text, []byte("#")) {
+		text = bytes.TrimLeftFunc(text, flatfile.IsBlank)
+		if !bytes.HasPrefix(text, []byte("#")) {
 			return text
 		}
 		_, text, _ = bytes.Cut(text, []byte("\n"))

@@ -102,7 +102,8 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	if err := checkStart(text, name); err != nil {
 		return nil, err
 	}
-	if s.detected = format == Auto; s.detected {
+	s.detected = format == Auto
+	if s.detected {
 		if format, err = detect(text, name); err != nil {
 			return nil, err
 		}

@@ -21,7 +21,8 @@ func eachRecord(text []byte, name string, visit func(record []byte, at string) e
 	line, counted := 1, 0
 	var decoder jsontext.Decoder
 	for start := 0; ; start += int(decoder.InputOffset()) {
-		if start = len(text) - len(bytes.TrimLeftFunc(text[start:], flatfile.IsBlank)); start == len(text) {
+		start = len(text) - len(bytes.TrimLeftFunc(text[start:], flatfile.IsBlank))
+		if start == len(text) {
 			return nil
 		}
 		decoder.Reset(bytes.NewBuffer(text[start:]))

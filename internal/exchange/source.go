@@ -104,7 +104,8 @@ func (s *Source) count(i Item) error {
 	if len(i.Value) > MaxValueBytes {
 		return fmt.Errorf("%s: the value of %q exceeds the limit of %d bytes; split it into several keys", i.Origin, i.Key, MaxValueBytes)
 	}
-	if s.Bytes += len(i.Key) + len(i.Value); s.Bytes > maxBytes || len(s.Items) == maxItems {
+	s.Bytes += len(i.Key) + len(i.Value)
+	if s.Bytes > maxBytes || len(s.Items) == maxItems {
 		return fmt.Errorf("%s: the import exceeds %d keys or %d bytes; import it in parts", i.Origin, maxItems, maxBytes)
 	}
 	return nil

@@ -159,7 +159,8 @@ func (w *walker) resolve(link string) (target string, mode fs.FileMode, err erro
 		return "", 0, err
 	}
 	if info.IsDir() {
-		if w.links++; w.links > maxDirectoryLinks {
+		w.links++
+		if w.links > maxDirectoryLinks {
 			return "", 0, fmt.Errorf("the import follows more than %d links to directories", maxDirectoryLinks)
 		}
 	}

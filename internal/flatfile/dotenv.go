@@ -102,7 +102,8 @@ func (r Reader) cutDotenvValue(text string, at int) (value, rest string, err err
 	case '"':
 		r.warnVariable(value, at)
 		raw := value
-		if value = composeEscapes.Replace(raw); value != commonEscapes.Replace(raw) || dotenvLosesBackslash(raw) {
+		value = composeEscapes.Replace(raw)
+		if value != commonEscapes.Replace(raw) || dotenvLosesBackslash(raw) {
 			r.warn(at, `\n, \t, \r, \\ or \$ is read as an escape; use single quotes to keep the backslash`)
 		}
 	}
@@ -129,7 +130,8 @@ func cutQuoted(text string) (raw, rest string, err error) {
 			i += len(shellQuote) - 1
 		case text[i] == quote:
 			tail, rest, _ := strings.Cut(text[i+1:], "\n")
-			if tail = strings.TrimSpace(tail); tail != "" && tail[0] != '#' {
+			tail = strings.TrimSpace(tail)
+			if tail != "" && tail[0] != '#' {
 				return "", "", ErrUnbalanced
 			}
 			return text[1:i], rest, nil

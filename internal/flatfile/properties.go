@@ -20,10 +20,13 @@ func (r Reader) Properties(text []byte) error {
 		number++
 		line := bytes.TrimLeft(whole, " \t\f\ufeff")
 		if len(logical) == 0 {
-			if at = number; len(line) > 0 && (line[0] == '#' || line[0] == '!') {
+			at = number
+			if len(line) > 0 && (line[0] == '#' || line[0] == '!') {
 				comment = separator.add(whole, line, number, comment)
 				continue
-			} else if comment = 0; len(line) == 0 {
+			}
+			comment = 0
+			if len(line) == 0 {
 				continue
 			}
 			if separator.Spring || separator.Exact {
@@ -52,7 +55,8 @@ func (r Reader) Properties(text []byte) error {
 // add notes a comment line, and returns the mark that a separator on the next line must not have.
 func (s *Separator) add(whole, line []byte, number int, previous byte) byte {
 	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
-	if s.Spring = dashes && len(whole) == len(line) && previous != line[0]; s.Spring || dashes && len(line) == 4 {
+	s.Spring = dashes && len(whole) == len(line) && previous != line[0]
+	if s.Spring || dashes && len(line) == 4 {
 		s.Line, s.Exact = number, s.Exact || len(line) == 4
 	}
 	if s.Spring {

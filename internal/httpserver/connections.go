@@ -268,7 +268,8 @@ func (c *Connections) replacedBy(one *limitedConnection) (other *limitedConnecti
 	if c.hasRoomFor(one, c.weight()-c.arriving*(ParkedPerServed-1)) {
 		return nil, 0
 	}
-	if other, in = c.displaceable(); other == nil && !one.parked { // A returning one waits instead: the others are about to return too.
+	other, in = c.displaceable()
+	if other == nil && !one.parked { // A returning one waits instead: the others are about to return too.
 		other = longest(&c.resting)
 	}
 	return other, in

@@ -80,7 +80,8 @@ func (d *deadline) begin() error {
 	defer d.mu.Unlock()
 	var left time.Duration
 	if !d.wanted.IsZero() {
-		if left = time.Until(d.wanted); left <= 0 {
+		left = time.Until(d.wanted)
+		if left <= 0 {
 			return os.ErrDeadlineExceeded
 		}
 	}

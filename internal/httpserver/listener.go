@@ -19,7 +19,8 @@ func (c *Connections) Listen(server *http.Server, l net.Listener) net.Listener {
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		one := limitedOf(conn)
 		if one.ctx == nil { // A connection that was parked keeps its values.
-			if one.ctx = context.WithValue(ctx, connectionKey{}, one); addValues != nil {
+			one.ctx = context.WithValue(ctx, connectionKey{}, one)
+			if addValues != nil {
 				one.ctx = addValues(one.ctx, conn)
 			}
 		}

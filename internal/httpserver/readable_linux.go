@@ -70,7 +70,8 @@ func (s *socketSet) arm(conn *net.TCPConn, id int32) error {
 	var armErr error
 	err = raw.Control(func(fd uintptr) {
 		event := unix.EpollEvent{Events: unix.EPOLLIN | unix.EPOLLONESHOT, Fd: id}
-		if armErr = unix.EpollCtl(set, unix.EPOLL_CTL_MOD, int(fd), &event); errors.Is(armErr, unix.ENOENT) {
+		armErr = unix.EpollCtl(set, unix.EPOLL_CTL_MOD, int(fd), &event)
+		if errors.Is(armErr, unix.ENOENT) {
 			armErr = unix.EpollCtl(set, unix.EPOLL_CTL_ADD, int(fd), &event)
 		}
 	})

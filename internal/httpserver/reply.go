@@ -66,7 +66,8 @@ func (r *reply) frame(status int) {
 	r.bodiless = r.head || status == http.StatusNotModified || status == http.StatusNoContent
 	r.last = r.last || r.header.Get("Connection") == "close"
 	length, err := strconv.ParseInt(r.header.Get("Content-Length"), 10, 64)
-	switch r.left = -1; {
+	r.left = -1
+	switch {
 	case r.bodiless:
 	case err == nil:
 		r.left = length
@@ -126,7 +127,8 @@ var errShortBody = errors.New("the body is shorter than its Content-Length")
 
 // end sends the rest of the reply.
 func (r *reply) end() error {
-	if r.WriteHeader(http.StatusOK); r.chunked {
+	r.WriteHeader(http.StatusOK)
+	if r.chunked {
 		_, _ = r.buffer().WriteString("0\r\n\r\n")
 	}
 	if err := r.flush(); err != nil || r.left <= 0 {

@@ -75,7 +75,8 @@ func (e *encryption) refresh() (stale bool) {
 	defer e.mu.Unlock()
 	keys, fileErr := readKeys(e.file)
 	if fileErr == nil && !slices.Equal(keys, e.keys) {
-		if fileErr = e.log.SetKeys(keys); fileErr == nil {
+		fileErr = e.log.SetKeys(keys)
+		if fileErr == nil {
 			e.keys = keys
 			e.logger.Info("the encryption keys changed", "fingerprints", diskkey.Fingerprints(keys))
 		}
@@ -111,14 +112,16 @@ func (e *encryption) watch(ctx context.Context) {
 func (e *encryption) keepCurrent(ctx context.Context, rewrite func(failed func(error)) bool) {
 	for delay := keyFileInterval; e.file != "" && bounded.Sleep(ctx, delay); {
 		r := e.report.Load()
-		if delay = keyFileInterval; !slices.ContainsFunc(r.InUse, func(f string) bool { return f != r.Key }) {
+		delay = keyFileInterval
+		if !slices.ContainsFunc(r.InUse, func(f string) bool { return f != r.Key }) {
 			continue
 		}
 		e.logger.Info("rewriting the disk with the first encryption key", "fingerprint", r.Key, "in_use", r.InUse)
 		if !rewrite(e.setFailure) {
 			return
 		}
-		if e.setFailure(nil); !e.refresh() {
+		e.setFailure(nil)
+		if !e.refresh() {
 			e.logger.Info("the disk is rewritten", "fingerprint", e.report.Load().Key)
 		} else if e.report.Load().Key == r.Key {
 			delay = rewritePauseMax // A file that outlasts a rewrite must not cause a snapshot every second.

@@ -105,7 +105,8 @@ func (r *readers) run(ctx context.Context) {
 		}
 	})
 	for delay := reportInterval; bounded.Sleep(ctx, delay); {
-		if delay = reportInterval; errors.Is(r.flush(ctx), transport.ErrNotServed) {
+		delay = reportInterval
+		if errors.Is(r.flush(ctx), transport.ErrNotServed) {
 			delay = pingInterval
 		}
 	}

@@ -148,7 +148,8 @@ func (n *node) maintainSettings(ctx context.Context) {
 			n.settings.growStore(ctx)
 		}
 		if warning := n.settings.Warning(); warning != logged && n.ready.caughtUp.Load() {
-			if logged = warning; warning != "" {
+			logged = warning
+			if warning != "" {
 				n.options.Logger.Warn("the store's settings don't fit; lower them or enlarge the members", "reason", warning)
 			}
 		}

@@ -32,7 +32,8 @@ func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed fun
 			if err == nil || ctx.Err() != nil {
 				return err == nil
 			}
-			if failed(err); !backoff.Wait(ctx) {
+			failed(err)
+			if !backoff.Wait(ctx) {
 				return false
 			}
 		}

@@ -159,12 +159,14 @@ func (r *rollouts) decide(ctx, comparing context.Context, view *config.View, nam
 	in.Readers.Rows = counted(readers.Rows, c.Policy.Reporters, view.Access())
 	one.effects = r.addEffects(comparing, view, &in, one.effects)
 	decision := rollout.Decide(in, one.timers)
-	if one.due = in.Now.Add(decision.Again - lookInterval/2); decision.Next != nil && !r.propose(ctx, namespace, c, decision.Next) {
+	one.due = in.Now.Add(decision.Again - lookInterval/2)
+	if decision.Next != nil && !r.propose(ctx, namespace, c, decision.Next) {
 		return
 	}
 	one.timers = decision.Timers
 	r.with(c.Rollout.Start, func(one *runningRollout) {
-		if one.progress = &decision.Progress; decision.Progress.Waiting == "" { // It describes the step before.
+		one.progress = &decision.Progress
+		if decision.Progress.Waiting == "" { // It describes the step before.
 			one.progress = nil
 		}
 	})

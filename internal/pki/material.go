@@ -120,7 +120,8 @@ func ReadAuthorities(text []byte) (*x509.CertPool, error) {
 	pool, found := x509.NewCertPool(), 0
 	for rest := text; ; found++ {
 		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
+		block, rest = pem.Decode(rest)
+		if block == nil {
 			break
 		}
 		if block.Type != "CERTIFICATE" {

@@ -32,7 +32,8 @@ func (s *Store) RequestingConfig(other *Store) *tls.Config {
 	plain := outer.GetConfigForClient
 	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		next := built{own: s.Current()}
-		if next.other = next.own; other != nil {
+		next.other = next.own
+		if other != nil {
 			next.other = other.Current()
 		}
 		if b := last.Load(); b != nil && b.own == next.own && b.other == next.other {

@@ -30,7 +30,8 @@ const (
 // SyntaxOf returns the grammar of a media type.
 func SyntaxOf(mediaType string) Syntax {
 	name, _, _ := strings.Cut(strings.ToLower(mediaType), ";")
-	switch name = strings.TrimSpace(name); {
+	name = strings.TrimSpace(name)
+	switch {
 	case name == "application/json", strings.HasSuffix(name, "+json"):
 		return JSON
 	case name == "application/yaml", name == "application/x-yaml", name == "text/yaml", name == "text/x-yaml",

@@ -126,7 +126,8 @@ func checkRepeats(decoder *json.Decoder, groups bool) error {
 				return err
 			}
 			name, _ := token.(string)
-			if field = name; !groups {
+			field = name
+			if !groups {
 				field = strings.ToLower(strings.ToUpper(name))
 			}
 			if first, repeated := seen[field]; repeated {

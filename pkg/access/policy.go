@@ -43,7 +43,8 @@ func NewPolicy(documents map[string]*Document) *Policy {
 func (p *Policy) With(namespace string, d *Document) *Policy {
 	documents := make(map[string]*Document, len(p.documents)+1)
 	maps.Copy(documents, p.documents)
-	if documents[namespace] = d; d == nil {
+	documents[namespace] = d
+	if d == nil {
 		delete(documents, namespace)
 	}
 	return NewPolicy(documents)

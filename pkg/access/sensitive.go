@@ -45,7 +45,8 @@ func (p *Policy) FormatSensitive(needs []Need) string {
 			if slices.Contains(names, name) {
 				continue
 			}
-			if size += len(name) + len(", "); size > maxSensitiveHeaderBytes {
+			size += len(name) + len(", ")
+			if size > maxSensitiveHeaderBytes {
 				return AllSensitive
 			}
 			names = append(names, name)

@@ -271,7 +271,8 @@ func (c *Client) ask(ctx context.Context, endpoint string, call call, receiving 
 // send makes one request of open.
 func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
 	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
-	if failure.Err = ctx.Err(); failure.Err != nil {
+	failure.Err = ctx.Err()
+	if failure.Err != nil {
 		return nil, failure
 	}
 	target := endpoint + call.path

@@ -140,7 +140,8 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 				return result.value, true
 			}
 			var pause time.Duration
-			if pause, pausing = f.judge(ctx, result); pausing {
+			pause, pausing = f.judge(ctx, result)
+			if pausing {
 				timer.Reset(pause)
 			}
 		}

@@ -43,7 +43,9 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 	verdict := Verdict{State: ReaderApplying, Facts: ReaderFacts{Kind: KindProgram}}
 	last := Verdict{State: ReaderRejected, Reason: ReasonCrash} // unless the loop ends without a panic
 	defer func() {
-		if last.ETag, last.Facts = verdict.ETag, verdict.Facts; last.ETag != "" {
+		last.ETag = verdict.ETag
+		last.Facts = verdict.Facts
+		if last.ETag != "" {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
 			defer cancel()
 			_, _ = c.Report(ctx, namespace, o.RenderOptions, last) // Otherwise the reader falls silent.
@@ -51,11 +53,13 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 	}()
 	for failures := 0; ctx.Err() == nil; {
 		document, err := c.Poll(ctx, namespace, o.RenderOptions, verdict)
-		if failure, ok := errors.AsType[*Error](err); ctx.Err() != nil {
+		if ctx.Err() != nil {
 			break
-		} else if ok && !failure.Retryable && verdict.ETag == "" {
+		}
+		if failure, ok := errors.AsType[*Error](err); ok && !failure.Retryable && verdict.ETag == "" {
 			return err
-		} else if err != nil {
+		}
+		if err != nil {
 			if o.OnError != nil {
 				o.OnError(err)
 			}
@@ -63,15 +67,18 @@ func (c *Client) Follow(ctx context.Context, namespace string, o FollowOptions, 
 			failures++
 			continue
 		}
-		if failures = 0; document.ETag != verdict.ETag {
+		failures = 0
+		if document.ETag != verdict.ETag {
 			verdict.ETag, verdict.State, verdict.Reason = document.ETag, ReaderApplying, ""
 			err = c.whileReporting(ctx, namespace, o.RenderOptions, verdict, func() error { return apply(ctx, document) })
-			if verdict.State = ReaderAccepted; err != nil {
+			verdict.State = ReaderAccepted
+			if err != nil {
 				verdict.State, verdict.Reason = ReaderRejected, ReasonCheck
 			}
 		}
 		if document.Release != "" && !document.Candidate {
-			if verdict.Facts.Stable = StableWorked; verdict.State == ReaderRejected {
+			verdict.Facts.Stable = StableWorked
+			if verdict.State == ReaderRejected {
 				verdict.Facts.Stable = StableFailed
 			}
 		}

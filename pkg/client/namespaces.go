@@ -30,7 +30,8 @@ func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsag
 			return nil, err
 		}
 		for _, n := range page.Namespaces {
-			if n.UsageHidden = n.Keys == nil; !n.UsageHidden {
+			n.UsageHidden = n.Keys == nil
+			if !n.UsageHidden {
 				n.NamespaceUsage.Keys = *n.Keys
 			}
 			all = append(all, n.NamespaceUsage)

@@ -236,7 +236,9 @@ func (o RenderOptions) document(render call, reply *reply) (*Document, error) {
 		return nil, reply.unreadable(render, errNoSources)
 	}
 	release, mark, _ := strings.Cut(reply.header.Get("Conclave-Release"), ";")
-	if d.Release, d.Candidate = release, strings.TrimSpace(mark) == "candidate"; o.Channel != "" && release == "" && !unchanged {
+	d.Release = release
+	d.Candidate = strings.TrimSpace(mark) == "candidate"
+	if o.Channel != "" && release == "" && !unchanged {
 		return nil, reply.unreadable(render, errNoReleaseHeader)
 	}
 	d.Warnings, d.Channel = reply.header.Values("Conclave-Warning"), parseAdvice(reply.header.Get(adviceHeader))

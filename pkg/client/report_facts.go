@@ -116,7 +116,8 @@ func parseAdvice(header string) (a ChannelAdvice) {
 	for part := range strings.SplitSeq(header, ";") {
 		key, value, _ := strings.Cut(strings.TrimSpace(part), "=")
 		number, _ := strconv.Atoi(value)
-		switch millis := time.Duration(number) * time.Millisecond; key {
+		millis := time.Duration(number) * time.Millisecond
+		switch key {
 		case "level":
 			a.Level = number
 		case "rollout":

@@ -50,7 +50,8 @@ func (c *Client) Revisions(ctx context.Context, namespace string, o RevisionsOpt
 					return
 				}
 			}
-			if before = page.Next; before == 0 {
+			before = page.Next
+			if before == 0 {
 				return
 			}
 		}

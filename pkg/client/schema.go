@@ -94,7 +94,8 @@ func (c *Client) Schemas(ctx context.Context, namespace string, o ReadOptions) (
 
 // read sends a GET and decodes its JSON reply.
 func (c *Client) read(ctx context.Context, get call, o ReadOptions, into any) (*reply, error) {
-	if get.method = http.MethodGet; get.query == nil {
+	get.method = http.MethodGet
+	if get.query == nil {
 		get.query = url.Values{}
 	}
 	o.set(get.query)

@@ -78,7 +78,8 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 		text, err = cleanToken(text)
 	}
 	if err != nil {
-		if text = stale.text; text == "" {
+		text = stale.text
+		if text == "" {
 			return nil, err
 		}
 	}

@@ -155,7 +155,8 @@ func (r *accessReader) groups() map[string][]string {
 	groups := map[string][]string{}
 	for range n {
 		name := r.text()
-		if groups[name] = readList(r, accessMemberBytes, r.text); groups[name] == nil {
+		groups[name] = readList(r, accessMemberBytes, r.text)
+		if groups[name] == nil {
 			groups[name] = []string{} // JSON shows [], not null.
 		}
 	}

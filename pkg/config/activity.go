@@ -151,7 +151,8 @@ func (s *activityScan) visit(r pastRevision) (active ActiveRevision, shown bool)
 		if !strings.HasPrefix(key, s.Prefix) || !whole && !s.readable(namespace, key) {
 			continue
 		}
-		if active.Changed++; active.Changed <= MaxActivityKeys {
+		active.Changed++
+		if active.Changed <= MaxActivityKeys {
 			before, after := s.view.space(namespace).sides(&s.view.journal, r, place)
 			active.Changes = append(active.Changes, Difference{Key: key, Before: before, After: after})
 		}

@@ -233,7 +233,8 @@ func (s *State) untouched(namespace, prefix string, since uint64) bool {
 	}
 	steps := 0
 	for r := range s.history.journal.from(since + 1) {
-		if steps += 1 + r.changes; steps > untouchedSteps {
+		steps += 1 + r.changes
+		if steps > untouchedSteps {
 			return false
 		}
 		for place := range r.changes {

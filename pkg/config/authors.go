@@ -104,7 +104,8 @@ func (t *authorTable) release(id uint64) {
 	if !ok {
 		return
 	}
-	if a.uses--; a.uses == 0 {
+	a.uses--
+	if a.uses == 0 {
 		t.names.Delete(id)
 		delete(t.ids, a.name)
 		t.bytes -= authorOverheadBytes + int64(len(a.name))

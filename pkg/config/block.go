@@ -121,7 +121,8 @@ func (b *block) without(number uint64) *block {
 	at, _ := b.find(number)
 	rest := *b
 	rest.removed |= 1 << at
-	if rest.removedBytes += b.revisions[at].bytes; 4*rest.removedBytes > rest.bytes {
+	rest.removedBytes += b.revisions[at].bytes
+	if 4*rest.removedBytes > rest.bytes {
 		rest = rest.compact()
 	}
 	return &rest

@@ -80,7 +80,8 @@ func (s *State) setChannel(f *channelFields) Result {
 	s.record(&packedRevision{})
 	s.changes.add(channelTopics(f.Namespace), f.Name)
 	sp = s.open(f.Namespace)
-	if sp.channels = slices.Concat(sp.channels[:at], rest); next != nil {
+	sp.channels = slices.Concat(sp.channels[:at], rest)
+	if next != nil {
 		s.stampChannel(next, old)
 		sp.channels = slices.Insert(sp.channels, at, next)
 	}

@@ -91,8 +91,11 @@ func (s *State) commit(namespace, reason string, growth int64, writes ...write) 
 			c.before, _ = sp.entries.Delete(c.key)
 			s.bury(sp, c.key, c.made)
 			revision.deletes = true
-		} else if c.before, _ = sp.entries.Set(c.key, c.made); c.before == nil {
-			c.before = s.unbury(sp, c.key)
+		} else {
+			c.before, _ = sp.entries.Set(c.key, c.made)
+			if c.before == nil {
+				c.before = s.unbury(sp, c.key)
+			}
 		}
 		s.authors.retainChange(c)
 		s.changes.add(sp.name, c.key)

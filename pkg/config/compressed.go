@@ -28,7 +28,8 @@ func compress(command []byte, level uint64) ([]byte, error) {
 	}
 	block := compressBuffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds nothing else
 	defer compressBuffers.Put(block)
-	if *block = s2.Encode((*block)[:cap(*block)], command); len(*block) > len(command)/4*3 {
+	*block = s2.Encode((*block)[:cap(*block)], command)
+	if len(*block) > len(command)/4*3 {
 		return command, nil
 	}
 	return encodeCommand(kindCompressed, &compressedFields{*block}, len(*block))

@@ -74,7 +74,8 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 			}
 			page.Differences = append(page.Differences, d)
 		}
-		if last = key; same == maxPageSteps {
+		last = key
+		if same == maxPageSteps {
 			page.Next = last
 			break
 		}

@@ -97,7 +97,8 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 func (v *View) tryRollback(f *rollbackFields, release *Release) Result {
 	result := Result{Revision: v.Revision}
 	sp := v.space(f.Namespace)
-	if result.Outcome, result.Current = sp.asSeen(f, &v.journal, v.Revision); result.Outcome != OutcomeApplied {
+	result.Outcome, result.Current = sp.asSeen(f, &v.journal, v.Revision)
+	if result.Outcome != OutcomeApplied {
 		return result
 	}
 	writes, ok := sp.backTo(f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
@@ -110,7 +111,8 @@ func (v *View) tryRollback(f *rollbackFields, release *Release) Result {
 		result.Outcome = OutcomeTooLarge
 		return result
 	}
-	if result.Outcome = v.Settings.admit(sp, v.LiveBytes, sp.growth(writes...)); result.Outcome == OutcomeApplied {
+	result.Outcome = v.Settings.admit(sp, v.LiveBytes, sp.growth(writes...))
+	if result.Outcome == OutcomeApplied {
 		result.Changes = uint32(len(writes)) //nolint:gosec // at most MaxRevisionChanges
 	}
 	return result

@@ -131,7 +131,8 @@ func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
 			return nil, false, &PrunedError{Oldest: r.number}
 		}
 		f.cursor = r.number
-		if found, whole = view.within(r, f.scope.namespace, f.scope.name); found != nil {
+		found, whole = view.within(r, f.scope.namespace, f.scope.name)
+		if found != nil {
 			return found, whole, nil
 		}
 		steps += max(1, r.changes)

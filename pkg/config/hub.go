@@ -234,7 +234,8 @@ func (p *prefixTopics) detach(key string) []*topic {
 
 func (p *prefixTopics) remove(prefix string) {
 	delete(p.topics, prefix)
-	if p.lengths[len(prefix)]--; p.lengths[len(prefix)] == 0 {
+	p.lengths[len(prefix)]--
+	if p.lengths[len(prefix)] == 0 {
 		delete(p.lengths, len(prefix))
 	}
 }
@@ -342,7 +343,8 @@ func (h *hub) lookUpPrefix(namespace, prefix string) *topic {
 func (h *hub) release(scope Scope, t *topic) {
 	h.topicsMu.Lock()
 	defer h.topicsMu.Unlock()
-	if t.refs--; t.refs > 0 {
+	t.refs--
+	if t.refs > 0 {
 		return
 	}
 	switch scope.kind {

@@ -123,7 +123,8 @@ func (r *keptResults) expire(ageMillis, windowMillis uint64) {
 		r.byIndex.Delete(index)
 		delete(r.byName, oldest.name)
 		r.charge(oldest.name.namespace, -oldest.chargeBytes())
-		if r.counts[oldest.name.namespace]--; r.counts[oldest.name.namespace] == 0 {
+		r.counts[oldest.name.namespace]--
+		if r.counts[oldest.name.namespace] == 0 {
 			delete(r.counts, oldest.name.namespace)
 		}
 	}

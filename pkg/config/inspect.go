@@ -63,7 +63,8 @@ func (in *Inspection) Add(f Finding) {
 	for at > 0 && !f.Warning && in.Findings[at-1].Warning {
 		at--
 	}
-	if in.Findings = slices.Insert(in.Findings, at, f); len(in.Findings) > MaxFindings {
+	in.Findings = slices.Insert(in.Findings, at, f)
+	if len(in.Findings) > MaxFindings {
 		in.Findings, in.More = in.Findings[:MaxFindings], true
 	}
 }

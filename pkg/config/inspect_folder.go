@@ -98,7 +98,8 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 		if !strings.HasPrefix(w.next.Key, folder) {
 			continue
 		}
-		if growth += w.next.size() - w.old.size(); !w.next.Deleted() {
+		growth += w.next.size() - w.old.size()
+		if !w.next.Deleted() {
 			after = append(after, document.Part{Key: w.next.Key})
 		}
 	}

@@ -59,7 +59,8 @@ func (a *admission) answerDone(namespace string, bytes int64) {
 	pending.mu.Lock()
 	defer pending.mu.Unlock()
 	pending.bytes -= bytes
-	if pending.byNamespace[namespace] -= bytes; pending.byNamespace[namespace] == 0 {
+	pending.byNamespace[namespace] -= bytes
+	if pending.byNamespace[namespace] == 0 {
 		delete(pending.byNamespace, namespace)
 	}
 }

@@ -124,7 +124,8 @@ func (l *lister) visit(key string, e *Entry) bool {
 		}
 	}
 	if l.options.Values {
-		if l.bytes += len(e.Value); l.bytes > maxPageValueBytes && items > 0 {
+		l.bytes += len(e.Value)
+		if l.bytes > maxPageValueBytes && items > 0 {
 			l.full = true
 			return false
 		}

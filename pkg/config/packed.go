@@ -64,7 +64,9 @@ func (p packedEntry) entry(key string, authors *authorNames) *Entry {
 	if e.Deleted() {
 		return e
 	}
-	if e.Value, e.MediaType = u.value, DefaultMediaType; len(u.mediaType) > 0 {
+	e.Value = u.value
+	e.MediaType = DefaultMediaType
+	if len(u.mediaType) > 0 {
 		e.MediaType = string(u.mediaType)
 	}
 	return e

@@ -67,7 +67,8 @@ func pieceLength(value []byte) int {
 	const mix = 0x9e3779b97f4a7c15
 	most, hash := min(len(value), pieceBytesMax), uint64(0)
 	for n := pieceBytesMin - 64; n < most; n++ {
-		if hash = hash<<1 + uint64(value[n]); n >= pieceBytesMin && hash*mix>>(64-pieceBits) == 0 {
+		hash = hash<<1 + uint64(value[n])
+		if n >= pieceBytesMin && hash*mix>>(64-pieceBits) == 0 {
 			return n
 		}
 	}

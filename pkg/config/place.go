@@ -103,7 +103,8 @@ func (all *places) count(share *placeShare, slots int64) {
 		all.shares = map[string]*placeShare{}
 	}
 	all.held += slots
-	if share.slots += slots; share.slots == 0 {
+	share.slots += slots
+	if share.slots == 0 {
 		delete(all.shares, share.namespace)
 	} else {
 		all.shares[share.namespace] = share

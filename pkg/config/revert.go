@@ -69,7 +69,8 @@ func (s *space) undos(j *journal, r pastRevision) (undos []Undo) {
 	for place := range r.changes {
 		key := r.key(place)
 		then, made := s.sides(j, r, place)
-		if now := s.getWithAuthor(key, j.authors); !sameContent(then, made) {
+		now := s.getWithAuthor(key, j.authors)
+		if !sameContent(then, made) {
 			undos = append(undos, Undo{Key: key, Now: now, Then: then, Conflict: !sameContent(now, made)})
 		}
 	}
@@ -117,7 +118,8 @@ func (s *State) revert(f *revertFields) Result {
 		}
 	}
 	reason := cmp.Or(s.turn.reason, fmt.Sprintf("revert of revision %d", f.Revision))
-	if result.Outcome = s.offer(f.Namespace, reason, writes...); result.Outcome == OutcomeApplied {
+	result.Outcome = s.offer(f.Namespace, reason, writes...)
+	if result.Outcome == OutcomeApplied {
 		result.Revision, result.Changes = s.revision, uint32(len(writes)) //nolint:gosec // at most MaxRevisionChanges
 	}
 	return result

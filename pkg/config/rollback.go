@@ -101,7 +101,8 @@ func (s *State) rollback(f *rollbackFields) Result {
 func (s *State) writeBack(f *rollbackFields, release *Release) Result {
 	result := Result{Revision: s.revision}
 	sp := s.space(f.Namespace)
-	if result.Outcome, result.Current = sp.asSeen(f, &s.history.journal, s.revision); result.Outcome != OutcomeApplied {
+	result.Outcome, result.Current = sp.asSeen(f, &s.history.journal, s.revision)
+	if result.Outcome != OutcomeApplied {
 		return result
 	}
 	writes, ok := sp.backTo(f, release, &s.history.journal, s.revision, func(now, then *Entry) *Entry {
@@ -114,7 +115,8 @@ func (s *State) writeBack(f *rollbackFields, release *Release) Result {
 		result.Outcome = OutcomeTooLarge
 		return result
 	}
-	if result.Outcome = s.offer(f.Namespace, f.Reason, writes...); result.Outcome == OutcomeApplied {
+	result.Outcome = s.offer(f.Namespace, f.Reason, writes...)
+	if result.Outcome == OutcomeApplied {
 		result.Revision, result.Changes = s.revision, uint32(len(writes))
 	}
 	return result
@@ -129,7 +131,8 @@ func (s *space) asSeen(f *rollbackFields, j *journal, revision uint64) (is Outco
 	}
 	steps := 0
 	for key := range s.mayDiffer(j, f.Prefix, f.Prefix, f.From, revision, maxChangeSteps) {
-		if steps++; steps > maxChangeSteps {
+		steps++
+		if steps > maxChangeSteps {
 			return OutcomeTooLarge, 0
 		}
 		if now := s.get(key); !sameContent(now, s.at(j, key, f.From)) {
@@ -155,7 +158,8 @@ func (s *space) backTo(
 	}
 	steps, size := 0, int64(0)
 	for key := range keys {
-		if steps++; steps > maxChangeSteps {
+		steps++
+		if steps > maxChangeSteps {
 			return nil, false
 		}
 		now, then := s.get(key), source.at(j, key, to)
@@ -202,7 +206,8 @@ func changedKeys(j *journal, namespace, prefix, from string, after, upTo uint64,
 		if r.number > upTo {
 			break
 		}
-		if steps += max(1, r.changes); steps > maxChangeSteps {
+		steps += max(1, r.changes)
+		if steps > maxChangeSteps {
 			return nil, false
 		}
 		if r.namespace() != namespace {

@@ -81,7 +81,8 @@ func (s *State) scrubSlice() {
 		if !b.more() {
 			return
 		}
-		if s.scrub.part++; s.scrub.part == scrubPartsAt(s.settings.FeatureLevel) {
+		s.scrub.part++
+		if s.scrub.part == scrubPartsAt(s.settings.FeatureLevel) {
 			s.scrub = scrubCursor{} // The round is over.
 			return
 		}
@@ -224,7 +225,8 @@ func (b *scrubber) texts(texts ...string) {
 // bytes adds bytes, with their length in front.
 func (b *scrubber) bytes(bytes []byte) {
 	b.numbers(uint64(len(bytes)))
-	if b.flush(); len(bytes) > 0 {
+	b.flush()
+	if len(bytes) > 0 {
 		b.hasher.Write(bytes)
 	}
 }

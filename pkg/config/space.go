@@ -88,7 +88,8 @@ func (s *space) last(j *journal, key string, revision uint64) packedEntry {
 				return r.before(place)
 			}
 			later := p
-			if p = j.beforeHead(later); p == nil || p.modRevision() <= revision {
+			p = j.beforeHead(later)
+			if p == nil || p.modRevision() <= revision {
 				return j.before(later)
 			}
 		}

@@ -65,7 +65,8 @@ func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
 	limit, steps, size := cmp.Or(o.Limit, defaultTimelineLimit), 0, 0
 	for r := range v.journal.between(v.Floor(namespace), cmp.Or(o.Before, v.Revision+1)) {
 		var summary RevisionSummary
-		if steps++; r.namespace() == namespace {
+		steps++
+		if r.namespace() == namespace {
 			summary = v.summarize(r, o.Prefix)
 			steps += r.changes
 		}
@@ -87,7 +88,8 @@ func (v *View) summarize(r pastRevision, prefix string) RevisionSummary {
 	summary := RevisionSummary{Number: r.number, TimeMillis: r.timeMillis, Author: authorName(v.journal.authors, r.author), Reason: r.reason()}
 	for place := range r.changes {
 		if key := r.key(place); strings.HasPrefix(key, prefix) {
-			if summary.Changed++; summary.Changed <= MaxTimelineKeys {
+			summary.Changed++
+			if summary.Changed <= MaxTimelineKeys {
 				summary.Changes = append(summary.Changes, ChangedKey{key, r.deleted(place)})
 			}
 		}

@@ -42,7 +42,8 @@ func (v *View) journalChanges(namespace string, prefixes []string, since uint64,
 		return false, false
 	}
 	for r := range v.journal.from(since + 1) {
-		if steps--; steps < 0 {
+		steps--
+		if steps < 0 {
 			return false, false
 		}
 		if r.changes == 0 || r.namespace() != namespace {

@@ -107,7 +107,8 @@ func (w *Watch) Also(scope Scope) (changed <-chan struct{}, stop func()) {
 func (w *Watch) Close() {
 	hub, scopes := &w.store.state.hub, 0
 	for one := &w.first; one != nil; one = one.next {
-		if scopes++; w.first.next == nil {
+		scopes++
+		if w.first.next == nil {
 			hub.release(one.scope, one.topic)
 		} else {
 			hub.unlisten(*one, w.changed)

@@ -67,7 +67,8 @@ func (s *Store) submitOnce(
 
 		// 2. Reserve memory.
 		if attempt == 1 && g.idempotency != "" {
-			if answerBytes = s.memory.admitAnswer(view, g, command); answerBytes == 0 {
+			answerBytes = s.memory.admitAnswer(view, g, command)
+			if answerBytes == 0 {
 				return s.repeatAnswer(ctx, p, g, command, effect)
 			}
 		}

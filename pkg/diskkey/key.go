@@ -49,7 +49,8 @@ func Parse(data []byte) ([]Key, error) {
 	}
 	var keys []Key
 	for n, line := range strings.Split(strings.TrimPrefix(string(data), "\ufeff"), "\n") {
-		if line = strings.TrimSpace(line); line == "" || line[0] == '#' {
+		line = strings.TrimSpace(line)
+		if line == "" || line[0] == '#' {
 			continue
 		}
 		raw, err := base64.StdEncoding.DecodeString(line)

@@ -44,7 +44,8 @@ func (r *Raft) ReadIndex(id RequestID) {
 
 // handleReadIndex takes another member's reads.
 func (r *Raft) handleReadIndex(m *Message) {
-	switch read := (pendingRead{ids: m.Reads, from: m.From}); {
+	read := pendingRead{ids: m.Reads, from: m.From}
+	switch {
 	case r.role != Leader:
 		r.answerReads(read, ReasonNotLeader)
 	case !r.isMember(m.From):

@@ -155,7 +155,8 @@ func (r *Raft) sendAppend(p *progress) bool {
 		return false
 	}
 	if p.diskFull && len(entries) > 0 {
-		if entries = openings(entries); len(entries) == 0 {
+		entries = openings(entries)
+		if len(entries) == 0 {
 			return false
 		}
 	}
@@ -404,7 +405,8 @@ func (r *Raft) handleAcknowledgement(p *progress, m *Message) {
 	}
 	// A commit may have ended this reign, or changed the members and with them
 	// what is known of each.
-	if p = r.follower(m.From); p == nil {
+	p = r.follower(m.From)
+	if p == nil {
 		return
 	}
 	r.sendAppends(p)

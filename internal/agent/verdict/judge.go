@@ -97,8 +97,11 @@ func (j *Judge) Offer(d Document) (usable bool) {
 		j.refusal = client.ReasonCrash
 		return false
 	}
-	if j.past.Trial = ""; !d.Candidate && d.ETag != j.stable {
-		if j.stable, j.worked = d.ETag, false; d.ETag != j.past.Failed {
+	j.past.Trial = ""
+	if !d.Candidate && d.ETag != j.stable {
+		j.stable = d.ETag
+		j.worked = false
+		if d.ETag != j.past.Failed {
 			j.past.Failed = ""
 		}
 	}
@@ -110,7 +113,8 @@ func (j *Judge) Refuse(etag string) {
 	if etag != j.newest.ETag {
 		return
 	}
-	if j.refusal = client.ReasonCheck; !j.newest.Candidate {
+	j.refusal = client.ReasonCheck
+	if !j.newest.Candidate {
 		j.failOnStable()
 	}
 }
@@ -120,7 +124,9 @@ func (j *Judge) Use(d Document) {
 	if d.ETag != j.used.ETag {
 		j.condition, j.held, j.worksSince = Starting, false, time.Time{}
 	}
-	if j.used, j.inUse = d, true; d == j.newest {
+	j.used = d
+	j.inUse = true
+	if d == j.newest {
 		j.refusal = ""
 	}
 }
@@ -130,7 +136,8 @@ func (j *Judge) See(c Condition, now time.Time) {
 	if j.leaving || j.condition == crashed { // A program that drains may fail its probe.
 		return
 	}
-	if j.condition = c; c != Works {
+	j.condition = c
+	if c != Works {
 		j.worksSince = time.Time{}
 	} else if j.worksSince.IsZero() {
 		j.worksSince = now

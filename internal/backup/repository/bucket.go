@@ -76,7 +76,8 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 	}
 	// By default, minio-go turns every AWS host into its dual-stack name, which private VPCs can't reach.
 	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
-	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
 		prefix += "/"
 	}
 	return &bucket{client, name, prefix}, nil

@@ -57,7 +57,8 @@ func (r *Repository) open(ctx context.Context, name, want string) (*File, error)
 func (f *File) Read(p []byte) (int, error) {
 	n, err := f.content.Read(p)
 	f.sum.Write(p[:n])
-	if f.done += int64(n); f.progress != nil {
+	f.done += int64(n)
+	if f.progress != nil {
 		f.progress(f.done, f.SizeBytes)
 	}
 	if err == io.EOF && f.Marked && hex.EncodeToString(f.sum.Sum(nil)) != f.want {

@@ -194,7 +194,8 @@ func rulesFor(grants map[grant]bool) (rules []access.Rule) {
 	rights := map[[2]string][]access.Right{}
 	for _, right := range access.Rights() {
 		for g := range grants {
-			if at := [2]string{g.who, g.key}; g.right == right && !hasWiderGrant(grants, g) {
+			if g.right == right && !hasWiderGrant(grants, g) {
+				at := [2]string{g.who, g.key}
 				rights[at] = append(rights[at], right)
 			}
 		}

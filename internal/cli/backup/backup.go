@@ -68,10 +68,13 @@ func (b *backups) locate(ctx context.Context) (_ context.Context, end func(), er
 	if timeout <= 0 {
 		return nil, nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10m", timeout)
 	}
-	if location = command.TidyPath(location); !repository.IsS3(location) {
+	location = command.TidyPath(location)
+	if !repository.IsS3(location) {
 		b.WarnIgnored("the location doesn't start with s3://", "s3-endpoint", "s3-region", "s3-ca", "s3-cloud-role", "s3-virtual-hosts")
 	}
-	if b.s3.Endpoint, b.s3.Region = command.Trim(b.s3.Endpoint), command.Trim(b.s3.Region); b.s3.Endpoint == "" {
+	b.s3.Endpoint = command.Trim(b.s3.Endpoint)
+	b.s3.Region = command.Trim(b.s3.Region)
+	if b.s3.Endpoint == "" {
 		b.s3.Endpoint = b.Getenv("CONCLAVE_S3_ENDPOINT")
 	}
 	b.s3.AccessKey, b.s3.SecretKey, b.s3.SessionToken = b.Getenv("AWS_ACCESS_KEY_ID"), b.Getenv("AWS_SECRET_ACCESS_KEY"), b.Getenv("AWS_SESSION_TOKEN")

@@ -122,7 +122,8 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 				continue
 			}
 			var failure *nodeError
-			if failures[i] = attempt(j.nodes.Node(url)); !errors.As(failures[i], &failure) {
+			failures[i] = attempt(j.nodes.Node(url))
+			if !errors.As(failures[i], &failure) {
 				return failures[i]
 			}
 			final[i] = failure.final()
@@ -134,7 +135,8 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 		if !slices.Contains(final, false) || time.Until(deadline) < nodeRetryPause {
 			return err
 		}
-		if j.meter.clear(); first {
+		j.meter.clear()
+		if first {
 			j.Notef("%v; retrying for %v", err, j.retryFor)
 		}
 		select {

@@ -62,7 +62,8 @@ func entryBytes(e *client.Entry) int {
 func nextBatch(changes []client.Difference, limit int) []client.Difference {
 	bytes := 0
 	for i, c := range changes {
-		if bytes += len(c.Key) + entryBytes(c.After); i == limit || i > 0 && bytes > restoreBatchBytes {
+		bytes += len(c.Key) + entryBytes(c.After)
+		if i == limit || i > 0 && bytes > restoreBatchBytes {
 			return changes[:i]
 		}
 	}

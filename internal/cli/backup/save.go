@@ -93,7 +93,8 @@ func (j *job) save(ctx context.Context, o *saveOptions) (admin.BackupResult, err
 	if err != nil {
 		result.Warning = "the backup is saved, but retention reports: " + err.Error()
 	}
-	if j.meter.clear(); deleted > 0 {
+	j.meter.clear()
+	if deleted > 0 {
 		j.Notef("expired backups deleted: %d", deleted)
 	}
 	return result, nil

@@ -136,7 +136,8 @@ func keysUnder(env *Env, cmd *cobra.Command, namespace, begun string) (offered [
 
 // QueryForCompletion calls ask with a client and a short deadline. It does nothing if it can't connect quickly.
 func QueryForCompletion(env *Env, cmd *cobra.Command, ask func(context.Context, *client.Client)) {
-	if env.Cmd = cmd; env.kubeRequested() || env.ApplyContext() != nil || env.logIn() != nil {
+	env.Cmd = cmd
+	if env.kubeRequested() || env.ApplyContext() != nil || env.logIn() != nil {
 		return // kubectl is too slow for a completion, and may prompt for a login
 	}
 	transport, err := env.Transport()

@@ -97,7 +97,8 @@ func (p *DiffPrinter) printText(before, after string) error {
 		}
 		var removed, added strings.Builder
 		for _, line := range hunk.Lines {
-			switch text := strings.TrimSuffix(line.Content, "\n"); line.Kind {
+			text := strings.TrimSuffix(line.Content, "\n")
+			switch line.Kind {
 			case udiff.Delete:
 				p.line(red, "- %s", text)
 				removed.WriteString(line.Content)

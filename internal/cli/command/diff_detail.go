@@ -28,7 +28,8 @@ var diffWords = regexp.MustCompile(`[^, \t\n]*[, \t\n]`)
 
 // asText returns a value as a diff shows it. Bytes of 8-bit encodings stay, and are printed as escapes.
 func asText(value []byte) (text, encoding string, ok bool) {
-	if encoding = textfile.WideEncoding(value); encoding != "" {
+	encoding = textfile.WideEncoding(value)
+	if encoding != "" {
 		if decoded, err := textfile.UTF8("", value); err == nil {
 			return string(decoded), encoding, true
 		}
@@ -38,7 +39,8 @@ func asText(value []byte) (text, encoding string, ok bool) {
 
 // printBytes describes values that have no lines to compare.
 func (p *DiffPrinter) printBytes(before, after []byte) {
-	if p.line(plain, "  bytes: %d, were %d", len(after), len(before)); len(before) > 0 && len(after) > 0 && !bytes.Equal(before, after) {
+	p.line(plain, "  bytes: %d, were %d", len(after), len(before))
+	if len(before) > 0 && len(after) > 0 && !bytes.Equal(before, after) {
 		p.line(plain, "  SHA-256: %.8x, was %.8x; the first difference is at byte %d", sha256.Sum256(after), sha256.Sum256(before), commonPrefix(before, after))
 	}
 }
@@ -79,7 +81,8 @@ func (p *DiffPrinter) printDetails(removed, added string) {
 		if !long && !subtle([]byte(was), []byte(is)) {
 			continue
 		}
-		if shown++; shown > detailsMax {
+		shown++
+		if shown > detailsMax {
 			p.line(cyan, "  ~ and more")
 			return
 		}

@@ -92,7 +92,8 @@ type ReleaseName string
 
 // Set implements pflag.Value.
 func (n *ReleaseName) Set(text string) error {
-	if *n = ReleaseName(Trim(text)); *n == "" {
+	*n = ReleaseName(Trim(text))
+	if *n == "" {
 		return errors.New("expected the name of a release")
 	}
 	return nil

@@ -85,7 +85,8 @@ func ReadToken(name string) (string, error) {
 		return "", err
 	}
 	for i, line := range strings.Split(string(text), "\n") {
-		if line = Trim(line); isToken(line) {
+		line = Trim(line)
+		if isToken(line) {
 			return line, nil
 		} else if line != "" {
 			return "", &textfile.Error{Name: name, Line: i + 1,
@@ -132,7 +133,8 @@ func (env *Env) Ask(question string) error {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return err
 	}
-	if answer = strings.ToLower(strings.TrimSpace(answer)); answer != "y" && answer != "yes" {
+	answer = strings.ToLower(strings.TrimSpace(answer))
+	if answer != "y" && answer != "yes" {
 		return errDeclined
 	}
 	return nil

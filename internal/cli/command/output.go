@@ -95,7 +95,8 @@ func (env *Env) Encode(value any) error {
 	if err != nil {
 		return err
 	}
-	if env.documents++; env.documents > 1 {
+	env.documents++
+	if env.documents > 1 {
 		document = append([]byte("---\n"), document...)
 	}
 	_, err = env.Stdout.Write(document)

@@ -130,7 +130,8 @@ func (p *RevisionPoint) Set(text string) error {
 	if p.Time.After(p.Env.now().Add(clockSkew)) {
 		return errors.New("the time is in the future; check its date and zone")
 	}
-	if *p.target = p.Revision; !p.Time.IsZero() {
+	*p.target = p.Revision
+	if !p.Time.IsZero() {
 		*p.target = unresolved
 	}
 	return nil

@@ -38,7 +38,8 @@ func (env *Env) useSession() (found bool, err error) {
 		env.Connected = true
 		return true, err
 	}
-	if l.SignedIn = l.Token != ""; l.SignedIn {
+	l.SignedIn = l.Token != ""
+	if l.SignedIn {
 		l.renew = func(ctx context.Context) (string, error) {
 			text, err := token(ctx)
 			if text == "" && err == nil {

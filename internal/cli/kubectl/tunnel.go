@@ -74,7 +74,8 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 				t.pods = slices.Concat(t.pods[r.at:], t.pods[:r.at])
 				return t, nil
 			}
-			if failed++; failure == nil || errors.Is(r.err, ErrForbidden) {
+			failed++
+			if failure == nil || errors.Is(r.err, ErrForbidden) {
 				failure = r.err
 			}
 		}
@@ -126,7 +127,8 @@ func (t *Tunnel) forward(pod string) *forward {
 		return f
 	}
 	f := &forward{local: map[string]string{}, listening: make(chan struct{}), ended: make(chan struct{})}
-	if f.err = t.ctx.Err(); f.err != nil {
+	f.err = t.ctx.Err()
+	if f.err != nil {
 		close(f.ended)
 		return f
 	}

@@ -23,7 +23,8 @@ func lock(ctx context.Context, path string) (unlock func(), _ error) {
 	defer cancel()
 	for err == nil {
 		var locked bool
-		if locked, err = tryLock(file); locked {
+		locked, err = tryLock(file)
+		if locked {
 			return func() { _ = file.Close() }, nil
 		}
 		select {

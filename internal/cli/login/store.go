@@ -101,7 +101,8 @@ func (s Store) update(ctx context.Context, edit func([]Session) []Session) error
 	if err != nil {
 		return err
 	}
-	if sessions = edit(sessions); sessions == nil {
+	sessions = edit(sessions)
+	if sessions == nil {
 		return nil
 	}
 	data, err := json.MarshalIndent(sessions, "", "  ")
@@ -179,7 +180,8 @@ func (s Store) Token(ctx context.Context, targets []string) (string, error) {
 		if current.ID != session.ID || !current.Renew.Equal(session.Renew) {
 			return nil // Another process came first. Within one second, it may have got the same ID token.
 		}
-		if failure = current.renew(ctx); failure != nil {
+		failure = current.renew(ctx)
+		if failure != nil {
 			return nil
 		}
 		return sessions

@@ -79,7 +79,8 @@ func (c *AdminClient) verifyAll(ctx context.Context) []nodeResult {
 	for i, url := range c.Ops {
 		all.Go(func() {
 			v := nodeResult{URL: url}
-			if v.Verification, v.err = verifyNode(ctx, c.Node(url)); v.err != nil {
+			v.Verification, v.err = verifyNode(ctx, c.Node(url))
+			if v.err != nil {
 				v.Error = v.err.Error()
 			} else {
 				v.hashes = v.Verification.StateHashes
@@ -109,7 +110,8 @@ const compareTries = 10
 func (c *AdminClient) compare(ctx context.Context, results []nodeResult) comparison {
 	var result comparison
 	for try := range compareTries {
-		if result = compareHashes(results); result.Nodes >= len(results) || len(results) < 2 || len(result.Differ) > 0 || try == compareTries-1 {
+		result = compareHashes(results)
+		if result.Nodes >= len(results) || len(results) < 2 || len(result.Differ) > 0 || try == compareTries-1 {
 			break
 		}
 		select {

@@ -76,7 +76,8 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 		// A step needs a pass after its bake, so the check runs early once, unless it is failing.
 		awaited := channel.Rollout.Progress.AwaitsCheck()
 		hurry := awaited && !hurried && failures == 0
-		if hurried = awaited; !hurry && time.Now().Before(due) {
+		hurried = awaited
+		if !hurry && time.Now().Before(due) {
 			continue
 		}
 		interval := channel.Policy.CheckInterval()
@@ -85,7 +86,8 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 		if ctx.Err() != nil {
 			return
 		}
-		if failures++; failure != nil {
+		failures++
+		if failure != nil {
 			w.printf("%s", strings.TrimSpace(fmt.Sprintf("check %s failed: %v\n%s", name, failure, output)))
 		}
 		var err error

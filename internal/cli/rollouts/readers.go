@@ -70,7 +70,8 @@ func runReadersList(ctx context.Context, env *command.Env, opts *readersListOpti
 			return err
 		}
 		readers, incomplete = append(readers, page.Readers...), cmp.Or(incomplete, page.Incomplete)
-		if opts.Cursor = page.Next; page.Next == "" {
+		opts.Cursor = page.Next
+		if page.Next == "" {
 			break
 		}
 	}

@@ -73,7 +73,8 @@ func (o *rolloutWaitOptions) follow(
 		return errors.New("the channel was deleted and created again")
 	}
 	w := &rolloutWaiter{env: env, client: c, target: &o.channelTarget, rollout: *channel.Rollout}
-	if w.latest.Store(channel); wait {
+	w.latest.Store(channel)
+	if wait {
 		if err := w.wait(ctx, checks); err != nil {
 			return err
 		}

@@ -77,7 +77,8 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 		if err := to.Add(exchange.Item{Key: key, Value: e.Value, Type: e.Type, Revision: e.Revision}); err != nil {
 			return err
 		}
-		if count++; env.Sensitive.Covers(opts.namespace, e.Key) {
+		count++
+		if env.Sensitive.Covers(opts.namespace, e.Key) {
 			sensitive++
 		}
 		shown.Reached(count)

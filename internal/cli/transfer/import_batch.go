@@ -90,7 +90,8 @@ func fitsTransaction(writes []change, deletes []client.Condition, limit int) boo
 	}
 	values, body := 0, 0
 	for _, c := range writes {
-		if values += len(c.value); values > command.TxnValueBytesMax {
+		values += len(c.value)
+		if values > command.TxnValueBytesMax {
 			return false
 		}
 		body += operationBytes + 2*encodedBytes([]byte(c.key)) + encodedBytes([]byte(c.options.Type)) + encodedBytes(c.value)

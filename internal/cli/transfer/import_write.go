@@ -50,7 +50,8 @@ func (i *importer) put(ctx context.Context, changes []change) (revision uint64, 
 
 // send makes one request: a put for one change, or a transaction.
 func (i *importer) send(ctx context.Context, changes []change, idempotencyKey string) (uint64, error) {
-	if c := changes[0]; len(changes) == 1 {
+	if len(changes) == 1 {
+		c := changes[0]
 		c.options.IdempotencyKey = idempotencyKey
 		return i.client.Put(ctx, i.namespace, c.key, c.value, c.options)
 	}

@@ -64,7 +64,8 @@ func expand(query string, readers []string) string {
 // ask runs an instant query about readers, at a time or else now. A problem names no label,
 // value or address, because a ConfigChannel's readers may have no access to Prometheus.
 func (p *prometheus) ask(ctx context.Context, query string, readers []string, at time.Time) decision.Answer {
-	if query = expand(query, readers); len(query) > maxQueryBytes {
+	query = expand(query, readers)
+	if len(query) > maxQueryBytes {
 		return decision.Answer{Problem: "the query exceeds 256 KiB with the readers' names; use $readers less often"}
 	}
 	// Thanos would otherwise answer from the stores that it reaches. Prometheus ignores the parameter.

@@ -35,14 +35,16 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 		if size > v1.MaxConfigBytes {
 			why = configsync.TooLarge()
 		}
-		if o.dataFailure = why; why.Reason != "" {
+		o.dataFailure = why
+		if why.Reason != "" {
 			return
 		}
 		all = append(all, data)
 	}
 	if len(o.set.Spec.SecretData) > 0 {
 		secret := exchange.ConfigData{Origin: exchange.SecretOrigin}
-		if secret.BinaryData, o.dataFailure = readSecrets(ctx, live, o.set, hash); o.dataFailure.Reason != "" {
+		secret.BinaryData, o.dataFailure = readSecrets(ctx, live, o.set, hash)
+		if o.dataFailure.Reason != "" {
 			return
 		}
 		all = append(all, secret)

@@ -160,7 +160,8 @@ func (o *observed) read(ctx context.Context, s *configsync.Store) error {
 		if err != nil {
 			return err
 		}
-		if o.add(entry); o.overflows() {
+		o.add(entry)
+		if o.overflows() {
 			break
 		}
 	}

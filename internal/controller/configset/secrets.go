@@ -27,7 +27,8 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 		secret := secrets[entry.Name] // One read per Secret keeps a user and its password together.
 		if secret == nil {
 			var why configsync.Why
-			if secret, why = readSecret(ctx, live, client.ObjectKey{Namespace: set.Namespace, Name: entry.Name}); why.Reason != "" {
+			secret, why = readSecret(ctx, live, client.ObjectKey{Namespace: set.Namespace, Name: entry.Name})
+			if why.Reason != "" {
 				return nil, why
 			}
 			secrets[entry.Name] = secret

@@ -68,13 +68,15 @@ func (w *watches) follow(key client.ObjectKey, s *Store, prefixes []string) {
 	defer w.mu.Unlock()
 	for _, t := range w.wanted[key] {
 		if old := w.byTopic[t]; old != nil && !slices.Contains(topics, t) {
-			if delete(old.followers, key); len(old.followers) == 0 {
+			delete(old.followers, key)
+			if len(old.followers) == 0 {
 				old.stop()
 				delete(w.byTopic, t)
 			}
 		}
 	}
-	if w.wanted[key] = topics; len(topics) == 0 {
+	w.wanted[key] = topics
+	if len(topics) == 0 {
 		delete(w.wanted, key)
 	}
 	for _, t := range topics {

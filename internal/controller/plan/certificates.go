@@ -140,7 +140,8 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	in := resources.Input{Cluster: o.Cluster, ClusterID: id.clusterID, Secured: true}
 	_, differs, err := NextSecrets(o, in)
 	end, ok := kept.Expires(resources.CertificateRequests(in))
-	switch until := end.UTC().Format(time.RFC3339); {
+	until := end.UTC().Format(time.RFC3339)
+	switch {
 	case errors.Is(err, pki.ErrAuthorityUnusable):
 		return withStatus(v1.ConditionTLSReady, unusableCA(o, err), metav1.ConditionFalse)
 	case errors.Is(err, pki.ErrAuthorityLost):

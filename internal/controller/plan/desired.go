@@ -116,7 +116,8 @@ func getsResizePolicy(o *Observed, without resources.Input) bool {
 		return true
 	}
 	wanted := resources.StatefulSet(without)
-	if setAppliedHash(wanted); AppliedHash(wanted) == AppliedHash(live) {
+	setAppliedHash(wanted)
+	if AppliedHash(wanted) == AppliedHash(live) {
 		return false // Any difference is somebody else's edit, such as an admission webhook's.
 	}
 	template := func(set Object) any {

@@ -92,7 +92,8 @@ func planStore(o *Observed, plan Plan) (Step, verdict) {
 	store, leader := reportedStore(o, plan), plan.view.leader
 	var change admin.StoreChange
 	if store != nil {
-		if change = nextStoreChange(o.Cluster.Spec.Store, store); change == (admin.StoreChange{}) {
+		change = nextStoreChange(o.Cluster.Spec.Store, store)
+		if change == (admin.StoreChange{}) {
 			why := verdictf(v1.ReasonSettingsApplied, "the store has the settings of spec.store")
 			if level := o.Cluster.Spec.Store.FeatureLevel; level != nil && uint64(*level) < store.FeatureLevel {
 				why.Message += fmt.Sprintf("; its feature level stays at %d, because a level never falls", store.FeatureLevel)

@@ -88,7 +88,8 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 			if onlyHistory || c.policy.Document(n.Name) != nil {
 				continue
 			}
-			if names = append(names, n.Name); len(names) == count {
+			names = append(names, n.Name)
+			if len(names) == count {
 				break
 			}
 		}

@@ -103,7 +103,8 @@ func (c *Call) RenderChannel(
 		case channel.Held != "":
 			return nil, standing, served, problem.ChannelHeld.Because("channel %s is held (%s); %s", name, channel.Held, endHold(channel))
 		}
-		if served = (Served{Choice: rollout.Choose(channel, reader), Channel: channel, Level: view.Settings.FeatureLevel}); served.Release == "" {
+		served = (Served{Choice: rollout.Choose(channel, reader), Channel: channel, Level: view.Settings.FeatureLevel})
+		if served.Release == "" {
 			return nil, standing, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
 		}
 		stable := ""

@@ -32,7 +32,8 @@ var (
 // credentials. Before it refuses, it catches up, because this member may lag behind a grant.
 func (c *Call) Admit(ctx context.Context, needs []access.Need) error {
 	c.needs = append(c.inline[:0], needs...)
-	if c.decide(); c.decision == denied {
+	c.decide()
+	if c.decision == denied {
 		c.catchUp(ctx)
 		c.decide()
 	}

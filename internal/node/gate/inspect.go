@@ -76,7 +76,8 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	if f.Kind == config.FindingSchema && !c.May(read) {
 		return config.Finding{Kind: f.Kind, Key: f.Key, Message: fmt.Sprintf("%v; the details need %s", config.ErrSchema, read)}, true
 	}
-	if read.Name = f.OtherKey; f.OtherKey == "" || c.May(read) {
+	read.Name = f.OtherKey
+	if f.OtherKey == "" || c.May(read) {
 		return f, true
 	}
 	// A conditional write would show as well that the other key exists, but nothing of its value.

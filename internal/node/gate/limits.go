@@ -95,7 +95,8 @@ type Body struct {
 // ReadBody reads a body of at most maxBytes. length is negative if it is unknown. The
 // server limits the time (see httpserver.New). After a nil error, release the body.
 func (g *Gate) ReadBody(r io.Reader, length, maxBytes int64) (body Body, err error) {
-	if body.gate = g; length == 0 {
+	body.gate = g
+	if length == 0 {
 		return body, nil
 	}
 	if length > maxBytes {

@@ -102,7 +102,8 @@ func (s *ownerSearch) ownerOfDirectory(namespace, directory string) (name string
 		if name, ok = strings.CutPrefix(entry.Author, configSetAuthor); ok && !strings.Contains(entry.Key[len(directory):], "/") {
 			return name, true
 		}
-		if seen++; seen == maxNeighbors {
+		seen++
+		if seen == maxNeighbors {
 			break
 		}
 	}

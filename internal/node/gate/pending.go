@@ -31,7 +31,8 @@ func (c *Call) nameChannels(number uint64) {
 		if lacks(view, revision, prefix, channel.Stable.Name) ||
 			channel.Rollout.State == config.RolloutRunning && lacks(view, revision, prefix, channel.Rollout.Release.Name) {
 			value := namespace + "/" + channel.Name + "/" + url.PathEscape(prefix)
-			if size += len("Conclave-Pending: \r\n") + len(value); size <= maxPendingBytes {
+			size += len("Conclave-Pending: \r\n") + len(value)
+			if size <= maxPendingBytes {
 				c.request.ReplyHeader.Add("Conclave-Pending", value)
 			}
 		}

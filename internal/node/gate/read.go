@@ -60,7 +60,9 @@ func (c *Call) Render(ctx context.Context, key rendercache.Key, fresh config.Rea
 		if err != nil {
 			return nil, standing, fmt.Errorf("render %s/%s: %w", key.Namespace, strings.ReplaceAll(key.Layers, rendercache.LayerSeparator, " + "), err)
 		}
-		if key.At, key.Release = fresh.At, 0; view.Pinned() != nil {
+		key.At = fresh.At
+		key.Release = 0
+		if view.Pinned() != nil {
 			key.Release = view.Pinned().CreateRevision
 		}
 		doc, err := c.gate.renders.Get(ctx, deadline, key, view, standing.Revision)

@@ -30,7 +30,9 @@ func (c *Call) Report(r readertable.Report, release string, through uint64) {
 		}
 		r.Revision = max(view.Pinned().Revision, through)
 	}
-	if r.Identity, r.Teams = "", ""; c.caller.Name != access.Anonymous && c.invalid == nil {
+	r.Identity = ""
+	r.Teams = ""
+	if c.caller.Name != access.Anonymous && c.invalid == nil {
 		r.Identity, r.Teams = c.caller.Name, strings.Join(c.caller.Teams.Names(), "\n")
 	}
 	c.gate.options.Readers.Report(r)

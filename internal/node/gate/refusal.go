@@ -81,7 +81,8 @@ func (c *Call) redact(err error) error {
 		// A rollback validates stored values, so a lack of memory can name their keys too.
 		revealing := (k == problem.SchemaViolation || k == problem.RevisionMismatch) && need.Right == access.Write ||
 			(k == problem.SchemaViolation || k == problem.MemoryFull || k == problem.Overloaded) && need.Right == access.Rollback
-		if need.Right = access.Read; !revealing || c.May(need) {
+		need.Right = access.Read
+		if !revealing || c.May(need) {
 			continue
 		}
 		redacted := k.Because("%s; the details need %s", k.Title, need)

@@ -13,7 +13,8 @@ import (
 // nameSensitive sets the reply's header to the sensitive prefixes that the needs overlap.
 // It follows each decision, so the header is at least as new as the reply's data.
 func (c *Call) nameSensitive() {
-	if c.sensitive = ""; c.decision != denied {
+	c.sensitive = ""
+	if c.decision != denied {
 		c.sensitive = c.policy.FormatSensitive(c.needs)
 	}
 	if header := c.request.ReplyHeader; c.sensitive != "" && header != nil {

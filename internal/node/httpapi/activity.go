@@ -73,7 +73,8 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	}
 	scopes := []config.Scope{config.WatchAll()}
 	if o := read.options; o.Namespace != "" {
-		if scopes[0] = config.WatchPrefix(o.Namespace, o.Prefix); read.events {
+		scopes[0] = config.WatchPrefix(o.Namespace, o.Prefix)
+		if read.events {
 			scopes = append(scopes, config.WatchChannels(o.Namespace))
 		}
 	}

@@ -137,7 +137,8 @@ func (b *replyBuffer) result(item *batchItem, view *config.View, revision uint64
 	for entry := range entries {
 		b.text(comma)
 		b.entry(item.Namespace, entry)
-		if comma = ","; b.err != nil {
+		comma = ","
+		if b.err != nil {
 			return
 		}
 	}
@@ -187,7 +188,8 @@ func (b *replyBuffer) append(piece []byte) {
 	case len(b.bytes)+len(piece) > maxReplyBytes:
 		b.fail(problem.ReplyTooLarge.Because("the reply exceeds %d bytes", maxReplyBytes))
 	default:
-		if b.err = b.gate.ReserveReply(len(piece)); b.err == nil {
+		b.err = b.gate.ReserveReply(len(piece))
+		if b.err == nil {
 			b.bytes = append(b.bytes, piece...)
 		}
 	}

@@ -57,7 +57,9 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, fresh config.R
 	doc, standing, served, err := call.RenderChannel(ctx, q.Key, fresh, c.name, q.reader)
 	// A reader reports only at the start of a poll, and must learn that its candidate became stable.
 	c.moved = q.reader != nil && (c.served.Release != "" && served.Choice != c.served.Choice || served.MaxWait < q.wait.longest)
-	if c.served, c.advises = served, err == nil && q.reader != nil && q.reader.Facts.Kind != ""; c.advises {
+	c.served = served
+	c.advises = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
+	if c.advises {
 		c.uncounted = !call.Reports(served.Channel)
 	}
 	return doc, standing, err
@@ -75,7 +77,9 @@ func (c *channelRead) setHeaders(header http.Header) {
 	if c.served.Candidate {
 		release = c.served.Release + "; candidate"
 	}
-	if header["Conclave-Release"], header["Vary"] = []string{release}, varyReader; c.advises {
+	header["Conclave-Release"] = []string{release}
+	header["Vary"] = varyReader
+	if c.advises {
 		header["Conclave-Channel"] = []string{c.advice()}
 	}
 }

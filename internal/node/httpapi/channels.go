@@ -118,7 +118,8 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 		TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...), Reporters: append([]string{}, p.Reporters...),
 		Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps),
 	}}
-	if body.Held = c.Held; r.State == config.RolloutNone {
+	body.Held = c.Held
+	if r.State == config.RolloutNone {
 		return body
 	}
 	body.Rollout = &rolloutBody{

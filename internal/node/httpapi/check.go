@@ -35,11 +35,13 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 	}
 	defer held.Release()
 	_, txn, err := admitTxn(r.Context(), to.call, held.Bytes)
-	if held.Bytes = nil; err != nil {
+	held.Bytes = nil
+	if err != nil {
 		return problem.Harmless(err)
 	}
 	found, standing, err := to.call.Inspect(r.Context(), txn)
-	if held.Release(); err != nil {
+	held.Release()
+	if err != nil {
 		return problem.Harmless(err)
 	}
 	reply := checkReply{Revision: standing.Revision, Accepted: found.Accepted, Changed: len(found.Changed), Findings: []findingBody{}, More: found.More}

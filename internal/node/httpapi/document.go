@@ -125,7 +125,8 @@ func (d *documentWriter) next(cursor string) {
 // valued adds an object of head's members and a value of the store, which is text
 // when it is UTF-8 and else base64.
 func (d *documentWriter) valued(head any, namespace string, e *config.Entry) {
-	if d.open(head); d.hides != nil && d.hides(namespace, e.Key) {
+	d.open(head)
+	if d.hides != nil && d.hides(namespace, e.Key) {
 		d.text(hiddenValue)
 		return
 	}

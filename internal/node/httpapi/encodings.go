@@ -147,7 +147,8 @@ func (c *encodings) reweigh(e *encoding, weight int64) {
 func (c *encodings) release(e *encoding) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e.users--; e.users == 0 && !e.kept {
+	e.users--
+	if e.users == 0 && !e.kept {
 		c.held -= e.weight
 	}
 }

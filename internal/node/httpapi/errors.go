@@ -164,7 +164,8 @@ func (p *problemBody) challenge(header http.Header, err error) {
 		return
 	}
 	value := `Bearer realm="conclave"`
-	if p.Cause = own.Cause; p.Cause != problem.CauseMissing {
+	p.Cause = own.Cause
+	if p.Cause != problem.CauseMissing {
 		value += `, error="invalid_token"`
 	}
 	header.Set("WWW-Authenticate", value)

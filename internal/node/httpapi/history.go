@@ -75,7 +75,8 @@ func historyPage(view *config.View, to target, upTo uint64, limit int) (entries 
 	size := 0
 	for e := range view.History(to.namespace, to.name, upTo) {
 		n := len(entries)
-		if size += len(e.Value); n == limit || n > 0 && size > config.MaxValueBytes {
+		size += len(e.Value)
+		if n == limit || n > 0 && size > config.MaxValueBytes {
 			return entries, strconv.FormatUint(e.ModRevision, 10)
 		}
 		entries = append(entries, e)

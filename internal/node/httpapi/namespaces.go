@@ -29,7 +29,8 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 	if err != nil {
 		return err
 	}
-	if limit = cmp.Or(limit, config.DefaultListLimit); limit < 1 || limit > config.MaxListLimit {
+	limit = cmp.Or(limit, config.DefaultListLimit)
+	if limit < 1 || limit > config.MaxListLimit {
 		return &config.InvalidError{What: "limit", Reason: fmt.Sprintf("%d is outside 1 to %d", limit, config.MaxListLimit)}
 	}
 	cursor := to.query.Get("cursor")

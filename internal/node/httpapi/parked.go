@@ -71,7 +71,8 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, call *gate.Call, 
 	for {
 		done, err := p.look(r.Context())
 		// A poll that is done parks too, or a fleet that is behind would fill the server with idle connections.
-		if p.parked = h.park(w, r); p.parked != nil {
+		p.parked = h.park(w, r)
+		if p.parked != nil {
 			wait = nil
 			h.gate.Rejoin()
 			if done {
@@ -129,7 +130,8 @@ func (p *longPoll) proceed(look func(context.Context) (done bool, err error)) {
 		p.leave(recover())
 	}()
 	done, err := look(p.Context())
-	if again = !done; again {
+	again = !done
+	if again {
 		return
 	}
 	closeWait()

@@ -100,7 +100,8 @@ func readPatch(r *http.Request, to target) (*keyPatch, error) {
 	case len(match.tags) > 1:
 		return nil, problem.Unsupported.Because("If-Match on a write takes one entity tag, not %d", len(match.tags))
 	}
-	if p.any = match.any; !p.any {
+	p.any = match.any
+	if !p.any {
 		p.revision = match.tags[0].revision()
 	}
 	return p, nil

@@ -46,11 +46,13 @@ func (q *renderRead) readReader(header http.Header) error {
 		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
 		Format: string(q.Format), Profile: q.Profile, Separator: q.Separator, KeepCase: q.KeepCase,
 	}
-	if q.reader = &report; q.channel != nil {
+	q.reader = &report
+	if q.channel != nil {
 		report.Request.Channel = q.channel.name
 	}
 	if q.wait.longest > readertable.MaxPoll {
-		if q.wait.longest = readertable.MaxPoll; q.wait.applied != "" {
+		q.wait.longest = readertable.MaxPoll
+		if q.wait.applied != "" {
 			q.wait.applied = fmt.Sprint("wait=", readertable.MaxPoll.Seconds())
 		}
 	}
@@ -62,7 +64,8 @@ func (q *renderRead) readReader(header http.Header) error {
 // leader that the reader was sent a candidate.
 func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRender, err error) {
 	later, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
-	if q.reported = true; q.reader == nil || q.Explain || err != nil && !unrenderable {
+	q.reported = true
+	if q.reader == nil || q.Explain || err != nil && !unrenderable {
 		return
 	}
 	r, current, release, choice := *q.reader, false, q.fresh.Release, rollout.Choice{}
@@ -182,7 +185,8 @@ func readerOf(call *gate.Call, row *readertable.Listed) readerBody {
 	if !mayRead(call, request) {
 		return body
 	}
-	if body.Layers = strings.Split(request.Layers, rendercache.LayerSeparator); request.Keys != "" {
+	body.Layers = strings.Split(request.Layers, rendercache.LayerSeparator)
+	if request.Keys != "" {
 		body.Keys = strings.Split(request.Keys, rendercache.LayerSeparator)
 	}
 	return body
@@ -200,7 +204,8 @@ func readReadersQuery(namespace string, query url.Values) (q readertable.Query, 
 	if q.Limit, err = readLimit(query); err != nil {
 		return q, err
 	}
-	if q.Limit = cmp.Or(q.Limit, config.DefaultListLimit); q.Limit < 1 || q.Limit > config.MaxListLimit {
+	q.Limit = cmp.Or(q.Limit, config.DefaultListLimit)
+	if q.Limit < 1 || q.Limit > config.MaxListLimit {
 		return q, &config.InvalidError{What: "limit", Reason: fmt.Sprintf("%d is outside 1 to %d", q.Limit, config.MaxListLimit)}
 	}
 	if query.Has("channel") && q.Channel == "" {

@@ -88,7 +88,8 @@ func (h *Handler) putRelease(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	release := config.MakeRelease{Namespace: to.namespace, Name: to.name, Prefix: body.Prefix, Idempotency: idempotency}
 	if body.Revision != nil {
-		if release.Revision = *body.Revision; release.Revision == 0 {
+		release.Revision = *body.Revision
+		if release.Revision == 0 {
 			return problem.Malformed.Because("the body: revision is 0; omit it for the current revision")
 		}
 	}

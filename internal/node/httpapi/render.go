@@ -75,7 +75,8 @@ func (q *renderRead) reply(w http.ResponseWriter) error {
 func readRender(r *http.Request, to target) (*renderRead, error) {
 	query := to.query
 	read := &renderRead{gzip: acceptsGzip(r)}
-	if read.Key = renderKey(to); read.Files == "" {
+	read.Key = renderKey(to)
+	if read.Files == "" {
 		read.Format = document.JSON
 	}
 	if query.Has("format") {
@@ -87,7 +88,8 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	if err := readFileOptions(&read.Key, query); err != nil {
 		return nil, err
 	}
-	if read.Explain = query.Has("explain"); read.Explain && query.Get("explain") != "true" && query.Get("explain") != "1" {
+	read.Explain = query.Has("explain")
+	if read.Explain && query.Get("explain") != "true" && query.Get("explain") != "1" {
 		return nil, problem.Malformed.Because("query parameter explain is %.80q; use true or omit it", query.Get("explain"))
 	}
 	var err error
@@ -133,7 +135,9 @@ func readFileOptions(key *rendercache.Key, query url.Values) error {
 	if key.Files == "" && key.Format == document.TOML {
 		return problem.Unsupported.Because("format toml applies only to files; add key")
 	}
-	if key.Profile, key.Separator = query.Get("profile"), query.Get("separator"); key.Profile == "" && key.Separator == "" {
+	key.Profile = query.Get("profile")
+	key.Separator = query.Get("separator")
+	if key.Profile == "" && key.Separator == "" {
 		return nil
 	}
 	return key.FileOptions().Check()
@@ -188,7 +192,8 @@ func (q *renderRead) find(ctx context.Context, call *gate.Call, fresh config.Rea
 		return found, found.missing, nil
 	}
 	found = foundRender{doc: doc, keyCounts: doc.KeyCounts, sources: doc.Sources, compress: q.gzip && len(doc.Plain.Body) >= minGzipBytes, standing: standing}
-	if found.tag = q.knownTag(doc.Plain.Tag, found.compress); found.tag != nil {
+	found.tag = q.knownTag(doc.Plain.Tag, found.compress)
+	if found.tag != nil {
 		doc.Release() // A wait need not keep the document in memory.
 		found.doc = nil
 	}
@@ -245,7 +250,8 @@ func (q *renderRead) knownTag(plain []string, compress bool) (tag []string) {
 		if !rendercache.SameContent(known.opaque, plain[0]) {
 			continue
 		}
-		if tag = plain; compress && known.opaque != plain[0] {
+		tag = plain
+		if compress && known.opaque != plain[0] {
 			return []string{known.opaque}
 		}
 	}

@@ -53,7 +53,8 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 	if err := h.readJSON(r, maxRollbackBytes, &body); err != nil {
 		return err
 	}
-	if revert.Revision = body.Revision; revert.Revision == 0 {
+	revert.Revision = body.Revision
+	if revert.Revision == 0 {
 		return problem.Malformed.Because("the body: revision is missing or 0; give the revision to undo")
 	}
 	if dryRun {

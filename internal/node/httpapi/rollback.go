@@ -61,7 +61,8 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 		return err
 	}
 	if body.From != nil {
-		if rollback.From = *body.From; rollback.From == 0 {
+		rollback.From = *body.From
+		if rollback.From == 0 {
 			return problem.Malformed.Because("the body: from is 0; give the from of a dry run, or omit it")
 		}
 	}

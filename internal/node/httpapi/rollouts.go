@@ -32,14 +32,19 @@ func (b *actionBody) check() error {
 	case "withdraw":
 		used.Reason, fields = b.Reason, "rollout and reason"
 	case "fail", "hold":
-		if used.Reason, fields = b.Reason, "rollout and reason"; b.Action == "hold" {
+		used.Reason = b.Reason
+		fields = "rollout and reason"
+		if b.Action == "hold" {
 			used.Rollout, fields = 0, "reason"
 		}
 		if b.Reason == "" {
 			return problem.Malformed.Because("the body: %s needs a reason", b.Action)
 		}
 	case "pass", "pending":
-		if used.Check, used.Step, fields = b.Check, b.Step, "rollout, step and check"; b.Rollout == 0 || b.Step == 0 || b.Check == "" {
+		used.Check = b.Check
+		used.Step = b.Step
+		fields = "rollout, step and check"
+		if b.Rollout == 0 || b.Step == 0 || b.Check == "" {
 			return problem.Malformed.Because("the body: %s needs %s", b.Action, fields)
 		}
 	default:

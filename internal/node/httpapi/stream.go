@@ -89,7 +89,8 @@ func worthCompressing(entries iter.Seq[*config.Entry], withValues bool) bool {
 	const lineBytes = 100
 	size := 0
 	for entry := range entries {
-		if size += lineBytes + len(entry.Key); withValues {
+		size += lineBytes + len(entry.Key)
+		if withValues {
 			size += len(entry.Value)
 		}
 		if size >= minGzipBytes {

@@ -157,7 +157,8 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	// The decoded values count against the limit until the store has answered.
 	defer held.Release()
 	body, txn, err := admitTxn(r.Context(), to.call, held.Bytes)
-	if held.Bytes = nil; err != nil {
+	held.Bytes = nil
+	if err != nil {
 		return err
 	}
 	txn.Idempotency = idempotency
@@ -182,7 +183,8 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	d.each("results", len(done), func(i int) {
 		d.open(txnResult{Op: done[i].Op, Key: done[i].Key, Revision: result.Txn.Operations[i].Revision})
 		if e := entries[i]; e != nil && done[i].Op == "get" {
-			if size += len(e.Value); size <= maxTxnReplyBytes {
+			size += len(e.Value)
+			if size <= maxTxnReplyBytes {
 				d.text(`,"entry":`)
 				d.entry(namespace, e)
 			}

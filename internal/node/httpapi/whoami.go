@@ -65,7 +65,8 @@ func (q *question) need() (access.Need, error) {
 	}
 	item := batchItem{Namespace: q.Namespace, Key: q.Key, Prefix: q.Prefix}
 	if q.Key == nil {
-		if item.Prefix = cmp.Or(q.Prefix, new(string)); q.Namespace == "" && *item.Prefix == "" {
+		item.Prefix = cmp.Or(q.Prefix, new(string))
+		if q.Namespace == "" && *item.Prefix == "" {
 			return item.need(q.Right), nil
 		}
 	}
@@ -117,7 +118,8 @@ func explain(policy *access.Policy, caller access.Caller, need access.Need) clie
 	d, who := policy.DecideFor(caller, need), caller.Name
 	answer := client.Permission{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
 	if !d.Allowed {
-		if answer.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need); d.Passes() {
+		answer.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need)
+		if d.Passes() {
 			answer.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
 		}
 	}

@@ -34,7 +34,8 @@ func (a *Authenticator) certified(t *trust, c *connection, chain []*x509.Certifi
 	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || !v.until.IsZero() && !now.Before(v.until) {
 		v = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
 		v.caller, v.err = a.verifyCertificate(t, chain, now)
-		if v.until = v.caller.Expires; v.err != nil {
+		v.until = v.caller.Expires
+		if v.err != nil {
 			v.until = now.Add(refusalLifetime)
 		}
 		c.certificate.Store(v)

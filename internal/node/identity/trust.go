@@ -60,7 +60,8 @@ func (a *Authenticator) Reload() {
 	o, old := &a.options, a.trust.Load()
 	next := &trust{keys: old.keys, provider: old.provider, userCAs: pool(o.UserCAs), adminCAs: pool(o.AdminCAs), changed: make(chan struct{})}
 	if keys, err := readKeys(o.File, old.keys); err != nil {
-		if next.keysError = "identity file " + o.File + ": " + err.Error(); next.keysError != old.keysError {
+		next.keysError = "identity file " + o.File + ": " + err.Error()
+		if next.keysError != old.keysError {
 			logUnusable(o.Logger, next.keysError, old.keys)
 		}
 	} else if keys != old.keys {
@@ -69,7 +70,8 @@ func (a *Authenticator) Reload() {
 	}
 	var err error
 	if next.admins, err = readTokens(o.AdminTokenFile); err != nil {
-		if next.adminError = err.Error(); next.adminError != old.adminError {
+		next.adminError = err.Error()
+		if next.adminError != old.adminError {
 			o.Logger.Error("admin tokens are refused until their file is fixed", "error", err)
 		}
 	}

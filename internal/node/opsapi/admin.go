@@ -32,7 +32,8 @@ func (a *api) authorized(next http.HandlerFunc) http.HandlerFunc {
 		log := a.log.With("method", r.Method, "path", r.URL.Path, "remote", r.RemoteAddr)
 		if r.Header.Get("Authorization") == "" {
 			var who pki.Identity
-			if holder, who = certified(r, a.clusterID, time.Now()); holder != roleNone {
+			holder, who = certified(r, a.clusterID, time.Now())
+			if holder != roleNone {
 				log = log.With("certificate", who.String())
 			}
 		}

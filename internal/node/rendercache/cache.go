@@ -125,7 +125,8 @@ func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *conf
 func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, isNew bool, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if doc = c.byKey[key]; doc != nil {
+	doc = c.byKey[key]
+	if doc != nil {
 		doc.users++
 		c.lru.MoveToBack(doc.element)
 		return doc, false, nil
@@ -160,7 +161,8 @@ func (c *Cache) reserve(doc *Document, bytes int64) bool {
 }
 
 func (c *Cache) reserveLocked(doc *Document, bytes int64) bool {
-	if c.evict(c.limit - bytes); c.used+bytes > c.limit {
+	c.evict(c.limit - bytes)
+	if c.used+bytes > c.limit {
 		return false
 	}
 	c.used += bytes

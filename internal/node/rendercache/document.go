@@ -166,7 +166,9 @@ func (c *Cache) gather(ctx context.Context, doc *Document, view *config.View) (l
 		var entries []config.Reference
 		for entry := range under {
 			entries = append(entries, entry)
-			if count, size = count+1, size+len(entry.Entry().Value); size > config.MaxRenderBytes || count > maxEntries {
+			count = count + 1
+			size = size + len(entry.Entry().Value)
+			if size > config.MaxRenderBytes || count > maxEntries {
 				return nil, 0, problem.ReplyTooLarge.Because("the prefix holds more than %d bytes or %d keys, with its overlays",
 					config.MaxRenderBytes, maxEntries)
 			}
@@ -270,7 +272,8 @@ func (doc *Document) Gzipped() *Encoded {
 		body = bytes.Clone(c.Compressors.compress(doc.Plain.Body))
 		return nil
 	})
-	if c.reserve(doc, int64(len(body))-room); err != nil {
+	c.reserve(doc, int64(len(body))-room)
+	if err != nil {
 		return &doc.Plain
 	}
 	c.compressionCount.Add(1)

@@ -40,7 +40,8 @@ func fitWarnings(warnings []string, room int) []string {
 	const header, summary = len("Conclave-Warning: \r\n"), "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
 	room -= header + len(summary)
 	for i, warning := range warnings {
-		if room -= header + len(warning); room < 0 {
+		room -= header + len(warning)
+		if room < 0 {
 			return append(warnings[:i:i], fmt.Sprintf(summary, len(warnings)-i))
 		}
 	}

@@ -93,7 +93,8 @@ func (c *Cache) shedUntil(ctx context.Context, bytes int64, try func() bool) boo
 		return try() // No reader holds the memory, so waiting wouldn't help.
 	}
 	for end := time.Now().Add(roomWait); ctx.Err() == nil && time.Now().Before(end); c.shed(bytes) {
-		if time.Sleep(roomInterval); try() {
+		time.Sleep(roomInterval)
+		if try() {
 			return true
 		}
 	}

@@ -80,7 +80,8 @@ func convert(from encoding.Encoding, encoded []byte) (text []byte, lossless bool
 func checkUTF8(value []byte) error {
 	number := 0
 	for line := range bytes.Lines(value) {
-		if number++; !utf8.Valid(line) {
+		number++
+		if !utf8.Valid(line) {
 			return badLine(number, "the text is not UTF-8; convert it")
 		}
 	}

@@ -104,7 +104,8 @@ type budget struct {
 
 // node counts one more node, below depth objects and arrays.
 func (b *budget) node(depth int) error {
-	if b.nodes++; b.nodes > MaxNodes {
+	b.nodes++
+	if b.nodes > MaxNodes {
 		return badDocument("it has more than %d objects, arrays and scalars", MaxNodes)
 	}
 	if depth > MaxDepth {

@@ -31,7 +31,8 @@ func (w *Workspace) explain(fields iter.Seq[field]) (text []byte, err error) {
 	for f := range fields {
 		size.addText(f.Field + f.Key + f.By)
 		size.events++
-		if size.textBytes += int64(fieldBytes); size.textBytes > MaxRenderBytes {
+		size.textBytes += int64(fieldBytes)
+		if size.textBytes > MaxRenderBytes {
 			return nil, fmt.Errorf("%w: the explanation exceeds %d bytes", ErrTooLarge, MaxRenderBytes)
 		}
 	}

@@ -289,7 +289,8 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 // add appends text. The caller checks full at the end.
 func (b *limitedBuffer) add(texts ...string) {
 	for _, text := range texts {
-		if b.full = b.full || b.Len()+len(text) > MaxRenderBytes; !b.full {
+		b.full = b.full || b.Len()+len(text) > MaxRenderBytes
+		if !b.full {
 			b.WriteString(text)
 		}
 	}

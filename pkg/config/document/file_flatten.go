@@ -62,7 +62,8 @@ type flattener struct {
 
 // add lists the scalars and deletions under a node. It lists a list as one field, unless expand is set.
 func (f *flattener) add(name string, n *node, expand bool) {
-	if f.nameBytes += len(name); f.nameBytes > MaxRenderBytes {
+	f.nameBytes += len(name)
+	if f.nameBytes > MaxRenderBytes {
 		return
 	}
 	switch {
@@ -171,7 +172,8 @@ func (f *fileMerge) writeFlat(root *node, size extent) ([]byte, error) {
 			if err != nil {
 				return err
 			}
-			if out.add(line); out.full {
+			out.add(line)
+			if out.full {
 				break
 			} else if line != "" {
 				f.notes.checkVariable(field.from.part.Key, field.name, format)

@@ -41,7 +41,8 @@ func StrictJSON(text []byte) []byte {
 		case (c == '}' || c == ']') && comma >= 0:
 			text[comma] = ' '
 		}
-		if comma = -1; c == ',' && previous != '[' && previous != '{' && previous != ',' {
+		comma = -1
+		if c == ',' && previous != '[' && previous != '{' && previous != ',' {
 			comma = i
 		}
 		previous = c
@@ -102,7 +103,8 @@ func (p *parser) jsonValue(tokens *json.Decoder, depth int) (*node, error) {
 	of, text := kindNull, ""
 	switch token := token.(type) {
 	case json.Delim:
-		if of = kindList; token == '{' {
+		of = kindList
+		if token == '{' {
 			of = kindObject
 		}
 	case json.Number:
@@ -116,7 +118,8 @@ func (p *parser) jsonValue(tokens *json.Decoder, depth int) (*node, error) {
 	if err != nil {
 		return nil, err
 	}
-	if n.text = text; of != kindObject && of != kindList {
+	n.text = text
+	if of != kindObject && of != kindList {
 		return n, nil
 	}
 	for tokens.More() {
@@ -135,7 +138,8 @@ func (p *parser) jsonChild(tokens *json.Decoder, parent *node, depth int) error 
 		if err != nil {
 			return err
 		}
-		if name, _ = token.(string); parent.member(name) != nil {
+		name, _ = token.(string)
+		if parent.member(name) != nil {
 			return duplicateField(line, name)
 		}
 	}
@@ -173,7 +177,8 @@ func writeJSON(out *limitedBuffer, n *node, depth int) {
 		}
 		for child := range n.present() {
 			out.add(before, "\n", indentation[:2*depth+2])
-			if before = ","; n.kind == kindObject {
+			before = ","
+			if n.kind == kindObject {
 				out.add(quote(child.name), ": ")
 			}
 			writeJSON(out, child, depth+1)

@@ -83,8 +83,9 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 			}
 		}
 	}
-	if first := slices.IndexFunc(f.sections, isConditional); similar && !active["default"] &&
+	if similar && !active["default"] &&
 		!slices.ContainsFunc(slices.Collect(maps.Keys(active)), func(name string) bool { return mentioned[name] }) {
+		first := slices.IndexFunc(f.sections, isConditional)
 		f.notes.add(f.sections[first].part.Key, warnNoProfile)
 	}
 	named := words(&node{text: f.options.Profile})
@@ -113,7 +114,8 @@ func explainYAML(refusal *DecodeError, text []byte) error {
 	}
 	number, start := 0, 0
 	for line := range bytes.Lines(text) {
-		if number++; number != refusal.Line {
+		number++
+		if number != refusal.Line {
 			start += len(line)
 			continue
 		}

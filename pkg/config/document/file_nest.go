@@ -27,7 +27,8 @@ func (p *parser) parseFlat() error {
 				return
 			}
 			p.end(root)
-			if root = nil; !s.Spring {
+			root = nil
+			if !s.Spring {
 				p.section.ignoredSplit = int32(s.Line) //nolint:gosec // as above
 			}
 		},
@@ -44,7 +45,8 @@ func (p *parser) parseFlat() error {
 			}
 			p.section.exported = p.section.exported && a.Exported
 			p.file.noShell = p.file.noShell || a.Spaced
-			if delete(p.file.disputed, a.Name); a.Disputed {
+			delete(p.file.disputed, a.Name)
+			if a.Disputed {
 				p.file.disputed[a.Name] = n
 			}
 			n.name, n.text, n.spelling = a.Name, a.Value, a.Raw
@@ -103,7 +105,8 @@ func (f *fileMerge) nest(s *section, base *node) error {
 	for _, a := range assignments {
 		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name, "[")+strings.Count(a.name, t.names.separator))
 	}
-	if size = min(size, MaxNodes*nodeBytes); base != nil {
+	size = min(size, MaxNodes*nodeBytes)
+	if base != nil {
 		size += base.flatBytes(0)
 	}
 	return f.workspace.Run(size, func() error {
@@ -139,7 +142,8 @@ func (n *node) hasFields() bool { return len(n.children) > 0 && !n.children[0].v
 // index records the flat name of each node under a place. Of equal names, the latest source's counts.
 func (t *nester) index(name string, at *place) {
 	t.file.indexed++
-	if t.nameBytes += len(name); t.nameBytes > MaxRenderBytes {
+	t.nameBytes += len(name)
+	if t.nameBytes > MaxRenderBytes {
 		return
 	}
 	if key := t.key(name); at.parent != nil && (t.places[key] == nil || t.places[key].node.from.rank <= at.node.from.rank) {
@@ -165,7 +169,8 @@ func (t *nester) key(name string) string { return strings.ReplaceAll(name, ".[",
 func (t *nester) find(name string) *place {
 	at := t.places[t.key(name)]
 	if at == nil && t.names.variables {
-		if at = t.places[variableName("_"+name, false)[1:]]; at != nil && at.variable {
+		at = t.places[variableName("_"+name, false)[1:]]
+		if at != nil && at.variable {
 			return nil
 		}
 	}
@@ -228,7 +233,8 @@ func (t *nester) boundaries(name string) (ends []int) {
 func (t *nester) splitVariable(name string) (path []step) {
 	parts := []string{name}
 	if separator := t.file.options.Separator; separator != "" {
-		if parts = strings.Split(name, separator); slices.Contains(parts, "") {
+		parts = strings.Split(name, separator)
+		if slices.Contains(parts, "") {
 			parts = []string{name}
 		}
 	}
@@ -260,7 +266,8 @@ func splitProperty(name string, attached bool) (path []step) {
 			return path
 		}
 		attached = rest[end] == '['
-		if rest = rest[end:]; !attached {
+		rest = rest[end:]
+		if !attached {
 			rest = rest[1:]
 		}
 	}
@@ -322,7 +329,8 @@ func (n *node) makeLists() {
 	}
 	items := make([]*node, len(n.children))
 	for i := range items {
-		if items[i] = n.member(indexStep(strconv.Itoa(i)).name); items[i] == nil {
+		items[i] = n.member(indexStep(strconv.Itoa(i)).name)
+		if items[i] == nil {
 			return
 		}
 	}

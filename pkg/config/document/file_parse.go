@@ -57,7 +57,8 @@ func (p *parser) node(of nodeKind, line, depth int) (*node, error) {
 
 // lineAt returns the line of an offset. It is fast while offsets grow.
 func (p *parser) lineAt(offset int) int {
-	if offset = min(offset, len(p.text)); offset > p.offset {
+	offset = min(offset, len(p.text))
+	if offset > p.offset {
 		p.line, p.offset = p.line+bytes.Count(p.text[p.offset:offset], []byte("\n")), offset
 	}
 	return p.line

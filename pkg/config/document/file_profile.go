@@ -54,7 +54,8 @@ func (s *section) activation(name string) (values []*node) {
 		return s.root.property(name)
 	}
 	s.root.visitProperty(activate, func(rest string, value *node) {
-		if rest, _, _ = strings.Cut(rest, "["); relaxed(activate+rest) == relaxed(name) {
+		rest, _, _ = strings.Cut(rest, "[")
+		if relaxed(activate+rest) == relaxed(name) {
 			values = append(values, value)
 		}
 	})
@@ -100,7 +101,8 @@ func isConditional(s *section) bool { return len(s.conditions()) > 0 }
 func words(values ...*node) (list []string) {
 	for _, value := range values {
 		for word := range strings.SplitSeq(value.text, ",") {
-			if word = strings.TrimSpace(word); word != "" {
+			word = strings.TrimSpace(word)
+			if word != "" {
 				list = append(list, word)
 			}
 		}
@@ -150,7 +152,9 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 		if s.ignoredSplit > 0 && (matches || above.matches) && (len(conditions) > 0 || above.conditional) {
 			f.warn(&node{from: s, line: s.ignoredSplit}, warnNotASplit)
 		}
-		if above.matches, above.conditional = matches, len(conditions) > 0; !matches {
+		above.matches = matches
+		above.conditional = len(conditions) > 0
+		if !matches {
 			continue
 		}
 		if platform := s.activation(onPlatform); len(platform) > 0 {
@@ -217,7 +221,8 @@ func (n *node) removeSet(set map[*node]bool) (removed bool) {
 	n.children = slices.DeleteFunc(n.children, func(member *node) bool {
 		inner := member.kind == kindObject && member.removeSet(set)
 		gone := set[member] || inner && member.isEmpty()
-		if removed = removed || inner || gone; gone {
+		removed = removed || inner || gone
+		if gone {
 			delete(n.byName, member.name)
 		}
 		return gone
@@ -256,7 +261,8 @@ func (e *profileExpression) combination() bool {
 	for first := ""; len(e.tokens) > 0 && e.tokens[0] != ")"; {
 		operator := e.next()
 		e.invalid = e.invalid || operator != "&" && operator != "|" || first != "" && operator != first
-		if first = operator; operator == "&" {
+		first = operator
+		if operator == "&" {
 			match = e.operand() && match
 		} else {
 			match = e.operand() || match

@@ -71,7 +71,8 @@ func relaxed(name string) string { return relaxations.Replace(strings.ToLower(na
 func (f *fileMerge) leaves(root *node, use func([]flatField) error) error {
 	return f.workspace.Run(root.flatBytes(0), func() error {
 		var list flattener
-		if list.add("", root, f.reader == quarkus || f.reader == dotnet); list.nameBytes > MaxRenderBytes {
+		list.add("", root, f.reader == quarkus || f.reader == dotnet)
+		if list.nameBytes > MaxRenderBytes {
 			f.notes.add(root.from.part.Key, "has names that are too long to compare across sources; shorten them")
 			return nil
 		}
@@ -87,7 +88,8 @@ func (f *fileMerge) remember(s *section) error {
 	return f.leaves(s.root, func(fields []flatField) error {
 		for _, field := range fields {
 			f.rememberedBytes += len(field.name)
-			switch name := relaxed(field.name); {
+			name := relaxed(field.name)
+			switch {
 			case f.rememberedBytes > MaxRenderBytes, field.kind == kindDeleted:
 			case field.kind == kindNull && f.reader == dotnet:
 				delete(f.remembered, name)
@@ -130,7 +132,8 @@ func (f *fileMerge) reconcile(fields []flatField) error {
 		case f.reader != spring:
 			f.warn(last.node, warnSpellings)
 		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) && f.corrects(last.node, fixSpelling):
-			if f.budget.nodes += int(last.count()); f.budget.nodes > maxRenderNodes {
+			f.budget.nodes += int(last.count())
+			if f.budget.nodes > maxRenderNodes {
 				return errRenderTooLarge
 			}
 			// Both spellings stay, because a placeholder or a map's key needs its exact one.

@@ -69,13 +69,15 @@ func (p *parser) notTOML() *DecodeError {
 func (p *parser) tomlParent(table *node, e *unstable.Node, by opening, depth int) (_ *node, name string, _ int, err error) {
 	for key := e.Key(); key.Next(); {
 		name = string(key.Node().Data)
-		if p.lineAt(int(key.Node().Raw.Offset)); key.IsLast() {
+		p.lineAt(int(key.Node().Raw.Offset))
+		if key.IsLast() {
 			break
 		}
 		if table, err = p.tomlOpen(table, name, by, depth); err != nil {
 			return nil, "", 0, err
 		}
-		if depth++; table.kind == kindList {
+		depth++
+		if table.kind == kindList {
 			table, depth = table.children[len(table.children)-1], depth+1
 		}
 	}
@@ -84,12 +86,14 @@ func (p *parser) tomlParent(table *node, e *unstable.Node, by opening, depth int
 
 // tomlOpen returns a table or a list of tables, which it adds if it is missing.
 func (p *parser) tomlOpen(table *node, name string, by opening, depth int) (member *node, err error) {
-	switch member = table.member(name); {
+	member = table.member(name)
+	switch {
 	case member == nil:
 		if member, err = p.node(kindObject, p.line, depth); err != nil {
 			return nil, err
 		}
-		if member.opened = by; by == byListHeader {
+		member.opened = by
+		if by == byListHeader {
 			member.kind = kindList
 		}
 		table.add(name, member)
@@ -159,7 +163,8 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	if err != nil || n.kind == kindObject || n.kind == kindList {
 		return n, err
 	}
-	if n.text = string(e.Data); n.kind == kindString || n.kind == kindBool {
+	n.text = string(e.Data)
+	if n.kind == kindString || n.kind == kindBool {
 		return n, nil
 	}
 	// Only the decoder checks the ranges of numbers and dates.
@@ -168,7 +173,8 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	} else if n.kind == kindTime {
 		return n, nil
 	}
-	if n.spelling = n.text; isSpecialNumber(n.text) {
+	n.spelling = n.text
+	if isSpecialNumber(n.text) {
 		n.kind = kindSpecial
 		return n, nil
 	}
@@ -176,7 +182,8 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	if err != nil {
 		return nil, badLine(p.line, "a number is invalid or too long; quote it")
 	}
-	if n.text = fmt.Sprint(number); e.Kind == unstable.Float && !strings.ContainsAny(n.text, ".eE") {
+	n.text = fmt.Sprint(number)
+	if e.Kind == unstable.Float && !strings.ContainsAny(n.text, ".eE") {
 		n.text += ".0"
 	}
 	return n, nil
@@ -235,7 +242,8 @@ func writeTOMLValue(out *limitedBuffer, n *node) error {
 		}
 		out.add(open)
 		for child := range n.present() {
-			if out.add(between); n.kind == kindObject {
+			out.add(between)
+			if n.kind == kindObject {
 				out.add(tomlKey(child.name), " = ")
 			}
 			if err := writeTOMLValue(out, child); err != nil {

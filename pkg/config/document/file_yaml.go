@@ -27,7 +27,8 @@ func (p *parser) parseYAML() error {
 func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error) {
 	written := y
 	y = behindAlias(y)
-	if p.file.yamlBytes += len(y.Value); p.file.yamlBytes > MaxRenderBytes {
+	p.file.yamlBytes += len(y.Value)
+	if p.file.yamlBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
 	}
 	of := kindString
@@ -41,7 +42,8 @@ func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error
 	if err != nil {
 		return nil, err
 	}
-	if n.style = y.Style; y.Style&yaml.TaggedStyle != 0 {
+	n.style = y.Style
+	if y.Style&yaml.TaggedStyle != 0 {
 		n.tag = y.ShortTag()
 	}
 	if comments {
@@ -114,7 +116,8 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments boo
 			return badLine(key.Line, "a field's name is a list or an object; quote it")
 		}
 		extra := &yamlExtra{key: key}
-		if written := y.Content[i]; comments {
+		if comments {
+			written := y.Content[i]
 			extra.head, extra.line, extra.foot = written.HeadComment, written.LineComment, written.FootComment
 		}
 		child.extra, child.line = mergeExtras(extra, child.extra), int32(y.Content[i].Line) //nolint:gosec // YAML has at most 1 MiB
@@ -186,9 +189,11 @@ func writeYAML(out *limitedBuffer, root *node) error {
 		out.Reset()
 		e := yaml.NewEncoder(out)
 		e.SetIndent(2)
-		if err := errors.Join(e.Encode(document), e.Close()); out.full {
+		err := errors.Join(e.Encode(document), e.Close())
+		if out.full {
 			return errRenderTooLarge
-		} else if err != nil {
+		}
+		if err != nil {
 			continue
 		}
 		var back yaml.Node

@@ -99,7 +99,8 @@ func (j *judge) overlaid(earlier [][]namedPart, tree any, keys map[string]string
 func lookUp(value any, name string) (_ any, found bool) {
 	for segment := range strings.SplitSeq(name, "/") {
 		object, _ := value.(map[string]any)
-		if value, found = object[segment]; !found {
+		value, found = object[segment]
+		if !found {
 			break
 		}
 	}

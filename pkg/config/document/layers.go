@@ -50,7 +50,8 @@ func isBlankYAML(part namedPart) bool {
 		if bytes.HasPrefix(line, []byte("---")) || bytes.HasPrefix(line, []byte("...")) {
 			line = line[3:]
 		}
-		if line = bytes.TrimLeft(line, " \t"); len(line) > 0 && line[0] != '#' {
+		line = bytes.TrimLeft(line, " \t")
+		if len(line) > 0 && line[0] != '#' {
 			return false
 		}
 	}

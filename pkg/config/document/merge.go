@@ -102,7 +102,8 @@ func (m *keyMerge) decode(part Part) (value any, err error) {
 		value, err = embed(part, of, new(warnings))
 		return err
 	})
-	if m.nodes += countNodes(value); m.nodes > maxRenderNodes {
+	m.nodes += countNodes(value)
+	if m.nodes > maxRenderNodes {
 		return nil, errRenderTooLarge
 	}
 	return value, err
@@ -161,7 +162,8 @@ func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 		next.Value, err = m.workspace.encode(target, JSON)
 		next.Value = bytes.TrimSuffix(next.Value, []byte("\n"))
 	}
-	if m.encodedBytes += len(next.Value); m.encodedBytes > MaxRenderBytes {
+	m.encodedBytes += len(next.Value)
+	if m.encodedBytes > MaxRenderBytes {
 		return errRenderTooLarge
 	}
 	return err

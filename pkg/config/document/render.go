@@ -188,7 +188,8 @@ func (w *Workspace) convertParts(parts []namedPart) (err error) {
 // encode is encodeRendered within the workspace.
 func (w *Workspace) encode(root any, format Format) (document []byte, err error) {
 	var size extent
-	if size.add(root); size.textBytes > MaxRenderBytes {
+	size.add(root)
+	if size.textBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
 	}
 	err = w.Run(size.encodeBytes(format), func() error {
@@ -228,7 +229,8 @@ type limitedBuffer struct {
 }
 
 func (b *limitedBuffer) Write(p []byte) (int, error) {
-	if b.full = b.full || b.Len()+len(p) > MaxRenderBytes; b.full {
+	b.full = b.full || b.Len()+len(p) > MaxRenderBytes
+	if b.full {
 		return 0, errRenderTooLarge
 	}
 	return b.Buffer.Write(p)
@@ -248,10 +250,12 @@ func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 		if !ok {
 			return nil, fmt.Errorf("render: the key %q doesn't begin with the prefix %q", e.Key, prefix)
 		}
-		if name = strings.TrimPrefix(name, "/"); name == "" {
+		name = strings.TrimPrefix(name, "/")
+		if name == "" {
 			return nil, &RenderError{[]string{e.Key}, "equals the prefix, which leaves no name"}
 		}
-		if *total += len(e.Value); *total > MaxRenderBytes {
+		*total += len(e.Value)
+		if *total > MaxRenderBytes {
 			return nil, errRenderTooLarge
 		}
 		named = append(named, namedPart{e, name})
@@ -276,7 +280,8 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, notes *warnings) (map[
 		}); err != nil {
 			return nil, err
 		}
-		if *nodes += countNodes(value); *nodes > maxRenderNodes {
+		*nodes += countNodes(value)
+		if *nodes > maxRenderNodes {
 			return nil, errRenderTooLarge
 		}
 		object := root

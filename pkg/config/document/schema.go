@@ -134,7 +134,8 @@ func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	defer s.turn.Unlock()
 	var satisfies bool
 	enough := s.steps.enough(maxSchemaSteps, func() { satisfies = s.opposite.Validate(document) != nil })
-	if *spent += maxSchemaSteps - s.steps.left; !enough {
+	*spent += maxSchemaSteps - s.steps.left
+	if !enough {
 		return &SchemaError{Violations: []Violation{{Message: "takes too many steps to validate; simplify the schema or split the value"}}}
 	}
 	if satisfies {
@@ -178,7 +179,8 @@ func (s *steps) enough(limit int, validate func()) (enough bool) {
 }
 
 func (s *steps) take(n int) {
-	if s.left -= n; s.left < 0 {
+	s.left -= n
+	if s.left < 0 {
 		panic(tooManySteps{})
 	}
 }
@@ -235,7 +237,8 @@ func (c *schemaCompiler) meter(ctx *jsonschema.CompilerContext, keywords map[str
 		return nil, nil // of the opposite
 	}
 	s := ctx.Enqueue(nil) // the schema itself
-	if c.schemas++; c.schemas > MaxSubschemas {
+	c.schemas++
+	if c.schemas > MaxSubschemas {
 		return nil, invalid("schema", "it has more than %d subschemas", MaxSubschemas)
 	}
 	at, inside := strings.CutPrefix(s.Location, schemaURL+"#")
@@ -253,7 +256,9 @@ func (c *schemaCompiler) meter(ctx *jsonschema.CompilerContext, keywords map[str
 		return nil
 	}}
 	only := allowed{enum: s.Enum, constant: s.Const}
-	if s.Enum, s.Const = nil, nil; only == (allowed{}) {
+	s.Enum = nil
+	s.Const = nil
+	if only == (allowed{}) {
 		return nil, nil
 	}
 	return only, nil
@@ -361,7 +366,8 @@ func (c *schemaCompiler) pattern(expression string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return nil, patternFault(err)
 	}
-	if c.instructions += len(program.Inst); c.instructions > maxPatternInstructions {
+	c.instructions += len(program.Inst)
+	if c.instructions > maxPatternInstructions {
 		return nil, errors.New("the schema's patterns are too large in total; reduce repetitions such as {1,1000}")
 	}
 	compiled, err := regexp.Compile(expression)

@@ -43,7 +43,9 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 		if err != nil {
 			return Result{}, err
 		}
-		if files[i], size = file.Bytes, size+len(file.Bytes); size > MaxRenderBytes {
+		files[i] = file.Bytes
+		size = size + len(file.Bytes)
+		if size > MaxRenderBytes {
 			return Result{}, errRenderTooLarge
 		}
 		for _, source := range sources[name] {

@@ -24,7 +24,8 @@ type Workspace struct {
 
 // Run runs a step that allocates up to size bytes.
 func (w *Workspace) Run(size int64, step func() error) error {
-	if w.unreserved += size; w.Reserve == nil || w.unreserved < unreservedBytes {
+	w.unreserved += size
+	if w.Reserve == nil || w.unreserved < unreservedBytes {
 		return step()
 	}
 	w.unreserved = 0
@@ -83,7 +84,8 @@ type extent struct {
 
 // add measures a document. It stops at text that no rendered document can hold.
 func (e *extent) add(document any) {
-	if e.events++; e.textBytes > MaxRenderBytes {
+	e.events++
+	if e.textBytes > MaxRenderBytes {
 		return
 	}
 	switch v := document.(type) {

@@ -48,7 +48,8 @@ func (d *yamlDecoder) stream(value []byte) (any, error) {
 func (d *yamlDecoder) documents(value []byte) (documents []any, count int, err error) {
 	err = eachYAMLDocument(value, func(root *yaml.Node) error {
 		document, err := d.value(root.Content[0], 0)
-		if count++; document != nil || root.Content[0].Value != "" {
+		count++
+		if document != nil || root.Content[0].Value != "" {
 			documents = append(documents, document)
 		}
 		return err
@@ -96,7 +97,8 @@ func notYAML(read []byte, err error) error {
 				break // One line is left.
 			}
 		}
-		if budget -= start; budget < 0 {
+		budget -= start
+		if budget < 0 {
 			break
 		}
 		if firstYAMLError(read[:start]).Error() == err.Error() {
@@ -142,7 +144,8 @@ func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 	if err := d.budget.node(depth); err != nil {
 		return nil, err
 	}
-	if d.textBytes += len(n.Value); d.textBytes > maxAliasedBytes {
+	d.textBytes += len(n.Value)
+	if d.textBytes > maxAliasedBytes {
 		return nil, badDocument("with its aliases expanded, it has more than %d bytes", maxAliasedBytes)
 	}
 	tag := n.ShortTag()

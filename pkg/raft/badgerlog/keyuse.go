@@ -39,14 +39,16 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	// A file that is renamed during a survey is missed, so that survey doesn't count.
 	for range 5 {
 		own = survey{}
-		if own.dataDirectory(l.dir); !errors.Is(own.err, os.ErrNotExist) {
+		own.dataDirectory(l.dir)
+		if !errors.Is(own.err, os.ErrNotExist) {
 			break
 		}
 	}
 	use := KeyUse{Fingerprints: own.sorted()}
 	// A power cut must not bring back a file whose key the user was told to drop.
 	if own.err == nil && !slices.Equal(use.Fingerprints, l.durableUse) {
-		if own.err = l.syncRemovals(); own.err == nil {
+		own.err = l.syncRemovals()
+		if own.err == nil {
 			l.durableUse = slices.Clone(use.Fingerprints)
 		}
 	}
@@ -56,7 +58,8 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	}
 	for _, name := range own.list(l.dir) {
 		var aside survey
-		switch path := filepath.Join(l.dir, name); {
+		path := filepath.Join(l.dir, name)
+		switch {
 		case strings.HasPrefix(name, asidePrefix):
 			aside.log(path)
 		case strings.HasPrefix(name, beforePrefix):
@@ -67,7 +70,8 @@ func (l *Log) KeyUse() (KeyUse, error) {
 				}
 			}
 		}
-		if delete(aside.found, first); len(aside.found) > 0 || aside.err != nil {
+		delete(aside.found, first)
+		if len(aside.found) > 0 || aside.err != nil {
 			use.Leftovers = append(use.Leftovers, name)
 		}
 	}

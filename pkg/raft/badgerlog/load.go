@@ -68,7 +68,8 @@ func (l *Log) readBounds(txn *badger.Txn) (found bool, err error) {
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		it := txn.NewIterator(badger.IteratorOptions{})
 		defer it.Close()
-		if it.Rewind(); it.Valid() {
+		it.Rewind()
+		if it.Valid() {
 			return false, damaged("there are records but no head record")
 		}
 		return false, nil

@@ -163,10 +163,12 @@ func (l *Log) Close() error {
 		} else if err == nil {
 			err = l.mark.sync()
 		}
-		if closeErr := l.mark.close(); err == nil {
+		closeErr := l.mark.close()
+		if err == nil {
 			err = closeErr
 		}
-		if unlockErr := l.lock.Close(); err == nil {
+		unlockErr := l.lock.Close()
+		if err == nil {
 			err = unlockErr
 		}
 		if err != nil {

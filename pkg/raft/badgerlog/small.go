@@ -34,7 +34,8 @@ func fitSmallSegment(entries []raft.Entry) bool {
 	total := 0
 	for i := range entries {
 		size := entries[i].SizeBytes()
-		if total += size; size > smallEntryBytes || total > smallWriteBytes {
+		total += size
+		if size > smallEntryBytes || total > smallWriteBytes {
 			return false
 		}
 	}
@@ -50,7 +51,8 @@ func (l *Log) makeRoomFor(entries []raft.Entry) error {
 	for l.hadLargeWrite = true; l.small; l.hadLargeWrite = true {
 		l.mu.Unlock()
 		err := l.leaveSmallSegment()
-		if l.mu.Lock(); err != nil {
+		l.mu.Lock()
+		if err != nil {
 			return fmt.Errorf("begin a segment for a large write: %w", err)
 		}
 	}

@@ -327,7 +327,8 @@ func (s *memoryStorage) Entries(lo, hi raft.Index, maxBytes int) (entries []raft
 		}
 		size := 0
 		for _, e := range l.entries[lo-l.base.Index-1 : hi-l.base.Index-1] {
-			if size += e.SizeBytes(); e.Index > lo && size > maxBytes {
+			size += e.SizeBytes()
+			if e.Index > lo && size > maxBytes {
 				return nil
 			}
 			if e.damaged {

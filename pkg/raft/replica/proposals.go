@@ -254,7 +254,8 @@ func (l *Loop) place(r raft.ProposalResult) {
 		return
 	}
 	one.pause = one.nextPause(err != nil)
-	if one.postponed = r.Reason == raft.ReasonNotReady; one.postponed {
+	one.postponed = r.Reason == raft.ReasonNotReady
+	if one.postponed {
 		one.pause = minPauseTicks
 	}
 	l.proposals.refused = append(l.proposals.refused, l.proposals.takeBack(one))

@@ -59,7 +59,8 @@ func (s *snapshots) applied(entries []raft.Entry, commandBytes func([]byte) int)
 	s.entries += len(entries)
 	for i := range entries {
 		e := &entries[i]
-		if s.bytes += int64(e.SizeBytes()); commandBytes != nil && e.Kind == raft.EntryCommand {
+		s.bytes += int64(e.SizeBytes())
+		if commandBytes != nil && e.Kind == raft.EntryCommand {
 			s.bytes += int64(commandBytes(e.Data) - len(e.Data))
 		}
 	}

@@ -214,7 +214,8 @@ func (l *link) pause() time.Duration {
 	o := &l.transport.options
 	d := o.BackoffMin
 	for range l.failures {
-		if d = min(2*d, o.BackoffMax); d == o.BackoffMax {
+		d = min(2*d, o.BackoffMax)
+		if d == o.BackoffMax {
 			break
 		}
 	}

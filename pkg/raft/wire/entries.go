@@ -69,7 +69,8 @@ func (e *Entries) encode() error {
 	for i := range e.entries {
 		entry := &e.entries[i]
 		// Counted before the conversion to 32 bits could cut it short.
-		if size += len(entry.Data); size > MaxFrameBytes {
+		size += len(entry.Data)
+		if size > MaxFrameBytes {
 			return fmt.Errorf("encode entries from %d: %w: over %d bytes of data", e.entries[0].Index, ErrTooLarge, MaxFrameBytes)
 		}
 		heads[i] = entryHead{

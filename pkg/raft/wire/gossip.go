@@ -45,7 +45,8 @@ const (
 func (g Gossip) fitted() Gossip {
 	bytes := 0
 	for i, l := range g.Locations {
-		if bytes += len(l.Host) + len(l.IP) + locationOverheadBytes; bytes > maxLocationsBytes {
+		bytes += len(l.Host) + len(l.IP) + locationOverheadBytes
+		if bytes > maxLocationsBytes {
 			g.Locations = g.Locations[:i]
 			break
 		}

@@ -170,7 +170,8 @@ func (d *decider) update(w *Workload) outcome {
 		}
 		// The timeout applies to the whole update, not to each pod.
 		if f := p.fault(d.Now, d.advice.Timeout); f.text != "" && (p.Crash != "" || p.WasReady) {
-			if tolerated--; tolerated < 0 {
+			tolerated--
+			if tolerated < 0 {
 				return outcome{fault: f}
 			}
 		}

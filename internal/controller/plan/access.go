@@ -28,12 +28,12 @@ func wantedMode(o *Observed) string {
 	return strings.ToLower(string(ptr.Deref(accessSpec(o).Mode, "")))
 }
 
-// initialAccessMode is the floor that nodes apply until the store has one. Only a
-// RaftCluster created with a mode gets it: in a running cluster it would lock
+// initialAccessMode returns the minimum access mode that nodes apply until the store has its own.
+// Only a RaftCluster that was created with a mode gets one. In a running cluster, it would lock
 // clients out before the store can hold rules.
 func initialAccessMode(o *Observed, id identity) string {
 	mode := wantedMode(o)
-	if running := id.bootstrapped && len(holders(o))+len(o.Cluster.Status.Members) > 0; running {
+	if running := id.bootstrapped && len(identityHolders(o))+len(o.Cluster.Status.Members) > 0; running {
 		before := recorded(o, v1.AnnotationInitialAccessMode)
 		if before == "" {
 			return ""
@@ -126,7 +126,7 @@ func accessGuarded(o *Observed, plan Plan) metav1.Condition {
 	case why.Reason == v1.ReasonAccessUnknown:
 		guarded.Status = metav1.ConditionUnknown
 	case why.Reason == v1.ReasonAccessPending && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
-		return held(guarded, why.Reason)
+		return whilePaused(guarded, why.Reason)
 	}
 	return guarded
 }

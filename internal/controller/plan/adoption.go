@@ -36,7 +36,7 @@ func adoptionProblem(o *Observed) string {
 		}
 	}
 	for _, name := range memberClaims(o) {
-		if claim := o.Claims[name]; !isLeftOver(claim) && !belongsToEarlier(o.Cluster, claim) {
+		if claim := o.Claims[name]; !isRetained(claim) && !belongsToEarlier(o.Cluster, claim) {
 			note(claim)
 		}
 	}

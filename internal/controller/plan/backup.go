@@ -20,7 +20,8 @@ func (o *Observed) UsesBackups() bool {
 	return o.Cluster.Spec.Backup != nil || o.Cluster.Status.Backup != nil
 }
 
-// cronJob returns the cluster's CronJob, or whether somebody else's has its name.
+// cronJob returns the cluster's backup CronJob, or nil. foreign is true if a CronJob with another
+// owner has its name.
 func (o *Observed) cronJob() (own *batchv1.CronJob, foreign bool) {
 	job, _ := o.Owned[OwnedKey(&batchv1.CronJob{}, resources.Backup.Name(o.Cluster.Name))].(*batchv1.CronJob)
 	if job != nil && !metav1.IsControlledBy(job, o.Cluster) && !isOrphan(o.Cluster, job) {
@@ -39,8 +40,8 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 		return JobChange{Delete: live}
 	case o.Cluster.Spec.Backup == nil:
 		return JobChange{}
-	// Members must know the token first. And only status.backup makes a later pass
-	// look for the CronJob after spec.backup is removed.
+	// Create the CronJob only once the members know its token, and status.backup is set. After
+	// spec.backup is removed, only that status field makes the operator look for the CronJob.
 	case live == nil && (leader == nil || leader.Access == nil || !plan.rollout.done || o.Cluster.Status.Backup == nil):
 		return JobChange{}
 	}
@@ -80,7 +81,7 @@ func backupObstacle(o *Observed, plan Plan) verdict {
 		return verdictf(v1.ReasonBackupNotScheduled, "CronJob %s doesn't belong to this RaftCluster. Delete or rename it", name)
 	case nextRun(schedule, o.Now).IsZero():
 		return verdictf(v1.ReasonBackupNotScheduled, "spec.backup.schedule %q never runs. Use a schedule such as \"17 3 * * *\"", schedule)
-	case leader != nil && leader.Access == nil && plan.rollout.done: // Backups and access control share a release.
+	case leader != nil && leader.Access == nil && plan.rollout.done: // One version added both backups and access control.
 		return verdictf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image", leader.Version)
 	case live == nil:
 		return verdictf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)

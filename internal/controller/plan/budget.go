@@ -10,10 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// A PodDisruptionBudget counts Ready pods, but a member without a leader is Ready
-// too, because it serves local reads. The eviction guard corrects the budget with
-// the leader's view of its voters. The guard changes beside a pass's step, so a
-// flapping member can't starve the steps that would repair it.
+// A PodDisruptionBudget counts Ready pods, but a member without a leader is Ready too, because it
+// serves local reads. The eviction guard corrects the budget with the leader's view of its voters.
+//
+// A pass updates the guard in addition to its one step. If the update were a step, a flapping member
+// could starve the steps that would repair it.
 
 // disruptionBudget returns the PodDisruptionBudget, or nil.
 func (o *Observed) disruptionBudget() *policyv1.PodDisruptionBudget {
@@ -47,7 +48,7 @@ func GuardedBudget(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	return wanted
 }
 
-// evictionGuard decides which evictions the quorum survives.
+// evictionGuard returns the guard that allows only the evictions which the quorum survives.
 func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 	v := plan.view
 	switch {
@@ -67,15 +68,16 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 	}
 }
 
-// guardOfLeader excludes a voter as soon as it is away, before its new pod can turn
-// Ready. An excluded pod can always be evicted, so the others must be a quorum.
+// guardOfLeader excludes a voter's pod from the budget as soon as the voter is unhealthy, before its
+// new pod can turn Ready. An excluded pod can always be evicted, so the healthy voters must be a
+// quorum. Otherwise the guard blocks all evictions.
 func guardOfLeader(v view) resources.EvictionGuard {
-	away, inTouch := v.votersAway(), v.votersInTouch("")
-	if len(away) > 0 && v.unclear() != "" || inTouch < resources.Quorum(int32(len(v.voters()))) {
+	away, inTouch := v.unhealthyVoters(), v.countHealthyVoters("")
+	if len(away) > 0 && v.whyUnclear() != "" || inTouch < resources.Quorum(int32(len(v.voters()))) {
 		return resources.EvictionGuard{Closed: true}
 	}
 	// During a replacement, the pod of a lost voter may already run its successor.
-	away = slices.DeleteFunc(away, func(name string) bool { return v.votersInTouch(name) < inTouch })
+	away = slices.DeleteFunc(away, func(name string) bool { return v.countHealthyVoters(name) < inTouch })
 	slices.Sort(away)
 	return resources.EvictionGuard{Excluded: slices.Compact(away)}
 }

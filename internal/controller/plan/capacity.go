@@ -37,7 +37,8 @@ func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 	return withStatus(v1.ConditionCapacityAtRisk, all, metav1.ConditionTrue)
 }
 
-// awaitsFitting reports whether a store has had no write yet. A member sends no warning until then.
+// awaitsFitting reports whether a new store still has the default sizes and has had no write.
+// Members send no size warning until then.
 func awaitsFitting(store *admin.Store) bool {
 	return store.SettingsRevision == 0 && store.LiveBytes == 0 && store.Warning == "" &&
 		sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes} == sizing.Default

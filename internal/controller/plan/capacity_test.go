@@ -35,7 +35,7 @@ func TestCapacityWarnsAndLeavesTheClusterReady(t *testing.T) {
 			w, store := storeWorld(t)
 			w.Reports["cfg-2"].Status.Capacity, store.LiveBytes = &test.follower, test.live
 			w.run()
-			w.expectCondition(v1.ConditionCapacityAtRisk, truth(test.reason != v1.ReasonCapacitySufficient), test.reason)
+			w.expectCondition(v1.ConditionCapacityAtRisk, conditionStatus(test.reason != v1.ReasonCapacitySufficient), test.reason)
 			w.expectMessage(v1.ConditionCapacityAtRisk, test.says...)
 			w.expectCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
 			if test.reason != v1.ReasonCapacitySufficient {

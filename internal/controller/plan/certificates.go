@@ -14,18 +14,18 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// Certificates are the Secrets with a cluster's authorities and certificates, nil
-// where they don't exist or aren't the cluster's own.
+// Certificates holds the Secrets with a cluster's CAs and member certificates. Each is nil if it
+// doesn't exist or has another owner.
 type Certificates struct {
 	Authorities, Leaves *corev1.Secret
 	// Supplied is the user's Secret of spec.tls.caSecretName, or nil.
 	Supplied *corev1.Secret
 }
 
-// kept is what the Secrets hold.
+// kept returns the content of the two Secrets.
 func (c Certificates) kept() pki.Kept { return resources.KeptCertificates(c.Authorities, c.Leaves) }
 
-// Bundle is the text of the authorities that members trust, and that clients have to.
+// Bundle returns the PEM bundle of the CAs that members trust. Clients must trust them too.
 func (c Certificates) Bundle() []byte {
 	if c.Leaves == nil {
 		return nil
@@ -33,8 +33,8 @@ func (c Certificates) Bundle() []byte {
 	return c.Leaves.Data[pki.FileAuthorities]
 }
 
-// UsesTLS tells whether the members encrypt: as they were told when the cluster was
-// made, which stands on the objects that hold it together, or else as the spec asks.
+// UsesTLS reports whether the members use TLS. The mode is fixed when the cluster is created, and
+// recorded on the StatefulSet and the ConfigMap. The spec counts only if neither exists.
 func (o *Observed) UsesTLS() bool {
 	set, config := o.StatefulSet(), o.ConfigMap()
 	if set == nil && config == nil {
@@ -43,19 +43,19 @@ func (o *Observed) UsesTLS() bool {
 	return set != nil && set.Annotations[v1.AnnotationTLS] != "" || config != nil && config.Annotations[v1.AnnotationTLS] != ""
 }
 
-// OpsURL is the base of a member's operations endpoints.
+// OpsURL returns the base URL of a member's operations port.
 func (o *Observed) OpsURL(pod string) string {
 	return resources.OpsURL(o.Cluster.Name, o.Cluster.Namespace, pod, o.UsesTLS())
 }
 
-// policyOf is how long the certificates of a cluster last, with what people wish.
+// policyOf returns the default certificate policy, with the renewal times that the spec requests.
 func policyOf(cluster *v1.RaftCluster) pki.Policy {
 	policy := pki.DefaultPolicy
-	if wish := cluster.Spec.TLS.CertificatesRenewedTime; wish != nil {
-		policy.LeavesSince = wish.Time
+	if requested := cluster.Spec.TLS.CertificatesRenewedTime; requested != nil {
+		policy.LeavesSince = requested.Time
 	}
-	if wish := cluster.Spec.TLS.AuthorityReplacedTime; wish != nil {
-		policy.AuthoritiesSince = wish.Time
+	if requested := cluster.Spec.TLS.AuthorityReplacedTime; requested != nil {
+		policy.AuthoritiesSince = requested.Time
 	}
 	return policy
 }
@@ -112,8 +112,9 @@ func awaitsCA(o *Observed, in resources.Input) (verdict, bool) {
 	return unusableCA(o, err), errors.Is(err, pki.ErrAuthorityUnusable)
 }
 
-// CertificatesDue tells whether something is to be stored. While an authority is lost
-// nothing can be: the condition tells, and what there is serves on.
+// CertificatesDue reports whether the CA or certificate Secret needs a write. It is false while the
+// CA is lost, because nothing can be issued. TLSReady reports that, and the existing certificates
+// stay in use.
 func CertificatesDue(o *Observed, in resources.Input) bool {
 	if !in.Secured {
 		return false
@@ -122,19 +123,19 @@ func CertificatesDue(o *Observed, in resources.Input) bool {
 	return err == nil && (differs[0] || differs[1])
 }
 
-// tlsReady judges the certificates: see [v1.ConditionTLSReady].
+// tlsReady derives [v1.ConditionTLSReady].
 func tlsReady(o *Observed, id identity) metav1.Condition {
-	told := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
+	conditionf := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
 		return withStatus(v1.ConditionTLSReady, verdictf(reason, format, args...), status)
 	}
 	switch wanted := o.Cluster.Spec.TLS.Mode == v1.TLSOperator; {
 	case !o.UsesTLS() && wanted:
-		return told(metav1.ConditionFalse, v1.ReasonModeUnchangeable,
+		return conditionf(metav1.ConditionFalse, v1.ReasonModeUnchangeable,
 			"the cluster was created without TLS, and the mode can't change because TLS and plaintext members can't connect. To use TLS, export the data and import it into a new RaftCluster")
 	case !o.UsesTLS():
-		return told(metav1.ConditionFalse, v1.ReasonTLSDisabled, "spec.tls.mode is Disabled: nothing is encrypted")
+		return conditionf(metav1.ConditionFalse, v1.ReasonTLSDisabled, "spec.tls.mode is Disabled: nothing is encrypted")
 	case id.clusterID == "":
-		return told(metav1.ConditionUnknown, v1.ReasonCertificatesMissing, "the operator can't issue certificates until it knows the cluster ID; see the Reconciling condition")
+		return conditionf(metav1.ConditionUnknown, v1.ReasonCertificatesMissing, "the operator can't issue certificates until it knows the cluster ID; see the Reconciling condition")
 	}
 	kept := o.Certificates.kept()
 	in := resources.Input{Cluster: o.Cluster, ClusterID: id.clusterID, Secured: true}
@@ -145,21 +146,21 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	case errors.Is(err, pki.ErrAuthorityUnusable):
 		return withStatus(v1.ConditionTLSReady, unusableCA(o, err), metav1.ConditionFalse)
 	case errors.Is(err, pki.ErrAuthorityLost):
-		return told(metav1.ConditionFalse, v1.ReasonAuthorityLost,
+		return conditionf(metav1.ConditionFalse, v1.ReasonAuthorityLost,
 			"Secret %s lacks the key of the CA that issued the certificates in Secret %s. Restore it, or delete both Secrets to get a new CA",
 			resources.AuthoritySecretName(o.Cluster.Name), resources.CertificatesSecretName(o.Cluster.Name))
 	case err != nil:
-		return told(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "the operator can't issue certificates: %v", err)
+		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "the operator can't issue certificates: %v", err)
 	case !ok:
-		return told(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "Secret %s lacks certificates", resources.CertificatesSecretName(o.Cluster.Name))
+		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesMissing, "Secret %s lacks certificates", resources.CertificatesSecretName(o.Cluster.Name))
 	case o.Now.After(end):
-		return told(metav1.ConditionFalse, v1.ReasonCertificatesExpired, "a certificate in Secret %s expired at %s, so members reject each other. The operator renews it when the RaftCluster is neither Paused nor Stalled",
+		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesExpired, "a certificate in Secret %s expired at %s, so members reject each other. The operator renews it when the RaftCluster is neither Paused nor Stalled",
 			resources.CertificatesSecretName(o.Cluster.Name), until)
 	case differs[0] || differs[1]:
-		return told(metav1.ConditionTrue, v1.ReasonRenewalDue, "all certificates are valid until %s, and a renewal is due", until)
+		return conditionf(metav1.ConditionTrue, v1.ReasonRenewalDue, "all certificates are valid until %s, and a renewal is due", until)
 	case kept.Trusted() > 1:
-		return told(metav1.ConditionTrue, v1.ReasonReplacingAuthority, "all certificates are valid until %s, and members trust %d CAs during the CA rotation", until, kept.Trusted())
+		return conditionf(metav1.ConditionTrue, v1.ReasonReplacingAuthority, "all certificates are valid until %s, and members trust %d CAs during the CA rotation", until, kept.Trusted())
 	default:
-		return told(metav1.ConditionTrue, v1.ReasonCertificatesValid, "all certificates are valid until %s", until)
+		return conditionf(metav1.ConditionTrue, v1.ReasonCertificatesValid, "all certificates are valid until %s", until)
 	}
 }

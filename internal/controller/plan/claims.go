@@ -9,9 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// ClaimCount is the number of members, from the first, whose claims matter to a
-// cluster that there is: those on record, those that the spec asks for, and the one
-// that an operation is about.
+// ClaimCount returns how many ordinals, from 0, have claims that matter to an existing cluster. They
+// cover the recorded members, spec.replicas, and the target of the operation.
 func ClaimCount(observed *Observed) int32 {
 	names := observed.Cluster.Spec.Replicas
 	if members, ok := recordedMembers(observed); ok {
@@ -25,13 +24,13 @@ func ClaimCount(observed *Observed) int32 {
 	return min(names, v1.MaxReplicas)
 }
 
-// isOurs tells whether a claim is the cluster's own, which its StatefulSet made or
-// somebody gave it: it carries the label. No other is ever deleted.
+// isOurs reports whether a claim has the cluster's label, from the StatefulSet or from a user. The
+// operator never deletes any other claim.
 func isOurs(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Labels[v1.LabelCluster] == cluster.Name
 }
 
-// notOurs says what to do about a claim that isn't the cluster's own.
+// notOurs returns the message for a claim that lacks the cluster's label.
 func notOurs(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) string {
 	return fmt.Sprintf("volume claim %s doesn't belong to this cluster. Delete it, or assign it to the cluster with the label %s=%s",
 		claim.Name, v1.LabelCluster, cluster.Name)

@@ -18,16 +18,16 @@ import (
 // a whole object.
 const messageBytesMax = 1024
 
-// conditionsOf derives all conditions from what was seen and decided.
+// conditionsOf derives all conditions from an observation and its plan.
 func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	keep := func(now metav1.Condition) metav1.Condition { return now }
-	if isMomentary(o, plan) {
-		keep = func(now metav1.Condition) metav1.Condition { return steady(o, now) }
+	if isBrieflyUnreachable(o, plan) {
+		keep = func(now metav1.Condition) metav1.Condition { return keepPrevious(o, now) }
 	}
 	available := keep(available(o, plan))
 	ready := condition(v1.ConditionMembersReady, membersReady(o, plan.identity), v1.ReasonAllMembersReady)
 	updated := condition(v1.ConditionMembersUpdated, plan.rollout.verdict, v1.ReasonAllMembersUpdated)
-	if updated.Reason == "" { // the plan ended before it came to the pods
+	if updated.Reason == "" { // Decide returned before it checked the pods.
 		updated = condition(v1.ConditionMembersUpdated, notChecked(v1.ReasonNotObserved, "pods"), v1.ReasonAllMembersUpdated)
 	}
 	if updated.Reason == v1.ReasonNotObserved {
@@ -35,11 +35,11 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	}
 	stalled, stable := stalledCondition(plan), keep(membershipStable(plan))
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
-		updated, stable = held(updated, v1.ReasonRolloutPaused), held(stable, v1.ReasonMembershipPaused)
+		updated, stable = whilePaused(updated, v1.ReasonRolloutPaused), whilePaused(stable, v1.ReasonMembershipPaused)
 	}
 	secured := tlsReady(o, plan.identity)
 	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan), ready, updated, stable}
-	if !alarming[ready.Reason] { // pods come and go while others are added or replaced
+	if !alarming[ready.Reason] { // Unready pods are normal during a change, so name the change first.
 		parts = []metav1.Condition{available, keysPresent(o), readersServed(o, plan), updated, stable, ready}
 	}
 	if o.UsesTLS() {
@@ -48,7 +48,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	configured := keep(storeConfigured(o, plan))
 	parts = append(parts, configured)
 	volumes := volumesReady(o, plan.identity)
-	volumes.Message += goingWithCluster(o)
+	volumes.Message += describeTiedClaims(o)
 	conditions := []metav1.Condition{
 		summary(stalled, parts...),
 		available,
@@ -97,33 +97,33 @@ func remainingWarnings(conditions []metav1.Condition) (text string) {
 	return text
 }
 
-// condition is True when the verdict's reason is the good one.
+// condition returns a condition that is True if the verdict's reason equals good.
 func condition(kind string, told verdict, good string) metav1.Condition {
-	return withStatus(kind, told, truth(told.Reason == good))
+	return withStatus(kind, told, conditionStatus(told.Reason == good))
 }
 
 func withStatus(kind string, told verdict, status metav1.ConditionStatus) metav1.Condition {
 	return metav1.Condition{Type: kind, Status: status, Reason: told.Reason, Message: told.Message}
 }
 
-func truth(is bool) metav1.ConditionStatus {
+func conditionStatus(is bool) metav1.ConditionStatus {
 	if is {
 		return metav1.ConditionTrue
 	}
 	return metav1.ConditionFalse
 }
 
-// held is a condition while the operator changes nothing: what it is False for stays
-// undone. What can't be told is told as ever.
-func held(c metav1.Condition, reason string) metav1.Condition {
+// whilePaused rewrites a False condition to say that its work is pending because of the pause. It
+// leaves True and Unknown conditions unchanged.
+func whilePaused(c metav1.Condition, reason string) metav1.Condition {
 	if c.Status != metav1.ConditionFalse {
 		return c
 	}
 	return withStatus(c.Type, verdictf(reason, "spec.reconcilePolicy is Paused; pending: %s", c.Message), metav1.ConditionFalse)
 }
 
-// summary is Ready: not stalled, and all parts True. The first part that isn't
-// gives the reason.
+// summary returns the Ready condition. It is True if the operator isn't stalled and all parts are
+// True. Otherwise Stalled, or the first part that isn't True, gives the reason.
 func summary(stalled metav1.Condition, parts ...metav1.Condition) metav1.Condition {
 	if stalled.Status == metav1.ConditionTrue {
 		return withStatus(v1.ConditionReady, verdict{stalled.Reason, stalled.Message}, metav1.ConditionFalse)
@@ -136,7 +136,7 @@ func summary(stalled metav1.Condition, parts ...metav1.Condition) metav1.Conditi
 	return withStatus(v1.ConditionReady, verdictf(v1.ReasonAllGood, "the members match the spec"), metav1.ConditionTrue)
 }
 
-// available judges by the members' own words: see [v1.ConditionAvailable].
+// available derives [v1.ConditionAvailable] from the members' own reports.
 func available(o *Observed, plan Plan) metav1.Condition {
 	told := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
 		return withStatus(v1.ConditionAvailable, verdictf(reason, format, args...), status)
@@ -150,17 +150,17 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	case !plan.identity.bootstrapped && keysLacking(o).Reason != "":
 		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s", keysLacking(o).Message)
 	case !plan.identity.bootstrapped:
-		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", missingForFirst(o, plan.identity.members), refusal(o))
+		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", describeMissingFounders(o, plan.identity.members), describeRefusal(o))
 	case !running:
 		return told(metav1.ConditionFalse, v1.ReasonNoMemberRuns, "no pod is running; see the MembersReady condition")
 	case ActiveRecovery(o.Cluster) != nil:
 		return told(metav1.ConditionFalse, v1.ReasonNoLeader, "%s is not yet the leader of the recovered cluster", o.Cluster.Status.Operation.Target)
 	case v.followed != "" && v.followed != v.claimant:
 		return told(metav1.ConditionUnknown, v1.ReasonLeaderUnreachable,
-			"members follow %s, but the operator gets no leader status from it on port %d%s", v.followed, resources.PortOps, refusal(o))
+			"members follow %s, but the operator gets no leader status from it on port %d%s", v.followed, resources.PortOps, describeRefusal(o))
 	case v.couldHaveLeader(plan.identity.members):
 		return told(metav1.ConditionUnknown, v1.ReasonMembersUnreachable,
-			"%d pods are running but don't answer the operator on port %d; they may have a leader%s", v.silent, resources.PortOps, refusal(o))
+			"%d pods are running but don't answer the operator on port %d; they may have a leader%s", v.silent, resources.PortOps, describeRefusal(o))
 	case v.claimant != "":
 		return told(metav1.ConditionFalse, v1.ReasonQuorumLost, "leader %s lost contact with %s, so it has no quorum%s",
 			v.claimant, strings.Join(outOfTouch(o, v.claimant), ", "), describeCandidates(o, plan.identity.clusterID))
@@ -170,9 +170,9 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	}
 }
 
-// missingForFirst names, in words to end a message with, the members that don't answer
-// yet: the first leader needs them all.
-func missingForFirst(o *Observed, members int32) string {
+// describeMissingFounders returns a message suffix that names the members that don't answer yet. The first
+// election needs all of them.
+func describeMissingFounders(o *Observed, members int32) string {
 	var silent []string
 	for ordinal := range members {
 		if name := resources.PodName(o.Cluster.Name, ordinal); o.Reports[name].Status == nil {
@@ -185,9 +185,9 @@ func missingForFirst(o *Observed, members int32) string {
 	return fmt.Sprintf("; the first election needs all %d members, and the operator gets no answer from %s", members, strings.Join(silent, ", "))
 }
 
-// refusal tells, in words to end a message with, why a member that was asked
-// didn't answer, as far as that stays the same while it lasts.
-func refusal(o *Observed) string {
+// describeRefusal returns a message suffix that says why a member gave no status. It reports only
+// errors with a stable text, so that the condition doesn't change in every pass.
+func describeRefusal(o *Observed) string {
 	for _, name := range sortedNames(o.Reports) {
 		var problem *admin.Problem
 		var missing NoTokenError
@@ -201,13 +201,13 @@ func refusal(o *Observed) string {
 	return ""
 }
 
-// troubleOrder is the order in which reasons of MembersReady matter.
+// troubleOrder lists the reasons of MembersReady, most important first.
 var troubleOrder = []string{
 	v1.ReasonImagePullFailed, v1.ReasonPodRejected, v1.ReasonCrashLooping, v1.ReasonUnschedulable,
 	v1.ReasonAwaitingAdd, v1.ReasonMemberRemoved, v1.ReasonPodMissing, v1.ReasonMemberNotReady,
 }
 
-// membersReady gives the reason that matters most and all members' troubles.
+// membersReady returns the most important reason among the unready members, with all their messages.
 func membersReady(o *Observed, id identity) verdict {
 	var worst string
 	var messages []string
@@ -231,7 +231,7 @@ func membersReady(o *Observed, id identity) verdict {
 	return verdict{worst, strings.Join(messages, "; ")}
 }
 
-// memberTrouble says why a member isn't ready, with no reason when it is.
+// memberTrouble explains why a member isn't ready. It returns the zero verdict for a ready one.
 func memberTrouble(o *Observed, name string) verdict {
 	pod := o.Pods[name]
 	status := o.Reports[name].Status
@@ -252,7 +252,7 @@ func memberTrouble(o *Observed, name string) verdict {
 	switch {
 	case o.isTarget(name) && (status.State == admin.StateAwaitingAdd || status.State == admin.StateRemoved):
 		return verdictf(v1.ReasonMemberNotReady, "%s is being added or removed", name)
-	// A faulty member may wait with an empty log, too, and was never a newcomer.
+	// A faulty member may also wait with an empty log, but it isn't new.
 	case status.State == admin.StateAwaitingAdd && !status.Faulty:
 		return verdictf(v1.ReasonAwaitingAdd, "%s has an empty volume and is waiting to be added to the cluster", name)
 	case status.State == admin.StateRemoved:
@@ -266,20 +266,20 @@ func memberTrouble(o *Observed, name string) verdict {
 	return trouble
 }
 
-// knownStates are the stages of a member's life that this operator has heard of.
+// knownStates are the member states that this operator version knows.
 var knownStates = []admin.State{
 	admin.StateInitial, admin.StateAwaitingAdd, admin.StateAwaitingRestore, admin.StateRunning, admin.StateRemoved, admin.StateStopping,
 }
 
 func volumesReady(o *Observed, id identity) verdict {
-	var pending, missing, lost, going []string
+	var pending, missing, lost, deleting []string
 	for ordinal := range id.members {
 		name := resources.ClaimName(o.Cluster.Name, ordinal)
 		switch claim := o.Claims[name]; {
 		case claim == nil:
 			missing = append(missing, name)
 		case claim.DeletionTimestamp != nil:
-			going = append(going, name)
+			deleting = append(deleting, name)
 		case claim.Status.Phase == corev1.ClaimLost:
 			lost = append(lost, name)
 		case claim.Status.Phase != corev1.ClaimBound:
@@ -292,8 +292,8 @@ func volumesReady(o *Observed, id identity) verdict {
 		return verdictf(v1.ReasonVolumeLost, "claim %s lost its volume. If the other members have a quorum, delete the claim and its pod to replace the member", strings.Join(lost, ", "))
 	case len(missing) > 0:
 		return verdictf(v1.ReasonVolumeMissing, "volume claim %s doesn't exist", strings.Join(missing, ", "))
-	case len(going) > 0:
-		return verdictf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped", strings.Join(going, ", "))
+	case len(deleting) > 0:
+		return verdictf(v1.ReasonVolumeMissing, "claim %s is being deleted and stays until its pod has stopped", strings.Join(deleting, ", "))
 	case late.Reason != "":
 		return late
 	case len(pending) > 0:
@@ -305,10 +305,10 @@ func volumesReady(o *Observed, id identity) verdict {
 	return verdictf(v1.ReasonAllVolumesBound, "all %d volume claims are bound", id.members)
 }
 
-// warnings are the words of the events about claims or pods, to end a message with.
+// warnings returns the warning events of the named claims or pods, as a message suffix.
 func warnings(o *Observed, names []string) string { return detailsOf(o.Warnings, names) }
 
-// detailsOf ends a message with the words about some names, each once.
+// detailsOf joins the distinct texts for the given names into a message suffix.
 func detailsOf(about map[string]string, names []string) string {
 	var words []string
 	for _, name := range names {
@@ -324,7 +324,7 @@ func detailsOf(about map[string]string, names []string) string {
 
 func membershipStable(plan Plan) metav1.Condition {
 	told := plan.move.verdict
-	if told.Reason == "" { // the plan ended before it came to the members
+	if told.Reason == "" { // Decide returned before it checked the members.
 		told = notChecked(v1.ReasonMembershipUnknown, "members")
 	}
 	stable := condition(v1.ConditionMembershipStable, told, v1.ReasonMembershipComplete)
@@ -334,7 +334,7 @@ func membershipStable(plan Plan) metav1.Condition {
 	return stable
 }
 
-// notChecked is told where the plan has ended before it came to something.
+// notChecked is the verdict for something that Decide didn't reach.
 func notChecked(reason, what string) verdict {
 	return verdictf(reason, "the operator hasn't checked the %s because it doesn't know the cluster ID; see the Reconciling condition", what)
 }
@@ -348,7 +348,7 @@ func stalledCondition(plan Plan) metav1.Condition {
 
 func reconcilingCondition(plan Plan) metav1.Condition {
 	busy := !plan.Stalled && !plan.Settled && plan.Why.Reason != v1.ReasonPausedBySpec
-	return withStatus(v1.ConditionReconciling, plan.Why, truth(busy))
+	return withStatus(v1.ConditionReconciling, plan.Why, conditionStatus(busy))
 }
 
 func pausedCondition(o *Observed) metav1.Condition {

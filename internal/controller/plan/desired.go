@@ -20,8 +20,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// staticObjects are the objects that must stand before the StatefulSet does, in
-// the order in which they are applied.
+// staticObjects returns the objects that must exist before the StatefulSet, in the order in which
+// they are applied.
 func staticObjects(in resources.Input) []Object {
 	objects := []Object{
 		resources.ServiceAccount(in),
@@ -41,11 +41,13 @@ func staticObjects(in resources.Input) []Object {
 	return objects
 }
 
-// votersToProtect is the number of voters as the leader tells it or, while none
-// does, as the last one told it. Nobody has told it before the first leader: then
-// every member is to be one. A voter that is about to be removed isn't counted,
-// but of two: one alone has no budget, and so far they are two. So they are once a
-// second one is about to get its vote.
+// votersToProtect returns the number of voters for which the PodDisruptionBudget is sized. It comes
+// from the leader or, without one, from the status. Before the first leader, every member counts as
+// a voter.
+//
+// A voter that is about to be removed doesn't count, unless only two are left: a single voter has no
+// budget, and both need protection until the removal. For the same reason, a second voter counts
+// just before its promotion.
 func votersToProtect(o *Observed, plan Plan) int32 {
 	if plan.view.leader != nil {
 		voters := int32(len(plan.view.voters()))
@@ -70,7 +72,7 @@ func votersToProtect(o *Observed, plan Plan) int32 {
 	return voters
 }
 
-// isOptional tells whether a cluster may do without an object of this kind.
+// isOptional reports whether a cluster may run without an object of this kind.
 func isOptional(object Object) bool {
 	switch object.(type) {
 	case *policyv1.PodDisruptionBudget, *networkingv1.NetworkPolicy:
@@ -79,8 +81,7 @@ func isOptional(object Object) bool {
 	return false
 }
 
-// unwantedObjects are the cluster's own objects that its spec and size no longer
-// ask for.
+// unwantedObjects returns the owned objects that the cluster's spec and size no longer need.
 func unwantedObjects(o *Observed, wanted []Object) []Object {
 	keep := map[string]bool{}
 	for _, object := range wanted {
@@ -95,13 +96,13 @@ func unwantedObjects(o *Observed, wanted []Object) []Object {
 	return unwanted
 }
 
-// changedObjects hashes the wanted objects and returns those that aren't there as
-// wanted.
+// changedObjects annotates the wanted objects with their hashes, and returns those that must be
+// applied.
 func changedObjects(o *Observed, wanted []Object) []Object {
 	var changed []Object
 	for _, object := range wanted {
 		setAppliedHash(object)
-		if live := o.Owned[OwnedKey(object, object.GetName())]; !IsUpToDate(object, live) && !o.isOutcome(object, live) {
+		if live := o.Owned[OwnedKey(object, object.GetName())]; !IsUpToDate(object, live) && !o.isLastApplyResult(object, live) {
 			changed = append(changed, object)
 		}
 	}
@@ -127,13 +128,12 @@ func getsResizePolicy(o *Observed, without resources.Input) bool {
 	return !covers(template(live), template(wanted))
 }
 
-// ApplyResult is an object after an apply: the hash of what was wanted, and the version that
-// came of it.
+// ApplyResult records an apply: the hash of the wanted object, and the resulting resource version.
 type ApplyResult struct{ Hash, Version string }
 
-// isOutcome tells whether an object is what came of applying the wanted one, and
-// nobody has changed it since. Applying that again would lead to the same.
-func (o *Observed) isOutcome(wanted, live Object) bool {
+// isLastApplyResult reports whether the live object is the unchanged result of applying the wanted one.
+// Another apply would give the same result, even if the two objects differ.
+func (o *Observed) isLastApplyResult(wanted, live Object) bool {
 	if live == nil {
 		return false
 	}
@@ -146,7 +146,7 @@ func AppliedHash(object Object) string {
 	return object.GetAnnotations()[v1.AnnotationAppliedHash]
 }
 
-// setAppliedHash notes on an object a hash of all that is wanted of it.
+// setAppliedHash annotates a wanted object with the hash of its content.
 func setAppliedHash(object Object) {
 	content, err := json.Marshal(object)
 	if err != nil {
@@ -161,11 +161,11 @@ func setAppliedHash(object Object) {
 	object.SetAnnotations(annotations)
 }
 
-// IsUpToDate tells whether applying an object would change nothing. Asking the
-// API server instead would cost a write request for each object in each pass. The
-// hash tells whether the operator wants something else than it applied last, the
-// comparison whether somebody has changed a field that it wants. What others add
-// is theirs.
+// IsUpToDate reports whether applying the wanted object would change nothing. Asking the API server
+// instead would cost one write request per object and pass.
+//
+// The hash shows whether the wanted object has changed since the last apply. The comparison shows
+// whether somebody has edited one of its fields. Fields that others added are ignored.
 func IsUpToDate(wanted, live Object) bool {
 	if live == nil || AppliedHash(live) != AppliedHash(wanted) {
 		return false
@@ -176,7 +176,7 @@ func IsUpToDate(wanted, live Object) bool {
 	return covers(have, want)
 }
 
-// Content is what the operator says of an object: all of it but the status.
+// Content returns an object's fields, without its status and creation timestamp.
 func Content(object Object) map[string]any {
 	fields, err := runtime.DefaultUnstructuredConverter.ToUnstructured(object)
 	if err != nil {
@@ -187,8 +187,8 @@ func Content(object Object) map[string]any {
 	return fields
 }
 
-// covers tells whether a JSON value has all that another one says. Lists are
-// compared from their beginning; what follows was added by somebody else.
+// covers reports whether the JSON value have contains everything in want. A list may have extra
+// items at its end, which somebody else added.
 func covers(have, want any) bool {
 	switch want := want.(type) {
 	case nil:
@@ -230,12 +230,12 @@ func missingSecrets(o *Observed) []string {
 	return names
 }
 
-// unstampedClaims are the claims of members that don't carry the cluster ID yet.
-// A stamp says that the volume may hold acknowledged writes, so there is none
-// before the first leader.
+// unstampedClaims returns the members' claims that still need the cluster ID annotation. That
+// annotation means that the volume may hold acknowledged writes, so no claim gets it before the
+// first leader.
 func unstampedClaims(o *Observed, in resources.Input) []string {
 	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending || in.Recovery != (resources.Recovery{}) {
-		return nil // a recovery stamps what it has recovered, and deletes the rest
+		return nil // A recovery stamps the survivor's claim itself, and deletes the rest.
 	}
 	var names []string
 	for ordinal := range in.Members {

@@ -21,8 +21,9 @@ type KeySecret struct {
 	Problem      string
 }
 
-// encryptionStarted reports whether a pod may have had a key. A cluster without members
-// gets its keys at once: it must write nothing plain, and its volumes may be encrypted.
+// encryptionStarted reports whether any pod may have had an encryption key. A cluster without
+// members gets its keys at once: it must never write plaintext, and its volumes may already be
+// encrypted.
 func encryptionStarted(o *Observed) bool {
 	last := meta.FindStatusCondition(o.Cluster.Status.Conditions, v1.ConditionEncryptionCurrent)
 	if len(o.Cluster.Status.Members) == 0 || last != nil && last.Reason != v1.ReasonEncryptionNotStarted {
@@ -73,8 +74,8 @@ func asksForImage(o *Observed, image string) bool {
 	})
 }
 
-// keysLacking reports why one of the named members couldn't start again with the Secret.
-// Its reason is empty if no such member is known.
+// keysLacking explains why one of the named members couldn't restart with the keys in the Secret. It
+// returns the zero verdict if no such member is known.
 func keysLacking(o *Observed, members ...string) verdict {
 	if o.Cluster.Spec.Encryption == nil || !encryptionStarted(o) {
 		return verdict{}
@@ -102,8 +103,8 @@ func keysPresent(o *Observed) metav1.Condition {
 	return condition(v1.ConditionReady, keysLacking(o, sortedNames(o.Reports)...), "")
 }
 
-// encryptionCurrent is True only if every member says that the Secret's first key
-// encrypts all its files. Users drop the other keys on that word.
+// encryptionCurrent is True only if every member reports that the Secret's first key encrypts all
+// its files. Users rely on that to delete the other keys.
 func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	is := func(why verdict) metav1.Condition {
 		return condition(v1.ConditionEncryptionCurrent, why, v1.ReasonVolumesEncrypted)

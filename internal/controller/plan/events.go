@@ -29,7 +29,7 @@ const (
 	actionAdopt         = "Adopt"
 )
 
-// goodStatus is the status that an announced condition should have.
+// goodStatus lists the conditions that cause events, each with its healthy status.
 var goodStatus = map[string]metav1.ConditionStatus{
 	v1.ConditionAvailable:         metav1.ConditionTrue,
 	v1.ConditionMembersReady:      metav1.ConditionTrue,
@@ -48,9 +48,9 @@ var goodStatus = map[string]metav1.ConditionStatus{
 	v1.ConditionStalled:           metav1.ConditionFalse,
 }
 
-// alarming are the reasons that don't pass by themselves. Every reason of Stalled
-// is one more. That a pod is missing or not ready belongs to every start and
-// restart, so it is told by the conditions alone.
+// alarming holds the reasons that won't go away by themselves, and so cause an event. Every reason
+// of Stalled counts too. A missing or unready pod is part of every start and restart, so it shows
+// only in the conditions.
 var alarming = map[string]bool{
 	v1.ReasonNoLeader:                 true,
 	v1.ReasonQuorumLost:               true,
@@ -145,9 +145,9 @@ func StatusEvents(before, after v1.RaftClusterStatus) []Event {
 	return events
 }
 
-// deservesEvent tells whether a condition is worth an event: when it becomes alarming,
-// when it is well again after that, when the cluster becomes available or
-// unavailable, and when a rollout is done.
+// deservesEvent reports whether a condition's change causes an event. It does when the condition
+// becomes alarming or recovers from that, when Available changes, and when a rolling update
+// finishes.
 func deservesEvent(then *metav1.Condition, now metav1.Condition) bool {
 	if isAlarming(now) {
 		return then == nil || then.Reason != now.Reason
@@ -167,7 +167,7 @@ func deservesEvent(then *metav1.Condition, now metav1.Condition) bool {
 
 func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
-		return true // of MembersReady the same reason belongs to every start
+		return true // In MembersReady, the same reason is normal at every start.
 	}
 	return alarming[condition.Reason] || condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue
 }

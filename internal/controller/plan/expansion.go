@@ -11,8 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// claimTemplate is the claim template of the StatefulSet, nil while there is none.
-// It never changes: see docs/contribute/design.md#operator.
+// claimTemplate returns the StatefulSet's claim template, or nil. The template never changes: see
+// docs/contribute/design.md#operator.
 func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 	if set := o.StatefulSet(); set != nil && len(set.Spec.VolumeClaimTemplates) > 0 {
 		return &set.Spec.VolumeClaimTemplates[0]
@@ -20,25 +20,24 @@ func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 	return nil
 }
 
-// expansion is how far the members' volumes are from the size that the spec asks.
+// expansion compares the members' volumes with spec.storage.size.
 type expansion struct {
 	size resource.Quantity
-	// small are the claims that ask for less. growing are those whose volume has yet
-	// to follow what they ask for; those of them that only wait for their node to
-	// enlarge the file system are onNode too.
+	// small names the claims that request less than size. growing names those whose volume is still
+	// smaller than their request. onNode is the part of growing that only waits for the kubelet to
+	// resize the file system.
 	small, growing, onNode []string
-	// next is the claim whose request to set to size now, if any: a small one, or one
-	// whose larger request the provisioner has refused.
+	// next is the claim whose request to set to size now, or nil. It is a small claim, or one whose
+	// larger request the provisioner refused.
 	next *corev1.PersistentVolumeClaim
 }
 
-// planExpansion looks at the claims of the members. One volume grows at a time, so
-// that what goes wrong with it goes wrong once. The next one follows when the rest is
-// up to the node: that may take until a pod is restarted. A claim that was refused
-// lets others go first, and is asked for again a while later.
+// planExpansion picks the next claim to expand. Only one volume grows at a time, so a failure
+// affects only one member. The next may start once only the file system resize is left, because that
+// may need a pod restart. A refused claim lets the others go first, and is retried later.
 //
-// Only claims of the cluster's own grow, and only those that have a volume: the API
-// server allows no others to.
+// It expands only claims with the cluster's label, and only bound ones, because the API server
+// refuses to expand an unbound claim.
 func planExpansion(o *Observed, members int32) expansion {
 	e := expansion{size: o.Cluster.Spec.Storage.Size}
 	var excessive *corev1.PersistentVolumeClaim
@@ -52,8 +51,8 @@ func planExpansion(o *Observed, members int32) expansion {
 		due := !ok || refusal.Size != e.size.String() || o.Now.Sub(refusal.At) >= RequeueStalled
 		switch {
 		case IsExpanding(claim) && claim.Status.Capacity.Storage().Cmp(e.size) >= 0:
-			// The size was taken back. Kubernetes lowers a request only to above the
-			// capacity, so the request stays, and nothing waits for it.
+			// The spec's size was reverted. Kubernetes can lower a request only to a value above the
+			// capacity, so the request stays, and the operator doesn't wait for it.
 		case IsExpanding(claim):
 			if due && asked.Value() > e.size.Value() && resizeFailed(claim) {
 				excessive = claim
@@ -85,13 +84,13 @@ func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Status.AllocatedResourceStatuses[corev1.ResourceStorage] == corev1.PersistentVolumeClaimControllerResizeInfeasible
 }
 
-// IsExpanding tells whether a claim asks for more than its volume has.
+// IsExpanding reports whether a bound claim requests more than its volume's capacity.
 func IsExpanding(claim *corev1.PersistentVolumeClaim) bool {
 	asked, has := claim.Spec.Resources.Requests[corev1.ResourceStorage], claim.Status.Capacity[corev1.ResourceStorage]
 	return claim.Status.Phase == corev1.ClaimBound && !has.IsZero() && has.Cmp(asked) < 0
 }
 
-// waitsForNode tells whether a volume has grown, and the file system on it hasn't.
+// waitsForNode reports whether a volume has grown, but its file system hasn't yet.
 func waitsForNode(claim *corev1.PersistentVolumeClaim) bool {
 	for _, condition := range claim.Status.Conditions {
 		if condition.Type == corev1.PersistentVolumeClaimFileSystemResizePending && condition.Status == corev1.ConditionTrue {
@@ -101,9 +100,9 @@ func waitsForNode(claim *corev1.PersistentVolumeClaim) bool {
 	return false
 }
 
-// expand adds what is to be done about volumes to a plan that has nothing else to do.
-// It comes last of all, so that an expansion that is refused is in nobody's way, and
-// in whatever state the cluster is: a volume that is full may be why it stands still.
+// expand adds a volume expansion to a plan that has no step yet. It comes after the work on objects
+// and members, so a refused expansion can't block that. It doesn't need a healthy cluster, because a
+// full volume may be the cause of the trouble.
 func (p Plan) expand(o *Observed) Plan {
 	if p.Step != nil {
 		return p
@@ -120,20 +119,20 @@ func (p Plan) expand(o *Observed) Plan {
 	return p
 }
 
-// volumesGrowing is what VolumesReady tells of volumes that are too small, with no
-// reason where there are none.
+// volumesGrowing returns the verdict of VolumesReady for volumes that are too small, or the zero
+// verdict if there are none.
 func volumesGrowing(o *Observed, members int32) verdict {
 	e := planExpansion(o, members)
 	var refused []string
-	words := map[string]string{}
+	messages := map[string]string{}
 	for _, name := range e.small {
 		if refusal, ok := o.RefusedExpansions[o.Claims[name].UID]; ok && refusal.Size == e.size.String() {
-			refused, words[name] = append(refused, name), refusal.Message
+			refused, messages[name] = append(refused, name), refusal.Message
 		}
 	}
 	switch {
 	case len(refused) > 0:
-		return verdictf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s", strings.Join(e.small, ", "), e.size.String(), detailsOf(words, refused))
+		return verdictf(v1.ReasonVolumeExpansionRefused, "the API server refused to expand claim %s to %s%s", strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
 	case len(e.growing) > len(e.onNode):
 		return verdictf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s", strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
 	case len(e.growing) > 0:
@@ -144,22 +143,22 @@ func volumesGrowing(o *Observed, members int32) verdict {
 	return verdict{}
 }
 
-// resizeErrors are the words that claims carry about why they don't grow.
+// resizeErrors returns the messages of the claims' resize error conditions, by claim name.
 func resizeErrors(o *Observed) map[string]string {
-	words := map[string]string{}
+	messages := map[string]string{}
 	for name, claim := range o.Claims {
 		for _, condition := range claim.Status.Conditions {
 			failed := condition.Type == corev1.PersistentVolumeClaimControllerResizeError || condition.Type == corev1.PersistentVolumeClaimNodeResizeError
 			if failed && condition.Status == corev1.ConditionTrue {
-				words[name] = condition.Message
+				messages[name] = condition.Message
 			}
 		}
 	}
-	return words
+	return messages
 }
 
-// RefusedExpansion is what was said when a claim was to grow to a size. After a restart
-// of the operator each is asked for again.
+// RefusedExpansion records that the API server refused to expand a claim to a size. It lives in
+// memory, so a restarted operator tries each claim again.
 type RefusedExpansion struct {
 	Size, Message string
 	At            time.Time

@@ -18,22 +18,21 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// identity says which cluster the resource stands for.
+// identity says which Raft cluster a RaftCluster resource manages.
 type identity struct {
 	// clusterID is 32 hexadecimal digits.
 	clusterID string
 	// bootstrapped is true once the cluster has had a leader. Nothing makes it
 	// false again.
 	bootstrapped bool
-	// members is the number of pods that the StatefulSet has to run, by its own
-	// record: as many as the cluster was made with, and one more or fewer for each
-	// that an operation has added or removed since. No voter goes without its pod,
-	// whatever the record says.
+	// members is the number of pods that the StatefulSet must run. It comes from an annotation, not
+	// from spec.replicas: it starts at the initial size, and an operation changes it by one. Decide
+	// raises it if a voter would otherwise have no pod.
 	members int32
 }
 
-// obstacle keeps a pass from going on: either the operator waits, or it needs
-// help.
+// obstacle ends a pass early. The operator waits, takes the remedy or, if stalled is set, needs a
+// person to act.
 type obstacle struct {
 	verdict
 	stalled bool
@@ -49,15 +48,15 @@ func waiting(reason, format string, args ...any) *obstacle {
 	return &obstacle{verdict: verdictf(reason, format, args...)}
 }
 
-// checkOwners makes sure that every object under one of the cluster's names is
-// this resource's own and here to stay.
+// checkOwners returns an obstacle unless this RaftCluster controls every object in o.Owned, and none
+// is being deleted.
 func checkOwners(o *Observed) *obstacle {
 	var foreign, leaving []string
 	var orphans []Object
 	for _, key := range sortedNames(o.Owned) {
 		object := o.Owned[key]
 		if _, policy := object.(*networkingv1.NetworkPolicy); policy && o.Cluster.Spec.NetworkPolicy.Mode == v1.NetworkPolicyDisabled {
-			continue // whoever wants none of ours may well have one of this name
+			continue // The user may have their own policy of this name.
 		}
 		if _, cron := object.(*batchv1.CronJob); cron {
 			continue // BackupsCurrent reports a conflict
@@ -85,44 +84,43 @@ func checkOwners(o *Observed) *obstacle {
 	return nil
 }
 
-// isEarlierCluster tells whether an owner is an earlier RaftCluster of the same name,
-// whose objects the garbage collector is about to delete.
+// isEarlierCluster reports whether an owner reference names a RaftCluster with this one's name. If
+// its UID differs, that RaftCluster was deleted, and the garbage collector is about to delete its
+// objects.
 func isEarlierCluster(owner *metav1.OwnerReference, cluster *v1.RaftCluster) bool {
 	return owner != nil && owner.Kind == v1.KindRaftCluster && owner.Name == cluster.Name &&
 		strings.HasPrefix(owner.APIVersion, v1.GroupVersion.Group+"/")
 }
 
-// Describe names an object for people: kind and name.
+// Describe returns an object's kind and name, for messages.
 func Describe(object Object) string {
 	kind := fmt.Sprintf("%T", object)
 	return kind[strings.LastIndex(kind, ".")+1:] + " " + object.GetName()
 }
 
-// identify finds out which cluster the resource stands for. What the objects and
-// the volume claims say counts; a new identity is made only where nothing is left
-// that could have one.
+// identify determines the cluster's identity. An ID on existing objects or volume claims wins, then
+// the one in the status. Only a cluster with neither gets a new ID.
 //
-// A new cluster ID is the resource's UID, so that two passes that both believe
-// themselves first come to the same answer.
+// A new ID is the resource's UID, so two passes that race to create the cluster choose the same one.
 func identify(o *Observed) (identity, *obstacle) {
-	if len(holders(o)) == 0 {
-		if blocked := checkRetained(o); blocked != nil {
+	if len(identityHolders(o)) == 0 {
+		if blocked := checkExistingClaims(o); blocked != nil {
 			return identity{}, blocked
 		}
 	}
-	told := collectIDs(o)
-	if op := ActiveRecovery(o.Cluster); op != nil { // the journal counts, and what hasn't followed it yet will
-		delete(told, op.FromClusterID)
-		told[op.ClusterID] = append(told[op.ClusterID], "status.operation")
+	idSources := collectIDs(o)
+	if op := ActiveRecovery(o.Cluster); op != nil { // Its new ID wins. Objects with the old ID will follow.
+		delete(idSources, op.FromClusterID)
+		idSources[op.ClusterID] = append(idSources[op.ClusterID], "status.operation")
 	}
-	if len(told) > 1 {
-		return identity{}, stalled(v1.ReasonClusterIDConflict, "objects carry different cluster IDs: %s. Remove the objects that belong to another cluster", describeIDs(told))
+	if len(idSources) > 1 {
+		return identity{}, stalled(v1.ReasonClusterIDConflict, "objects carry different cluster IDs: %s. Remove the objects that belong to another cluster", describeIDs(idSources))
 	}
 	id := identity{clusterID: strings.ReplaceAll(string(o.Cluster.UID), "-", ""), members: impliedMembers(o)}
-	for known := range told {
+	for known := range idSources {
 		id.clusterID = known
 	}
-	if len(told) == 0 && o.Cluster.Status.ClusterID != "" {
+	if len(idSources) == 0 && o.Cluster.Status.ClusterID != "" {
 		id.clusterID = o.Cluster.Status.ClusterID
 	}
 	id.bootstrapped = wasBootstrapped(o)
@@ -135,39 +133,39 @@ func identify(o *Observed) (identity, *obstacle) {
 	return id, nil
 }
 
-// collectIDs returns the cluster IDs that objects and claims carry, each with
-// the carriers' names.
+// collectIDs maps each cluster ID to the objects and claims that are annotated with it.
 func collectIDs(o *Observed) map[string][]string {
-	told := map[string][]string{}
+	idSources := map[string][]string{}
 	note := func(object Object) {
 		if id := object.GetAnnotations()[v1.AnnotationClusterID]; id != "" {
-			told[id] = append(told[id], Describe(object))
+			idSources[id] = append(idSources[id], Describe(object))
 		}
 	}
-	for _, object := range holders(o) {
+	for _, object := range identityHolders(o) {
 		note(object)
 	}
 	for _, name := range sortedNames(o.Claims) {
-		// What is being deleted can't come back, and tells nothing beside what is there to stay.
-		going := o.Claims[name].DeletionTimestamp != nil && len(holders(o)) > 0
-		if !isLeftOver(o.Claims[name]) && !going {
+		// A claim that is being deleted can't come back, so its ID doesn't count if the ConfigMap or
+		// the StatefulSet exists.
+		deleting := o.Claims[name].DeletionTimestamp != nil && len(identityHolders(o)) > 0
+		if !isRetained(o.Claims[name]) && !deleting {
 			note(o.Claims[name])
 		}
 	}
-	return told
+	return idSources
 }
 
-func describeIDs(told map[string][]string) string {
+func describeIDs(idSources map[string][]string) string {
 	var parts []string
-	for _, id := range slices.Sorted(maps.Keys(told)) {
-		parts = append(parts, fmt.Sprintf("cluster ID %s on %s", id, strings.Join(told[id], ", ")))
+	for _, id := range slices.Sorted(maps.Keys(idSources)) {
+		parts = append(parts, fmt.Sprintf("cluster ID %s on %s", id, strings.Join(idSources[id], ", ")))
 	}
 	return strings.Join(parts, "; ")
 }
 
-// holders are the resource's own objects that hold its identity, as far as they
-// exist.
-func holders(o *Observed) []Object {
+// identityHolders returns the objects whose annotations record the cluster's identity: the ConfigMap
+// and the StatefulSet, each if it exists and this RaftCluster controls it.
+func identityHolders(o *Observed) []Object {
 	var objects []Object
 	if config := o.ConfigMap(); config != nil && metav1.IsControlledBy(config, o.Cluster) {
 		objects = append(objects, config)
@@ -178,19 +176,19 @@ func holders(o *Observed) []Object {
 	return objects
 }
 
-// recorded returns an annotation of the first holder that has it.
+// recorded returns an annotation of the ConfigMap or, failing that, of the StatefulSet.
 func recorded(o *Observed, annotation string) (value string) {
-	for _, object := range holders(o) {
+	for _, object := range identityHolders(o) {
 		value = cmp.Or(value, object.GetAnnotations()[annotation])
 	}
 	return value
 }
 
-// wasBootstrapped tells whether any trace is left of the cluster having had a
-// leader. Claims are stamped only after that, and the status has no members
-// before it.
+// wasBootstrapped reports whether anything shows that the cluster has had a leader. Besides the
+// annotation, a cluster ID on a claim and members in the status prove it, because the operator
+// writes both only after the first leader.
 func wasBootstrapped(o *Observed) bool {
-	for _, object := range holders(o) {
+	for _, object := range identityHolders(o) {
 		// A pending restore has the annotation too, so that an older operator forms no empty cluster.
 		notes := object.GetAnnotations()
 		if notes[v1.AnnotationBootstrapped] == "true" && notes[v1.AnnotationRestore] != string(resources.RestorePending) {
@@ -198,17 +196,17 @@ func wasBootstrapped(o *Observed) bool {
 		}
 	}
 	for _, claim := range o.Claims {
-		if claim.Annotations[v1.AnnotationClusterID] != "" && !isLeftOver(claim) {
+		if claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim) {
 			return true
 		}
 	}
 	return len(o.Cluster.Status.Members) > 0
 }
 
-// recordedMembers returns the number of pods on record. It is changed on the
-// StatefulSet first, so that counts.
+// recordedMembers returns the number of pods from the members annotation. The StatefulSet's value
+// wins, because a resize changes it first.
 func recordedMembers(o *Observed) (int32, bool) {
-	objects := holders(o)
+	objects := identityHolders(o)
 	slices.Reverse(objects)
 	for _, object := range objects {
 		members, err := strconv.ParseInt(object.GetAnnotations()[v1.AnnotationMembers], 10, 32)
@@ -219,13 +217,12 @@ func recordedMembers(o *Observed) (int32, bool) {
 	return 0, false
 }
 
-// impliedMembers is the number of pods where none is on record: enough for every
-// claim that carries a cluster ID and for every member that the status names, or
-// what the resource asks for.
+// impliedMembers returns the number of pods if no annotation records it: enough for every claim with
+// a cluster ID, and for every member in the status. Without either, it is spec.replicas.
 func impliedMembers(o *Observed) int32 {
 	var members int32
 	for name, claim := range o.Claims {
-		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok && claim.Annotations[v1.AnnotationClusterID] != "" && !isLeftOver(claim) {
+		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok && claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim) {
 			members = max(members, ordinal+1)
 		}
 	}
@@ -237,9 +234,9 @@ func impliedMembers(o *Observed) int32 {
 	return cmp.Or(members, o.Cluster.Spec.Replicas)
 }
 
-// podsOfVoters is the number of pods that the voters need which the leader tells or,
-// without one, the last one told. A record that says less isn't the operator's: it
-// removes no pod before its member.
+// podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader
+// or, without one, from the status. The operator removes a member before its pod, so a lower members
+// annotation must be somebody else's edit.
 func podsOfVoters(o *Observed, v view) int32 {
 	var voters []string
 	if v.leader != nil {
@@ -262,15 +259,15 @@ func podsOfVoters(o *Observed, v view) int32 {
 	return pods
 }
 
-// isLeftOver tells whether a claim was retained when its member was removed.
-func isLeftOver(claim *corev1.PersistentVolumeClaim) bool {
+// isRetained tells whether a claim was retained when its member was removed.
+func isRetained(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Annotations[v1.AnnotationRemovedMember] != ""
 }
 
-// checkRetained looks at volume claims that are there before anything else is. A
-// whole set of one cluster is taken up again. Anything less is left for people to
-// judge: a cluster formed on it could forget what it has acknowledged.
-func checkRetained(o *Observed) *obstacle {
+// checkExistingClaims judges the claims that exist without a ConfigMap or StatefulSet. A complete set from
+// one cluster is reused. For anything less, a person must decide, because a cluster that starts on
+// it could lose acknowledged writes.
+func checkExistingClaims(o *Observed) *obstacle {
 	if len(o.Claims) == 0 {
 		return nil
 	}
@@ -282,9 +279,9 @@ func checkRetained(o *Observed) *obstacle {
 		id := claim.Annotations[v1.AnnotationClusterID]
 		_, numbered := resources.ClaimOrdinal(o.Cluster.Name, name)
 		switch {
-		case isCollected(o.Cluster, claim):
+		case awaitsGarbageCollection(o.Cluster, claim):
 			leaving = append(leaving, name)
-		case isLeftOver(claim):
+		case isRetained(claim):
 			leftOver = append(leftOver, name)
 		case claim.DeletionTimestamp != nil && !(ours != "" && o.isInUse(claim)):
 			leaving = append(leaving, name)
@@ -295,7 +292,7 @@ func checkRetained(o *Observed) *obstacle {
 		}
 	}
 	if len(ids) == 0 {
-		unknown = append(unknown, leftOver...) // of a cluster that is gone
+		unknown = append(unknown, leftOver...) // Their cluster is gone.
 	}
 	switch {
 	case len(leaving) > 0:
@@ -306,7 +303,7 @@ func checkRetained(o *Observed) *obstacle {
 			strings.Join(unknown, ", "))
 	case len(ids) > 1:
 		return stalled(v1.ReasonVolumeOwnershipUnknown, "the existing volume claims belong to different clusters: %s. Keep only one cluster's claims, or give this RaftCluster another name", describeIDs(ids))
-	case ours == "" && !wholeSet(o):
+	case ours == "" && !hasAllClaims(o):
 		return stalled(v1.ReasonVolumeOwnershipUnknown,
 			"an earlier cluster of this name left an incomplete set of volume claims: %s. Restore the missing claims, or delete these to start empty",
 			strings.Join(names, ", "))
@@ -314,26 +311,26 @@ func checkRetained(o *Observed) *obstacle {
 	return nil
 }
 
-// isInUse tells whether a claim's pod is there to stay. As long as there is no StatefulSet
-// nobody stops it, and a claim that is being deleted waits for that.
+// isInUse reports whether a claim's pod exists and isn't terminating. Without a StatefulSet nothing
+// stops that pod, so waiting for the claim's deletion would never end.
 func (o *Observed) isInUse(claim *corev1.PersistentVolumeClaim) bool {
 	ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, claim.Name)
 	pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
 	return ok && pod != nil && pod.DeletionTimestamp == nil
 }
 
-// ownedByStatefulSet tells whether a claim belongs to a StatefulSet, and goes with it. One
-// that an earlier operator made may own claims until it is applied anew.
+// ownedByStatefulSet reports whether a StatefulSet owns a claim, which is then deleted with it. A
+// StatefulSet from an older operator may own claims until this operator applies it again.
 func ownedByStatefulSet(claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
 		return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
 	})
 }
 
-// wholeSet tells whether the claims are those of members 0 to N-1.
-func wholeSet(o *Observed) bool {
+// hasAllClaims reports whether members 0 to N-1 all have a claim, and none is a removed member's.
+func hasAllClaims(o *Observed) bool {
 	for ordinal := range impliedMembers(o) {
-		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isLeftOver(claim) {
+		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isRetained(claim) {
 			return false
 		}
 	}

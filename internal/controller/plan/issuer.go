@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// The operator reads the key set this often, and never more often than the minimum.
+	// The operator reads the key set every keySetInterval. It reads sooner on demand, but never
+	// within keySetIntervalMin.
 	keySetInterval    = time.Minute
 	keySetIntervalMin = 10 * time.Second
 
@@ -64,7 +65,8 @@ func KeySetDue(o *Observed, last KeySetRead) bool {
 	return age >= keySetInterval || last.ReadError != "" || !dueDrop(o, readKeyring(o.Issuer.Secret)).IsZero()
 }
 
-// dueDrop returns spec.access.withdrawnKeysDroppedTime if it has come and is not done.
+// dueDrop returns spec.access.withdrawnKeysDroppedTime if that time has passed and the keys aren't
+// dropped yet. Otherwise it returns the zero time.
 func dueDrop(o *Observed, ring keyring) time.Time {
 	if at := accessSpec(o).WithdrawnKeysDroppedTime; at != nil && !at.After(o.Now) && !ring.Dropped.Equal(at.Time) {
 		return at.UTC()
@@ -95,8 +97,9 @@ func wantedKeyring(o *Observed) keyring {
 	return ring.follow(set, grace, time.Duration(tokenLifetimeSeconds(o))*time.Second)
 }
 
-// isAudienceUnsafe reports whether the audience would admit tokens that are meant for the
-// API server. Its audience is an issuer's name by default, but not on every platform.
+// isAudienceUnsafe reports whether members would accept tokens that are meant for the API server.
+// The API server's audience is its issuer's name by default, but not on every platform, so this
+// checks both.
 func isAudienceUnsafe(o *Observed, ring keyring) bool {
 	return slices.Contains(o.Issuer.APIAudiences, audience(o)) ||
 		slices.ContainsFunc(ring.issuers, func(issuer admin.Issuer) bool { return issuer.Name == audience(o) })
@@ -125,7 +128,7 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	}
 	secret = resources.IdentitySecret(resources.Input{Cluster: o.Cluster}, mustMarshal(file), mustMarshal(ring))
 	setAppliedHash(secret)
-	if live == nil || !IsUpToDate(secret, live) && !o.isOutcome(secret, live) {
+	if live == nil || !IsUpToDate(secret, live) && !o.isLastApplyResult(secret, live) {
 		return secret, nil, ""
 	}
 	version = AppliedHash(secret)
@@ -153,7 +156,7 @@ func identityReady(o *Observed, plan Plan) metav1.Condition {
 	case why.Reason == v1.ReasonIdentityUnknown:
 		ready.Status = metav1.ConditionUnknown
 	case why.Reason == v1.ReasonKeysPending && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
-		return held(ready, why.Reason)
+		return whilePaused(ready, why.Reason)
 	}
 	return ready
 }

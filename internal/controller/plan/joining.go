@@ -12,17 +12,18 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file tells when a member is given up though its node may run: since its data
-// is no good, or since it is new and doesn't come to vote. Its times are those of
-// objects, so that they outlive the operator. Those in which a node that runs by now
-// had no machine to run on don't count.
+// This file decides when to replace a member whose node may still run: because its data is bad, or
+// because it is new and never becomes a voter.
+//
+// All timeouts count from timestamps of Kubernetes objects, so they survive an operator restart.
+// They start again when a container starts, so the time that a pod spent without a machine doesn't
+// count against it.
 
-// attemptsMax is how often a new member is begun anew. Each attempt lasts twice as
-// long as the one before, so that one which is only slow gets its time.
+// attemptsMax is how often the operator recreates a new member that fails to join. Each attempt gets
+// twice the time of the last, so that a member that is only slow can finish.
 const attemptsMax = 3
 
-// attempts is how often the member of a name was begun anew in the operation that
-// is under way.
+// attempts returns how often the current operation has recreated the named member.
 func (p membershipPlanner) attempts(name string) int32 {
 	if op := p.o.Cluster.Status.Operation; op != nil && op.Target == name {
 		return op.Attempts
@@ -30,24 +31,22 @@ func (p membershipPlanner) attempts(name string) int32 {
 	return 0
 }
 
-// isJournalled tells whether the operation that is under way has come to a step with
-// a member.
+// isJournalled reports whether the journal is at this step for this member ID.
 func (p membershipPlanner) isJournalled(step v1.OperationStep, memberID string) bool {
 	op := p.o.Cluster.Status.Operation
 	return op != nil && op.Step == step && op.TargetMemberID == memberID
 }
 
-// mayRetry tells whether the new member of a name may be begun anew.
+// mayRetry reports whether the operator may recreate the named new member.
 func (p membershipPlanner) mayRetry(name string) bool {
 	return p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic && p.attempts(name) < attemptsMax
 }
 
-// overdue tells whether the new member of a name has had its time to come to vote,
-// and an empty volume may help. It doesn't where the pod lacks a node, its image or
-// memory.
+// overdue reports whether a new member has used up its time to become a voter, and an empty volume
+// might help. It would not help a pod that is unscheduled, or lacks its image or memory.
 func (p membershipPlanner) overdue(name string) bool {
 	op, pod, claim := p.o.Cluster.Status.Operation, p.o.Pods[name], p.o.claimOf(name)
-	if op == nil || op.Target != name || pod == nil || pod.DeletionTimestamp != nil || isGoing(claim) {
+	if op == nil || op.Target != name || pod == nil || pod.DeletionTimestamp != nil || isMissingOrDeleting(claim) {
 		return false
 	}
 	if damaged(pod) {
@@ -60,9 +59,9 @@ func (p membershipPlanner) overdue(name string) bool {
 	return (ContainerRuns(pod) || crashes(pod)) && p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
 }
 
-// lacksResources tells whether a pod's node lacks its image, its settings or memory. One that was
-// killed for want of memory and runs again may be killed again before it has read its
-// data.
+// lacksResources reports whether a pod fails for lack of its image, its configuration or memory.
+// After an OOM kill that stays true until the container has run for replacementTimeout, because it
+// may be killed again while it loads its data.
 func (p membershipPlanner) lacksResources(pod *corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
 	if status == nil {
@@ -75,8 +74,8 @@ func (p membershipPlanner) lacksResources(pod *corev1.Pod) bool {
 	return reason == v1.ReasonImagePullFailed || reason == v1.ReasonPodRejected
 }
 
-// hasBadTemplate tells whether the node of a pod ends again and again with a template that others have yet to
-// get. Then it is the template that is no good, and an empty volume wouldn't help.
+// hasBadTemplate reports whether a pod crashes on the new template while other pods still have the
+// old one. The template is then the likely cause, and an empty volume wouldn't help.
 func (p membershipPlanner) hasBadTemplate(pod *corev1.Pod) bool {
 	set := p.o.StatefulSet()
 	if set == nil || !crashes(pod) {
@@ -86,16 +85,16 @@ func (p membershipPlanner) hasBadTemplate(pod *corev1.Pod) bool {
 	return len(outdated) > 0 && !slices.Contains(outdated, pod)
 }
 
-// replacementTimeout is how long a member may be of no use before it is given up.
+// replacementTimeout is how long a member may be unusable before the operator replaces it.
 func (p membershipPlanner) replacementTimeout() time.Duration {
 	return time.Duration(p.o.Cluster.Spec.Recovery.MemberReplacement.AfterSeconds) * time.Second
 }
 
-// hasBadData tells whether a member's data is no good: its node says so each time it is
-// started, or has been fetching for long what its disk had lost, without getting
-// ready.
+// hasBadData reports whether automatic replacement is on and a member's data is unusable. Either its
+// node reports damage at each start, or it has lost entries and has stayed unready for
+// replacementTimeout while fetching them.
 func (p membershipPlanner) hasBadData(member admin.Member) bool {
-	pod, status := p.o.Pods[member.Name], p.answer(member.Name)
+	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
 	if pod == nil || pod.DeletionTimestamp != nil || member.MemberID == p.v.leader.MemberID ||
 		p.o.Cluster.Spec.Recovery.MemberReplacement.Mode != v1.ReplacementAutomatic {
 		return false
@@ -121,7 +120,7 @@ func latest(a, b time.Time) time.Time {
 	return a
 }
 
-// otherLearner returns a learner of the cluster's that bears another name.
+// otherLearner returns a learner in one of the cluster's other pods.
 func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
 	for _, member := range p.v.leader.Members {
 		_, ours := resources.PodOrdinal(p.o.Cluster.Name, member.Name)
@@ -132,10 +131,10 @@ func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
 	return admin.Member{}, false
 }
 
-// oneAtATime is the move while a learner is in the way of a newcomer that waits. It
-// goes first, but for one that lags behind while a member has to be replaced: it is
-// removed, since what the quorum lacks is more urgent.
-func (p membershipPlanner) oneAtATime(op v1.Operation, other admin.Member) move {
+// clearOtherLearner returns the move when a newcomer waits while another learner exists. Members join one
+// at a time, so the other learner normally finishes first. It is removed instead if the spec doesn't
+// want it, or if it lags while a replacement waits: restoring the lost vote is more urgent.
+func (p membershipPlanner) clearOtherLearner(op v1.Operation, other admin.Member) move {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, other.Name)
 	if ordinal < min(p.want, p.id.members) && (other.Promotable || op.Type != v1.OperationReplace) {
 		return p.join(p.operation(v1.OperationReplace, other.Name))
@@ -144,7 +143,7 @@ func (p membershipPlanner) oneAtATime(op v1.Operation, other admin.Member) move 
 		"removing learner %s because %s must be added first", other.Name, op.Target)
 }
 
-// withAttempts tells in a move that waits how often its member was begun anew.
+// withAttempts adds the number of retries to a waiting move's message.
 func (p membershipPlanner) withAttempts(next move) move {
 	switch attempts := next.operation.Attempts; {
 	case attempts >= attemptsMax:

@@ -252,7 +252,7 @@ func TestThereIsNeverASecondLearner(t *testing.T) {
 					t.Fatalf("%s is lost after %d steps, and then there are %d learners: %s", lost, steps, len(learners), w.memberSteps())
 				}
 			}
-			if voters := deriveView(w.Observed, fixture.ClusterID).votersInTouch(""); voters != 3 {
+			if voters := deriveView(w.Observed, fixture.ClusterID).countHealthyVoters(""); voters != 3 {
 				t.Errorf("%s is lost after %d steps, and %d voters are left: %s", lost, steps, voters, fmt.Sprint(w.steps))
 			}
 		}

@@ -14,7 +14,8 @@ import (
 )
 
 const (
-	// withdrawnKeyGrace covers API servers that restart one by one and list different keys.
+	// withdrawnKeyGrace is how long members still trust a key that has left the key set. API servers
+	// that restart one by one list different keys for a while.
 	withdrawnKeyGrace = 10 * time.Minute
 	// The limits of a node's identity file.
 	keysMax    = 64
@@ -48,12 +49,13 @@ func keysByID(keys []json.RawMessage) map[string]json.RawMessage {
 	return byID
 }
 
-// keyring is what a cluster trusts. It lives in the identity Secret, so it survives
-// an operator restart. The exported fields are the Secret's state.
+// keyring holds the issuers and signing keys that a cluster trusts. It lives in the identity Secret,
+// so it survives an operator restart. The exported fields are stored under
+// resources.IdentityStateKey.
 type keyring struct {
 	issuers []admin.Issuer
 	keys    map[string]json.RawMessage
-	// provider is the one that the Secret names, or nil.
+	// provider is the OIDC provider in the Secret, or nil.
 	provider *admin.OIDC
 	// Withdrawn is when each key was first missing from the key set.
 	Withdrawn map[string]time.Time `json:"withdrawn,omitempty"`
@@ -72,7 +74,8 @@ func readKeyring(secret *corev1.Secret) keyring {
 		ring = keyring{}
 	}
 	ring.issuers, ring.keys, ring.provider = file.Issuers, keysByID(file.Keys), file.OIDC
-	// 0.2.0 bound no key to an issuer, so each may have signed for any.
+	// A Secret from 0.2.0 doesn't say which key belongs to which issuer, so every key counts for
+	// every issuer.
 	if !slices.ContainsFunc(ring.issuers, func(issuer admin.Issuer) bool { return len(issuer.KeyIDs) > 0 }) {
 		for i := range ring.issuers {
 			ring.issuers[i].KeyIDs = sortedNames(ring.keys)
@@ -81,8 +84,8 @@ func readKeyring(secret *corev1.Secret) keyring {
 	return ring
 }
 
-// follow returns the keyring after a key set. It measures time by the set, so
-// nothing expires while reads fail.
+// follow returns the keyring updated with a new key set. It takes the time from the set, so nothing
+// expires while reads of the key set fail.
 func (r keyring) follow(set KeySet, keyGrace, issuerGrace time.Duration) keyring {
 	at := set.At.UTC().Truncate(time.Second)
 	next := keyring{
@@ -111,8 +114,8 @@ func (r keyring) follow(set KeySet, keyGrace, issuerGrace time.Duration) keyring
 	return next
 }
 
-// bind gives each issuer the remaining keys that were published under its name. So a
-// later key signs for no former issuer, and a former issuer's key for no later one.
+// bind assigns each issuer the remaining keys that were published under its name. A new key thus
+// can't sign for a former issuer, nor a former issuer's key for a new one.
 func (r keyring) bind(before []admin.Issuer, set KeySet) {
 	for i, issuer := range r.issuers {
 		at := slices.IndexFunc(before, func(old admin.Issuer) bool { return old.Name == issuer.Name })

@@ -11,57 +11,57 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// move is what the membership needs next.
+// move is the next action on the membership: a journal entry, and at most one step.
 type move struct {
-	// verdict is the condition MembershipStable, True when stable.
+	// verdict is the reason and message of MembershipStable, which is True if stable is set.
 	verdict
 	stable bool
-	// stalled means that people have to do something first.
+	// stalled means that a person must act first.
 	stalled bool
-	// operation is what the journal has to say before the step is taken, nil when
-	// no operation is under way.
+	// operation is what the journal, status.operation, must hold before the step is taken. It is nil
+	// if no operation is in progress.
 	operation *v1.Operation
-	// step is nil when there is nothing to do but wait.
+	// step is nil if the operator can only wait.
 	step Step
 	// leaving is the number of voters that the step removes.
 	leaving int32
-	// remains is set while the operation waits for nothing but what is left of a removed
-	// member, which may be there until its machine is back.
-	remains bool
+	// waitsForCleanup is set if the operation only waits for a removed member's pod or claim to
+	// disappear. That may not happen until its Kubernetes node is back.
+	waitsForCleanup bool
 }
 
-// take returns what a pass has to do: it either writes the journal or takes the
-// step that the journal tells of, never both.
-func (m move) take(journal *v1.Operation) Step {
+// nextStep returns the step for this pass. If the journal is out of date, that step is to write it,
+// and the move's own step follows in a later pass.
+func (m move) nextStep(journal *v1.Operation) Step {
 	if !SameOperation(m.operation, journal) {
 		return WriteOperation{m.operation}
 	}
 	return m.step
 }
 
-// membershipPlanner decides on the next move. Every operation can be given up
-// between two steps: what it leaves behind is a state like any other, from which
-// begin finds the way.
+// membershipPlanner chooses the next move. It may abandon an operation between any two steps,
+// because begin can continue from every state that a step leaves behind.
 type membershipPlanner struct {
 	o  *Observed
 	id identity
 	v  view
-	// want is how many members the spec asks for.
+	// want is spec.replicas.
 	want int32
-	// passed are the removed members whose remains somebody waits for already.
-	passed []string
+	// skipped names the removed members whose cleanup is overdue. begin ignores their claims, so
+	// that it finds other work. See awaitCleanup.
+	skipped []string
 }
 
-// planMembership finds the one next step of making the membership what the spec
-// asks. It relies on nothing but the committed configuration, as the leader tells
-// it, what the pods say of themselves, and the journal.
+// planMembership returns the next move towards the membership that the spec asks for. It relies only
+// on the leader's committed membership, the members' own reports, the pods and claims, and the
+// journal.
 func planMembership(o *Observed, id identity, v view) move {
 	if next, ok := planRecovery(o, id, v); ok {
 		return next
 	}
 	p := membershipPlanner{o: o, id: id, v: v, want: o.Cluster.Spec.Replicas}
 	operation := o.Cluster.Status.Operation
-	if why := v.unsettled(); why != "" {
+	if why := v.whyUnsettled(); why != "" {
 		return move{verdict: verdictf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
 	}
 	next := p.next(operation)
@@ -71,7 +71,7 @@ func planMembership(o *Observed, id identity, v view) move {
 	return next
 }
 
-// next goes on with the operation of the journal, or begins one.
+// next continues the operation in the journal, or begins a new one.
 func (p membershipPlanner) next(operation *v1.Operation) move {
 	if operation == nil || operation.Type == v1.OperationRollOut {
 		return p.begin()
@@ -80,9 +80,9 @@ func (p membershipPlanner) next(operation *v1.Operation) move {
 	ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, op.Target)
 	switch {
 	case !ok || op.Type != v1.OperationScaleIn && ordinal >= p.want:
-		return p.begin() // the spec has changed its mind
+		return p.begin() // The spec no longer wants this member.
 	case op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember && ordinal >= p.id.members:
-		return p.begin() // there is no pod any more whose member could be replaced
+		return p.begin() // The pod is gone, so there is nothing to replace.
 	}
 	if _, _, lost := p.firstLost(); lost && p.yieldsToLost(op) {
 		return p.begin()
@@ -93,7 +93,8 @@ func (p membershipPlanner) next(operation *v1.Operation) move {
 	case v1.StepAddLearner, v1.StepPromote:
 		return p.join(op)
 	case v1.StepTransferLeadership, v1.StepLeaveService, v1.StepRemoveMember, v1.StepRemovePod:
-		// A request of long ago may have made it a member again meanwhile.
+		// A delayed request may have added the member again, so each of these steps checks the
+		// membership first.
 		return p.removeMember(op, ordinal)
 	case v1.StepDeleteClaim:
 		return p.deleteClaim(op)
@@ -105,10 +106,12 @@ func (p membershipPlanner) next(operation *v1.Operation) move {
 	}
 }
 
-// yieldsToLost tells whether an operation makes way for the replacement of a lost
-// member: one that removes a member, since without the lost one more may go; one that
-// waits for a new member, whose pod or log may never come that far; and one that waits
-// until what a removed member has left is gone, whose machine may be off for good.
+// yieldsToLost reports whether to abandon an operation so that a lost member is replaced first.
+// Three kinds yield, because they might otherwise wait forever:
+//
+//   - A scale-in: the removal may be safe only once the lost member is gone.
+//   - A wait for a new member: its pod may never start, or its log never catch up.
+//   - A cleanup of a removed member's claim or pod: its Kubernetes node may never return.
 func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	switch op.Step {
 	case v1.StepLeaveService, v1.StepRemoveMember, v1.StepRemovePod:
@@ -124,18 +127,21 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	}
 }
 
-// begin looks for what isn't as the spec asks. Members that are lost come first,
-// since they count against every quorum; then members that have to go, those that
-// are wanted, and new pods.
+// begin starts the most urgent operation, in this order:
+//
+//  1. Replace a lost member, because it counts against every quorum.
+//  2. Remove a member that is beyond spec.replicas.
+//  3. Make a voter of an existing pod that isn't one.
+//  4. Add a pod.
 func (p membershipPlanner) begin() move {
 	if lost, ordinal, ok := p.firstLost(); ok {
 		op := p.operation(v1.OperationReplace, lost.Name)
 		op.TargetMemberID = lost.MemberID
-		if lost.Role == roleLearner && !p.runsAsAnother(lost) && !p.isJournalled(v1.StepRemoveMember, lost.MemberID) {
+		if lost.Role == roleLearner && !p.podRunsOtherMember(lost) && !p.isJournalled(v1.StepRemoveMember, lost.MemberID) {
 			op.Attempts++
 		}
-		if p.runsAsAnother(lost) {
-			op.PodUID, op.PVCUID = "", "" // they are the next member's already
+		if p.podRunsOtherMember(lost) {
+			op.PodUID, op.PVCUID = "", "" // They already belong to the new member, and must stay.
 		}
 		return p.removeMember(op, ordinal)
 	}
@@ -152,8 +158,7 @@ func (p membershipPlanner) begin() move {
 	return move{stable: true, verdict: verdictf(v1.ReasonMembershipComplete, "all %d members are voters", p.want)}
 }
 
-// unjoined is the move that goes on with the first pod whose member has no vote
-// and should.
+// unjoined returns the move that joins the first wanted pod whose member isn't a voter.
 func (p membershipPlanner) unjoined() (move, bool) {
 	for ordinal := range min(p.id.members, p.want) {
 		name := resources.PodName(p.o.Cluster.Name, ordinal)
@@ -166,8 +171,7 @@ func (p membershipPlanner) unjoined() (move, bool) {
 	return move{}, false
 }
 
-// top is the highest ordinal that a pod or a member has, or a volume claim that
-// was left behind.
+// highestOrdinal returns the highest ordinal of any pod, member, or claim with member data.
 func (p membershipPlanner) top() int32 {
 	top := p.id.members - 1
 	for _, member := range p.v.leader.Members {
@@ -177,20 +181,19 @@ func (p membershipPlanner) top() int32 {
 	}
 	for name, claim := range p.o.Claims {
 		ordinal, ok := resources.ClaimOrdinal(p.o.Cluster.Name, name)
-		if ok && heldMemberData(claim) && !slices.Contains(p.passed, resources.PodName(p.o.Cluster.Name, ordinal)) {
+		if ok && heldMemberData(claim) && !slices.Contains(p.skipped, resources.PodName(p.o.Cluster.Name, ordinal)) {
 			top = max(top, ordinal)
 		}
 	}
 	return top
 }
 
-// heldMemberData tells whether a claim may hold what a member had, and isn't kept for
-// people to look at.
+// heldMemberData reports whether a claim may hold a member's data and isn't marked as retained.
 func heldMemberData(claim *corev1.PersistentVolumeClaim) bool {
-	return claim.Annotations[v1.AnnotationClusterID] != "" && !isLeftOver(claim)
+	return claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim)
 }
 
-// operation is a new one on a member, with the pod and the claim as they are.
+// operation returns a new operation on a member, with the UIDs of its current pod and claim.
 func (p membershipPlanner) operation(kind v1.OperationType, target string) v1.Operation {
 	op := v1.Operation{Type: kind, Target: target}
 	if kind != v1.OperationScaleIn {
@@ -199,7 +202,7 @@ func (p membershipPlanner) operation(kind v1.OperationType, target string) v1.Op
 	return p.withUIDs(op)
 }
 
-// withUIDs notes the pod and the claim that are there now.
+// withUIDs records the UIDs of the target's current pod and claim.
 func (p membershipPlanner) withUIDs(op v1.Operation) v1.Operation {
 	op.PodUID, op.PVCUID = "", ""
 	if pod := p.o.Pods[op.Target]; pod != nil {
@@ -211,11 +214,11 @@ func (p membershipPlanner) withUIDs(op v1.Operation) v1.Operation {
 	return op
 }
 
-// member returns the member of a name; of two, the one that its pod runs as or,
-// failing that, the voter.
+// member returns the leader's member with this name. If there are two, it prefers the one that the
+// pod runs, and then the voter.
 func (p membershipPlanner) member(name string) (admin.Member, bool) {
 	var found admin.Member
-	runs := p.answer(name)
+	runs := p.reportOf(name)
 	for _, member := range p.v.leader.Members {
 		if member.Name != name {
 			continue
@@ -230,10 +233,9 @@ func (p membershipPlanner) member(name string) (admin.Member, bool) {
 	return found, found.MemberID != ""
 }
 
-// answer is what the node of a pod says of itself, nil when it says nothing. What
-// answers in its place, under another name or for another cluster, counts for
-// nothing: a name may lead to an address that somebody else has by now.
-func (p membershipPlanner) answer(name string) *admin.Status {
+// reportOf returns the status that a pod's node reported, or nil. It ignores a status with another
+// name or cluster ID: stale DNS may lead to an address that another pod now has.
+func (p membershipPlanner) reportOf(name string) *admin.Status {
 	status := p.o.Reports[name].Status
 	if status == nil || status.Name != name || status.ClusterID != p.id.clusterID {
 		return nil
@@ -241,27 +243,28 @@ func (p membershipPlanner) answer(name string) *admin.Status {
 	return status
 }
 
-// newcomer returns the answer of a pod whose node has an empty volume and waits
-// to be added.
+// newcomer returns a pod's status, which may be nil, and reports whether its node has an empty
+// volume and waits to be added.
 func (p membershipPlanner) newcomer(name string) (*admin.Status, bool) {
-	status, pod := p.answer(name), p.o.Pods[name]
+	status, pod := p.reportOf(name), p.o.Pods[name]
 	waits := status != nil && pod != nil && pod.DeletionTimestamp == nil &&
 		status.State == admin.StateAwaitingAdd && !status.Faulty && !p.v.isMember(status.MemberID)
 	return status, waits
 }
 
-// lost returns a member that is gone for good: the pod of its name runs as
-// another one, which has an empty volume or is a member itself, nobody has heard
-// from it for as long as the spec says, or its data is no good. A learner that
-// doesn't come to vote is lost, too.
+// lost returns the member with this name if it must be replaced.
+//
+// A voter is lost if its pod runs another member, if it has been silent for too long, or if its data
+// is bad. A learner is lost if its pod runs another member. A learner that can't be promoted is also
+// lost if it is silent, has bad data or is overdue, as long as retries remain.
 func (p membershipPlanner) lost(name string) (admin.Member, bool) {
 	for _, member := range p.v.leader.Members {
 		if member.Name != name {
 			continue
 		}
-		gone := p.runsAsAnother(member) || p.silent(member) || p.hasBadData(member)
+		gone := p.podRunsOtherMember(member) || p.silent(member) || p.hasBadData(member)
 		if member.Role == roleLearner {
-			gone = p.runsAsAnother(member) || !member.Promotable && p.mayRetry(name) && (p.silent(member) || p.hasBadData(member) || p.overdue(name))
+			gone = p.podRunsOtherMember(member) || !member.Promotable && p.mayRetry(name) && (p.silent(member) || p.hasBadData(member) || p.overdue(name))
 		}
 		if gone {
 			return member, true
@@ -270,26 +273,29 @@ func (p membershipPlanner) lost(name string) (admin.Member, bool) {
 	return admin.Member{}, false
 }
 
-// runsAsAnother tells whether the pod of a member's name runs as another one, which
-// has an empty volume or is a member itself.
-func (p membershipPlanner) runsAsAnother(member admin.Member) bool {
+// podRunsOtherMember reports whether a member's pod now runs a node with another member ID, which either
+// waits to be added or is already a member.
+func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
 	status, waits := p.newcomer(member.Name)
 	return status != nil && status.MemberID != member.MemberID && (waits || p.v.isMember(status.MemberID))
 }
 
-// silent tells whether the leader, and nobody but the leader can know, has been
-// without word from a member for long enough. While its pod is being deleted, its
-// node may be cut off and it may be well. One that lacks something else than its data
-// would lack it with an empty volume, too.
+// silent reports whether automatic replacement is on, and the leader hasn't heard from a member for
+// memberReplacement.afterSeconds. Only the leader can know that. It is false if:
+//
+//   - the member still answers the operator.
+//   - its pod is terminating. The Kubernetes node may be cut off, and the member intact.
+//   - its pod lacks resources or has a bad template. An empty volume would not help.
 func (p membershipPlanner) silent(member admin.Member) bool {
 	replacement := p.o.Cluster.Spec.Recovery.MemberReplacement
-	pod, status := p.o.Pods[member.Name], p.answer(member.Name)
+	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
 	return replacement.Mode == v1.ReplacementAutomatic && (status == nil || status.MemberID != member.MemberID) && member.MemberID != p.v.leader.MemberID &&
 		member.SinceContactMillis != nil && *member.SinceContactMillis >= int64(replacement.AfterSeconds)*1000 &&
 		(pod == nil || pod.DeletionTimestamp == nil && !p.lacksResources(pod) && !p.hasBadTemplate(pod))
 }
 
-// firstLost returns the lost member of the lowest ordinal, voters first.
+// firstLost returns the lost voter with the lowest ordinal or, if there is none, the first lost
+// learner.
 func (p membershipPlanner) firstLost() (member admin.Member, ordinal int32, ok bool) {
 	for n := range int32(v1.MaxReplicas) {
 		lost, found := p.lost(resources.PodName(p.o.Cluster.Name, n))
@@ -303,34 +309,33 @@ func (p membershipPlanner) firstLost() (member admin.Member, ordinal int32, ok b
 	return member, ordinal, ok
 }
 
-// wait is a move that changes nothing.
+// wait returns a move that keeps the operation and has no step.
 func (p membershipPlanner) wait(op v1.Operation, format string, args ...any) move {
 	return move{operation: &op, verdict: verdictf(operationReasons[op.Type], format, args...)}
 }
 
-// do is a move that takes a step.
+// do returns a move with a step.
 func (p membershipPlanner) do(op v1.Operation, step Step, format string, args ...any) move {
 	next := p.wait(op, format, args...)
 	next.step = step
 	return next
 }
 
-// blocked is a move that needs people to do something first.
+// blocked returns a move that stalls until a person acts.
 func (p membershipPlanner) blocked(op v1.Operation, reason, format string, args ...any) move {
 	return move{operation: &op, verdict: verdictf(reason, format, args...), stalled: true}
 }
 
-// unsafe is a move that has to wait until more members are well. One that is to
-// stay and has no vote yet may be what is missing.
-func (p membershipPlanner) unsafe(op v1.Operation, format string, args ...any) move {
+// waitUntilSafe returns a move that postpones a removal until more voters are healthy. A scale-in
+// first joins a wanted pod that isn't a voter yet, because that vote may be the missing one.
+func (p membershipPlanner) waitUntilSafe(op v1.Operation, format string, args ...any) move {
 	if next, ok := p.unjoined(); ok && op.Type == v1.OperationScaleIn {
 		return next
 	}
 	return move{operation: &op, verdict: verdictf(v1.ReasonRemovalUnsafe, format, args...)}
 }
 
-// operationReasons are the reasons of MembershipStable while an operation is
-// under way.
+// operationReasons are the reasons of MembershipStable during each type of operation.
 var operationReasons = map[v1.OperationType]string{
 	v1.OperationScaleOut: v1.ReasonScalingOut,
 	v1.OperationScaleIn:  v1.ReasonScalingIn,
@@ -339,13 +344,14 @@ var operationReasons = map[v1.OperationType]string{
 	v1.OperationRecoverQuorum: v1.ReasonRecoveringQuorum,
 }
 
-// change is a change of the membership as it is now, and of no other.
+// change returns a membership change that the leader applies only if its membership is still the
+// observed one.
 func (p membershipPlanner) change(kind admin.ChangeKind, member admin.NewMember) ChangeMembership {
 	return ChangeMembership{p.v.leader.Name, admin.Change{Kind: kind, Member: member, IfIndex: p.v.leader.MembershipIndex}}
 }
 
-// successor is the voter that is to lead instead of the one that has to go: the
-// one that has most of the log among those that stay, or among all others.
+// successor chooses the next leader before the current one is removed. Among the healthy voters, it
+// prefers those within spec.replicas, then the highest match index, then the lowest name.
 func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 	best, found := admin.Member{}, false
 	better := func(a, b admin.Member) bool {
@@ -365,8 +371,7 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 	return best, found
 }
 
-// safeWithout tells whether the voters that the leader can count on are a quorum
-// of those that are left when one goes.
+// safeWithout reports whether the healthy voters would still be a quorum after one voter is removed.
 func (p membershipPlanner) safeWithout(leaving string) bool {
 	voters := p.v.voters()
 	var healthy int32
@@ -378,8 +383,7 @@ func (p membershipPlanner) safeWithout(leaving string) bool {
 	return len(voters) > 1 && healthy >= resources.Quorum(int32(len(voters))-1)
 }
 
-// SameOperation tells whether the journal says what it should, whenever it was
-// begun.
+// SameOperation reports whether two operations are equal apart from their start times.
 func SameOperation(a, b *v1.Operation) bool {
 	if a == nil || b == nil {
 		return a == b
@@ -389,7 +393,7 @@ func SameOperation(a, b *v1.Operation) bool {
 	return x == y
 }
 
-// isTarget tells whether an operation on the member is under way.
+// isTarget reports whether the operation in progress is about this member.
 func (o *Observed) isTarget(name string) bool {
 	op := o.Cluster.Status.Operation
 	return op != nil && op.Target == name

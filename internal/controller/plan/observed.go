@@ -23,33 +23,32 @@ type Object interface {
 	runtime.Object
 }
 
-// Observed is all that a pass knows. The plan and the status depend on nothing
+// Observed is everything that a reconcile pass has read. The plan and the status depend on nothing
 // else.
 type Observed struct {
 	// Cluster is the resource.
 	Cluster *v1.RaftCluster
 	// Now is when it was observed.
 	Now time.Time
-	// Certificates are there where the members encrypt.
+	// Certificates is set if the cluster uses TLS.
 	Certificates Certificates
-	// Owned are the objects that bear the names of the cluster's own, whoever
-	// they belong to, by OwnedKey. Secrets are among them, without their data.
+	// Owned holds the objects with the names that the operator uses for this cluster, by OwnedKey.
+	// Some may have another owner. Secrets come without their data.
 	Owned map[string]Object
-	// Pods are the pods with a member's name, by that name.
+	// Pods holds the pods that have a member's name, by name.
 	Pods map[string]*corev1.Pod
-	// Claims are the volume claims that carry the cluster's label and, whoever made
-	// them, those that bear a name that its StatefulSet uses; by name.
+	// Claims holds volume claims by name: those with the cluster's label, and any other with a name
+	// that the StatefulSet uses.
 	Claims map[string]*corev1.PersistentVolumeClaim
-	// Warnings are what was last said against claims that have no volume yet, or one
-	// that has yet to grow, and against pods that aren't made or don't start; by the
-	// name of the claim or pod.
+	// Warnings holds the text of the last warning event, by claim or pod name. It covers claims that
+	// are unbound or expanding, and pods that are missing or don't start.
 	Warnings map[string]string
-	// RefusedExpansions are what was said last against the growth of claims, by their UID.
+	// RefusedExpansions holds the API server's last refusal to expand each claim, by claim UID.
 	RefusedExpansions map[types.UID]RefusedExpansion
-	// ApplyResults are what came of the last apply of objects of which the API server keeps
-	// something else than was asked for, by their UID.
+	// ApplyResults holds the result of the last apply, by object UID. It covers the objects that the
+	// API server stored differently than requested, such as after a mutating webhook.
 	ApplyResults map[types.UID]ApplyResult
-	// RefusedService is the last refusal of the Service for clients.
+	// RefusedService is the API server's last refusal of the client Service.
 	RefusedService RefusedService
 	// StoreFailure is the last failed change of the store's settings.
 	StoreFailure StoreFailure
@@ -66,15 +65,15 @@ type Observed struct {
 	Zones Zones
 	// Bundles is set if BundleNamespaces lists any.
 	Bundles Bundles
-	// Reports are the answers of the members whose pods run, by pod name.
+	// Reports holds the status that each running pod's member reported, by pod name.
 	Reports map[string]Report
-	// LeaderSeenLately is set while a leader with a quorum was seen a moment ago.
+	// LeaderSeenLately is set if a recent pass saw a leader with a quorum.
 	LeaderSeenLately bool
 	// Operator is where the operator itself runs.
 	Operator resources.OperatorPods
 }
 
-// Report is a member's answer, or the reason why there is none.
+// Report is a member's status, or the error of the request for it.
 type Report struct {
 	Status *admin.Status
 	Err    error
@@ -100,30 +99,30 @@ func (o *Observed) claimOf(member string) *corev1.PersistentVolumeClaim {
 	return nil
 }
 
-// losesVolume tells whether a member's volume goes as soon as its pod does:
-// somebody has deleted the claim.
+// losesVolume reports whether a member's claim is being deleted. Its volume then disappears as soon
+// as its pod does.
 func (o *Observed) losesVolume(member string) bool {
 	claim := o.claimOf(member)
 	return claim != nil && claim.DeletionTimestamp != nil
 }
 
-// OwnedKey tells owned objects apart: type and name.
+// OwnedKey returns an object's key in Observed.Owned, made of its type and name.
 func OwnedKey(kind Object, name string) string { return fmt.Sprintf("%T/%s", kind, name) }
 
-// TokenSecrets are the names of the Secrets that a cluster owns.
+// TokenSecrets returns the names of a cluster's admin and operator token Secrets.
 func TokenSecrets(cluster string) []string {
 	return []string{resources.AdminSecretName(cluster), resources.OperatorSecretName(cluster)}
 }
 
-// NoTokenError names the Secret that should hold the operator's token and doesn't.
-// Nobody was asked then.
+// NoTokenError names the Secret that lacks the operator's token. Without the token, the operator
+// asks no member for its status.
 type NoTokenError string
 
 func (name NoTokenError) Error() string {
 	return "Secret " + string(name) + " holds no token for the operator"
 }
 
-// sortedNames returns the keys of a map of things by name, in order.
+// sortedNames returns the sorted keys of a map.
 func sortedNames[T any](byName map[string]T) []string {
 	names := make([]string, 0, len(byName))
 	for name := range byName {

@@ -12,21 +12,22 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file holds the steps of operations, in the order in which they are taken.
-// Each gives the move at its step, or goes on to the next step when the world is
-// as the step would make it.
+// This file holds the steps of the operations, in their order. Each function returns the move for
+// its step. If that step's effect is already there, it calls the next step's function.
 
-// addPod makes room for one member more. A claim that an earlier member has left
-// there is in the way: what is on it counts for nothing, and its node would know.
-// One of the cluster's own that was never a member's is as good as a new one; what
-// is on anybody else's isn't for a member to write over.
+// addPod grows the StatefulSet by one pod. If the pod's claim already exists:
+//
+//   - A former member's claim must be deleted first. Its data is obsolete, and a node that
+//     started on it would not join as a new member.
+//   - A claim with the cluster's label that no member has used is as good as a new one.
+//   - Any other claim blocks the operation, because a member must not overwrite its data.
 func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
 	op.Step = v1.StepAddPod
 	if p.id.members > ordinal {
 		return p.join(op)
 	}
 	if p.id.members != ordinal {
-		return p.begin() // pods are added from the lowest number
+		return p.begin() // Lower ordinals are added first.
 	}
 	claim := p.o.claimOf(op.Target)
 	_, known := p.member(op.Target)
@@ -34,9 +35,9 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
 	case claim == nil || known:
 	case claim.DeletionTimestamp != nil:
 		return p.wait(op, "%s is waiting for the deletion of its old volume claim %s", op.Target, claim.Name)
-	case heldMemberData(claim): // an operation was given up before it came to the claim
+	case heldMemberData(claim): // A scale-in was abandoned before it deleted the claim.
 		return p.deleteClaim(p.operation(v1.OperationScaleIn, op.Target))
-	case isLeftOver(claim):
+	case isRetained(claim):
 		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s: delete the claim", claim.Name, op.Target)
 		blocked.operation = nil
 		return blocked
@@ -48,8 +49,7 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
 	return p.do(op, Resize{ordinal + 1}, "adding the pod of %s", op.Target)
 }
 
-// join makes the node of a pod a member: first a learner, and a voter once it has
-// caught up.
+// join adds a pod's node to the cluster: first as a learner, and as a voter once it has caught up.
 func (p membershipPlanner) join(op v1.Operation) move {
 	if _, ok := p.lost(op.Target); ok {
 		return p.begin()
@@ -61,36 +61,36 @@ func (p membershipPlanner) join(op v1.Operation) move {
 		return p.begin() // done
 	case known:
 		return p.promote(op, member)
-	case waits && isGoing(p.o.claimOf(op.Target)):
-		return p.deleteClaim(p.operation(v1.OperationReplace, op.Target)) // it would lose that volume
+	case waits && isMissingOrDeleting(p.o.claimOf(op.Target)):
+		return p.deleteClaim(p.operation(v1.OperationReplace, op.Target)) // It is about to lose its volume.
 	case waits:
 		op = p.withUIDs(op)
 		op.Step, op.TargetMemberID = v1.StepAddLearner, status.MemberID
 		if other, ok := p.otherLearner(op.Target); ok {
-			return p.oneAtATime(op, other)
+			return p.clearOtherLearner(op, other)
 		}
 		newMember := admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}
 		return p.do(op, p.change(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
 	case status != nil && status.State == admin.StateRemoved && p.o.Pods[op.Target] != nil:
 		op = p.operation(v1.OperationReplace, op.Target)
-		return p.deleteClaim(op) // a removed member never comes back
-	case p.o.Pods[op.Target] != nil && isGoing(p.o.claimOf(op.Target)):
-		return p.deleteClaim(p.operation(v1.OperationReplace, op.Target)) // and nobody is known by it
+		return p.deleteClaim(op) // A removed member ID can't join again.
+	case p.o.Pods[op.Target] != nil && isMissingOrDeleting(p.o.claimOf(op.Target)):
+		return p.deleteClaim(p.operation(v1.OperationReplace, op.Target)) // Its claim is gone or being deleted, and no member uses it.
 	case p.mayRetry(op.Target) && p.overdue(op.Target):
 		op = p.operation(v1.OperationReplace, op.Target)
 		op.Attempts++
 		return p.deleteClaim(op)
 	}
-	// Of the pod that is there the journal may have more to tell, from an earlier
-	// answer of its node: that stays.
+	// If the journal is already at this step for this pod, keep the IDs that it has from an earlier
+	// report of the node.
 	if pod := p.o.Pods[op.Target]; op.Step != v1.StepAddLearner || pod == nil || string(pod.UID) != op.PodUID {
 		op.Step, op.TargetMemberID, op.PodUID, op.PVCUID = v1.StepAddLearner, "", "", ""
 	}
 	return p.withAttempts(p.wait(op, "waiting for %s to start with an empty volume", op.Target))
 }
 
-// promote gives a learner its vote. From then on it counts for the quorum, so one whose
-// volume is about to go is removed instead, and one whose pod is has to come back first.
+// promote makes a learner a voter. A voter counts towards the quorum, so a learner whose claim is
+// being deleted is removed instead. If its pod is missing or terminating, the promotion waits.
 func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) move {
 	op.Step, op.TargetMemberID = v1.StepPromote, learner.MemberID
 	pod := p.o.Pods[op.Target]
@@ -105,8 +105,8 @@ func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) move {
 	return p.do(op, p.change(admin.Promote, admin.NewMember{MemberID: learner.MemberID}), "promoting %s to voter", op.Target)
 }
 
-// removeMember takes a member out of the Raft configuration: one ID when it is
-// replaced, whoever bears the name when the cluster shrinks.
+// removeMember removes a member from the Raft membership. A replacement removes the one member ID in
+// the journal. A scale-in removes every member with the target's name.
 func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
 	var leaving admin.Member
 	for _, member := range p.v.leader.Members {
@@ -122,21 +122,23 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
 		return p.afterRemoval(op, ordinal)
 	}
 	if op.Type == v1.OperationScaleIn && ordinal < p.want {
-		return p.begin() // the spec has changed its mind
+		return p.begin() // The spec wants this member again.
 	}
-	// A learner that had its time goes, unless it has caught up meanwhile.
+	// A replacement stops if its member is no longer lost. A learner that has timed out is still
+	// removed, unless it has caught up since.
 	wanted := leaving.Role == roleVoter || leaving.Promotable
 	if lost, ok := p.lost(op.Target); op.Type == v1.OperationReplace && wanted && (!ok || lost.MemberID != leaving.MemberID) {
-		return p.begin() // it is back
+		return p.begin() // The member has recovered.
 	}
 	op.TargetMemberID = leaving.MemberID
 	if leaving.MemberID == p.v.leader.MemberID {
 		return p.transfer(op)
 	}
 	op.Step = v1.StepRemoveMember
-	// One whose volume is gone never votes again: without it fewer are needed, of the same.
-	if leaving.Role == roleVoter && !p.runsAsAnother(leaving) && !p.safeWithout(leaving.MemberID) {
-		return p.unsafe(op, "the operator can't remove %s until the other voters have a quorum without it", op.Target)
+	// A voter whose volume is gone never votes again, so removing it is always safe: the healthy
+	// voters stay the same, and the quorum can only shrink.
+	if leaving.Role == roleVoter && !p.podRunsOtherMember(leaving) && !p.safeWithout(leaving.MemberID) {
+		return p.waitUntilSafe(op, "the operator can't remove %s until the other voters have a quorum without it", op.Target)
 	}
 	if next, ok := p.leaveService(op); ok {
 		return next
@@ -144,62 +146,63 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
 	return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: leaving.MemberID}), "removing %s from the cluster", op.Target)
 }
 
-// transfer makes another member lead: a leader could be removed, and the others
-// would need an election.
+// transfer moves leadership away from the member that is to be removed. Raft can remove a leader,
+// but the others would then need an election.
 func (p membershipPlanner) transfer(op v1.Operation) move {
 	op.Step = v1.StepTransferLeadership
 	successor, ok := p.successor(op.TargetMemberID)
 	if !ok {
-		return p.unsafe(op, "the operator can't remove leader %s until another voter has caught up", op.Target)
+		return p.waitUntilSafe(op, "the operator can't remove leader %s until another voter has caught up", op.Target)
 	}
 	return p.do(op, TransferLeadership{p.v.leader.Name, successor.MemberID}, "transferring leadership from %s to %s", op.Target, successor.Name)
 }
 
-// removePod lets the StatefulSet delete the pod of a member that is gone.
+// removePod shrinks the StatefulSet, which deletes the removed member's pod.
 func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) move {
 	op.Step = v1.StepRemovePod
 	switch set := p.o.StatefulSet(); {
 	case p.id.members == ordinal+1 && ordinal < p.want:
-		return p.begin() // the pod is wanted again; what its volume holds isn't
+		return p.begin() // The spec wants the pod again, but it needs a new volume.
 	case p.id.members == ordinal+1:
 		return p.do(op, Resize{ordinal}, "removing the pod of %s", op.Target)
 	case p.id.members > ordinal:
-		return p.begin() // pods are removed from the highest number
+		return p.begin() // Higher ordinals are removed first.
 	case set == nil || set.Status.ObservedGeneration != set.Generation:
 		return p.wait(op, "waiting for the StatefulSet controller to stop the pod of %s", op.Target)
 	case p.o.Pods[op.Target] != nil:
-		return p.meanwhile(p.wait(op, "waiting for the pod of %s to stop", op.Target), p.o.Pods[op.Target])
+		return p.awaitCleanup(p.wait(op, "waiting for the pod of %s to stop", op.Target), p.o.Pods[op.Target])
 	}
 	return p.deleteClaim(p.withUIDs(op))
 }
 
-// cleanupTimeout is how long what a removed member has left may take to go, beyond the
-// time that its pod was given to stop.
+// cleanupTimeout is how long a removed member's pod or claim may take to disappear, after the pod's
+// grace period.
 const cleanupTimeout = time.Minute
 
-// meanwhile is the move while a pod or a claim that a removed member has left is on its
-// way out. When that takes long its machine may be off for good. Who is left needs
-// nothing of it, so what else there is to do goes first.
-func (p membershipPlanner) meanwhile(wait move, remains Object) move {
+// awaitCleanup returns the move while a removed member's pod or claim is being deleted. After
+// cleanupTimeout, its Kubernetes node may be gone for good. The remaining members don't need the
+// object, so any other operation then goes first.
+func (p membershipPlanner) awaitCleanup(wait move, remains Object) move {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, wait.operation.Target)
 	since := remains.GetDeletionTimestamp()
 	if ordinal < p.want || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
-		return wait // or a new member needs the place
+		return wait // It isn't overdue, or a new member needs this ordinal.
 	}
 	wait.remains = true
-	p.passed = append(slices.Clone(p.passed), wait.operation.Target)
+	p.skipped = append(slices.Clone(p.skipped), wait.operation.Target)
 	if next := p.begin(); next.operation != nil && !next.remains {
 		return next
 	}
 	return wait
 }
 
-// isGoing tells whether a claim isn't there to stay.
-func isGoing(claim *corev1.PersistentVolumeClaim) bool {
+// isMissingOrDeleting reports whether a claim is missing or being deleted.
+func isMissingOrDeleting(claim *corev1.PersistentVolumeClaim) bool {
 	return claim == nil || claim.DeletionTimestamp != nil
 }
 
-// afterRemoval prepares a pod whose member was removed for another one.
+// afterRemoval continues a replacement once the old member is removed. The pod joins if it already
+// has an empty volume. Otherwise its claim is deleted first.
 func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) move {
 	if ordinal >= p.id.members {
 		return p.begin()
@@ -210,26 +213,27 @@ func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) move {
 	return p.deleteClaim(op)
 }
 
-// deleteClaim gets rid of the one volume claim that the journal names: its member
-// is gone, and its pod too or about to be. One that isn't the cluster's own is kept
-// like those that people want kept and, where a new volume has to take its place,
-// is for people to take away.
+// deleteClaim deletes the claim whose UID is in the journal. Its member is already removed, and its
+// pod is gone or will be deleted next.
+//
+// A scale-in retains the claim instead if the spec says so, or if it lacks the cluster's label. A
+// replacement needs a new volume, so it stalls on such an unlabelled claim until a person acts.
 func (p membershipPlanner) deleteClaim(op v1.Operation) move {
 	op.Step = v1.StepDeleteClaim
 	if _, known := p.member(op.Target); known {
-		return p.begin() // somebody is a member by that name: whose claim it is can't be told
+		return p.begin() // A member has this name again, and the claim may be its own.
 	}
 	claim := p.o.claimOf(op.Target)
 	gone := claim == nil || string(claim.UID) != op.PVCUID
 	ours := gone || isOurs(p.o.Cluster, claim)
 	retain := op.Type == v1.OperationScaleIn && (!ours || p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain)
 	switch {
-	case op.Type == v1.OperationReplace && (gone || isGoing(claim)):
+	case op.Type == v1.OperationReplace && (gone || isMissingOrDeleting(claim)):
 		return p.deletePod(op)
 	case gone, retain && claim.Annotations[v1.AnnotationRemovedMember] != "":
 		return p.begin() // done
 	case claim.DeletionTimestamp != nil:
-		return p.meanwhile(p.wait(op, "waiting for volume claim %s to be deleted", claim.Name), claim)
+		return p.awaitCleanup(p.wait(op, "waiting for volume claim %s to be deleted", claim.Name), claim)
 	case retain:
 		return p.do(op, MarkClaim{claim.Name, op.PVCUID, cmp.Or(op.TargetMemberID, "unknown")}, "retaining volume claim %s of a removed member", claim.Name)
 	case !ours:
@@ -238,7 +242,7 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) move {
 	return p.do(op, DeleteClaim{claim.Name, op.PVCUID}, "deleting volume claim %s", claim.Name)
 }
 
-// deletePod makes the StatefulSet give a pod a new volume.
+// deletePod deletes the pod, so that the StatefulSet recreates it with a new claim.
 func (p membershipPlanner) deletePod(op v1.Operation) move {
 	op.Step = v1.StepDeletePod
 	_, known := p.member(op.Target)

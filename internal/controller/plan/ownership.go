@@ -12,29 +12,31 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file decides which volume claims are deleted with the RaftCluster: those that it
-// owns. No claim belongs to the StatefulSet: see docs/contribute/design.md#operator.
+// This file decides which volume claims get an owner reference to the RaftCluster, and so are
+// deleted with it. The StatefulSet never owns a claim: see docs/contribute/design.md#operator.
 
-// Ownership is how far a claim is on the way to go with the RaftCluster.
+// Ownership says whether a claim is deleted with the RaftCluster.
 type Ownership string
 
-// The states of ownership, in the order in which a claim passes them.
+// A claim passes these states in order.
 const (
+	// ClaimFree outlives the RaftCluster.
 	ClaimFree Ownership = "free"
-	// A claim is announced before it is tied, and no longer is once it is freed. So a
-	// request to tie it that comes late, from an operator that was paused, finds a claim that has
-	// changed, and is void.
+	// ClaimAnnounced has an annotation, but no owner reference yet. Freeing a claim removes the
+	// annotation. So a delayed request to add the owner, such as from an operator that was frozen,
+	// finds a changed claim and fails.
 	ClaimAnnounced Ownership = "announced"
-	ClaimTied      Ownership = "tied"
+	// ClaimTied has the annotation and the owner reference.
+	ClaimTied Ownership = "tied"
 )
 
-// goesWithCluster tells whether a member's claim is to be deleted with the RaftCluster. What
-// somebody has made stays, whatever the spec says.
-func goesWithCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
+// shouldDeleteWithCluster reports whether a claim should be deleted with the RaftCluster. A claim that a
+// user provided always stays, whatever the spec says.
+func shouldDeleteWithCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return cluster.Spec.Storage.Retention.WhenDeleted == v1.RetentionDelete && !isUserProvided(cluster, claim)
 }
 
-// isTied tells whether a claim belongs to the RaftCluster.
+// isTied reports whether a claim has an owner reference to this RaftCluster.
 func isTied(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool { return owner.UID == cluster.UID })
 }
@@ -47,16 +49,16 @@ func belongsToEarlier(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeCla
 	})
 }
 
-// isCollected tells whether the garbage collector is about to delete a claim of a cluster
-// that has no StatefulSet: all that it belongs to is gone.
-func isCollected(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
+// awaitsGarbageCollection reports whether the garbage collector is about to delete a claim because its owners
+// are gone. The caller has checked that the cluster has no StatefulSet.
+func awaitsGarbageCollection(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return !isTied(cluster, claim) && (ownedByStatefulSet(claim) || belongsToEarlier(cluster, claim))
 }
 
-// isLeftToSet tells whether a claim belongs to the StatefulSet though that retains its
-// claims by now: an earlier operator made it. Its controller takes itself off those that have
-// a pod, and off no others.
-func isLeftToSet(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
+// hasStaleSetOwner reports whether the StatefulSet still owns a claim although its policy is now Retain.
+// An older operator set up that ownership. The StatefulSet controller removes it only from claims
+// that have a pod.
+func hasStaleSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	set := o.StatefulSet()
 	if set == nil || !metav1.IsControlledBy(set, o.Cluster) {
 		return false
@@ -70,8 +72,8 @@ func isSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
 	return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String() && owner.Name == cluster.Name
 }
 
-// memberClaims are the names of the claims that members have or had and that are there to
-// stay, in order.
+// memberClaims returns the sorted names of the claims of current and former members, except those
+// that are being deleted.
 func memberClaims(o *Observed) []string {
 	return slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool {
 		_, numbered := resources.ClaimOrdinal(o.Cluster.Name, name)
@@ -79,22 +81,23 @@ func memberClaims(o *Observed) []string {
 	})
 }
 
-// freeClaim frees the next claim that is to outlive the RaftCluster and wouldn't, or that an
-// earlier one of the same name, or the StatefulSet, has a hold on. It is urgent whatever else
-// there is to do: data may go at any moment that is to stay. Only what belongs to an earlier
-// one, and isn't used by this one yet, is to go.
+// freeClaim returns the step that frees the next claim with a wrong owner: this RaftCluster although
+// the claim should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes
+// before all other work, because the owner's deletion could destroy the data at any moment. An
+// earlier RaftCluster's claims are left to the garbage collector if this one doesn't use them yet.
 //
-// The last is freed first, and the first tied first. Whoever deletes the RaftCluster in
-// between keeps a set without its beginning, which nobody takes for a whole one.
+// Claims are freed from the highest ordinal down, and tied from the lowest up. If the RaftCluster is
+// deleted halfway, the remaining claims lack ordinal 0, so hasAllClaims can't mistake them for a
+// complete set.
 func freeClaim(o *Observed) (Step, verdict) {
 	for _, name := range slices.Backward(memberClaims(o)) {
 		claim := o.Claims[name]
 		announced := claim.Annotations[v1.AnnotationGoesWith]
 		held := isTied(o.Cluster, claim) || announced != ""
 		switch {
-		case belongsToEarlier(o.Cluster, claim) && len(holders(o)) == 0:
-		case held && !goesWithCluster(o.Cluster, claim), announced != "" && announced != string(o.Cluster.UID),
-			belongsToEarlier(o.Cluster, claim), isLeftToSet(o, claim):
+		case belongsToEarlier(o.Cluster, claim) && len(identityHolders(o)) == 0:
+		case held && !shouldDeleteWithCluster(o.Cluster, claim), announced != "" && announced != string(o.Cluster.UID),
+			belongsToEarlier(o.Cluster, claim), hasStaleSetOwner(o, claim):
 			step := OwnClaim{name, string(claim.UID), ClaimFree}
 			return step, step.traits(o).why
 		}
@@ -102,15 +105,15 @@ func freeClaim(o *Observed) (Step, verdict) {
 	return nil, verdict{}
 }
 
-// tie adds to a plan that has nothing else to do that a claim is to go with the
-// RaftCluster. That can wait: meanwhile too much would be kept, not too little.
-func (p Plan) tie(o *Observed) Plan {
+// tieNextClaim adds a step that announces or ties the next claim, if the plan has no step yet. This
+// isn't urgent: until then, a deletion keeps too much data, never too little.
+func (p Plan) tieNextClaim(o *Observed) Plan {
 	if p.Step != nil {
 		return p
 	}
 	for _, name := range memberClaims(o) {
 		claim := o.Claims[name]
-		if isTied(o.Cluster, claim) || !goesWithCluster(o.Cluster, claim) {
+		if isTied(o.Cluster, claim) || !shouldDeleteWithCluster(o.Cluster, claim) {
 			continue
 		}
 		step := OwnClaim{name, string(claim.UID), ClaimAnnounced}
@@ -126,9 +129,9 @@ func (p Plan) tie(o *Observed) Plan {
 	return p
 }
 
-// goingWithCluster names the claims that would go with the RaftCluster now, to end a
-// message with.
-func goingWithCluster(o *Observed) string {
+// describeTiedClaims returns a message suffix that names the claims which would now be deleted with
+// the RaftCluster.
+func describeTiedClaims(o *Observed) string {
 	names := slices.DeleteFunc(sortedNames(o.Claims), func(name string) bool { return !isTied(o.Cluster, o.Claims[name]) })
 	if len(names) == 0 {
 		return ""
@@ -136,8 +139,9 @@ func goingWithCluster(o *Observed) string {
 	return "; deleted with the RaftCluster: " + strings.Join(names, ", ")
 }
 
-// WithOwnership is a claim in another state of ownership. Owners of other kinds stay. The
-// RaftCluster isn't the claim's controller, and its end doesn't wait for the claim's.
+// WithOwnership returns a copy of a claim in the given state. It keeps unrelated owners. The owner
+// reference sets neither controller nor blockOwnerDeletion, so the RaftCluster's deletion doesn't
+// wait for the claim.
 func WithOwnership(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim, to Ownership) *corev1.PersistentVolumeClaim {
 	claim = claim.DeepCopy()
 	claim.OwnerReferences = slices.DeleteFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {

@@ -82,12 +82,12 @@ func (m retention) next() Step {
 		return step
 	}
 	if !m.made {
-		if checkRetained(o) != nil {
+		if checkExistingClaims(o) != nil {
 			return nil
 		}
 		return ApplyObjects{}
 	}
-	return Plan{}.tie(o).Step
+	return Plan{}.tieNextClaim(o).Step
 }
 
 func (m retention) take(step Step) retention {

@@ -11,8 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// How long until the next look, where no event is certain to come first. Members
-// don't tell the API server who leads.
+// These delays schedule the next reconcile pass. The operator must poll, because a change in the
+// members, such as a new leader, causes no Kubernetes event.
 const (
 	RequeueAfterStep  = 100 * time.Millisecond
 	RequeueStarting   = time.Second
@@ -22,7 +22,7 @@ const (
 	RequeueStalled    = time.Minute
 )
 
-// verdict is a reason, one of the constants of package v1, and a sentence.
+// verdict is the reason and message of a condition. Reason is a constant of package v1.
 type verdict struct {
 	Reason  string
 	Message string
@@ -32,26 +32,26 @@ func verdictf(reason, format string, args ...any) verdict {
 	return verdict{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }
 
-// Plan is what a pass has decided.
+// Plan is the decision of one reconcile pass.
 type Plan struct {
-	// Step is what to do, nil for nothing.
+	// Step is the change to make, or nil.
 	Step Step
-	// Why is the reason for the step, for the lack of one, or for being stalled.
+	// Why explains the step, or why there is none.
 	Why verdict
-	// Stalled means that the operator can't go on without help; Settled that
-	// nothing is left to do. With neither it is under way.
+	// Stalled means that a person must act. Settled means that nothing is left to do. If neither is
+	// set, work is in progress.
 	Stalled, Settled bool
-	// RequeueAfter is when the next pass is due at the latest.
+	// RequeueAfter is the longest time until the next pass.
 	RequeueAfter time.Duration
 
-	// What the plan was based on, for the status.
+	// Status reads these intermediate results.
 	identity identity
 	view     view
 	move     move
 	rollout  rollout
-	// input is what the objects are made from. It is zero if the plan is paused or blocked.
+	// input is what the owned objects are built from. It is zero if the plan is paused or blocked.
 	input resources.Input
-	// refused is why the Service for clients isn't as wanted, empty if it is.
+	// refused is the API server's reason for refusing the client Service, or empty.
 	refused string
 	// withheld is why the pods don't get the keys of spec.encryption yet, or empty.
 	withheld string
@@ -64,8 +64,9 @@ func Decide(o *Observed, defaultImage string) Plan {
 	obstacle := checkOwners(o)
 	if id, unknown := identify(o); unknown == nil {
 		plan.view = deriveView(o, id.clusterID)
-		// Whoever follows a leader knows of one, even if it doesn't answer us. And what is
-		// recovered exists: nobody may form it.
+		// A member that follows a leader proves that the cluster has formed, even if that leader
+		// doesn't answer the operator. A recovery proves it too. In both cases, no empty member may
+		// form the cluster again.
 		id.bootstrapped = id.bootstrapped || plan.view.leader != nil || plan.view.followed != "" || ActiveRecovery(o.Cluster) != nil
 		id.members = max(id.members, podsOfVoters(o, plan.view))
 		plan.identity = id
@@ -79,7 +80,7 @@ func Decide(o *Observed, defaultImage string) Plan {
 	plan.withheld = encryptionObstacle(o, plan, defaultImage)
 	paused := o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
 	free, why := freeClaim(o)
-	if obstacle == nil && (paused || free != nil) { // the plan ends before it comes to the StatefulSet
+	if obstacle == nil && (paused || free != nil) { // Decide returns early, but MembersUpdated needs this.
 		plan, _ = plan.compareTemplate(o, inputOf(o, plan, defaultImage))
 	}
 	if paused {
@@ -108,8 +109,8 @@ func Decide(o *Observed, defaultImage string) Plan {
 	return decideOnObjects(o, plan, defaultImage).reportRefusedService()
 }
 
-// lastKnown is what the status may go by while nothing can be done, since it can't be told
-// which cluster the resource stands for: the one that it was. That one may well serve.
+// lastKnown returns the identity and view that the status uses when identify fails. It assumes the
+// cluster ID in the status, because that cluster may still be serving.
 func lastKnown(o *Observed) (identity, view) {
 	id := identity{clusterID: o.Cluster.Status.ClusterID, members: o.Cluster.Spec.Replicas}
 	if id.clusterID == "" {
@@ -122,7 +123,7 @@ func lastKnown(o *Observed) (identity, view) {
 	return id, deriveView(o, id.clusterID)
 }
 
-// inputOf is what the objects of the cluster are made from.
+// inputOf returns the input from which package resources builds the cluster's objects.
 func inputOf(o *Observed, plan Plan, defaultImage string) resources.Input {
 	in := resources.Input{
 		Cluster:       o.Cluster,
@@ -143,8 +144,8 @@ func inputOf(o *Observed, plan Plan, defaultImage string) resources.Input {
 		InitialAccessMode: initialAccessMode(o, plan.identity),
 		Restore:           restorePhase(o, plan),
 	}
-	// The first leader seen ends the time in which an empty volume may form a
-	// cluster. During a restore it never may.
+	// Members with empty volumes may form a cluster only until the first leader is seen, and never
+	// during a restore.
 	if plan.identity.bootstrapped || in.Restore != "" {
 		in.InitialState = resources.StateExisting
 	}
@@ -152,13 +153,13 @@ func inputOf(o *Observed, plan Plan, defaultImage string) resources.Input {
 	return in
 }
 
-// compareTemplate returns the StatefulSet if it isn't there as wanted. Pods that are
-// updated are so by a template that is no longer the one asked for then.
+// compareTemplate returns the wanted StatefulSet if the live one differs from it. In that case the
+// rolling update can't count as done: the pods match a template that is about to change.
 func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) {
 	set := changedObjects(o, []Object{resources.StatefulSet(in)})
 	if len(set) > 0 && p.rollout.done {
 		reason := v1.ReasonNotObserved
-		if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused { // it won't get it
+		if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused { // A paused operator won't apply it.
 			reason = v1.ReasonRolloutPaused
 		}
 		p.rollout = rollout{verdict: verdictf(reason, "the StatefulSet's pod template doesn't match the spec yet")}
@@ -166,7 +167,8 @@ func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) 
 	return p, set
 }
 
-// decideOnObjects goes on once the resource is known to be sound and its own.
+// decideOnObjects brings the owned objects up to date, and then turns to the members. The spec is
+// valid at this point, and no object has a conflicting owner.
 func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
 	in := inputOf(o, plan, defaultImage)
 	plan.input = in
@@ -203,24 +205,29 @@ func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
 	if stays, ok := rejoining(o, plan.view); ok {
 		return plan.do(stays, verdictf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", stays.Name))
 	}
-	return decideOnMembers(o, plan, in).expand(o).tie(o).configureStore(o).configureAccess(o)
+	return decideOnMembers(o, plan, in).expand(o).tieNextClaim(o).configureStore(o).configureAccess(o)
 }
 
-// decideOnMembers goes on once the objects are as wanted. A pod that is outdated
-// and that nobody counts on may be what an operation waits for, so it is replaced
-// at any time; the others only while the membership doesn't change, can't for lack of
-// healthy voters, or has changed but for what a removed member has left.
+// decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to
+// date at this point.
+//
+// An outdated pod that is idle (see isIdle) restarts at any time, because an operation may be
+// waiting for it. Any other pod restarts only while the membership has no step to take:
+//
+//   - no operation is in progress,
+//   - a removal waits for more healthy voters, or
+//   - the operation only waits for a removed member's pod or claim to disappear.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 	restart := plan.rollout.restart()
 	if restart != nil && plan.rollout.idle {
 		return plan.do(restart, plan.rollout.verdict)
 	}
 	next := plan.move
-	waits := next.step == nil && (next.operation == nil || next.remains || next.Reason == v1.ReasonRemovalUnsafe)
+	waits := next.step == nil && (next.operation == nil || next.waitsForCleanup || next.Reason == v1.ReasonRemovalUnsafe)
 	if waits && plan.rollout.handOver.operation != nil {
 		next = plan.rollout.handOver
 	}
-	if step := next.take(o.Cluster.Status.Operation); step != nil {
+	if step := next.nextStep(o.Cluster.Status.Operation); step != nil {
 		return plan.do(step, next.verdict)
 	}
 	if next.operation != nil && !next.stalled && (restart == nil || !waits) {
@@ -235,7 +242,8 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 	return decideToWait(o, plan, in)
 }
 
-// decideToWait says what is still to come when there is nothing to do.
+// decideToWait finishes a plan that has no step. It names what the operator waits for, or marks the
+// plan as settled.
 func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	switch ready := membersReady(o, plan.identity); {
 	case plan.rollout.Reason == v1.ReasonNotObserved:
@@ -244,7 +252,7 @@ func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 		return plan.awaitRestore(o)
 	case plan.view.leader == nil && in.InitialState == resources.StateInitial:
 		forming := verdictf(v1.ReasonWaitingForLeader, "waiting for the members to form the cluster")
-		if wanted := o.Cluster.Spec.Replicas; wanted != in.Members { // they count on each other by now
+		if wanted := o.Cluster.Spec.Replicas; wanted != in.Members { // The founding members are already fixed.
 			forming.Message += fmt.Sprintf("; it needs all %d initial members and then scales to %d", in.Members, wanted)
 		}
 		return plan.wait(forming, RequeueStarting)

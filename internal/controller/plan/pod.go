@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// podReady tells whether a pod serves and is meant to go on serving.
+// podReady reports whether a pod is Ready and not terminating.
 func podReady(pod *corev1.Pod) bool {
 	if pod == nil || pod.DeletionTimestamp != nil {
 		return false
@@ -25,8 +25,8 @@ func podReady(pod *corev1.Pod) bool {
 	return false
 }
 
-// nodeContainerStatus returns the state of the pod's node, nil before the kubelet
-// has told any.
+// nodeContainerStatus returns the status of the container that runs the Conclave node, or nil if the
+// kubelet has reported none.
 func nodeContainerStatus(pod *corev1.Pod) *corev1.ContainerStatus {
 	for i := range pod.Status.ContainerStatuses {
 		if pod.Status.ContainerStatuses[i].Name == resources.ContainerName {
@@ -36,14 +36,14 @@ func nodeContainerStatus(pod *corev1.Pod) *corev1.ContainerStatus {
 	return nil
 }
 
-// ContainerRuns tells whether the kubelet says that the pod's node runs. It says
-// so of pods on nodes that are cut off, too, so false is certain and true is not.
+// ContainerRuns reports whether the pod's status shows the node container as running. The status
+// stays that way when the kubelet is cut off, so only false is certain.
 func ContainerRuns(pod *corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
 	return status != nil && status.State.Running != nil
 }
 
-// startedAt is since when the pod's node runs, zero while it doesn't.
+// startedAt returns when the node container started, or the zero time if it isn't running.
 func startedAt(pod *corev1.Pod) (since time.Time) {
 	if ContainerRuns(pod) {
 		since = nodeContainerStatus(pod).State.Running.StartedAt.Time
@@ -51,7 +51,7 @@ func startedAt(pod *corev1.Pod) (since time.Time) {
 	return since
 }
 
-// podImage is the image that a pod was asked to run.
+// podImage returns the node container's image in the pod's spec.
 func podImage(pod *corev1.Pod) string {
 	for i := range pod.Spec.Containers {
 		if pod.Spec.Containers[i].Name == resources.ContainerName {
@@ -61,7 +61,7 @@ func podImage(pod *corev1.Pod) string {
 	return ""
 }
 
-// waitingReasons maps what a kubelet says of a container that it can't start.
+// waitingReasons maps the kubelet's reasons for a waiting container to condition reasons.
 var waitingReasons = map[string]string{
 	"ErrImagePull":               v1.ReasonImagePullFailed,
 	"ImagePullBackOff":           v1.ReasonImagePullFailed,
@@ -75,9 +75,8 @@ var waitingReasons = map[string]string{
 	"CrashLoopBackOff":           v1.ReasonCrashLooping,
 }
 
-// podTrouble says why a pod isn't ready: a reason of MembersReady and a sentence.
-// Texts that change by themselves, such as back-off times, are left out, or every
-// change would be another write of the status.
+// podTrouble explains why a pod isn't ready, with a reason of MembersReady. It leaves out text that
+// keeps changing, such as back-off times, because each change would cause a status write.
 func podTrouble(pod *corev1.Pod) verdict {
 	if status := nodeContainerStatus(pod); status != nil && status.State.Waiting != nil {
 		switch reason := waitingReasons[status.State.Waiting.Reason]; reason {
@@ -100,8 +99,8 @@ func podTrouble(pod *corev1.Pod) verdict {
 	return verdictf(v1.ReasonMemberNotReady, "pod %s isn't ready", pod.Name)
 }
 
-// refusedBecause is what a kubelet has against a container as it is asked for, to end
-// a message with. Of one that couldn't be made it says something else each time.
+// refusedBecause returns the kubelet's message about a waiting container, as a message suffix. It
+// omits that of CreateContainerError, which differs with each attempt.
 func refusedBecause(waiting *corev1.ContainerStateWaiting) string {
 	if waiting.Message == "" || waiting.Reason == "CreateContainerError" {
 		return ""
@@ -109,7 +108,7 @@ func refusedBecause(waiting *corev1.ContainerStateWaiting) string {
 	return ": " + waiting.Message
 }
 
-// lastTermination is how the pod's node ended last, nil while it hasn't.
+// lastTermination returns the container's latest termination, or nil if it never exited.
 func lastTermination(status *corev1.ContainerStatus) *corev1.ContainerStateTerminated {
 	if status.State.Terminated != nil {
 		return status.State.Terminated
@@ -117,9 +116,8 @@ func lastTermination(status *corev1.ContainerStatus) *corev1.ContainerStateTermi
 	return status.LastTerminationState.Terminated
 }
 
-// crashes tells whether the pod's node has ended more than once and is about to be
-// started again. One that was killed for want of memory doesn't count: that says
-// nothing of its data.
+// crashes reports whether the node container is down again after at least one restart. An OOM kill
+// doesn't count, because it says nothing about the member's data.
 func crashes(pod *corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
 	if status == nil || status.State.Running != nil || status.RestartCount < 1 {
@@ -129,14 +127,13 @@ func crashes(pod *corev1.Pod) bool {
 	return ended != nil && ended.Reason != "OOMKilled"
 }
 
-// damaged tells whether the pod's node ends again and again since its data is
-// damaged beyond repair.
+// damaged reports whether the node keeps exiting because its data is damaged beyond repair.
 func damaged(pod *corev1.Pod) bool {
 	return crashes(pod) && lastTermination(nodeContainerStatus(pod)).ExitCode == admin.ExitDamaged
 }
 
-// lastExit tells, in words to end a message with, how a node ended last: as a kubelet
-// names it and, if it gave one, by its own reason.
+// lastExit describes the container's last exit as a message suffix: the kubelet's reason, the exit
+// code, and the node's own error if there is one.
 func lastExit(status *corev1.ContainerStatus) string {
 	ended := status.LastTerminationState.Terminated
 	if ended == nil {
@@ -149,9 +146,9 @@ func lastExit(status *corev1.ContainerStatus) string {
 	return text
 }
 
-// terminationMessage are what a node wrote in the end: the lines that bear its program's name.
-// Those of its log before them have times, and differ from one end to the next. A
-// program that can't be started at all has the kubelet's words.
+// terminationMessage returns the node's final error: the lines that start with "node: ". It skips
+// the log lines before them, whose timestamps differ at each exit. If the program couldn't start at
+// all, it returns the kubelet's message.
 func terminationMessage(ended *corev1.ContainerStateTerminated) string {
 	if ended.Reason == "StartError" || ended.Reason == "ContainerCannotRun" {
 		return strings.TrimSpace(ended.Message)
@@ -165,12 +162,12 @@ func terminationMessage(ended *corev1.ContainerStateTerminated) string {
 	return strings.Join(said, "; ")
 }
 
-// startingTime is how long a pod may take to start its node before anybody is asked
-// about it. Nearly all need less.
+// startingTime is how long a pod may take to start before the operator looks up its events. Nearly
+// all pods start sooner.
 const startingTime = 30 * time.Second
 
-// IsSlowToStart tells whether a pod has a node, and its program hasn't started there
-// for longer than usual. What keeps it from that no status says.
+// IsSlowToStart reports whether a scheduled pod hasn't started its container within startingTime,
+// and its status names no cause. Only its events can then explain the delay.
 func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	status := nodeContainerStatus(pod)
 	waits := status == nil || status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""

@@ -102,13 +102,13 @@ func singlePointOfFailureStatus(o *Observed, plan Plan, status *v1.RaftClusterSt
 	if place, ok := singlePointOfFailure(o, plan.view); ok {
 		return place.String()
 	}
-	return o.Cluster.Status.SinglePointOfFailure // The condition survived one slow answer.
+	return o.Cluster.Status.SinglePointOfFailure // The condition was kept through a missed answer.
 }
 
 func quorumAtRisk(o *Observed, plan Plan) metav1.Condition {
 	if plan.view.leader != nil {
 		why := quorumVerdict(o, plan.view)
-		return withStatus(v1.ConditionQuorumAtRisk, why, truth(why.Reason != v1.ReasonLossTolerated))
+		return withStatus(v1.ConditionQuorumAtRisk, why, conditionStatus(why.Reason != v1.ReasonLossTolerated))
 	}
 	if available(o, plan).Status == metav1.ConditionFalse {
 		return withStatus(v1.ConditionQuorumAtRisk, verdictf(v1.ReasonNoQuorum, "no leader has a quorum; see the Available condition"), metav1.ConditionTrue)
@@ -118,9 +118,9 @@ func quorumAtRisk(o *Observed, plan Plan) metav1.Condition {
 }
 
 func quorumVerdict(o *Observed, v view) verdict {
-	voters, healthy := int32(len(v.voters())), v.votersInTouch("")
+	voters, healthy := int32(len(v.voters())), v.countHealthyVoters("")
 	health := fmt.Sprintf("%d of %d voters are healthy", healthy, voters)
-	if away := v.votersAway(); len(away) > 0 {
+	if away := v.unhealthyVoters(); len(away) > 0 {
 		health += " (unhealthy: " + strings.Join(away, ", ") + ")"
 	}
 	quorum := resources.Quorum(voters)
@@ -162,7 +162,8 @@ func tolerableLosses(nodes []domain, spare int) (losses int) {
 	return losses + spare
 }
 
-// zoneCaveat ends a message that counts nodes with what it doesn't promise about zones.
+// zoneCaveat returns a suffix for a message about tolerated node failures. It warns if a zone's
+// failure isn't tolerated, or couldn't be checked.
 func zoneCaveat(o *Observed, v view, spare int) string {
 	switch zones := domains(o, v1.SpreadZones, v.voterNames(true)); {
 	case len(zones) > 0 && len(zones[0].voters) > spare:

@@ -45,7 +45,7 @@ func TestQuorumAtRiskCountsNodesAndZones(t *testing.T) {
 			w := settledWorld(t, int32(len(strings.Fields(c.nodes))))
 			before := w.Cluster.Status
 			w.place(c.nodes, c.zones)
-			w.expectCondition(v1.ConditionQuorumAtRisk, truth(c.reason != v1.ReasonLossTolerated), c.reason)
+			w.expectCondition(v1.ConditionQuorumAtRisk, conditionStatus(c.reason != v1.ReasonLossTolerated), c.reason)
 			w.expectMessage(v1.ConditionQuorumAtRisk, c.message)
 			w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 			warned := slices.ContainsFunc(StatusEvents(before, w.Cluster.Status), func(e Event) bool {

@@ -15,15 +15,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file holds the recovery of a cluster that has lost its quorum for good, from
-// one survivor that people have chosen. The journal comes first, and from then on it
-// tells which cluster this is: the one of a new ID. The objects follow it as they
-// follow any identity, so that no pod that starts from then on takes part in the old
-// cluster. The survivor's pod is replaced and recovers its volume as it starts; once
-// it leads, the volumes and pods of all others go, and what comes in their place is
-// added like any new member.
+// This file recovers a cluster that has lost its quorum for good, from one survivor that a person
+// chose:
+//
+//  1. The operator writes the journal, with a new cluster ID. From then on, that is the
+//     cluster's ID.
+//  2. The owned objects get the new ID as usual, so no new pod can join the old cluster.
+//  3. The survivor's pod restarts, and recovers its volume at startup.
+//  4. Once the survivor leads, the operator deletes all other claims and pods.
+//  5. The new pods join like any new member.
 
-// ActiveRecovery returns the operation of a recovery, nil without one.
+// ActiveRecovery returns the journal's operation if it is a recovery, and nil otherwise.
 func ActiveRecovery(cluster *v1.RaftCluster) *v1.Operation {
 	if op := cluster.Status.Operation; op != nil && op.Type == v1.OperationRecoverQuorum {
 		return op
@@ -31,7 +33,7 @@ func ActiveRecovery(cluster *v1.RaftCluster) *v1.Operation {
 	return nil
 }
 
-// recoveryOf is what the nodes are told of a recovery.
+// recoveryOf returns the recovery settings for the nodes' configuration.
 func recoveryOf(cluster *v1.RaftCluster) resources.Recovery {
 	if op := ActiveRecovery(cluster); op != nil {
 		return resources.Recovery{From: op.FromClusterID, Survivor: op.Target}
@@ -39,16 +41,16 @@ func recoveryOf(cluster *v1.RaftCluster) resources.Recovery {
 	return resources.Recovery{}
 }
 
-// newClusterID is the ID of the cluster that one volume is recovered to. Two passes
-// that both begin come to the same one; another volume, or the same one later, to
-// another.
+// newClusterID derives the recovered cluster's ID from the old ID and the survivor's claim. Two
+// passes that race to begin a recovery get the same ID. A recovery from another claim, or a later
+// one from the same claim, gets a different ID.
 func newClusterID(from, claimUID string) string {
 	sum := sha256.Sum256([]byte("recover " + from + " from " + claimUID))
 	return hex.EncodeToString(sum[:16])
 }
 
-// planRecovery goes on with a recovery or begins the one that the spec asks for. It
-// returns false when there is none, or the cluster has a leader.
+// planRecovery continues a recovery, or begins the one that the spec asks for. It returns false if
+// none is in progress or requested. A request is ignored while the cluster has a leader.
 func planRecovery(o *Observed, id identity, v view) (move, bool) {
 	if op := ActiveRecovery(o.Cluster); op != nil {
 		p := membershipPlanner{o: o, id: id, v: v, want: o.Cluster.Spec.Replicas}
@@ -70,9 +72,9 @@ func planRecovery(o *Observed, id identity, v view) (move, bool) {
 	return p.wait(op, "recovering from the data on %s: cluster %s becomes cluster %s", op.Target, op.FromClusterID, op.ClusterID), true
 }
 
-// resumeRecovery takes the next step of a recovery. A survivor that leads has what it
-// held, whatever somebody does to its volume claim: the sooner others have it too, the
-// better.
+// resumeRecovery returns the next move of a recovery. Once the survivor leads, the recovery
+// continues even if its claim is deleted: the survivor still has the data, and new members should
+// copy it as soon as possible.
 func (p membershipPlanner) resumeRecovery(op v1.Operation) move {
 	claim, set := p.o.claimOf(op.Target), p.o.StatefulSet()
 	there := claim != nil && string(claim.UID) == op.PVCUID
@@ -80,21 +82,21 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) move {
 	switch {
 	case !leads && !there:
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone", op.Target)
-	case !leads && isGoing(claim):
+	case !leads && isMissingOrDeleting(claim):
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the volume claim of survivor %s is being deleted. "+
 			"Its data is lost when the pod stops, so copy the data now", op.Target)
 	case set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "":
 		return p.wait(op, "waiting for the StatefulSet controller to see the new cluster ID")
 	case !leads:
 		return p.recoverSurvivor(op)
-	case there && !isGoing(claim) && claim.Annotations[v1.AnnotationClusterID] != op.ClusterID:
+	case there && !isMissingOrDeleting(claim) && claim.Annotations[v1.AnnotationClusterID] != op.ClusterID:
 		return p.do(op, StampClaims{[]string{claim.Name}, op.ClusterID}, "annotating %s with the new cluster ID", claim.Name)
 	}
 	op.Step = v1.StepDeleteOthers
 	return p.deleteOthers(op)
 }
 
-// recoverSurvivor replaces the survivor's pod by one that knows of the recovery.
+// recoverSurvivor restarts the survivor's pod, so that it starts with the recovery settings.
 func (p membershipPlanner) recoverSurvivor(op v1.Operation) move {
 	pod, lacking := p.o.Pods[op.Target], keysLacking(p.o, op.Target)
 	switch {
@@ -108,9 +110,9 @@ func (p membershipPlanner) recoverSurvivor(op v1.Operation) move {
 	return p.do(op, DeletePod{pod.Name, string(pod.UID)}, "restarting pod %s to recover its volume", op.Target)
 }
 
-// deleteOthers gets rid of all that is left of the old cluster: each volume that
-// carries its ID, or may have been made by a pod that didn't know the new one, and
-// the pods on them.
+// deleteOthers deletes the rest of the old cluster. First it deletes each claim that has the old ID,
+// or that has no ID and an outdated pod, which may have initialized it for the old cluster. Then it
+// deletes the pods that are outdated or have lost their claim.
 func (p membershipPlanner) deleteOthers(op v1.Operation) move {
 	outdated := map[string]bool{}
 	for _, pod := range outdatedPods(p.o, p.id, p.o.StatefulSet()) {
@@ -120,7 +122,7 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) move {
 		claim := p.o.Claims[name]
 		ordinal, ok := resources.ClaimOrdinal(p.o.Cluster.Name, name)
 		member := resources.PodName(p.o.Cluster.Name, ordinal)
-		if !ok || member == op.Target || isLeftOver(claim) || isGoing(claim) {
+		if !ok || member == op.Target || isRetained(claim) || isMissingOrDeleting(claim) {
 			continue
 		}
 		if stamp := claim.Annotations[v1.AnnotationClusterID]; stamp == op.FromClusterID || stamp == "" && outdated[member] {
@@ -132,7 +134,7 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) move {
 	}
 	for _, name := range sortedNames(p.o.Pods) {
 		pod := p.o.Pods[name]
-		if name != op.Target && pod.DeletionTimestamp == nil && (outdated[name] || isGoing(p.o.claimOf(name))) {
+		if name != op.Target && pod.DeletionTimestamp == nil && (outdated[name] || isMissingOrDeleting(p.o.claimOf(name))) {
 			return p.do(op, DeletePod{name, string(pod.UID)}, "deleting pod %s of the old cluster", name)
 		}
 	}
@@ -140,9 +142,9 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) move {
 		op.Target, op.ClusterID, op.FromClusterID)}
 }
 
-// recoveryBlocker says why the recovery that the spec asks for can't be begun, and is
-// empty when it can. A quorum of old that may come back, with what it acknowledged,
-// is reason enough: as long as there are that many volumes, they can.
+// recoveryBlocker explains why the requested recovery must not begin, or returns "". One reason is
+// that a quorum of the old voters still has its volumes: they could return with writes that they
+// acknowledged.
 func recoveryBlocker(o *Observed, id identity, v view) string {
 	name := o.Cluster.Spec.Recovery.QuorumLoss.Survivor
 	ordinal, ok := resources.PodOrdinal(o.Cluster.Name, name)
@@ -152,7 +154,7 @@ func recoveryBlocker(o *Observed, id identity, v view) string {
 		return fmt.Sprintf("no pod of the cluster has that name; the %d pods start at %s", id.members, resources.PodName(o.Cluster.Name, 0))
 	case v.followed != "" && v.followed != v.claimant:
 		return "members follow " + v.followed + ", which may have a quorum"
-	case isGoing(claim) || !isBound(claim):
+	case isMissingOrDeleting(claim) || !isBound(claim):
 		return "its volume claim is missing, unbound or being deleted"
 	case status == nil || status.ClusterID != id.clusterID || status.Name != name:
 		return "it doesn't answer as a member of the cluster, so its data is unknown"
@@ -177,13 +179,13 @@ func recoveryBlocker(o *Observed, id identity, v view) string {
 			return fmt.Sprintf("%s has a newer log, up to entry %d of term %d. Choose it as the survivor", other.Name, other.LastIndex, other.LastTerm)
 		}
 	}
-	return quorumLeft(o, id, status)
+	return oldVotersBlocker(o, id, status)
 }
 
-// quorumLeft names the voters that may yet come back, when they are a quorum or one of
-// them hasn't told what it holds: of the membership that the survivor's log ends with,
-// or of the one that a leader last told.
-func quorumLeft(o *Observed, id identity, survivor *admin.Status) string {
+// oldVotersBlocker explains why old voters block a recovery, or returns "". They block it if enough may
+// return to form a quorum, or if one that may return hasn't reported its log. It checks two
+// memberships: the last one in the survivor's log, and the one in the status.
+func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 	var held, told []admin.Member
 	for _, member := range survivor.Members {
 		if member.Role == roleVoter {
@@ -218,10 +220,10 @@ func quorumLeft(o *Observed, id identity, survivor *admin.Status) string {
 	return ""
 }
 
-// mayReturn tells whether a member may be there, now or later, with its log: it
-// answers, or its pod runs and doesn't answer, or its volume exists and no other
-// member has said to be on it. A volume that is being deleted exists until the pod is
-// gone, whose node may be started once more.
+// mayReturn reports whether a member may still have its log, and so could rejoin. If its pod
+// answers, the IDs in the answer decide. Otherwise it may return if its container runs or its claim
+// is bound. A claim that is being deleted counts until the pod is gone, because the container may
+// start once more.
 func mayReturn(o *Observed, id identity, member admin.Member) bool {
 	if status := o.Reports[member.Name].Status; status != nil && status.Name == member.Name {
 		return status.ClusterID == id.clusterID && status.MemberID == member.MemberID
@@ -237,23 +239,23 @@ func isBound(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Status.Phase == corev1.ClaimBound
 }
 
-// isListed tells whether a node is a member by its own log.
+// isListed reports whether a node is in the membership of its own log.
 func isListed(status *admin.Status) bool {
 	return slices.ContainsFunc(status.Members, func(member admin.Member) bool { return member.MemberID == status.MemberID })
 }
 
-// reportsLastTerm tells whether a member says how its log ends. Earlier versions leave out the
-// term, and know of no recovery at their start. The entry that every log begins with
-// says nothing.
+// reportsLastTerm reports whether a member's status has the term of its last entry. Older versions
+// omit it, and can't recover at startup either. Entry 1 always has term 0, so a log that ends there
+// passes.
 func reportsLastTerm(status *admin.Status) bool { return status.LastTerm > 0 || status.LastIndex <= 1 }
 
-// compareLogs compares what two members hold, as an election would: by the term of
-// the last entry, then by its index.
+// compareLogs compares two members' logs as an election does: by the last entry's term, then by its
+// index.
 func compareLogs(a, b *admin.Status) int {
 	return cmp.Or(cmp.Compare(a.LastTerm, b.LastTerm), cmp.Compare(a.LastIndex, b.LastIndex))
 }
 
-// candidates are the answers of members, the one that holds most first.
+// candidates returns the statuses of the running members, newest log first.
 func candidates(o *Observed, clusterID string) []*admin.Status {
 	var found []*admin.Status
 	for _, name := range sortedNames(o.Reports) {
@@ -266,8 +268,7 @@ func candidates(o *Observed, clusterID string) []*admin.Status {
 	return found
 }
 
-// describeCandidates tells, in words to end a message with, what each member that
-// answers holds.
+// describeCandidates returns a message suffix that says where each running member's log ends.
 func describeCandidates(o *Observed, clusterID string) string {
 	var told []string
 	for _, status := range candidates(o, clusterID) {

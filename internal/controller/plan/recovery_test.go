@@ -367,7 +367,7 @@ func TestRecoveryIsNotBegunWhile(t *testing.T) {
 // form the cluster.
 func TestClusterThatWasNeverSeenWithALeaderIsRecovered(t *testing.T) {
 	r := ruined(t, 3)
-	for _, object := range holders(r.Observed) {
+	for _, object := range identityHolders(r.Observed) {
 		annotations := object.GetAnnotations()
 		delete(annotations, v1.AnnotationBootstrapped)
 		object.SetAnnotations(annotations)

@@ -8,24 +8,25 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// This file lets the operator go on when the API server refuses the Service for clients,
-// such as a load balancer beyond a quota: a lost member is replaced nevertheless.
+// This file keeps the operator working when the API server refuses the client Service, such as a
+// load balancer that exceeds a quota. It can then still replace a lost member.
 
-// RefusedService is what was said when the Service was applied last, and the hash of what
-// was wanted. The zero value is that of one that wasn't refused.
+// RefusedService records that the API server refused the client Service: the hash of the wanted
+// object, the error and the time. The zero value means that it wasn't refused.
 type RefusedService struct {
 	Hash, Message string
 	At            time.Time
 }
 
-// IsClientService tells whether an object is the Service for clients. Members find each other
-// and agree without it.
+// IsClientService reports whether an object is the client Service. Members don't need it to find
+// each other or to replicate.
 func IsClientService(cluster *v1.RaftCluster, object Object) bool {
 	_, ok := object.(*corev1.Service)
 	return ok && object.GetName() == cluster.Name
 }
 
-// skipRefusedService leaves out the Service if it was refused a moment ago, and notes why.
+// skipRefusedService removes the client Service from changed if the same object was refused within
+// RequeueStalled. It records the refusal in the plan.
 func (p Plan) skipRefusedService(o *Observed, changed []Object) (Plan, []Object) {
 	var rest []Object
 	for _, object := range changed {
@@ -40,7 +41,7 @@ func (p Plan) skipRefusedService(o *Observed, changed []Object) (Plan, []Object)
 	return p, rest
 }
 
-// reportRefusedService makes a plan that has nothing to do tell what was refused.
+// reportRefusedService stalls a plan that has no step, if the client Service was refused.
 func (p Plan) reportRefusedService() Plan {
 	if p.refused == "" || p.Step != nil || p.Stalled {
 		return p

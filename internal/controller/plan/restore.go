@@ -20,10 +20,10 @@ func (o *Observed) FromBackup() bool {
 	if recorded(o, v1.AnnotationRestore) != "" || o.Cluster.Status.Restore != nil {
 		return true
 	}
-	return o.Cluster.Spec.Bootstrap.Restore != nil && len(holders(o)) == 0 && !wasBootstrapped(o)
+	return o.Cluster.Spec.Bootstrap.Restore != nil && len(identityHolders(o)) == 0 && !wasBootstrapped(o)
 }
 
-// AwaitsRestore reports whether the first member's backup has yet to be recorded as received.
+// AwaitsRestore reports whether the cluster starts from a backup and hasn't recorded a leader yet.
 func (o *Observed) AwaitsRestore() bool { return o.FromBackup() && !wasBootstrapped(o) }
 
 func restorePhase(o *Observed, plan Plan) resources.RestorePhase {
@@ -92,7 +92,7 @@ func restoreVerdict(o *Observed, plan Plan) verdict {
 	return verdictf(v1.ReasonRestoring, "Job %s is sending the backup to %s", name, member)
 }
 
-// awaitRestore is the plan while the first member has no backup.
+// awaitRestore returns the plan while the first member waits for the backup.
 func (p Plan) awaitRestore(o *Observed) Plan {
 	why := restoreVerdict(o, p)
 	if why.Reason == v1.ReasonRestoreFailed {
@@ -109,7 +109,8 @@ func restoreStatus(o *Observed, plan Plan) *v1.BackupStatus {
 	return o.Restore.newest(o, o.Cluster.Status.Restore)
 }
 
-// ignoredRestore ends the message of Available if the data is not from the spec's backup.
+// ignoredRestore returns a suffix for the message of Available if the spec names a backup that was
+// not restored.
 func ignoredRestore(o *Observed) string {
 	if o.Cluster.Spec.Bootstrap.Restore == nil || o.FromBackup() {
 		return ""

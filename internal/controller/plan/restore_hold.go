@@ -14,10 +14,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// A backup has values that git has replaced since. So until the restore is done, the
-// ConfigMap tells every member to hold readers from its start. The restore is done
-// once no ConfigSet is behind, or a member has stopped holding: its minute has
-// passed, or its version has no hold. The operator then releases each member.
+// A backup may hold values that git has since replaced. So until the restore is done, the ConfigMap
+// tells each member to refuse readers from its start. This is the hold.
+//
+// The restore is done once every ConfigSet has caught up, or once any member has stopped holding:
+// after its one-minute limit, or because its version has no hold. The operator then ends the hold on
+// each member.
 
 // maxNamedConfigSets bounds the ConfigSets that a message names.
 const maxNamedConfigSets = 5
@@ -62,10 +64,11 @@ func configSetsBehind(o *Observed, clusterID string) (names []string) {
 	return names
 }
 
-// isBehind reports whether a ConfigSet may still correct the restored store. A verdict
-// counts only if it is about this store and the current spec.
+// isBehind reports whether a ConfigSet may still correct the restored store. Its Ready condition
+// counts only if it is about this cluster ID and the current generation.
 func isBehind(set *v1.ConfigSet, clusterID string) bool {
-	// A ConfigSet deletes no keys in a store where it doesn't own its prefix.
+	// A paused ConfigSet writes nothing. Neither does a deleted one: it removes keys only from a
+	// store in which it owns its prefix.
 	if set.Spec.ReconcilePolicy == v1.ReconcilePaused || set.DeletionTimestamp != nil {
 		return false
 	}
@@ -125,7 +128,7 @@ func readersServed(o *Observed, plan Plan) metav1.Condition {
 	return condition(v1.ConditionReady, readersVerdict(o, plan), "")
 }
 
-// waitingReaders ends the message of Available while readers wait.
+// waitingReaders returns a suffix for the message of Available while readers wait.
 func waitingReaders(o *Observed, plan Plan) string {
 	if why := readersVerdict(o, plan); why.Reason != "" {
 		return "; " + why.Message

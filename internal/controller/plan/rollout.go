@@ -16,21 +16,21 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// rollout says how far the pods are from the current pod template.
+// rollout is the state of the rolling update of the cluster's pods.
 type rollout struct {
-	// verdict is the condition MembersUpdated, True when done.
+	// verdict is the reason and message of MembersUpdated, which is True if done is set.
 	verdict
 	done bool
-	// next is the pod to delete now, nil while none may be.
+	// next is the pod to restart now, or nil if none may restart.
 	next *corev1.Pod
-	// idle means that nobody counts on next: it may go whatever is under way.
+	// idle means that nothing depends on next, so it may restart even during an operation.
 	idle bool
-	// handOver is what has to be done before the leader's pod may go. It has no
-	// operation while it isn't the leader's turn.
+	// handOver transfers leadership before the leader's pod restarts. Its operation is nil until it
+	// is the leader's turn.
 	handOver move
 }
 
-// restart is the step that replaces the next pod, nil while none may be.
+// restart returns the step that restarts the next pod, or nil.
 func (r rollout) restart() Step {
 	if r.next == nil {
 		return nil
@@ -38,13 +38,14 @@ func (r rollout) restart() Step {
 	return RestartPod{r.next.Name, string(r.next.UID)}
 }
 
-// planRollout picks the pod that may be replaced next.
+// planRollout picks the next outdated pod to restart.
 //
-// Pods that nobody counts on go first and at once: they hold nothing up, and a bad
-// image could otherwise block its own repair. Then, one at a time and only while
-// everything that has been replaced takes part again and the others are a quorum
-// without it: members that don't take part, then followers, and the leader last,
-// once it leads no more.
+// Idle pods restart first, without waiting. Nothing depends on them, and a bad image could otherwise
+// block its own fix.
+//
+// The others restart one at a time: unhealthy members, then followers, and last the leader, after a
+// leadership transfer. A pod restarts only if every updated pod is Ready and healthy, and the other
+// voters have a quorum without it.
 func planRollout(o *Observed, id identity, v view) rollout {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
@@ -58,7 +59,8 @@ func planRollout(o *Observed, id identity, v view) rollout {
 		return rollout{done: true, verdict: verdictf(v1.ReasonAllMembersUpdated, "all pods match the spec")}
 	}
 	if ActiveRecovery(o.Cluster) != nil {
-		// By their template it tells which pods may have made a volume for the old cluster.
+		// Leave the outdated pods alone: by them, the recovery recognizes volumes that may have been
+		// initialized for the old cluster.
 		return rollout{verdict: verdictf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated))}
 	}
 	lacking := keysLacking(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
@@ -66,33 +68,33 @@ func planRollout(o *Observed, id identity, v view) rollout {
 		if lacking.Reason != "" && ContainerRuns(pod) {
 			continue
 		}
-		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) && !comesBack(o, id, pod, outdated) {
+		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) && !shouldSpare(o, id, pod, outdated) {
 			next := rolling(pod, outdated)
 			next.idle = true
 			return next
 		}
 	}
-	left := verdictf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.members)
+	progress := verdictf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.members)
 	if lacking.Reason != "" {
-		left.Message += "; the rollout is waiting because " + lacking.Message
-		return rollout{verdict: left}
+		progress.Message += "; the rollout is waiting because " + lacking.Message
+		return rollout{verdict: progress}
 	}
 	if blockers := rolloutBlockers(o, id, v, outdated); len(blockers) > 0 {
-		return rollout{verdict: waitsFor(o, blockers, left)}
+		return rollout{verdict: describeBlockers(o, blockers, progress)}
 	}
 	if id.members == 1 && !o.losesVolume(outdated[0].Name) {
 		return rolling(outdated[0], outdated)
 	}
-	if why := v.unsettled(); why != "" {
-		left.Message += "; the rollout is waiting because " + why
-		return rollout{verdict: left}
+	if why := v.whyUnsettled(); why != "" {
+		progress.Message += "; the rollout is waiting because " + why
+		return rollout{verdict: progress}
 	}
 	for _, pod := range restartOrder(o, v, outdated) {
-		if v.votersInTouch(pod.Name) < resources.Quorum(int32(len(v.voters()))) {
+		if v.countHealthyVoters(pod.Name) < resources.Quorum(int32(len(v.voters()))) {
 			continue
 		}
 		if pod.Name == v.leader.Name && len(v.voters()) > 1 {
-			return handOver(o, v, pod, left)
+			return handOver(o, v, pod, progress)
 		}
 		next := rolling(pod, outdated)
 		if o.losesVolume(pod.Name) {
@@ -100,22 +102,24 @@ func planRollout(o *Observed, id identity, v view) rollout {
 		}
 		return next
 	}
-	left.Message += "; restarting any of them would leave no quorum"
+	progress.Message += "; restarting any of them would leave no quorum"
 	for _, pod := range outdated {
 		if o.losesVolume(pod.Name) {
-			left.Message += "; the volume claim of " + pod.Name + " is being deleted, and its data is lost with the pod"
+			progress.Message += "; the volume claim of " + pod.Name + " is being deleted, and its data is lost with the pod"
 		}
 	}
-	return rollout{verdict: left}
+	return rollout{verdict: progress}
 }
 
 func rolling(next *corev1.Pod, outdated []*corev1.Pod) rollout {
 	return rollout{next: next, verdict: verdictf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name)}
 }
 
-// isIdle tells whether nobody counts on a pod: its program doesn't run, or it isn't
-// ready and the leader doesn't hear from it, or nobody leads, and nobody could
-// without the operator's knowing.
+// isIdle reports whether neither clients nor the quorum depend on a pod. That is so if its container
+// isn't running. A running pod must be unready, and also either:
+//
+//   - there is a leader, and it doesn't hear from the pod, or
+//   - there is no leader, and nothing suggests one that the operator can't reach.
 func isIdle(o *Observed, id identity, v view, pod *corev1.Pod) bool {
 	switch {
 	case !ContainerRuns(pod):
@@ -131,9 +135,10 @@ func isIdle(o *Observed, id identity, v view, pod *corev1.Pod) bool {
 	})
 }
 
-// comesBack tells whether a pod that has stopped is about to start again as it was, while one of the current
-// template doesn't start: that template may be bad, and two members would be away.
-func comesBack(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
+// shouldSpare reports whether to spare an outdated pod whose container has just exited, because the
+// kubelet will restart it. That applies while an updated pod isn't running: the new template may be
+// bad, and giving it to this pod too would take two members down.
+func shouldSpare(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
 	if status == nil || status.State.Running != nil || lastTermination(status) == nil || podTrouble(pod).Reason != v1.ReasonMemberNotReady {
 		return false
@@ -147,31 +152,31 @@ func comesBack(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod
 	return false
 }
 
-// waitsFor says which members have to take part before another pod goes, and what
-// of it should be seen by somebody: one that can't start, or has had its time.
-func waitsFor(o *Observed, blockers []string, left verdict) verdict {
+// describeBlockers extends a verdict with the members that the rolling update waits for. Its reason is
+// alarming only if one of them can't start, or has exceeded memberReadyTimeoutSeconds.
+func describeBlockers(o *Observed, blockers []string, progress verdict) verdict {
 	var late []string
 	limit := time.Duration(o.Cluster.Spec.Update.MemberReadyTimeoutSeconds) * time.Second
 	for _, name := range blockers {
-		if pod := o.Pods[name]; pod != nil && pod.DeletionTimestamp == nil && o.Now.Sub(awaySince(pod)) > limit {
+		if pod := o.Pods[name]; pod != nil && pod.DeletionTimestamp == nil && o.Now.Sub(troubleSince(pod)) > limit {
 			why := cmp.Or(memberTrouble(o, name).Message, "pod "+name+" is ready, but its member isn't healthy or hasn't caught up with the leader")
 			late = append(late, why)
 		}
 	}
-	left.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
+	progress.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
 	switch {
 	case len(late) > 0:
-		left.Reason = v1.ReasonUpdatedMemberNotReady
-		left.Message += fmt.Sprintf(", which has taken more than %v: %s", limit, strings.Join(late, "; "))
+		progress.Reason = v1.ReasonUpdatedMemberNotReady
+		progress.Message += fmt.Sprintf(", which has taken more than %v: %s", limit, strings.Join(late, "; "))
 	case !slices.ContainsFunc(blockers, func(name string) bool { return alarming[memberTrouble(o, name).Reason] }):
-		left.Reason = v1.ReasonRollingOut
+		progress.Reason = v1.ReasonRollingOut
 	}
-	return left
+	return progress
 }
 
-// awaySince is the earliest time since when a pod that doesn't take part may have
-// been away: when it was made, or became ready or unready for the last time.
-func awaySince(pod *corev1.Pod) time.Time {
+// troubleSince returns the earliest time at which a pod's current trouble can have begun: its creation,
+// or the last change of its Ready condition.
+func troubleSince(pod *corev1.Pod) time.Time {
 	since := pod.CreationTimestamp.Time
 	for _, condition := range pod.Status.Conditions {
 		if changed := condition.LastTransitionTime.Time; condition.Type == corev1.PodReady && changed.After(since) {
@@ -181,11 +186,12 @@ func awaySince(pod *corev1.Pod) time.Time {
 	return since
 }
 
-// outdatedPods are the members' pods of an older template, by name, and those whose
-// volume claim somebody has deleted: they need another one, and get it at a moment
-// at which the others can do without theirs. What bears a
-// member's name and doesn't belong to the StatefulSet isn't ours to delete, and
-// what is beyond the number of members the StatefulSet deletes itself.
+// outdatedPods returns the pods that need a restart, by ordinal. These have an older template, or a
+// claim that is being deleted. The latter need a new volume, and the rolling update picks a moment
+// when the quorum can spare them.
+//
+// It skips pods that the StatefulSet doesn't control, which the operator must not delete. It also
+// skips pods beyond the member count, which the StatefulSet deletes itself.
 func outdatedPods(o *Observed, id identity, set *appsv1.StatefulSet) []*corev1.Pod {
 	var pods []*corev1.Pod
 	for ordinal := range id.members {
@@ -208,30 +214,28 @@ func missingPods(o *Observed, id identity) []string {
 	return names
 }
 
-// rolloutBlockers are the members that must take part before another pod goes:
-// those whose pod is away or on its way, and those that have been replaced and
-// don't take part yet.
+// rolloutBlockers returns the members that the next restart must wait for: those whose pod is
+// missing or terminating, and updated ones that aren't Ready and healthy yet.
 func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) []string {
 	var names []string
 	for ordinal := range id.members {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		pod := o.Pods[name]
 		replaced := pod != nil && !slices.Contains(outdated, pod)
-		if pod == nil || pod.DeletionTimestamp != nil || replaced && !v.takesPart(o, name) {
+		if pod == nil || pod.DeletionTimestamp != nil || replaced && !v.isReadyAndHealthy(o, name) {
 			names = append(names, name)
 		}
 	}
 	return names
 }
 
-// restartOrder sorts outdated pods: members that don't take part, followers, the
-// leader.
+// restartOrder sorts outdated pods: unready or unhealthy members, then followers, then the leader.
 func restartOrder(o *Observed, v view, outdated []*corev1.Pod) []*corev1.Pod {
 	rank := func(pod *corev1.Pod) int {
 		switch {
 		case pod.Name == v.leader.Name:
 			return 2
-		case v.takesPart(o, pod.Name):
+		case v.isReadyAndHealthy(o, pod.Name):
 			return 1
 		default:
 			return 0

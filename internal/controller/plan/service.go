@@ -7,13 +7,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// serviceDrainTime is how long clients may still be led to a pod that was taken out of
-// their Service: every machine has to hear of it. A node that is told to stop serves on
-// for as long.
+// serviceDrainTime is how long a pod may still get traffic after it leaves the client Service, until
+// every Kubernetes node has the new endpoints. A member that is shutting down keeps serving for the
+// same time.
 const serviceDrainTime = 5 * time.Second
 
-// leaveService is the move as long as clients may be led to a member that has to go: once
-// removed it refuses them. A pod that isn't ready is out of the Service anyway.
+// leaveService takes a member out of the client Service before a scale-in removes it, because a
+// removed member refuses clients. It returns false once the traffic has drained, or if the pod isn't
+// Ready and so gets none.
 func (p membershipPlanner) leaveService(op v1.Operation) (next move, ok bool) {
 	pod := p.o.Pods[op.Target]
 	if op.Type != v1.OperationScaleIn || !podReady(pod) {
@@ -21,7 +22,7 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next move, ok bool) {
 	}
 	op.Step = v1.StepLeaveService
 	since, err := time.Parse(time.RFC3339Nano, pod.Annotations[v1.AnnotationLeftService])
-	if err != nil || since.After(p.o.Now) { // never, or by a clock that was wrong
+	if err != nil || since.After(p.o.Now) { // It hasn't left, or a wrong clock set the time.
 		return p.do(op, LeaveService{pod.Name, string(pod.UID)}, "removing %s from the client Service", op.Target), true
 	}
 	if p.o.Now.Sub(since) < serviceDrainTime {
@@ -30,11 +31,11 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next move, ok bool) {
 	return move{}, false
 }
 
-// rejoining finds a pod outside of the Service whose member is one that stays: the spec
-// has changed its mind. What the journal says doesn't matter, since another operation may
-// have come between. One that was removed serves nobody; its pod is replaced.
+// rejoining finds a pod that left the client Service for a scale-in which the spec has since
+// reverted. It ignores the journal, because another operation may have started since. It considers
+// only current members: a removed one serves nobody, and its pod gets replaced.
 func rejoining(o *Observed, v view) (RejoinService, bool) {
-	if v.leader == nil || v.unsettled() != "" {
+	if v.leader == nil || v.whyUnsettled() != "" {
 		return RejoinService{}, false
 	}
 	for _, member := range v.leader.Members {

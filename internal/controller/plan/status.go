@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// Status is the status that follows from what was seen and decided.
+// Status derives the RaftCluster's status from an observation and its plan.
 func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	cluster := o.Cluster
 	status := *cluster.Status.DeepCopy()
@@ -31,7 +31,7 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	if plan.view.leader != nil {
 		status.Leader = plan.view.leader.Name
 	}
-	if status.Leader == "" && isMomentary(o, plan) {
+	if status.Leader == "" && isBrieflyUnreachable(o, plan) {
 		status.Leader = cluster.Status.Leader
 	}
 	status.Members = plan.view.members(o)

@@ -7,16 +7,15 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// isMomentary tells whether the operator lacks nothing but an answer that it had a
-// moment ago. Nobody has said that the cluster is worse.
-func isMomentary(o *Observed, plan Plan) bool {
+// isBrieflyUnreachable reports whether the operator has only just lost contact with the leader, and nothing
+// shows that the cluster is unavailable.
+func isBrieflyUnreachable(o *Observed, plan Plan) bool {
 	return o.LeaderSeenLately && available(o, plan).Status == metav1.ConditionUnknown
 }
 
-// steady keeps what was last told in place of a condition that only says so again:
-// one slow answer would otherwise make several conditions Unknown, and the next
-// one make them as they were.
-func steady(o *Observed, now metav1.Condition) metav1.Condition {
+// keepPrevious returns the previous condition if the new one only says that the leader didn't
+// answer. Otherwise one slow answer would make several conditions flap to Unknown and back.
+func keepPrevious(o *Observed, now metav1.Condition) metav1.Condition {
 	before := meta.FindStatusCondition(o.Cluster.Status.Conditions, now.Type)
 	waits := now.Type == v1.ConditionReconciling && now.Reason == v1.ReasonWaitingForLeader
 	if before == nil || before.ObservedGeneration != o.Cluster.Generation || now.Status != metav1.ConditionUnknown && !waits {

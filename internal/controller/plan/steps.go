@@ -80,7 +80,8 @@ type AdoptObjects struct{ Objects []Object }
 
 func (AdoptObjects) traits(*Observed) traits { return traits{} }
 
-// WriteOperation writes the journal, status.operation. Nil ends the operation.
+// WriteOperation writes status.operation, the journal of the operation in progress. Nil ends the
+// operation.
 type WriteOperation struct{ Operation *v1.Operation }
 
 func (s WriteOperation) traits(o *Observed) traits {

@@ -11,13 +11,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// correctClass is the next step towards the StorageClass and size that the spec asks for,
-// where claims are asking for another: the StatefulSet goes first, or it would make
-// the claims as they were. A reason without a step means waiting.
+// correctClass returns the next step that corrects the StorageClass or size of a cluster that never
+// started. It deletes the StatefulSet before the claims, because the StatefulSet would recreate them
+// unchanged. A verdict without a step means that the operator waits.
 //
-// There is nothing to lose by it: no leader was ever seen, no claim has a volume and
-// no pod has a node. In every other case the class stays what it is, and
-// VolumesReady tells so.
+// It acts only if no data can be lost: no leader was ever seen, no claim is bound, and no pod is
+// scheduled. Otherwise the class stays, and VolumesReady says so.
 func correctClass(o *Observed, id identity) (Step, verdict) {
 	if id.bootstrapped || !neverHeldAnything(o) {
 		return nil, verdict{}
@@ -29,35 +28,36 @@ func correctClass(o *Observed, id identity) (Step, verdict) {
 	if template != nil && hasAnotherSize(o, template) {
 		return DeleteStatefulSet{string(set.UID)}, verdictf(v1.ReasonCorrectingStorageClass, "deleting StatefulSet %s, which requests volumes of %s", set.Name, template.Spec.Resources.Requests.Storage())
 	}
-	var going []string
+	var deleting []string
 	for _, name := range sortedNames(o.Claims) {
 		claim := o.Claims[name]
-		// Admission may round a claim's size, so it counts only between two StatefulSets.
-		wrong := asksForAnother(o, claim) || set == nil && hasAnotherSize(o, claim)
+		// Admission may round a claim's size. Comparing sizes only while there is no StatefulSet
+		// avoids deleting such a claim again and again.
+		wrong := hasAnotherClass(o, claim) || set == nil && hasAnotherSize(o, claim)
 		switch {
 		case isUserProvided(o.Cluster, claim) || !wrong:
 		case claim.DeletionTimestamp != nil:
-			going = append(going, name)
+			deleting = append(deleting, name)
 		default:
 			return DeleteUnboundClaim{name, string(claim.UID)}, verdictf(v1.ReasonCorrectingStorageClass, "deleting claim %s, which requests %s%s",
 				name, claim.Spec.Resources.Requests.Storage(), ofClass(claim.Spec.StorageClassName))
 		}
 	}
-	if len(going) > 0 {
-		return nil, verdictf(v1.ReasonCorrectingStorageClass, "claim %s is being deleted", strings.Join(going, ", "))
+	if len(deleting) > 0 {
+		return nil, verdictf(v1.ReasonCorrectingStorageClass, "claim %s is being deleted", strings.Join(deleting, ", "))
 	}
 	return nil, verdict{}
 }
 
-// isUserProvided tells whether somebody has made a claim: it isn't the cluster's own, or is to
-// hold a copy of something.
+// isUserProvided reports whether a user made a claim: it lacks the cluster's label, or has a data
+// source.
 func isUserProvided(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return !isOurs(cluster, claim) || claim.Spec.DataSource != nil || claim.Spec.DataSourceRef != nil
 }
 
-// neverHeldAnything tells whether no claim has a volume and no pod has a node to run
-// on, so that nothing can have been written; and whether no person's claim belongs to the
-// StatefulSet, and would go with it.
+// neverHeldAnything reports whether deleting the StatefulSet and its claims is safe. No claim may be
+// bound and no pod scheduled, so nothing can have been written. And the StatefulSet must own no
+// user-provided claim, which would be deleted with it.
 func neverHeldAnything(o *Observed) bool {
 	for _, claim := range o.Claims {
 		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" || isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim) {
@@ -72,10 +72,10 @@ func neverHeldAnything(o *Observed) bool {
 	return true
 }
 
-// asksForAnother tells whether a claim is of another class than the spec's. One that
-// is to be of the default class may name it by now: its StatefulSet, if it is there,
-// has asked for the right one.
-func asksForAnother(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
+// hasAnotherClass reports whether a claim's StorageClass differs from the spec's. If the spec names
+// none, Kubernetes writes the default class into the claim. Such a claim counts as correct while the
+// StatefulSet exists, because its template asked for the default.
+func hasAnotherClass(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	wanted := o.Cluster.Spec.Storage.StorageClassName
 	if wanted == nil && o.StatefulSet() != nil {
 		return false
@@ -87,7 +87,7 @@ func hasAnotherSize(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Spec.Resources.Requests.Storage().Value() != o.Cluster.Spec.Storage.Size.Value()
 }
 
-// ofClass names a class, to end a phrase with.
+// ofClass returns a message suffix that names a StorageClass.
 func ofClass(class *string) string {
 	if class != nil {
 		return fmt.Sprintf(" of StorageClass %q", *class)
@@ -95,8 +95,8 @@ func ofClass(class *string) string {
 	return " of the default StorageClass"
 }
 
-// classUnchangeable is what VolumesReady tells of a class that the spec asks for too
-// late, with no reason where it doesn't.
+// classUnchangeable returns the verdict of VolumesReady if the spec's StorageClass changed too late
+// for correctClass. Otherwise it returns the zero verdict.
 func classUnchangeable(o *Observed, id identity) verdict {
 	template := o.claimTemplate()
 	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) || !id.bootstrapped && neverHeldAnything(o) {

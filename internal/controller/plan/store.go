@@ -148,7 +148,7 @@ func storeConfigured(o *Observed, plan Plan) metav1.Condition {
 	}
 	configured := condition(v1.ConditionStoreConfigured, why, v1.ReasonSettingsApplied)
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
-		return held(configured, why.Reason)
+		return whilePaused(configured, why.Reason)
 	}
 	return configured
 }

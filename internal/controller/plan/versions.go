@@ -9,8 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-// currentVersion is the oldest version that a member is known to run, empty while
-// none is known.
+// currentVersion returns the oldest version that a member is known to run, or "" if none is known.
 func currentVersion(members []v1.MemberStatus) string {
 	oldest := ""
 	for _, member := range members {
@@ -21,9 +20,9 @@ func currentVersion(members []v1.MemberStatus) string {
 	return oldest
 }
 
-// targetVersion is the version that the pods of the present template run: an
-// image's name doesn't tell. It is empty until the first of them has answered, and
-// what it was while none of them does.
+// targetVersion returns the version that the pods with the current template report, because an image
+// name doesn't reveal it. It is empty until the first of them answers. If they all stop answering,
+// it keeps its last value.
 func targetVersion(o *Observed, id identity) string {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation {
@@ -52,8 +51,8 @@ func isNewerThan020(member *admin.Status) bool {
 	return member.Store != nil && member.Store.MaxFeatureLevel > 4
 }
 
-// isOlder compares by semantic versioning. What isn't a semantic version counts
-// as older than all that are, and is compared by its letters with others.
+// isOlder compares semantic versions. Other strings count as older than any semantic version, and
+// are compared alphabetically among themselves.
 func isOlder(a, b string) bool {
 	x, errX := version.ParseSemantic(a)
 	y, errY := version.ParseSemantic(b)

@@ -10,12 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// participationLagEntries is how far behind the leader's commit index a member
-// may be and still count as taking part. A busy leader is always a little ahead
-// of what its followers have told it.
+// participationLagEntries is how far a healthy member's match index may lag behind the leader's
+// commit index. Some lag is normal on a busy leader.
 const participationLagEntries = 1000
 
-// Words of admin.Status.
+// Values of fields in admin.Status.
 const (
 	roleLeader  = "Leader"
 	roleVoter   = "Voter"
@@ -23,29 +22,25 @@ const (
 	spaceFull   = "full"
 )
 
-// view is what the members' answers add up to.
+// view is the state of the Raft cluster, derived from the members' reports.
 type view struct {
-	// leader is the answer of the leader, when one answers that heard from a
-	// quorum of voters within the election timeout; of several the one with the
-	// highest term.
+	// leader is the status of a leader that heard from a quorum of voters within the election
+	// timeout, or nil. If there are several, it is the one with the highest term.
 	leader *admin.Status
-	// claimant is the name of a member that calls itself leader without having
-	// heard from a quorum.
+	// claimant is the name of a member that reports itself as leader, but hasn't heard from a
+	// quorum.
 	claimant string
-	// followed is the name of the leader that members follow, in the highest
-	// term told.
+	// followed is the leader that members name, in the highest term that has one.
 	followed string
-	// answers is the number of nodes that answered as this cluster's, silent that
-	// of those that run and didn't.
+	// answers counts the nodes that answered with this cluster's ID. silent counts the other running
+	// pods.
 	answers, silent int
-	// inTouch are the IDs of the members that the leader heard from in time and
-	// that have caught up, the leader included, apart from those that can't store
-	// what they are sent or know themselves to lack something.
+	// healthy holds the IDs of the members that count towards a quorum. See healthyMembers.
 	inTouch map[string]bool
 }
 
-// deriveView adds up the members' answers. An answer from a node of another cluster
-// counts for nothing.
+// deriveView combines the members' reports. It ignores a report from another cluster, or under
+// another name than its pod's.
 func deriveView(o *Observed, clusterID string) view {
 	var v view
 	var followedTerm uint64
@@ -79,10 +74,11 @@ func deriveView(o *Observed, clusterID string) view {
 	return v
 }
 
-// contactLimit is how many milliseconds a leader counts on a member that it
-// doesn't hear from: the election timeout that it runs with. What the spec asks
-// may be another one until its pod is replaced, and judging by that could keep all
-// pods from being replaced. It stands in for a node that doesn't say.
+// contactLimit returns how many milliseconds a member may be silent towards the leader and still
+// count: the election timeout that the leader runs with.
+//
+// The spec's timeout is only the fallback for a leader that reports none. It may differ until the
+// leader's pod is replaced, and judging by it could block that very rolling update.
 func contactLimit(o *Observed, leader *admin.Status) int64 {
 	if leader.ElectionTimeoutMaxMillis > 0 {
 		return leader.ElectionTimeoutMaxMillis
@@ -90,9 +86,8 @@ func contactLimit(o *Observed, leader *admin.Status) int64 {
 	return int64(o.Cluster.Spec.Raft.ElectionTimeoutMaxMilliseconds)
 }
 
-// couldHaveLeader tells whether the members that run and don't answer the
-// operator could be a quorum by themselves: the operator may be the one that is
-// cut off.
+// couldHaveLeader reports whether enough running pods are silent to form a quorum by themselves. The
+// cluster may then be fine, and only the operator cut off.
 func (v view) couldHaveLeader(members int32) bool {
 	return int32(v.silent) >= resources.Quorum(members)
 }
@@ -113,7 +108,7 @@ func hasQuorum(leader *admin.Status, limitMillis int64) bool {
 	return voters > 0 && heard >= resources.Quorum(voters)
 }
 
-// outOfTouch are the voters that a leader hasn't heard from in time, by name.
+// outOfTouch returns the names of the voters that a leader hasn't heard from in time.
 func outOfTouch(o *Observed, leader string) []string {
 	var names []string
 	status := o.Reports[leader].Status
@@ -132,10 +127,12 @@ func heardInTime(leader *admin.Status, member admin.Member, limitMillis int64) b
 	return member.SinceContactMillis != nil && *member.SinceContactMillis <= limitMillis
 }
 
+// healthyMembers returns the IDs of the members, the leader included, that the leader heard from in
+// time, that have caught up, that have disk space, and that aren't impaired.
 func inTouch(o *Observed, leader *admin.Status, limitMillis int64) map[string]bool {
 	ids := map[string]bool{}
 	for _, member := range leader.Members {
-		// A leader that was elected a moment ago has yet to hear from anybody.
+		// A new leader has a match index of 0 for every follower, until that follower replies.
 		caughtUp := member.MemberID == leader.MemberID ||
 			member.MatchIndex > 0 && member.MatchIndex+participationLagEntries >= leader.CommitIndex
 		if caughtUp && heardInTime(leader, member, limitMillis) && !member.DiskFull && !impaired(o, member) {
@@ -145,14 +142,18 @@ func inTouch(o *Observed, leader *admin.Status, limitMillis int64) map[string]bo
 	return ids
 }
 
-// impaired tells whether a member can't be counted on, though the leader hears from
-// it: its pod or its volume is being deleted, or the member itself says that it is another one,
-// isn't at work, lacks what it had acknowledged, can't write, or is parked and never
-// stands for election. One that doesn't answer the operator is judged by the leader
-// alone.
+// impaired reports whether a member must not count as healthy, even if the leader hears from it.
+// That is so if its pod or claim is being deleted, or if its own status shows that it:
+//
+//   - has another member ID, or isn't running,
+//   - has lost entries that it acknowledged (faulty),
+//   - can't write (stalled, or its disk is full), or
+//   - is parked, and so never campaigns.
+//
+// For a member that doesn't answer the operator, only the leader's view counts.
 func impaired(o *Observed, member admin.Member) bool {
 	if pod := o.Pods[member.Name]; pod != nil && pod.DeletionTimestamp != nil {
-		return true // it goes on serving until its node has stopped
+		return true // It still serves, but is about to stop.
 	}
 	if o.losesVolume(member.Name) {
 		return true
@@ -162,9 +163,9 @@ func impaired(o *Observed, member admin.Member) bool {
 		status.Faulty || status.Stalled || status.Parked != "" || status.Space == spaceFull)
 }
 
-// unclear says why the quorum can't be told from the membership that the leader
-// tells, and is empty when it can.
-func (v view) unclear() string {
+// whyUnclear explains why the operator can't compute a quorum from the leader's membership. It
+// returns "" if it can, or if there is no leader.
+func (v view) whyUnclear() string {
 	if v.leader == nil {
 		return ""
 	}
@@ -179,20 +180,19 @@ func (v view) unclear() string {
 	return ""
 }
 
-// unsettled says why the membership can't be relied on, and is empty when a
-// leader tells a committed one.
-func (v view) unsettled() string {
+// whyUnsettled explains why the membership is no safe basis for a change. It returns "" if a leader
+// reports a committed membership that the operator understands.
+func (v view) whyUnsettled() string {
 	switch {
 	case v.leader == nil:
 		return "no leader with a quorum reports the membership"
 	case v.leader.MembershipIndex > v.leader.CommitIndex:
 		return "the membership is being changed"
 	}
-	return v.unclear()
+	return v.whyUnclear()
 }
 
-// isMember and isVoter tell whether the leader counts an ID among the members,
-// or the voters.
+// isMember reports whether the leader's membership has this ID.
 func (v view) isMember(memberID string) bool {
 	return v.leader != nil && slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool { return member.MemberID == memberID })
 }
@@ -201,8 +201,8 @@ func (v view) isVoter(memberID string) bool {
 	return slices.ContainsFunc(v.voters(), func(member admin.Member) bool { return member.MemberID == memberID })
 }
 
-// voters returns the voters as the leader tells them. While a member is being
-// replaced, two of them may bear one name.
+// voters returns the voters in the leader's membership. During a replacement, two of them may have
+// the same name.
 func (v view) voters() []admin.Member {
 	var voters []admin.Member
 	if v.leader == nil {
@@ -216,9 +216,9 @@ func (v view) voters() []admin.Member {
 	return voters
 }
 
-// takesPart tells whether a member is in touch with the leader and its pod is
-// ready: one on whom the quorum and the clients can count.
-func (v view) takesPart(o *Observed, name string) bool {
+// isReadyAndHealthy reports whether a member is healthy and its pod is Ready, so that both the quorum and
+// clients can rely on it.
+func (v view) isReadyAndHealthy(o *Observed, name string) bool {
 	if v.leader == nil || !podReady(o.Pods[name]) {
 		return false
 	}
@@ -227,9 +227,8 @@ func (v view) takesPart(o *Observed, name string) bool {
 	})
 }
 
-// votersInTouch counts the voters that are in touch with the leader, leaving out
-// those of one name.
-func (v view) votersInTouch(without string) int32 {
+// countHealthyVoters counts the healthy voters, except those with the given name.
+func (v view) countHealthyVoters(without string) int32 {
 	var count int32
 	for _, member := range v.voters() {
 		if member.Name != without && v.inTouch[member.MemberID] {
@@ -239,8 +238,8 @@ func (v view) votersInTouch(without string) int32 {
 	return count
 }
 
-// votersAway are the voters on whom the leader can't count, by name.
-func (v view) votersAway() []string {
+// unhealthyVoters returns the names of the voters that aren't healthy.
+func (v view) unhealthyVoters() []string {
 	var names []string
 	for _, member := range v.voters() {
 		if !v.inTouch[member.MemberID] {
@@ -250,9 +249,9 @@ func (v view) votersAway() []string {
 	return names
 }
 
-// members is the Raft configuration as the leader tells it, or, without a leader,
-// as the status last had it. A member that doesn't answer keeps the version that
-// it last told, and is as ready as its pod.
+// members returns status.members: the leader's membership or, without a leader, the previous list. A
+// member that doesn't answer keeps its last known version. It is ready if its pod is Ready and
+// mayServe holds.
 func (v view) members(o *Observed) []v1.MemberStatus {
 	previous := o.Cluster.Status.Members
 	members := slices.Clone(previous)
@@ -268,7 +267,7 @@ func (v view) members(o *Observed) []v1.MemberStatus {
 			continue
 		}
 		if status.MemberID != member.MemberID {
-			member.Ready = false // the pod has lost this member's volume
+			member.Ready = false // The pod no longer has this member's volume.
 			continue
 		}
 		member.Version = status.Version
@@ -279,8 +278,8 @@ func (v view) members(o *Observed) []v1.MemberStatus {
 	return members
 }
 
-// mayServe tells whether a member that doesn't answer the operator is heard by the
-// leader, or there is none to tell.
+// mayServe judges a member that doesn't answer the operator. It reports true if the leader hears
+// from the member, or if there is no leader to ask.
 func (v view) mayServe(o *Observed, memberID string) bool {
 	return v.leader == nil || slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
 		return member.MemberID == memberID && heardInTime(v.leader, member, contactLimit(o, v.leader))

@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// The errors of requests. Except for ErrOutcomeUnknown, each means that the proposal has not
+// These errors answer requests. Except for ErrOutcomeUnknown, each means that the proposal has not
 // taken effect and never will.
 var (
 	// ErrNoLeader: no leader accepted the request in time, or this member was removed.
@@ -21,17 +21,17 @@ var (
 	ErrTooLarge = errors.New("command too large")
 	// ErrStopping: the replica is closing or has closed.
 	ErrStopping = errors.New("replica is stopping")
-	// ErrNotCaughtUp: the read barrier is known but this member has not applied
-	// the log up to it in time.
+	// ErrNotCaughtUp: the leader confirmed a read index, but this member did not apply the log up to
+	// it in time.
 	ErrNotCaughtUp = errors.New("not caught up")
-	// ErrParked: this member's state differs from that of the majority, or can't follow
-	// the log, so it serves nothing.
+	// ErrParked: this member serves nothing, because its state differs from the majority's or its
+	// state machine can't apply the log.
 	ErrParked = errors.New("parked")
 	// ErrOutcomeUnknown: the proposal may have taken effect, or may still.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
 )
 
-// RefusedError says why a change of the membership or a transfer was refused. Nothing has
+// RefusedError says why a membership change or a leadership transfer was refused. Nothing has
 // changed.
 type RefusedError struct{ Reason raft.Reason }
 

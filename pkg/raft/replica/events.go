@@ -19,7 +19,7 @@ type TimeIs struct{ WallMillis, MonotonicMillis uint64 }
 // Received is a message from another member.
 type Received struct{ Message raft.Message }
 
-// Proposed is a caller's command. It is answered by an Answer with its ID.
+// Proposed is a caller's command. An Answer with the same ID follows.
 type Proposed struct {
 	ID   raft.RequestID
 	Data []byte
@@ -88,14 +88,15 @@ type Applied struct {
 // startup or for an ApplyWork. That size determines when the next snapshot is due.
 type Restored struct{ SizeBytes int64 }
 
-// Viewed carries the frozen view that TakeSnapshot requested, taken after applying Index.
+// Viewed carries the frozen view of the state that Effects.TakeSnapshot requested. Index is the last
+// entry in the view, and Write serializes it.
 type Viewed struct {
 	Index raft.Index
 	Write func(io.Writer) error
 }
 
-// SnapshotSaved reports how SaveSnapshot ended: with the log beginning after Base and a
-// snapshot of SizeBytes, or with an error.
+// SnapshotSaved carries the result of a SaveSnapshot. If Err is nil, the snapshot has SizeBytes, and
+// the log now starts after Base.
 type SnapshotSaved struct {
 	Meta      raft.SnapshotMeta
 	Base      raft.Index
@@ -133,11 +134,11 @@ func (Trimmed) event()          {}
 // Effects is the work that follows from events. The driver does it in the order of the
 // fields.
 type Effects struct {
-	// Send holds messages for other members, Stream the InstallSnapshot ones,
-	// which go together with the newest snapshot's file.
+	// Send holds messages for other members. Stream holds InstallSnapshot messages, each of which is
+	// sent with the newest snapshot's file.
 	Send   []raft.Message
 	Stream []raft.Message
-	// Write, unless nil, goes to the storage. There is at most one under way.
+	// Write, unless nil, goes to the storage. At most one Write is in flight.
 	Write *raft.Write
 	// Apply goes to the state machine, in order. If TakeSnapshot is set, the driver then
 	// takes a frozen view and returns it in a Viewed event.
@@ -151,27 +152,27 @@ type Effects struct {
 	Answers []Answer
 }
 
-// ApplyWork is one step of the state machine: to restore a snapshot or, when
-// Restore is nil, to apply entries.
+// ApplyWork is one task for the state machine. It restores a snapshot if Restore is set, and
+// otherwise applies Entries.
 type ApplyWork struct {
 	Restore *raft.SnapshotMeta
 	Entries []raft.Entry
 }
 
-// SaveSnapshot asks the storage to keep a view of the state machine.
+// SaveSnapshot asks the storage to store a frozen view of the state as a snapshot.
 type SaveSnapshot struct {
 	Meta  raft.SnapshotMeta
 	Write func(io.Writer) error
 }
 
-// Answer is the end of a request: the state machine's result for a proposal,
-// the applied index for a read, or an error of this package.
+// Answer completes a request. It has the state machine's result for a proposal, the applied index
+// for a read, or an error of this package.
 type Answer struct {
 	ID     raft.RequestID
 	Index  raft.Index
 	Result any
 	Err    error
-	// ifParked is the error that takes the place of what comes from the state, should the
-	// member park before the answer is handed out.
+	// ifParked is set on answers that depend on the state. If the member parks before the answer
+	// leaves the loop, the state may be wrong, and the caller gets this error instead.
 	ifParked error
 }

@@ -16,8 +16,8 @@ func (l *Loop) Load() Load {
 
 // Queue is the fill level of one of a replica's queues.
 type Queue struct {
-	// Name is received, requests, proposals, proposal_bytes, reads, writes or
-	// works.
+	// Name is one of "received", "requests", "proposals", "proposal_bytes", "reads", "writes" and
+	// "works".
 	Name     string
 	Length   int
 	Capacity int
@@ -41,4 +41,4 @@ func (r *Replica) Queues() []Queue {
 
 // LeaderChanges returns how often the member's leader has changed, counting the first
 // leader.
-func (r *Replica) LeaderChanges() uint64 { return r.changes.Load() }
+func (r *Replica) LeaderChanges() uint64 { return r.leaderChanges.Load() }

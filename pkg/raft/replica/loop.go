@@ -12,31 +12,34 @@ type Loop struct {
 	maxCommandBytes int
 	core            *raft.Raft
 
-	proposals proposals
-	readers   readers
-	orders    orders
-	snapshots snapshots
-	reclaim   reclaim
+	proposals     proposals
+	readers       readers
+	adminRequests adminRequests
+	snapshots     snapshots
+	reclaim       reclaim
 
-	// sequence numbers what the loop asks of the core.
+	// sequence is the number of the last request ID that newID made.
 	sequence uint64
 	// applied is the index that the state machine has reached.
 	applied raft.Index
-	// writing is the Write under way, nil when the storage is idle.
+	// writing is the Write in flight, or nil if the storage is idle.
 	writing *raft.Write
-	// restoring is the restore that waits for its Write, and applying the
-	// work behind it; both are released in order.
+	// restoring is a received snapshot that the state machine must restore. It waits here until the
+	// Write that installs it is durable.
 	restoring *raft.SnapshotMeta
-	// restoreUnderWay from its release to the state machine's word.
+	// restoreUnderWay is true from when a restore goes to the state machine until its Applied event.
 	restoreUnderWay bool
-	applying        []ApplyWork
-	// parked tells that everybody who waits was told so.
+	// applying holds committed entries that have not gone to the state machine yet. They go after
+	// restoring, in order.
+	applying []ApplyWork
+	// parked is the core's parked state as of the last call of failRequestsIfParked. While it is
+	// true, new proposals, reads and snapshot requests fail at once.
 	parked bool
 
 	effects Effects
 }
 
-// NewLoop returns a loop that continues from what the storage held.
+// NewLoop returns a loop that resumes from the stored state in o.State.
 func NewLoop(o LoopOptions) (*Loop, error) {
 	o = o.withDefaults()
 	o.Core.Boot = o.Boot
@@ -54,14 +57,14 @@ func NewLoop(o LoopOptions) (*Loop, error) {
 		core:            core,
 		proposals:       newProposals(&o),
 		readers:         newReaders(&o),
-		orders:          orders{byID: map[raft.RequestID]*order{}},
-		snapshots:       snapshots{index: o.State.Snapshot.Index, replay: o.State.Last},
+		adminRequests:   adminRequests{byID: map[raft.RequestID]*adminRequest{}},
+		snapshots:       snapshots{index: o.State.Snapshot.Index, replayEnd: o.State.Last},
 		applied:         o.State.Snapshot.Index,
 		parked:          core.Parked() != raft.ParkNone,
 	}, nil
 }
 
-// Handle takes one event.
+// Handle processes one event. Effects returns the resulting work.
 func (l *Loop) Handle(event Event) {
 	switch e := event.(type) {
 	case Tick:
@@ -118,13 +121,13 @@ func (l *Loop) cancel(id raft.RequestID) {
 	if one := l.readers.byID[id]; one != nil {
 		l.cancelRead(one)
 	}
-	if o := l.orders.byID[id]; o != nil {
-		l.cancelOrder(o)
+	if o := l.adminRequests.byID[id]; o != nil {
+		l.cancelAdminRequest(o)
 	}
 	l.cancelSnapshot(id)
 }
 
-// appliedWork takes the word of the state machine that a step is done.
+// appliedWork handles the state machine's report that an ApplyWork is done.
 func (l *Loop) appliedWork(e Applied) {
 	if e.Work.Restore != nil {
 		l.restoreUnderWay = false
@@ -134,32 +137,33 @@ func (l *Loop) appliedWork(e Applied) {
 		l.settleRestored(e.Work.Restore)
 		l.settleRestoredChange(e.Work.Restore)
 	} else if n := len(e.Work.Entries); n > 0 {
-		overtaken := l.restoring != nil || l.restoreUnderWay
-		if !overtaken {
-			l.check(e)
+		restoreFollows := l.restoring != nil || l.restoreUnderWay
+		if !restoreFollows {
+			l.forwardSelfCheck(e)
 		}
 		l.applied = e.Work.Entries[n-1].Index
 		l.snapshots.applied(e.Work.Entries, l.options.CommandBytes)
 		l.settleApplied(e.Work.Entries, e.Results)
 		l.settleChange(e.Work.Entries)
-		if overtaken {
-			// The core goes on from the snapshot that is restored after this.
+		if restoreFollows {
+			// A snapshot will be restored after these entries. The core has already moved on to that
+			// snapshot, so it must not hear of their older index.
 			return
 		}
 	}
 	l.core.Applied(l.applied)
-	l.notePark()
+	l.failRequestsIfParked()
 	l.releaseReads()
 }
 
-// isMember tells whether the active configuration has this member.
+// isMember reports whether this member is in the active configuration.
 func (l *Loop) isMember() bool {
 	active := l.core.ActiveMembership()
 	_, ok := active.Membership.Member(l.options.Core.ID)
 	return ok
 }
 
-// newID names something that the loop asks of the core.
+// newID returns a new ID for a request from the loop to the core.
 func (l *Loop) newID() raft.RequestID {
 	l.sequence++
 	return raft.RequestID{Boot: l.options.Boot, Sequence: l.sequence}
@@ -178,9 +182,9 @@ func (l *Loop) answer(a Answer) {
 func (l *Loop) LastWord() *raft.Write {
 	hard := l.core.HardState(l.core.Durable())
 	installing := l.writing != nil && l.writing.Snapshot != nil || l.core.InstallPending()
-	marks := hard.Parked && (l.writing != nil || !l.core.SavedParked())
-	renews := hard.Commit > l.core.SavedCommit() && l.core.Space() != raft.SpaceFull
-	if installing || !marks && !renews {
+	parkedUnsaved := hard.Parked && (l.writing != nil || !l.core.SavedParked())
+	commitUnsaved := hard.Commit > l.core.SavedCommit() && l.core.Space() != raft.SpaceFull
+	if installing || !parkedUnsaved && !commitUnsaved {
 		return nil
 	}
 	return &raft.Write{HardState: hard, HardStateChanged: true}

@@ -8,15 +8,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// LoopOptions is what a Loop needs. The zero value of each limit means its
-// default.
+// LoopOptions configure a Loop. A limit of zero selects its default.
 type LoopOptions struct {
-	// Core configures the Raft core, State is what the storage held at start.
+	// Core configures the Raft core. State is what the storage held at startup.
 	Core  raft.Config
 	State raft.State
-	// Boot numbers this start of the member, and must be greater than every earlier start's
-	// number. It is part of each request ID and proposal origin, so leftovers of an earlier
-	// start match nothing. Required.
+	// Boot numbers this start of the member, and must be greater than every earlier start's number.
+	// It is part of each request ID and proposal origin, so a reply or log entry from an earlier
+	// start never matches a new request. Required.
 	Boot uint64
 	// MaxProposals and MaxProposalBytes limit the unanswered proposals. The defaults are
 	// 8192 and 64 MiB. At most raft.MaxUnanswered of them are sent to the leader at a time;
@@ -31,8 +30,9 @@ type LoopOptions struct {
 	// bytes as the last snapshot. Defaults 50000 and 64 MiB.
 	SnapshotEntries int
 	SnapshotBytes   int64
-	// CommandBytes, unless nil, returns what a command counts towards SnapshotBytes. A state
-	// machine with compressed commands returns their plain size, which bounds a start's replay.
+	// CommandBytes, unless nil, returns how many bytes a command counts towards SnapshotBytes. A
+	// state machine with compressed commands returns their uncompressed size, so that SnapshotBytes
+	// still bounds the replay at startup.
 	CommandBytes func(command []byte) int
 }
 
@@ -44,14 +44,14 @@ type Options struct {
 	StateMachine StateMachine
 	// TickInterval is the length of one tick. Default 10 ms.
 	TickInterval time.Duration
-	// Now is the clock that stamps a leader's entries. Default time.Now, whose
-	// times hold a monotonic reading.
+	// Now is the clock that stamps a leader's entries. The default is time.Now, which includes a
+	// monotonic reading.
 	Now func() time.Time
-	// MaxReceived bounds the messages that wait for the loop; what exceeds it is
-	// dropped. Default 4096.
+	// MaxReceived bounds the messages that wait for the loop. Further messages are dropped. Default
+	// 4096.
 	MaxReceived int
-	// MaxReceivedBytes bounds the entries and proposals in those messages. One message
-	// is always admitted, and so are those that carry neither. Default 64 MiB.
+	// MaxReceivedBytes bounds the total size of the entries and proposals in those messages. It
+	// never drops a message that has neither, or the only message that has some. Default 64 MiB.
 	MaxReceivedBytes int
 	// Logger receives events for operators. By default nothing is logged.
 	Logger *slog.Logger

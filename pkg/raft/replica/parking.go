@@ -6,24 +6,26 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// A parked member (raft.ParkCause) serves nothing: whoever waits is told so, and so is
-// whoever comes. The state machine goes on with what was handed out before, which nobody
-// gets to see, until a snapshot of another member replaces its state.
+// A parked member (see raft.ParkCause) serves nothing: it fails pending and new requests. The state
+// machine still applies the entries that it already has, but no caller sees the results. Parking
+// ends when another member's snapshot replaces the state.
 
-// check passes on what the state machine says of itself.
-func (l *Loop) check(e Applied) {
+// forwardSelfCheck passes the result of the state machine's SelfCheck to the core, which may park
+// the member.
+func (l *Loop) forwardSelfCheck(e Applied) {
 	for _, s := range e.Hashes {
 		l.core.StateHashed(s)
 	}
 	if e.Stuck {
 		l.core.StateStuck()
 	}
-	l.notePark()
+	l.failRequestsIfParked()
 }
 
-// notePark tells everybody who waits when the member parks. It comes before any result
-// of a state that is known to be wrong by then.
-func (l *Loop) notePark() {
+// failRequestsIfParked fails the pending requests if the member has just parked. It also replaces the answers
+// that are ready but have not left the loop. It must run before answers are handed out, so that no
+// caller gets a result from a state that is known to be wrong.
+func (l *Loop) failRequestsIfParked() {
 	parked := l.core.Parked() != raft.ParkNone
 	if parked && !l.parked {
 		for i, a := range l.effects.Answers {
@@ -37,20 +39,21 @@ func (l *Loop) notePark() {
 		for _, id := range inOrder(l.readers.byID) {
 			l.finishRead(l.readers.byID[id], Answer{Err: ErrParked})
 		}
-		if o := l.orders.changing; o != nil {
-			l.finishOrder(o, Answer{Err: ErrOutcomeUnknown})
+		if o := l.adminRequests.changing; o != nil {
+			l.finishAdminRequest(o, Answer{Err: ErrOutcomeUnknown})
 		}
 		l.failSnapshots(ErrParked)
 	}
 	l.parked = parked
 }
 
-// maxHeldSnapshots bounds the snapshots that wait for one that is being written. It is
-// the last ones that do, for those are what the storage keeps of all that have arrived.
+// maxHeldSnapshots bounds the InstallSnapshot messages that receive holds back. It drops the oldest,
+// because the storage keeps only the snapshots that arrived last.
 const maxHeldSnapshots = 2
 
-// receive hands a message to the core. A snapshot for a parked member waits while the
-// storage writes one of its own, which would count as newer.
+// receive passes a message to the core, with one exception. A parked member holds back an
+// InstallSnapshot while its storage writes a local snapshot. Otherwise the local snapshot, which may
+// be wrong, would count as the newer one.
 func (l *Loop) receive(m raft.Message) {
 	if m.Kind == raft.KindInstallSnapshot && l.snapshots.saving && l.core.Parked() != raft.ParkNone {
 		if len(l.snapshots.held) == maxHeldSnapshots {
@@ -62,7 +65,7 @@ func (l *Loop) receive(m raft.Message) {
 	l.core.Step(m)
 }
 
-// releaseHeld hands over what has waited for the storage.
+// releaseHeld passes the messages that receive held back to the core.
 func (l *Loop) releaseHeld() {
 	held := l.snapshots.held
 	l.snapshots.held = nil
@@ -77,8 +80,8 @@ func (l *Loop) Parked() raft.ParkCause { return l.core.Parked() }
 // Parked returns why the member is parked, or raft.ParkNone. It is cheap.
 func (r *Replica) Parked() raft.ParkCause { return raft.ParkCause(r.parked.Load()) }
 
-// publishParking lets others see whether the member is parked, and tells the log what an
-// operator must know.
+// publishParking updates the value that Parked returns. It logs when the member parks or recovers,
+// and when the states of members differ.
 func (r *Replica) publishParking() {
 	if at := r.loop.core.Disagreement(); at != r.disagreement {
 		if at > r.disagreement {

@@ -4,29 +4,30 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// proposals tracks what became of each proposal until it is answered. One is
-// queued while it waits for a leader, sent once it was offered to one, placed
-// once that leader has said that it appended it, and answered when the first copy
-// of it is applied here. It is offered again, under the same origin, whenever its
-// last offer has come to nothing or may have.
+// proposals tracks each proposal until it is answered. A proposal goes through the states of
+// proposalState. If an attempt fails, or may have failed, the proposal is queued again.
+//
+// Every attempt carries the same raft.Origin. The log may therefore get several copies, and the
+// state machine applies only the first.
 type proposals struct {
-	// member and boot are those of every origin.
+	// member and boot go into the raft.Origin of every proposal.
 	member raft.MemberID
 	boot   uint64
 
 	byID map[raft.RequestID]*proposal
-	// byAttempt finds a sent proposal by the ID under which the core got it. Each
-	// time it is offered it gets a new one, so that a repeated refusal of an
-	// earlier attempt can't be taken for that of a later one.
+	// byAttempt finds a sent proposal by the ID of its current attempt. Each attempt has a new ID,
+	// so a duplicated refusal of an earlier attempt can't be mistaken for a refusal of this one.
 	byAttempt map[raft.RequestID]*proposal
-	// queued wait for the next call of the core, refused for the end of their pause.
+	// queued holds the proposals for the next flushProposals. refused holds those that a leader
+	// refused, until their pause ends.
 	queued  []*proposal
 	refused []*proposal
-	// open lists what was offered by sequence: the first has sequence answered+1,
-	// and all up to answered are done.
+	// open holds the proposals that have a sequence number, in order: open[i] has the number
+	// answered+1+i. All proposals with numbers up to answered are done.
 	open     []*proposal
 	answered uint64
-	bytes    int
+	// bytes is the size of the commands in byID.
+	bytes int
 
 	// ticks counts ticks, and appliedTerm is the term of the last applied entry.
 	ticks       uint64
@@ -36,10 +37,15 @@ type proposals struct {
 type proposalState uint8
 
 const (
+	// proposalQueued: the proposal waits for a leader, or for its next attempt.
 	proposalQueued proposalState = 0
-	proposalSent   proposalState = 1
-	proposalPlaced proposalState = 2
-	proposalDone   proposalState = 3
+	// proposalSent: the core has it, and the leader has not replied yet.
+	proposalSent proposalState = 1
+	// proposalAppended: the leader has reported that it appended the proposal.
+	proposalAppended proposalState = 2
+	// proposalDone: the caller has its answer. After a success, that is when this member applies the
+	// first copy.
+	proposalDone proposalState = 3
 )
 
 type proposal struct {
@@ -47,38 +53,39 @@ type proposal struct {
 	data  []byte
 	frees bool
 	state proposalState
-	// sequence is that of its origin, 0 before it is offered for the first time.
+	// sequence is the number in the proposal's raft.Origin. It is 0 before the first attempt.
 	sequence uint64
-	// attempt is the ID under which the core got it last, in which term, and at
-	// which tick.
+	// attempt, term and attemptTick are the ID, the term and the tick of the last attempt.
 	attempt     raft.RequestID
 	term        raft.Term
-	offeredTick uint64
-	// index is where it was placed.
+	attemptTick uint64
+	// index is where the leader appended the proposal.
 	index raft.Index
-	// pause is how many ticks after its last offer it may be offered to the same
-	// leader again, which refused it.
+	// pause is the backoff after a refusal, in ticks since the last attempt. It applies only while
+	// the term stays the same.
 	pause uint64
-	// postponed means that the leader was freeing disk space at the last offer.
+	// postponed means that the leader refused the last attempt because it was not ready, as while it
+	// frees disk space.
 	postponed bool
-	// doubt is the last term in which an earlier offer may have got it into the
-	// log, 0 when none did; passed tells that a snapshot was restored that may hold
-	// it.
-	doubt  raft.Term
-	passed bool
+	// doubtTerm is the last term in which an earlier attempt may have reached the log, or 0 if none
+	// can have.
+	doubtTerm raft.Term
+	// maybeInSnapshot means that a restored snapshot may include the proposal.
+	maybeInSnapshot bool
 }
 
-// doubtful tells that a refusal of the last offer proves nothing.
-func (one *proposal) doubtful() bool { return one.passed || one.doubt != 0 }
+// mayBeInLog reports whether an earlier attempt may have succeeded. If so, a refusal of the last
+// attempt doesn't prove that the proposal has no effect.
+func (one *proposal) mayBeInLog() bool { return one.maybeInSnapshot || one.doubtTerm != 0 }
 
-// resendTicks is when a proposal is offered again to the same leader, because it
-// has not said a word of it: the message or the answer may be lost. A leader
-// answers at once, and a connection that broke is noticed no sooner.
+// resendTicks is how long a proposal waits for the leader's reply before it is sent again. A leader
+// replies at once, so silence means that the message or the reply was lost. A shorter wait would not
+// help, because a broken connection is not noticed sooner.
 const resendTicks = 100
 
-// minPauseTicks is the pause before a proposal is offered again to a leader that had
-// no room for it. It doubles each time, up to maxPauseTicks: each offer carries the
-// data.
+// A leader that is overloaded or out of disk space gets the proposal again after a backoff. The
+// backoff doubles from minPauseTicks to maxPauseTicks, because each attempt carries the whole
+// command.
 const (
 	minPauseTicks = 20
 	maxPauseTicks = 100
@@ -92,7 +99,7 @@ func newProposals(o *LoopOptions) proposals {
 	}
 }
 
-// propose takes a new proposal, or refuses it.
+// propose queues a new proposal, or refuses it at once.
 func (l *Loop) propose(e Proposed) {
 	p := &l.proposals
 	if len(e.Data) > l.maxCommandBytes {
@@ -113,8 +120,8 @@ func (l *Loop) propose(e Proposed) {
 	p.queue(one)
 }
 
-// queue adds a proposal behind those that wait for a leader. Callers that gave up
-// leave theirs behind; they are cleared away when they are the greater part.
+// queue appends a proposal to the queue. Cancelled proposals stay in the queue, so it removes them
+// when they make up more than half of it.
 func (p *proposals) queue(one *proposal) {
 	if len(p.queued) > 2*len(p.byID)+64 {
 		waiting := p.queued[:0]
@@ -129,16 +136,16 @@ func (p *proposals) queue(one *proposal) {
 	p.queued = append(p.queued, one)
 }
 
-// requeue puts proposals before all others that wait for a leader: those that
-// have a sequence never wait for one that has none.
-func (p *proposals) requeue(again []*proposal) {
-	if len(again) > 0 {
-		p.queued = append(again, p.queued...)
+// requeue puts retries at the front of the queue. A retry already has a sequence number, and must
+// not wait behind a new proposal that can't get one while open is full.
+func (p *proposals) requeue(retries []*proposal) {
+	if len(retries) > 0 {
+		p.queued = append(retries, p.queued...)
 	}
 }
 
-// flushProposals hands the queued proposals to the core once a leader is known, as
-// many as may be under way.
+// flushProposals passes the queued proposals to the core if a leader is known. At most
+// raft.MaxUnanswered proposals are open at a time.
 func (l *Loop) flushProposals() {
 	p := &l.proposals
 	leader, term := l.core.Leader()
@@ -159,7 +166,7 @@ func (l *Loop) flushProposals() {
 			p.open = append(p.open, one)
 			one.sequence = p.answered + uint64(len(p.open))
 		}
-		one.state, one.term, one.offeredTick, one.attempt = proposalSent, term, p.ticks, l.newID()
+		one.state, one.term, one.attemptTick, one.attempt = proposalSent, term, p.ticks, l.newID()
 		p.byAttempt[one.attempt] = one
 		batch = append(batch, raft.Proposal{
 			ID: one.attempt, Data: one.data, FreesSpace: one.frees,
@@ -175,9 +182,9 @@ func (l *Loop) flushProposals() {
 	}
 }
 
-// tickProposals queues what was refused and has paused, or can be offered to another
-// leader, and what a leader has not said a word of. Who is no member has no leader to
-// wait for.
+// tickProposals queues two kinds of retries: refused proposals whose pause or term has ended, and
+// sent proposals that got no reply within resendTicks. A removed member will never have a leader, so
+// it fails its queued proposals.
 func (l *Loop) tickProposals() {
 	p := &l.proposals
 	p.ticks++
@@ -190,13 +197,13 @@ func (l *Loop) tickProposals() {
 		p.queued = nil
 	}
 	_, term := l.core.Leader()
-	var again []*proposal
+	var retries []*proposal
 	paused := p.refused[:0]
 	for _, one := range p.refused {
 		switch {
 		case one.state == proposalDone:
-		case one.term != term || p.ticks-one.offeredTick >= one.pause:
-			again = append(again, one)
+		case one.term != term || p.ticks-one.attemptTick >= one.pause:
+			retries = append(retries, one)
 		default:
 			paused = append(paused, one)
 		}
@@ -205,33 +212,36 @@ func (l *Loop) tickProposals() {
 	p.refused = paused
 	if p.ticks%(resendTicks/10) == 0 {
 		for _, one := range p.open {
-			if one.state == proposalSent && p.ticks-one.offeredTick >= resendTicks {
-				one.doubt = one.term
-				again = append(again, p.takeBack(one))
+			if one.state == proposalSent && p.ticks-one.attemptTick >= resendTicks {
+				one.doubtTerm = one.term
+				retries = append(retries, p.takeBack(one))
 			}
 		}
 	}
-	p.requeue(again)
+	p.requeue(retries)
 }
 
-// takeBack makes a proposal wait for a leader again.
+// takeBack ends a proposal's current attempt and marks it as queued. The caller adds it to a queue
+// or answers it.
 func (p *proposals) takeBack(one *proposal) *proposal {
 	delete(p.byAttempt, one.attempt)
 	one.state = proposalQueued
 	return one
 }
 
-// place notes that the core, or the leader, appended a proposal, or deals with its
-// refusal. A refusal is final for the attempt, save by a member that doesn't lead any
-// more; unless an attempt is in doubt, the proposal was certainly not appended.
-func (l *Loop) place(r raft.ProposalResult) {
+// handleProposalResult handles the leader's reply to an attempt: appended or refused.
+//
+// A refusal proves that this attempt was not appended. The exception is ReasonNotLeader: that member
+// may have appended a duplicate of the message while it still led. The caller gets a refusal as an
+// error only if no attempt may be in the log. Otherwise the proposal is retried.
+func (l *Loop) handleProposalResult(r raft.ProposalResult) {
 	one := l.proposals.byAttempt[r.ID]
 	if one == nil {
 		return
 	}
 	if r.Reason == raft.ReasonNone {
 		delete(l.proposals.byAttempt, r.ID)
-		one.state, one.index = proposalPlaced, r.Index
+		one.state, one.index = proposalAppended, r.Index
 		return
 	}
 	var err error
@@ -243,13 +253,13 @@ func (l *Loop) place(r raft.ProposalResult) {
 	case raft.ReasonTooLarge:
 		err = ErrTooLarge
 	case raft.ReasonNotMember:
-		// This member was removed, and learns of nothing that comes after.
+		// This member was removed, so it won't see later entries.
 		l.proposals.takeBack(one).giveUp(l, ErrNoLeader)
 		return
 	case raft.ReasonNotLeader:
-		one.doubt = one.term
+		one.doubtTerm = one.term
 	}
-	if err != nil && !one.doubtful() {
+	if err != nil && !one.mayBeInLog() {
 		l.finish(one, Answer{Err: err})
 		return
 	}
@@ -261,8 +271,7 @@ func (l *Loop) place(r raft.ProposalResult) {
 	l.proposals.refused = append(l.proposals.refused, l.proposals.takeBack(one))
 }
 
-// nextPause returns the pause after a refusal: none to speak of, unless there was no
-// room.
+// nextPause returns the backoff after a refusal. It is 0 unless the leader had no room.
 func (one *proposal) nextPause(noRoom bool) uint64 {
 	if !noRoom {
 		return 0
@@ -270,9 +279,11 @@ func (one *proposal) nextPause(noRoom bool) uint64 {
 	return min(max(2*one.pause, minPauseTicks), maxPauseTicks)
 }
 
-// settleApplied answers the proposals among applied entries, and offers again those
-// that can't follow any more: a proposal gets into the log in the term in which it
-// was offered or not at all, and the terms of a log only grow.
+// settleApplied answers this member's proposals among the applied entries.
+//
+// When the entries reach a new term, it also retries the proposals that were sent in an earlier one.
+// Those can no longer be committed: an attempt is appended in its own term or not at all, and terms
+// never decrease along a log.
 func (l *Loop) settleApplied(entries []raft.Entry, results []any) {
 	p := &l.proposals
 	for i := range entries {
@@ -289,50 +300,53 @@ func (l *Loop) settleApplied(entries []raft.Entry, results []any) {
 		return
 	}
 	p.appliedTerm = term
-	var again []*proposal
+	var retries []*proposal
 	for _, one := range p.open {
 		if one.state == proposalDone {
 			continue
 		}
-		if one.doubt < term {
-			one.doubt = 0
+		if one.doubtTerm < term {
+			one.doubtTerm = 0
 		}
 		if one.state != proposalQueued && one.term < term {
-			again = append(again, p.takeBack(one))
+			retries = append(retries, p.takeBack(one))
 		}
 	}
-	p.requeue(again)
+	p.requeue(retries)
 }
 
-// settleRestored offers again what a restored snapshot may hold: the state machine
-// knows the result. What was placed behind the snapshot, in an earlier term than that
-// of its end, is offered again too: the terms of a log only grow, so it is gone.
+// settleRestored retries proposals after the state machine has restored a snapshot:
+//
+//   - The snapshot may include the proposal. The state machine then recognizes the retry as a
+//     duplicate, and returns the first result.
+//   - The proposal was appended after the snapshot's index, but in a term before the snapshot's.
+//     That entry was overwritten, because terms never decrease along a log.
 func (l *Loop) settleRestored(meta *raft.SnapshotMeta) {
 	p := &l.proposals
 	p.appliedTerm = meta.Term
-	var again []*proposal
+	var retries []*proposal
 	for _, one := range p.open {
 		switch {
 		case one.state == proposalDone:
-		case one.state == proposalPlaced && one.index > meta.Index && !one.doubtful():
+		case one.state == proposalAppended && one.index > meta.Index && !one.mayBeInLog():
 			if one.term < meta.Term {
-				again = append(again, p.takeBack(one))
+				retries = append(retries, p.takeBack(one))
 			}
-		case one.state == proposalQueued && !one.doubtful():
+		case one.state == proposalQueued && !one.mayBeInLog():
 		default:
-			one.passed = true
+			one.maybeInSnapshot = true
 			if one.state != proposalQueued {
-				again = append(again, p.takeBack(one))
+				retries = append(retries, p.takeBack(one))
 			}
 		}
 	}
-	p.requeue(again)
+	p.requeue(retries)
 }
 
-// giveUp answers a proposal that is offered no more: with err when it certainly
-// never gets into the log.
+// giveUp stops retrying a proposal. The caller gets err if the proposal can never reach the log, and
+// ErrOutcomeUnknown otherwise.
 func (one *proposal) giveUp(l *Loop, err error) {
-	if one.state != proposalQueued || one.doubtful() {
+	if one.state != proposalQueued || one.mayBeInLog() {
 		err = ErrOutcomeUnknown
 	}
 	l.finish(one, Answer{Err: err})

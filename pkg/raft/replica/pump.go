@@ -11,75 +11,76 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// work is one order for the state machine's goroutine.
+// work is one task for the state machine's goroutine.
 type work struct {
 	apply    ApplyWork
 	snapshot bool
 }
 
-// maxWorks is more than the loop ever has under way: the core hands out a few
-// batches at most before it hears that one was applied, then one restore and one
-// view can follow. So the loop never blocks on it.
+// maxWorks is the capacity of Replica.works, large enough that the loop never blocks on it. The core
+// hands out only a few batches before it needs an Applied event. At most one restore and one
+// snapshot view can follow them.
 const maxWorks = 64
 
-// maxDrain bounds the events of one wake-up, so that ticks and answers are never
-// far away.
+// maxDrain bounds the events that one pass of the loop handles, so that a flood can't delay ticks
+// and answers.
 const maxDrain = 4096
 
-// The loop is run by whoever brings it something, unless somebody else is running it:
-// by the goroutine that waits for an answer, reads a connection or has written to the
-// disk. That spares waking another one, which costs more than all that the loop does.
-// They take one look each, which takes everything that waits, so batches form by
-// themselves; what comes meanwhile is left to the loop's own goroutine, so that nobody
-// is kept from other work for long.
+// The goroutine that brings an event also runs the loop, if loopMu is free. That may be a caller, a
+// goroutine that reads a connection, or the storage's goroutine. Waking a dedicated goroutine
+// instead would cost more than the loop's work.
+//
+// Such a goroutine makes one pass, which handles all queued events, so batches grow with load. It
+// leaves events that arrive during the pass to runLoop, and can soon return to its own work.
 
-// runLoop is the loop's own goroutine: it brings the ticks, and takes what others
-// leave. It holds running when it begins and when it ends.
+// runLoop is the loop's own goroutine. It delivers ticks, and handles the events that other
+// goroutines left. It holds loopMu on entry and on return.
 func (r *Replica) runLoop(ctx context.Context) error {
 	ticker := time.NewTicker(r.options.TickInterval)
 	defer ticker.Stop()
-	r.carryOut()
+	r.performEffects()
 	for r.failure == nil {
-		r.release()
+		r.unlockLoop()
 		select {
 		case <-ctx.Done():
-			r.running.Lock()
+			r.loopMu.Lock()
 			return context.Cause(ctx)
 		case <-ticker.C:
-			r.running.Lock()
-			r.tellTime()
+			r.loopMu.Lock()
+			r.updateClock()
 			r.loop.Handle(Tick{})
-			r.look()
-		case <-r.left:
-			r.running.Lock()
-			r.look()
+			r.runPass()
+		case <-r.wake:
+			r.loopMu.Lock()
+			r.runPass()
 		case reply := <-r.statuses:
-			r.running.Lock()
+			r.loopMu.Lock()
 			reply <- r.loop.Status()
 		}
 	}
 	return r.failure
 }
 
-// run runs the loop, unless somebody else does or is about to: that one sees what was
-// brought.
-func (r *Replica) run() {
-	if !r.gathering.CompareAndSwap(false, true) {
+// tryRun makes one pass of the loop, unless another goroutine is making one or is about to. In that
+// case the caller's event is still handled: by that pass, or by runLoop after it.
+func (r *Replica) tryRun() {
+	if !r.passPending.CompareAndSwap(false, true) {
 		return
 	}
-	// Whoever is about to ask for something as well does so first. On a busy machine
-	// this may take long, so it is done before the lock is taken: ticks go past it.
+	// Yield, so that other goroutines can queue their events for the same pass. On a busy machine
+	// this may take long, so it happens before taking the lock, where it can't delay ticks.
 	runtime.Gosched()
-	r.gathering.Store(false)
-	if r.running.TryLock() {
+	r.passPending.Store(false)
+	if r.loopMu.TryLock() {
 		defer endProcessOnPanic()
-		r.look()
-		r.release()
+		r.runPass()
+		r.unlockLoop()
 	}
 }
 
-// endProcessOnPanic is for goroutines of others, which may survive a panic, as those of
-// an HTTP server do. A member that has found itself wrong must not.
+// endProcessOnPanic makes a panic in the loop fatal. The loop may run on a goroutine that recovers
+// from panics, such as an HTTP handler's. A member that has violated an invariant must not keep
+// running, so the panic is raised again on a new goroutine.
 func endProcessOnPanic() {
 	if cause := recover(); cause != nil {
 		go panic(fmt.Sprintf("%v\n\n%s", cause, debug.Stack()))
@@ -87,30 +88,30 @@ func endProcessOnPanic() {
 	}
 }
 
-// release lets others run the loop, and sees to it that what they brought is looked at.
-func (r *Replica) release() {
+// unlockLoop releases loopMu. It wakes runLoop if events are still queued or the loop has failed.
+func (r *Replica) unlockLoop() {
 	failed := r.failure != nil
-	r.running.Unlock()
+	r.loopMu.Unlock()
 	if failed || len(r.feedback)+len(r.received)+len(r.requests) > 0 {
 		select {
-		case r.left <- struct{}{}:
+		case r.wake <- struct{}{}:
 		default:
 		}
 	}
 }
 
-// look takes what waits for the loop and does what follows.
-func (r *Replica) look() {
+// runPass handles the queued events and performs their effects. The caller holds loopMu.
+func (r *Replica) runPass() {
 	if r.failure != nil {
 		return
 	}
-	r.tellTime()
+	r.updateClock()
 	r.drain()
-	r.carryOut()
+	r.performEffects()
 }
 
-// tellTime comes before whatever else the loop is told in one wake-up.
-func (r *Replica) tellTime() {
+// updateClock gives the loop the current time. It must precede all other events of a pass.
+func (r *Replica) updateClock() {
 	now := r.options.Now()
 	r.loop.Handle(TimeIs{
 		WallMillis:      uint64(max(now.UnixMilli(), 0)),
@@ -118,7 +119,7 @@ func (r *Replica) tellTime() {
 	})
 }
 
-// drain takes what else waits, without blocking.
+// drain passes up to maxDrain queued events to the loop, without blocking.
 func (r *Replica) drain() {
 	for range maxDrain {
 		select {
@@ -128,29 +129,29 @@ func (r *Replica) drain() {
 			r.receivedBytes.Add(-payloadBytes(&m))
 			r.loop.Handle(Received{Message: m})
 		case q := <-r.requests:
-			r.take(q)
+			r.acceptRequest(q)
 		default:
 			return
 		}
 	}
 }
 
-// take registers a caller and hands its event to the loop.
-func (r *Replica) take(q request) {
+// acceptRequest records where a caller's answer goes, and passes its event to the loop.
+func (r *Replica) acceptRequest(q request) {
 	if q.reply != nil {
 		r.waiters[q.id] = q.reply
 	}
 	r.loop.Handle(q.event)
 }
 
-// carryOut does what the loop wants done. Nothing in it blocks.
-func (r *Replica) carryOut() {
+// performEffects performs the loop's effects. It never blocks.
+func (r *Replica) performEffects() {
 	effects, err := r.loop.Effects()
 	if err != nil {
 		r.failure = fmt.Errorf("replica: reading the log: %w", err)
 		return
 	}
-	// Before anybody gets an answer: who looks after that must not find it serving.
+	// Publish before answering: a caller that got ErrParked must also see it in Parked.
 	r.publishParking()
 	if len(effects.Send) > 0 {
 		r.options.Sender.Send(effects.Send)
@@ -179,7 +180,8 @@ func (r *Replica) carryOut() {
 	r.publish()
 }
 
-// deliver hands answers to their callers, each of which has room for one.
+// deliver sends answers to their callers. It never blocks, because each reply channel buffers one
+// answer.
 func (r *Replica) deliver(answers []Answer) {
 	for _, a := range answers {
 		if reply, ok := r.waiters[a.ID]; ok {
@@ -189,11 +191,11 @@ func (r *Replica) deliver(answers []Answer) {
 	}
 }
 
-// report brings an event back to the loop.
+// report queues the result of background work for the loop.
 func (r *Replica) report(e Event) {
 	select {
 	case r.feedback <- e:
-		r.run()
+		r.tryRun()
 	case <-r.ending:
 	}
 }
@@ -201,8 +203,8 @@ func (r *Replica) report(e Event) {
 // spaceInterval is how often the storage is asked how much room its disk has.
 const spaceInterval = 100 * time.Millisecond
 
-// runStorage makes Writes durable, one after the other. Its first error ends the
-// replica: a sync that failed may have lost what it claims to hold.
+// runStorage saves Writes, one at a time. The first error stops the replica, because after a failed
+// sync the storage may have lost data that it seems to hold.
 func (r *Replica) runStorage(ctx context.Context) error {
 	ticker := time.NewTicker(spaceInterval)
 	defer ticker.Stop()
@@ -214,11 +216,10 @@ func (r *Replica) runStorage(ctx context.Context) error {
 		case <-ticker.C:
 			r.measureSpace()
 		case w := <-r.writes:
-			// The disk may have filled up since the core was told that it had room.
-			// This one Write still goes, or term and vote would wait behind it; the
-			// room that storages hold back is many times its size. The loop hears of
-			// a full disk before it hears that the Write is durable, and then hands
-			// out no other with entries.
+			// The disk may have filled up since the core last heard that it had room. This Write is
+			// saved anyway, or the term and vote would be stuck behind it. The storage's reserve is
+			// many times its size. measureSpace reports a full disk before the Saved event, so the
+			// core issues no further Write with entries.
 			if w.NeedsDisk() {
 				if err := r.options.Storage.Save(w); err != nil {
 					return fmt.Errorf("replica: writing the log: %w", err)
@@ -230,7 +231,7 @@ func (r *Replica) runStorage(ctx context.Context) error {
 	}
 }
 
-// runStateMachine applies what is committed, in order.
+// runStateMachine applies entries, restores snapshots and takes views, in the loop's order.
 func (r *Replica) runStateMachine(ctx context.Context) error {
 	applied := r.options.State.Snapshot.Index
 	for {
@@ -254,22 +255,22 @@ func (r *Replica) runStateMachine(ctx context.Context) error {
 		default:
 			results := r.options.StateMachine.Apply(next.apply.Entries)
 			applied = next.apply.Entries[len(next.apply.Entries)-1].Index
-			hashes, stuck := r.check()
+			hashes, stuck := r.runSelfCheck()
 			r.report(Applied{Work: next.apply, Results: results, Hashes: hashes, Stuck: stuck})
 		}
 	}
 }
 
-// check asks the state machine what it says of itself.
-func (r *Replica) check() (hashes []raft.StateHash, stuck bool) {
+// runSelfCheck calls the state machine's SelfCheck, if it has one.
+func (r *Replica) runSelfCheck() (hashes []raft.StateHash, stuck bool) {
 	if checked, ok := r.options.StateMachine.(SelfCheck); ok {
 		return checked.Check()
 	}
 	return nil, false
 }
 
-// restore replaces the state by the newest snapshot, which must be the one that
-// the core speaks of, and returns its size.
+// restore loads the storage's newest snapshot into the state machine, and returns its size. It fails
+// unless that snapshot is the one that the core expects.
 func (r *Replica) restore(want raft.SnapshotMeta) (sizeBytes int64, err error) {
 	meta, file, err := r.options.Storage.OpenSnapshot()
 	if err != nil {

@@ -6,46 +6,49 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// readers tracks the read barriers. Callers that ask between two calls of the
-// core share one barrier.
+// readers tracks the callers of ReadBarrier. All callers that are queued at one flushReads share one
+// ReadIndex request to the core.
 type readers struct {
-	// byID finds the callers that were not answered yet.
+	// byID holds the callers that have no answer yet.
 	byID map[raft.RequestID]*reader
-	// queued wait for the next call of the core, refused for the next tick.
+	// queued holds the callers for the next flushReads. refused holds those whose request the core
+	// refused, until the next tick.
 	queued  []*reader
 	refused []*reader
-	// groups are the barriers that the core was asked for, oldest first.
+	// groups are the ReadIndex requests that the core has not answered, oldest first.
 	groups []readGroup
-	// waiting know their index and wait for it to be applied, by index.
+	// waiting are the groups that have their read index and wait until it is applied, sorted by
+	// index.
 	waiting []readGroup
-	// retryTicks is when a barrier is asked for again.
+	// retryTicks is how long a ReadIndex request may stay unanswered before it is repeated.
 	retryTicks int
 }
 
+// reader is one caller. It is confirmed once it has a read index, and done once it has its answer.
 type reader struct {
 	id        raft.RequestID
 	confirmed bool
 	done      bool
 }
 
+// readGroup holds the callers that share one ReadIndex request.
 type readGroup struct {
 	id      raft.RequestID
 	readers []*reader
-	// ticks counts since the core was asked.
+	// ticks is the age of the request.
 	ticks int
 	index raft.Index
 }
 
-// minRetryTicks is when an unanswered barrier is asked for again, unless the least
-// election timeout, within which every answer should come, is longer: a reply may be
-// lost. Reads may be repeated at will.
+// minRetryTicks is the lower bound of readers.retryTicks. A reply should arrive within the minimum
+// election timeout, but may be lost. Repeating a ReadIndex request is always safe.
 const minRetryTicks = 15
 
 func newReaders(o *LoopOptions) readers {
 	return readers{byID: map[raft.RequestID]*reader{}, retryTicks: max(o.Core.ElectionTicksMin, minRetryTicks)}
 }
 
-// askRead takes a caller.
+// askRead queues a caller, or refuses it at once.
 func (l *Loop) askRead(e ReadAsked) {
 	if l.parked {
 		l.answer(Answer{ID: e.ID, Err: ErrParked})
@@ -60,8 +63,8 @@ func (l *Loop) askRead(e ReadAsked) {
 	l.readers.queued = append(l.readers.queued, one)
 }
 
-// flushReads asks the core for one barrier for all queued callers. Those that come while
-// one is under way gather for the next, unless that takes longer than a tick.
+// flushReads sends one ReadIndex request for all queued callers. While a request is in flight, new
+// callers collect for the next one, but only until the next tick.
 func (l *Loop) flushReads() {
 	leader, _ := l.core.Leader()
 	if leader == raft.NoMember || len(l.readers.queued) == 0 {
@@ -76,9 +79,11 @@ func (l *Loop) flushReads() {
 	l.core.ReadIndex(group.id)
 }
 
-// tickReads queues again what was refused or not answered for a while, and forgets
-// callers that gave up. A member that gets no entries may learn of indexes for as
-// long as that lasts, and apply none. Who is no member has no leader to ask.
+// tickReads queues the callers again whose request was refused or timed out. A removed member will
+// never have a leader, so it fails its queued callers.
+//
+// It also drops cancelled callers. A member that gets read indexes but no entries never releases its
+// waiting groups, so they would otherwise grow without limit.
 func (l *Loop) tickReads() {
 	r := &l.readers
 	if !l.isMember() {
@@ -108,7 +113,7 @@ func withoutDone(readers []*reader) []*reader {
 	return slices.DeleteFunc(readers, func(one *reader) bool { return one.done })
 }
 
-// resolveRead takes the core's answer to a barrier.
+// resolveRead handles the core's answer to a ReadIndex request.
 func (l *Loop) resolveRead(result raft.ReadResult) {
 	r := &l.readers
 	i := slices.IndexFunc(r.groups, func(g readGroup) bool { return g.id == result.ID })
@@ -118,7 +123,7 @@ func (l *Loop) resolveRead(result raft.ReadResult) {
 	group := r.groups[i]
 	r.groups = slices.Delete(r.groups, i, i+1)
 	if result.Reason == raft.ReasonNotMember {
-		// This member was removed, and gets no further.
+		// This member was removed, so it won't get the entries up to any read index.
 		for _, one := range group.readers {
 			l.finishRead(one, Answer{Err: ErrNoLeader})
 		}
@@ -154,7 +159,7 @@ func (l *Loop) releaseReads() {
 	r.waiting = slices.Delete(r.waiting, 0, n)
 }
 
-// cancelRead answers a caller that waits no longer.
+// cancelRead answers a caller that has stopped waiting.
 func (l *Loop) cancelRead(one *reader) {
 	if one.confirmed {
 		l.finishRead(one, Answer{Err: ErrNotCaughtUp})

@@ -8,20 +8,21 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// The order in which effects happen stands here, and only here:
+// This file alone defines the order of effects:
 //
 //	send Messages -> enqueue the Write -> once it is Saved, send its Messages
 //	-> apply Committed (after Restore) -> report Applied -> answer
 //
-// While a Write is under way the core is asked for no other: what needs the
-// disk gathers meanwhile and forms the next batch. Nor is it asked for one that
-// installs a snapshot while the state machine restores another, which must still
-// be the newest when it is opened.
+// While a Write is in flight, the loop takes no other from the core. Changes collect in the
+// meantime, and form the next batch.
+//
+// The loop also takes no Write that installs a snapshot while the state machine restores an earlier
+// one. The restore opens the storage's newest snapshot, and must find the one that it expects.
 
 // Effects returns the work that follows from the events since the last call. After an error,
 // the replica must stop.
 func (l *Loop) Effects() (Effects, error) {
-	l.notePark()
+	l.failRequestsIfParked()
 	for {
 		l.flushProposals()
 		l.flushReads()
@@ -33,7 +34,7 @@ func (l *Loop) Effects() (Effects, error) {
 		if err != nil {
 			return Effects{}, err
 		}
-		l.carry(ready)
+		l.handleReady(ready)
 	}
 	l.releaseWork()
 	l.releaseReads()
@@ -44,24 +45,24 @@ func (l *Loop) Effects() (Effects, error) {
 	return effects, nil
 }
 
-// carry turns one Ready into effects.
-func (l *Loop) carry(ready raft.Ready) {
+// handleReady turns one raft.Ready into effects.
+func (l *Loop) handleReady(ready raft.Ready) {
 	l.send(ready.Messages)
 	if ready.Write != nil {
 		l.writing = ready.Write
 		l.effects.Write = ready.Write
 	}
 	if ready.Restore != nil {
-		// What was committed before belongs to a log that is gone; work that
-		// was released already is done first, in order.
+		// The snapshot replaces the log, so drop the committed entries that still wait here. The
+		// state machine finishes the work that it already has before it restores.
 		l.restoring, l.applying = ready.Restore, nil
 	}
 	if len(ready.Committed) > 0 {
 		l.applying = append(l.applying, ApplyWork{Entries: ready.Committed})
 	}
 	for _, result := range ready.Results {
-		if !l.resolveOrder(result) {
-			l.place(result)
+		if !l.resolveAdminRequest(result) {
+			l.handleProposalResult(result)
 		}
 	}
 	for _, result := range ready.Reads {
@@ -69,7 +70,8 @@ func (l *Loop) carry(ready raft.Ready) {
 	}
 }
 
-// send sorts messages: those that announce a snapshot go with its file.
+// send adds messages to the effects. An InstallSnapshot goes to Stream, because it travels with the
+// snapshot's file.
 func (l *Loop) send(messages []raft.Message) {
 	for _, m := range messages {
 		if m.Kind == raft.KindInstallSnapshot {
@@ -80,7 +82,8 @@ func (l *Loop) send(messages []raft.Message) {
 	}
 }
 
-// saved takes the word of the storage that a Write is durable.
+// saved handles the storage's report that a Write is durable, and sends the messages that waited for
+// it.
 func (l *Loop) saved(id raft.WriteID) {
 	w := l.writing
 	if w == nil || w.ID != id {
@@ -91,8 +94,8 @@ func (l *Loop) saved(id raft.WriteID) {
 	l.send(w.Messages)
 }
 
-// releaseWork hands out what may be applied: a restore only once its snapshot
-// is in place, and nothing that comes after it before.
+// releaseWork passes waiting work to the state machine. A restore waits until the Write that
+// installs its snapshot is durable, and later entries wait behind the restore.
 func (l *Loop) releaseWork() {
 	if l.restoring != nil {
 		if l.writing != nil && l.writing.Snapshot != nil {
@@ -114,8 +117,8 @@ func (l *Loop) Abandon() []Answer {
 	for _, id := range inOrder(l.readers.byID) {
 		l.finishRead(l.readers.byID[id], Answer{Err: ErrStopping})
 	}
-	for _, id := range inOrder(l.orders.byID) {
-		l.finishOrder(l.orders.byID[id], Answer{Err: ErrOutcomeUnknown})
+	for _, id := range inOrder(l.adminRequests.byID) {
+		l.finishAdminRequest(l.adminRequests.byID[id], Answer{Err: ErrOutcomeUnknown})
 	}
 	l.failSnapshots(ErrStopping)
 	answers := l.effects.Answers
@@ -123,7 +126,7 @@ func (l *Loop) Abandon() []Answer {
 	return answers
 }
 
-// inOrder returns the requests of a map in the order in which they came.
+// inOrder returns the IDs of requests in the order of their sequence numbers.
 func inOrder[T any](requests map[raft.RequestID]T) []raft.RequestID {
 	return slices.SortedFunc(maps.Keys(requests), func(a, b raft.RequestID) int {
 		return cmp.Compare(a.Sequence, b.Sequence)

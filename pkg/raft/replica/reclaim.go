@@ -10,21 +10,21 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 //  3. Space is still low: writes fail with ErrDiskFull. The member takes another
 //     snapshot only after a pause, and only if something has changed.
 type reclaim struct {
-	// measured is false for a storage that is no Trimmer.
+	// measured is false if the storage is not a Trimmer.
 	measured bool
 	headroom HeadroomMeasured
-	// trimmed is the index of the snapshot for which the last trim was ordered.
+	// trimmed is the index of the newest snapshot when the last trim started.
 	trimmed raft.Index
-	// asked is set from a caller's request until the next trim is ordered.
+	// asked is true from a TrimAsked event until the next trim starts.
 	asked bool
 	// attempts counts the snapshots started since space became low.
 	attempts int
-	// busyTicks is the time spent on the last snapshot and its trim, idleTicks the
-	// time since.
+	// busyTicks is the time spent on the last snapshot and its trim. idleTicks is the time since
+	// they finished.
 	busyTicks int
 	idleTicks int
-	// startIndex and startBytes are the applied index and the headroom when the last
-	// snapshot or trim started. failed reports its result.
+	// startIndex is the applied index when the last snapshot started. startBytes is the headroom
+	// when the last snapshot or trim started, and failed is true if it failed.
 	startIndex raft.Index
 	startBytes int64
 	failed     bool
@@ -36,7 +36,8 @@ const (
 	// waitedAttempts is the number of snapshots that writes wait for. The second
 	// covers the entries that were in flight during the first.
 	waitedAttempts = 2
-	// settleTicks lets the file system account for removed files.
+	// settleTicks is how long writes still wait after a snapshot or trim, so that the file system
+	// can count removed files as free space.
 	settleTicks = 50
 	// In stage 3, the pause is reclaimPauseTicks plus reclaimPauseTimes the duration of
 	// the last attempt.
@@ -69,7 +70,8 @@ func (l *Loop) writesWait() bool {
 		c.attempts < waitedAttempts && l.applied > s.index
 }
 
-// startSnapshotOrTrim orders one of the two if it is due. Neither is under way.
+// startSnapshotOrTrim starts a snapshot or a trim if one is due. The caller ensures that neither is
+// running.
 func (l *Loop) startSnapshotOrTrim() {
 	c, s := &l.reclaim, &l.snapshots
 	short := l.shortOfSpace()
@@ -105,14 +107,15 @@ func (l *Loop) askTrim(e TrimAsked) {
 	l.answer(Answer{ID: e.ID})
 }
 
-// halfOfHeadroomUsed starts a snapshot in stage 1. The other half takes the entries
-// that arrive while it is written.
+// halfOfHeadroomUsed reports whether a snapshot is due in stage 1: the log since the last snapshot
+// is as large as the remaining headroom. That remainder holds the entries that arrive while the
+// snapshot is written.
 func (l *Loop) halfOfHeadroomUsed() bool {
 	c, s := &l.reclaim, &l.snapshots
 	return c.headroom.Tight && s.pauseTicks == 0 && l.replayed() && s.bytes >= max(c.headroom.Bytes, headroomStep)
 }
 
-// snapshotMayFree starts a snapshot in stages 2 and 3. One entry is reason enough,
+// snapshotMayFree reports whether a snapshot is due in stages 2 and 3. One new entry is enough,
 // because it may have deleted most of the state.
 func (l *Loop) snapshotMayFree() bool {
 	c := &l.reclaim
@@ -122,8 +125,9 @@ func (l *Loop) snapshotMayFree() bool {
 	return c.attempts < waitedAttempts && !c.failed || c.idleTicks >= reclaimPauseTicks+reclaimPauseTimes*c.busyTicks
 }
 
-// replayed reports whether the committed part of the log found at the start is applied.
-func (l *Loop) replayed() bool { return l.applied >= l.core.HardState(l.snapshots.replay).Commit }
+// replayed reports whether the member has applied the committed part of the log that it found at
+// startup.
+func (l *Loop) replayed() bool { return l.applied >= l.core.HardState(l.snapshots.replayEnd).Commit }
 
 func (l *Loop) spaceMeasured(space raft.Space) {
 	l.core.SetSpace(space)

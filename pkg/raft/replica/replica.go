@@ -17,14 +17,14 @@ import (
 type Replica struct {
 	options Options
 	boot    uint64
-	// running is held by whoever runs the loop, and for good before and after Run. It
-	// guards loop, waiters and failure.
-	running sync.Mutex
-	// gathering tells that somebody is about to run the loop.
-	gathering atomic.Bool
-	loop      *Loop
-	waiters   map[raft.RequestID]chan<- Answer
-	// failure is the loop's own, after which it runs no more.
+	// loopMu guards loop, waiters and failure. The goroutine that runs the loop holds it. It stays
+	// locked before and after Run, so the loop can't run then.
+	loopMu sync.Mutex
+	// passPending is true while a goroutine in tryRun is about to run the loop.
+	passPending atomic.Bool
+	loop        *Loop
+	waiters     map[raft.RequestID]chan<- Answer
+	// failure is the loop's fatal error. Once it is set, the loop never runs again.
 	failure error
 	// sequence numbers the requests of callers.
 	sequence atomic.Uint64
@@ -40,35 +40,34 @@ type Replica struct {
 	works    chan work
 	saves    chan SaveSnapshot
 	trims    chan struct{}
-	// left holds a token when something was left to the loop's own goroutine.
-	left chan struct{}
-	// ending is closed when Run begins to end, done when it has ended and every
+	// wake tells runLoop that another goroutine left events in the queues.
+	wake chan struct{}
+	// ending is closed when Run starts to shut down. done is closed when Run has finished and every
 	// request is answered.
 	ending <-chan struct{}
 	done   chan struct{}
 
-	// What others may read at any time.
-	membership atomic.Pointer[raft.MembershipAt]
-	leader     atomic.Uint64
-	applied    atomic.Uint64
-	dropped    atomic.Uint64
-	lastWakeUp atomic.Int64
-	changes    atomic.Uint64
-	parked     atomic.Uint32
-	// wanted tells that a parked member waits for a snapshot of this one.
-	wanted atomic.Bool
-	load   struct{ proposals, proposalBytes, reads atomic.Int64 }
-	// followed is the leader that was followed last, and disagreement where states were
-	// last seen to differ; both belong to publish.
-	followed     raft.MemberID
+	// Any goroutine may read the following atomic fields.
+	membership    atomic.Pointer[raft.MembershipAt]
+	leader        atomic.Uint64
+	applied       atomic.Uint64
+	dropped       atomic.Uint64
+	lastWakeUp    atomic.Int64
+	leaderChanges atomic.Uint64
+	parked        atomic.Uint32
+	// snapshotWanted is true while a parked member waits for a snapshot from this one.
+	snapshotWanted atomic.Bool
+	load           struct{ proposals, proposalBytes, reads atomic.Int64 }
+	// lastLeader is the last known leader. disagreement is the last index at which the members'
+	// states differed. Only publish and publishParking use them.
+	lastLeader   raft.MemberID
 	disagreement raft.Index
 	started      time.Time
-	// clockStart is what Options.Now said when the replica was made.
+	// clockStart is the value of Options.Now in New. The loop's monotonic clock counts from it.
 	clockStart time.Time
 }
 
-// request is a caller's event and, unless it is a cancellation, where its answer
-// goes.
+// request is a caller's event and the channel for its answer. A cancellation has no channel.
 type request struct {
 	id    raft.RequestID
 	event Event
@@ -97,14 +96,14 @@ func New(o Options) (*Replica, error) {
 		works:    make(chan work, maxWorks),
 		saves:    make(chan SaveSnapshot, 1),
 		trims:    make(chan struct{}, 1),
-		left:     make(chan struct{}, 1),
+		wake:     make(chan struct{}, 1),
 		done:     make(chan struct{}),
 		waiters:  map[raft.RequestID]chan<- Answer{},
 		started:  time.Now(),
 
 		clockStart: o.Now(),
 	}
-	r.running.Lock()
+	r.loopMu.Lock()
 	r.publish()
 	return r, nil
 }
@@ -136,8 +135,8 @@ func (r *Replica) Run(parent context.Context) error {
 	return nil
 }
 
-// restoreAtStart brings the state machine to the newest snapshot, from which the
-// loop goes on.
+// restoreAtStart loads the newest snapshot, if there is one, into the state machine. The loop
+// applies the log from there.
 func (r *Replica) restoreAtStart() error {
 	if r.options.State.Snapshot.Index == 0 {
 		return nil
@@ -150,7 +149,7 @@ func (r *Replica) restoreAtStart() error {
 	return nil
 }
 
-// abandon answers all requests that wait when the replica has ended.
+// abandon answers all pending requests after the replica has stopped.
 func (r *Replica) abandon() {
 	for {
 		select {
@@ -166,9 +165,9 @@ func (r *Replica) abandon() {
 	r.deliver(r.loop.Abandon())
 }
 
-// Propose replicates a command and returns the state machine's result for it at
-// this member. Errors are those of this package; ErrOutcomeUnknown, also when
-// ctx ends, means that the command may still take effect.
+// Propose replicates a command and returns the result of this member's state machine. It returns
+// only errors of this package, even if ctx ends. After ErrOutcomeUnknown, the command may still take
+// effect.
 func (r *Replica) Propose(ctx context.Context, command []byte) (result any, index raft.Index, err error) {
 	return r.propose(ctx, Proposed{Data: command})
 }
@@ -217,30 +216,31 @@ func (r *Replica) TakeSnapshot(ctx context.Context) (raft.Index, error) {
 	return a.Index, a.Err
 }
 
-// RequestTrim has a storage that is a Trimmer remove everything that the newest snapshot
-// replaces. It returns before the trim has run. A follower that needs a removed entry gets
-// the snapshot.
+// RequestTrim asks the storage, if it is a Trimmer, to remove everything that the newest snapshot
+// replaces. It returns before the trim has run. A follower that needs a removed entry gets the
+// snapshot.
 func (r *Replica) RequestTrim(ctx context.Context) error {
 	id := r.nextID()
 	return r.ask(ctx, id, TrimAsked{ID: id}, ErrOverloaded).Err
 }
 
 func (r *Replica) nextID() raft.RequestID {
-	// The loop numbers what it asks of the core from 1; callers are far above.
+	// The top bit keeps callers' IDs apart from those of Loop.newID, which count from 1.
 	return raft.RequestID{Boot: r.boot, Sequence: 1<<63 | r.sequence.Add(1)}
 }
 
-// ask hands an event to the loop and waits for its answer. When ctx ends first
-// the loop is told, and says what that means.
-func (r *Replica) ask(ctx context.Context, id raft.RequestID, event Event, full error) Answer {
+// ask passes an event to the loop and waits for the answer. If ctx ends before the event is queued,
+// ask returns errNotQueued. If it ends later, ask cancels the request, and the loop chooses the
+// error: only it knows whether the request may still take effect.
+func (r *Replica) ask(ctx context.Context, id raft.RequestID, event Event, errNotQueued error) Answer {
 	reply := make(chan Answer, 1)
 	select {
 	case r.requests <- request{id: id, event: event, reply: reply}:
-		r.run()
+		r.tryRun()
 	case <-r.done:
 		return Answer{Err: ErrStopping}
 	case <-ctx.Done():
-		return Answer{Err: full}
+		return Answer{Err: errNotQueued}
 	}
 	select {
 	case a := <-reply:
@@ -251,7 +251,7 @@ func (r *Replica) ask(ctx context.Context, id raft.RequestID, event Event, full 
 	}
 	select {
 	case r.requests <- request{id: id, event: Cancelled{ID: id}}:
-		r.run()
+		r.tryRun()
 	case a := <-reply:
 		return a
 	case <-r.done:
@@ -265,8 +265,8 @@ func (r *Replica) ask(ctx context.Context, id raft.RequestID, event Event, full 
 	}
 }
 
-// lastAnswer takes the answer that was given before the replica ended. A request
-// that slipped in afterwards was never looked at.
+// lastAnswer returns the answer that a request got before the replica stopped. A request without one
+// was queued too late for the loop to see it, so it had no effect.
 func lastAnswer(reply <-chan Answer) Answer {
 	select {
 	case a := <-reply:
@@ -284,7 +284,7 @@ func (r *Replica) Receive(m raft.Message) {
 	if total := r.receivedBytes.Add(size); size == 0 || total == size || total <= int64(r.options.MaxReceivedBytes) {
 		select {
 		case r.received <- m:
-			r.run()
+			r.tryRun()
 			return
 		default:
 		}
@@ -318,7 +318,7 @@ func (r *Replica) Status(ctx context.Context) (raft.Status, error) {
 	select {
 	case status := <-reply:
 		return status, nil
-	case <-ctx.Done(): // Whoever runs the loop is kept by something.
+	case <-ctx.Done(): // The goroutine that holds loopMu is stuck.
 		return raft.Status{}, errSilentLoop(ctx)
 	}
 }
@@ -334,8 +334,7 @@ func (r *Replica) Leader() raft.MemberID { return raft.MemberID(r.leader.Load())
 // Applied returns the index that the state machine has reached.
 func (r *Replica) Applied() raft.Index { return raft.Index(r.applied.Load()) }
 
-// Dropped returns how many received messages were dropped because too many
-// waited.
+// Dropped returns how many received messages were dropped because the queue was full.
 func (r *Replica) Dropped() uint64 { return r.dropped.Load() }
 
 // SinceWakeUp returns how long ago the loop last ran. It runs at every tick, so
@@ -348,23 +347,24 @@ func (r *Replica) SinceWakeUp() time.Duration {
 // The caller must not modify it.
 func (r *Replica) Membership() raft.MembershipAt { return *r.membership.Load() }
 
-// publish lets others see where the loop stands.
+// publish copies the loop's state into the atomic fields, for other goroutines to read.
 func (r *Replica) publish() {
-	// Another leader may have put another configuration at the same index.
+	// Compare the content too: a new leader may have written a different configuration at the same
+	// index.
 	at, last := r.loop.Membership(), r.membership.Load()
 	if last == nil || last.Index != at.Index || !last.Membership.Equal(&at.Membership) {
 		r.membership.Store(&at)
 	}
 	leader := r.loop.Leader()
 	r.leader.Store(uint64(leader))
-	if leader != raft.NoMember && leader != r.followed {
-		r.followed = leader
-		r.changes.Add(1)
+	if leader != raft.NoMember && leader != r.lastLeader {
+		r.lastLeader = leader
+		r.leaderChanges.Add(1)
 		_, term := r.loop.core.Leader()
 		r.options.Logger.Info("a leader is known", "leader", leader.String(), "term", uint64(term))
 	}
 	r.publishParking()
-	r.wanted.Store(r.loop.core.SnapshotWanted())
+	r.snapshotWanted.Store(r.loop.core.SnapshotWanted())
 	load := r.loop.Load()
 	r.load.proposals.Store(int64(load.Proposals))
 	r.load.proposalBytes.Store(int64(load.ProposalBytes))

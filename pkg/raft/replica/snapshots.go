@@ -6,37 +6,40 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// snapshots decides when the state machine's state is written out, so that the
-// log can be cut. One at a time is under way, in three steps: a frozen view is
-// taken between two applications, it waits until the log up to it is durable,
-// and the storage writes it.
+// snapshots decides when to take a snapshot, so that the log can be compacted. Only one is in
+// progress at a time, and it has three steps:
+//
+//  1. The state machine takes a frozen view between two calls of Apply.
+//  2. The view waits until the log is durable up to its index.
+//  3. The storage writes the view.
 type snapshots struct {
-	// index and sizeBytes are those of the last snapshot.
+	// index and sizeBytes describe the last snapshot.
 	index     raft.Index
 	sizeBytes int64
-	// replay is where the log ended at the start. Until that is applied a snapshot would only
-	// hold up what everybody waits for.
-	replay raft.Index
-	// entries and bytes were applied since, or since the one that is being written;
-	// orderedEntries and orderedBytes before that one.
-	entries        int
-	bytes          int64
-	orderedEntries int
-	orderedBytes   int64
-	// busy from the order of a view to the storage's word, saving from the order to
-	// the storage.
+	// replayEnd is the log's last index at startup. A routine snapshot waits until that index is
+	// applied, because it would slow down the replay that clients are waiting for.
+	replayEnd raft.Index
+	// entries and bytes measure the log that was applied since the last snapshot reached step 3.
+	// savingEntries and savingBytes hold their values at that moment, and are added back if the
+	// snapshot fails.
+	entries       int
+	bytes         int64
+	savingEntries int
+	savingBytes   int64
+	// busy is true during all three steps, and saving during step 3. Both are true during a trim.
+	// viewed is the view in step 2.
 	busy   bool
 	saving bool
 	viewed *Viewed
-	// pauseTicks keeps a failed one from being tried again at once.
+	// pauseTicks counts down the backoff after a failed snapshot.
 	pauseTicks int
-	// asked are the callers who want one, oldest first.
+	// asked holds the callers of TakeSnapshot, oldest first.
 	asked []snapshotRequest
-	// held are snapshots from a leader that have arrived while the storage wrote one.
+	// held holds the InstallSnapshot messages that Loop.receive has delayed.
 	held []raft.Message
 }
 
-// snapshotRequest is a caller who wants a snapshot that includes an index.
+// snapshotRequest is a caller that waits for a snapshot which includes index.
 type snapshotRequest struct {
 	id    raft.RequestID
 	index raft.Index
@@ -66,20 +69,23 @@ func (s *snapshots) applied(entries []raft.Entry, commandBytes func([]byte) int)
 	}
 }
 
-// restored forgets a view that a received snapshot has overtaken, and that one of the
-// former state failed.
+// restored resets the counters after a received snapshot has replaced the state. It drops a view of
+// the old state, and the backoff from a failed snapshot of that state.
 func (s *snapshots) restored(index raft.Index) {
 	s.index, s.entries, s.bytes = index, 0, 0
-	s.orderedEntries, s.orderedBytes, s.pauseTicks = 0, 0, 0
+	s.savingEntries, s.savingBytes, s.pauseTicks = 0, 0, 0
 	if s.viewed != nil {
 		s.viewed, s.busy = nil, false
 	}
 }
 
-// due tells whether somebody wants a snapshot, or the log has grown enough to be
-// worth one. It may hold a quarter of the last one: it is applied anew at each start,
-// which takes longer than to read a snapshot. While a member catches up it may hold more, or
-// that one would need a snapshot again and again.
+// due reports whether to start a snapshot: a caller or a parked member needs one, or the log has
+// grown enough.
+//
+// The log must pass a limit of the options, and also a quarter of the last snapshot's size. That
+// share is small because replaying the log at startup is slower than loading a snapshot. While a
+// follower catches up, the log may grow to twice the snapshot's size. Otherwise compaction would
+// make the follower need one snapshot after another.
 func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) bool {
 	if len(s.asked) > 0 {
 		return !s.busy
@@ -87,20 +93,21 @@ func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) boo
 	if core.SnapshotWanted() && !s.busy && s.pauseTicks == 0 {
 		return true
 	}
-	worth := s.sizeBytes / 4
+	minLogBytes := s.sizeBytes / 4
 	if core.Space() == raft.SpacePlenty && core.CatchingUp() {
-		worth = 2 * s.sizeBytes
+		minLogBytes = 2 * s.sizeBytes
 	}
-	return !s.busy && s.pauseTicks == 0 && applied >= s.replay && s.bytes >= worth &&
+	return !s.busy && s.pauseTicks == 0 && applied >= s.replayEnd && s.bytes >= minLogBytes &&
 		(s.entries >= o.SnapshotEntries || s.bytes >= o.SnapshotBytes)
 }
 
-// planSnapshot orders the next step.
+// planSnapshot starts a snapshot or trim that is due, or moves a waiting view to the storage.
 func (l *Loop) planSnapshot() {
 	s := &l.snapshots
 	if l.core.Space() == raft.SpaceFull {
-		// Only a snapshot that frees space may use the reserve. It can't wait for
-		// entries that the full disk keeps out.
+		// On a full disk, only a snapshot that frees space may use the storage's reserve. A view
+		// that is ahead of the durable log is dropped, because the entries that it waits for can't
+		// be written.
 		l.failSnapshots(ErrDiskFull)
 		if !l.reclaim.measured || s.viewed != nil && s.viewed.Index > l.core.Durable() {
 			if s.viewed != nil {
@@ -110,7 +117,7 @@ func (l *Loop) planSnapshot() {
 		}
 	}
 	if l.parked {
-		// A state that may be wrong is written nowhere.
+		// The state may be wrong, so it must not be saved.
 		if s.viewed != nil {
 			s.viewed, s.busy = nil, false
 		}
@@ -123,7 +130,7 @@ func (l *Loop) planSnapshot() {
 		return
 	}
 	if s.viewed.Index <= l.core.SnapshotIndex() {
-		// A received snapshot has overtaken it.
+		// A snapshot from the leader already covers the view.
 		s.viewed, s.busy = nil, false
 		l.settleSnapshots(l.core.SnapshotIndex())
 		return
@@ -133,13 +140,13 @@ func (l *Loop) planSnapshot() {
 	}
 	l.effects.SaveSnapshot = &SaveSnapshot{Meta: l.core.SnapshotMeta(s.viewed.Index), Write: s.viewed.Write}
 	s.viewed, s.saving = nil, true
-	// What is applied from here on counts towards the next one, and all of it should
-	// this one fail.
-	s.orderedEntries, s.orderedBytes = s.entries, s.bytes
+	// Entries that are applied from now on count towards the next snapshot. If this one fails, the
+	// earlier entries count again too.
+	s.savingEntries, s.savingBytes = s.entries, s.bytes
 	s.entries, s.bytes = 0, 0
 }
 
-// snapshotSaved takes the word of the storage.
+// snapshotSaved handles the result of a SaveSnapshot.
 func (l *Loop) snapshotSaved(e SnapshotSaved) {
 	s := &l.snapshots
 	s.busy, s.saving = false, false
@@ -147,8 +154,8 @@ func (l *Loop) snapshotSaved(e SnapshotSaved) {
 	defer l.releaseHeld()
 	if e.Err != nil {
 		s.pauseTicks = retrySnapshotTicks
-		s.entries += s.orderedEntries
-		s.bytes += s.orderedBytes
+		s.entries += s.savingEntries
+		s.bytes += s.savingBytes
 		l.failSnapshots(e.Err)
 		return
 	}
@@ -159,7 +166,8 @@ func (l *Loop) snapshotSaved(e SnapshotSaved) {
 	l.settleSnapshots(e.Meta.Index)
 }
 
-// askSnapshot takes a caller's wish for a snapshot of what is applied by now.
+// askSnapshot registers a caller that wants a snapshot of everything applied so far. It answers at
+// once if the last snapshot already includes that.
 func (l *Loop) askSnapshot(e SnapshotAsked) {
 	s := &l.snapshots
 	switch {
@@ -174,7 +182,7 @@ func (l *Loop) askSnapshot(e SnapshotAsked) {
 	}
 }
 
-// settleSnapshots answers the callers who are served by a snapshot at index.
+// settleSnapshots answers the callers whose index is included in a snapshot at index.
 func (l *Loop) settleSnapshots(index raft.Index) {
 	s := &l.snapshots
 	for len(s.asked) > 0 && s.asked[0].index <= index {
@@ -191,8 +199,7 @@ func (l *Loop) failSnapshots(err error) {
 	l.snapshots.asked = nil
 }
 
-// cancelSnapshot answers a caller who waits no longer; the snapshot may still be
-// taken.
+// cancelSnapshot answers a caller that has stopped waiting. The snapshot may still be taken.
 func (l *Loop) cancelSnapshot(id raft.RequestID) {
 	s := &l.snapshots
 	n := slices.IndexFunc(s.asked, func(r snapshotRequest) bool { return r.id == id })

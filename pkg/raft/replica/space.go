@@ -13,12 +13,12 @@ type reportedSpace struct {
 	mu       sync.Mutex
 	space    raft.Space
 	headroom *HeadroomMeasured
-	// tight repeats headroom.Tight for the snapshot writer.
+	// tight is a copy of headroom.Tight, which the snapshot writer reads without mu.
 	tight atomic.Bool
 }
 
-// measureSpace measures the free disk space and reports changes to the loop. A storage
-// that is no SpaceGauge has plenty.
+// measureSpace measures the free disk space and reports changes to the loop. A storage that is not a
+// SpaceGauge always counts as raft.SpacePlenty.
 func (r *Replica) measureSpace() {
 	gauge, ok := r.options.Storage.(SpaceGauge)
 	if !ok {

@@ -15,6 +15,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func must[T any](value T, err error) T {
@@ -51,6 +52,7 @@ func load(file io.Reader, identities ...age.Identity) (*config.View, error) {
 }
 
 func TestEveryCutAndEveryChangedByteIsNoticed(t *testing.T) {
+	tier.Long(t)
 	key := must(age.GenerateX25519Identity())
 	for form, file := range map[string][]byte{"plain": sample(1), "gzip": packed(), "age": packed(key.Recipient())} {
 		whole := must(load(bytes.NewReader(file), key))

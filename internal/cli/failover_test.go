@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // frozen returns an endpoint that accepts connections and never answers.
@@ -58,6 +59,7 @@ var keyedCommands = []struct{ args, in string }{
 }
 
 func TestCommandsPassOverAFrozenMember(t *testing.T) {
+	tier.Long(t)
 	endpoints := frozen(t) + "," + node(t)
 	for _, c := range []struct{ args, want string }{
 		{"put pay k --type application/json --value {}", "1\n"},
@@ -158,6 +160,7 @@ func TestSnapshotReachesTheMembersBehindAFrozenOne(t *testing.T) {
 }
 
 func TestVerifyGivesUpOnAFrozenMemberBeforeItsTimeout(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	got := called(t.Context(), frozen(t), "", "members", "verify", "--timeout", "10m")
 	if got.status != exitFailure || !strings.Contains(got.err, "didn't respond") {

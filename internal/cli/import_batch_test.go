@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // numberedLines is a source with the keys k/0000, k/0001, ... and one JSON-escaped text.
@@ -60,6 +61,7 @@ func wantRun(t *testing.T, url, in, command string, status int, says ...string) 
 }
 
 func TestBatchesUseTheLimitOfTheFeatureLevel(t *testing.T) {
+	tier.Long(t)
 	url := node(t)
 	revisions := func(want uint64, in, command, says string) {
 		t.Helper()

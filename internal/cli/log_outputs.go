@@ -45,7 +45,8 @@ func execEvent(ctx context.Context, env *command.Env, line, cluster string, r cl
 	cmd := command.ShellCommand(ctx, line)
 	cmd.Env = append(os.Environ(), "CONCLAVE_EVENT_CLUSTER="+cluster, "CONCLAVE_EVENT_KINDS="+kinds, fmt.Sprint("CONCLAVE_EVENT_REVISION=", r.Revision))
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay = bytes.NewReader(append(event, '\n')), env.RawErr, env.RawErr, time.Second
-	if err := cmd.Run(); cmd.ProcessState == nil || !cmd.ProcessState.Success() {
+	err := cmd.Run()
+	if cmd.ProcessState == nil || !cmd.ProcessState.Success() {
 		return errors.Join(ctx.Err(), err)
 	}
 	return nil

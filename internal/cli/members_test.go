@@ -17,6 +17,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // opsNode is the operations port of a node whose answers the test sets.
@@ -217,6 +218,7 @@ func verifying(index uint64, hash string) func(*opsNode, string) (int, any) {
 }
 
 func TestVerifyComparesTheStatesOfAllNodes(t *testing.T) {
+	tier.Long(t)
 	late := &opsNode{status: admin.Status{StateHashes: []admin.StateHash{{Index: 40, Hash: "aa"}}}, answer: verifying(39, "99")}
 	got := runMembers(t, []*opsNode{{answer: verifying(40, "aa")}, late}, "verify")
 	if got.status != exitOK || !strings.Contains(got.out, "State: the same, compared on 2 nodes up to index 40") ||

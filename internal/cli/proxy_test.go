@@ -8,6 +8,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // Envoy removes the ETag of every reply that it compresses.
@@ -60,6 +62,7 @@ func TestRevokeAndAgentBehindACompressingProxy(t *testing.T) {
 }
 
 func TestARedirectNamesItsTarget(t *testing.T) {
+	tier.Long(t)
 	g := newGuarded(t)
 	ingress := httptest.NewServer(http.RedirectHandler("https://cfg.example/path?state=secret", http.StatusPermanentRedirect))
 	t.Cleanup(ingress.Close)

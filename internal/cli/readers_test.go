@@ -5,6 +5,8 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func readersPage(members string) http.HandlerFunc {
@@ -16,6 +18,7 @@ func readersPage(members string) http.HandlerFunc {
 }
 
 func TestReadersWaitSucceedsOnlyOnEvidence(t *testing.T) {
+	tier.Long(t)
 	const silent = `"complete":true,"counts":{"accepted":2,"silent":1},"matching":1,"readers":[{"name":"c","state":"silent","revision":7}]`
 	for _, c := range []struct {
 		page, flag string

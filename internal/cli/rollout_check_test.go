@@ -12,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // eagerLeader begins the first step when asked for progress, and completes at the first pass.
@@ -35,6 +36,7 @@ func (l eagerLeader) Pass(ctx context.Context, result gate.CheckResult) error {
 }
 
 func TestChecksPassAndWithdraw(t *testing.T) {
+	tier.Long(t)
 	g := newGuarded(t)
 	alone := newLonely()
 	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})

@@ -16,6 +16,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func readYAML(t *testing.T, path string, into any) {
@@ -95,6 +96,7 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 }
 
 func TestArgoCDHealthOfTheOperatorsStatus(t *testing.T) {
+	tier.Long(t)
 	if got := argoHealth(t, v1.KindRaftCluster, fixture.Cluster(3)); got != "Progressing" {
 		t.Errorf("a new cluster is %s", got)
 	}

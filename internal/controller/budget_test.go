@@ -7,9 +7,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestGuardComesAndGoesOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	c := apiServer(t).ready(t)
 	leader := c.reportOf(0)
 	leader.Members = slices.Clone(leader.Members)

@@ -14,9 +14,11 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestOwnCASignsAndIsCopiedToOtherNamespaces(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	team, taken, stale := e.namespace(t), e.namespace(t), e.namespace(t)
 	home := e.namespace(t)
@@ -60,6 +62,7 @@ func TestOwnCASignsAndIsCopiedToOtherNamespaces(t *testing.T) {
 
 // An operator with a Role in one namespace can neither list nodes nor reach other namespaces.
 func TestZonesAndBundlesFollowTheOperatorsRights(t *testing.T) {
+	tier.CI(t)
 	e := privateAPIServer(t)
 	home, team := e.namespace(t), e.namespace(t)
 	noError(t, e.grant(home, "limited"))

@@ -22,6 +22,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // storedCertificates reads the two Secrets.
@@ -66,6 +67,7 @@ func (c *fakeCluster) nudge(what string) {
 }
 
 func TestClusterHasCertificatesWhichAreRenewedOnAWishAndMadeAgainWhenDeleted(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	c.awaitCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
@@ -109,6 +111,7 @@ func TestClusterHasCertificatesWhichAreRenewedOnAWishAndMadeAgainWhenDeleted(t *
 }
 
 func TestSecretOfSomebodyElseStallsTheClusterAndStaysAsItIs(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	theirs := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Namespace: namespace, Name: "cfg-tls"}, Data: map[string][]byte{"tls.key": []byte("theirs")}}
@@ -129,6 +132,7 @@ func TestSecretOfSomebodyElseStallsTheClusterAndStaysAsItIs(t *testing.T) {
 // TestSecretsFollowAnAuthorityThatIsReplaced stores what there should be at each step,
 // with the rights that the chart grants. No operator sees the resource.
 func TestSecretsFollowAnAuthorityThatIsReplaced(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	cluster := fixture.Cluster(3)
 	cluster.Namespace = e.namespace(t)
@@ -170,6 +174,7 @@ func TestSecretsFollowAnAuthorityThatIsReplaced(t *testing.T) {
 // TestRenewalSurvivesFaultsOfEveryCall lets an authority be replaced while calls fail
 // before or after their effect, and the cache lags behind.
 func TestRenewalSurvivesFaultsOfEveryCall(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(4) {
 		cluster := fixture.Cluster(3)
 		cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one

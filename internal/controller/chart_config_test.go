@@ -11,9 +11,12 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apiextensionsv1 "k8s.io/apiextensions-apiserver/pkg/apis/apiextensions/v1"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestAnUpgradeWithOldValuesAddsTheConfigKinds(t *testing.T) {
+	tier.Long(t)
 	i, old := bareAPIServer(t), olderChart(t)
 	values, err := os.ReadFile(filepath.Join(old, "values.yaml"))
 	if err := errors.Join(err, os.Remove(filepath.Join(old, "templates", "config-crds.yaml")),

@@ -161,6 +161,7 @@ func olderChart(t *testing.T) string {
 }
 
 func TestChartIsInstalledUpgradedRolledBackAndUninstalled(t *testing.T) {
+	tier.CI(t)
 	i := bareAPIServer(t)
 	mustHelm(t, "install", "rel", olderChart(t))
 	cluster := i.makeCluster()
@@ -212,6 +213,7 @@ func (i *installation) expectNothingOf(when, release string, lists ...client.Obj
 // The type and the resources outlive an uninstalled release, and a release of
 // another name may take them over.
 func TestChartCanBeInstalledAgainUnderAnotherName(t *testing.T) {
+	tier.Long(t)
 	i := bareAPIServer(t)
 	mustHelm(t, "install", "first", chartDir)
 	cluster := i.makeCluster()
@@ -254,6 +256,7 @@ func (i *installation) expectAdmitted(spec corev1.PodSpec) {
 }
 
 func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
+	tier.Long(t)
 	i := bareAPIServer(t)
 	file := filepath.Join(t.TempDir(), "install.yaml")
 	program := os.Getenv(helmVariable)

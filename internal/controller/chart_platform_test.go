@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // parentChart returns a chart that depends on Conclave's under a name.
@@ -31,6 +32,7 @@ func parentChart(t *testing.T, name string) string {
 }
 
 func TestChartInstallsAsADependency(t *testing.T) {
+	tier.Long(t)
 	i := bareAPIServer(t)
 	for name, deployment := range map[string]string{"conclave": "rel-conclave", "configStore_1": "rel-configstore-1"} {
 		parent := parentChart(t, name)
@@ -44,6 +46,7 @@ func TestChartInstallsAsADependency(t *testing.T) {
 }
 
 func TestChartCanLeaveIDsToThePlatform(t *testing.T) {
+	tier.CI(t)
 	for value, id := range map[string]*int64{"null": new(int64(65532)), "false": new(int64(65532)), "true": nil} {
 		rendered := mustHelm(t, "template", "rel", chartDir, "--set", "platformAssignsIDs="+value)
 		want := &corev1.PodSecurityContext{
@@ -67,6 +70,7 @@ func TestChartCanLeaveIDsToThePlatform(t *testing.T) {
 
 // A resourceFieldRef is atomic, so GitOps tools report drift if the API server adds a field to it.
 func TestChartEnvironmentIsStoredAsRendered(t *testing.T) {
+	tier.Long(t)
 	i := bareAPIServer(t)
 	rendered := mustHelm(t, "template", "rel", chartDir, "--namespace", "default")
 	deployment := documents[unstructured.Unstructured](t, rendered, "Deployment")[0]
@@ -84,6 +88,7 @@ func TestChartEnvironmentIsStoredAsRendered(t *testing.T) {
 }
 
 func TestChartInstallsByTheREADMEAfterTheDemo(t *testing.T) {
+	tier.CI(t)
 	i := bareAPIServer(t)
 	command := regexp.MustCompile(`(?m)^(?:show )?helm ((?:install|upgrade) (?:.*\\\n)*.*)`)
 	// No pod runs on this API server, so --wait would never end.

@@ -77,6 +77,7 @@ func documents[T any](t *testing.T, rendered, kind string) []T {
 }
 
 func TestChartHoldsTheGeneratedSchema(t *testing.T) {
+	tier.CI(t)
 	want, err := os.ReadFile(crdFile)
 	if err != nil {
 		t.Fatal(err)
@@ -101,11 +102,13 @@ func TestChartHoldsTheGeneratedSchema(t *testing.T) {
 }
 
 func TestChartPassesLint(t *testing.T) {
+	tier.CI(t)
 	mustHelm(t, "lint", "--strict", chartDir)
 }
 
 // A number in a file of values comes as one with a fraction.
 func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
+	tier.CI(t)
 	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.4.0", "null": "conclave:0.4.0"} {
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(values, []byte("image:\n  tag: "+tag+"\n"), 0o600); err != nil {
@@ -119,6 +122,7 @@ func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 }
 
 func TestChartPassesTheKeySetURL(t *testing.T) {
+	tier.CI(t)
 	rendered := mustHelm(t, "template", "rel", chartDir, "--set", "jwksURL=https://keys.test/jwks")
 	if args := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.Containers[0].Args; !slices.Contains(args, "--jwks-url=https://keys.test/jwks") {
 		t.Errorf("the operator's arguments are %q", args)
@@ -126,6 +130,7 @@ func TestChartPassesTheKeySetURL(t *testing.T) {
 }
 
 func TestChartRefusesValuesThatItDoesNotKnow(t *testing.T) {
+	tier.CI(t)
 	for _, value := range []string{
 		"bogus=1", "image.name=x", "crd.install=true", "replicaCount=many", "image.pullPolicy=Sometimes",
 		"image.digest=abc", "watchNamespaces={Not_A_Namespace}", "concurrency=0", "metrics.port=8081", "log.level=loud", "jwksURL=http://keys.test",
@@ -141,6 +146,7 @@ func TestChartRefusesValuesThatItDoesNotKnow(t *testing.T) {
 }
 
 func TestChartGrantsTheShippedRulesAndNoMore(t *testing.T) {
+	tier.CI(t)
 	want, err := shippedRules()
 	if err != nil {
 		t.Fatal(err)
@@ -194,6 +200,7 @@ func TestChartGrantsTheShippedRulesAndNoMore(t *testing.T) {
 // The roles that Kubernetes brings for people gain what they say, no more, and only
 // where that is wanted.
 func TestChartLetsPeopleOfANamespaceUseRaftClusters(t *testing.T) {
+	tier.CI(t)
 	for _, mode := range []string{"watchNamespaces=null", "watchNamespaces={a}"} {
 		granted := map[string][]string{}
 		for _, role := range documents[rbacv1.ClusterRole](t, mustHelm(t, "template", "rel", chartDir, "--set", mode), "ClusterRole") {
@@ -223,6 +230,7 @@ func TestChartLetsPeopleOfANamespaceUseRaftClusters(t *testing.T) {
 
 // Helm takes releases of digits and dots; names and labels must stay text.
 func TestChartMakesNamesOfAnyRelease(t *testing.T) {
+	tier.CI(t)
 	for release, want := range map[string]string{
 		"rel": "rel-conclave", "conclave": "conclave", "007": "r007-conclave", "1e3": "r1e3-conclave", "true": "true-conclave",
 		"a.b": "a-b-conclave", strings.Repeat("x", 53): strings.Repeat("x", 53),
@@ -250,6 +258,7 @@ func TestChartMakesNamesOfAnyRelease(t *testing.T) {
 // NetworkPolicies let the operator's pods in by the labels that it is told, and
 // nobody else may bear them.
 func TestChartTellsTheOperatorItsOwnLabels(t *testing.T) {
+	tier.CI(t)
 	rendered := mustHelm(t, "template", "rel", chartDir, "--namespace", "ops")
 	deployment := documents[appsv1.Deployment](t, rendered, "Deployment")[0]
 	args := deployment.Spec.Template.Spec.Containers[0].Args
@@ -275,6 +284,7 @@ func TestChartTellsTheOperatorItsOwnLabels(t *testing.T) {
 
 // Whatever else runs under the operator's account gets no token without asking.
 func TestChartGivesATokenToTheOperatorsPodsAlone(t *testing.T) {
+	tier.CI(t)
 	rendered := mustHelm(t, "template", "rel", chartDir)
 	for who, test := range map[string]struct {
 		mounts *bool
@@ -291,6 +301,7 @@ func TestChartGivesATokenToTheOperatorsPodsAlone(t *testing.T) {
 }
 
 func TestChartGivesNodesTheOperatorsImage(t *testing.T) {
+	tier.CI(t)
 	const digest = "sha256:0123456789012345678901234567890123456789012345678901234567890123"
 	for want, values := range map[string][]string{
 		"conclave:0.4.0":          {},

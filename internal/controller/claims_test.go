@@ -11,10 +11,12 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // What is done to claims that a list by label doesn't show, by a whole operator.
 func TestClaimWithoutALabelIsFoundByItsNameAndNeverDeleted(t *testing.T) {
+	tier.Long(t)
 	c, _, g, passes := memoryCluster(t, 3)
 	passes(60)
 	c.isSettled(g, 3)
@@ -63,6 +65,7 @@ func TestClaimWithoutALabelIsFoundByItsNameAndNeverDeleted(t *testing.T) {
 }
 
 func TestProvisionersWordsAreToldWhileAClaimIsPending(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	class := "nosuch"
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Storage: v1.StorageSpec{StorageClassName: &class}})

@@ -17,9 +17,11 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestClusterBecomesReadyAndNodesLearnThatItExists(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	c.awaitCondition(v1.ConditionAvailable, metav1.ConditionFalse, v1.ReasonBootstrapping)
@@ -73,6 +75,7 @@ func (e *environment) ready(t *testing.T) *fakeCluster {
 }
 
 func TestPassesWithoutAChangeWriteNothing(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	before := e.writes.Load()
@@ -96,6 +99,7 @@ func TestPassesWithoutAChangeWriteNothing(t *testing.T) {
 }
 
 func TestDeletedObjectsComeBack(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	id := c.resource().Status.ClusterID
@@ -113,6 +117,7 @@ func TestDeletedObjectsComeBack(t *testing.T) {
 }
 
 func TestEditedObjectsAreCorrected(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	set := &appsv1.StatefulSet{}
@@ -131,6 +136,7 @@ func TestEditedObjectsAreCorrected(t *testing.T) {
 }
 
 func TestFieldsThatAreNoLongerWantedGo(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Client: v1.ClientSpec{Service: v1.ServiceSpec{
 		Annotations: map[string]string{"lb.test/a": "1", "lb.test/b": "2"},
@@ -151,6 +157,7 @@ func TestFieldsThatAreNoLongerWantedGo(t *testing.T) {
 }
 
 func TestSecretsAreMadeOnceAndNeverOverwritten(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	secret := &corev1.Secret{}
@@ -181,6 +188,7 @@ func TestSecretsAreMadeOnceAndNeverOverwritten(t *testing.T) {
 }
 
 func TestImageThatCannotBePulledIsNamedInACondition(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Image: v1.ImageSpec{Reference: "registry.test/no/such:image"}})
 	c.start()
@@ -195,6 +203,7 @@ func TestImageThatCannotBePulledIsNamedInACondition(t *testing.T) {
 }
 
 func TestSameNameInTwoNamespacesIsTwoClusters(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	a, b := e.ready(t), e.ready(t)
 	if a.resource().Status.ClusterID == b.resource().Status.ClusterID {
@@ -205,6 +214,7 @@ func TestSameNameInTwoNamespacesIsTwoClusters(t *testing.T) {
 }
 
 func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	theirs := &corev1.Service{
@@ -228,6 +238,7 @@ func TestObjectsOfOthersAreLeftAlone(t *testing.T) {
 }
 
 func TestRecreatedResourceTakesUpItsVolumes(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	id := c.resource().Status.ClusterID
@@ -249,6 +260,7 @@ func TestRecreatedResourceTakesUpItsVolumes(t *testing.T) {
 }
 
 func TestPausedClusterIsOnlyWatched(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	cluster := c.resource()
@@ -265,6 +277,7 @@ func TestPausedClusterIsOnlyWatched(t *testing.T) {
 }
 
 func TestOutdatedPodsAreDeletedOneByOne(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	cluster := c.resource()
@@ -317,6 +330,7 @@ func (c *fakeCluster) awaitLeaderOf(g *group, memberID string) {
 }
 
 func TestRefusalOfTheAPIServerIsTold(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Pod: v1.PodSpec{Labels: map[string]string{"not a label": "x"}}})
 	condition := c.awaitCondition(v1.ConditionStalled, metav1.ConditionTrue, v1.ReasonRequestRefused)
@@ -326,6 +340,7 @@ func TestRefusalOfTheAPIServerIsTold(t *testing.T) {
 }
 
 func TestOperatorMayNotListSecretsOrTouchOthersPods(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	operator, err := client.New(e.operatorConfig(operatorAccount), client.Options{Scheme: e.scheme})
 	if err != nil {
@@ -347,6 +362,7 @@ func TestOperatorMayNotListSecretsOrTouchOthersPods(t *testing.T) {
 }
 
 func TestNamespacedOperatorNeedsRightsInItsNamespacesOnly(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	const account = "namespaced-operator"
 	mine, other := e.namespace(t), e.namespace(t)

@@ -15,9 +15,11 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestTheKeySecretIsReadAndEncryptionCannotBeRemoved(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	cluster := &v1.RaftCluster{Spec: v1.RaftClusterSpec{Replicas: 3, Encryption: &v1.EncryptionSpec{SecretName: "keys"}}}
 	cluster.Name, cluster.Namespace = "cfg", e.namespace(t)

@@ -25,6 +25,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // volumes stands in for provisioner and kubelets: each call brings a growing volume one
@@ -78,6 +79,7 @@ func (c *fakeCluster) sizes() string {
 }
 
 func TestVolumesGrowDespiteFaultsOfEveryCall(t *testing.T) {
+	tier.Long(t)
 	for seed := range uint64(2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			cluster := fixture.Cluster(3)
@@ -125,6 +127,7 @@ func TestVolumesGrowDespiteFaultsOfEveryCall(t *testing.T) {
 
 // The class of the volumes doesn't let them grow, until somebody changes that.
 func TestRefusedExpansionIsToldInTheWordsGivenAndBlocksNothing(t *testing.T) {
+	tier.Long(t)
 	const words = "only dynamically provisioned pvc can be resized and the storageclass that provisions the pvc must support resize"
 	cluster := fixture.Cluster(3)
 	cluster.Spec.NetworkPolicy.Mode = v1.NetworkPolicyDisabled // the client in memory can't apply one

@@ -188,6 +188,7 @@ func (c *fakeCluster) keepsVoters(g *group) {
 // TestScalingSurvivesFaultsOfEveryCall scales out and in while calls fail at
 // random, before or after they have had their effect, and the cache lags behind.
 func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
+	tier.Long(t)
 	seeds := tier.Size[uint64](2, 6)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
@@ -236,6 +237,7 @@ func TestScalingSurvivesFaultsOfEveryCall(t *testing.T) {
 // TestNoVoteIsGivenOrTakenOnTheWordOfAnOldCache has the cache show a pod as it was
 // before its deletion began.
 func TestNoVoteIsGivenOrTakenOnTheWordOfAnOldCache(t *testing.T) {
+	tier.Long(t)
 	for name, test := range map[string]struct {
 		replicas int32
 		// until is the last change of the membership before a pod goes, if any.

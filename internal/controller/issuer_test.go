@@ -29,6 +29,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // tokenPath is the way of signing keys from a real API server, through the operator
@@ -99,6 +100,7 @@ func (p *tokenPath) restart(issuer string, keep ...string) {
 }
 
 func TestTokensOfARealAPIServer(t *testing.T) {
+	tier.Long(t)
 	e := privateAPIServer(t)
 	p := &tokenPath{fakeCluster: e.create(t, "default", v1.RaftClusterSpec{Access: &v1.AccessSpec{}}), file: filepath.Join(t.TempDir(), "identity.json")}
 	p.node = identity.New(identity.Options{File: p.file})
@@ -174,6 +176,7 @@ func TestClustersShareOneKeySetReadAndABadReplyKeepsTheLast(t *testing.T) {
 }
 
 func TestPeopleSignInAtTheProviderOfTheSpec(t *testing.T) {
+	tier.CI(t)
 	e, provider := apiServer(t), identitytest.NewProvider(t)
 	p := &tokenPath{fakeCluster: e.create(t, e.namespace(t), v1.RaftClusterSpec{Access: &v1.AccessSpec{}}), file: filepath.Join(t.TempDir(), "identity.json")}
 	p.node = identity.New(identity.Options{File: p.file})

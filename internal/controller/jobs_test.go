@@ -19,6 +19,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var backupClaim = v1.BackupLocation{ClaimName: "backups"}
@@ -42,6 +43,7 @@ func (c *fakeCluster) finishJob(job *batchv1.Job, code int32, message string) {
 }
 
 func TestTheBackupCronJobFollowsTheSpec(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Backup: &v1.BackupSpec{Schedule: "@daily", To: backupClaim}})
 	c.start()
@@ -69,6 +71,7 @@ func TestTheBackupCronJobFollowsTheSpec(t *testing.T) {
 }
 
 func TestACorrectedSpecReplacesTheRestoreJob(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Bootstrap: v1.BootstrapSpec{Restore: &v1.RestoreSpec{From: backupClaim, Name: "typo"}}})
 	set := c.roll("revision-1")
@@ -98,6 +101,7 @@ func privateAPIServer(t *testing.T) *environment {
 }
 
 func TestAnOperatorWithTheReleasedRightsAndSchemaManagesClusters(t *testing.T) {
+	tier.Long(t)
 	e := privateAPIServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Backup: &v1.BackupSpec{Schedule: "@daily", To: backupClaim}})
 	role := &rbacv1.ClusterRole{}

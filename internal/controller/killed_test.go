@@ -343,6 +343,7 @@ func TestOperatorKilledAtAnyStepOfAnyOperationIsFollowedByOneThatEndsIt(t *testi
 // TestOperationsEndWithOperatorsThatNeverOutliveAWrite kills each operator right
 // after the first thing that it has done.
 func TestOperationsEndWithOperatorsThatNeverOutliveAWrite(t *testing.T) {
+	tier.Long(t)
 	for _, operation := range sortedOperations() {
 		t.Run(string(operation), func(t *testing.T) {
 			killed := 0

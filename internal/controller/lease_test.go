@@ -12,6 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // candidate is an operator that competes for the lease, and nothing else.
@@ -61,6 +63,7 @@ func (c *candidate) leads() bool {
 // The rules that the chart grants for it are enough to take the lease, to tell of
 // it and to give it back.
 func TestOperatorsTakeTurnsWithTheRulesOfTheChart(t *testing.T) {
+	tier.Long(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	const account = "turns"

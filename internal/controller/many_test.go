@@ -166,6 +166,7 @@ func (p *process) rested(t *testing.T, passes int) time.Duration {
 // TestManyClustersCostAnOperatorLittle prints what it has measured; with -clusters
 // 1000 those are the figures of docs/contribute/testing.md.
 func TestManyClustersCostAnOperatorLittle(t *testing.T) {
+	tier.Long(t)
 	e := ownAPIServer(t)
 	n := manyClusters
 	namespace := e.namespace(t)
@@ -221,6 +222,7 @@ func (e *environment) restsWithoutAWrite(t *testing.T, who string, operator *pro
 // TestOperatorThatIsKilledIsFollowedByAnother ends the operator that has the lease
 // without giving it a chance to return it, by the rules of the chart.
 func TestOperatorThatIsKilledIsFollowedByAnother(t *testing.T) {
+	tier.Long(t)
 	e := ownAPIServer(t)
 	namespace := e.namespace(t)
 	rules, err := rulesOf("lease-rules.yaml")

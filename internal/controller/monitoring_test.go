@@ -21,6 +21,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	"github.com/conclave-dev/conclave/test/promql"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const monitoringDir = "../../config/monitoring"
@@ -41,6 +42,7 @@ status:
   conditions: [{type: BackupsCurrent}, {type: CABundlesCurrent}, {type: IdentityReady}, {type: AccessGuarded}]`
 
 func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
+	tier.CI(t)
 	e := ownAPIServer(t)
 	namespace := e.namespace(t)
 	rules, err := rulesOf("lease-rules.yaml")
@@ -89,6 +91,7 @@ type monitoringObject struct {
 }
 
 func TestChartInstallsMonitoringFromOneSource(t *testing.T) {
+	tier.CI(t)
 	source := func(name string) string {
 		text, err := os.ReadFile(filepath.Join(monitoringDir, name))
 		noError(t, err)
@@ -128,6 +131,7 @@ func TestChartInstallsMonitoringFromOneSource(t *testing.T) {
 
 // An upgrade with --reuse-values has no monitoring values at all.
 func TestChartInstallsNoMonitoringByDefault(t *testing.T) {
+	tier.CI(t)
 	for _, values := range []string{"replicaCount=1", "monitoring=null"} {
 		if strings.Contains(mustHelm(t, "template", "rel", chartDir, "--set", values), "templates/monitoring.yaml") {
 			t.Errorf("--set %s installs monitoring", values)

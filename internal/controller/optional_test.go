@@ -9,9 +9,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestNetworkPolicyFollowsTheResource(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{NetworkPolicy: v1.NetworkPolicySpec{
 		ClientFrom: []v1.NetworkPeer{

@@ -14,6 +14,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client/interceptor"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // mirrored changes the image of a StatefulSet that is applied, as admission policies do
@@ -30,6 +31,7 @@ func mirrored(request runtime.ApplyConfiguration) error {
 
 // What the API server makes of a request stays as it is, and holds up nothing.
 func TestObjectThatIsKeptOtherwiseThanAskedIsAppliedOnceForEachChange(t *testing.T) {
+	tier.Long(t)
 	admit := func(runtime.ApplyConfiguration) error { return nil }
 	for name, test := range map[string]struct {
 		admit  func(runtime.ApplyConfiguration) error
@@ -81,6 +83,7 @@ func TestObjectThatIsKeptOtherwiseThanAskedIsAppliedOnceForEachChange(t *testing
 }
 
 func TestSomebodysPortHoldsUpNothingOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	c.start()

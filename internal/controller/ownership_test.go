@@ -16,6 +16,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // Somebody has given a claim to the cluster by that label alone, and its member was removed
@@ -73,6 +74,7 @@ func (c *fakeCluster) tied() string {
 
 // On a real API server, with the operator's own rights.
 func TestVolumesFollowTheRetentionOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	for _, test := range []struct {

@@ -16,6 +16,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // completeSpec is valid and has every field that the schema has rules for.
@@ -104,6 +105,7 @@ type variant struct {
 // What the schema takes Validate takes, and what it refuses Validate refuses: it is
 // what stands between the operator and a resource that is older than a rule.
 func TestValidateAndTheSchemaAgree(t *testing.T) {
+	tier.CI(t)
 	variants := variantsOf(t)
 	if len(variants) < 150 {
 		t.Fatalf("the schema gives %d resources to try: has its way of telling rules changed?", len(variants))

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // reconciler makes one whose passes a test calls itself. It reads live.
@@ -84,6 +85,7 @@ func memoryCluster(t *testing.T, replicas int32) (*fakeCluster, *Reconciler, *gr
 }
 
 func TestResourceThatIsBeingDeletedIsLeftToTheGarbageCollector(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.ready(t)
 	cluster := c.resource()

@@ -16,11 +16,13 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // kstatus reports "in progress" while observedGeneration is present and differs
 // from the generation, or Reconciling is True.
 func TestNewClusterIsInProgressUntilReady(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := &fakeCluster{t: t, environment: e, namespace: e.namespace(t), name: "cfg"}
 	created := fromYAML(t, c.namespace, c.name, "{}")
@@ -38,6 +40,7 @@ func TestNewClusterIsInProgressUntilReady(t *testing.T) {
 }
 
 func TestIDsCanBeLeftToThePlatform(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	for want, ids := range map[string]*v1.PodSecurityContext{
 		`[65532,65532,65532,"OnRootMismatch"]`: nil,

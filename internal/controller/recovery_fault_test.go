@@ -136,6 +136,7 @@ func (w *wreck) loseQuorum() {
 // TestRecoverySurvivesFaultsOfEveryCall recovers a cluster while calls fail at random,
 // before or after they have had their effect, and the cache lags behind.
 func TestRecoverySurvivesFaultsOfEveryCall(t *testing.T) {
+	tier.Long(t)
 	seeds := tier.Size[uint64](3, 8)
 	for seed := range seeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var errQuota = errors.New("exceeded quota: no more load balancers")
@@ -24,6 +25,7 @@ var errQuota = errors.New("exceeded quota: no more load balancers")
 // A load balancer is beyond the quota. The cluster forms and grows all the same, the status
 // tells why clients aren't served by one, and it is made once the quota allows it.
 func TestRefusedServiceIsToldAndHoldsUpNothing(t *testing.T) {
+	tier.Long(t)
 	c, r, g, passes := memoryCluster(t, 3)
 	allowed, asked := false, 0
 	r.Client = interceptor.NewClient(c.admin.(client.WithWatch), interceptor.Funcs{

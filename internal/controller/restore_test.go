@@ -10,9 +10,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/envtest"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestARestoredClusterReleasesReadersAfterItsConfigSets(t *testing.T) {
+	tier.CI(t)
 	e := privateAPIServer(t)
 	_, err := envtest.InstallCRDs(e.env.Config, envtest.CRDInstallOptions{Paths: []string{"../../charts/conclave/files/config-crds.yaml"}})
 	if err != nil {

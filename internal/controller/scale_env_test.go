@@ -17,6 +17,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // group is a Raft group that works at once: its configuration, the index of the
@@ -174,6 +175,7 @@ func (c *fakeCluster) scaleTo(replicas int32) {
 }
 
 func TestScaleSubresourceScalesOutAndIn(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", nil)
@@ -195,6 +197,7 @@ func TestScaleSubresourceScalesOutAndIn(t *testing.T) {
 }
 
 func TestLostVolumeIsReplacedOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", nil)

@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // fromYAML makes a RaftCluster of a name and the YAML of its spec.
@@ -33,6 +34,7 @@ func fromYAML(t *testing.T, namespace, name, spec string) *unstructured.Unstruct
 }
 
 func TestDefaultsAreVisible(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	object := fromYAML(t, namespace, "cfg", "{}")
@@ -54,6 +56,7 @@ func TestDefaultsAreVisible(t *testing.T) {
 }
 
 func TestSchemaRefusesNewResources(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	long := strings.Repeat("x", 600)
@@ -113,6 +116,7 @@ func TestSchemaRefusesNewResources(t *testing.T) {
 }
 
 func TestSchemaRefusesChanges(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	withClass, withoutClass, empty, late := "withclass", "withoutclass", "empty", "late"
@@ -169,6 +173,7 @@ func TestSchemaRefusesChanges(t *testing.T) {
 }
 
 func TestScaleSubresourceRefusesWhatTheSchemaRefuses(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{})
 	scale := &autoscalingv1.Scale{Spec: autoscalingv1.ScaleSpec{Replicas: 4}}
@@ -223,6 +228,7 @@ func TestValidateRefusesWhatTheSchemaRefuses(t *testing.T) {
 }
 
 func TestPodsMeetTheRestrictedStandard(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Replicas: 1, Pod: v1.PodSpec{
 		Labels:       map[string]string{"team": "platform"},

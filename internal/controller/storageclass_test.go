@@ -18,6 +18,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // reclass asks for volumes of another class.
@@ -89,6 +90,7 @@ func (c *fakeCluster) classes() string {
 }
 
 func TestWrongStorageClassIsCorrectedBeforeThereIsAVolume(t *testing.T) {
+	tier.Long(t)
 	rates := []int{0, 8}
 	if testing.Short() {
 		rates = rates[1:]
@@ -143,6 +145,7 @@ func TestWrongStorageClassIsCorrectedBeforeThereIsAVolume(t *testing.T) {
 
 // On a real API server, with the operator's own rights.
 func TestWrongStorageClassIsCorrectedOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Storage: v1.StorageSpec{StorageClassName: ptr.To("nosuch")}})
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", nil)
@@ -172,6 +175,7 @@ func (e *environment) growingClass(t *testing.T, name string, growing bool) {
 }
 
 func TestVolumesGrowOnAnAPIServerIfTheirClassAllowsIt(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	e.growingClass(t, "grows", true)
 	e.growingClass(t, "stays", false)

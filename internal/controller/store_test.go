@@ -14,6 +14,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // ChangeStore implements MemberClient.
@@ -50,6 +51,7 @@ func (c *fakeCluster) reportOf(ordinal int32) *admin.Status {
 }
 
 func TestSpecStoreOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	c := apiServer(t).ready(t)
 	leader := c.reportOf(0)
 	leader.Store = fixture.Store()

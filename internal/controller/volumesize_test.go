@@ -11,9 +11,11 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestRefusedExpansionIsLoweredOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	e.growingClass(t, "limited", true)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Replicas: 1, Storage: v1.StorageSpec{StorageClassName: ptr.To("limited")}})
@@ -38,6 +40,7 @@ func TestRefusedExpansionIsLoweredOnAnAPIServer(t *testing.T) {
 }
 
 func TestRefusedFirstSizeIsLoweredOnAnAPIServer(t *testing.T) {
+	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Storage: v1.StorageSpec{Size: *fixture.Quantity("1Pi")}})
 	awaitObject(c, &appsv1.StatefulSet{}, "cfg", nil)

@@ -134,6 +134,7 @@ func (w *walk) take(edits, faultsOneIn int) {
 // TestRandomEditsNeverHarmACluster repeats one of its walks with -first-walk SEED
 // -walks 1.
 func TestRandomEditsNeverHarmACluster(t *testing.T) {
+	tier.Long(t)
 	seeds := *walkSeeds
 	var passes, kept, changes int
 	for seed := *walkFirst; seed < *walkFirst+seeds; seed++ {
@@ -156,6 +157,7 @@ func TestRandomEditsNeverHarmACluster(t *testing.T) {
 // refuses what can't work, objects have generations and the operator has the rights
 // that the chart grants, and no others.
 func TestRandomEditsNeverHarmAClusterOnAnAPIServer(t *testing.T) {
+	tier.Long(t)
 	e := ownAPIServer(t)
 	operator, err := client.New(e.operatorConfig(operatorAccount), client.Options{Scheme: e.scheme})
 	if err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // gathering is a set of nodes that look for each other.
@@ -125,6 +126,7 @@ func TestStrangersAreNotMet(t *testing.T) {
 // TestRandomGatheringsNeverFormTwoClusters lets announcements and wipes happen in
 // any order: at no time do two disks hold different first configurations.
 func TestRandomGatheringsNeverFormTwoClusters(t *testing.T) {
+	tier.Long(t)
 	names := []string{"a", "b", "c", "d", "e"}
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 1))

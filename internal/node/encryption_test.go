@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func writeKeys(t *testing.T, path string, keys ...diskkey.Key) {
@@ -48,6 +49,7 @@ func filesWith(t *testing.T, dir, text string) (paths []string) {
 }
 
 func TestEncryptionTurnedOnUnderLoadLeavesNoPlainValueAndLosesNothing(t *testing.T) {
+	tier.Long(t)
 	const marker = "marker-hunter2"
 	c, key := newTrio(t), diskkey.Key{1}
 	keyFile := filepath.Join(c.base, "keys")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // admin returns a client for the operations port of node i.
@@ -311,6 +312,7 @@ func TestWhatIsNotAllowedIsRefusedWithTheReason(t *testing.T) {
 // A leader that was elected a moment ago has heard nobody for no time at all, not
 // even one that is away.
 func TestANewLeaderDoesNotCountOnAVoterThatItHasYetToHear(t *testing.T) {
+	tier.Long(t)
 	c := newTrio(t)
 	c.alter = func(_ int, o *Options) { // long enough for the request to come in time
 		o.HeartbeatInterval, o.ElectionTimeoutMin, o.ElectionTimeoutMax = 50*time.Millisecond, 2*time.Second, 4*time.Second

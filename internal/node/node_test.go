@@ -195,6 +195,7 @@ func TestThreeNodesFormAClusterThatOutlivesRestartAndLosesNothing(t *testing.T) 
 }
 
 func TestLocalReadsStayYoungWithoutAnybodyAskingForLinearOnes(t *testing.T) {
+	tier.Long(t)
 	c := newTrio(t)
 	for i := range 3 {
 		c.start(i)

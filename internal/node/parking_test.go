@@ -15,6 +15,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // fill writes enough small values through one node that every state is compared.
@@ -64,6 +65,7 @@ func (c *trio) localValue(i int, key string) string {
 // TestANodeWhoseStateDiffersServesNothingUntilItIsHealed lets one node of three apply
 // something else than the log holds, first a follower and then a leader.
 func TestANodeWhoseStateDiffersServesNothingUntilItIsHealed(t *testing.T) {
+	tier.Long(t)
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leader=%t", leads), func(t *testing.T) {
 			c := newTrio(t)

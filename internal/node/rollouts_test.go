@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // followers are readers of the channel live that reject the value "bad".
@@ -58,6 +59,7 @@ func eventually(t *testing.T, done func() (bool, any)) {
 }
 
 func TestLeaderWithdrawsBadValuesAndCompletesGoodOnes(t *testing.T) {
+	tier.CI(t)
 	c := newTrio(t)
 	var endpoints []string
 	for i := range 3 {

@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // answer sends a request and returns status and body, or the error in place of it.
@@ -49,6 +50,7 @@ func (k *keyring) awaitExpiry(i int, end time.Time) {
 // clients write over TLS. Nothing is restarted. At the end the old authority opens
 // no door, and a node that starts anew is let in with what it has now.
 func TestCertificatesAndAuthorityAreRenewedUnderWritesOfWhichNoneFails(t *testing.T) {
+	tier.Long(t)
 	c := newTrio(t)
 	k := newKeyring(c)
 	old, next := k.authority, newAuthority(t)

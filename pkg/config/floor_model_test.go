@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // floorModel is the model with a small history, floods and purges.
@@ -176,6 +177,7 @@ func (m *floorModel) compareNamespace(v *config.View, namespace string) {
 // TestFloorsAndPurgesDoWhatTheModelDoes runs one log on a state that is often restored, and
 // so has other blocks, and on one that never is.
 func TestFloorsAndPurgesDoWhatTheModelDoes(t *testing.T) {
+	tier.Long(t)
 	m := &floorModel{t: t, random: rand.New(rand.NewPCG(3, 4)), l: &log{t: t, state: newFloorModelState()}}
 	m.model = model{keys: modelMap{}, quota: modelQuota, past: map[uint64]modelRevision{0: {}}, outcomes: map[config.Outcome]int{}, floors: true}
 	m.reverts = map[config.Outcome]int{}

@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // draw draws commands of every kind, with and without guards, and who proposed
@@ -101,6 +102,7 @@ func (d *draw) origin() config.Origin {
 // TestARestoredMemberGoesOnLikeTheOthers whatever the log holds, wherever in it the
 // snapshot was made: one of two members is restored from the other now and then.
 func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
+	tier.Long(t)
 	runTwins(t, 1)
 	if seen := runTwins(t, config.AccessLevel); seen[config.OutcomeAccessRace] < steps/3000 {
 		t.Errorf("outcomes %v: the test should see some access races", seen)

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/test/tier"
 )
@@ -35,8 +36,20 @@ func (n *node) expectRecordedReads(dir string, atLeast int) {
 	if len(exchanges) < atLeast {
 		n.t.Fatalf("the fixture has %d reads, want at least %d", len(exchanges), atLeast)
 	}
+	for _, recorded := range exchanges {
+		addCharset(recorded)
+	}
 	for _, difference := range n.replay(exchanges) {
 		n.t.Error(difference)
+	}
+}
+
+// addCharset corrects a recorded render as env, which named no charset up to 0.4.0.
+// Its bytes and its ETag must stay as they were recorded.
+func addCharset(recorded exchange) {
+	isEnv := strings.HasPrefix(recorded.Request.Path, "/v1/render/") && strings.Contains(recorded.Request.Path, "format=env")
+	if isEnv && recorded.Answer.Header["Content-Type"] == "text/plain" && utf8.Valid(recorded.Answer.Bytes) {
+		recorded.Answer.Header["Content-Type"] = "text/plain; charset=utf-8"
 	}
 }
 

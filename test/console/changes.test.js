@@ -1,4 +1,5 @@
 // The change tray, the home page's feed, and Revert.
+// Tier: ci
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { checkAccessible, launch, open } from './harness/browser.js';

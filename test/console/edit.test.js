@@ -1,3 +1,4 @@
+// Tier: ci
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import { after, test } from 'node:test';

@@ -1,3 +1,4 @@
+// Tier: ci
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import { dirname, join } from 'node:path';

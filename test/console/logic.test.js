@@ -1,4 +1,5 @@
 // The modules that need no browser.
+// Tier: ci
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { align, merge } from '../../internal/node/console/static/lib/diff.js';

@@ -1,3 +1,4 @@
+// Tier: ci
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { checkAccessible, launch, open } from './harness/browser.js';

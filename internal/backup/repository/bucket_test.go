@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // behindProxy returns a repository for endpoint. Whatever host it names, every
@@ -36,6 +37,7 @@ func behindProxy(t *testing.T, o S3Options, intercept func(http.ResponseWriter, 
 }
 
 func TestRequestsUseTheGivenHostAndKnownLengths(t *testing.T) {
+	tier.Long(t)
 	for _, host := range []string{"s3.us-east-1.amazonaws.com", "s3.dualstack.us-east-1.amazonaws.com", "storage.googleapis.com", "s3.invalid"} {
 		t.Run(host, func(t *testing.T) {
 			var parts atomic.Int64
@@ -75,6 +77,7 @@ func breakReadBack(w http.ResponseWriter, r *http.Request, times *atomic.Int64) 
 }
 
 func TestRegionLookupAndReadBackAreRetried(t *testing.T) {
+	tier.Long(t)
 	var lookups, breaks atomic.Int64
 	breaks.Store(2)
 	r, _ := behindProxy(t, S3Options{Endpoint: "http://s3.invalid"}, func(w http.ResponseWriter, r *http.Request) bool {
@@ -92,6 +95,7 @@ func TestRegionLookupAndReadBackAreRetried(t *testing.T) {
 }
 
 func TestUnreadableUploadIsKeptButNotListed(t *testing.T) {
+	tier.Long(t)
 	var breaks atomic.Int64
 	breaks.Store(attempts)
 	r, dir := behindProxy(t, S3Options{Endpoint: "http://s3.invalid"}, func(w http.ResponseWriter, r *http.Request) bool {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/backup"
 	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const (
@@ -42,6 +43,7 @@ func onBoth(t *testing.T, test func(t *testing.T, r *Repository, dir string)) {
 		test(t, must(New(dir, S3Options{})), dir)
 	})
 	t.Run("bucket", func(t *testing.T) {
+		tier.Long(t)
 		server := s3.Start(t, s3.Options{TLS: true})
 		test(t, must(New("s3://backups/prod eu", optionsFor(server))), filepath.Join(server.Dir, "prod eu"))
 	})
@@ -170,6 +172,7 @@ func TestSavingNeverReplacesAFile(t *testing.T) {
 }
 
 func TestS3ErrorsNameTheRemedy(t *testing.T) {
+	tier.Long(t)
 	server := s3.Start(t, s3.Options{TLS: true})
 	for want, spoil := range map[string]func(o *S3Options, location *string){
 		"--s3-ca":                  func(o *S3Options, _ *string) { o.CA = nil },

@@ -25,7 +25,8 @@ func (c *checks) last() *decision.Round {
 func (c *checks) markPosted(r *decision.Round) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if posted := *r; c.finished == r {
+	if c.finished == r {
+		posted := *r
 		posted.Posted = true
 		c.finished = &posted
 	}

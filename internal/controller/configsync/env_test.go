@@ -56,6 +56,7 @@ type kube struct {
 
 // TestWithAnAPIServerAndNodes runs its rows on one API server. The first installs the CRDs.
 func TestWithAnAPIServerAndNodes(t *testing.T) {
+	tier.Long(t)
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
 		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
 	}

@@ -32,6 +32,7 @@ const otherReferences = `
 `
 
 func TestKustomizeNamePrefixKeepsReferences(t *testing.T) {
+	tier.CI(t)
 	kubectl, err := exec.LookPath(filepath.Join(os.Getenv("KUBEBUILDER_ASSETS"), "kubectl"))
 	if err != nil {
 		tier.Missing(t, "needs kubectl: make ci builds it and sets KUBEBUILDER_ASSETS")

@@ -120,6 +120,7 @@ func (e *explorer) settles(m model) {
 // TestEveryReachableStateSettlesAndNoStepIsWrong is the proof of the planning of
 // the membership, and of rollouts beside it, within the model's limits.
 func TestEveryReachableStateSettlesAndNoStepIsWrong(t *testing.T) {
+	tier.Long(t)
 	all := []limits{
 		{sizes: []uint8{1, 3, 5}}, {sizes: []uint8{1, 3}, losses: 1, down: true}, {sizes: []uint8{1, 3}, down: true, silent: true},
 		{sizes: []uint8{1, 3}, losses: 1, foreign: true}, {sizes: []uint8{1, 3}, stale: true}, {sizes: []uint8{1, 3}, slow: true},

@@ -321,7 +321,7 @@ func (m *model) next() Step {
 	}
 	next := planMembership(o, id, v)
 	if !m.rolls {
-		return next.take(o.Cluster.Status.Operation)
+		return next.nextStep(o.Cluster.Status.Operation)
 	}
 	return decideOnMembers(o, Plan{identity: id, view: v, move: next, rollout: planRollout(o, id, v)}, in).Step
 }

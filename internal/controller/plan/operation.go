@@ -188,9 +188,9 @@ func (p membershipPlanner) awaitCleanup(wait move, remains Object) move {
 	if ordinal < p.want || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
 		return wait // It isn't overdue, or a new member needs this ordinal.
 	}
-	wait.remains = true
+	wait.waitsForCleanup = true
 	p.skipped = append(slices.Clone(p.skipped), wait.operation.Target)
-	if next := p.begin(); next.operation != nil && !next.remains {
+	if next := p.begin(); next.operation != nil && !next.waitsForCleanup {
 		return next
 	}
 	return wait

@@ -15,6 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // disk is what a node finds on its volume.
@@ -444,6 +445,7 @@ func TestRecoveryIsNotBegunUnderALeader(t *testing.T) {
 // TestRecoveryIsCompletedWhateverIsLostOnTheWay kills the operator before and after
 // its steps, restarts nodes, and takes the request back, at random.
 func TestRecoveryIsCompletedWhateverIsLostOnTheWay(t *testing.T) {
+	tier.Long(t)
 	runs := uint64(300)
 	if testing.Short() {
 		runs = 20

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // memberSteps are the steps that changed the membership or what belongs to it.
@@ -89,6 +90,7 @@ func TestScalingChangesNoPodTemplate(t *testing.T) {
 
 // The spec changes its mind after each single step.
 func TestScalingConvergesWhenTheSpecChangesItsMindAnywhere(t *testing.T) {
+	tier.Long(t)
 	all := [][3]int32{{3, 5, 3}, {5, 3, 5}, {1, 3, 1}, {3, 1, 5}, {7, 1, 7}}
 	if testing.Short() {
 		all = all[:3]

@@ -13,6 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const (
@@ -366,6 +367,7 @@ func (h *reviewHistory) lead() {
 }
 
 func TestNoReaderGetsUnapprovedContentInRandomHistories(t *testing.T) {
+	tier.CI(t)
 	counts := map[string]int{}
 	for seed := range uint64(20) {
 		h := reviewHistory{newReview(t), rand.New(rand.NewPCG(seed, 0)), map[string]bool{}, map[string]seenRequest{}, counts}

@@ -103,6 +103,7 @@ func comparableReply(t *testing.T, r reply) string {
 }
 
 func TestACachedAnswerEqualsAFreshOne(t *testing.T) {
+	tier.CI(t)
 	seen := map[string]int{}
 	for seed := range tier.Size[uint64](4, 100) {
 		h := &cacheHistory{api: guarded(t), Rand: rand.New(rand.NewPCG(seed, 0))}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // documented is one status that the API may answer with, and how to get it.
@@ -227,6 +228,7 @@ func timeouts() []documented {
 }
 
 func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
+	tier.CI(t)
 	for _, one := range slices.Concat(successes(), refusals(), failures(), timeouts(), schemaAnswers(), releaseAnswers(), channelAnswers(), settingsAnswers(), purgeAnswers(), changeAnswers(), faultsEverywhere(), readMismatches(), accessAnswers(), refusalsEverywhere(t)) {
 		one.run(t)
 		if one.method == http.MethodGet {

@@ -94,6 +94,7 @@ func needPageOut(t *testing.T, dir string) {
 }
 
 func TestWrittenTablesLeaveMemoryAndStayReadable(t *testing.T) {
+	tier.Long(t)
 	parent := t.TempDir()
 	needPageOut(t, parent)
 	dir := filepath.Join(parent, "my data")

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // killed returns the directory of a member whose process has died: tables, a
@@ -120,6 +121,7 @@ func inMemory(t *testing.T) string {
 // faulty member with the right watermark, or to nothing lost; never to a shorter
 // log that is taken for whole, nor to a forgotten vote.
 func TestOneFlippedByteNeverShortensALogUnseen(t *testing.T) {
+	tier.Long(t)
 	dir, end := killed(t)
 	step := 11 // All of them take minutes, and Badger leaks at each failure to open.
 	if testing.Short() {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // writerDirectory, when set, makes the test binary a process that writes to a
@@ -49,6 +50,7 @@ func TestWhatWasSavedOutlivesKill(t *testing.T) {
 }
 
 func TestWhatWasSavedInManySegmentsOutlivesKill(t *testing.T) {
+	tier.Long(t)
 	t.Setenv(writerSegments, "1")
 	outlivesKill(t, 10)
 }

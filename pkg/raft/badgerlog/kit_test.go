@@ -17,6 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestMain(m *testing.M) {
@@ -38,12 +39,14 @@ var (
 )
 
 func TestLogIsAStorage(t *testing.T) {
+	tier.CI(t)
 	rafttest.TestStorage(t, func(t *testing.T) rafttest.StorageDisk {
 		return &directory{t: t, path: formatted(t), options: badgerlog.Options{Logger: quiet()}}
 	})
 }
 
 func TestALogOfManySegmentsIsAStorage(t *testing.T) {
+	tier.Long(t)
 	rafttest.TestStorage(t, func(t *testing.T) rafttest.StorageDisk {
 		return &directory{t: t, path: formatted(t), options: badgerlog.Options{Logger: quiet()}.InManySegments()}
 	})

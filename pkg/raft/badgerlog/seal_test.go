@@ -18,6 +18,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 var (
@@ -96,6 +97,7 @@ func rewriteAt(t *testing.T, l *badgerlog.Log, i raft.Index) {
 }
 
 func TestAnEncryptedLogIsAStorage(t *testing.T) {
+	tier.Long(t)
 	rafttest.TestStorage(t, func(t *testing.T) rafttest.StorageDisk {
 		return &directory{t: t, path: formatted(t), options: withKeys(oldKey)}
 	})

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // beginSegment waits until another segment is written to.
@@ -238,6 +239,7 @@ func TestALostSegmentMakesAFaultyMember(t *testing.T) {
 
 // A byte that flips in a log of several segments is found out as in one.
 func TestOneFlippedByteNeverShortensALogOfSegmentsUnseen(t *testing.T) {
+	tier.Long(t)
 	l := openSmall(t, Options{})
 	hard := raft.HardState{Term: 3}
 	save(t, l, raft.Write{HardState: hard, HardStateChanged: true, Entries: commands(3, 1, 15, 40)})
@@ -260,6 +262,7 @@ func TestOneFlippedByteNeverShortensALogOfSegmentsUnseen(t *testing.T) {
 
 // The directory holds what the log needs and little more, though nothing is merged.
 func TestALogThatIsWrittenToForLongTakesLittleMoreThanItHolds(t *testing.T) {
+	tier.Long(t)
 	const cycle = 4 << 20
 	l := openSmall(t, Options{segmentBytes: 6 << 20})
 	last, numbers := raft.Index(0), []int{}

@@ -11,6 +11,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // keysOf counts the records of entries in Badger, and the versions of the head
@@ -41,6 +42,7 @@ func keysOf(t *testing.T, l *Log) (records, headVersions int) {
 }
 
 func TestDeadRecordsAreDeletedAndTheDirectoryStaysSmall(t *testing.T) {
+	tier.Long(t)
 	l := openSmall(t, Options{})
 	const (
 		cycles    = 80

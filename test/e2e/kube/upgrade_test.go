@@ -25,7 +25,12 @@ var upgradeRows = []row{{
 }, {
 	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom030,
 	must: "no application restarts through the upgrade and level 6; a running rollout completes with old and new agents and an export; no write fails",
+}, {
+	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom040,
 }}
+
+// highestLevel is the highest feature level of the work tree's node.
+const highestLevel = 6
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.
 const runnerPod = `
@@ -70,14 +75,22 @@ func (s *story) upgradeFrom020(t *testing.T) {
 	s.wantNoneFailed(t, "upgrade from 0.2.0", w.stop(t))
 }
 
-// upgradeFrom030 upgrades during a step that selects three of four readers, so agents of both
-// versions have the candidate. A long bake keeps the rollout in that step.
 func (s *story) upgradeFrom030(t *testing.T) {
-	u := s.installRelease(t, releases.V030)
+	s.upgradeDuringRollout(t, releases.V030)
+}
+
+func (s *story) upgradeFrom040(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V040)
+}
+
+// upgradeDuringRollout upgrades during a step that selects three of four readers, so agents of both
+// versions have the candidate. A long bake keeps the rollout in that step.
+func (s *story) upgradeDuringRollout(t *testing.T, from releases.Release) {
+	u := s.installRelease(t, from)
 	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`, `"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
 	u.applyAll(channel)
 	u.awaitChannel(v1.ReasonSynced, "2")
-	u.applyAll(u.stagedPods("old", "0.3.0", 2), u.stagedPods("new", "e2e", 2), u.stagedExport())
+	u.applyAll(u.stagedPods("old", from.Version, 2), u.stagedPods("new", "e2e", 2), u.stagedExport())
 	u.awaitStarts("welcome", "welcome", "welcome", "welcome")
 	u.awaitPods("exported", `true welcome {"size": 8}`)
 	u.awaitReaders(4)
@@ -102,7 +115,7 @@ func (s *story) upgradeFrom030(t *testing.T) {
 		t.Errorf("the channel's export left its Deployment at generation %s, want one restart", got)
 	}
 	u.expectOneStartPerGreeting()
-	s.wantNoneFailed(t, "upgrade from 0.3.0", w.stop(t))
+	s.wantNoneFailed(t, "upgrade from "+from.Version, w.stop(t))
 }
 
 // installRelease starts a release with its applications, and delivers one change.
@@ -126,9 +139,9 @@ func (s *story) installRelease(t *testing.T, from releases.Release) *installatio
 }
 
 // upgradeUnderLoad follows the upgrade steps of the changelog and docs/operate/upgrade.md, and raises
-// the feature level by one. It calls check after the upgrade and after the raise.
+// the feature level by one, if there is a higher one. It calls check after the upgrade and after the raise.
 func (u *installation) upgradeUnderLoad(check func()) *witness {
-	t, level := u.t, fmt.Sprint(u.from.Level+1)
+	t := u.t
 	before := u.applications()
 	t.Log(before)
 	// A busy machine can stall a write for the default timeout. The table has the longest pause.
@@ -143,8 +156,11 @@ func (u *installation) upgradeUnderLoad(check func()) *witness {
 	w.awaitWrites(t, enoughWrites)
 	u.expectUndisturbed("the upgrade", before)
 	check()
+	if u.from.Level == highestLevel {
+		return w
+	}
 
-	began := time.Now()
+	level, began := fmt.Sprint(u.from.Level+1), time.Now()
 	u.patch(`{"store": {"featureLevel": ` + level + `}}`)
 	u.awaitField("raftcluster/cfg", ".status.store.featureLevel", level)
 	u.measured("  featureLevel set -> level "+level, time.Since(began))

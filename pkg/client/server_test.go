@@ -192,7 +192,7 @@ func TestARealServerRendersAPrefixAsOneDocument(t *testing.T) {
 	for format, want := range map[client.Format]client.Document{
 		"":                {Type: "application/json", Bytes: []byte(`{"db":{"url":"postgres://x"},"name":"it's"}` + "\n")},
 		client.FormatYAML: {Type: "application/yaml", Bytes: []byte("db:\n  url: \"postgres://x\"\nname: \"it's\"\n")},
-		client.FormatEnv:  {Type: "text/plain", Bytes: []byte("DB_URL='postgres://x'\nNAME='it'\\''s'\n")},
+		client.FormatEnv:  {Type: "text/plain; charset=utf-8", Bytes: []byte("DB_URL='postgres://x'\nNAME='it'\\''s'\n")},
 	} {
 		got, err := c.Render(ctx, "pay", client.RenderOptions{Prefix: "api/", Format: format, ReadOptions: client.ReadOptions{Standing: &standing}})
 		if err != nil {

@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // make release-check runs every test of each package that test/tiers.mk reaches. So a test is in no tier only if

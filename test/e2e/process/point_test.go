@@ -76,7 +76,7 @@ var allKillPoints = []killPoint{
 	{name: "old segment without its name, not removed", rotating: true, edit: edit{dir: inLog, function: "removeSegmentFiles", line: "return os.RemoveAll(dir + temporary)"}},
 	{name: "normal segment made, not opened", growing: true, edit: edit{dir: inLog, function: "openSegment", line: "if s.db, err = openOrPanic(options); err != nil && !ofMachine(err) {"}},
 	{name: "normal segment opened, without a head", growing: true, edit: edit{dir: inLog, function: "beginSegment", line: "if err := s.wal.takeRoom(); err != nil {"}},
-	{name: "normal segment begun, large write not", growing: true, edit: edit{dir: inLog, function: "makeRoomFor", line: "if l.mu.Lock(); err != nil {"}},
+	{name: "normal segment begun, large write not", growing: true, edit: edit{dir: inLog, function: "makeRoomFor", line: "l.mu.Lock()"}},
 	{name: "small segment closed, not reopened", growing: true, edit: edit{dir: inLog, function: "reopen", line: "db, err := openOrPanic(o)"}},
 }
 

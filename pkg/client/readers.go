@@ -41,6 +41,8 @@ type Reader struct {
 	NoTrial    bool       `json:"noTrial,omitempty"`
 	Waiting    ReaderWait `json:"waiting,omitempty"`
 	Pods       []string   `json:"pods,omitempty"`
+	Group      string     `json:"group,omitempty"`
+	NoReplicas bool       `json:"noReplicas,omitempty"`
 }
 
 // DocumentReaders counts the readers of one document of a channel that haven't left.
@@ -52,6 +54,10 @@ type DocumentReaders struct {
 	// readers fail on it; they also count while they are silent in a crash back-off.
 	Working int `json:"working"`
 	Failing int `json:"failing"`
+	// FailingExports counts the exports among the failing readers. Rescued counts the failing
+	// readers that work on the candidate, or are updating their workloads to it.
+	FailingExports int `json:"failingExports,omitempty"`
+	Rescued        int `json:"rescued,omitempty"`
 }
 
 // ReadersOptions select readers.

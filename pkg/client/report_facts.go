@@ -13,6 +13,8 @@ const (
 	RescueHold = 30 * time.Second
 	// MaxReaderPods limits ReaderFacts.Pods.
 	MaxReaderPods = 20
+	// RevertBake is the longest bake of a revert's steps and trial. Only its last bake is whole.
+	RevertBake = 10 * time.Second
 
 	factsHeader  = "Conclave-Reader-Facts"
 	adviceHeader = "Conclave-Channel"
@@ -46,6 +48,19 @@ const (
 	WaitProgress ReaderWait = "progress"
 	// WaitRoom means that no pod can try the document now.
 	WaitRoom ReaderWait = "room"
+	// WaitPods means that some pods of an export are starting or blocked. It delays the end of
+	// a bake, while the other waits restart the bake. It needs RetryLevel.
+	WaitPods ReaderWait = "pods"
+)
+
+// ReaderUpdate says that an export has given the candidate to its workloads.
+type ReaderUpdate string
+
+const (
+	// UpdateShared makes a ConfigChannel's newer keys wait for the rollout's end.
+	UpdateShared ReaderUpdate = "shared"
+	// UpdateBlocked means that the update can't go on, so newer keys don't wait for it.
+	UpdateBlocked ReaderUpdate = "blocked"
 )
 
 // ReaderFacts help a rollout to interpret a verdict. Send them with every request of a
@@ -67,6 +82,31 @@ type ReaderFacts struct {
 	Waiting ReaderWait
 	// Pods names an export's pods that run the document. JoinPods builds it.
 	Pods string
+
+	// The other facts are for exports, and need RetryLevel; see AtLevel.
+
+	// Cause says what a rejection of the candidate shows. It needs ReaderRejected.
+	Cause WithdrawalCause
+	// Group is a reader's name. A rollout selects all exports of one group together.
+	Group string
+	// NoReplicas means that the workloads are scaled to zero. It needs ReaderLeaving.
+	NoReplicas bool
+	Update     ReaderUpdate
+}
+
+// AtLevel returns the facts that all members of a store at a feature level accept.
+func (f ReaderFacts) AtLevel(level int) ReaderFacts {
+	if level >= RetryLevel {
+		return f
+	}
+	f.Cause = ""
+	f.Group = ""
+	f.NoReplicas = false
+	f.Update = ""
+	if f.Waiting == WaitPods {
+		f.Waiting = WaitProgress
+	}
+	return f
 }
 
 // JoinPods returns the first MaxReaderPods names in sorted order, for ReaderFacts.Pods.
@@ -90,6 +130,10 @@ func (f ReaderFacts) String() string {
 	add(f.Trial, "scope=trial")
 	add(f.Waiting != "", "waiting="+string(f.Waiting))
 	add(f.Pods != "", "pods="+f.Pods)
+	add(f.Cause != "", "cause="+string(f.Cause))
+	add(f.Group != "", "group="+f.Group)
+	add(f.NoReplicas, "replicas=0")
+	add(f.Update != "", "update="+string(f.Update))
 	return strings.Join(parts, "; ")
 }
 
@@ -104,6 +148,12 @@ type ChannelAdvice struct {
 	Last bool
 	// Rescue means that the document is the candidate, and the reader fails on the stable release.
 	Rescue bool
+	// Revert means that the document is the candidate, which has the values of the previous
+	// release. A trial then lasts at most RevertBake.
+	Revert bool
+	// NeedsTrial means that the document is the candidate of a retry, and has failed in a trial
+	// before. An export must wait until it has room for another.
+	NeedsTrial bool
 	// Uncounted means that the caller is not among the channel's reporters.
 	Uncounted bool
 	// These come from the channel's policy.
@@ -126,6 +176,10 @@ func parseAdvice(header string) (a ChannelAdvice) {
 			a.Last = true
 		case "rescue":
 			a.Rescue = true
+		case "revert":
+			a.Revert = true
+		case "needs-trial":
+			a.NeedsTrial = true
 		case "uncounted":
 			a.Uncounted = true
 		case "bake-ms":

@@ -79,6 +79,19 @@ type Rollout struct {
 	CannotApprove string `json:"cannotApprove,omitempty"`
 	// Progress is set only by Client.Channel, and only if the leader answered.
 	Progress *RolloutProgress `json:"progress,omitempty"`
+
+	// The other fields need RetryLevel.
+
+	// Cause is that of the withdrawal or halt.
+	Cause WithdrawalCause `json:"cause,omitempty"`
+	// Retry is set if the rollout tries a withdrawn release again. ScheduledRetries counts the
+	// release's retries of the kind RetryScheduled, including this one.
+	Retry            RetryKind `json:"retry,omitempty"`
+	ScheduledRetries int       `json:"scheduledRetries,omitempty"`
+	// Accepted is set once a reader has worked on the candidate of a retry.
+	Accepted bool `json:"accepted,omitempty"`
+	// Shared is set while an export's workloads have the candidate, and no update is blocked.
+	Shared bool `json:"shared,omitempty"`
 }
 
 // RolloutProgress is the leader's view of a running rollout. It is up to a second old.
@@ -124,6 +137,9 @@ type RolloutOptions struct {
 	ChannelWriteOptions `json:"-"`
 	// ID, unless 0, must be the Rollout.ID of the channel. A mismatch gives CodeChannelState.
 	ID uint64 `json:"rollout,omitempty"`
+	// Cause is only for WithdrawRollout, whose default is CausePerson, and for FailCheck, whose
+	// default is CauseEvidence. Leave it empty below RetryLevel.
+	Cause WithdrawalCause `json:"cause,omitempty"`
 }
 
 // StartRollout starts a rollout, replaces a running one, and returns at once. For keys, the
@@ -154,7 +170,8 @@ func (c *Client) PromoteRollout(ctx context.Context, namespace, channel string, 
 }
 
 // WithdrawRollout returns all readers to the stable release. The reason is one line of at
-// most 512 bytes. It returns CodeChannelState if no rollout runs.
+// most 512 bytes. After a withdrawal that allows a retry, it ends the retries. Otherwise it
+// returns CodeChannelState if no rollout runs.
 func (c *Client) WithdrawRollout(ctx context.Context, namespace, channel, reason string, o RolloutOptions) (*Channel, error) {
 	return c.act(ctx, namespace, channel, rolloutAction{Action: "withdraw", RolloutOptions: o, Reason: reason})
 }
@@ -200,9 +217,10 @@ func (c *Client) HoldChannel(ctx context.Context, namespace, channel, reason str
 type rolloutAction struct {
 	Action string `json:"action"`
 	RolloutOptions
-	Reason string `json:"reason,omitempty"`
-	Check  string `json:"check,omitempty"`
-	Step   int    `json:"step,omitempty"`
+	Reason string    `json:"reason,omitempty"`
+	Check  string    `json:"check,omitempty"`
+	Step   int       `json:"step,omitempty"`
+	Retry  RetryKind `json:"retry,omitempty"`
 }
 
 func (c *Client) act(ctx context.Context, namespace, channel string, a rolloutAction) (*Channel, error) {

@@ -97,8 +97,8 @@ type ConfigChannelSpec struct {
 	// +kubebuilder:validation:XValidation:rule="duration(self) >= duration('1s') && duration(self) <= duration('168h')",message="must be from 1s to 168h, such as 5m"
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
-	// silence is how long a reader or check may send nothing before it has failed, from
-	// 10s to 5m. Checks run five times as often.
+	// silence is how long a reader may send nothing before it has failed, from 10s to 5m.
+	// A silent export or check only holds the rollout. Checks run five times as often.
 	// +optional
 	// +kubebuilder:default="75s"
 	// +kubebuilder:validation:Type=string
@@ -130,10 +130,20 @@ type ConfigChannelSpec struct {
 
 	// whileRunning says what happens when the keys change during a rollout. Replace starts
 	// again with the new keys. Wait lets the rollout end, and then takes the newest keys.
-	// Keys that equal the stable release never wait.
+	// Keys that equal the stable release never wait. Once an export has given the candidate to
+	// its workloads, Replace waits too.
 	// +optional
 	// +kubebuilder:default=Replace
 	WhileRunning WhileRunning `json:"whileRunning,omitempty"`
+
+	// retries is how often a withdrawn change is tried again if its trial pod never worked, or
+	// if the evidence was inconclusive: after 1 minute, 3 minutes, and then every 9. It doesn't limit
+	// the one retry when readers begin to fail on the stable release. Retries need feature level 7.
+	// +optional
+	// +kubebuilder:default=3
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=100
+	Retries *int32 `json:"retries,omitempty"`
 
 	// reconcilePolicy Paused starts no rollout and leaves the policy alone. A running
 	// rollout continues, with its checks. A restore can still hold the channel.
@@ -202,6 +212,13 @@ type ConfigChannelStatus struct {
 	// rollout is the running or last rollout. It outlives a restore of an earlier backup.
 	// +optional
 	Rollout *ChannelRollout `json:"rollout,omitempty"`
+
+	// outages names the documents that have failed on the stable release since before that rollout.
+	// They cause no further retry.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	Outages []string `json:"outages,omitempty"`
 }
 
 // ChannelRollout records a rollout, and the keys that it settled.
@@ -230,7 +247,7 @@ type ChannelRollout struct {
 	// +optional
 	Stable string `json:"stable,omitempty"`
 
-	// digest is a hash of the keys for which the operator starts no further rollout.
+	// digest is a hash of the keys for which the operator starts no further rollout, except retries.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Digest string `json:"digest,omitempty"`
@@ -246,6 +263,31 @@ type ChannelRollout struct {
 	// replaced counts the rollouts in a row that were replaced before this one.
 	// +optional
 	Replaced int32 `json:"replaced,omitempty"`
+
+	// cause is that of a withdrawal: never-worked, inconclusive, evidence or person. Without one,
+	// as below feature level 7, there is no retry.
+	// +optional
+	Cause string `json:"cause,omitempty"`
+
+	// withdrawnTime is the time of that withdrawal, by the store's clock.
+	// +optional
+	WithdrawnTime *metav1.Time `json:"withdrawnTime,omitempty"`
+
+	// nextRetryTime is the earliest time of the next retry, if one is scheduled.
+	// +optional
+	NextRetryTime *metav1.Time `json:"nextRetryTime,omitempty"`
+
+	// retry is the rollout's number among the retries of its release, or 0 for the first try.
+	// +optional
+	Retry int32 `json:"retry,omitempty"`
+
+	// scheduledRetries is how many of those retries count towards spec.retries.
+	// +optional
+	ScheduledRetries int32 `json:"scheduledRetries,omitempty"`
+
+	// earlierReason says why the try before this retry was withdrawn.
+	// +optional
+	EarlierReason string `json:"earlierReason,omitempty"`
 }
 
 // Reasons of ConfigChannel, for its condition Ready.

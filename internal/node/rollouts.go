@@ -32,8 +32,6 @@ const (
 	lookInterval = 200 * time.Millisecond
 	// compareBudget limits the renders of one round, so that they can't delay a withdrawal for long.
 	compareBudget = 500 * time.Millisecond
-	// withdrawalShown is how long a withdrawal counts in the metrics.
-	withdrawalShown = 15 * time.Minute
 	// maxConditions limits the series of conclave_channel_condition.
 	maxConditions = 100
 )
@@ -255,8 +253,7 @@ func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Ti
 		}
 		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
 		overdue += is("overdue", rollout.Overdue(c, now))
-		ended := time.UnixMilli(int64(c.Rollout.EndMillis)) //nolint:gosec // a wall clock
-		withdrawn += is("withdrawn", c.Rollout.State == config.RolloutWithdrawn && now.Sub(ended) < withdrawalShown)
+		withdrawn += is("withdrawn", rollout.RecentlyWithdrawn(c, now))
 		is("halted", c.Fleet.Halted != "")
 		is("held", c.Held != "")
 	}

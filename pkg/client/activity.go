@@ -32,7 +32,7 @@ type ActivityOptions struct {
 
 // ActivityKinds returns "keys", which stands for writes of keys, and the kinds of events.
 func ActivityKinds() []string {
-	return []string{"keys", "started", "waiting", "approved", "completed", "withdrawn", "undone", "halted", "held", "schema", "access"}
+	return []string{"keys", "started", "retried", "waiting", "approved", "completed", "withdrawn", "undone", "halted", "held", "schema", "access"}
 }
 
 // ActivityPage is a page of revisions, newest first.

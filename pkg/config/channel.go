@@ -53,6 +53,8 @@ type Channel struct {
 	StableThrough uint64
 	// Fleet belongs to Rollout.
 	Fleet Fleet
+	// Attempt belongs to Rollout too, and needs RetryLevel.
+	Attempt Attempt
 }
 
 // ReleaseRef identifies a release. A name alone doesn't, because it can be reused.
@@ -172,7 +174,7 @@ func WatchChannel(namespace, name string) Scope { return WatchKey(channelTopics(
 func channelTopics(namespace string) string { return namespace + "/channels" }
 
 // SetChannel replaces or removes a channel as one revision, which changes no key. It
-// needs ChannelLevel, and FleetLevel for the fields of that level.
+// needs ChannelLevel, and a later level for the fields of that level.
 type SetChannel struct {
 	Namespace, Name string
 	// IfRevision must be the channel's Revision, or 0 if it doesn't exist.
@@ -194,10 +196,16 @@ func (s *SetChannel) Encode() ([]byte, error) {
 		return nil, err
 	}
 	command, err := encodeCommand(kindSetChannel, &fields, len(fields.Record))
-	if err == nil && !s.Channel.needsFleetLevel() {
-		command[1] = 1 // Members of 0.3.0 can read it.
+	if err != nil {
+		return nil, err
 	}
-	return command, err
+	switch s.Channel.level() { // Older members can read the oldest layout that holds the record.
+	case ChannelLevel:
+		command[1] = 1
+	case FleetLevel:
+		command[1] = 2
+	}
+	return command, nil
 }
 
 // SetChannel changes a channel. A change that doesn't enlarge the policy also passes when

@@ -56,6 +56,10 @@ type RolloutDocument struct {
 	Dropped bool
 	// Rescued gives the candidate to every reader that says that it fails on the stable release.
 	Rescued bool
+	// Awaited is set while an export, or a reader with the candidate, hasn't said that it leaves.
+	// The rollout then waits for the document, also under a leader that never heard from it.
+	// It needs RetryLevel.
+	Awaited bool
 }
 
 // Steps returns the steps of the running or last rollout.
@@ -73,13 +77,8 @@ func (f *Fleet) Equal(other *Fleet) bool {
 		slices.Equal(f.Retries, other.Retries) && slices.Equal(f.Documents, other.Documents)
 }
 
-// needsFleetLevel reports whether the record has a field of FleetLevel. A nil channel has none.
-func (c *Channel) needsFleetLevel() bool {
-	return c != nil && (c.Held != "" || c.StableThrough != 0 || !c.Fleet.Equal(&Fleet{}))
-}
-
 func (d *RolloutDocument) flags() []*bool {
-	return []*bool{&d.Several, &d.Passed, &d.Ended, &d.Dropped, &d.Rescued}
+	return []*bool{&d.Several, &d.Passed, &d.Ended, &d.Dropped, &d.Rescued, &d.Awaited}
 }
 
 func packFlags(flags ...*bool) (bits uint64) {
@@ -91,9 +90,15 @@ func packFlags(flags ...*bool) (bits uint64) {
 	return bits
 }
 
+func unpackFlags(bits uint64, flags ...*bool) {
+	for i, flag := range flags {
+		*flag = bits&(1<<i) != 0
+	}
+}
+
 // appendFleet appends the fields of FleetLevel. Without any, the bytes are those of ChannelLevel.
 func appendFleet(out []byte, c *Channel) []byte {
-	if !c.needsFleetLevel() {
+	if c.level() < FleetLevel {
 		return out
 	}
 	f, number := &c.Fleet, func(out []byte, n uint64) []byte { return appendNumbers(out, n) }
@@ -116,10 +121,7 @@ func (in *channelReader) fleet(c *Channel) error {
 	f.Suspects, f.Retries = channelList(in, MaxSparedReaders, in.number), channelList(in, MaxSparedReaders, in.number)
 	f.Documents = channelList(in, MaxRolloutDocuments, func() RolloutDocument {
 		d := RolloutDocument{Name: in.text(), ID: in.number(), Trier: in.number(), Rescuer: in.number(), Exits: in.number()}
-		bits := in.number()
-		for i, flag := range d.flags() {
-			*flag = bits&(1<<i) != 0
-		}
+		unpackFlags(in.number(), d.flags()...)
 		return d
 	})
 	switch {
@@ -134,10 +136,10 @@ func (in *channelReader) fleet(c *Channel) error {
 	return checkSteps(f.Steps)
 }
 
-// checkLayout refuses the fields of FleetLevel in a command of an earlier level, as its members do.
+// checkLayout refuses the fields of a later level than the command's, as that level's members do.
 func (f *channelFields) checkLayout(level uint64) error {
-	if c, _ := f.channel(); level < FleetLevel && c.needsFleetLevel() {
-		return invalid("channel", "its record needs feature level %d", FleetLevel)
+	if c, _ := f.channel(); level < c.level() {
+		return invalid("channel", "its record needs feature level %d", c.level())
 	}
 	return nil
 }

@@ -68,7 +68,8 @@ func encodeChannel(c *Channel) []byte {
 	}
 	out = appendNumbers(out, c.StableSince, uint64(r.State), r.Start, r.StartMillis, r.EndMillis, r.Step, r.Replaced, r.Cut, r.Expected)
 	out = appendText(appendText(appendText(appendText(out, r.Starter), r.First), r.Reason), r.Message)
-	return appendFleet(appendNumbers(appendText(appendNames(out, p.Approvers), r.ApprovedBy), r.ApprovedMillis, packFlags(&r.Now)), c)
+	out = appendNumbers(appendText(appendNames(out, p.Approvers), r.ApprovedBy), r.ApprovedMillis, packFlags(&r.Now))
+	return appendAttempt(appendFleet(out, c), c)
 }
 
 // channelReader reads the parts of a record. Its strings share no memory with the input.
@@ -107,7 +108,7 @@ func decodeChannel(data []byte) (*Channel, error) {
 	r.Step, r.Replaced, r.Cut, r.Expected = in.number(), in.number(), in.number(), in.number()
 	r.Starter, r.First, r.Reason, r.Message = in.text(), in.text(), in.text(), in.text()
 	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = in.names(), in.text(), in.number(), in.number() == 1
-	if err := cmp.Or(p.checkLimits(), in.fleet(c)); err != nil {
+	if err := cmp.Or(p.checkLimits(), in.fleet(c), in.attempt(&c.Attempt)); err != nil {
 		return nil, err
 	}
 	switch {
@@ -161,7 +162,7 @@ func (r *frameReader) channels(c *contents, section sectionFields) error {
 		others := r.unclaimedChannels[f.Namespace]
 		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.Name > last.Name
 		if channel == nil || !ordered || f.IfRevision == 0 || f.IfRevision > c.revision || len(others) == MaxChannels ||
-			!channel.coveredBy(r.unclaimed[f.Namespace]) || channel.needsFleetLevel() && c.settings.FeatureLevel < FleetLevel {
+			!channel.coveredBy(r.unclaimed[f.Namespace]) || c.settings.FeatureLevel < channel.level() {
 			return fmt.Errorf("%w: channel %s of %s, changed at revision %d of %d, is out of order, over the limits or without its releases",
 				ErrBadSnapshot, f.Name, f.Namespace, f.IfRevision, c.revision)
 		}

@@ -75,7 +75,7 @@ var commands = [256]commandRow{
 	kindMakeRelease:       {fields: empty[makeReleaseFields], layouts: []commandLayout{{4, ReleaseLevel, MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes}}, bulk: true},
 	kindDeleteRelease:     {fields: empty[deleteReleaseFields], layouts: []commandLayout{{3, ReleaseLevel, 0}}},
 	kindReleaseRollback:   {fields: empty[releaseRollbackFields], layouts: []commandLayout{{6, ReleaseLevel, MaxRevisionBytes}}, bulk: true},
-	kindSetChannel:        {fields: empty[channelFields], layouts: []commandLayout{{4, ChannelLevel, channelOverheadBytes}, {4, FleetLevel, channelOverheadBytes}}},
+	kindSetChannel:        {fields: empty[channelFields], layouts: []commandLayout{{4, ChannelLevel, channelOverheadBytes}, {4, FleetLevel, channelOverheadBytes}, {4, RetryLevel, channelOverheadBytes}}},
 	kindPurge:             {fields: empty[purgeFields], layouts: []commandLayout{{1, FloorLevel, 0}}},
 	kindReasoned:          {fields: empty[reasonedFields], layouts: []commandLayout{{2, ReasonLevel, 0}}},
 	kindRevert:            {fields: empty[revertFields], layouts: []commandLayout{{2, ReasonLevel, MaxRevisionBytes}}, bulk: true},

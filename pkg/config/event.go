@@ -20,7 +20,7 @@ const (
 // from the command. History stores it after the revision's reason, so whatever prunes or
 // purges the reason removes the event too.
 type Event struct {
-	// Kinds has one or more of started, waiting, approved, completed, withdrawn, undone, halted
+	// Kinds has one or more of started, retried, waiting, approved, completed, withdrawn, undone, halted
 	// and held, or else schema or access. It is empty if the revision has no event.
 	Kinds []string
 	// Prefix is the channel's or the schema's.
@@ -75,6 +75,7 @@ func channelEvent(old, next *Channel, revision uint64) Event {
 		}
 	}
 	add(started, "started", r.Message)
+	add(started && next.Attempt.Retry != "", "retried", "")
 	add(started && next.AwaitsApproval(), "waiting", "")
 	add(!started && r.ApprovedBy != was.ApprovedBy, "approved", "")
 	add(r.State > RolloutRunning && (started || r.State != was.State), r.State.String(), r.Reason)

@@ -64,6 +64,11 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 		Documents: []config.RolloutDocument{{ID: 7, Name: "a/", Trier: 8, Exits: 1, Several: true, Passed: true}},
 	}
 	written["set channel at level 6"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
+	fleet.Attempt = config.Attempt{
+		Retry: config.RetryOutage, ScheduledRetries: 2, Accepted: true, Cause: config.CauseEvidence,
+		Failed: config.FailedDocument{ID: 7, Name: "a/", InTrial: true},
+	}
+	written["set channel at level 7"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
 	level5.apply(rolling)
 	frames = payloads(snapshot(t, level5.state))
 	written["level 5 payloads"] = bytes.Join(frames[9:11], nil)

@@ -119,9 +119,9 @@ func (w *world) act(n *decision.Next) {
 	case decision.Promote:
 		w.write(rollout.Complete(c, "it was promoted on request"), "")
 	case decision.Withdraw:
-		w.write(rollout.Withdraw(c, n.Reason), "")
+		w.write(rollout.Withdraw(c, n.Reason, config.WithdrawalCause(n.Cause)), "")
 	case decision.FailCheck:
-		w.write(rollout.Fail(c, n.Reason), "")
+		w.write(rollout.Fail(c, n.Reason, config.WithdrawalCause(n.Cause)), "")
 		w.checkEnd()
 	case decision.Hold:
 		w.write(rollout.Hold(c, n.Reason), "")

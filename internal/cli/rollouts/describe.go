@@ -21,6 +21,9 @@ func describeRollout(channel *client.Channel) string {
 	default:
 		line = describeStep(r, channel.Policy.Steps)
 	}
+	if r := channel.Rollout; r != nil && r.Retry != "" {
+		line += aside("", r.Message)
+	}
 	if channel.Held != "" {
 		line += "; the channel is held, and serves nothing until \"rollout start --now\": " + channel.Held
 	}

@@ -137,7 +137,7 @@ func (p *pass) act(ctx context.Context, next decision.Next) (err error) {
 	if channel != nil {
 		write.IfRevision = channel.Revision
 	}
-	running := store.RolloutOptions{ChannelWriteOptions: write}
+	running := store.RolloutOptions{ChannelWriteOptions: write, Cause: next.Cause}
 	switch next.Action {
 	case decision.SetPolicy:
 		if channel, err = s.SetChannel(ctx, s.Namespace, name, next.Policy, write); err == nil {
@@ -151,6 +151,11 @@ func (p *pass) act(ctx context.Context, next decision.Next) (err error) {
 		if err == nil {
 			p.Matches = true
 			next.Notices = append(next.Notices, decision.Why{Reason: "RolloutStarted", Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release)})
+		}
+	case decision.Retry:
+		channel, err = s.RetryRollout(ctx, s.Namespace, name, next.Retry, running)
+		if err == nil {
+			next.Notices = append(next.Notices, decision.Why{Reason: "RolloutRetried", Message: fmt.Sprintf("Rollout %d tries release %s again.", channel.Rollout.ID, channel.Rollout.Release)})
 		}
 	case decision.Promote:
 		channel, err = s.PromoteRollout(ctx, s.Namespace, name, running)

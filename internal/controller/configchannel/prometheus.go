@@ -165,9 +165,9 @@ func byReader(samples []sample, readers []string) (answer decision.Answer) {
 		case "0":
 			answer.Failing = append(answer.Failing, name)
 		case "NaN":
-			return decision.Answer{Problem: "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests"}
+			return decision.Answer{BadSample: true, Problem: "the query returned NaN, as a ratio does without traffic; multiply instead, as in errors <= bool 0.01 * requests"}
 		default:
-			return decision.Answer{Problem: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
+			return decision.Answer{BadSample: true, Problem: "the query returned neither 0 nor 1; compare with bool, as in ... < bool 0.1"}
 		}
 	}
 	if len(lacking) < len(readers) {

@@ -25,23 +25,31 @@ type RolloutAction struct {
 	// Check ran during Step.
 	Check string `json:"check"`
 	Step  uint64 `json:"step"`
+	// Cause goes with a withdrawal or a failed check, and Retry with a retry.
+	Cause config.WithdrawalCause `json:"cause"`
+	Retry config.RetryKind       `json:"retry"`
 }
 
 // Act returns a view's channel after an action, for SetChannel. A start may make and delete
 // releases under the prefix within, which the call's needs must cover.
 func (c *Call) Act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
 	next, err := c.act(ctx, view, within, channel, a)
-	if err == nil && next != channel && view.Settings.FeatureLevel >= config.FleetLevel &&
-		next.Rollout.State > config.RolloutRunning && next.Rollout.State != channel.Rollout.State && a.Action != "start" && a.Action != ActionApprove {
+	if err != nil || next == channel {
+		return next, err
+	}
+	level := view.Settings.FeatureLevel
+	changesEnd := next.Rollout.State != channel.Rollout.State || next.Attempt.Cause != channel.Attempt.Cause
+	endsOnRequest := changesEnd && next.Rollout.State > config.RolloutRunning && a.Action != "start" && a.Action != ActionApprove
+	if endsOnRequest && level >= config.FleetLevel {
 		next.Fleet.EndedBy = c.author()
 	}
-	return next, err
+	return rollout.AtLevel(next, level), nil
 }
 
 func (c *Call) act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
 	r, namespace := &channel.Rollout, c.request.Namespace
 	switch {
-	case channel.Held != "" && (a.Action == "start" && !a.Now || a.Action == "undo"):
+	case channel.Held != "" && (a.Action == "start" && !a.Now || a.Action == "undo" || a.Action == "retry"):
 		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, endHold(channel))
 	case a.Action == "start":
 		return c.start(ctx, view, within, channel, a)
@@ -51,6 +59,10 @@ func (c *Call) act(ctx context.Context, view *config.View, within string, channe
 		return nil, fmt.Errorf("%w: its rollout is %d, not %d", rollout.ErrState, r.Start, a.Rollout)
 	case a.Action == "undo":
 		return rollout.Undo(channel, view.Releases(namespace))
+	case a.Action == "retry":
+		return rollout.Retry(channel, a.Retry)
+	case a.Action == "withdraw" && !a.Cause.AllowsRetry() && rollout.AllowsRetry(channel):
+		return rollout.EndRetries(channel), nil
 	case r.State == config.RolloutCompleted && a.Action == "withdraw" && channel.Previous != config.ReleaseRef{}:
 		return nil, fmt.Errorf("%w: release %s is already stable; undo returns to the previous one", rollout.ErrState, r.Release.Name)
 	case r.State != config.RolloutRunning:
@@ -62,9 +74,9 @@ func (c *Call) act(ctx context.Context, view *config.View, within string, channe
 	case a.Action == "promote":
 		return rollout.Complete(channel, "it was promoted on request"), nil
 	case a.Action == "withdraw":
-		return rollout.Withdraw(channel, cmp.Or(a.Reason, "it was withdrawn on request")), nil
+		return rollout.Withdraw(channel, cmp.Or(a.Reason, "it was withdrawn on request"), cmp.Or(a.Cause, config.CausePerson)), nil
 	case a.Action == "fail":
-		return rollout.Fail(channel, a.Reason), nil
+		return rollout.Fail(channel, a.Reason, cmp.Or(a.Cause, config.CauseEvidence)), nil
 	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > r.Step:
 		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q", rollout.ErrState, r.Step, channel.Policy.Checks)
 	}

@@ -227,6 +227,8 @@ func describeEvent(e config.Event) string {
 			parts = append(parts, "waits for approval")
 		case "started":
 			parts = append(parts, "began its rollout")
+		case "retried":
+			parts = append(parts, "is a retry")
 		case "completed":
 			parts = append(parts, "became stable")
 		default:

@@ -98,6 +98,12 @@ func (c *channelRead) advice() string {
 	if s.Candidate && s.Rescue {
 		advice = append(advice, "; rescue"...)
 	}
+	if s.Candidate && s.Revert {
+		advice = append(advice, "; revert"...)
+	}
+	if s.Candidate && s.NeedsTrial {
+		advice = append(advice, "; needs-trial"...)
+	}
 	if c.uncounted {
 		advice = append(advice, "; uncounted"...)
 	}

@@ -73,6 +73,12 @@ type rolloutBody struct {
 	AwaitsApproval  bool     `json:"awaitsApproval,omitempty"`
 	ApprovedBy      string   `json:"approvedBy,omitempty"`
 	Approved        string   `json:"approved,omitempty"`
+	// These come from config.Attempt.
+	Cause            config.WithdrawalCause `json:"cause,omitempty"`
+	Retry            config.RetryKind       `json:"retry,omitempty"`
+	ScheduledRetries uint64                 `json:"scheduledRetries,omitempty"`
+	Accepted         bool                   `json:"accepted,omitempty"`
+	Shared           bool                   `json:"shared,omitempty"`
 	// Only a read of one channel has these.
 	CannotApprove string            `json:"cannotApprove,omitempty"`
 	Progress      *rollout.Progress `json:"progress,omitempty"`
@@ -126,6 +132,7 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: clock(r.StartMillis), By: r.Starter,
 		Step: r.Step, First: r.First, Expected: r.Expected, Reason: r.Reason, Message: r.Message, Now: r.Now,
 		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy, Steps: stepNames(c.Steps()), EndedBy: c.Fleet.EndedBy, Halted: c.Fleet.Halted,
+		Cause: c.Attempt.Cause, Retry: c.Attempt.Retry, ScheduledRetries: c.Attempt.ScheduledRetries, Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
 	}
 	if r.ApprovedBy != "" {
 		body.Rollout.Approved = clock(r.ApprovedMillis)

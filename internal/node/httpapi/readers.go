@@ -105,10 +105,12 @@ type readersBody struct {
 }
 
 type documentReaders struct {
-	Name    string `json:"name"`
-	Readers int    `json:"readers"`
-	Working int    `json:"working"`
-	Failing int    `json:"failing"`
+	Name           string `json:"name"`
+	Readers        int    `json:"readers"`
+	Working        int    `json:"working"`
+	Failing        int    `json:"failing"`
+	FailingExports int    `json:"failingExports,omitempty"`
+	Rescued        int    `json:"rescued,omitempty"`
 }
 
 type readerBody struct {
@@ -127,6 +129,8 @@ type readerBody struct {
 	NoTrial       bool              `json:"noTrial,omitempty"`
 	Waiting       string            `json:"waiting,omitempty"`
 	Pods          []string          `json:"pods,omitempty"`
+	Group         string            `json:"group,omitempty"`
+	NoReplicas    bool              `json:"noReplicas,omitempty"`
 	// Layers and Keys are omitted unless the caller may read all layers.
 	Layers []string `json:"layers,omitempty"`
 	Keys   []string `json:"keys,omitempty"`
@@ -163,7 +167,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	}
 	for _, d := range page.Documents {
 		if mayRead(to.call, d.Request) {
-			body.Documents = append(body.Documents, documentReaders{d.Request.Name(), d.Readers, d.Working, d.Failing})
+			body.Documents = append(body.Documents, documentReaders{d.Request.Name(), d.Readers, d.Working, d.Failing, d.FailingExports, d.Rescued})
 		}
 	}
 	if page.Next != nil {
@@ -177,7 +181,7 @@ func readerOf(call *gate.Call, row *readertable.Listed) readerBody {
 	body := readerBody{
 		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, Revision: row.Revision,
 		Channel: request.Channel, Candidate: row.Rollout != 0, Format: request.Format, FailsOnStable: row.FailsOnStable,
-		Kind: f.Kind, Unverified: f.Unverified, Trial: f.Trial, NoTrial: f.NoTrial, Waiting: f.Waiting,
+		Kind: f.Kind, Unverified: f.Unverified, Trial: f.Trial, NoTrial: f.NoTrial, Waiting: f.Waiting, Group: f.Group, NoReplicas: f.NoReplicas,
 	}
 	if f.Pods != "" {
 		body.Pods = strings.Split(f.Pods, ",")

@@ -29,16 +29,18 @@ func (b *actionBody) check() error {
 			used.Revision = b.Revision
 		}
 	case "approve", "promote", "undo":
-	case "withdraw":
-		used.Reason, fields = b.Reason, "rollout and reason"
-	case "fail", "hold":
+	case "withdraw", "fail":
 		used.Reason = b.Reason
-		fields = "rollout and reason"
-		if b.Action == "hold" {
-			used.Rollout, fields = 0, "reason"
-		}
-		if b.Reason == "" {
-			return problem.Malformed.Because("the body: %s needs a reason", b.Action)
+		used.Cause = b.Cause
+		fields = "rollout, reason and cause"
+	case "hold":
+		used = actionBody{Action: b.Action, Reason: b.Reason}
+		fields = "reason"
+	case "retry":
+		used.Retry = b.Retry
+		fields = "rollout and retry"
+		if b.Retry == "" || !b.Retry.Valid() {
+			return problem.Malformed.Because("the body: retry is %.80q; use scheduled or outage", b.Retry)
 		}
 	case "pass", "pending":
 		used.Check = b.Check
@@ -48,7 +50,13 @@ func (b *actionBody) check() error {
 			return problem.Malformed.Because("the body: %s needs %s", b.Action, fields)
 		}
 	default:
-		return problem.Malformed.Because("the body: action is %.80q; use start, approve, promote, withdraw, undo, hold, pass, pending or fail", b.Action)
+		return problem.Malformed.Because("the body: action is %.80q; use start, approve, promote, withdraw, retry, undo, hold, pass, pending or fail", b.Action)
+	}
+	if b.Reason == "" && (b.Action == "fail" || b.Action == "hold") {
+		return problem.Malformed.Because("the body: %s needs a reason", b.Action)
+	}
+	if !b.Cause.Valid() {
+		return problem.Malformed.Because("the body: cause is %.80q; use never-worked, inconclusive, evidence or person", b.Cause)
 	}
 	if used != *b {
 		return problem.Malformed.Because("the body: %s takes only %s", b.Action, fields)

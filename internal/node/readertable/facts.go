@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // maxPods limits the names in Facts.Pods.
@@ -19,6 +21,10 @@ type Facts struct {
 	Unverified bool   `json:",omitempty"`
 	NoTrial    bool   `json:",omitempty"`
 	Trial      bool   `json:",omitempty"`
+	Cause      string `json:",omitempty"`
+	Group      string `json:",omitempty"`
+	Update     string `json:",omitempty"`
+	NoReplicas bool   `json:",omitempty"`
 }
 
 // Kind is the kind of software that a reader is.
@@ -45,18 +51,35 @@ const (
 	WaitProgress
 	// WaitRoom means that no pod can run to try the document.
 	WaitRoom
+	// WaitPods means that some pods are starting or blocked. It interrupts no acceptance.
+	WaitPods
 )
 
-// These are the header's words for each Kind and Wait.
+// Update says whether an export has given the candidate to its workloads.
+type Update uint8
+
+const (
+	// NoUpdate means that the workloads have the stable content.
+	NoUpdate Update = iota
+	// UpdateShared means that they have the candidate, or are getting it.
+	UpdateShared
+	// UpdateBlocked means that their update to the candidate can't go on.
+	UpdateBlocked
+)
+
+// These are the header's words for each Kind, Wait, Update and cause.
 var (
-	kinds = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export"}
-	waits = []string{NoWait: "", WaitProgress: "progress", WaitRoom: "room"}
+	kinds   = []string{NoFacts: "", Agent: "agent", Program: "program", Export: "export"}
+	waits   = []string{NoWait: "", WaitProgress: "progress", WaitRoom: "room", WaitPods: "pods"}
+	updates = []string{NoUpdate: "", UpdateShared: "shared", UpdateBlocked: "blocked"}
+	causes  = []string{"", string(config.CauseNeverWorked), string(config.CauseInconclusive), string(config.CauseEvidence), string(config.CausePerson)}
 )
 
-// factValues lists the values of each fact but pods.
+// factValues lists the values of each fact but pods and group.
 var factValues = map[string][]string{
 	"kind": kinds[1:], "stable": {"worked", "failed"}, "waiting": waits[1:],
 	"exit": {"0"}, "acceptance": {"unverified"}, "trial": {"none"}, "scope": {"trial"},
+	"cause": causes[1:], "update": updates[1:], "replicas": {"0"},
 }
 
 // ParseFacts reads the header of a reader that reports a state.
@@ -73,8 +96,12 @@ func ParseFacts(header string, state State) (Facts, error) {
 			if names := strings.Split(value, ","); len(names) > maxPods || slices.ContainsFunc(names, invalidName) {
 				return Facts{}, fmt.Errorf("pods must be 1 to %d names of readers with commas between them, not %.80q", maxPods, value)
 			}
+		case key == "group":
+			if invalidName(value) {
+				return Facts{}, fmt.Errorf("group must be the name of a reader, not %.80q", value)
+			}
 		case !known:
-			return Facts{}, fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting and pods", key)
+			return Facts{}, fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas and update", key)
 		case !slices.Contains(values, value):
 			return Facts{}, fmt.Errorf("%s %.80q is unknown; use %s", key, value, strings.Join(values, " or "))
 		}
@@ -83,24 +110,39 @@ func ParseFacts(header string, state State) (Facts, error) {
 	f := Facts{
 		Kind: given["kind"], Stable: given["stable"], Waiting: given["waiting"], Pods: strings.Clone(given["pods"]),
 		Exited: given["exit"] != "", Unverified: given["acceptance"] != "", NoTrial: given["trial"] != "", Trial: given["scope"] != "",
+		Cause: given["cause"], Group: strings.Clone(given["group"]), Update: given["update"], NoReplicas: given["replicas"] != "",
 	}
+	return f, f.check(state)
+}
+
+// check refuses facts that don't fit the reader's kind or state.
+func (f *Facts) check(state State) error {
 	switch {
 	case f.Kind == "":
-		return f, fmt.Errorf("kind is missing; use %s", strings.Join(kinds[1:], " or "))
+		return fmt.Errorf("kind is missing; use %s", strings.Join(kinds[1:], " or "))
 	case f.Exited && state != Leaving:
-		return f, fmt.Errorf("exit needs state=leaving, not %s", state)
+		return fmt.Errorf("exit needs state=leaving, not %s", state)
 	case f.Waiting != "" && state != Applying:
-		return f, fmt.Errorf("waiting needs state=applying, not %s", state)
+		return fmt.Errorf("waiting needs state=applying, not %s", state)
 	case (f.NoTrial || f.Trial) && f.Kind != kinds[Export]:
-		return f, fmt.Errorf("trial and scope need kind=export, not %s", f.Kind)
+		return fmt.Errorf("trial and scope need kind=export, not %s", f.Kind)
+	case (f.Cause != "" || f.Group != "" || f.NoReplicas || f.Update != "") && f.Kind != kinds[Export]:
+		return fmt.Errorf("cause, group, replicas and update need kind=export, not %s", f.Kind)
+	case f.Cause != "" && state != Rejected:
+		return fmt.Errorf("cause needs state=rejected, not %s", state)
+	case f.NoReplicas && state != Leaving:
+		return fmt.Errorf("replicas needs state=leaving, not %s", state)
 	}
-	return f, nil
+	return nil
 }
 
 // Traits are Facts as compact values.
 type Traits struct {
-	Kind  Kind
-	Waits Wait
+	Kind   Kind
+	Waits  Wait
+	Update Update
+	// NoReplicas is set if an export leaves because its workloads are scaled to zero.
+	NoReplicas bool
 	// Exited is set if the reader leaves because its program ended by itself, with status 0.
 	Exited bool
 	// Unverified is set if the reader can't tell whether its program read the document.
@@ -116,14 +158,14 @@ type Traits struct {
 // Traits returns the facts as values. A word of a later version becomes the zero value.
 func (f *Facts) Traits() Traits {
 	return Traits{
-		Kind: Kind(index(kinds, f.Kind)), Waits: Wait(index(waits, f.Waiting)),
+		Kind: Kind(index(kinds, f.Kind)), Waits: Wait(index(waits, f.Waiting)), Update: Update(index(updates, f.Update)), NoReplicas: f.NoReplicas,
 		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
 	}
 }
 
-func (t Traits) facts(pods string) Facts {
+func (t Traits) facts(with texts) Facts {
 	return Facts{
-		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: pods,
+		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: with.pods, Group: with.group, NoReplicas: t.NoReplicas,
 		Exited: t.Exited, Unverified: t.Unverified, NoTrial: t.NoTrial, Trial: t.Trial,
 	}
 }

@@ -40,13 +40,19 @@ type History struct {
 	Accepts bool
 	// holds is set once the reader has reported on its document, at heldAt.
 	holds bool
+	// switches is set from when a reader that held a document is sent the candidate, at heldAt,
+	// until it reports on that.
+	switches bool
 	// MemberReportsSending is set if the reader's member reports when it sends a candidate.
 	// Members of 0.3.0 don't.
 	MemberReportsSending bool
-	// diedEarly is set if the reader's last death without a report came within HoldTime.
+	// diedEarly is set if the reader's last death without a report came within HoldTime, on the stable release.
 	diedEarly bool
-	// Returns counts how often the reader left and returned with the candidate during step.
+	// Returns counts how often the reader left and returned with the candidate during one step of
+	// one rollout. Times on the stable release in between don't reset it.
 	Returns, step uint8
+	// returnsIn has the low bits of that rollout.
+	returnsIn uint16
 	// stableSince has the low bits of the channel's StableSince, or 0 if the member sent none.
 	stableSince uint32
 
@@ -79,6 +85,8 @@ func (r *row) note(report *Report, seen time.Duration) {
 		r.noteReturn(seen)
 	case r.showsDeath(report, seen):
 		r.noteDeath(seen)
+	case r.startsAgain(report, seen):
+		r.countReturn(seen)
 	}
 	r.noteClaimAboutStable(report, traits, seen)
 	r.noteDocument(report, traits, seen)
@@ -93,12 +101,12 @@ func (r *row) noteLate(report *Report, seen time.Duration) {
 	leftWithDocument := report.State == Leaving && r.holds && seen > r.heldAt
 	switch {
 	case report.State == Rejected:
-		r.noteFailure(report.Rollout, report.Reason, seen)
+		r.noteFailure(rejectionIn(report), seen)
 	case leftWithDocument && !r.hasLeft():
 		r.noteReturn(r.seen)
 	case r.showsDeath(report, seen):
 		r.noteDeath(seen)
-		r.Accepts, r.holds = false, false
+		r.forgetDocument()
 	}
 }
 
@@ -108,7 +116,9 @@ func (r *row) noteChannel(report *Report) {
 		r.stable = r.HealthOn(report.Stable)
 		r.stableSince = since
 	}
-	if r.step != report.Step || r.rollout != report.Rollout {
+	anotherStep := r.step != report.Step || r.returnsIn != uint16(report.Rollout)
+	if report.Rollout != 0 && anotherStep {
+		r.returnsIn = uint16(report.Rollout)
 		r.step = report.Step
 		r.Returns = 0
 	}
@@ -137,20 +147,40 @@ func (r *row) noteClaimAboutStable(report *Report, traits Traits, seen time.Dura
 
 // noteDocument records since when the reader has its document. An acceptance ends with its document.
 func (r *row) noteDocument(report *Report, traits Traits, seen time.Duration) {
+	hadDocument := (r.holds || r.switches) && !report.Started
 	if r.rollout != report.Rollout {
 		r.Since = seen
-		r.Accepts, r.holds = false, false
+		r.forgetDocument()
 	}
-	outdated := report.Revision == 0
-	hasAnotherDocument := outdated && report.State != Leaving
-	hasOtherPods := traits.Kind == Export && (report.State == Applying || traits.Trial != r.Trial)
-	if hasAnotherDocument || hasOtherPods {
+	if r.endsAcceptance(report, traits) {
 		r.Accepts = false
 	}
+	outdated := report.Revision == 0
+	r.switches = hadDocument && outdated && report.Rollout != 0
 	if outdated || !r.holds {
 		r.holds = !outdated
 		r.heldAt = seen
 	}
+}
+
+// endsAcceptance reports whether the reader has another document now or, as an export, other pods.
+func (r *row) endsAcceptance(report *Report, traits Traits) bool {
+	hasAnotherDocument := report.Revision == 0 && report.State != Leaving
+	switch {
+	case traits.Kind != Export:
+		return hasAnotherDocument
+	case traits.Trial != r.Trial:
+		return true
+	case report.Started:
+		return false // The operator has restarted or was slow, and hasn't looked at the pods yet.
+	}
+	return hasAnotherDocument || report.State == Applying && traits.Waits != WaitPods
+}
+
+func (r *row) forgetDocument() {
+	r.Accepts = false
+	r.holds = false
+	r.switches = false
 }
 
 func (r *row) noteVerdict(report *Report, seen time.Duration) {
@@ -158,7 +188,7 @@ func (r *row) noteVerdict(report *Report, seen time.Duration) {
 	case report.State == Accepted:
 		r.noteAcceptance(report.Rollout, seen)
 	case report.State == Rejected:
-		r.noteFailure(report.Rollout, report.Reason, seen)
+		r.noteFailure(rejectionIn(report), seen)
 	case report.State == Leaving && !r.hasLeft():
 		r.Since = seen
 	case r.Waits != NoWait: // A wait doesn't use up the time to accept.
@@ -184,8 +214,15 @@ func (r *row) noteAcceptance(rollout uint64, seen time.Duration) {
 
 // showsDeath reports whether a reader announces a start although it held a document before.
 func (r *row) showsDeath(report *Report, seen time.Duration) bool {
-	heldBefore := r.holds && seen-r.heldAt > reportDelay
+	heldBefore := (r.holds || r.switches) && seen-r.heldAt > reportDelay
 	return report.Started && heldBefore && report.Facts.Kind != kinds[Export]
+}
+
+// startsAgain reports whether a script or program announces a start, although its last start got
+// the candidate. It died before it could report on that, or the reply was lost.
+func (r *row) startsAgain(report *Report, seen time.Duration) bool {
+	diesWithItsProgram := r.Kind == NoFacts || r.Kind == Program
+	return report.Started && diesWithItsProgram && r.rollout != 0 && seen-r.seen > reportDelay
 }
 
 // noteDeath records that a reader started again without a report of its end. On the stable release,
@@ -196,44 +233,64 @@ func (r *row) noteDeath(seen time.Duration) {
 	early := r.seen-r.heldAt < HoldTime
 	switch {
 	case hadCandidate, early && r.diedEarly:
-		r.noteFailure(r.rollout, ReasonRestarted, seen)
+		r.noteFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)
 	case r.stable == Works:
 		r.stable = Unknown
 	}
-	r.diedEarly = early
+	r.diedEarly = early && !hadCandidate
 }
 
 // noteReturn records that a reader came back after it left.
 func (r *row) noteReturn(seen time.Duration) {
-	r.Returns++
 	hadCandidate := r.rollout != 0
-	if hadCandidate && r.Returns > MaxReturns && r.Kind != Export {
-		r.noteFailure(r.rollout, ReasonRestarted, seen)
+	if hadCandidate && r.Kind != Export {
+		r.countReturn(seen)
 	}
 	if r.stable == Works && !r.Exited {
 		r.stable = Unknown // It may run another image now.
 	}
 	r.JoinedAt, r.Since = seen, seen
-	r.Accepts, r.holds = false, false
+	r.forgetDocument()
 }
 
-// noteFailure records a failure on a rollout's candidate or, for 0, on the stable release. A failure
-// that counts against a candidate is never replaced by one that doesn't.
-func (r *row) noteFailure(rollout uint64, reason string, seen time.Duration) {
-	if rollout == r.rollout {
+// countReturn counts a start after a run with the candidate. One too many is a failure.
+func (r *row) countReturn(seen time.Duration) {
+	if r.Returns < MaxReturns {
+		r.Returns++
+		return
+	}
+	r.noteFailure(failure{rollout: r.rollout, reason: ReasonRestarted}, seen)
+}
+
+// failure is a failure on a rollout's candidate or, for the rollout 0, on the stable release.
+type failure struct {
+	rollout       uint64
+	reason, cause string
+	inTrial       bool
+}
+
+func rejectionIn(report *Report) failure {
+	return failure{rollout: report.Rollout, reason: report.Reason, cause: report.Facts.Cause, inTrial: report.Facts.Trial}
+}
+
+// noteFailure records a failure. One that counts against a candidate is never replaced by one that doesn't.
+func (r *row) noteFailure(f failure, seen time.Duration) {
+	if f.rollout == r.rollout {
 		r.Accepts = false
 	}
-	repeated := rollout == r.failed
+	repeated := f.rollout == r.failed
 	switch {
-	case rollout == 0:
+	case f.rollout == 0:
 		r.stable = Fails
 		r.FailedOnStableAt = seen
 		if r.StableAtFailure == Unknown {
 			r.StableAtFailure = Fails
 		}
-	case rollout > r.failed, repeated && r.StableAtFailure != Works:
-		r.failed = rollout
-		r.failure = index(reasons, reason)
+	case f.rollout > r.failed, repeated && r.StableAtFailure != Works:
+		r.failed = f.rollout
+		r.failure = index(reasons, f.reason)
+		r.cause = index(causes, f.cause)
+		r.failedInTrial = f.inTrial
 		r.FailedAt = seen
 		r.StableAtFailure = r.stable
 	case repeated && r.stable == Works:

@@ -71,6 +71,8 @@ type Listed struct {
 type DocumentReaders struct {
 	Request                   *Request
 	Readers, Working, Failing int
+	// These count failing readers: the exports, and those that work on a candidate or update to it.
+	FailingExports, Rescued int
 }
 
 type documentCounts map[*request]*DocumentReaders
@@ -85,10 +87,18 @@ func (c documentCounts) add(r *row, state State, failing bool) {
 		c[r.request] = d
 	}
 	d.Readers++
-	if failing {
-		d.Failing++
-	} else if state == Accepted {
-		d.Working++
+	if !failing {
+		if state == Accepted {
+			d.Working++
+		}
+		return
+	}
+	d.Failing++
+	if r.Kind == Export {
+		d.FailingExports++
+	}
+	if r.rollout != 0 && (state == Accepted || r.Update == UpdateShared) {
+		d.Rescued++
 	}
 }
 
@@ -147,7 +157,7 @@ func (t *Table) List(q *Query, now time.Time) Page {
 			page.Next = new(first.rows[i-1].cursor())
 			break
 		}
-		listed := Listed{Facts: r.facts(t.texts[r].pods), FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails}
+		listed := Listed{Facts: r.facts(t.texts[r]), FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails}
 		t.expand(r, &listed.Row)
 		listed.State = q.stateOf(r, silent)
 		page.Rows = append(page.Rows, listed)

@@ -8,7 +8,7 @@ import (
 
 const (
 	// reportBytes is a queued report's memory besides its text.
-	reportBytes = 352
+	reportBytes = 408
 	// batchBytes limits a batch by the same measure. JSON may take six times as much.
 	batchBytes = 512 << 10
 	// maxLost limits the namespaces that a batch names as lost.
@@ -42,7 +42,7 @@ type queued struct {
 }
 
 func (q *queued) bytes() int64 {
-	return reportBytes + int64(len(q.Identity)+len(q.Teams)+len(q.Name)+len(q.Facts.Pods)) + q.Request.textBytes()
+	return reportBytes + int64(len(q.Identity)+len(q.Teams)+len(q.Name)+len(q.Facts.Pods)+len(q.Facts.Group)) + q.Request.textBytes()
 }
 
 // NewOutbox returns an outbox of at most maxBytes. Its id should be random.

@@ -84,10 +84,17 @@ type Row struct {
 	Failed  uint64
 	Failure string
 
-	// History and Pods stay on the leader. Pods is Facts.Pods.
+	// The other fields stay on the leader. Pods and Group are those of Facts.
 	History History `json:"-"`
 	Pods    string  `json:"-"`
+	Group   string  `json:"-"`
+	// FailedInTrial is set if Failure is that of an export's trial pod.
+	FailedInTrial bool `json:"-"`
+	cause         uint8
 }
+
+// Cause returns the cause that an export gave for Failure, or "".
+func (r *Row) Cause() config.WithdrawalCause { return config.WithdrawalCause(causes[r.cause]) }
 
 // ReasonRestarted is the Failure of a reader that had a candidate, and then died and returned, or
 // left and returned too often.

@@ -33,9 +33,9 @@ type Table struct {
 	lastID uint64
 }
 
-type texts struct{ teams, pods string }
+type texts struct{ teams, pods, group string }
 
-func (t texts) bytes() int64 { return int64(len(t.teams) + len(t.pods)) }
+func (t texts) bytes() int64 { return int64(len(t.teams) + len(t.pods) + len(t.group)) }
 
 type rowKey struct {
 	request *request
@@ -53,8 +53,11 @@ type row struct {
 	// from and number identify the last report.
 	from, number           uint32
 	state, reason, failure uint8
-	nameBytes              uint8
-	hasTexts               bool
+	// cause and failedInTrial belong to failure.
+	cause         uint8
+	failedInTrial bool
+	nameBytes     uint8
+	hasTexts      bool
 }
 
 type request struct {
@@ -132,7 +135,7 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 	// A state or reason of a later version becomes the first of its list.
 	r.state, r.reason = index(states, report.State), index(reasons, report.Reason)
 	r.from, r.number = from, uint32(report.Number)
-	t.setTexts(n, r, texts{report.Teams, report.Facts.Pods})
+	t.setTexts(n, r, texts{report.Teams, report.Facts.Pods, report.Facts.Group})
 	if known {
 		r.unlink()
 	}
@@ -267,9 +270,11 @@ func (t *Table) expand(r *row, into *Row) {
 		Name: r.who[:r.nameBytes], Identity: r.who[int(r.nameBytes)+1:], Request: &r.request.Request,
 		State: states[r.state], Reason: reasons[r.reason], Seen: t.start.Add(r.seen),
 		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure], History: r.History,
+		FailedInTrial: r.failedInTrial, cause: r.cause,
 	}
 	if r.hasTexts {
-		into.Teams, into.Pods = t.texts[r].teams, t.texts[r].pods
+		texts := t.texts[r]
+		into.Teams, into.Pods, into.Group = texts.teams, texts.pods, texts.group
 	}
 }
 

@@ -37,6 +37,29 @@ func TestParseReport(t *testing.T) {
 	}
 }
 
+func TestTheFactsOfLevel7(t *testing.T) {
+	for _, c := range []struct {
+		state readertable.State
+		sent  client.ReaderFacts
+		want  readertable.Facts
+		// atLevel6 is what a member of 0.4.0 gets.
+		atLevel6 string
+	}{
+		{readertable.Rejected, client.ReaderFacts{Cause: client.CauseNeverWorked, Group: "g"}, readertable.Facts{Cause: "never-worked", Group: "g"}, "kind=export"},
+		{readertable.Leaving, client.ReaderFacts{NoReplicas: true}, readertable.Facts{NoReplicas: true}, "kind=export"},
+		{readertable.Applying, client.ReaderFacts{Waiting: client.WaitPods, Update: client.UpdateBlocked},
+			readertable.Facts{Waiting: "pods", Update: "blocked"}, "kind=export; waiting=progress"},
+	} {
+		c.sent.Kind, c.want.Kind = client.KindExport, "export"
+		if got, err := readertable.ParseFacts(c.sent.AtLevel(7).String(), c.state); err != nil || got != c.want {
+			t.Errorf("%s gave %+v, %v", c.sent, got, err)
+		}
+		if got := c.sent.AtLevel(6).String(); got != c.atLevel6 {
+			t.Errorf("at level 6, %s became %s", c.sent, got)
+		}
+	}
+}
+
 func TestParseFacts(t *testing.T) {
 	sent := client.ReaderFacts{
 		Kind: client.KindExport, Stable: client.StableFailed, Unverified: true, NoTrial: true, Trial: true, Waiting: client.WaitRoom, Pods: client.JoinPods([]string{"b", "a"}),
@@ -48,6 +71,8 @@ func TestParseFacts(t *testing.T) {
 	for header, field := range map[string]string{
 		"": "kind", "kind=pod": "kind", "kind=agent; kind=agent": "kind", "kind=agent; stabel=failed": "stabel", "kind=agent; stable": "stable",
 		"kind=agent; exit=1": "exit", "kind=agent; exit=0": "exit", "kind=export; waiting=room": "waiting", "kind=agent; trial=none": "trial",
+		"kind=export; group=a b": "group", "kind=agent; group=a": "kind=export", "kind=export; cause=luck": "cause", "kind=export; update=soon": "update",
+		"kind=export; cause=evidence": "state=rejected", "kind=export; replicas=0": "state=leaving", "kind=export; replicas=1": "replicas",
 		"kind=export; pods=": "pods", "kind=export; pods=a b": "pods", "kind=export; pods=a" + strings.Repeat(",a", client.MaxReaderPods): "pods",
 	} {
 		if _, err := readertable.ParseFacts(header, readertable.Accepted); err == nil || !strings.Contains(err.Error(), field) {

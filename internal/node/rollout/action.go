@@ -21,6 +21,7 @@ func Start(c *config.Channel, release config.ReleaseRef, now bool) *config.Chann
 	next := *c
 	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: now}
 	next.Fleet = config.Fleet{}
+	next.Attempt = config.Attempt{}
 	if c.Stable == release {
 		return Complete(&next, "the release was already stable")
 	}
@@ -58,25 +59,30 @@ func end(c *config.Channel, state config.RolloutState, reason string) *config.Ch
 	next.Rollout.State = state
 	next.Rollout.Reason = clip(reason, config.MaxRolloutReasonBytes)
 	next.Fleet = config.Fleet{Steps: c.Fleet.Steps}
+	next.Attempt = config.Attempt{Retry: c.Attempt.Retry, ScheduledRetries: c.Attempt.ScheduledRetries}
 	return &next
 }
 
 // Withdraw returns all readers of a running rollout to the stable release.
-func Withdraw(c *config.Channel, reason string) *config.Channel {
-	return end(c, config.RolloutWithdrawn, reason)
+func Withdraw(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
+	next := end(c, config.RolloutWithdrawn, reason)
+	next.Attempt.Cause = cause
+	next.Attempt.Failed = c.Attempt.Failed
+	return next
 }
 
 // Fail is Withdraw for a failed check. During a rescue, it halts the rollout. The leader
 // then withdraws it if no reader needs the candidate.
-func Fail(c *config.Channel, reason string) *config.Channel {
+func Fail(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
 	switch {
 	case c.Fleet.Halted != "":
 		return c
 	case !slices.ContainsFunc(c.Fleet.Documents, func(d config.RolloutDocument) bool { return d.Rescuer != 0 }):
-		return Withdraw(c, reason)
+		return Withdraw(c, reason, cause)
 	}
 	next := *c
 	next.Fleet.Halted = reason
+	next.Attempt.Cause = cause
 	return &next
 }
 
@@ -87,7 +93,7 @@ func Hold(c *config.Channel, reason string) *config.Channel {
 	}
 	next := *c
 	if c.Rollout.State == config.RolloutRunning {
-		next = *Withdraw(c, "the channel is held: "+reason)
+		next = *Withdraw(c, "the channel is held: "+reason, "")
 	}
 	next.Held = reason
 	return &next

@@ -13,16 +13,21 @@ const reportsArriveWithin = 2 * time.Second
 
 // planBake waits for these, in this order, and then passes the step:
 //
-//  1. The step's readers accept the candidate, and so does a reader of each due document.
-//  2. The bake ends.
-//  3. These readers report again.
-//  4. Each check passes again.
+//  1. Those whose silence holds the step speak again.
+//  2. The step's readers accept the candidate, and so does a reader of each due document.
+//  3. The bake ends.
+//  4. These readers report again.
+//  5. Each check passes again.
 func (d *decider) planBake() *config.Channel {
+	if what := d.awaitedVoice(); what != "" {
+		d.timers.heldAt = d.now
+		return d.wait(what)
+	}
 	needed := d.neededEvidence()
 	if what := d.awaitedAcceptance(needed); what != "" {
 		return d.wait(what)
 	}
-	end := d.bakeStart(needed) + d.policy.Bake
+	end := d.bakeStart(needed) + d.bake()
 	if remaining := end - d.now; remaining > 0 {
 		d.progress.BakeLeftMillis = max(1, remaining.Milliseconds())
 		d.again = min(d.again, remaining)
@@ -63,7 +68,7 @@ func (d *decider) neededEvidence() neededEvidence {
 		}
 		e := doc.evidence()
 		if !e.begun {
-			return neededEvidence{missing: "a reader of " + doc.Name + " that works; if it has none any more, promote the rollout"}
+			return neededEvidence{missing: doc.awaitedReader()}
 		}
 		needed.since = max(needed.since, e.since)
 		needed.baked = needed.baked && e.baked
@@ -73,7 +78,7 @@ func (d *decider) neededEvidence() neededEvidence {
 
 // bakeStartOf returns when a reader that accepts the candidate began the step's bake.
 func (d *decider) bakeStartOf(r *reader) time.Duration {
-	return max(r.acceptedAt(), d.timers.stepSince)
+	return max(r.acceptedAt(), d.timers.stepSince, d.timers.heldAt)
 }
 
 // bakeStart returns when the step's bake began: at the last acceptance that it needs.
@@ -144,11 +149,11 @@ func (d *decider) awaitedCheck(end time.Duration) string {
 	return ""
 }
 
-// waitForCheck waits up to the policy's timeout, or for ever if the stable release is broken.
+// waitForCheck waits up to the policy's timeout, if checks can time out.
 func (d *decider) waitForCheck(check string, end time.Duration) *config.Channel {
 	what := checkToPass(check) + " after the bake"
-	if d.now-end > d.policy.Timeout && !d.stableIsBroken() {
-		return d.stop(&fault{text: fmt.Sprintf("timed out after %v waiting for %s", d.policy.Timeout, what), inconclusive: true})
+	if d.now-end > d.policy.Timeout && d.checksCanTimeOut() {
+		return d.stop(&fault{text: fmt.Sprintf("timed out after %v waiting for %s", d.policy.Timeout, what), cause: config.CauseInconclusive})
 	}
 	return d.wait(what)
 }
@@ -171,12 +176,11 @@ func (d *decider) laggardsAt(at time.Duration) laggards {
 	return d.laggards(func(r *reader) bool { return r.isBehind(at) && r.holdsStepUp(newcomersAfter) })
 }
 
-// laggards returns the readers that are late. Suspects and missing exports always are.
+// laggards returns the readers that are late. Suspects always are.
 func (d *decider) laggards(isLate func(*reader) bool) (l laggards) {
 	for i := range d.readers {
 		r := &d.readers[i]
-		missingExport := r.isMissing() && r.selected && r.isExport()
-		if isLate(r) || r.standing == suspect || missingExport {
+		if isLate(r) || r.standing == suspect {
 			l.count++
 			if l.example == nil || r.isExport() {
 				l.example = r

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -16,6 +17,9 @@ type Choice struct {
 	Rollout uint64
 	// Last is set for the candidate in the last step, and Rescue for a reader that asked for it.
 	Last, Rescue bool
+	// Revert is set for a candidate with the values of the previous release. NeedsTrial is set
+	// if the candidate has failed in a trial of the reader's document, and the reader can wait.
+	Revert, NeedsTrial bool
 	// MaxWait is the longest poll that keeps the reader from looking silent.
 	MaxWait time.Duration
 
@@ -42,6 +46,10 @@ func Choose(c *config.Channel, report *readertable.Report) Choice {
 	choice.Rollout = c.Rollout.Start
 	choice.Last = inLastStep(c)
 	choice.Rescue = who.traits.NeedsRescue
+	choice.Revert = c.Attempt.Reverts
+	if failed := &c.Attempt.Failed; failed.InTrial && !choice.Rescue {
+		choice.NeedsTrial = failed.ID == otherDocuments || failed.ID == documentID(&report.Request)
+	}
 	choice.step = c.Rollout.Step
 	choice.round = c.Fleet.Round
 	return choice
@@ -70,11 +78,12 @@ func (c Choice) Stamp(r readertable.Report, current bool, revision uint64) reade
 // applicant is all that decides which release a reader gets. A member builds it from a
 // report, and the leader from a row, so that both select alike.
 type applicant struct {
+	// name is the reader's own, or that of its group.
 	name   string
 	hash   uint64
 	traits readertable.Traits
 	roles  roles
-	// documentRescued is the flag Rescued of the reader's document.
+	// documentRescued is the flag Rescued of the reader's document; see also groupIsRescued.
 	documentRescued bool
 }
 
@@ -107,13 +116,20 @@ func namedReadersOf(fleet *config.Fleet) namedReaders {
 }
 
 func applicantOf(c *config.Channel, report *readertable.Report) applicant {
-	who := applicant{name: report.Name, hash: c.Rollout.Hash(report.Name), traits: report.Facts.Traits()}
+	name := cmp.Or(report.Facts.Group, report.Name)
+	who := applicant{name: name, hash: c.Rollout.Hash(name), traits: report.Facts.Traits()}
 	who.roles = rolesOf(&c.Fleet, who.hash)
 	if who.traits.NeedsRescue { // No other reader depends on its document.
 		entry := entryFor(&c.Fleet, documentID(&report.Request))
-		who.documentRescued = entry != nil && entry.Rescued
+		who.documentRescued = entry != nil && entry.Rescued || groupIsRescued(&c.Fleet, report.Facts.Group)
 	}
 	return who
+}
+
+// groupIsRescued reports whether a group follows a rescue. Its members have different documents
+// and must get one release, so any rescued document counts.
+func groupIsRescued(fleet *config.Fleet, group string) bool {
+	return group != "" && slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool { return entry.Rescued })
 }
 
 // isSelected reports whether a reader gets the candidate of a running rollout. The first case that applies decides.

@@ -69,7 +69,7 @@ func Decide(in Input, timers Timers) Decision {
 	d.judge()
 	// The progress describes the readers before the plan changes their selection.
 	d.progress = d.describeProgress()
-	next := d.plan()
+	next := AtLevel(d.plan(), in.Level)
 	d.timers.step = d.rollout.Step
 	return Decision{Next: next, Timers: d.timers, Progress: d.progress, Again: d.again}
 }
@@ -95,13 +95,14 @@ type decider struct {
 	policy  *config.ChannelPolicy
 	rollout *config.Rollout
 	fleet   *config.Fleet
+	attempt *config.Attempt
 }
 
 func newDecider(in Input, timers Timers) *decider {
 	channel := *in.Channel
 	d := &decider{
 		in: in, can: featuresAt(in.Level), again: decideInterval,
-		channel: &channel, policy: &channel.Policy, rollout: &channel.Rollout, fleet: &channel.Fleet,
+		channel: &channel, policy: &channel.Policy, rollout: &channel.Rollout, fleet: &channel.Fleet, attempt: &channel.Attempt,
 	}
 	d.now = d.clock(in.Now)
 	d.timers = timers.continued(d.rollout, &in.Readers, d.now)

@@ -224,7 +224,7 @@ func TestUndoNeedsTheSamePreviousRelease(t *testing.T) {
 
 func TestOverdue(t *testing.T) {
 	c := newFleet(config.StepOne, 100).channel
-	if plan := time.Unix(2*(40+10+20), 0); rollout.Overdue(c, plan) || !rollout.Overdue(c, plan.Add(time.Second)) || rollout.Overdue(rollout.Withdraw(c, ""), plan.Add(time.Hour)) {
+	if plan := time.Unix(2*(40+10+20), 0); rollout.Overdue(c, plan) || !rollout.Overdue(c, plan.Add(time.Second)) || rollout.Overdue(rollout.Withdraw(c, "", ""), plan.Add(time.Hour)) {
 		t.Error("only a running rollout past 140 s is overdue")
 	}
 }

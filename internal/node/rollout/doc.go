@@ -33,11 +33,13 @@
 // plan.go makes the next record, in the order that [decider.plan] lists.
 //
 //	documents.go  Each document has one [phase]: does the step need evidence for it?
+//	attempt.go    The record notes a revert, and that an export's workloads have the candidate.
 //	rescue.go     Readers that fail on the stable release get the candidate early.
 //	spare.go      Readers that failed on the candidate get the stable release.
 //	fault.go      Evidence beyond the tolerance stops the rollout.
 //	halt.go       It is withdrawn or, while another reader needs the candidate, halted.
 //	triers.go     The leader names readers to try the candidate, and replaces those that go.
+//	silence.go    The silence of an export, or of the operator's check, holds the step.
 //	bake.go       A step waits for acceptances, the bake, new reports and checks.
 //	steps.go      A step begins, or the rollout completes.
 //
@@ -54,6 +56,6 @@
 //
 // Add its row to a table test. A new field of the record needs a new feature level.
 //
-// The other files hold what people and the operator do to a channel: action.go, approval.go
-// and releases.go.
+// The other files hold what people and the operator do to a channel: action.go, approval.go,
+// releases.go and retry.go.
 package rollout

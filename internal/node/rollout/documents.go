@@ -42,6 +42,8 @@ const (
 	passed
 	// dropped documents have had no working reader for dropAfter. The rollout goes on without them.
 	dropped
+	// scaledToZero documents have only exports without replicas. They hold no step.
+	scaledToZero
 	// pooled is the entry otherDocuments. It never holds a step, and is never dropped.
 	pooled
 )
@@ -66,10 +68,23 @@ func (doc *document) phase(s scope) phase {
 		return dropped
 	case doc.ID == otherDocuments:
 		return pooled
-	case s == everyDocument, s == sharedDocuments && doc.Several:
+	case doc.isScaledToZero():
+		return scaledToZero
+	case s == everyDocument, s == sharedDocuments && doc.Several && !doc.nobodyAllowsTrial():
 		return due
 	}
 	return deferred
+}
+
+// isScaledToZero reports whether only exports without replicas read the document, and nothing
+// speaks against the candidate for it.
+func (doc *document) isScaledToZero() bool {
+	return doc.withoutReplicas > 0 && doc.withoutReplicas == doc.recent && doc.owing == 0 && !doc.Ended
+}
+
+// awaitedReader describes the wait for a document without a working reader.
+func (doc *document) awaitedReader() string {
+	return "a reader of " + doc.Name + " that works; if it has none any more, promote the rollout"
 }
 
 // scope returns the scope of the current step.
@@ -171,7 +186,19 @@ func (d *decider) updateDocuments() {
 		if doc.Exits > 0 || doc.blamed+doc.lost+doc.restarting > 0 {
 			doc.Ended = true
 		}
+		d.updateAwaited(doc)
 		d.updateDropped(doc, somePassed)
+	}
+}
+
+// updateAwaited notes whether a reader owes a verdict. Only readers that the table has can end that.
+func (d *decider) updateAwaited(doc *document) {
+	switch {
+	case !d.can.recordAttempt, doc.ID == otherDocuments:
+	case doc.owing > 0:
+		doc.Awaited = true
+	case doc.readers > 0:
+		doc.Awaited = false
 	}
 }
 
@@ -193,8 +220,12 @@ func (d *decider) updateDropped(doc *document, somePassed bool) {
 // mayBeDropped is false if the candidate may be why the document has no working reader.
 func (doc *document) mayBeDropped() bool {
 	lacksEvidence := doc.phase(everyDocument) == due
-	return lacksEvidence && !doc.Ended && doc.suspects == 0
+	unheard := doc.isUnheard() || doc.silentExport != nil
+	return lacksEvidence && !doc.Ended && doc.suspects == 0 && !unheard
 }
+
+// isUnheard reports whether a reader owes a verdict, and the table has no reader of the document.
+func (doc *document) isUnheard() bool { return doc.Awaited && doc.readers == 0 }
 
 // saveDocuments writes the documents' entries into the next record.
 func (d *decider) saveDocuments() {

@@ -13,16 +13,17 @@ const maxExits = 2
 // fault is evidence against the candidate that the policy doesn't tolerate.
 type fault struct {
 	// text says what happened.
-	text string
-	// inconclusive is set if the cause may lie outside the candidate.
-	inconclusive bool
-	// document is the ID of the document whose reader failed, or 0 for a check.
-	document uint64
+	text  string
+	cause config.WithdrawalCause
+	// document is the one whose reader failed, or nil for a check.
+	document *document
+	// inTrial is set if an export's trial pod failed.
+	inTrial bool
 }
 
 // reason returns the fault as the record has it.
 func (f *fault) reason() string {
-	if f.inconclusive {
+	if f.cause == config.CauseInconclusive {
 		return "inconclusive: " + f.text
 	}
 	return f.text
@@ -41,7 +42,7 @@ func (d *decider) findFault() *fault {
 			return f
 		}
 	}
-	return d.silentCheck()
+	return d.abandonedCheck()
 }
 
 // brokenRender finds a reporting reader for which the candidate doesn't render.
@@ -59,7 +60,7 @@ func (d *decider) brokenRender() *fault {
 	}
 	text := fmt.Sprintf("the candidate doesn't render for reader %s, or breaks a schema once merged; "+
 		"to see why, run conclave render with --release %s and that reader's options", r.name(), d.rollout.Release.Name)
-	return &fault{text: text, document: r.document.ID}
+	return &fault{text: text, cause: config.CauseEvidence, document: r.document}
 }
 
 // tooManyFailures applies the tolerance. It doesn't cover an export, which stands for many pods.
@@ -104,42 +105,45 @@ func (d *decider) documentFault(doc *document) *fault {
 		return nil
 	case doc.exited > 0:
 		text := fmt.Sprintf("%d readers of %s exited with status 0 right after they got the candidate; see their logs", doc.Exits, doc.Name)
-		return &fault{text: text, document: doc.ID}
+		return &fault{text: text, cause: config.CauseEvidence, document: doc}
 	}
 	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs", doc.Exits, doc.Name)
-	return &fault{text: text, inconclusive: true, document: doc.ID}
+	return &fault{text: text, cause: config.CauseInconclusive, document: doc}
 }
 
-// silentCheck finds a check that nobody runs. That is no reason to return to a broken stable release.
-func (d *decider) silentCheck() *fault {
-	for _, check := range d.policy.Checks {
-		pass := d.in.Passes[check]
-		lastSign := max(d.timers.checksSince, d.clock(pass.At), d.clock(pass.Pending))
-		if d.now-lastSign > d.policy.Silence && !d.stableIsBroken() {
-			text := fmt.Sprintf("check %s didn't pass for %v; make sure that something runs it", check, d.policy.Silence)
-			return &fault{text: text, inconclusive: true}
-		}
+// abandonedCheck finds a check that nobody runs.
+func (d *decider) abandonedCheck() *fault {
+	check := d.silentCheck()
+	if check == "" || !d.checksCanTimeOut() {
+		return nil
 	}
-	return nil
+	text := fmt.Sprintf("check %s didn't pass for %v; make sure that something runs it", check, d.policy.Silence)
+	return &fault{text: text, cause: config.CauseInconclusive}
 }
 
 // faultOf describes the failure of a blamed or lost reader.
 func (d *decider) faultOf(r *reader) *fault {
 	// The console finds the failed reader by these first words.
-	f := &fault{text: "reader " + r.name() + " " + d.describeFailure(r), document: r.document.ID}
+	f := &fault{text: "reader " + r.name() + " " + d.describeFailure(r), cause: config.CauseEvidence, document: r.document}
+	if r.failure == rejected {
+		f.cause = cmp.Or(r.row.Cause(), config.CauseEvidence)
+		f.inTrial = r.row.FailedInTrial || f.cause == config.CauseNeverWorked
+	}
 	wasSuspect := d.can.spare && r.wasNewAtFailure() && !r.hasCandidate
 	switch {
+	case f.cause == config.CausePerson:
+		f.text += ", because somebody rolled its workload back"
 	case r.failure == fellSilent:
 		f.text += "; see whether it or its machine died"
-		f.inconclusive = true
+		f.cause = config.CauseInconclusive
 	case wasSuspect && r.standing == blamed:
 		f.text += ", and works on the stable release"
 	case r.stable == unknown && r.wasNewAtFailure():
 		f.text += ", and wasn't seen on the stable release"
-		f.inconclusive = true
+		f.cause = config.CauseInconclusive
 	case r.document.failing > r.document.rescued:
 		f.text += ", while readers of its document fail on the stable release too"
-		f.inconclusive = true
+		f.cause = config.CauseInconclusive
 	}
 	return f
 }

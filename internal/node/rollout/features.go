@@ -14,9 +14,21 @@ type features struct {
 	spare bool
 	// askForReports ends the readers' polls after a bake. Without it, the step waits until they end.
 	askForReports bool
+	// recordAttempt records causes, reverts and exports' updates, and which documents are awaited.
+	recordAttempt bool
 }
 
 func featuresAt(level uint64) features {
 	fleet := level >= config.FleetLevel
-	return features{tryEachDocument: fleet, rescue: fleet, spare: fleet, askForReports: fleet}
+	return features{tryEachDocument: fleet, rescue: fleet, spare: fleet, askForReports: fleet, recordAttempt: level >= config.RetryLevel}
+}
+
+// AtLevel returns a record, which may be nil, without a cause if the feature level can't store one.
+func AtLevel(c *config.Channel, level uint64) *config.Channel {
+	if c == nil || level >= config.RetryLevel || c.Attempt == (config.Attempt{}) {
+		return c
+	}
+	next := *c
+	next.Attempt = config.Attempt{}
+	return &next
 }

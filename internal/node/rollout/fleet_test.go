@@ -28,7 +28,7 @@ type fleet struct {
 func newFleet(steps ...config.Step) *fleet {
 	policy := config.DefaultChannelPolicy("app/")
 	policy.Steps, policy.Bake, policy.Timeout, policy.Silence = steps, 10*time.Second, 40*time.Second, 20*time.Second
-	f := &fleet{level: config.FleetLevel, now: time.Unix(1e9, 0), effects: map[string]rollout.Effect{}, request: readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
+	f := &fleet{level: config.RetryLevel, now: time.Unix(1e9, 0), effects: map[string]rollout.Effect{}, request: readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/"}}
 	stable := &config.Channel{Name: "live", Policy: policy, StableSince: 1, Stable: config.ReleaseRef{Name: "v1", CreateRevision: 1}}
 	f.channel = rollout.Start(stable, config.ReleaseRef{Name: "v2", CreateRevision: 2}, false)
 	f.channel.Rollout.Start = 3

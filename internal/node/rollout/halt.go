@@ -2,6 +2,7 @@ package rollout
 
 import (
 	"slices"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -10,6 +11,10 @@ const (
 	// maxRescueAttempts is how many readers of a document must fail on both releases before
 	// the leader stops expecting the candidate to cure the rest.
 	maxRescueAttempts = 3
+	// haltPause is how long an inconclusive halt lasts once all readers work. One leader ends
+	// up to maxHaltRetries of them in a rollout.
+	haltPause      = 3 * time.Minute
+	maxHaltRetries = 3
 
 	awaitsOldReaders = "the readers that need the stable release to leave; the rollout is halted"
 )
@@ -17,11 +22,16 @@ const (
 // stop withdraws the candidate or, if a reader may need it, halts the rollout. During a halt,
 // only readers that fail on the stable release get the candidate.
 func (d *decider) stop(f *fault) *config.Channel {
+	if f.document != nil {
+		d.fleet.HaltedBy = f.document.ID
+		d.attempt.Failed = config.FailedDocument{ID: f.document.ID, Name: f.document.Name, InTrial: f.inTrial}
+	}
 	if !d.candidateIsNeeded() {
-		return Withdraw(d.channel, f.reason())
+		return Withdraw(d.channel, f.reason(), f.cause)
 	}
 	d.fleet.Halted = clip(f.reason(), config.MaxRolloutReasonBytes)
-	d.fleet.HaltedBy = f.document
+	d.attempt.Cause = f.cause
+	d.timers.troubleAt = d.now
 	return d.wait(awaitsOldReaders)
 }
 
@@ -41,14 +51,17 @@ func (doc *document) mayNeedCandidate() bool {
 }
 
 // planHalted withdraws a halted rollout once nobody needs the candidate, and continues it
-// once nobody needs the stable release.
+// once nobody needs the stable release, or an inconclusive cause has passed.
 func (d *decider) planHalted() *config.Channel {
+	if d.all.failing > d.all.rescued {
+		d.timers.troubleAt = d.now
+	}
 	switch {
 	case !d.candidateIsNeeded():
-		return Withdraw(d.channel, d.fleet.Halted)
+		return Withdraw(d.channel, d.fleet.Halted, d.attempt.Cause)
 	case d.all.rescued == 0:
 		return d.wait("a reader that fails on the stable release to accept the candidate; the rollout is halted")
-	case d.stableIsNeeded() || !d.heardFromAll():
+	case d.stableIsNeeded() && !d.causeMayHavePassed(), !d.heardFromAll():
 		return d.wait(awaitsOldReaders)
 	}
 	if check := d.checkWithoutRecentPass(); check != "" {
@@ -66,6 +79,13 @@ func (d *decider) stableIsNeeded() bool {
 	return d.all.needStable > 0
 }
 
+// causeMayHavePassed reports whether an inconclusive halt deserves another try. After an outage,
+// the readers that came back on the candidate only seem to need it, and no reader will leave.
+func (d *decider) causeMayHavePassed() bool {
+	allWork := d.now-d.timers.troubleAt >= haltPause
+	return d.attempt.Cause == config.CauseInconclusive && allWork && d.timers.haltRetries < maxHaltRetries
+}
+
 // checkWithoutRecentPass returns a check that keeps a halt from ending, or "".
 func (d *decider) checkWithoutRecentPass() string {
 	if d.rollout.Step == 0 {
@@ -81,12 +101,17 @@ func (d *decider) checkWithoutRecentPass() string {
 
 // resume ends a halt. The failures so far no longer count, and the step's bake starts again.
 func (d *decider) resume() *config.Channel {
+	triesAgain := d.stableIsNeeded()
+	if triesAgain {
+		d.timers.haltRetries++
+	}
 	d.fleet.Halted = ""
 	d.fleet.HaltedBy = 0
 	d.fleet.Suspects = nil
+	d.attempt.Cause = ""
 	for _, doc := range d.documents {
 		doc.Exits = 0
-		doc.Ended = false
+		doc.Ended = doc.Ended && triesAgain
 	}
 	d.timers.resumedAt = d.now
 	d.timers.stepSince = d.now

@@ -25,6 +25,7 @@ type observation struct {
 func (d *decider) observe() {
 	rows := d.in.Readers.Rows
 	d.observation = observation{readers: make([]reader, 0, len(rows)), documents: recordedDocuments(d.fleet)}
+	d.enterFailedDocument()
 	named := namedReadersOf(d.fleet)
 	exports := presentExports(rows)
 	documents := map[*readertable.Request]*document{}
@@ -76,8 +77,10 @@ func (present exportSet) hasMoved(row *readertable.Row) bool {
 
 // observeReader reduces a row to a reader. Each line may use the results of those before it.
 func (d *decider) observeReader(row *readertable.Row, doc *document, named namedReaders) reader {
-	r := reader{row: row, document: doc, hash: d.rollout.Hash(row.Name), seen: d.clock(row.Seen)}
-	who := applicant{name: row.Name, hash: r.hash, traits: row.History.Traits, roles: named[r.hash], documentRescued: doc.Rescued}
+	r := reader{row: row, document: doc, seen: d.clock(row.Seen)}
+	r.hash = d.rollout.Hash(r.selectedAs())
+	who := applicant{name: r.selectedAs(), hash: r.hash, traits: row.History.Traits, roles: named[r.hash]}
+	who.documentRescued = doc.Rescued || groupIsRescued(d.fleet, row.Group)
 	r.selected = who.isSelected(d.channel)
 	r.hasCandidate = row.Rollout == d.rollout.Start
 	r.stable = row.History.HealthOn(d.channel.StableSince)
@@ -100,6 +103,8 @@ func (d *decider) failureOf(r *reader) failure {
 		return rejected
 	case r.row.State == readertable.Leaving:
 		return noFailure // Its silence has a reason.
+	case r.isExport():
+		return noFailure // It keeps its pods' deadlines itself, and its silence is the operator's.
 	case r.seen < d.timers.resumedAt:
 		return noFailure // It has said nothing since the halt.
 	case d.isSilent(r) && d.mayHaveGotCandidate(r):

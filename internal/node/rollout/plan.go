@@ -17,6 +17,9 @@ func (d *decider) plan() *config.Channel {
 		d.timers.checksSince = d.now // A check has nothing to judge yet.
 	}
 	d.updateDocuments()
+	if d.can.recordAttempt {
+		d.updateAttempt()
+	}
 	if d.can.rescue {
 		d.planRescues()
 	}
@@ -25,7 +28,7 @@ func (d *decider) plan() *config.Channel {
 	}
 
 	obstacle := d.obstacle()
-	if d.in.Reverts && obstacle == "" && d.stableIsBroken() {
+	if d.isRevert() && obstacle == "" && d.stableIsBroken() {
 		return Complete(d.channel, "it has the values of the previous release, and no reader works on the stable one")
 	}
 	if d.fleet.Halted != "" {
@@ -55,16 +58,18 @@ func (d *decider) obstacle() string {
 
 // planStep moves a rollout that nothing stops:
 //
-//  1. Begin the first step, or complete a rollout that needs none.
+//  1. Complete a rollout that needs no step, or begin the first.
 //  2. Skip to the last step, if no reader can take the earlier ones any more.
 //  3. Replace the triers that are gone, and name those that are missing.
 //  4. Wait for the bake, and then begin the next step or complete the rollout.
 func (d *decider) planStep() *config.Channel {
+	if d.nobodyHasReplicas() {
+		return Complete(d.channel, "untried: no workload that it changes has replicas")
+	}
 	if d.rollout.Step == 0 {
 		return d.beginRollout()
 	}
-	stepIsStale := d.now-d.timers.stepSince >= dropAfter
-	if stepIsStale && !inLastStep(d.channel) && d.nobodyAllowsTrial() {
+	if d.skipsToLastStep() {
 		return d.beginStep(len(d.channel.Steps()))
 	}
 	changed := d.updateTriers()
@@ -94,7 +99,7 @@ func (d *decider) finishRecord() *config.Channel {
 		d.fleet.Documents = nil
 	}
 	last := d.in.Channel
-	if *d.rollout == last.Rollout && d.fleet.Equal(&last.Fleet) {
+	if *d.rollout == last.Rollout && d.fleet.Equal(&last.Fleet) && *d.attempt == last.Attempt {
 		return nil
 	}
 	return d.channel

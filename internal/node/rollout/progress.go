@@ -9,8 +9,8 @@ import (
 const (
 	// MaxNamedReaders limits Progress.Readers.
 	MaxNamedReaders = 100
-	// maxDroppedBytes limits the names of the dropped documents in a note.
-	maxDroppedBytes = 160
+	// maxNamesBytes limits the names of the documents in a note.
+	maxNamesBytes = 160
 )
 
 // Progress describes a running rollout for people and checks.
@@ -87,14 +87,11 @@ func (d *decider) reservations() (notes []string) {
 		notes = append(notes, fmt.Sprintf("the policy tolerated the failure of %d of %d readers, such as %s",
 			d.all.blamed, d.rollout.Expected, d.all.blamedExample.name()))
 	}
-	var names []string
-	for _, doc := range d.documents {
-		if doc.Dropped {
-			names = append(names, doc.Name)
-		}
+	if names := d.documentNames(func(doc *document) bool { return doc.phase(everyDocument) == scaledToZero }); names != "" {
+		notes = append(notes, "untried for lack of replicas: "+names)
 	}
-	if len(names) > 0 {
-		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, clip(strings.Join(names, ", "), maxDroppedBytes)))
+	if names := d.documentNames(func(doc *document) bool { return doc.Dropped }); names != "" {
+		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, names))
 	}
 	if d.pooledRequests > 0 && !d.in.Comparing {
 		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first", d.pooledRequests, MaxCompared))
@@ -103,6 +100,17 @@ func (d *decider) reservations() (notes []string) {
 		notes = append(notes, "no reader could tell whether its program read the change (--on-change nothing)")
 	}
 	return notes
+}
+
+// documentNames lists the documents for which a condition holds.
+func (d *decider) documentNames(holds func(*document) bool) string {
+	var names []string
+	for _, doc := range d.documents {
+		if holds(doc) {
+			names = append(names, doc.Name)
+		}
+	}
+	return clip(strings.Join(names, ", "), maxNamesBytes)
 }
 
 // clip shortens a text to a number of bytes.

@@ -1,6 +1,7 @@
 package rollout
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/readertable"
@@ -57,7 +58,7 @@ const (
 type reader struct {
 	row      *readertable.Row
 	document *document
-	// hash stands for the reader's name in the record.
+	// hash stands for selectedAs in the record.
 	hash uint64
 	// seen is the time of its last report.
 	seen time.Duration
@@ -80,6 +81,9 @@ type reader struct {
 
 func (r *reader) name() string { return r.row.Name }
 
+// selectedAs is the name by which the record selects the reader. The exports of a group share one.
+func (r *reader) selectedAs() string { return cmp.Or(r.row.Group, r.row.Name) }
+
 func (r *reader) reports() bool { return r.presence == reporting }
 
 func (r *reader) failed() bool { return r.failure != noFailure }
@@ -91,7 +95,29 @@ func (r *reader) sendsFacts() bool { return r.row.History.Kind != readertable.No
 
 // allowsTrial is false for an export whose workloads can't run a trial pod. It gets the
 // candidate only in the last step.
-func (r *reader) allowsTrial() bool { return !r.row.History.NoTrial }
+func (r *reader) allowsTrial() bool {
+	exportHasLeft := r.isExport() && r.presence == departed
+	return !r.row.History.NoTrial && !exportHasLeft
+}
+
+// hasNoReplicas reports whether the reader is an export whose workloads are scaled to zero.
+func (r *reader) hasNoReplicas() bool { return r.row.History.NoReplicas && r.standing == left }
+
+// update says whether the reader is an export whose workloads have the candidate.
+func (r *reader) update() readertable.Update {
+	if !r.hasCandidate || r.presence == departed {
+		return readertable.NoUpdate
+	}
+	return r.row.History.Update
+}
+
+// owesVerdict reports whether the rollout must not go on if the reader vanishes.
+func (r *reader) owesVerdict() bool {
+	if r.presence == departed || r.stable == fails && !r.isExport() {
+		return false
+	}
+	return r.isExport() || r.hasCandidate || r.selected && r.reports()
+}
 
 // verifies reports whether the reader's acceptance means that its program read the document.
 func (r *reader) verifies() bool { return !r.row.History.Unverified }
@@ -120,7 +146,7 @@ func (r *reader) wasNewAtFailure() bool { return r.row.History.StableAtFailure =
 
 // keepsRestarting reports whether the reader's next return with the candidate would be a failure.
 func (r *reader) keepsRestarting() bool {
-	return r.hasCandidate && r.row.History.Returns >= readertable.MaxReturns && !r.isExport()
+	return r.hasCandidate && r.row.History.Returns >= readertable.MaxReturns
 }
 
 // exitedEarly reports whether the reader's program ended by itself as soon as it had the candidate.

@@ -80,6 +80,8 @@ func (d *decider) keepsRescue(current, best *reader) bool {
 		return true // All have failed on the candidate.
 	case best.standing == rescued:
 		return false
+	case current.failure == fellSilent:
+		return false // It may have been deleted, which says nothing about the candidate.
 	}
 	return d.now-d.timers.rescueSince[current.document.ID] < retryTime
 }

@@ -117,7 +117,7 @@ var checkingRules = []rule{
 	{"a failed check withdraws", func(s *scene) {
 		s.add("web", 2)
 		s.untilBake(1)
-		s.channel = rollout.Fail(s.channel, "check errors failed")
+		s.channel = rollout.Fail(s.channel, "check errors failed", config.CauseEvidence)
 	}, "withdrawn: check errors failed"},
 	{"a check that nobody runs withdraws after the silence", func(s *scene) {
 		s.requireCheck(nil)

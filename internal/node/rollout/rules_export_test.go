@@ -80,12 +80,22 @@ var exportRules = []rule{
 		s.expect("step 1: a reader that works")
 		s.run(time.Minute + time.Second)
 	}, "step 2: the bake to end"},
-	{"if the operator is down, the rollout is withdrawn after the silence", func(s *scene) {
+	{"an export that stops allowing a trial takes the rollout to the last step at once", func(s *scene) {
+		s.steps(config.StepOne, 50, 100)
 		export := s.addExport("shop")
-		s.untilBake(1)
-		export.quiet = true
-		s.run(silence + time.Second)
-	}, "withdrawn: inconclusive: reader shop-0 was silent for 1m15s after it got the candidate; see whether it or its machine died"},
+		onCandidate(hangs, export)
+		s.untilStep(1)
+		export.facts.NoTrial = true
+		s.run(2 * time.Second)
+		s.expectHolders("shop-0")
+	}, "step 3: shop-0 to accept the candidate"},
+	{"no early step waits for a document whose exports have stopped allowing a trial", func(s *scene) {
+		s.add("web", 2)
+		first, second := s.addExport("shop"), s.addExport("shop")
+		s.untilEachDocument()
+		first.facts.NoTrial, second.facts.NoTrial = true, true
+		s.finish()
+	}, everyStepPassed},
 	{"a paused export gives no verdict, and other readers complete the rollout", func(s *scene) {
 		s.add("web", 2)
 		export := s.addExport("web")

@@ -196,8 +196,8 @@ var haltRules = []rule{
 		s.untilBake(1)
 		s.check = nil
 		s.run(40 * time.Second)
-		s.channel = rollout.Fail(s.channel, "check errors failed")
-		s.channel = rollout.Fail(s.channel, "check errors failed again")
+		s.channel = rollout.Fail(s.channel, "check errors failed", config.CauseEvidence)
+		s.channel = rollout.Fail(s.channel, "check errors failed again", config.CauseEvidence)
 		s.finish()
 		s.expect("halted: check errors to pass; the rollout is halted")
 		s.equal("the halt's reason", s.channel.Fleet.Halted, "check errors failed")

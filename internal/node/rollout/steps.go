@@ -13,10 +13,12 @@ func (d *decider) beginRollout() *config.Channel {
 	switch {
 	case d.all.triable > 0:
 		return d.beginStep(1)
-	case d.nobodyAllowsTrial():
+	case d.all.nobodyAllowsTrial():
 		return d.beginStep(len(d.channel.Steps()))
 	case d.anyReader((*reader).isMissing):
 		return d.wait("a silent reader whose document would change")
+	case d.all.withoutReplicas > 0 && d.isRetry():
+		return d.wait("a workload with replicas to try the candidate again; scale one up, or promote the rollout")
 	case len(d.readers) > 0: // It may be restarting, and would get the candidate untried.
 		return d.wait("a reader whose document would change; " + d.readers[0].name() + " has left")
 	case len(d.documents) > 0:
@@ -31,21 +33,38 @@ func (d *decider) beginRollout() *config.Channel {
 // after dropAfter, if other readers show that reports arrive.
 func (d *decider) awaitRecordedDocument() *config.Channel {
 	name := d.documents[0].Name
+	for _, doc := range d.documents {
+		if doc.Ended || doc.Awaited {
+			return d.wait(doc.awaitedReader())
+		}
+	}
 	if d.unaffected == 0 || d.now-d.timers.stepSince < dropAfter {
 		return d.wait("a reader of " + name)
 	}
 	return Complete(d.channel, fmt.Sprintf("it changes no remaining reader's document; dropped after %v without a working reader: %s", dropAfter, name))
 }
 
-// nobodyAllowsTrial reports whether there are readers, and all are exports that allow no trial.
-func (d *decider) nobodyAllowsTrial() bool {
-	return d.all.needStable+d.all.failing > 0 && !d.anyReader((*reader).allowsTrial)
+// skipsToLastStep reports whether no reader can take the earlier steps any more. If the table
+// lacks a document's readers, they first get dropAfter to return.
+func (d *decider) skipsToLastStep() bool {
+	if inLastStep(d.channel) || !d.all.nobodyAllowsTrial() {
+		return false
+	}
+	lacksReaders := func(doc *document) bool { return doc.readers == 0 }
+	return !slices.ContainsFunc(d.documents, lacksReaders) || d.now-d.timers.stepSince >= dropAfter
+}
+
+// nobodyHasReplicas reports whether the candidate changes only workloads that are scaled to zero.
+func (d *decider) nobodyHasReplicas() bool {
+	hasReplicas := func(doc *document) bool { return !doc.isScaledToZero() }
+	return len(d.documents) > 0 && !slices.ContainsFunc(d.documents, hasReplicas)
 }
 
 // passStep ends a step whose bake has passed.
 func (d *decider) passStep() *config.Channel {
+	wholeBake := d.bake() == d.policy.Bake
 	for _, doc := range d.documents {
-		if doc.evidence().baked {
+		if doc.evidence().baked && wholeBake {
 			doc.Passed = true
 		}
 	}
@@ -73,11 +92,14 @@ func (d *decider) needsSecondHalf() bool {
 		return false
 	}
 	onlyStep := len(d.channel.Steps()) == 1
+	if onlyStep && d.bake() < d.policy.Bake {
+		return true // A revert still needs its whole bake.
+	}
 	secondHalf := sharedDocuments
 	if onlyStep {
 		secondHalf = everyDocument
 	}
-	isDue := func(doc *document) bool { return doc.phase(secondHalf) == due }
+	isDue := func(doc *document) bool { return doc.phase(secondHalf) == due && !doc.evidence().baked }
 	exportAwaitsIt := func(r *reader) bool {
 		lacksTrial := !r.selected && r.allowsTrial()
 		// An export updates its workloads in the last step, which is then the second half.
@@ -91,7 +113,7 @@ func (d *decider) beginStep(step int) *config.Channel {
 	d.rollout.Step = uint64(step)
 	// A document that gets its second reader only after step 1 must still be tried.
 	laterStepOfSeveral := step > 1 && len(d.documents) > 1
-	if d.hasTwoHalves() && (laterStepOfSeveral || d.nobodyAllowsTrial()) {
+	if d.hasTwoHalves() && (laterStepOfSeveral || d.all.nobodyAllowsTrial()) {
 		d.fleet.Wide = true
 	}
 	d.rollout.Cut = d.cutFor(int(d.channel.Steps()[step-1]))
@@ -102,6 +124,9 @@ func (d *decider) beginStep(step int) *config.Channel {
 	d.observe()
 	d.judge()
 	named := d.nameTriers()
+	for _, doc := range d.documents {
+		d.updateAwaited(doc)
+	}
 	d.rollout.Expected = uint64(named + d.all.trying + d.all.rescued)
 	return d.finishRecord()
 }

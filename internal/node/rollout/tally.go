@@ -1,13 +1,19 @@
 package rollout
 
-import "time"
+import (
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/readertable"
+)
 
 // tally counts the readers of one document, or of all.
 type tally struct {
 	// readers counts all. Of those, recent have reported within the policy's silence, or are failing.
 	readers, recent int
-	// triable readers aren't away, and may get the candidate before the last step.
-	triable int
+	// allowTrial readers may get the candidate before the last step. Of those, triable aren't away.
+	allowTrial, triable int
+	// owing readers owe a verdict.
+	owing int
 	// working readers work on the stable release, or have shown that they work on the candidate.
 	working int
 
@@ -33,6 +39,12 @@ type tally struct {
 	exited int
 	// restarting readers have left and returned with the candidate more than once.
 	restarting int
+
+	// withoutReplicas counts the exports that have recently said so, and updates all by their update.
+	withoutReplicas int
+	updates         [readertable.UpdateBlocked + 1]int
+	// silentExport is an export that has stopped reporting, or nil.
+	silentExport *reader
 
 	// fromAccepted and fromRescued are the evidence of the readers of these standings.
 	fromAccepted, fromRescued evidence
@@ -70,6 +82,15 @@ func (d *decider) count(r *reader, t *tally) {
 	if r.keepsRestarting() {
 		t.restarting++
 	}
+	if r.allowsTrial() {
+		t.allowTrial++
+	}
+	if r.owesVerdict() {
+		t.owing++
+	}
+	if r.isExport() {
+		d.countExport(r, t)
+	}
 	d.countStanding(r, t)
 	if r.isAway() {
 		return
@@ -87,6 +108,19 @@ func (d *decider) count(r *reader, t *tally) {
 		t.needStable++
 	}
 }
+
+func (d *decider) countExport(r *reader, t *tally) {
+	t.updates[r.update()]++
+	switch {
+	case d.isSilent(r) && r.presence != departed:
+		t.silentExport = r
+	case !d.isSilent(r) && r.hasNoReplicas():
+		t.withoutReplicas++
+	}
+}
+
+// nobodyAllowsTrial reports whether there are readers, and all are exports that allow no trial.
+func (t *tally) nobodyAllowsTrial() bool { return t.needStable+t.failing > 0 && t.allowTrial == 0 }
 
 func (d *decider) countStanding(r *reader, t *tally) {
 	switch r.standing {
@@ -131,7 +165,7 @@ func (d *decider) addEvidence(r *reader, e *evidence) {
 		e.begun = true
 		e.since = start
 	}
-	if r.seen-start >= d.policy.Bake {
+	if r.seen-start >= d.bake() {
 		e.baked = true
 		e.verified = e.verified || r.verifies()
 	}

@@ -17,12 +17,18 @@ type Timers struct {
 
 	// stepSince is when the step began. No bake starts before it.
 	stepSince time.Duration
+	// heldAt is when silence last held the step. No bake starts before it either.
+	heldAt time.Duration
 	// checksSince is since when the checks have had a reader to judge.
 	checksSince time.Duration
 	// askedAt is when the leader last ended the readers' polls.
 	askedAt time.Duration
 	// resumedAt is when the last halt ended. Earlier failures don't count.
 	resumedAt time.Duration
+	// troubleAt is when a halt began, or last had a reader that worked on neither release.
+	// haltRetries counts the halts that ended for lack of such trouble.
+	troubleAt   time.Duration
+	haltRetries int
 	// idleSince says since when a document has had no working reader.
 	idleSince documentTimes
 	// rescueSince says since when a document's current rescue reader has been named.

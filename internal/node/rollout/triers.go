@@ -37,7 +37,7 @@ func (d *decider) trierIsGone(hash uint64) bool {
 func (d *decider) keepsTrying(r *reader) bool {
 	switch {
 	case r.isMissing():
-		return false
+		return r.isExport() // Its trial goes on without the operator.
 	case r.standing == left:
 		return d.mayReturn(r)
 	case r.stable == fails:
@@ -67,8 +67,8 @@ func (d *decider) nameTriers() int {
 	named := map[string]bool{}
 	if d.rollout.First == "" && d.all.trying == 0 {
 		if r := d.bestTrier(nil, named); r != nil {
-			d.rollout.First = r.name()
-			named[r.name()] = true
+			d.rollout.First = r.selectedAs()
+			named[r.selectedAs()] = true
 		}
 	}
 	for _, doc := range d.documents {
@@ -76,9 +76,9 @@ func (d *decider) nameTriers() int {
 			continue
 		}
 		// A reader with two requests that was just named tries both documents.
-		if r := d.bestTrier(doc, named); !named[r.name()] {
+		if r := d.bestTrier(doc, named); !named[r.selectedAs()] {
 			doc.Trier = r.hash
-			named[r.name()] = true
+			named[r.selectedAs()] = true
 		}
 	}
 	return len(named)
@@ -93,7 +93,7 @@ func (d *decider) lacksTrier(doc *document) bool {
 		return false
 	}
 	// The step's trier may be a reader of this document that was just named, or that may return.
-	return !d.anyReader(func(r *reader) bool { return r.document == doc && r.name() == d.rollout.First })
+	return !d.anyReader(func(r *reader) bool { return r.document == doc && r.selectedAs() == d.rollout.First })
 }
 
 // bestTrier returns the reader that should try the candidate for a document or, with nil, for
@@ -110,9 +110,10 @@ func (d *decider) bestTrier(doc *document, named map[string]bool) *reader {
 	worksNow := func(r *reader) bool { return r.stable == works && r.acceptsItsDocument() }
 	return d.bestReader(eligible, func(a, b *reader) int {
 		return cmp.Or(
-			prefer(named[a.name()], named[b.name()]), // It gets the candidate anyway.
+			prefer(named[a.selectedAs()], named[b.selectedAs()]), // It gets the candidate anyway.
 			prefer(a.stable != fails, b.stable != fails),
 			prefer(worksNow(a), worksNow(b)),
+			prefer(a.document.ID == d.attempt.Failed.ID, b.document.ID == d.attempt.Failed.ID),
 			prefer(a.document.ID != otherDocuments, b.document.ID != otherDocuments),
 			prefer(!a.isExport(), !b.isExport()),
 			cmp.Compare(a.seen, b.seen),

@@ -44,13 +44,15 @@ func (o *Observed) runChecks(n *Next) {
 func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	for _, result := range round.results {
 		if result.failuresInARow >= maxFailures && r.Halted == "" {
-			failCheck(n, result)
+			o.failCheck(n, result)
 			return
 		}
 		post := !round.Posted && !o.hasExpired(round) && slices.Contains(o.Channel.Policy.Checks, result.check)
 		switch result.verdict() {
 		case checkFails:
 			n.Why.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
+		case checkCannotRun: // The check falls silent, which holds the rollout.
+			n.Why.Message += fmt.Sprintf(" Check %s can't run, so the rollout waits: %s.", result.check, oneLine(result.answer.Problem))
 		case checkWaits:
 			n.Why.Message += fmt.Sprintf(" Check %s waits for %s.", result.check, result.awaits)
 			if post {
@@ -64,11 +66,13 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	}
 }
 
-func failCheck(n *Next, failed result) {
+func (o *Observed) failCheck(n *Next, failed result) {
 	n.Action = FailCheck
 	n.Passed, n.Pending = nil, nil
 	n.Reason = fmt.Sprintf("check %s failed %d times in a row: %s", failed.check, failed.failuresInARow, failed.failure)
+	n.Cause = o.causeToSend(store.CauseEvidence)
 	if !failed.conclusive {
+		n.Cause = o.causeToSend(store.CauseInconclusive)
 		n.Reason = "inconclusive: " + n.Reason
 	}
 }
@@ -124,6 +128,9 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 		joined, known := last.joined[name]
 		if !known {
 			joined = newcomer
+		}
+		if last.couldNotRun() {
+			joined.at = o.Now // A Prometheus that was down has no recent samples.
 		}
 		round.joined[name] = joined
 		// A query about all readers together has as much time as the newest of them.

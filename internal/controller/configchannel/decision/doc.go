@@ -5,7 +5,7 @@
 //
 //   - The keys are what the store has under the prefix now.
 //   - The record is the status's copy of the last rollout. It outlives a restore of the store.
-//   - A rollout settles the keys for which the operator starts no further rollout, however it ends.
+//   - A rollout settles the keys for which the operator starts no further rollout, except retries.
 //
 // A method that takes a *Next is a step, and changes only that. Every other method of
 // [Observed] is a question, and changes nothing.
@@ -16,6 +16,7 @@
 //	policy.go     who owns the channel, and its policy
 //	record.go     the record, and which keys it settles
 //	start.go      when keys get a rollout, and what a start waits for
+//	retry.go      when a withdrawn change is tried again
 //	restore.go    what a restored store lacks: the hold, the repairs, and catching up
 //	preflight.go  trying the checks before a start
 //	checks.go     running the checks of a rollout

@@ -79,12 +79,36 @@ func (o *Observed) describe(record *v1.ChannelRollout) Why {
 	case store.RolloutCompleted:
 		return because(v1.ReasonSynced, "Release %s has the keys, and is stable.", o.Channel.Stable)
 	case store.RolloutWithdrawn:
-		return because(v1.ReasonWithdrawn, "%s The keys still hold its values. %s", withdrawal(record), o.remedy())
+		return o.describeWithdrawn(record, o.withoutRetries())
 	case store.RolloutUndone:
 		return because(v1.ReasonUndone, "%s undid release %s. The keys still hold its values. %s", cmp.Or(record.EndedBy, "Somebody"), record.Release, o.remedy())
 	default:
-		return o.describeRunning(o.Channel.Rollout)
+		return o.describeTry(record, o.Channel.Rollout)
 	}
+}
+
+// describeWithdrawn describes withdrawn keys. nextTry is a sentence about retries, or "".
+func (o *Observed) describeWithdrawn(record *v1.ChannelRollout, nextTry string) Why {
+	state := strings.TrimSpace("The keys still hold its values. " + nextTry)
+	return because(v1.ReasonWithdrawn, "%s %s %s", withdrawal(record), state, o.remedy())
+}
+
+// withoutRetries says what a higher feature level would add to a withdrawal, or returns "".
+func (o *Observed) withoutRetries() string {
+	if o.Level >= store.RetryLevel {
+		return ""
+	}
+	return "Retries need feature level 7."
+}
+
+// describeTry keeps the reason Withdrawn until a reader accepts a retry, so that Ready doesn't flap.
+func (o *Observed) describeTry(record *v1.ChannelRollout, r *store.Rollout) Why {
+	why := o.describeRunning(r)
+	if why.Reason != v1.ReasonProgressing || !isUnprovenRetry(r) {
+		return why
+	}
+	return because(v1.ReasonWithdrawn, "Release %s was withdrawn: %s. The operator is trying it again. %s To end the retries, run: conclave rollout withdraw %s",
+		r.Release, cmp.Or(record.EarlierReason, "see conclave log"), why.Message, o.Arguments())
 }
 
 // remedy says what to do about keys that the readers don't get.

@@ -32,6 +32,8 @@ const (
 	Undo
 	// Hold makes the channel serve no release, so that readers keep what they run.
 	Hold
+	// Retry starts the withdrawn release again.
+	Retry
 )
 
 // Next is the next step. After an action, decide again with its Status.
@@ -40,6 +42,9 @@ type Next struct {
 	// Policy goes with SetPolicy, and Reason with Withdraw, FailCheck and Hold.
 	Policy store.ChannelPolicy
 	Reason string
+	// Cause goes with Withdraw and FailCheck, and Retry with the action of that name.
+	Cause store.WithdrawalCause
+	Retry store.RetryKind
 	// Query is a round of checks to begin, or nil. Passed and Pending name the checks to post.
 	Query           *Round
 	Passed, Pending []string

@@ -2,6 +2,7 @@ package decision
 
 import (
 	"strings"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -30,19 +31,48 @@ func (o *Observed) settlesKeys(record *v1.ChannelRollout) bool {
 // recordOf returns the record of the store's last rollout.
 func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
 	digest, overrides := o.keysSettledBy(r)
-	return &v1.ChannelRollout{
-		ID:          int64(r.ID),
-		StartedTime: metav1.NewMicroTime(r.Started),
-		Release:     r.Release,
-		State:       string(r.State),
-		Reason:      r.Reason,
-		EndedBy:     r.EndedBy,
-		Stable:      o.Channel.Stable,
-		Guarded:     o.guarded(),
-		Digest:      digest,
-		Overrides:   overrides,
-		Replaced:    o.replacedBefore(r),
+	record := &v1.ChannelRollout{
+		ID:               int64(r.ID),
+		StartedTime:      metav1.NewMicroTime(r.Started),
+		Release:          r.Release,
+		State:            string(r.State),
+		Reason:           r.Reason,
+		EndedBy:          r.EndedBy,
+		Stable:           o.Channel.Stable,
+		Guarded:          o.guarded(),
+		Digest:           digest,
+		Overrides:        overrides,
+		Replaced:         o.replacedBefore(r),
+		ScheduledRetries: int32(r.ScheduledRetries),
 	}
+	record.Retry, record.EarlierReason = o.triesBefore(r)
+	if r.State == store.RolloutWithdrawn && r.Cause != "" {
+		record.Cause = string(o.withdrawalCause(r))
+		record.WithdrawnTime = &metav1.Time{Time: r.Ended.Truncate(time.Second)}
+	}
+	return record
+}
+
+// triesBefore counts the earlier tries of a retry's release, and says why the last was withdrawn.
+func (o *Observed) triesBefore(r *store.Rollout) (tries int32, reason string) {
+	record := o.Status.Rollout
+	switch {
+	case r.Retry == "":
+		return 0, ""
+	case record == nil || record.Release != r.Release:
+		return int32(max(1, r.ScheduledRetries)), ""
+	case o.isRecorded(r):
+		return record.Retry, record.EarlierReason
+	}
+	return record.Retry + 1, record.Reason
+}
+
+// withdrawalCause remembers that a person ended the retries, even if a restore has lost that.
+func (o *Observed) withdrawalCause(r *store.Rollout) store.WithdrawalCause {
+	if o.isRecorded(r) && causeOf(o.Status.Rollout) == store.CausePerson {
+		return store.CausePerson
+	}
+	return r.Cause
 }
 
 // keysSettledBy returns the digest of the keys that the store's last rollout settles, or "".

@@ -86,6 +86,7 @@ func (o *Observed) markCaughtUp(n *Next) {
 type repair struct {
 	action Action
 	reason string
+	cause  store.WithdrawalCause
 }
 
 func (o *Observed) dueRepair() repair {
@@ -103,11 +104,11 @@ func (o *Observed) dueRepair() repair {
 	case r.Release == record.Stable && !r.AwaitsApproval:
 		return repair{action: Promote}
 	case o.storeLacksRollout():
-		return repair{Withdraw, "a later rollout had replaced it before the store was restored"}
+		return repair{action: Withdraw, reason: "a later rollout had replaced it before the store was restored"}
 	case stateOf(record) == store.RolloutWithdrawn:
-		return repair{Withdraw, record.Reason}
+		return repair{action: Withdraw, reason: record.Reason, cause: causeOf(record)}
 	case stateOf(record) == store.RolloutUndone:
-		return repair{Withdraw, "it had been undone before the store was restored"}
+		return repair{action: Withdraw, reason: "it had been undone before the store was restored"}
 	}
 	return repair{}
 }
@@ -116,6 +117,7 @@ func (o *Observed) repair(n *Next) {
 	due := o.dueRepair()
 	n.Action = due.action
 	n.Reason = due.reason
+	n.Cause = o.causeToSend(due.cause)
 	n.Why = progressing("The operator is repeating what happened after the backup.")
 }
 
@@ -189,7 +191,7 @@ func (o *Observed) catchUp(n *Next) {
 	case madeKeysStable(record):
 		makeStableAgain(n)
 	default:
-		n.Why = o.describe(record) // The keys were withdrawn, undone or overridden.
+		o.settle(n) // The keys were withdrawn, undone or overridden.
 	}
 
 	starts := n.Action == Start || n.Action == StartNow

@@ -52,6 +52,8 @@ type joining struct {
 type Answer struct {
 	// Problem says why the answer is no verdict.
 	Problem string
+	// BadSample is set if the problem is a sample other than 0 or 1. The candidate may cause that.
+	BadSample bool
 	// Lacking are the readers without a sample, and Failing those whose sample is 0.
 	// FailedBefore are those whose sample was 0 at Round.Baseline.
 	Lacking, Failing, FailedBefore []string
@@ -76,14 +78,18 @@ const (
 	checkPasses verdict = iota
 	// checkWaits: a reader still has time for its first passing sample.
 	checkWaits
-	// checkFails: a sample is 0, a reader's time is up, or the query doesn't work.
+	// checkFails: a sample isn't 1, or a reader's time is up.
 	checkFails
+	// checkCannotRun: Prometheus is down, or refuses the query. That is no evidence.
+	checkCannotRun
 )
 
 func (r result) verdict() verdict {
 	switch {
 	case r.failure != "":
 		return checkFails
+	case r.answer.Problem != "":
+		return checkCannotRun
 	case r.awaits != "":
 		return checkWaits
 	}
@@ -102,6 +108,10 @@ func (r *Round) passed() bool {
 		}
 	}
 	return true
+}
+
+func (r *Round) couldNotRun() bool {
+	return slices.ContainsFunc(r.results, func(one result) bool { return one.verdict() == checkCannotRun })
 }
 
 // Finish turns one answer for each check into its result. before is the round before, or nil.
@@ -123,7 +133,10 @@ func (r *Round) Finish(answers []Answer, before *Round) {
 // before the rollout: a query's window keeps the old errors after their fix has arrived.
 // Only a 0 that is new is conclusive.
 func (r *Round) assess(check string, answer Answer) result {
-	found := result{check: check, answer: answer, failure: answer.Problem}
+	found := result{check: check, answer: answer}
+	if answer.BadSample {
+		found.failure = answer.Problem
+	}
 	for _, name := range answer.Failing {
 		if !slices.Contains(answer.FailedBefore, name) {
 			found.failure = "the query returned 0" + forReader(name)

@@ -106,6 +106,10 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 	withdraws := func(reason string) want {
 		return want{action: decision.FailCheck, reason: reason, ready: "Progressing"}
 	}
+	withCause := func(cause store.WithdrawalCause, reason string) want {
+		return want{action: decision.FailCheck, reason: reason, cause: cause, ready: "Progressing"}
+	}
+	notANumber := decision.Answer{Problem: "NaN", BadSample: true}
 	idle, asks, passed := want{ready: "Progressing"}, want{ready: "Progressing", queries: true}, want{ready: "Progressing", passed: "errors"}
 	pending := func(says string) want { return want{ready: "Progressing", pending: "errors", says: says} }
 	newcomer := all(round(passes), baking("pod", "new"), after(interval))
@@ -135,7 +139,12 @@ func TestRulesOfChecksInARollout(t *testing.T) {
 		{"a withdrawal posts no pass", given{bake, checks("latency", "errors"), round(passes, zero), after(interval), round(passes, zero)},
 			withdraws("check errors failed 2 times in a row: the query returned 0 for reader pod")},
 		{"a halted rollout isn't withdrawn", given{bake, halted, rounds(zero, zero)}, want{ready: "Halted", says: "Check errors failed"}},
-		{"an error is inconclusive", given{bake, rounds(broken, broken)}, withdraws("inconclusive: check errors failed 2 times in a row: a syntax error")},
+		{"a failure is evidence", given{level7, bake, rounds(zero, zero)},
+			withCause(store.CauseEvidence, "check errors failed 2 times in a row: the query returned 0 for reader pod")},
+		{"another value is inconclusive", given{level7, bake, rounds(notANumber, notANumber)},
+			withCause(store.CauseInconclusive, "inconclusive: check errors failed 2 times in a row: NaN")},
+		{"an error holds the rollout", given{bake, rounds(broken, broken)}, want{ready: "Progressing", says: "Check errors can't run, so the rollout waits: a syntax error."}},
+		{"and uses up no reader's time", given{bake, rounds(broken, broken, broken, noSample, noSample)}, pending("waits for the first data")},
 
 		{"a reader without a sample waits", given{bake, rounds(noSample, noSample)}, pending("waits for the first data for reader pod.")},
 		{"up to the timeout", given{bake, rounds(noSample, noSample, noSample, noSample)},

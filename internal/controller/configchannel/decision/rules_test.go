@@ -128,6 +128,8 @@ type want struct {
 	action decision.Action
 	// reason is that of a withdrawal or a hold.
 	reason string
+	cause  store.WithdrawalCause
+	retry  store.RetryKind
 	// ready is the reason of Ready. events, passed and pending are lists, joined by spaces.
 	ready, events, passed, pending string
 	// queries is set if a round of checks begins.
@@ -157,6 +159,12 @@ func describeRecord(r *v1.ChannelRollout) string {
 	}
 	if r.Guarded {
 		text += ", guarded"
+	}
+	if r.Retry > 0 {
+		text += fmt.Sprint(", retry ", r.Retry)
+	}
+	if r.NextRetryTime != nil {
+		text += fmt.Sprint(", next retry after ", r.NextRetryTime.Sub(r.WithdrawnTime.Time))
 	}
 	if r.Replaced > 0 {
 		text += fmt.Sprint(", replaced ", r.Replaced)
@@ -192,6 +200,8 @@ func summarize(o *decision.Observed, next decision.Next, asked want) want {
 	}
 	if next.Action != decision.None {
 		got.reason = next.Reason
+		got.cause = next.Cause
+		got.retry = next.Retry
 	}
 	if !strings.Contains(next.Why.Message, asked.says) {
 		got.says = next.Why.Message

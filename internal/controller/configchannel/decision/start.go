@@ -1,19 +1,23 @@
 package decision
 
 import (
+	"slices"
+
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // follow is the everyday step. It records the store's last rollout, and starts the next unless
-// that one settles the keys. So the operator never retries withdrawn or undone keys.
+// that one settles the keys.
 func (o *Observed) follow(n *Next) {
 	o.markCaughtUp(n)
 	if r := o.lastRollout(); r != nil {
 		n.Status.Rollout = o.recordOf(r)
+		n.Status.Outages = o.outagesTriedBy(r)
 		o.announce(n, n.Status.Rollout)
 	}
 	if o.settlesKeys(n.Status.Rollout) {
-		n.Why = o.describe(n.Status.Rollout)
+		o.settle(n)
 		return
 	}
 	o.startWhenReady(n)
@@ -46,17 +50,42 @@ func start(n *Next) {
 // keysAreUrgent reports whether the keys are a revert, or may be the fix for failing readers.
 // Such keys wait only until they are quiet.
 func (o *Observed) keysAreUrgent() bool {
-	return o.MatchesStable || len(o.failingDocuments()) > 0
+	return o.MatchesStable || len(o.outages()) > 0
 }
 
 // waitsForRunningRollout reports whether new keys let the running rollout end, instead of replacing it.
 func (o *Observed) waitsForRunningRollout() bool {
 	r := o.runningRollout()
-	if r == nil || o.Resource.Spec.WhileRunning != v1.WhileRunningWait {
+	switch {
+	case r == nil, r.Halted != "", o.MatchesStable:
 		return false
+	case o.workloadsHaveCandidate(r):
+		// A replacement would return them to the stable content, which may not work any more.
+		return !slices.ContainsFunc(o.Readers.Documents, needsAnotherFix)
+	case isUnprovenRetry(r):
+		return false // The new keys probably correct what was withdrawn.
 	}
-	return r.Halted == "" && !o.keysAreUrgent()
+	return o.Resource.Spec.WhileRunning == v1.WhileRunningWait && !o.keysAreUrgent()
 }
+
+// workloadsHaveCandidate reports whether an export has written the candidate to its shared object.
+// Below RetryLevel, that shows only once the export has accepted its update.
+func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
+	if o.Level >= store.RetryLevel {
+		return r.Shared
+	}
+	return slices.ContainsFunc(o.Readers.Readers, func(reader store.Reader) bool {
+		return reader.Kind == store.KindExport && reader.Candidate && !reader.Trial && len(reader.Pods) > 0
+	})
+}
+
+// needsAnotherFix reports whether a document has an outage that the candidate doesn't cure.
+func needsAnotherFix(document store.DocumentReaders) bool {
+	return hasOutage(document) && document.Rescued == 0
+}
+
+// isUnprovenRetry reports whether a running rollout is a retry that no reader has accepted yet.
+func isUnprovenRetry(r *store.Rollout) bool { return r.Retry != "" && !r.Accepted }
 
 // needsPreflight reports whether the checks must be tried before the start.
 func (o *Observed) needsPreflight() bool {

@@ -1,0 +1,65 @@
+package rollout
+
+import (
+	"fmt"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// A retry is an ordinary rollout of a withdrawn release. The ConfigChannel decides when to start
+// one. The leader tries the document that failed first, and never goes on without it.
+
+// withdrawalShown is for how long a withdrawal raises its alert.
+const withdrawalShown = 15 * time.Minute
+
+// AllowsRetry reports whether the last rollout was withdrawn, and may be tried again.
+func AllowsRetry(c *config.Channel) bool {
+	return c.Rollout.State == config.RolloutWithdrawn && c.Attempt.Cause.AllowsRetry()
+}
+
+// Retry starts the withdrawn release again. A guarded channel needs a new approval.
+func Retry(c *config.Channel, kind config.RetryKind) (*config.Channel, error) {
+	if !AllowsRetry(c) {
+		return nil, fmt.Errorf("%w: a retry needs a release that a reader or check withdrew at feature level %d; use the action start", ErrState, config.RetryLevel)
+	}
+	next := Start(c, c.Rollout.Release, false)
+	next.Attempt = config.Attempt{Retry: kind, ScheduledRetries: c.Attempt.ScheduledRetries, Failed: c.Attempt.Failed}
+	next.Rollout.Message = "a retry, because readers fail on the stable release"
+	if kind == config.RetryScheduled {
+		next.Attempt.ScheduledRetries++
+		next.Rollout.Message = fmt.Sprintf("retry %d after a withdrawal", next.Attempt.ScheduledRetries)
+	}
+	return next, nil
+}
+
+// EndRetries makes a withdrawal final, as if a person had asked for it.
+func EndRetries(c *config.Channel) *config.Channel {
+	next := *c
+	next.Attempt.Cause = config.CausePerson
+	return &next
+}
+
+// RecentlyWithdrawn reports whether a channel's alert should fire. It goes on during a retry
+// until a reader accepts, so that it doesn't flap.
+func RecentlyWithdrawn(c *config.Channel, now time.Time) bool {
+	isRecent := func(millis uint64) bool { return now.Sub(time.UnixMilli(int64(millis))) < withdrawalShown }
+	if c.Rollout.State == config.RolloutRunning {
+		return c.Attempt.Retry != "" && !c.Attempt.Accepted && isRecent(c.Rollout.StartMillis)
+	}
+	return c.Rollout.State == config.RolloutWithdrawn && isRecent(c.Rollout.EndMillis)
+}
+
+func (d *decider) isRetry() bool { return d.attempt.Retry != "" }
+
+// enterFailedDocument makes a retry wait for the document that failed, even if its readers are gone.
+func (d *decider) enterFailedDocument() {
+	failed := &d.attempt.Failed
+	hasOwnEntry := failed.ID > otherDocuments
+	if !hasOwnEntry || len(d.documents) > 0 || d.channel.AwaitsApproval() {
+		return
+	}
+	doc := d.addDocument(failed.ID, failed.Name)
+	doc.Ended = true
+	doc.recorded = true
+}

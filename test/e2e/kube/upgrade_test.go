@@ -30,7 +30,7 @@ var upgradeRows = []row{{
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
-const highestLevel = 6
+const highestLevel = 7
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.
 const runnerPod = `

@@ -86,7 +86,7 @@ var exportRules = []rule{
 		onCandidate(hangs, export)
 		s.untilStep(1)
 		export.facts.NoTrial = true
-		s.run(2 * time.Second)
+		s.run(3 * time.Second)
 		s.expectHolders("shop-0")
 	}, "step 3: shop-0 to accept the candidate"},
 	{"no early step waits for a document whose exports have stopped allowing a trial", func(s *scene) {

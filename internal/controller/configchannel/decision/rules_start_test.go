@@ -109,7 +109,7 @@ func TestRulesOfSettledKeys(t *testing.T) {
 	xOverrides := all(inStore("x", completed, "x"), byPerson)
 	overrideRecorded := all(inStatus("x", completed, "x"), func(o *decision.Observed) { o.Status.Rollout.Digest, o.Status.Rollout.Overrides = "a", true })
 	checkRules(t, []rule{
-		{"withdrawn keys are never retried", given{bWithdrawn},
+		{"keys that were withdrawn without a cause are never retried", given{level7, bWithdrawn},
 			want{ready: "Withdrawn", says: "Release b was withdrawn: its reason. The keys still hold its values. Readers get release a. " +
 				"Change the keys, or roll them out with: conclave rollout start pay live"}},
 		{"not when they are written again", given{bWithdrawn, writtenAgain}, want{ready: "Withdrawn"}},

@@ -1050,11 +1050,21 @@ spec:
                 maxItems: 8
                 type: array
                 x-kubernetes-list-type: set
+              retries:
+                default: 3
+                description: |-
+                  retries is how often a withdrawn change is tried again if its trial pod never worked, or
+                  if the evidence was inconclusive: after 1 minute, 3 minutes, and then every 9. It doesn't limit
+                  the one retry when readers begin to fail on the stable release. Retries need feature level 7.
+                format: int32
+                maximum: 100
+                minimum: 0
+                type: integer
               silence:
                 default: 75s
                 description: |-
-                  silence is how long a reader or check may send nothing before it has failed, from
-                  10s to 5m. Checks run five times as often.
+                  silence is how long a reader may send nothing before it has failed, from 10s to 5m.
+                  A silent export or check only holds the rollout. Checks run five times as often.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -1098,7 +1108,8 @@ spec:
                 description: |-
                   whileRunning says what happens when the keys change during a rollout. Replace starts
                   again with the new keys. Wait lets the rollout end, and then takes the newest keys.
-                  Keys that equal the stable release never wait.
+                  Keys that equal the stable release never wait. Once an export has given the candidate to
+                  its workloads, Replace waits too.
                 enum:
                 - Replace
                 - Wait
@@ -1198,6 +1209,15 @@ spec:
                   describe.
                 format: int64
                 type: integer
+              outages:
+                description: |-
+                  outages names the documents that have failed on the stable release since before that rollout.
+                  They cause no further retry.
+                items:
+                  type: string
+                maxItems: 64
+                type: array
+                x-kubernetes-list-type: atomic
               readers:
                 description: readers is the number of readers that report. It is absent
                   while the leader doesn't know it.
@@ -1212,10 +1232,19 @@ spec:
                 description: rollout is the running or last rollout. It outlives a
                   restore of an earlier backup.
                 properties:
+                  cause:
+                    description: |-
+                      cause is that of a withdrawal: never-worked, inconclusive, evidence or person. Without one,
+                      as below feature level 7, there is no retry.
+                    type: string
                   digest:
                     description: digest is a hash of the keys for which the operator
-                      starts no further rollout.
+                      starts no further rollout, except retries.
                     maxLength: 64
+                    type: string
+                  earlierReason:
+                    description: earlierReason says why the try before this retry
+                      was withdrawn.
                     type: string
                   endedBy:
                     description: endedBy is who withdrew, promoted or undid the rollout.
@@ -1229,6 +1258,11 @@ spec:
                     description: id is the revision that started the rollout.
                     format: int64
                     type: integer
+                  nextRetryTime:
+                    description: nextRetryTime is the earliest time of the next retry,
+                      if one is scheduled.
+                    format: date-time
+                    type: string
                   overrides:
                     description: overrides is set if somebody chose a release that
                       differs from those keys.
@@ -1244,6 +1278,16 @@ spec:
                       before this one.
                     format: int32
                     type: integer
+                  retry:
+                    description: retry is the rollout's number among the retries of
+                      its release, or 0 for the first try.
+                    format: int32
+                    type: integer
+                  scheduledRetries:
+                    description: scheduledRetries is how many of those retries count
+                      towards spec.retries.
+                    format: int32
+                    type: integer
                   stable:
                     description: stable is the release of all readers that don't get
                       the candidate.
@@ -1255,6 +1299,11 @@ spec:
                     type: string
                   state:
                     description: state is running, completed, withdrawn or undone.
+                    type: string
+                  withdrawnTime:
+                    description: withdrawnTime is the time of that withdrawal, by
+                      the store's clock.
+                    format: date-time
                     type: string
                 required:
                 - id

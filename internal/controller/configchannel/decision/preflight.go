@@ -11,7 +11,7 @@ import (
 const MaxReaders = 100
 
 // startAfterPreflight starts a rollout once Prometheus has evaluated each query, with data for the
-// stable release's readers. Otherwise a typing error or an outage would withdraw a good change.
+// stable release's readers. Otherwise a typing error or an outage would stop a good change halfway.
 func (o *Observed) startAfterPreflight(n *Next) {
 	if !o.HasPrometheus {
 		n.Why = because(v1.ReasonChecksUnavailable,

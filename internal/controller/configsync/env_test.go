@@ -103,6 +103,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a channel with checks and exports", k.channelChecks)
 	t.Run("a channel through restarts and restores", k.channelMemory)
 	t.Run("a guarded channel", k.guardedChannel)
+	t.Run("a channel that retries", k.channelRetry)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
 	t.Run("messages in history", k.messages)
 	t.Run("a password from Secret to Secret", k.password)

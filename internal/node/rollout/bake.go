@@ -59,7 +59,7 @@ type neededEvidence struct {
 func (d *decider) neededEvidence() neededEvidence {
 	overall := d.all.evidence()
 	if !overall.begun {
-		return neededEvidence{missing: "a reader that works"}
+		return neededEvidence{missing: "a reader that works; if there is none, promote or withdraw the rollout"}
 	}
 	needed := neededEvidence{since: overall.since, baked: overall.baked}
 	for _, doc := range d.documents {

@@ -19,6 +19,17 @@ type fault struct {
 	document *document
 	// inTrial is set if an export's trial pod failed.
 	inTrial bool
+	// mayBeChance is set if a kill, or an outage that has just ended, would look the same.
+	mayBeChance bool
+}
+
+// causeOf returns the cause to record. What may be chance is evidence only the second time.
+func (d *decider) causeOf(f *fault) config.WithdrawalCause {
+	firstTry := !d.isRetry() && d.timers.haltRetries == 0
+	if f.cause == config.CauseEvidence && f.mayBeChance && firstTry {
+		return config.CauseInconclusive
+	}
+	return f.cause
 }
 
 // reason returns the fault as the record has it.
@@ -130,6 +141,7 @@ func (d *decider) faultOf(r *reader) *fault {
 		f.inTrial = r.row.FailedInTrial || f.cause == config.CauseNeverWorked
 	}
 	wasSuspect := d.can.spare && r.wasNewAtFailure() && !r.hasCandidate
+	f.mayBeChance = wasSuspect || r.failure == restarted
 	switch {
 	case f.cause == config.CausePerson:
 		f.text += ", because somebody rolled its workload back"

@@ -27,10 +27,10 @@ func (d *decider) stop(f *fault) *config.Channel {
 		d.attempt.Failed = config.FailedDocument{ID: f.document.ID, Name: f.document.Name, InTrial: f.inTrial}
 	}
 	if !d.candidateIsNeeded() {
-		return Withdraw(d.channel, f.reason(), f.cause)
+		return Withdraw(d.channel, f.reason(), d.causeOf(f))
 	}
 	d.fleet.Halted = clip(f.reason(), config.MaxRolloutReasonBytes)
-	d.attempt.Cause = f.cause
+	d.attempt.Cause = d.causeOf(f)
 	d.timers.troubleAt = d.now
 	return d.wait(awaitsOldReaders)
 }

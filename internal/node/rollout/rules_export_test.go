@@ -77,7 +77,7 @@ var exportRules = []rule{
 		s.untilBake(1)
 		s.leave(agent)
 		s.run(9 * time.Minute)
-		s.expect("step 1: a reader that works")
+		s.expect("step 1: a reader that works; if there is none, promote or withdraw the rollout")
 		s.run(time.Minute + time.Second)
 	}, "step 2: the bake to end"},
 	{"an export that stops allowing a trial takes the rollout to the last step at once", func(s *scene) {

@@ -57,7 +57,7 @@ var rescueRules = []rule{
 		s.expectHolders("web-0")
 		s.tick()
 		s.expectHolders("nobody")
-	}, "step 1: a reader that works"},
+	}, "step 1: a reader that works; if there is none, promote or withdraw the rollout"},
 	{"another failing reader then tries the candidate", func(s *scene) {
 		onCandidate(rejects, s.addFailing("web", 2)[0])
 		s.run(2 * time.Minute)
@@ -86,7 +86,7 @@ var rescueRules = []rule{
 		s.equal("it gets the candidate", s.getsCandidate(crashed), true)
 		s.tick()
 		s.equal("it gets the candidate", s.getsCandidate(crashed), false)
-	}, "step 1: a reader that works"},
+	}, "step 1: a reader that works; if there is none, promote or withdraw the rollout"},
 	{"a new leader keeps the candidate for a failing reader that it hasn't heard from", func(s *scene) {
 		crashed := s.addFailing("web", 1)[0]
 		s.tick()

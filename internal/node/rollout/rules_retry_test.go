@@ -58,6 +58,27 @@ var causeRules = []rule{
 		s.finish()
 		s.expectCause(config.CauseInconclusive)
 	}, "withdrawn: inconclusive: reader web-0 was silent for 1m15s after it got the candidate; see whether it or its machine died"},
+	{"a restart is inconclusive the first time, and evidence the second", func(s *scene) {
+		pod := s.addOne("web")
+		crash := func() {
+			s.untilBake(1)
+			s.run(5 * time.Second)
+			s.start(pod)
+			s.finish()
+		}
+		crash()
+		s.expectCause(config.CauseInconclusive)
+		s.retry(config.RetryScheduled)
+		crash()
+		s.expectCause(config.CauseEvidence)
+	}, "withdrawn: reader web-0 restarted with the candidate"},
+	{"a new reader's failure is inconclusive the first time too", func(s *scene) {
+		s.add("web", 2)
+		s.untilBake(2)
+		onCandidate(rejects, s.addOne("web"))
+		s.finish()
+		s.expectCause(config.CauseInconclusive)
+	}, "withdrawn: reader web-2 rejected the candidate (check), and works on the stable release"},
 	{"an export says that its trial pod never worked", func(s *scene) {
 		s.failTrial(config.CauseNeverWorked)
 		s.expectCause(config.CauseNeverWorked)

@@ -249,7 +249,7 @@ var leavingRules = []rule{
 		s.untilBake(1)
 		s.leave(first)
 		s.run(silence)
-		s.expect("step 1: a reader that works")
+		s.expect("step 1: a reader that works; if there is none, promote or withdraw the rollout")
 		s.expectHolders("nobody")
 		s.run(2 * time.Second)
 		s.expect("step 1: another reader to try the candidate")
@@ -296,7 +296,7 @@ var leavingRules = []rule{
 		s.leave(web)
 		s.finish()
 		s.equal("the notes", s.progress.Notes, "[]")
-	}, "step 1: a reader that works"},
+	}, "step 1: a reader that works; if there is none, promote or withdraw the rollout"},
 	{"a dropped document counts again when it has a working reader", func(s *scene) {
 		s.channel.Policy.Bake = 8 * time.Minute
 		s.add("web", 2)

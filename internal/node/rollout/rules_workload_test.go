@@ -139,7 +139,7 @@ var nextCommitRules = []rule{
 		s.leave(export)
 		s.tick()
 		s.expectShared(false)
-	}, "step 2: a reader that works"},
+	}, "step 2: a reader that works; if there is none, promote or withdraw the rollout"},
 	{"a revert's steps and trial bake for 10 s, and its last bake is whole", func(s *scene) {
 		s.reverts = true
 		export := s.addExport("shop")

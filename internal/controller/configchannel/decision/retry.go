@@ -20,7 +20,7 @@ import (
 const (
 	// defaultRetries is the default of spec.retries.
 	defaultRetries = 3
-	// maxRecoveryWait limits how long failing readers put a retry off. One may stay sick for good.
+	// maxRecoveryWait limits how long a document puts a retry off. Its readers may never work again.
 	maxRecoveryWait = 10 * time.Minute
 )
 
@@ -94,11 +94,10 @@ func (o *Observed) retryObstacle(status *v1.ConfigChannelStatus, late time.Durat
 	case causeOf(status.Rollout) != store.CauseInconclusive, late >= maxRecoveryWait:
 		return ""
 	}
-	// A reader that hasn't recovered could give no evidence against the change.
+	// A document without a working reader could give no evidence against the change.
 	for _, document := range o.Readers.Documents {
-		works := document.Working > 0 && document.Failing == 0
-		if !works && !slices.Contains(status.Outages, document.Name) {
-			return fmt.Sprintf("the readers of %q to work again", document.Name)
+		if document.Working == 0 && !slices.Contains(status.Outages, document.Name) {
+			return fmt.Sprintf("a reader of %q to work again", document.Name)
 		}
 	}
 	return ""
@@ -131,7 +130,7 @@ func (o *Observed) outages() (names []string) {
 // outagesTriedBy returns the outages in which the store's last rollout began, and that haven't ended.
 func (o *Observed) outagesTriedBy(r *store.Rollout) (names []string) {
 	switch {
-	case o.Level < store.RetryLevel, r.State == store.RolloutCompleted:
+	case r.State == store.RolloutCompleted:
 		return nil
 	case !o.isRecorded(r) && r.State == store.RolloutWithdrawn && r.Retry != store.RetryOutage:
 		return nil // The operator has missed the whole rollout, so an outage may be newer.

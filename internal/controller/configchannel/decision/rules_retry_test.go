@@ -51,6 +51,7 @@ func newLeader(o *decision.Observed) { o.Readers.Complete = false }
 var (
 	allWork        = documents(store.DocumentReaders{Name: "app/", Readers: 2, Working: 2})
 	oneIsSick      = documents(store.DocumentReaders{Name: "app/", Readers: 2, Working: 1, Failing: 1})
+	allStart       = documents(store.DocumentReaders{Name: "app/", Readers: 2})
 	oneIsApplying  = documents(store.DocumentReaders{Name: "app/", Readers: 2, Working: 1})
 	oneExportFails = documents(store.DocumentReaders{Name: "app/", Readers: 2, Working: 1, Failing: 1, FailingExports: 1})
 
@@ -89,8 +90,9 @@ func TestRulesOfScheduledRetries(t *testing.T) {
 		{"without replicas it is put off", given{neverWorked, documents(), later}, waitsFor("a reader, or a workload with replicas")},
 		{"and until a new leader knows the readers", given{neverWorked, newLeader, due}, waitsFor("the leader")},
 		{"an inconclusive withdrawal is tried again", given{inconclusive, due}, retriesOnSchedule},
-		{"once the readers have recovered", given{inconclusive, oneIsSick, due}, waitsFor(`the readers of "app/" to work again`)},
-		{"or 10 minutes later", given{inconclusive, oneIsSick, after(11 * time.Minute)}, retriesOnSchedule},
+		{"also beside a sick reader, which may need the change", given{inconclusive, oneIsSick, due}, retriesOnSchedule},
+		{"but only once each document has a working reader", given{inconclusive, allStart, due}, waitsFor(`a reader of "app/" to work again`)},
+		{"or 10 minutes later", given{inconclusive, allStart, after(11 * time.Minute)}, retriesOnSchedule},
 		{"readers that failed before the last try needn't recover",
 			given{inconclusive, noReaderWorks, retried(store.RetryOutage), pass, ends(store.CauseInconclusive), due}, retriesOnSchedule},
 

@@ -17,6 +17,8 @@ const (
 	LabelDigestPrefix = "digest.conclave.dev/"
 	// LabelTrial holds the ConfigExport's name on the ReplicaSet, the pods and the copy of a trial.
 	LabelTrial = "conclave.dev/trial"
+	// LabelFailedTrial holds the ConfigExport's name on the failed trial pod that it keeps for its log.
+	LabelFailedTrial = "conclave.dev/failed-trial"
 	// AnnotationDigest holds status.digest on a ConfigExport's Secret.
 	AnnotationDigest = "conclave.dev/digest"
 	// FallbackKey is the ConfigMap key of the copy for conclave agent --fallback.
@@ -129,6 +131,7 @@ type ConfigExportSpec struct {
 }
 
 // ExportRollout makes a ConfigExport a reader of its channel, whose pods judge each change.
+// Exports that share a channel and a workload try each change together.
 type ExportRollout struct {
 	// trialPods is the number of extra pods of each Deployment that try a change first.
 	// With 0, the operator only watches the update.
@@ -137,6 +140,11 @@ type ExportRollout struct {
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10
 	TrialPods *int32 `json:"trialPods,omitempty"`
+
+	// requireTrial keeps a change waiting while its trial finds no node, quota or volume. Otherwise
+	// the update begins after the channel's timeout, if the strategy lets a pod be unavailable.
+	// +optional
+	RequireTrial bool `json:"requireTrial,omitempty"`
 }
 
 // ExportSource selects keys of a store.
@@ -292,7 +300,7 @@ const (
 	ExportTrial ExportPhase = "Trial"
 	// ExportUpdating means that the workloads are restarting with it.
 	ExportUpdating ExportPhase = "Updating"
-	// ExportUpdated means that all their pods have been ready with it.
+	// ExportUpdated means that all their pods have been replaced.
 	ExportUpdated ExportPhase = "Updated"
 	// ExportRejected means that the export has returned to the stable content.
 	ExportRejected ExportPhase = "Rejected"
@@ -324,7 +332,27 @@ type ExportRolloutStatus struct {
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// failsOnStable is set if a workload's current template fails on the stable content.
+	// cause says what that failure proves, and so whether the change is tried again.
+	// +optional
+	Cause string `json:"cause,omitempty"`
+
+	// failedInTrial is set if the failure was a trial pod's.
+	// +optional
+	FailedInTrial bool `json:"failedInTrial,omitempty"`
+
+	// failedPod names the last trial pod that failed. The operator keeps it, stopped, for its log.
+	// +optional
+	FailedPod string `json:"failedPod,omitempty"`
+
+	// failedContainer is the container of that pod which exited, if one did.
+	// +optional
+	FailedContainer string `json:"failedContainer,omitempty"`
+
+	// failingTime is when a workload began to fail on the stable content.
+	// +optional
+	FailingTime *metav1.Time `json:"failingTime,omitempty"`
+
+	// failsOnStable is set once that has lasted for 10 s, and until the workloads work again.
 	// +optional
 	FailsOnStable bool `json:"failsOnStable,omitempty"`
 
@@ -345,6 +373,121 @@ type ExportRolloutStatus struct {
 	// progress is the last progress of the workloads' update.
 	// +optional
 	Progress *ExportProgress `json:"progress,omitempty"`
+
+	// failures counts the update's failures beyond the tolerance. The second rejects the candidate.
+	// +optional
+	Failures int32 `json:"failures,omitempty"`
+
+	// failureTime is when that count last rose.
+	// +optional
+	FailureTime *metav1.Time `json:"failureTime,omitempty"`
+
+	// returnTime is when workloads without a trial returned to the stable content, after they failed on both.
+	// +optional
+	ReturnTime *metav1.Time `json:"returnTime,omitempty"`
+
+	// noTrial is set once the export has found no trial to run, and asks for the rollout's last step.
+	// +optional
+	NoTrial bool `json:"noTrial,omitempty"`
+
+	// habits lists up to 32 exits from which pods recover on the stable content. They are no failures.
+	// +optional
+	// +listType=atomic
+	Habits []ExportHabit `json:"habits,omitempty"`
+
+	// pods has the history of up to 256 pods that run the candidate.
+	// +optional
+	// +listType=atomic
+	Pods []ExportPod `json:"pods,omitempty"`
+
+	// shortages lists the Deployments whose trials find no node, quota or volume.
+	// +optional
+	// +listType=atomic
+	Shortages []ExportShortage `json:"shortages,omitempty"`
+}
+
+// ExportHabit is an exit of a container on the stable content, from which its pod recovered.
+type ExportHabit struct {
+	// workload is the kind and name of the pod's workload.
+	Workload string `json:"workload"`
+
+	// container is the container's name.
+	Container string `json:"container"`
+
+	// exitCode is the code with which it exited.
+	ExitCode int32 `json:"exitCode"`
+
+	// runSeconds is how long it had run.
+	RunSeconds int64 `json:"runSeconds"`
+
+	// exits is how often it has exited. Another pod may exit as often.
+	Exits int32 `json:"exits"`
+
+	// recurs is set if the container keeps ending after that time. Another pod may then exit any number of times.
+	// +optional
+	Recurs bool `json:"recurs,omitempty"`
+}
+
+// ExportPod is the history of a pod that runs a candidate.
+type ExportPod struct {
+	// name is the pod's name.
+	Name string `json:"name"`
+
+	// uid distinguishes pods of the same name.
+	// +optional
+	UID string `json:"uid,omitempty"`
+
+	// owner is the name of its trial, or the kind and name of its workload.
+	Owner string `json:"owner"`
+
+	// exits counts the exits of each container, habits included.
+	// +optional
+	Exits map[string]int32 `json:"exits,omitempty"`
+
+	// failures counts each exit that is no habit, and each 30 s for which the pod kept failing.
+	// +optional
+	Failures int32 `json:"failures,omitempty"`
+
+	// failure describes the last of them.
+	// +optional
+	Failure string `json:"failure,omitempty"`
+
+	// reason is its kind: crash or probe.
+	// +optional
+	Reason string `json:"reason,omitempty"`
+
+	// countedTime is when it was counted. It is set while the pod keeps failing.
+	// +optional
+	CountedTime *metav1.Time `json:"countedTime,omitempty"`
+
+	// worked is set once the pod has been ready for 10 s.
+	// +optional
+	Worked bool `json:"worked,omitempty"`
+
+	// lapses counts how often the pod has turned unready since it last worked for a bake.
+	// +optional
+	Lapses int32 `json:"lapses,omitempty"`
+
+	// blocked is set while Kubernetes can't run the pod.
+	// +optional
+	Blocked bool `json:"blocked,omitempty"`
+
+	// startTime is when the pod's timeout began. It is set until the pod has worked for a bake.
+	// +optional
+	StartTime *metav1.Time `json:"startTime,omitempty"`
+
+	// workingTime is since when the pod has worked without a break.
+	// +optional
+	WorkingTime *metav1.Time `json:"workingTime,omitempty"`
+}
+
+// ExportShortage records that a trial finds no room.
+type ExportShortage struct {
+	// deployment is the Deployment's name.
+	Deployment string `json:"deployment"`
+
+	// time is when the shortage began.
+	Time metav1.Time `json:"time"`
 }
 
 // ExportProgress records how far an update has come.

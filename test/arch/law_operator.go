@@ -69,7 +69,8 @@ var controlPlane = Law{
 	},
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "fmt", "maps", "slices", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/stamp", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...", "k8s.io/utils/ptr"},
+			"./internal/controller/configexport/stamp", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
+			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr"},
 		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},
 		NeverUses: []NameBan{
 			{"./pkg/client", "Client|New", decidesOnly},

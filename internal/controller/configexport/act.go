@@ -2,7 +2,10 @@ package configexport
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -15,65 +18,108 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// act carries out a decision. The status comes before the verdict and the trials, so an operator
-// that dies in between finds its plan again. It returns the reason of Ready, and the time until the next pass.
-func (p *pass) act(ctx context.Context, o *observed, next decision) (reason string, wait time.Duration, _ error) {
-	if next.rollout.leave {
-		p.readers.leave(ctx, o.key())
+// act carries out a group's decisions. All statuses come before the verdicts and the trials, so an operator that
+// dies in between finds its plan again. It returns the first member's reason of Ready, and the time until the next pass.
+func (p *pass) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
+	for i, o := range g.members {
+		if next[i].rollout.leave {
+			p.readers.leave(ctx, o.key())
+		}
 	}
-	done, err := p.deliver(ctx, o, next.delivery)
-	if err != nil {
+	if err := p.writeObjects(ctx, g, next); err != nil {
 		return "", never, err
 	}
+	p.labelWorkloads(ctx, g, next)
+	p.restartWorkloads(ctx, g, next)
 
-	report := conclude(o, &done, &next.rollout)
-	after := o.export.DeepCopy()
-	after.Status = report.status
-	if err := p.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, report.why); err != nil {
-		return "", never, err
+	wait = never
+	for i, o := range g.members {
+		report := conclude(g, o, &next[i].delivery, &next[i].rollout)
+		after := o.export.DeepCopy()
+		after.Status = report.status
+		if err := p.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, report.why); err != nil {
+			return "", never, err
+		}
+		if i == 0 {
+			reason = report.why.Reason
+		}
+		wait = min(wait, report.wait, next[i].rollout.wait)
 	}
 
-	wait = min(report.wait, next.rollout.wait)
-	if next.rollout.mode != on {
-		return report.why.Reason, wait, p.removeTrials(ctx, next.rollout.remove)
+	outdated := p.sendVerdicts(ctx, g, next)
+	var failures error
+	for i, o := range g.members {
+		failures = errors.Join(failures, p.cleanUp(ctx, g, o, &next[i].rollout))
 	}
-	hurry, err := p.followPlan(ctx, o, &next.rollout)
+	hurry, err := p.followPlan(ctx, g, next, outdated)
 	if hurry {
 		wait = min(wait, settleTime)
 	}
-	return report.why.Reason, wait, err
+	return reason, wait, errors.Join(failures, err)
 }
 
-// deliver writes the object and the workloads, and returns the delivery as it turned out.
-// A failed restart stays pending.
-func (p *pass) deliver(ctx context.Context, o *observed, d delivery) (delivery, error) {
-	err := p.writeObject(ctx, o.object, d.object)
-	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
-		return delivery{}, err // Somebody else wrote it. The next pass sees how.
+// writeObjects writes each member's object. A refusal replaces that member's delivery.
+func (p *pass) writeObjects(ctx context.Context, g *group, next []decision) error {
+	for i, o := range g.members {
+		err := p.writeObject(ctx, o.object, next[i].delivery.object)
+		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+			return err // Somebody else wrote it. The next pass sees how.
+		}
+		if err != nil {
+			next[i].delivery = keepObject(o, configsync.Because(o.target().refused, "%v", err))
+		}
 	}
-	if err != nil {
-		return keepObject(o, configsync.Because(o.target().refused, "%v", err)), nil
-	}
+	return nil
+}
 
-	label := fmt.Sprintf(`"metadata":{"labels":{%q:%q}}`, v1.LabelDigestPrefix+o.export.Name, digestLabel(&d.status))
-	restart := fmt.Sprintf(`"spec":{"template":{"metadata":{"annotations":{%q:%q}}}}`, stamp.Key(o.export), stamp.Value(o.export, &d.status))
-	for _, name := range d.label {
-		if err := o.workloads[name].patch(ctx, p.driver.Client, "{"+label+"}"); err != nil {
-			d.why = o.restartFailed(name, err)
+// labelField is a member of a JSON object: the label that records an export's content on a workload.
+func labelField(o *observed, d *delivery) string {
+	return fmt.Sprintf("%q:%q", v1.LabelDigestPrefix+o.export.Name, digestLabel(&d.status))
+}
+
+func (p *pass) labelWorkloads(ctx context.Context, g *group, next []decision) {
+	for i, o := range g.members {
+		d := &next[i].delivery
+		for _, name := range d.label {
+			if err := o.workloads[name].patch(ctx, p.driver.Client, `{"metadata":{"labels":{`+labelField(o, d)+`}}}`); err != nil {
+				d.why = o.restartFailed(name, err)
+			}
 		}
 	}
-	for _, name := range d.restart {
-		w := o.workloads[name]
-		if err := w.patch(ctx, p.driver.Client, "{"+label+","+restart+"}"); err != nil {
-			d.status.PendingRestarts = append(d.status.PendingRestarts, name)
-			d.why = o.restartFailed(name, err)
-			continue
+}
+
+// restartWorkloads restarts each workload once for all members. A failed restart stays pending.
+func (p *pass) restartWorkloads(ctx context.Context, g *group, next []decision) {
+	results := map[v1.Workload]error{}
+	for i, o := range g.members {
+		d := &next[i].delivery
+		for _, name := range d.restart {
+			w := o.workloads[name]
+			if _, done := results[name]; !done {
+				results[name] = w.patch(ctx, p.driver.Client, restartPatch(g, next, name))
+			}
+			if err := results[name]; err != nil {
+				d.status.PendingRestarts = append(d.status.PendingRestarts, name)
+				d.why = o.restartFailed(name, err)
+				continue
+			}
+			d.status.RestartedTime = &metav1.Time{Time: o.now}
+			p.driver.Record(o.export, w.object, corev1.EventTypeNormal,
+				configsync.Because("Restarted", "Restarted %s %s for revision %d.", name.Kind, name.Name, d.status.Revision))
 		}
-		d.status.RestartedTime = &metav1.Time{Time: o.now}
-		p.driver.Record(o.export, w.object, corev1.EventTypeNormal,
-			configsync.Because("Restarted", "Restarted %s %s for revision %d.", name.Kind, name.Name, d.status.Revision))
 	}
-	return d, nil
+}
+
+// restartPatch has the label and the stamp of each member that restarts a workload.
+func restartPatch(g *group, next []decision, name v1.Workload) string {
+	var labels, stamps []string
+	for i, o := range g.members {
+		if d := &next[i].delivery; slices.Contains(d.restart, name) {
+			labels = append(labels, labelField(o, d))
+			stamps = append(stamps, fmt.Sprintf("%q:%q", stamp.Key(o.export), stamp.Value(o.export, &d.status)))
+		}
+	}
+	return fmt.Sprintf(`{"metadata":{"labels":{%s}},"spec":{"template":{"metadata":{"annotations":{%s}}}}}`, strings.Join(labels, ","), strings.Join(stamps, ","))
 }
 
 func (p *pass) writeObject(ctx context.Context, current, desired client.Object) error {

@@ -1,7 +1,6 @@
 package configexport
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,23 +18,44 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// followPlan carries out the rest of a plan, once the status holds it. hurry is set if the next
-// pass already has something to do.
-func (p *pass) followPlan(ctx context.Context, o *observed, d *rolloutDecision) (hurry bool, _ error) {
-	before, now := o.recordedRollout(), d.plan.Memory
-	p.announce(o, &before, &now)
+// sendVerdicts announces each active member's new phase, and reports its verdict. outdated is set
+// if an answer of the channel differs from the one on which the plan rests.
+func (p *pass) sendVerdicts(ctx context.Context, g *group, next []decision) (outdated bool) {
+	for i, o := range g.members {
+		d := &next[i].rollout
+		if d.mode != on {
+			continue
+		}
+		p.announce(o, new(o.recordedRollout()), &d.own.Memory)
+		if !d.leave {
+			differs := p.link(o).sendVerdict(ctx, o, d)
+			outdated = outdated || differs
+		}
+	}
+	return outdated
+}
 
-	outdated := false
-	if o.givesVerdict() {
-		outdated = p.sendVerdict(ctx, o, d)
-	}
+// cleanUp removes what an export no longer needs. A trial goes even if its failed pod can't be kept.
+func (p *pass) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
+	keepErr := p.keepFailedPod(ctx, o, g.pods, &d.plan)
 	removeErr := p.removeTrials(ctx, d.remove)
-	deleteErr := p.deleteStuck(ctx, o, d.plan.Stuck)
-	if o.givesVerdict() && !outdated {
-		p.reader.refusals = p.runTrials(ctx, o, &d.plan)
+	return errors.Join(keepErr, removeErr, p.endKeptPods(ctx, o, d))
+}
+
+// followPlan carries out the rest of the group's plan, if it has one. hurry is set if the next
+// pass already has something to do.
+func (p *pass) followPlan(ctx context.Context, g *group, next []decision, outdated bool) (hurry bool, _ error) {
+	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == on })
+	if first < 0 {
+		return false, nil
 	}
-	hurry = outdated || now.Phase != before.Phase || now.Retries != before.Retries
-	return hurry, cmp.Or(removeErr, deleteErr)
+	owner, d := g.members[first], &next[first].rollout
+	err := p.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
+	if !d.leave && !outdated {
+		p.link(owner).reader.refusals = p.runTrials(ctx, g, &d.plan)
+	}
+	before, now := owner.recordedRollout(), d.own.Memory
+	return outdated || now.Phase != before.Phase || now.Retries != before.Retries, err
 }
 
 func (p *pass) announce(o *observed, before, now *v1.ExportRolloutStatus) {
@@ -49,13 +69,12 @@ func (p *pass) announce(o *observed, before, now *v1.ExportRolloutStatus) {
 }
 
 // sendVerdict reports a new verdict at once, and leaves it for the next pass to repeat.
-// outdated is set if the channel's answer differs from the one on which the plan rests.
-func (p *pass) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
-	p.reader.remember(d.plan.Verdict, o.now.Add(d.wait))
-	if d.plan.Verdict == o.rollout.sent {
+func (l *link) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
+	l.reader.remember(d.own.Verdict, o.now.Add(d.wait))
+	if d.own.Verdict == o.rollout.sent {
 		return false
 	}
-	reply, err := p.source.report(ctx, d.plan.Verdict)
+	reply, err := l.source.report(ctx, d.own.Verdict)
 	if err != nil {
 		return false
 	}
@@ -74,9 +93,9 @@ func (p *pass) removeTrials(ctx context.Context, sets []appsv1.ReplicaSet) error
 }
 
 // deleteStuck deletes only the version of each pod that was seen unready.
-func (p *pass) deleteStuck(ctx context.Context, o *observed, names []string) error {
-	for i := range o.rollout.pods {
-		pod := &o.rollout.pods[i]
+func (p *pass) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, names []string) error {
+	for i := range pods {
+		pod := &pods[i]
 		if !slices.Contains(names, pod.Name) {
 			continue
 		}
@@ -90,10 +109,10 @@ func (p *pass) deleteStuck(ctx context.Context, o *observed, names []string) err
 }
 
 // runTrials creates what the plan's trials lack. The next pass reports the refusals, and tries again.
-func (p *pass) runTrials(ctx context.Context, o *observed, plan *trial.Plan) (refusals map[string]string) {
+func (p *pass) runTrials(ctx context.Context, g *group, plan *trial.Plan) (refusals map[string]string) {
 	refusals = map[string]string{}
-	for name, deployment := range plan.Trials {
-		err := p.runTrial(ctx, o, name, deployment, plan.Memory.Release)
+	for name := range plan.Trials {
+		err := p.runTrial(ctx, g, plan, name)
 		if err != nil && !apierrors.IsConflict(err) {
 			refusals[name] = fmt.Sprintf("%.400v", err)
 		}
@@ -101,55 +120,73 @@ func (p *pass) runTrials(ctx context.Context, o *observed, plan *trial.Plan) (re
 	return refusals
 }
 
-// runTrial creates the ReplicaSet, then the copy that it owns, and only then its pods.
+// runTrial creates the ReplicaSet, then the copies that it owns, and only then its pods.
 // A pod with an optional reference would otherwise start without the candidate.
-func (p *pass) runTrial(ctx context.Context, o *observed, name, deployment, release string) error {
-	set, err := p.ensureSet(ctx, o, name, deployment)
+func (p *pass) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
+	active, wanted := g.active(), plan.Trials[name]
+	owner := active[0]
+	set, err := p.ensureSet(ctx, g, plan, name)
 	if err != nil {
 		return err
 	}
-	if err := p.ensureCopy(ctx, o, set); err != nil {
-		return err
+	for i, o := range active {
+		if !plan.Members[i].Changed {
+			continue
+		}
+		if err := p.ensureCopy(ctx, o, set, trial.CopyName(name, owner.export, o.export)); err != nil {
+			return err
+		}
 	}
-	if ptr.Deref(set.Spec.Replicas, 0) == o.trialPods() {
+	if int(ptr.Deref(set.Spec.Replicas, 0)) == wanted.Pods {
 		return nil
 	}
 	scaled := set.DeepCopy()
-	scaled.Spec.Replicas = new(o.trialPods())
+	scaled.Spec.Replicas = new(int32(wanted.Pods))
 	if err := p.driver.Client.Patch(ctx, scaled, client.MergeFrom(set)); err != nil {
 		return err
 	}
-	p.driver.Record(o.export, scaled, corev1.EventTypeNormal,
-		configsync.Because("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.", name, release, deployment))
+	event := configsync.Because("TrialStarted", "ReplicaSet %s tries release %s for Deployment %s.", name, plan.Members[0].Memory.Release, wanted.Deployment)
+	if wanted.Pods == 0 {
+		event = configsync.Because("TrialYielded", "ReplicaSet %s leaves its room to the pods of Deployment %s.", name, wanted.Deployment)
+	}
+	p.driver.Record(owner.export, scaled, corev1.EventTypeNormal, event)
 	return nil
 }
 
 // ensureSet returns a trial's ReplicaSet. It creates a missing one without pods.
-func (p *pass) ensureSet(ctx context.Context, o *observed, name, deployment string) (*appsv1.ReplicaSet, error) {
-	for i := range o.rollout.sets {
-		if set := &o.rollout.sets[i]; set.Name == name {
+func (p *pass) ensureSet(ctx context.Context, g *group, plan *trial.Plan, name string) (*appsv1.ReplicaSet, error) {
+	active := g.active()
+	owner := active[0]
+	for i := range owner.rollout.sets {
+		if set := &owner.rollout.sets[i]; set.Name == name {
 			return set, nil
 		}
 	}
-	original, _ := o.workloads[v1.Workload{Kind: "Deployment", Name: deployment}].object.(*appsv1.Deployment)
-	set := trial.ReplicaSet(o.export, original, name)
-	set.OwnerReferences = ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport))
+	var changed []*v1.ConfigExport
+	for i, o := range active {
+		if plan.Members[i].Changed {
+			changed = append(changed, o.export)
+		}
+	}
+	original, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).object.(*appsv1.Deployment)
+	set := trial.ReplicaSet(name, original, owner.export, changed)
+	set.OwnerReferences = ownedBy(owner.export, v1.GroupVersion.WithKind(v1.KindConfigExport))
 	return set, p.driver.Client.Create(ctx, set)
 }
 
-// ensureCopy creates the ConfigMap or Secret that holds the candidate for a trial, unless it exists.
-func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet) error {
+// ensureCopy creates the ConfigMap or Secret that holds an export's candidate for a trial, unless it exists.
+func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string) error {
 	kind := o.target().kind
 	existing := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: string(kind)}}
-	err := p.driver.Live.Get(ctx, client.ObjectKeyFromObject(set), existing)
+	err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, existing)
 	if err == nil && !metav1.IsControlledBy(existing, set) {
-		return fmt.Errorf("%s %s doesn't belong to the trial", kind, set.Name)
+		return fmt.Errorf("%s %s doesn't belong to the trial", kind, name)
 	}
 	if !apierrors.IsNotFound(err) {
 		return err
 	}
 	object := o.target().empty()
-	object.SetName(set.Name)
+	object.SetName(name)
 	object.SetNamespace(set.Namespace)
 	object.SetLabels(set.Labels)
 	object.SetOwnerReferences(ownedBy(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")))

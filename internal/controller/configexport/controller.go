@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
@@ -44,12 +45,19 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 type controller struct {
 	mayRestart bool
 	readers    readers
+	claims     claims
 }
 
-// pass has the means of one reconciliation of one export. What it learns is in an observed.
+// pass has the means of one reconciliation of a group of exports. What it learns is in a group.
 type pass struct {
 	driver  *configsync.Driver
 	readers *readers
+	// links has each member's link, by its name.
+	links map[string]*link
+}
+
+// link connects one export to its store.
+type link struct {
 	// source is nil if the store can't be opened.
 	source source
 	// reader is nil unless the pass has asked the channel.
@@ -58,9 +66,12 @@ type pass struct {
 	seen store.Sensitive
 }
 
+func (p *pass) link(o *observed) *link { return p.links[o.export.Name] }
+
 // never is the time until the next pass if only an event needs one.
 const never = time.Duration(1<<63 - 1)
 
+// pass reconciles an export's whole group if the export is the group's first, and otherwise leaves that to the first.
 func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	export := new(v1.ConfigExport)
 	err := d.Live.Get(ctx, key, export)
@@ -68,23 +79,77 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 		return "", err
 	}
 	if err != nil || export.DeletionTimestamp != nil {
-		c.readers.leave(ctx, key)
+		c.forget(ctx, d, key)
 		return "", nil
 	}
-	p := &pass{driver: d, readers: &c.readers}
-	o := &observed{export: export, now: time.Now(), mayRestart: c.mayRestart, period: d.Period}
-	p.openStore(ctx, o)
-	reason, wait, err := p.sync(ctx, o)
+	names, err := groupNames(ctx, d.Cache, export)
+	if err != nil {
+		return "", err
+	}
+	g := &group{tooLarge: len(names) > maxGroup}
+	if g.tooLarge {
+		names = []string{key.Name}
+	}
+	if names[0] != key.Name {
+		d.Enqueue(client.ObjectKey{Namespace: key.Namespace, Name: names[0]}, handOverTime(export, d.Period))
+		return recordedReason(export), nil
+	}
+	claimed := c.claims.take(key.Namespace, names)
+	if !claimed {
+		d.Enqueue(key, settleTime)
+		return recordedReason(export), nil
+	}
+	defer c.claims.release(key.Namespace, names)
+
+	exports, err := readGroup(ctx, d.Live, export, names[1:])
+	if err != nil {
+		return "", err
+	}
+	p := &pass{driver: d, readers: &c.readers, links: map[string]*link{}}
+	now := time.Now()
+	for i := range exports {
+		o := &observed{export: &exports[i], now: now, mayRestart: c.mayRestart, period: d.Period}
+		p.links[o.export.Name] = &link{source: p.openStore(ctx, o)}
+		g.members = append(g.members, o)
+	}
+	reason, wait, err := p.sync(ctx, g)
 	if wait != never {
 		d.Enqueue(key, wait)
 	}
 	return reason, err
 }
 
-// sync returns the reason of Ready, and the time until the next pass.
-func (p *pass) sync(ctx context.Context, o *observed) (reason string, wait time.Duration, _ error) {
-	if err := p.observe(ctx, o); err != nil {
+// forget ends the reports of a deleted export, once no pass of its group serves it any more.
+func (c *controller) forget(ctx context.Context, d *configsync.Driver, key client.ObjectKey) {
+	names := []string{key.Name}
+	claimed := c.claims.take(key.Namespace, names)
+	if !claimed {
+		d.Enqueue(key, settleTime)
+		return
+	}
+	defer c.claims.release(key.Namespace, names)
+	c.readers.leave(ctx, key)
+}
+
+// handOverTime returns how soon a member needs its group's pass. Only an edit is urgent.
+func handOverTime(export *v1.ConfigExport, period time.Duration) time.Duration {
+	if export.Status.ObservedGeneration != export.Generation {
+		return 0
+	}
+	return period
+}
+
+func recordedReason(export *v1.ConfigExport) string {
+	if ready := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady); ready != nil {
+		return ready.Reason
+	}
+	return v1.ReasonSyncing
+}
+
+// sync returns the first member's reason of Ready, and the time until the next pass.
+func (p *pass) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
+	if err := p.observe(ctx, g); err != nil {
 		return "", never, err
 	}
-	return p.act(ctx, o, decide(o))
+	return p.act(ctx, g, decide(g))
 }

@@ -1,8 +1,9 @@
 package configexport
 
 import (
+	"cmp"
 	"fmt"
-	"strings"
+	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -16,26 +17,50 @@ import (
 // rolloutLevel is the feature level at which the leader knows exports.
 const rolloutLevel = 6
 
-// decision is everything that a pass does.
+// decision is everything that a pass does for one export.
 type decision struct {
 	delivery delivery
 	rollout  rolloutDecision
 }
 
-// decide chooses the content for the object, and how it reaches the workloads. It does no I/O.
-func decide(o *observed) decision {
-	rollout := decideRollout(o)
-	chosen, restartGap := o.stable, o.period
-	switch {
-	case o.hindrance() == readFailed:
-		chosen = reading{failure: o.readFailure()}
-	case rollout.plan.Share:
-		chosen = o.rollout.candidate
+// decide chooses the content for each member's object, and how it reaches the workloads. It does no I/O.
+func decide(g *group) []decision {
+	var plan trial.Plan
+	cutOff := g.cutOff()
+	if cutOff == nil && len(g.active()) > 0 {
+		plan = trial.Decide(g.trialInput())
 	}
-	if rollout.mode == on {
-		restartGap = 0 // The way back must not wait.
+	var all []decision
+	for _, o := range g.members {
+		rollout := decideRollout(g, o, &plan)
+		chosen, restartGap := o.stable, o.period
+		switch {
+		case rollout.mode == frozen:
+			chosen = reading{failure: cmp.Or(o.readFailure(), cutOff.readFailure())}
+		case rollout.plan.Share && rollout.own.Changed:
+			chosen = o.rollout.candidate
+		}
+		if rollout.mode == on {
+			restartGap = 0 // The way back must not wait.
+		}
+		all = append(all, decision{delivery: decideDelivery(o, chosen, restartGap), rollout: rollout})
 	}
-	return decision{delivery: decideDelivery(o, chosen, restartGap), rollout: rollout}
+	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == on && d.delivery.changed }) {
+		deferRestarts(g, all)
+	}
+	return all
+}
+
+// deferRestarts keeps a group's restarts pending, so that one restart follows the changes of all its objects.
+func deferRestarts(g *group, all []decision) {
+	for i, o := range g.members {
+		if d := &all[i].delivery; len(d.restart) > 0 {
+			d.status.PendingRestarts = d.restart
+			d.restart = nil
+			d.why = o.restartPending()
+			d.wait = o.period / 5
+		}
+	}
 }
 
 // hindrance says why an export can't follow a rollout. Of those that apply, the first in this list counts.
@@ -116,15 +141,16 @@ type rolloutDecision struct {
 	noEffect string
 	// leave is set if the export stops being a reader of its channel.
 	leave bool
-	// plan is the zero value unless the mode is on.
+	// plan is the group's, and own the export's part of it. Both are zero unless the mode is on.
 	plan trial.Plan
+	own  trial.MemberPlan
 	// remove lists the trials that must go.
 	remove []appsv1.ReplicaSet
 	// wait is the time until the next pass.
 	wait time.Duration
 }
 
-func decideRollout(o *observed) rolloutDecision {
+func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	var d rolloutDecision
 	switch o.hindrance() {
 	case notWanted, sensitiveSource:
@@ -142,12 +168,17 @@ func decideRollout(o *observed) rolloutDecision {
 		d = rolloutDecision{mode: off,
 			noEffect: fmt.Sprintf("channel %s doesn't count its reports. Add configexports:%s to the channel's reporters.", o.export.Spec.Source.Channel, o.export.Namespace)}
 	case readFailed:
-		d = rolloutDecision{mode: frozen, leave: !o.givesVerdict()}
+		d = rolloutDecision{mode: frozen, leave: !g.reports(o)}
 	case unhindered:
-		d = rolloutDecision{mode: on, leave: !o.givesVerdict(), plan: trial.Decide(o.trialInput())}
+		d = rolloutDecision{mode: frozen, leave: !g.reports(o)}
+		if g.cutOff() == nil {
+			d.mode = on
+			d.plan = *plan
+			d.own = plan.Members[slices.Index(g.active(), o)]
+		}
 	}
 	for _, set := range o.rollout.sets {
-		if d.mode != frozen && d.plan.Trials[set.Name] == "" {
+		if _, planned := d.plan.Trials[set.Name]; d.mode != frozen && !planned {
 			d.remove = append(d.remove, set)
 		}
 	}
@@ -159,12 +190,10 @@ func decideRollout(o *observed) rolloutDecision {
 func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
 	soon, advice := o.period/5, o.rollout.reply.Channel
 	switch {
-	case d.mode == off && len(d.remove) == 0:
+	case d.mode == off && len(d.remove) == 0 && len(o.rollout.kept) == 0:
 		return never
-	case d.mode == off || d.mode == frozen:
+	case d.mode != on || d.plan.Busy:
 		return soon
-	case advice.Rollout != 0 || d.plan.Memory.SharedTime != nil:
-		return soon // A rollout runs, or the workloads are on their way back from one.
 	case advice.Silence > 0:
 		return min(o.period, advice.Silence/4) // The leader must not take the export for silent.
 	}
@@ -174,44 +203,4 @@ func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
 // recordedRollout returns what the last pass has recorded, or the zero value.
 func (o *observed) recordedRollout() v1.ExportRolloutStatus {
 	return ptr.Deref(o.export.Status.Rollout, v1.ExportRolloutStatus{})
-}
-
-func (o *observed) trialPods() int32 { return ptr.Deref(o.export.Spec.Rollout.TrialPods, 1) }
-
-// trialSetup returns the part of trialInput that is known before the channel has answered.
-func (o *observed) trialSetup() *trial.Input {
-	return &trial.Input{Export: string(o.export.UID), TrialPods: int(o.trialPods()), Workloads: o.rollout.workloads, Memory: o.recordedRollout()}
-}
-
-func (o *observed) trialInput() *trial.Input {
-	in := o.trialSetup()
-	in.Trials = o.trials()
-	in.Document = o.rollout.reply
-	in.Delivered = o.delivered()
-	in.Now = o.now
-	if o.unusable(o.stable).Reason == "" {
-		in.Stable = o.digest(o.stable.content.files)
-	}
-	if !o.rollout.reply.Candidate {
-		return in
-	}
-	if why := o.unusable(o.rollout.candidate); why.Reason != "" {
-		in.Invalid = strings.TrimSuffix(why.Message, ".")
-	} else {
-		in.Candidate = o.digest(o.rollout.candidate.content.files)
-	}
-	return in
-}
-
-// trials describes the trials that exist, and those that the API server has refused.
-func (o *observed) trials() map[string]trial.Trial {
-	trials := map[string]trial.Trial{}
-	for i := range o.rollout.sets {
-		set := &o.rollout.sets[i]
-		trials[set.Name] = trial.ObserveTrial(set, o.rollout.pods)
-	}
-	for name, refusal := range o.rollout.refusals {
-		trials[name] = trial.Trial{Blocked: refusal, Pods: trials[name].Pods}
-	}
-	return trials
 }

@@ -18,7 +18,9 @@ import (
 // Its status and why hold once the writes have succeeded.
 type delivery struct {
 	// object is nil if it stays unchanged.
-	object  client.Object
+	object client.Object
+	// changed is set if the status records new content.
+	changed bool
 	restart []v1.Workload
 	// label lists the workloads that get their first digest label, without a restart.
 	label  []v1.Workload
@@ -52,8 +54,8 @@ func decideDelivery(o *observed, chosen reading, restartGap time.Duration) deliv
 		// Pods may have started with it, so leaving it counts as a change.
 		status.Digest = o.digest(filesOf(o.object))
 	}
-	changed := status.Digest != digest
-	if changed {
+	d.changed = status.Digest != digest
+	if d.changed {
 		recordChange(o, status, content, digest)
 	}
 
@@ -67,9 +69,9 @@ func decideDelivery(o *observed, chosen reading, restartGap time.Duration) deliv
 		status.PendingRestarts = needs.restart
 		d.why = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. "+
 			"Set the chart value rbac.restartWorkloads, or remove spec.restart.", o.target().kind)
-	case len(needs.restart) > 0 && (changed || d.wait > 0):
+	case len(needs.restart) > 0 && (d.changed || d.wait > 0):
 		status.PendingRestarts = needs.restart
-		d.why = configsync.Because(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
+		d.why = o.restartPending()
 	default:
 		status.PendingRestarts = nil
 		d.restart = needs.restart
@@ -199,6 +201,10 @@ func (o *observed) delivered() string {
 
 // digestLabel is a workload's record of the current content. A label holds 63 characters.
 func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
+
+func (o *observed) restartPending() configsync.Why {
+	return configsync.Because(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
+}
 
 func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
 	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)

@@ -1,7 +1,8 @@
 // Package configexport keeps a ConfigMap or Secret equal to a prefix of a store, and restarts
 // the workloads that use it. That ConfigMap or Secret is called the object.
 //
-// A pass has three parts:
+// Exports with spec.rollout that share a channel and a workload form a group. The pass of its
+// first member serves them all. Any other export is a group of one. A pass has three parts:
 //
 //	observe  observe.go reads Kubernetes and one revision of the store. With spec.rollout,
 //	         reader.go also asks the channel what it gives the export.
@@ -15,8 +16,8 @@
 // even if the operator crashes. A label on each workload records the content that it
 // runs, and outlives the ConfigExport.
 //
-// The export owns each trial's ReplicaSet, and that owns the copy of the candidate, so
-// Kubernetes removes both.
+// A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
+// Kubernetes removes them all. The export also owns the failed trial pod that it keeps.
 //
 // Sensitive keys go only to a Secret. No message quotes them, and their digest is keyed.
 //

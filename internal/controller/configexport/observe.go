@@ -15,11 +15,12 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// openStore sets the pass's source, or o.storeErr. An export of live keys also gets a watch of them.
-func (p *pass) openStore(ctx context.Context, o *observed) {
+// openStore returns an export's source, or sets o.storeErr. An export of live keys also gets a watch of them.
+func (p *pass) openStore(ctx context.Context, o *observed) source {
 	spec := &o.export.Spec
 	var watched []string
 	if !o.paused() && spec.Source.Release == "" && spec.Source.Channel == "" {
@@ -33,38 +34,55 @@ func (p *pass) openStore(ctx context.Context, o *observed) {
 	}
 	if err != nil {
 		o.storeErr = err
-		return
+		return nil
 	}
 	o.level = s.Level
-	p.source = &storeSource{store: s, spec: *spec, reader: "configexport:" + o.key().String()}
+	return &storeSource{store: s, spec: *spec, reader: trial.ReaderName(o.export.Namespace, o.export.Name)}
 }
 
-// observe fills o. An error of Kubernetes ends the pass, and one of the store is part of the observation.
-func (p *pass) observe(ctx context.Context, o *observed) error {
-	if err := p.readObjects(ctx, o); err != nil {
-		return err
-	}
-	if !o.paused() && o.storeErr == nil && o.mayRestart {
-		o.workloads = readWorkloads(ctx, p.driver.Live, o.export)
-	}
-	if err := p.readTrials(ctx, o); err != nil {
-		return err
-	}
-	// The question to the channel precedes the read of the stable release, which is therefore never older than the answer.
-	if o.hindrance() == unhindered {
-		if err := p.readPods(ctx, o); err != nil {
+// observe fills g. An error of Kubernetes ends the pass, and one of the store is part of the observation.
+func (p *pass) observe(ctx context.Context, g *group) error {
+	for _, o := range g.members {
+		if err := p.readObjects(ctx, o); err != nil {
 			return err
 		}
-		if o.givesVerdict() {
-			p.askChannel(ctx, o)
+		if !o.paused() && o.storeErr == nil && o.mayRestart {
+			o.workloads = readWorkloads(ctx, p.driver.Live, o.export)
+		}
+		if err := p.readTrials(ctx, o); err != nil {
+			return err
 		}
 	}
-	o.stable = p.readStable(ctx, o)
-	if o.rollout.reply.Candidate {
-		o.rollout.candidate = p.readRelease(ctx, o, o.rollout.reply.Release)
+	if err := p.readPods(ctx, g); err != nil {
+		return err
 	}
-	o.sensitive = p.seen.Prefixes()
+	// The questions to the channel precede the reads of the stable release, which is therefore never older than an answer.
+	if active := g.active(); len(active) > 0 && g.reports(active[0]) {
+		greeting := trial.Greeting(g.trialSetup())
+		for _, o := range active {
+			p.askChannel(ctx, o, greeting)
+		}
+	}
+	p.readContents(ctx, g)
 	return nil
+}
+
+// readContents reads each member's stable content, and what else the rollout needs.
+func (p *pass) readContents(ctx context.Context, g *group) {
+	active, release := g.active(), g.offeredRelease()
+	for _, o := range g.members {
+		l := p.link(o)
+		o.stable = l.readStable(ctx, o)
+		switch {
+		case !slices.Contains(active, o):
+		case release != "":
+			o.rollout.candidate = l.readRelease(ctx, o, release)
+		case o.recordedRollout().FailedPod != "":
+			keys, err := l.source.readKeys(ctx)
+			o.rollout.keys = &reading{content: keys, failure: configsync.Explain(err)}
+		}
+		o.sensitive = l.seen.Prefixes()
+	}
 }
 
 // readObjects reads the export's object, and the one of the other kind if the export may own it.
@@ -93,7 +111,7 @@ func (p *pass) readObject(ctx context.Context, key client.ObjectKey, kind v1.Exp
 	return object, nil
 }
 
-// readTrials lists the export's ReplicaSets, if it may have any.
+// readTrials lists the export's ReplicaSets and kept pods, if it may have any.
 func (p *pass) readTrials(ctx context.Context, o *observed) error {
 	wanted := o.export.Spec.Rollout != nil && o.mayRestart
 	if !wanted && o.export.Status.Rollout == nil {
@@ -105,34 +123,77 @@ func (p *pass) readTrials(ctx context.Context, o *observed) error {
 		o.rollout.forbidden = true
 		return nil
 	}
+	if err != nil {
+		return err
+	}
 	o.rollout.sets = slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool { return !o.owns(&set) || set.DeletionTimestamp != nil })
+
+	var kept corev1.PodList
+	err = p.driver.Live.List(ctx, &kept, client.InNamespace(o.export.Namespace), client.MatchingLabels{v1.LabelFailedTrial: o.export.Name})
+	o.rollout.kept = slices.DeleteFunc(kept.Items, func(pod corev1.Pod) bool { return !o.owns(&pod) || pod.DeletionTimestamp != nil })
 	return err
 }
 
-// readPods observes the pods of each workload. A workload that it can't read must not look absent.
-func (p *pass) readPods(ctx context.Context, o *observed) error {
-	listed := map[types.UID]bool{} // Selectors may overlap.
-	for _, name := range o.export.Spec.Restart {
-		w := o.workloads[name]
-		if w.unread {
-			return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
+// readPods observes the workloads of the active members. A workload that it can't read must not look absent.
+func (p *pass) readPods(ctx context.Context, g *group) error {
+	var exports []*v1.ConfigExport
+	var names []v1.Workload
+	for _, o := range g.active() {
+		exports = append(exports, o.export)
+		for _, name := range o.export.Spec.Restart {
+			if w := o.workloads[name]; w.unread {
+				return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
+			}
+			if !slices.Contains(names, name) {
+				names = append(names, name)
+			}
 		}
+	}
+	listed := map[types.UID]bool{} // Selectors may overlap.
+	for _, name := range names {
+		w := g.workload(name)
 		if w.missing || w.err != nil {
 			continue // Ready names it.
 		}
-		sets, pods, err := p.listPods(ctx, o.export.Namespace, name, w)
+		sets, pods, err := p.listPods(ctx, exports[0].Namespace, name, w)
 		if err != nil {
 			return fmt.Errorf("list the pods of %s %s: %w", name.Kind, name.Name, err)
 		}
-		o.rollout.workloads = append(o.rollout.workloads, trial.Observe(o.export, w.object, sets, pods))
+		claims, err := p.readClaims(ctx, w)
+		if err != nil {
+			return fmt.Errorf("read the volume claims of %s %s: %w", name.Kind, name.Name, err)
+		}
+		g.workloads = append(g.workloads, trial.Observe(exports, w.object, trial.Objects{Sets: sets, Pods: pods, Claims: claims}))
 		for _, pod := range pods {
 			if !listed[pod.UID] {
 				listed[pod.UID] = true
-				o.rollout.pods = append(o.rollout.pods, pod)
+				g.pods = append(g.pods, pod)
 			}
 		}
 	}
 	return nil
+}
+
+// readClaims returns the existing volume claims of a Deployment. They may rule out a trial.
+func (p *pass) readClaims(ctx context.Context, w workload) (claims []corev1.PersistentVolumeClaim, _ error) {
+	deployment, ok := w.object.(*appsv1.Deployment)
+	if !ok {
+		return nil, nil
+	}
+	for _, volume := range deployment.Spec.Template.Spec.Volumes {
+		if volume.PersistentVolumeClaim == nil {
+			continue
+		}
+		var claim corev1.PersistentVolumeClaim
+		err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: deployment.Namespace, Name: volume.PersistentVolumeClaim.ClaimName}, &claim)
+		if client.IgnoreNotFound(err) != nil {
+			return nil, err
+		}
+		if err == nil {
+			claims = append(claims, claim)
+		}
+	}
+	return claims, nil
 }
 
 // listPods returns the pods that a workload's selector matches, and for a Deployment the ReplicaSets too.
@@ -158,20 +219,20 @@ func (p *pass) listPods(ctx context.Context, namespace string, name v1.Workload,
 }
 
 // readStable reads the content that the spec names. A paused export reads nothing.
-func (p *pass) readStable(ctx context.Context, o *observed) reading {
+func (l *link) readStable(ctx context.Context, o *observed) reading {
 	source := &o.export.Spec.Source
 	if o.paused() || o.storeErr != nil {
-		return reading{failure: explain(o.storeErr, source, p.seen.Any())}
+		return reading{failure: explain(o.storeErr, source, l.seen.Any())}
 	}
-	stable := p.readRelease(ctx, o, "")
+	stable := l.readRelease(ctx, o, "")
 	// Only content that lacks something needs to know of an undo, which costs another request.
 	if source.Channel != "" && stable.failure.Reason == "" && o.missingSource(stable).Reason != "" {
-		stable.undone = p.source.undone(ctx)
+		stable.undone = l.source.undone(ctx)
 	}
 	return stable
 }
 
-func (p *pass) readRelease(ctx context.Context, o *observed, release string) reading {
-	c, err := p.source.read(store.WithSensitive(ctx, &p.seen), release)
-	return reading{content: c, failure: explain(err, &o.export.Spec.Source, p.seen.Any())}
+func (l *link) readRelease(ctx context.Context, o *observed, release string) reading {
+	c, err := l.source.read(store.WithSensitive(ctx, &l.seen), release)
+	return reading{content: c, failure: explain(err, &o.export.Spec.Source, l.seen.Any())}
 }

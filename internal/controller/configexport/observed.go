@@ -1,7 +1,6 @@
 package configexport
 
 import (
-	"slices"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -9,12 +8,11 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// observed is everything that a decision depends on. Its methods are questions: they do no I/O,
+// observed is what a pass has learned of one export. Its methods are questions: they do no I/O,
 // and change nothing.
 type observed struct {
 	export *v1.ConfigExport
@@ -51,14 +49,13 @@ type reading struct {
 	undone bool
 }
 
-// observedRollout is what spec.rollout adds to a pass. An export with a hindrance may lack all but sets.
+// observedRollout is what spec.rollout adds to a pass. An export with a hindrance may lack all but sets and kept.
 type observedRollout struct {
 	// sets are the ReplicaSets of the export's trials. forbidden is set if the operator may not list them.
 	sets      []appsv1.ReplicaSet
 	forbidden bool
-	// pods are those of all workloads, trial pods included.
-	pods      []corev1.Pod
-	workloads []trial.Workload
+	// kept are the failed trial pods that the export owns.
+	kept []corev1.Pod
 	// refusals holds, by a trial's name, why the API server refused one of its objects in the last pass.
 	refusals map[string]string
 
@@ -66,18 +63,15 @@ type observedRollout struct {
 	sent      store.Verdict
 	reply     store.Document
 	uncounted bool
-	// candidate is read only if the reply offers one.
+	// candidate is read only if the channel offers one to a member of the group.
 	candidate reading
+	// keys is the content of the current keys. It is read only while a failed pod is kept.
+	keys *reading
 }
 
 func (o *observed) paused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
-
-// givesVerdict reports whether the pods of some workload can judge a change. Only then is the export a reader.
-func (o *observed) givesVerdict() bool {
-	return slices.ContainsFunc(o.rollout.workloads, func(w trial.Workload) bool { return w.Judges() })
-}
 
 // podsMayRunCandidate reports whether the workloads got a candidate that has neither become stable nor left all pods.
 func (o *observed) podsMayRunCandidate() bool {

@@ -9,7 +9,6 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -74,19 +73,21 @@ func (all *readers) leave(ctx context.Context, export client.ObjectKey) {
 }
 
 // askChannel learns what the channel gives the export. The only way to ask is a report, so it
-// repeats the verdict of the last pass.
-func (p *pass) askChannel(ctx context.Context, o *observed) {
+// repeats the verdict of the last pass, or sends the greeting if that has expired.
+func (p *pass) askChannel(ctx context.Context, o *observed, greeting store.Verdict) {
+	l := p.link(o)
 	spec := &o.export.Spec
 	request := fmt.Sprint(spec.Cluster, spec.Source.Namespace, renderOptions(spec))
-	p.reader = p.readers.join(ctx, o.key(), request, p.source)
-	o.rollout.refusals = p.reader.refusals
-	if o.now.Before(p.reader.expires) {
-		o.rollout.sent = p.reader.verdict
+	l.reader = p.readers.join(ctx, o.key(), request, l.source)
+	o.rollout.refusals = l.reader.refusals
+	if o.now.Before(l.reader.expires) {
+		o.rollout.sent = l.reader.verdict
 	} else {
-		o.rollout.sent = trial.Greeting(o.trialSetup())
+		o.rollout.sent = greeting
 	}
+	o.rollout.sent.Facts = o.rollout.sent.Facts.AtLevel(int(o.level)) // A restore may have lowered the level.
 
-	reply, err := p.source.report(store.WithSensitive(ctx, &p.seen), o.rollout.sent)
+	reply, err := l.source.report(store.WithSensitive(ctx, &l.seen), o.rollout.sent)
 	switch {
 	case errors.Is(err, store.CodeNotFound) || errors.Is(err, store.CodeRenderConflict):
 		// The leader selects no reader for which the candidate doesn't render, so this is the stable release.
@@ -95,7 +96,7 @@ func (p *pass) askChannel(ctx context.Context, o *observed) {
 		o.storeErr = err
 	case reply.Channel.Uncounted:
 		o.rollout.uncounted = true
-		p.reader.remember(p.reader.leaving(), o.now.Add(o.period))
+		l.reader.remember(l.reader.leaving(), o.now.Add(o.period))
 	case reply.Channel.Level < rolloutLevel:
 		o.storeErr = errors.New("a member that answered is below feature level 6")
 	default:

@@ -26,14 +26,17 @@ type report struct {
 }
 
 // conclude words the report for a delivery as it turned out. It does no I/O.
-func conclude(o *observed, done *delivery, rollout *rolloutDecision) report {
+func conclude(g *group, o *observed, done *delivery, rollout *rolloutDecision) report {
 	r := report{status: done.status, wait: o.deliveryWait(done)}
 	r.status.Rollout = o.rolloutStatus(rollout, done.why)
-	why := o.readyWithRollout(rollout, done.why)
+	why := g.readyWithRollout(rollout, done.why)
 
 	sentences := append([]string{why.Message}, rolloutNotes(rollout, r.status.Rollout, why)...)
 	if warning := o.unavailableWarning(&done.status); warning != "" && why.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)
+	}
+	if g.tooLarge {
+		sentences = append(sentences, fmt.Sprintf("Warning: shared workloads connect over %d exports of this channel, so each tries changes alone. Use several channels.", maxGroup))
 	}
 	r.why = configsync.Because(why.Reason, "%s", strings.Join(sentences, " "))
 	return r
@@ -76,20 +79,21 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 // the trials are gone, and while an export that will resume may hold a candidate.
 func (o *observed) rolloutStatus(rollout *rolloutDecision, delivered configsync.Why) *v1.ExportRolloutStatus {
 	if rollout.mode == on {
-		return &rollout.plan.Memory
+		return &rollout.own.Memory
 	}
 	ended := o.export.Spec.Rollout == nil || rollout.noEffect != "" || delivered.Reason == v1.ReasonSensitiveKeys
-	if rollout.mode == off && ended && len(o.rollout.sets) == 0 {
+	if rollout.mode == off && ended && len(o.rollout.sets) == 0 && len(o.rollout.kept) == 0 {
 		return nil
 	}
 	return o.export.Status.Rollout.DeepCopy()
 }
 
 // readyWithRollout returns Ready. A failure of the delivery comes before anything about the rollout.
-func (o *observed) readyWithRollout(rollout *rolloutDecision, delivered configsync.Why) configsync.Why {
+func (g *group) readyWithRollout(rollout *rolloutDecision, delivered configsync.Why) configsync.Why {
 	synced := delivered.Reason == v1.ReasonSynced
-	hasReplicas := slices.ContainsFunc(o.rollout.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
-	unprotected := rollout.noEffect != "" || (rollout.mode == on && hasReplicas && !o.givesVerdict())
+	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
+	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Judges() })
+	unprotected := rollout.noEffect != "" || (rollout.mode == on && hasReplicas && !givesVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):
 		return configsync.Because(rollout.plan.Reason, "%s", rollout.plan.Message)
@@ -118,6 +122,9 @@ func phaseEvent(before, now *v1.ExportRolloutStatus) (eventType string, why conf
 		return corev1.EventTypeWarning, configsync.Because(eventRejected, "Rejected release %s: %s.", now.Release, now.Failure)
 	case now.Phase == v1.ExportUpdating && now.FailsOnStable:
 		return corev1.EventTypeWarning, configsync.Because("Rescued", "The workloads get release %s early, because they fail on the stable content.", now.Release)
+	case now.Phase == v1.ExportUpdating && len(now.Shortages) > 0:
+		return corev1.EventTypeWarning, configsync.Because("TrialSkipped", "Deployment %s gets release %s without a trial, which found no room.",
+			now.Shortages[0].Deployment, now.Release)
 	case now.Phase == v1.ExportUpdating:
 		return corev1.EventTypeNormal, configsync.Because("Updating", "The workloads get release %s.", now.Release)
 	}

@@ -12,6 +12,8 @@ import (
 type source interface {
 	// read returns the export's content in a release, or for "" the one that the spec names.
 	read(ctx context.Context, release string) (content, error)
+	// readKeys returns the export's content in the current keys.
+	readKeys(ctx context.Context) (content, error)
 	// report sends a verdict to the channel, and returns what the channel gives the export.
 	report(ctx context.Context, v store.Verdict) (*store.Document, error)
 	// undone reports whether the channel is known to have returned to its previous release.
@@ -30,6 +32,12 @@ func (s *storeSource) read(ctx context.Context, release string) (content, error)
 	if release != "" {
 		spec.Source.Release, spec.Source.Channel = release, ""
 	}
+	return read(ctx, s.store, &spec)
+}
+
+func (s *storeSource) readKeys(ctx context.Context) (content, error) {
+	spec := s.spec
+	spec.Source.Channel = ""
 	return read(ctx, s.store, &spec)
 }
 

@@ -1,13 +1,22 @@
-// Package trial decides what a ConfigExport with spec.rollout does with a candidate.
+// Package trial decides what ConfigExports with spec.rollout do with a candidate. It holds a
+// change back only while the change is worse than what runs.
 //
-// The export is one reader of its channel, and its pods give the verdict. Decide turns
-// the pods and the channel's reply into the trials that should exist, the content of the
-// shared ConfigMap or Secret, and the next report. Observe and ReplicaSet translate from
-// and to Kubernetes objects. Nothing here does I/O or reads a clock.
+// Exports that share a channel and a workload form a group, and one decision serves them all.
+// Decide turns the pods and the channel's replies into the trials that should exist, the content
+// of the shared ConfigMaps and Secrets, and the next reports. It has these parts:
 //
-// The workloads get a candidate only after its trial has held for a bake, in a rescue, or
-// if no trial is possible. The status records that step before the shared object changes,
-// so an operator that dies at any write finds its way back.
+//	pods.go     A pod is blocked, works, fails or is starting.
+//	habits.go   An exit is no failure if pods recover from the same exit on the stable content.
+//	history.go  The status counts the failures of each pod that runs the candidate.
+//	stable.go   A workload works or fails on the stable content.
+//	try.go      The trial is compared with that. room.go handles a trial without room.
+//	update.go   In the update, the first failure restarts the bake, and the second rejects.
+//	keep.go     The last failed trial pod stays, stopped, for its log.
 //
-// Package configexport and the fleet simulator call it.
+// The workloads get a candidate only after its trial has held, or if no trial is possible. Each
+// member's status records that step before a shared object changes, so an operator that dies at
+// any write finds its way back.
+//
+// Observe and ReplicaSet translate from and to Kubernetes objects. Nothing here does I/O or
+// reads a clock. Package configexport and the fleet simulator call it.
 package trial

@@ -1,105 +1,199 @@
 package trial
 
 import (
-	"crypto/sha256"
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// UnreadyLimit is how long a pod that has been ready may be unready.
-const UnreadyLimit = 30 * time.Second
+const (
+	// holdTime is how long something must last before it counts: a pod's readiness after an exit,
+	// a workload's failure on the stable content, and the trial of a rescue or a revert.
+	holdTime = 10 * time.Second
+	// unreadyLimit is how long a pod that has been ready may be unready.
+	unreadyLimit = 30 * time.Second
+	// mountTime is how long a pod may wait for its volumes before it counts as blocked.
+	mountTime = 30 * time.Second
+)
 
-// Pod is a pod that is neither terminating nor evicted.
+// Pod is a pod that is neither terminating nor disrupted.
 type Pod struct {
-	Name string
+	Name, UID string
 	// Current is set if the pod has its workload's current template.
 	Current bool
-	// Started is the pod's creation, or the last start of one of its containers.
+	// Started is when the pod got its node, or the last start of one of its containers.
 	Started time.Time
 	// Since is when Ready last changed, or else when the pod got its node.
 	Ready bool
 	Since time.Time
-	// WasReady is set for an unready pod that has been ready.
+	// WasReady is set for an unready pod that has been ready since Started.
 	WasReady bool
-	// Crash describes the last failure of a container, such as "exited with code 1".
-	Crash string
-	// Blocked says why the pod can't run with any content, such as a missing node or image.
-	Blocked string
+	// Exits has the last exit of each container that has exited.
+	Exits []Exit
+	// LacksKey describes a container that can't start without a key.
+	LacksKey string
+	// Ended says why the pod has stopped for good, such as its own storage limit.
+	Ended   string
+	Blocked Obstacle
 }
 
-// Workload is one entry of spec.restart.
-type Workload struct {
-	Kind, Name string
-	Replicas   int
-	// Template is a hash of the pod template, without the exports' restart annotations.
-	Template string
-	// Stale is set until the workload's controller has seen the template.
-	Stale bool
-	// Unstamped is set if the template lacks the restart annotation for the shared object's content.
-	Unstamped bool
-	// NoTrial says why the workload allows no extra pod. NoVerdict says why it can't finish an update.
-	NoTrial, NoVerdict string
-	// NoProbe is set if no container has a readiness probe.
-	NoProbe bool
-	// Blocked says why its controller can't create pods.
-	Blocked string
-	// Pods doesn't include trial pods.
-	Pods []Pod
+// Exit is the last exit of a container.
+type Exit struct {
+	Container         string
+	Code              int32
+	Reason            string
+	Started, Finished time.Time
+	// Count is how often the container has exited.
+	Count int32
+	// Down is set until it runs again.
+	Down bool
 }
 
-// Trial is an existing ReplicaSet of trial pods.
-type Trial struct {
-	// Blocked says why it can't be created, or can't create pods.
-	Blocked string
-	Pods    []Pod
+// Obstacle says why Kubernetes can't run a pod with any content. The zero value is none.
+type Obstacle struct {
+	Lacks Resource
+	Text  string
 }
 
-// String returns the kind and name.
-func (w *Workload) String() string { return w.Kind + " " + w.Name }
+// Resource is a kind of room that a pod needs. It is empty for other obstacles, such as a missing image.
+type Resource string
 
-// Judges reports whether the workload's pods give a verdict.
-func (w *Workload) Judges() bool { return w.Replicas > 0 && w.NoVerdict == "" }
+// The kinds of room.
+const (
+	Node   Resource = "node"
+	Quota  Resource = "quota"
+	Volume Resource = "volume"
+)
 
-// keeps reports whether the workload would never replace an outdated pod.
-func (w *Workload) keeps(p *Pod) bool { return w.Kind == "StatefulSet" && !w.Stale && !p.Ready }
+func (o Obstacle) exists() bool { return o.Text != "" }
 
-func (w *Workload) has(match func(*Pod) bool) bool {
-	return slices.ContainsFunc(w.Pods, func(p Pod) bool { return match(&p) })
-}
+// state is what a pod says about its content.
+type state int
 
-// fault is a pod's evidence against its content. The zero value is none.
+const (
+	starting state = iota
+	blocked
+	works
+	fails
+)
+
+// fault is evidence against a content. The zero value is none.
 type fault struct {
 	reason store.RejectReason
 	text   string
 }
 
-func (p *Pod) fault(now time.Time, timeout time.Duration) fault {
-	switch unready := now.Sub(p.Since); {
-	case p.Crash != "":
-		return fault{store.ReasonCrash, fmt.Sprintf("pod %s %s", p.Name, p.Crash)}
-	case p.Ready || p.Blocked != "":
-	case p.WasReady && unready >= UnreadyLimit:
-		return fault{store.ReasonProbe, fmt.Sprintf("pod %s was ready, and then unready for %v", p.Name, UnreadyLimit)}
-	case !p.WasReady && unready >= timeout:
-		return fault{store.ReasonProbe, fmt.Sprintf("pod %s didn't become ready within %v", p.Name, timeout)}
+func (f fault) exists() bool { return f.text != "" }
+
+// standard is what a pod is measured against.
+type standard struct {
+	now     time.Time
+	timeout time.Duration
+	habits  habits
+	// notBefore is the earliest start of the timeout, such as the end of an obstacle.
+	notBefore time.Time
+}
+
+// state gives a pod its state. The fault says why it fails, or from which exit it is starting again.
+func (p *Pod) state(s standard) (state, fault) {
+	crash := s.habits.lastCrash(p)
+	unreadyFor := s.now.Sub(p.Since)
+	startingFor := s.now.Sub(latest(p.Started, s.notBefore))
+	switch {
+	case p.isBlocked(s.now):
+		return blocked, fault{}
+	case p.Ended != "":
+		return fails, p.fault(store.ReasonCrash, p.Ended)
+	case crash != nil && crash.Down:
+		return fails, p.exitFault(crash)
+	case p.Ready && crash != nil && s.now.Sub(latest(crash.Finished, p.Started)) < holdTime:
+		return starting, p.exitFault(crash) // Without a probe, a crash loop is ready after each back-off.
+	case p.Ready && !p.hasJustStumbled(s.now):
+		return works, fault{}
+	case p.LacksKey != "":
+		return fails, p.fault(store.ReasonCrash, p.LacksKey)
+	case s.habits.interrupt(p) && (p.isDown() || startingFor < unreadyLimit):
+		return works, fault{}
+	case p.WasReady && !p.isDown() && min(unreadyFor, startingFor) >= unreadyLimit:
+		return fails, p.fault(store.ReasonProbe, fmt.Sprintf("was ready, and then unready for %v", unreadyLimit))
+	case !p.WasReady && startingFor >= s.timeout:
+		return fails, p.fault(store.ReasonProbe, fmt.Sprintf("didn't become ready within %v", s.timeout))
+	case crash != nil && !p.WasReady:
+		return starting, p.exitFault(crash)
 	}
-	return fault{}
+	return starting, fault{}
 }
 
-// steady reports whether the pod has been ready for long enough to outweigh an earlier crash.
-func (p *Pod) steady(now time.Time) bool { return p.Ready && now.Sub(p.Since) >= store.RescueHold }
-
-func (p *Pod) works(now time.Time) bool { return p.Ready && p.Crash == "" || p.steady(now) }
-
-func hash(parts ...any) string {
-	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendln(nil, parts...)))
+func (p *Pod) isBlocked(now time.Time) bool {
+	stillMounts := p.Blocked.Lacks == Volume && now.Sub(p.Started) < mountTime
+	return p.Blocked.exists() && !stillMounts
 }
 
-// nameOf names a trial's ReplicaSet and copy. It leaves room for a pod's suffix in 63 characters.
-func nameOf(deployment string, identity ...any) string {
-	return strings.TrimRight(fmt.Sprintf("%.40s", deployment), ".-") + "-trial-" + hash(deployment, identity)
+// isDown reports whether a container has exited, and doesn't run again yet.
+func (p *Pod) isDown() bool {
+	for _, e := range p.Exits {
+		if e.Down {
+			return true
+		}
+	}
+	return false
+}
+
+// hasJustStumbled reports whether a short run has ended, and the next hasn't lasted yet. Even
+// if that is a habit, the pod may be in a crash loop.
+func (p *Pod) hasJustStumbled(now time.Time) bool {
+	last := p.lastExit()
+	return last != nil && last.runTime() < holdTime && now.Sub(p.Started) < holdTime
+}
+
+// lastExit returns nil if no container has exited.
+func (p *Pod) lastExit() (last *Exit) {
+	for i := range p.Exits {
+		if last == nil || p.Exits[i].Finished.After(last.Finished) {
+			last = &p.Exits[i]
+		}
+	}
+	return last
+}
+
+// readySince also notices a restart that was too quick to make the pod unready.
+func (p *Pod) readySince() time.Time { return latest(p.Since, p.Started) }
+
+// isSteady reports whether the pod has been ready for holdTime.
+func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySince()) >= holdTime }
+
+// wasReadyUntil reports whether an exit ended a run of at least holdTime, and the pod's readiness with it.
+func (p *Pod) wasReadyUntil(e *Exit) bool {
+	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= holdTime
+	return turnedUnreadyLate && e.runTime() >= holdTime && e.Finished.Sub(p.Since).Abs() < unreadyLimit
+}
+
+// hasLostReadiness reports whether an unready pod was ready in this run or the one before.
+func (p *Pod) hasLostReadiness() bool {
+	last := p.lastExit()
+	return p.WasReady || last != nil && p.wasReadyUntil(last)
+}
+
+func (p *Pod) fault(reason store.RejectReason, text string) fault {
+	return fault{reason, "pod " + p.Name + " " + text}
+}
+
+// exitFault leaves out the termination message, which may quote a sensitive value.
+func (p *Pod) exitFault(e *Exit) fault {
+	return p.fault(store.ReasonCrash, fmt.Sprintf("failed: container %s exited with code %d (%s)", e.Container, e.Code, e.Reason))
+}
+
+// obstacle returns Blocked with the pod's name in its text.
+func (p *Pod) obstacle() Obstacle {
+	return Obstacle{p.Blocked.Lacks, "pod " + p.Name + " " + p.Blocked.Text}
+}
+
+func (e *Exit) runTime() time.Duration { return e.Finished.Sub(e.Started) }
+
+func latest(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
+	}
+	return b
 }

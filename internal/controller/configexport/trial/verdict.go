@@ -5,191 +5,143 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// outcome sums up one trial.
-type outcome struct {
-	fault   fault
-	blocked string
-	ready   []string
-	// started is the first start of a pod. held is how long all have been ready, or 0.
-	started time.Time
-	held    time.Duration
+// Reports says whether a group with these workloads reports to its channel. It does if their pods
+// give a verdict, or to say that they have no replicas.
+func Reports(workloads []Workload, level int) bool {
+	judges := slices.ContainsFunc(workloads, func(w Workload) bool { return w.Judges() })
+	return judges || level >= store.RetryLevel && haveNoReplicas(workloads)
 }
 
-func (d *decider) outcome(t Trial) outcome {
-	o, since := outcome{blocked: t.Blocked, started: d.Now}, time.Time{}
-	for _, p := range t.Pods {
-		o.fault = cmp.Or(o.fault, p.fault(d.Now, d.advice.Timeout))
-		if p.Ready {
-			o.ready = append(o.ready, p.Name)
-		} else if p.Blocked != "" {
-			o.blocked = fmt.Sprintf("pod %s %s", p.Name, p.Blocked)
-		}
-		if p.Since.After(since) {
-			since = p.Since
-		}
-		if p.Started.Before(o.started) {
-			o.started = p.Started
-		}
-	}
-	if len(o.ready) >= d.TrialPods {
-		// Kubernetes cuts times to whole seconds.
-		o.blocked, o.held = "", max(d.Now.Sub(since)-time.Second, time.Nanosecond)
-	}
-	return o
+func haveNoReplicas(workloads []Workload) bool {
+	return len(workloads) > 0 && !slices.ContainsFunc(workloads, func(w Workload) bool { return !w.hasNoReplicas() })
 }
 
-// try runs the trials, and shares the candidate once they have held.
-func (d *decider) try() {
-	d.judgeStable()
-	d.m.Phase, d.Verdict.Facts.Trial = v1.ExportTrial, len(d.tried) > 0
-	if returning := d.retreat(); returning && d.failure.text == "" || d.Stable != "" && d.Delivered != d.Stable {
-		d.wait(store.WaitProgress, "The workloads get the stable content before release %s.", d.m.Release)
-		return
+// Greeting returns each member's report if the operator has no current verdict, as after its restart.
+// It needs neither replies nor digests.
+func Greeting(in *Input) store.Verdict {
+	d := newDecider(in)
+	v := d.verdict
+	v.Facts.Trial = d.memory.Phase == v1.ExportTrial && !d.runsNoTrial()
+	// The channel must hear of a rejection before it may complete the rollout untried.
+	if len(d.judges) == 0 && d.memory.Phase != v1.ExportRejected {
+		v = leaving(in.Workloads)
 	}
-	ready, held, done := d.judgeTrials()
-	if done {
-		return
-	}
-	slices.Sort(ready)
-	d.Verdict.Facts.Pods = store.JoinPods(ready)
-	switch rescue := d.advice.Rescue && d.m.FailsOnStable; {
-	case held == 0:
-		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready.", d.m.Release)
-	case d.advice.Last && held >= d.advice.Bake || rescue && held >= store.RescueHold:
-		d.share()
-	case len(d.tried) == 0:
-		d.wait(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.m.Release)
-	default:
-		d.Verdict.State = store.ReaderAccepted
-		d.say(v1.ReasonProgressing, "Release %s is on trial in %s.", d.m.Release, strings.Join(ready[:min(len(ready), 10)], ", "))
-	}
+	return d.withGroupFacts(v)
 }
 
-// judgeTrials returns the ready trial pods, and how long all have been ready. It is done if
-// it has rejected the candidate, or found that there can be no verdict yet.
-func (d *decider) judgeTrials() (ready []string, held time.Duration, done bool) {
-	d.Plan.Trials, held = map[string]string{}, time.Duration(1<<63-1)
-	var excused []string
-	retry := false
-	for _, w := range d.tried {
-		name := nameOf(w.Name, d.Export, d.m.ID, d.Candidate, d.m.Retries, d.TrialPods, w.Template)
-		o := d.outcome(d.Input.Trials[name])
-		d.Plan.Trials[name], ready, held = w.Name, append(ready, o.ready...), min(held, o.held)
-		// A pod that starts together with the trial's may be about to fail like it.
-		proven := w.has(func(p *Pod) bool {
-			return p.Current && (p.steady(d.Now) || p.works(d.Now) && p.Since.Before(o.started))
-		})
-		switch {
-		case o.fault.text != "" && proven && !slices.Contains(d.m.Excused, name):
-			d.reject(fault{o.fault.reason, "trial " + o.fault.text})
-			return nil, 0, true
-		case o.fault.text != "" && (proven || o.held >= store.RescueHold):
-			retry = true // The cause may have been common to all pods, and has passed.
-		case o.fault.text != "":
-			excused, done = append(excused, name), true
-			d.wait(store.WaitRoom, "Trial %s. That is no verdict on release %s, because no pod of the current template of %s works on the stable content.",
-				o.fault.text, d.m.Release, w)
-		case o.blocked != "":
-			done = true
-			d.wait(store.WaitRoom, "The trial of release %s can't run: %s. Remove that cause, or set spec.rollout.trialPods to 0.", d.m.Release, o.blocked)
-		case o.held >= store.RescueHold && !w.has(func(p *Pod) bool { return p.Current && p.works(d.Now) }) &&
-			w.has(func(p *Pod) bool {
-				return p.Current && p.Blocked == "" && p.Since.Sub(o.started) <= o.held-store.RescueHold
-			}):
-			d.m.FailsOnStable = true // One of its pods has had 30 s more than the trial needed.
+func leaving(workloads []Workload) store.Verdict {
+	return store.Verdict{State: store.ReaderLeaving, Facts: store.ReaderFacts{NoReplicas: haveNoReplicas(workloads)}}
+}
+
+func (d *decider) runsNoTrial() bool {
+	return d.memory.NoTrial || !slices.ContainsFunc(d.judges, d.allowsTrial)
+}
+
+func (d *decider) rejectsCandidate() bool {
+	return d.release != "" && d.memory.Phase == v1.ExportRejected
+}
+
+// verdictOf returns the group's verdict as one member reports it.
+func (d *decider) verdictOf(m *Member) store.Verdict {
+	v := d.verdict
+	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.advice.Rollout
+	switch {
+	case hasCandidate && d.rejectsCandidate():
+	case !slices.ContainsFunc(d.judges, m.restarts):
+		v = leaving(slices.DeleteFunc(slices.Clone(d.in.Workloads), func(w Workload) bool { return !m.restarts(&w) }))
+	case d.release != "" && !hasCandidate: // The group's verdict isn't about this member's document.
+		v = store.Verdict{State: store.ReaderAccepted, Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update}}
+		if d.memory.FailsOnStable || m.Document.Candidate {
+			v.State = store.ReaderApplying
 		}
 	}
-	d.m.Excused = excused
-	if retry {
-		d.m.Retries, d.m.Excused, d.Plan.Trials = d.m.Retries+1, nil, nil
-		d.wait(store.WaitProgress, "The trial of release %s starts again.", d.m.Release)
-	}
-	return ready, held, done || retry
+	v.ETag = m.Document.ETag
+	return d.withGroupFacts(v)
 }
 
-// watch judges the workloads' update.
-func (d *decider) watch() {
-	d.Share, d.Verdict.Facts.Stable = true, store.StableWorked
-	if d.Delivered != d.Candidate {
-		d.wait(store.WaitProgress, "The workloads are getting release %s.", d.m.Release)
-		return
+// withGroupFacts adds the facts that all members send with each report.
+func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
+	facts := &v.Facts
+	facts.Kind = store.KindExport
+	facts.NoTrial = d.runsNoTrial()
+	if len(d.in.Members) > 1 {
+		facts.Group = ReaderName(d.in.Namespace, d.in.Members[0].Name)
 	}
-	var ready, templates []string
-	wanted, complete, blocked := 0, true, ""
+	if isShared(d.memory.Phase) {
+		facts.Update = cmp.Or(facts.Update, store.UpdateShared)
+	}
+	switch {
+	case d.rejectsCandidate(): // The export has compared already, so the leader must not excuse it.
+		facts.Stable = store.StableWorked
+	case d.memory.FailsOnStable:
+		facts.Stable = store.StableFailed
+	}
+	v.Facts = facts.AtLevel(d.in.Level)
+	return v
+}
+
+// ReaderName returns an export's name among its channel's readers.
+func ReaderName(namespace, export string) string { return "configexport:" + namespace + "/" + export }
+
+// notes returns further sentences for Ready, the most important first.
+func (d *decider) notes() (notes []string) {
+	add := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+	m := &d.memory
+	if m.Failure != "" {
+		add("The export rejected release %s: %s.", m.Release, m.Failure)
+	}
+	if p := d.failedPod(); p != nil {
+		add("To see why its trial failed, run `%s`.", d.logCommand(p))
+	}
+	wouldRetry := m.Cause == string(store.CauseNeverWorked) || m.Cause == string(store.CauseInconclusive)
+	if wouldRetry && d.in.Level < store.RetryLevel {
+		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
+	}
+	if len(d.stable) > 0 {
+		add("%s", d.workingPodsNote())
+	}
+	for i := range d.in.Workloads {
+		notes = append(notes, d.workloadNotes(&d.in.Workloads[i])...)
+	}
+	if haveNoReplicas(d.in.Workloads) && d.in.Level < store.RetryLevel {
+		add("Below feature level %d, a rollout without other readers waits for replicas, or for conclave rollout promote.", store.RetryLevel)
+	}
+	if len(d.in.Members) > 1 {
+		var names []string
+		for i := range d.in.Members {
+			names = append(names, d.in.Members[i].Name)
+		}
+		add("The exports %s form a group, and try changes together.", strings.Join(names, ", "))
+	}
+	return notes
+}
+
+func (d *decider) workingPodsNote() string {
+	working, wanted := 0, 0
 	for _, w := range d.judges {
-		o := d.update(w)
-		if o.fault.text != "" {
-			d.reject(o.fault)
-			return
-		}
-		ready, templates, wanted = append(ready, o.ready...), append(templates, w.Template), wanted+w.Replicas
-		if len(o.ready) < w.Replicas || w.has(func(p *Pod) bool { return !p.Current }) {
-			complete, blocked = false, cmp.Or(blocked, o.blocked)
-		}
+		working += min(d.stable[w].working, w.Replicas)
+		wanted += w.Replicas
 	}
-	d.Verdict.Facts.Pods = store.JoinPods(ready)
-	switch last, count := d.m.Progress, int32(len(ready)); {
-	case complete || d.m.Phase == v1.ExportUpdated:
-		d.m.Phase, d.m.Progress, d.Verdict.State = v1.ExportUpdated, nil, store.ReaderAccepted
-		d.say(v1.ReasonProgressing, "The workloads run release %s, which isn't stable yet.", d.m.Release)
-		return
-	case blocked != "":
-		d.m.Progress = nil
-		d.wait(store.WaitRoom, "The update to release %s can't go on: %s.", d.m.Release, blocked)
-		return
-	case last == nil || last.Templates != hash(templates) || count > last.Ready:
-		d.m.Progress = &v1.ExportProgress{Templates: hash(templates), Ready: count, Time: *d.time()}
-	case d.Now.Sub(last.Time.Time) > d.advice.Timeout && d.unready() == "":
-		d.wait(store.WaitRoom, "The update to release %s makes no progress, but no new pod has failed yet. An old pod may be unready, or slow to stop.", d.m.Release)
-		return
-	case d.Now.Sub(last.Time.Time) > d.advice.Timeout:
-		d.reject(fault{store.ReasonProbe, fmt.Sprintf("the update made no progress for %v, with %d of %d new pods ready; pod %s isn't", d.advice.Timeout, count, wanted, d.unready())})
-		return
-	}
-	d.wait(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.", d.m.Release, d.m.Progress.Ready, wanted)
+	return fmt.Sprintf("%d of %d pods work on the stable content.", working, wanted)
 }
 
-// update sums up a workload's new pods. It has a fault if more of them fail than the policy tolerates.
-func (d *decider) update(w *Workload) outcome {
-	o, tolerated := outcome{blocked: w.Blocked}, w.Replicas*d.advice.TolerancePercent/100
-	for _, p := range w.Pods {
-		if !p.Current {
-			if d.m.FailsOnStable && w.keeps(&p) {
-				d.Stuck = append(d.Stuck, p.Name)
-			}
-			continue
-		}
-		if w.Unstamped && d.m.SharedTime != nil && p.Started.Before(d.m.SharedTime.Time) { // No update will replace this pod.
-			return outcome{fault: fault{store.ReasonAction, fmt.Sprintf("%s was rolled back, so pod %s never got the change", w, p.Name)}}
-		}
-		// The timeout applies to the whole update, not to each pod.
-		if f := p.fault(d.Now, d.advice.Timeout); f.text != "" && (p.Crash != "" || p.WasReady) {
-			tolerated--
-			if tolerated < 0 {
-				return outcome{fault: f}
-			}
-		}
-		if p.Ready {
-			o.ready = append(o.ready, p.Name)
-		} else if p.Blocked != "" {
-			o.blocked = fmt.Sprintf("pod %s %s", p.Name, p.Blocked)
-		}
+// workloadNotes says which protection a workload lacks.
+func (d *decider) workloadNotes(w *Workload) (notes []string) {
+	switch {
+	case !w.Judges():
+		return []string{fmt.Sprintf("%s gives no verdict, because %s.", w, cmp.Or(w.NoVerdict, "it has no replicas"))}
+	case !d.allowsTrial(w):
+		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.", w, cmp.Or(w.NoTrial, "trialPods is 0")))
+	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || d.memory.NoTrial && d.memory.Phase == ""):
+		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
 	}
-	return o
-}
-
-// unready names a new pod that has had the timeout to get ready and isn't, or returns "".
-func (d *decider) unready() string {
-	for _, w := range d.judges {
-		if i := slices.IndexFunc(w.Pods, func(p Pod) bool { return p.Current && !p.Ready && d.Now.Sub(p.Since) >= d.advice.Timeout }); i >= 0 {
-			return w.Pods[i].Name
-		}
+	if w.NoProbe {
+		notes = append(notes, fmt.Sprintf("Warning: %s has no readiness probe, so only a crash rejects a change.", w))
 	}
-	return ""
+	return notes
 }

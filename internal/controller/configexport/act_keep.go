@@ -1,0 +1,76 @@
+package configexport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/utils/ptr"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+)
+
+// keepFailedPod takes the plan's failed pod out of an export's trial. One patch removes it from its
+// Services, gives it to the export, and sets a deadline, so it stops even if the operator dies.
+func (p *pass) keepFailedPod(ctx context.Context, o *observed, pods []corev1.Pod, plan *trial.Plan) error {
+	for i := range pods {
+		pod := &pods[i]
+		controls := func(set appsv1.ReplicaSet) bool { return metav1.IsControlledBy(pod, &set) }
+		if pod.Name != plan.Keep || !slices.ContainsFunc(o.rollout.sets, controls) {
+			continue
+		}
+		kept := pod.DeepCopy()
+		kept.Labels = map[string]string{v1.LabelFailedTrial: o.export.Name}
+		kept.OwnerReferences = ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport))
+		kept.Spec.ActiveDeadlineSeconds = new(deadlineSeconds(pod, o.now, plan.KeepRunning))
+		return p.patchPod(ctx, pod, kept)
+	}
+	return nil
+}
+
+// stopNow is the shortest activeDeadlineSeconds.
+const stopNow int64 = 1
+
+// deadlineSeconds returns the activeDeadlineSeconds that let a pod run on for a time. They count from its start.
+func deadlineSeconds(pod *corev1.Pod, now time.Time, more time.Duration) int64 {
+	if more == 0 {
+		return stopNow
+	}
+	start := ptr.Deref(pod.Status.StartTime, pod.CreationTimestamp)
+	return max(int64(now.Add(more).Sub(start.Time).Seconds()), stopNow)
+}
+
+// endKeptPods stops and deletes an export's kept pods, as the decision says.
+func (p *pass) endKeptPods(ctx context.Context, o *observed, d *rolloutDecision) (failures error) {
+	for i := range o.rollout.kept {
+		pod := &o.rollout.kept[i]
+		switch {
+		case d.mode == off || slices.Contains(d.plan.Discard, pod.Name):
+			err := p.driver.Client.Delete(ctx, pod, client.Preconditions{UID: &pod.UID})
+			failures = errors.Join(failures, client.IgnoreNotFound(err))
+		case pod.Name == d.plan.Stop && ptr.Deref(pod.Spec.ActiveDeadlineSeconds, 0) != stopNow:
+			stopped := pod.DeepCopy()
+			stopped.Spec.ActiveDeadlineSeconds = new(stopNow)
+			failures = errors.Join(failures, p.patchPod(ctx, pod, stopped))
+		}
+	}
+	return failures
+}
+
+// patchPod puts the UID into the patch, so that it fails on another pod of the same name.
+// A resource version would conflict with the kubelet's reports of the crash.
+func (p *pass) patchPod(ctx context.Context, before, after *corev1.Pod) error {
+	base := before.DeepCopy()
+	base.UID = ""
+	if err := p.driver.Client.Patch(ctx, after, client.MergeFrom(base)); client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("keep the failed pod %s: %w", before.Name, err)
+	}
+	return nil
+}

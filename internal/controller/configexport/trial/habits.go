@@ -1,0 +1,101 @@
+package trial
+
+import (
+	"slices"
+	"time"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+const (
+	// maxHabits limits the habits in a status.
+	maxHabits = 32
+	// maxStumbles is how many exits without readiness can be a habit.
+	maxStumbles = 3
+)
+
+// habits are the exits from which pods recover on the stable content.
+type habits []v1.ExportHabit
+
+// habitsShownBy returns the habits of a pod that runs the stable content.
+func habitsShownBy(w *Workload, p *Pod, now time.Time) (shown habits) {
+	for i := range p.Exits {
+		e := &p.Exits[i]
+		longRun := e.runTime() >= holdTime
+		readyAfter := p.isSteady(now) || p.Ready && longRun
+		if p.Ended != "" || !readyAfter && !p.wasReadyUntil(e) {
+			continue
+		}
+		// A worker that ends by design keeps doing so, also after the pod that showed it is gone.
+		keepsItsRhythm := longRun && (e.Down || now.Sub(p.Started) <= 2*e.runTime())
+		shown = append(shown, v1.ExportHabit{
+			Workload: w.String(), Container: e.Container, ExitCode: e.Code, RunSeconds: int64(e.runTime().Seconds()),
+			Exits: e.Count, Recurs: keepsItsRhythm && (e.Code == 0 || e.Count > 1),
+		})
+	}
+	return shown
+}
+
+// with adds habits. One that resembles a known habit extends that.
+func (h habits) with(more habits) habits {
+	for _, next := range more {
+		i := slices.IndexFunc(h, func(known v1.ExportHabit) bool {
+			return known.Workload == next.Workload && resembles(&known, next.Container, next.ExitCode, next.RunSeconds)
+		})
+		switch {
+		case i >= 0:
+			h[i].Exits = max(h[i].Exits, next.Exits)
+			h[i].Recurs = h[i].Recurs || next.Recurs
+		case len(h) < maxHabits:
+			h = append(h, next)
+		}
+	}
+	return h
+}
+
+func resembles(habit *v1.ExportHabit, container string, code int32, runSeconds int64) bool {
+	shorter, longer := min(habit.RunSeconds, runSeconds), max(habit.RunSeconds, runSeconds)
+	similarTime := longer <= 2*shorter || longer < int64(holdTime.Seconds())
+	return habit.Container == container && habit.ExitCode == code && similarTime
+}
+
+// of returns the habits of one workload.
+func (h habits) of(w *Workload) habits {
+	return slices.DeleteFunc(slices.Clone(h), func(habit v1.ExportHabit) bool { return habit.Workload != w.String() })
+}
+
+// cover reports whether an exit is a habit, and so no failure.
+func (h habits) cover(p *Pod, e *Exit) bool {
+	if e.Count > maxStumbles && !p.Ready && !p.wasReadyUntil(e) {
+		return false
+	}
+	return slices.ContainsFunc(h, func(habit v1.ExportHabit) bool {
+		oftenEnough := habit.Recurs || habit.Exits >= e.Count
+		return oftenEnough && resembles(&habit, e.Container, e.Code, int64(e.runTime().Seconds()))
+	})
+}
+
+// lastCrash returns an exit that is no habit, or nil: that of a container that is down, or else the latest.
+func (h habits) lastCrash(p *Pod) (last *Exit) {
+	for i := range p.Exits {
+		e := &p.Exits[i]
+		switch {
+		case h.cover(p, e):
+		case e.Down:
+			return e
+		case last == nil || e.Finished.After(last.Finished):
+			last = e
+		}
+	}
+	return last
+}
+
+// interrupt reports whether a pod that worked is unready only because of a habit.
+func (h habits) interrupt(p *Pod) bool {
+	last := p.lastExit()
+	if last == nil {
+		return false
+	}
+	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) >= holdTime
+	return h.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain
+}

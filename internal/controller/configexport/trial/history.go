@@ -1,0 +1,187 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	// failureInterval is how long a pod must keep failing for one more failure.
+	failureInterval = 30 * time.Second
+	// maxHistories limits the pods in a status.
+	maxHistories = 256
+)
+
+// tracked is a pod that runs the candidate, with its state and its history up to now.
+type tracked struct {
+	*Pod
+	state   state
+	fault   fault
+	history v1.ExportPod
+}
+
+// track brings the history of a pod up to date. owner is its trial or its workload.
+func (d *decider) track(w *Workload, owner string, p *Pod) tracked {
+	t := tracked{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
+	h := &t.history
+	if i := d.historyIndex(p); i >= 0 {
+		*h = *d.memory.Pods[i].DeepCopy()
+	}
+	s := d.standardFor(w)
+	if h.Blocked {
+		h.StartTime = statusTime(d.now)
+	}
+	if h.StartTime != nil {
+		s.notBefore = h.StartTime.Time
+	}
+	t.state, t.fault = p.state(s)
+	h.Blocked = t.state == blocked
+
+	t.trackBake(s)
+	t.trackDeadline(s, d.advice.Bake)
+	t.countFailures(s)
+	return t
+}
+
+// trackBake records since when the pod has worked. A habit is no break.
+func (t *tracked) trackBake(s standard) {
+	h := &t.history
+	last := t.lastExit()
+	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= holdTime
+	h.Worked = h.Worked || workedUntilNow || t.isSteady(s.now)
+	justLapsed := t.state == starting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
+	if justLapsed && !s.habits.interrupt(t.Pod) {
+		h.Lapses++
+	}
+
+	backFromHabit := last != nil && s.habits.cover(t.Pod, last) && last.runTime() >= holdTime
+	switch {
+	case h.WorkingTime != nil && t.state != blocked && s.habits.interrupt(t.Pod):
+	case t.state != works:
+		h.WorkingTime = nil
+	case h.WorkingTime == nil || !backFromHabit:
+		h.WorkingTime = statusTime(t.readySince())
+	}
+}
+
+// trackDeadline fails a pod that doesn't hold for a bake within the timeout plus a bake, as when it flaps.
+func (t *tracked) trackDeadline(s standard, bake time.Duration) {
+	h := &t.history
+	switch {
+	case t.state == blocked || t.heldFor(s.now) > bake:
+		h.StartTime = nil
+		h.Lapses = 0
+	case h.StartTime == nil:
+		h.StartTime = statusTime(t.Since)
+	case t.state != fails && t.missedDeadline(s, bake):
+		t.state = fails
+		t.fault = t.Pod.fault(store.ReasonProbe, fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
+	}
+}
+
+func (t *tracked) missedDeadline(s standard, bake time.Duration) bool {
+	h := &t.history
+	beganInTime := h.WorkingTime != nil && h.WorkingTime.Sub(h.StartTime.Time) <= s.timeout
+	return !beganInTime && s.now.Sub(h.StartTime.Time)-bake >= s.timeout
+}
+
+// countFailures adds the exits since the last pass, and the time for which the pod has kept failing.
+func (t *tracked) countFailures(s standard) {
+	h := &t.history
+	before := h.Failures
+	for i := range t.Exits {
+		e := &t.Exits[i]
+		unseen := e.Count - h.Exits[e.Container]
+		if unseen <= 0 {
+			continue
+		}
+		if h.Exits == nil {
+			h.Exits = map[string]int32{}
+		}
+		h.Exits[e.Container] = e.Count
+		if !s.habits.cover(t.Pod, e) && t.Ended == "" {
+			t.addFailures(unseen, t.exitFault(e))
+		}
+	}
+	switch {
+	case t.state != fails:
+		h.CountedTime = nil
+	case h.Failures > before:
+		h.CountedTime = statusTime(s.now)
+	case h.CountedTime == nil, t.Ended == "" && s.now.Sub(h.CountedTime.Time) >= failureInterval:
+		t.addFailures(1, t.fault)
+		h.CountedTime = statusTime(s.now)
+	}
+}
+
+func (t *tracked) addFailures(count int32, f fault) {
+	t.history.Failures += count
+	t.history.Failure = f.text
+	t.history.Reason = string(f.reason)
+}
+
+// forgive drops the pod's failures, which were no evidence.
+func (t *tracked) forgive() {
+	t.history.Failures = 0
+	t.history.Failure = ""
+	t.history.Reason = ""
+	t.history.StartTime = nil
+}
+
+// heldFor returns how long the pod has worked without a break, or 0.
+func (t *tracked) heldFor(now time.Time) time.Duration {
+	if t.state != works || t.history.WorkingTime == nil {
+		return 0
+	}
+	// Kubernetes cuts times to whole seconds.
+	return max(now.Sub(t.history.WorkingTime.Time)-time.Second, time.Nanosecond)
+}
+
+// isEventful reports whether the history holds something that the pod's status may not show later.
+func (t *tracked) isEventful() bool {
+	return t.history.Failures > 0 || t.history.Blocked || len(t.Exits) > 0 || t.WasReady
+}
+
+func lastFailure(h *v1.ExportPod) fault { return fault{store.RejectReason(h.Reason), h.Failure} }
+
+func (d *decider) historyIndex(p *Pod) int {
+	return slices.IndexFunc(d.memory.Pods, func(h v1.ExportPod) bool { return h.Name == p.Name && h.UID == p.UID })
+}
+
+// recordHistories replaces the histories of one owner's pods. Failures outlive their pods.
+func (d *decider) recordHistories(owner string, pods []tracked) {
+	present := map[[2]string]bool{}
+	var next []v1.ExportPod
+	for i := range pods {
+		present[[2]string{pods[i].Name, pods[i].UID}] = true
+		next = append(next, pods[i].history)
+	}
+	for _, h := range d.memory.Pods {
+		if h.Owner != owner || h.Failures > 0 && !present[[2]string{h.Name, h.UID}] {
+			next = append(next, h)
+		}
+	}
+	slices.SortFunc(next, func(a, b v1.ExportPod) int {
+		return cmp.Or(cmp.Compare(b.Failures, a.Failures), cmp.Compare(a.Name, b.Name), cmp.Compare(a.UID, b.UID))
+	})
+	d.memory.Pods = next
+}
+
+// failedPods returns the histories of one owner's pods that have failed, most failures first.
+func (d *decider) failedPods(owner string) []v1.ExportPod {
+	return slices.DeleteFunc(slices.Clone(d.memory.Pods), func(h v1.ExportPod) bool { return h.Owner != owner || h.Failures == 0 })
+}
+
+func (d *decider) forgetHistories(owner string) {
+	d.memory.Pods = slices.DeleteFunc(d.memory.Pods, func(h v1.ExportPod) bool { return h.Owner == owner })
+}
+
+// statusTime returns a time as a status stores it.
+func statusTime(t time.Time) *metav1.Time { return &metav1.Time{Time: t.Truncate(time.Second)} }

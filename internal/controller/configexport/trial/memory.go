@@ -1,0 +1,119 @@
+package trial
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// Each member's status holds the group's memory, with the member's own digest. The statuses
+// differ if the operator died between their writes, or if the group has a new member.
+
+func isShared(phase v1.ExportPhase) bool {
+	return phase == v1.ExportUpdating || phase == v1.ExportUpdated
+}
+
+// groupMemory returns the first member's memory of the latest rollout. Any member's rejection comes before that.
+func groupMemory(members []Member) v1.ExportRolloutStatus {
+	best := &members[0].Memory
+	for i := range members {
+		other := &members[i].Memory
+		addsRejection := other.ID == best.ID && other.Phase == v1.ExportRejected && best.Phase != v1.ExportRejected
+		if other.ID > best.ID || addsRejection {
+			best = other
+		}
+	}
+	return *best.DeepCopy()
+}
+
+// refreshMemory drops what the memory holds of an earlier candidate, or of an attempt that has ended.
+func (d *decider) refreshMemory() {
+	m, id := &d.memory, int64(d.advice.Rollout)
+	m.SharedTime = d.sharedTime()
+	if completed := isShared(m.Phase) && m.SharedTime == nil; completed {
+		d.forgetStableFailure()
+	}
+	if d.release != "" && d.release != m.Release {
+		m.FailedPod = ""
+	}
+
+	contentChanged := d.release != "" && d.anyMember(func(member *Member) bool {
+		return member.Memory.ID == id && member.Memory.Digest != member.Candidate
+	})
+	mayShare := d.advice.Last || d.advice.Rescue
+	// The shared objects change only once each changed member's status knows the way back.
+	someMemberLags := d.anyMember(func(member *Member) bool {
+		return member.changes() && (member.Memory.ID != id || !isShared(member.Memory.Phase))
+	})
+	switch {
+	case id != 0 && id != m.ID, contentChanged:
+		d.forgetRollout()
+	case m.Phase == v1.ExportRejected: // Ready names the failure until the next rollout.
+	case id == 0:
+		d.forgetRollout()
+	case len(d.affected) == 0, isShared(m.Phase) && !mayShare:
+		d.forgetAttempt()
+	case isShared(m.Phase) && someMemberLags:
+		m.Phase = v1.ExportTrial
+	}
+	if len(d.affected) > 0 {
+		m.ID = id
+		m.Release = d.release
+	}
+}
+
+// sharedTime returns when the first member shared a candidate that hasn't become stable, or nil.
+func (d *decider) sharedTime() (first *metav1.Time) {
+	for i := range d.in.Members {
+		member := &d.in.Members[i]
+		shared := member.Memory.SharedTime
+		isStable := isShared(member.Memory.Phase) && member.Memory.Digest == member.Stable
+		if shared != nil && !isStable && (first == nil || shared.Before(first)) {
+			first = shared
+		}
+	}
+	return first
+}
+
+// forgetRollout keeps only what outlasts a rollout.
+func (d *decider) forgetRollout() {
+	old := d.memory
+	d.memory = v1.ExportRolloutStatus{SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, FailedPod: old.FailedPod}
+	if old.FailedPod != "" {
+		d.memory.Release = old.Release // A retry has the same release, and keeps the pod.
+		d.memory.FailedContainer = old.FailedContainer
+	}
+	if old.SharedTime != nil || isShared(old.Phase) && d.release != "" {
+		d.memory.Habits = old.Habits // The new pods haven't had the time to show them.
+	}
+}
+
+// forgetAttempt drops the trial and the update. The same rollout may begin them again.
+func (d *decider) forgetAttempt() {
+	m := &d.memory
+	m.Phase = ""
+	m.Excused = nil
+	m.Pods = nil
+	m.Progress = nil
+	m.Failures = 0
+	m.FailureTime = nil
+}
+
+// memoryOf returns what a member's status records.
+func (d *decider) memoryOf(member *Member) v1.ExportRolloutStatus {
+	m := *d.memory.DeepCopy()
+	m.Pods = m.Pods[:min(len(m.Pods), maxHistories)]
+	getsCandidate := isShared(m.Phase) && member.changes()
+	if !getsCandidate && member.Memory.SharedTime == nil {
+		m.SharedTime = nil // Its object needs no way back.
+	}
+	switch {
+	case m.ID == 0 || d.advice.Rollout == 0:
+		m.Digest = "" // Its keys may become sensitive.
+	case d.release != "":
+		m.Digest = member.Candidate
+	default:
+		m.Digest = member.Memory.Digest
+	}
+	return m
+}

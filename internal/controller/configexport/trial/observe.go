@@ -1,0 +1,203 @@
+package trial
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+	"k8s.io/utils/ptr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
+)
+
+const noExtraPod = "it allows no extra pod"
+
+// Objects are the ReplicaSets and pods that a workload's selector matches, and the claims that its template names.
+type Objects struct {
+	Sets   []appsv1.ReplicaSet
+	Pods   []corev1.Pod
+	Claims []corev1.PersistentVolumeClaim
+}
+
+// Observe describes a Deployment, StatefulSet or DaemonSet of a group of exports.
+func Observe(exports []*v1.ConfigExport, object metav1.Object, around Objects) (w Workload) {
+	var template *corev1.PodTemplateSpec
+	switch o := object.(type) {
+	case *appsv1.Deployment:
+		w, template = observeDeployment(exports, o, around), &o.Spec.Template
+	case *appsv1.StatefulSet:
+		w, template = observeStatefulSet(o, around.Pods), &o.Spec.Template
+	case *appsv1.DaemonSet:
+		w, template = observeDaemonSet(exports, o, around.Pods), &o.Spec.Template
+	default:
+		w, template = Workload{Kind: "Rollout", NoVerdict: "Argo Rollouts judges its update"}, new(corev1.PodTemplateSpec)
+	}
+	w.Name = object.GetName()
+	w.Template = templateHash(template)
+	containers := slices.Concat(template.Spec.Containers, template.Spec.InitContainers)
+	w.NoProbe = !slices.ContainsFunc(containers, func(c corev1.Container) bool { return c.ReadinessProbe != nil })
+	w.Links = map[string]Link{}
+	for _, export := range exports {
+		if slices.Contains(export.Spec.Restart, v1.Workload{Kind: w.Kind, Name: w.Name}) {
+			w.Links[export.Name] = Link{Unstamped: !stamp.IsCurrent(export, template), MountedKeys: mountedKeys(&template.Spec, export)}
+		}
+	}
+	return w
+}
+
+func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, around Objects) Workload {
+	w := Workload{Kind: "Deployment", Replicas: int(ptr.Deref(o.Spec.Replicas, 1))}
+	for i := range around.Sets {
+		set := &around.Sets[i]
+		if !metav1.IsControlledBy(set, o) {
+			continue
+		}
+		template := set.Spec.Template.DeepCopy()
+		delete(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
+		current := equality.Semantic.DeepEqual(template, &o.Spec.Template)
+		w.Pods = append(w.Pods, podsOf(set, around.Pods, func(*corev1.Pod) bool { return current })...)
+		if current {
+			w.Blocked = refusalOf(set)
+		}
+	}
+
+	// People pause an update that fails, so its pods must still count.
+	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.has(func(p *Pod) bool { return p.Current })
+	switch {
+	case o.Spec.Paused && updating:
+		w.Blocked = Obstacle{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
+	case o.Spec.Paused:
+		w.NoVerdict = "it is paused"
+	}
+
+	update := ptr.Deref(o.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
+	quarter := intstr.FromString("25%")
+	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, quarter), w.Replicas, false)
+	isUsed := func(export *v1.ConfigExport) bool { return len(references(&o.Spec.Template.Spec, export)) > 0 }
+	switch {
+	case o.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
+		w.NoTrial = "its strategy is Recreate"
+		w.MaxUnavailable = 0
+	case podCount(ptr.Deref(update.MaxSurge, quarter), 1, true) == 0:
+		w.NoTrial = "its maxSurge is 0"
+		w.MaxUnavailable = max(w.MaxUnavailable, 1)
+	case !slices.ContainsFunc(exports, isUsed):
+		w.NoTrial = fmt.Sprintf("its pods don't refer to %s %s", targetOf(exports[0]), exports[0].Name)
+	default:
+		w.NoTrial = exclusiveClaim(&o.Spec.Template.Spec, w.Replicas, around.Claims)
+	}
+	return w
+}
+
+func hasSharedCandidate(export *v1.ConfigExport) bool {
+	return export.Status.Rollout != nil && export.Status.Rollout.SharedTime != nil
+}
+
+// exclusiveClaim names a volume that a trial pod must not share with the Deployment's pod, or returns "".
+func exclusiveClaim(pod *corev1.PodSpec, replicas int, claims []corev1.PersistentVolumeClaim) string {
+	for _, volume := range pod.Volumes {
+		source := volume.PersistentVolumeClaim
+		i := slices.IndexFunc(claims, func(c corev1.PersistentVolumeClaim) bool { return source != nil && c.Name == source.ClaimName })
+		if i < 0 {
+			continue
+		}
+		modes := claims[i].Spec.AccessModes
+		oneWriter := slices.Contains(modes, corev1.ReadWriteOnce) && !slices.Contains(modes, corev1.ReadWriteMany)
+		switch {
+		case slices.Contains(modes, corev1.ReadWriteOncePod):
+			return fmt.Sprintf("its claim %s is ReadWriteOncePod", source.ClaimName)
+		case oneWriter && replicas == 1 && !source.ReadOnly && writesTo(pod, volume.Name):
+			return fmt.Sprintf("its only pod writes to the ReadWriteOnce claim %s", source.ClaimName)
+		}
+	}
+	return ""
+}
+
+func writesTo(pod *corev1.PodSpec, volume string) bool {
+	return slices.ContainsFunc(slices.Concat(pod.InitContainers, pod.Containers), func(c corev1.Container) bool {
+		mounts := slices.ContainsFunc(c.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == volume && !m.ReadOnly })
+		return mounts || slices.ContainsFunc(c.VolumeDevices, func(d corev1.VolumeDevice) bool { return d.Name == volume })
+	})
+}
+
+func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
+	w := Workload{Kind: "StatefulSet", Replicas: int(ptr.Deref(o.Spec.Replicas, 1)), Stale: o.Status.ObservedGeneration < o.Generation, NoTrial: noExtraPod}
+	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
+		return !w.Stale && p.Labels[appsv1.ControllerRevisionHashLabelKey] == o.Status.UpdateRevision
+	})
+	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{})
+	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, true)
+	switch {
+	case o.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
+		w.NoVerdict = "its strategy is OnDelete"
+	case ptr.Deref(update.Partition, 0) > 0:
+		w.NoVerdict = "its update has a partition"
+	}
+	return w
+}
+
+func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []corev1.Pod) Workload {
+	w := Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled), NoTrial: noExtraPod}
+	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
+		return !slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {
+			return p.Annotations[stamp.Key(export)] != o.Spec.Template.Annotations[stamp.Key(export)]
+		})
+	})
+	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateDaemonSet{})
+	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, true)
+	if o.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
+		w.NoVerdict = "its strategy is OnDelete"
+	}
+	return w
+}
+
+// podCount resolves a number or a percentage of the replicas.
+func podCount(value intstr.IntOrString, replicas int, roundUp bool) int {
+	count, _ := intstr.GetScaledValueFromIntOrPercent(&value, replicas, roundUp) // The API server has validated it.
+	return count
+}
+
+// ObserveTrial describes a trial's ReplicaSet. pods may include those of others.
+func ObserveTrial(set *appsv1.ReplicaSet, pods []corev1.Pod) Trial {
+	return Trial{Blocked: refusalOf(set), Pods: podsOf(set, pods, func(*corev1.Pod) bool { return true })}
+}
+
+// refusalOf returns why the API server refuses a ReplicaSet's pods, or the zero value.
+func refusalOf(set *appsv1.ReplicaSet) Obstacle {
+	for _, c := range set.Status.Conditions {
+		if c.Type == appsv1.ReplicaSetReplicaFailure && c.Status == corev1.ConditionTrue {
+			return Refusal(c.Message)
+		}
+	}
+	return Obstacle{}
+}
+
+// Refusal describes the API server's refusal of an object. Only the message tells a full quota from a policy.
+func Refusal(message string) Obstacle {
+	refusal := Obstacle{Text: fmt.Sprintf("%.300s", message)}
+	if strings.Contains(message, "exceeded quota") {
+		refusal.Lacks = Quota
+	}
+	return refusal
+}
+
+// templateHash ignores restart annotations, or a restart would replace the trial.
+func templateHash(template *corev1.PodTemplateSpec) string {
+	template = template.DeepCopy()
+	maps.DeleteFunc(template.Annotations, func(name, _ string) bool { return strings.HasPrefix(name, v1.AnnotationExportPrefix) })
+	encoded, _ := json.Marshal(template) // It came from JSON.
+	return hash(string(encoded))
+}
+
+func targetOf(export *v1.ConfigExport) v1.ExportTarget {
+	return cmp.Or(export.Spec.Target, v1.TargetConfigMap)
+}

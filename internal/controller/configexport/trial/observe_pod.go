@@ -1,0 +1,141 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+func podsOf(owner metav1.Object, pods []corev1.Pod, current func(*corev1.Pod) bool) (own []Pod) {
+	for i := range pods {
+		pod := &pods[i]
+		if metav1.IsControlledBy(pod, owner) && pod.DeletionTimestamp == nil && !wasDisrupted(pod) {
+			p := ObservePod(pod)
+			p.Current = current(pod)
+			own = append(own, p)
+		}
+	}
+	return own
+}
+
+func hasEnded(pod *corev1.Pod) bool {
+	return pod.Status.Phase == corev1.PodFailed || pod.Status.Phase == corev1.PodSucceeded
+}
+
+// wasDisrupted reports whether a pod has ended through no fault of its own. The kubelet gives
+// a reason when it evicts or refuses a pod.
+func wasDisrupted(pod *corev1.Pod) bool {
+	targeted := condition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
+	return hasEnded(pod) && (targeted || pod.Status.Reason != "" && !exceededItsStorage(pod))
+}
+
+// exceededItsStorage needs the message, because a node under pressure refuses pods with the same reason.
+func exceededItsStorage(pod *corev1.Pod) bool {
+	return pod.Status.Reason == "Evicted" && strings.Contains(pod.Status.Message, "exceed")
+}
+
+func condition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
+	for _, c := range pod.Status.Conditions {
+		if c.Type == kind {
+			return c
+		}
+	}
+	return corev1.PodCondition{}
+}
+
+// ObservePod describes a pod. It leaves Current unset.
+func ObservePod(pod *corev1.Pod) Pod {
+	ready := condition(pod, corev1.PodReady)
+	placed := cmp.Or(condition(pod, corev1.PodScheduled).LastTransitionTime, pod.CreationTimestamp)
+	p := Pod{
+		Name: pod.Name, UID: string(pod.UID), Started: placed.Time,
+		Ready: ready.Status == corev1.ConditionTrue, Since: cmp.Or(ready.LastTransitionTime, placed).Time,
+	}
+	for i := range pod.Status.InitContainerStatuses {
+		c := &pod.Status.InitContainerStatuses[i]
+		p.addContainer(c, !isSidecar(pod, c.Name))
+	}
+	for i := range pod.Status.ContainerStatuses {
+		p.addContainer(&pod.Status.ContainerStatuses[i], false)
+	}
+	// Ready is False from before the first container's start. A later change to False follows a True.
+	p.WasReady = !p.Ready && pod.Status.Phase == corev1.PodRunning && p.Since.After(p.Started)
+	switch {
+	case exceededItsStorage(pod):
+		p.Ended = "was evicted for exceeding its storage limit"
+	case hasEnded(pod):
+		p.Ended = "failed"
+	case !p.Ready:
+		p.Blocked = obstacleOf(pod)
+	}
+	return p
+}
+
+func isSidecar(pod *corev1.Pod, name string) bool {
+	return slices.ContainsFunc(pod.Spec.InitContainers, func(c corev1.Container) bool {
+		return c.Name == name && c.RestartPolicy != nil && *c.RestartPolicy == corev1.ContainerRestartPolicyAlways
+	})
+}
+
+// addContainer takes in a container's status. runsOnce is set for an init container, which should exit with 0.
+func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
+	if c.State.Running != nil {
+		p.Started = latest(p.Started, c.State.Running.StartedAt.Time)
+	}
+	waiting := c.State.Waiting
+	if waiting != nil && waiting.Reason == "CreateContainerConfigError" && strings.HasPrefix(waiting.Message, "couldn't find key") {
+		p.LacksKey = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)
+	}
+
+	end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	completed := runsOnce && end != nil && end.ExitCode == 0
+	if completed {
+		end = c.LastTerminationState.Terminated
+	}
+	// A container ends as Unknown when its node restarts.
+	if end == nil || runsOnce && end.ExitCode == 0 || strings.HasSuffix(end.Reason, "Unknown") {
+		return
+	}
+	exit := Exit{
+		Container: c.Name, Code: end.ExitCode, Reason: cmp.Or(end.Reason, "no reason"),
+		Started: end.StartedAt.Time, Finished: end.FinishedAt.Time, Count: c.RestartCount, Down: c.State.Running == nil && !completed,
+	}
+	if exit.Down {
+		exit.Count++ // The kubelet counts a restart when the next run begins.
+	}
+	if exit.Started.Unix() <= 0 {
+		exit.Started = exit.Finished // The runtime couldn't start it.
+	}
+	p.Started = latest(p.Started, exit.Started)
+	p.Exits = append(p.Exits, exit)
+}
+
+// obstacleOf returns why Kubernetes can't run an unready pod, or the zero value.
+func obstacleOf(pod *corev1.Pod) Obstacle {
+	scheduled := condition(pod, corev1.PodScheduled)
+	if scheduled.Status == corev1.ConditionFalse {
+		return Obstacle{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
+	}
+	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && len(pod.Spec.ReadinessGates) == 0 {
+		return Obstacle{Text: "is on a node that doesn't answer"}
+	}
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		if c.State.Waiting != nil && strings.Contains(c.State.Waiting.Reason, "Image") {
+			return Obstacle{Text: "can't get the image of container " + c.Name}
+		}
+	}
+	// The kubelet creates a pod's sandbox once its volumes are mounted.
+	lacksSandbox := pod.Status.Phase == corev1.PodPending && condition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
+	if lacksSandbox && slices.ContainsFunc(pod.Spec.Volumes, needsStorage) {
+		return Obstacle{Volume, "waits for its volumes"}
+	}
+	return Obstacle{}
+}
+
+func needsStorage(v corev1.Volume) bool {
+	return v.PersistentVolumeClaim != nil || v.Ephemeral != nil || v.CSI != nil || v.NFS != nil
+}

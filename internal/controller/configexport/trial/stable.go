@@ -1,0 +1,203 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// baseline is how a workload does on the stable content.
+type baseline struct {
+	// working counts the pods that work, and sick those that fail or have lost their readiness.
+	working, sick int
+	// workingSince is when the first working pod of the current template began to work. works is set if there is one.
+	works        bool
+	workingSince time.Time
+	// failure says why the workload fails as a whole.
+	failure fault
+}
+
+// hasStableContent reports whether pods of the current templates start with the stable content.
+func (d *decider) hasStableContent() bool {
+	return !d.anyMember((*Member).lacksStableContent) && !slices.ContainsFunc(d.judges, func(w *Workload) bool { return w.Stale })
+}
+
+func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }
+
+// mayRunCandidate reports whether an outdated pod has started since the workloads got a candidate,
+// or has turned unready, as from a mounted file.
+func (d *decider) mayRunCandidate(p *Pod) bool {
+	shared := d.memory.SharedTime
+	if p.Current || shared == nil {
+		return false
+	}
+	return !p.Started.Before(shared.Time) || p.WasReady && !p.Blocked.exists() && !p.Since.Before(shared.Time)
+}
+
+// stablePods returns the pods of a workload that run the stable content.
+func (d *decider) stablePods(w *Workload) (pods []*Pod) {
+	for i := range w.Pods {
+		if p := &w.Pods[i]; p.Ended == "" && !d.mayRunCandidate(p) {
+			pods = append(pods, p)
+		}
+	}
+	return pods
+}
+
+// visibleHabits returns the habits that a workload's pods show on the stable content.
+func (d *decider) visibleHabits(w *Workload) (visible habits) {
+	for _, p := range d.stablePods(w) {
+		visible = visible.with(habitsShownBy(w, p, d.now))
+	}
+	return visible
+}
+
+// judgeStable finds each judge's baseline, and records whether the group fails on the stable content.
+func (d *decider) judgeStable() {
+	m := &d.memory
+	if !d.hasStableContent() {
+		m.FailingTime = nil
+		// A workload that is returning from a rescue still needs one.
+		m.FailsOnStable = m.FailsOnStable && m.SharedTime != nil
+		return
+	}
+	d.stable = map[*Workload]baseline{}
+	someFails, allWork := false, true
+	for _, w := range d.judges {
+		b := d.baselineOf(w)
+		d.stable[w] = b
+		someFails = someFails || b.failure.exists()
+		allWork = allWork && b.works
+	}
+	switch {
+	case someFails:
+		m.FailingTime = cmp.Or(m.FailingTime, statusTime(d.now))
+		m.FailsOnStable = m.FailsOnStable || d.now.Sub(m.FailingTime.Time) >= holdTime
+	case allWork:
+		d.forgetStableFailure()
+		d.verdict.Facts.Stable = store.StableWorked
+	default:
+		m.FailingTime = nil // The outage lasts until pods work, so that it is one outage.
+	}
+}
+
+func (d *decider) forgetStableFailure() {
+	d.memory.FailingTime = nil
+	d.memory.FailsOnStable = false
+}
+
+// stableFailure returns why one of some workloads has been failing on the stable content, or the zero value.
+func (d *decider) stableFailure(among []*Workload) fault {
+	for _, w := range among {
+		if d.failsOnStable(w) {
+			f := d.stable[w].failure
+			return fault{f.reason, fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
+		}
+	}
+	return fault{}
+}
+
+func (d *decider) failsOnStable(w *Workload) bool {
+	return d.stable[w].failure.exists() && d.now.Sub(d.memory.FailingTime.Time) >= holdTime
+}
+
+// baselineOf judges a workload's pods together. One sick pod among working ones is no failure.
+func (d *decider) baselineOf(w *Workload) baseline {
+	s := d.standardFor(w)
+	s.habits = s.habits.with(d.visibleHabits(w))
+	b := baseline{workingSince: d.now}
+	var failing []fault
+	var ofTemplate, lapsed fault
+	for _, p := range d.stablePods(w) {
+		state, f := p.state(s)
+		switch {
+		case state == blocked:
+		case state == works:
+			b.addWorking(p)
+		case f.exists():
+			b.sick++
+			failing = append(failing, f)
+			if p.Current || w.keeps(p) {
+				ofTemplate = cmp.Or(ofTemplate, f)
+			}
+		case p.hasLostReadiness():
+			b.sick++
+		}
+		if state != blocked && p.hasLostReadiness() {
+			lapsed = cmp.Or(lapsed, f, p.fault(store.ReasonProbe, "was ready, and now no pod is"))
+		}
+	}
+	switch {
+	case ofTemplate.exists() && !b.works:
+		b.failure = ofTemplate
+	case len(failing) >= 2 && b.working < w.minimum():
+		b.failure = failing[0]
+	case lapsed.exists() && b.working == 0 && !w.hasReadyPod():
+		b.failure = lapsed
+	case !b.works:
+		b.failure = d.outrunByTrial(w)
+	}
+	return b
+}
+
+func (b *baseline) addWorking(p *Pod) {
+	b.working++
+	if !p.Current {
+		return
+	}
+	b.works = true
+	if p.Since.Before(b.workingSince) {
+		b.workingSince = p.Since
+	}
+}
+
+// outrunByTrial finds a pod of the current template that has had unreadyLimit more than a trial
+// pod needed to get ready. A new image that lacks its key then doesn't wait for the timeout.
+func (d *decider) outrunByTrial(w *Workload) fault {
+	for _, tried := range d.in.Trials[d.trialName(w)].Pods {
+		needed := tried.Since.Sub(tried.Started)
+		for _, p := range d.stablePods(w) {
+			isLate := p.Current && !p.Ready && !p.Blocked.exists() && d.now.Sub(latest(p.Since, p.Started)) >= needed+unreadyLimit
+			if isLate && tried.isSteady(d.now) {
+				return p.fault(store.ReasonProbe, "doesn't get ready, unlike the trial pod")
+			}
+		}
+	}
+	return fault{}
+}
+
+// planReturn follows the workloads back from a candidate. It clears SharedTime once no pod may run that.
+func (d *decider) planReturn() {
+	if d.memory.SharedTime == nil || !d.hasStableContent() {
+		return
+	}
+	pending := false
+	for _, w := range d.judges {
+		for i := range w.Pods {
+			p := &w.Pods[i]
+			if p.Ended != "" || !d.mayRunCandidate(p) {
+				continue
+			}
+			pending = true
+			if w.keeps(p) {
+				d.plan.Stuck = append(d.plan.Stuck, p.Name)
+			}
+		}
+	}
+	if !pending {
+		d.memory.SharedTime = nil
+	}
+}
+
+// returnObstacle returns sentences on what holds up the way back, or "".
+func (d *decider) returnObstacle() string {
+	for _, w := range d.judges {
+		if obstacle := w.obstacle(d.now); obstacle.exists() {
+			return fmt.Sprintf(" That waits: %s. Remove that cause.", obstacle.Text)
+		}
+	}
+	return ""
+}

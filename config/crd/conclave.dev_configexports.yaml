@@ -166,6 +166,11 @@ spec:
                   rollout tries each change on extra pods, watches the workloads' update, and returns
                   to the stable content if either fails. It needs source.channel, restart and feature level 6.
                 properties:
+                  requireTrial:
+                    description: |-
+                      requireTrial keeps a change waiting while its trial finds no node, quota or volume. Otherwise
+                      the update begins after the channel's timeout, if the strategy lets a pod be unavailable.
+                    type: boolean
                   trialPods:
                     default: 1
                     description: |-
@@ -417,6 +422,10 @@ spec:
                 description: rollout describes the running or last candidate. It is
                   set while spec.rollout is in effect.
                 properties:
+                  cause:
+                    description: cause says what that failure proves, and so whether
+                      the change is tried again.
+                    type: string
                   digest:
                     description: digest is a hash of the candidate's content, like
                       status.digest.
@@ -428,22 +437,160 @@ spec:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
+                  failedContainer:
+                    description: failedContainer is the container of that pod which
+                      exited, if one did.
+                    type: string
+                  failedInTrial:
+                    description: failedInTrial is set if the failure was a trial pod's.
+                    type: boolean
+                  failedPod:
+                    description: failedPod names the last trial pod that failed. The
+                      operator keeps it, stopped, for its log.
+                    type: string
+                  failingTime:
+                    description: failingTime is when a workload began to fail on the
+                      stable content.
+                    format: date-time
+                    type: string
                   failsOnStable:
-                    description: failsOnStable is set if a workload's current template
-                      fails on the stable content.
+                    description: failsOnStable is set once that has lasted for 10
+                      s, and until the workloads work again.
                     type: boolean
                   failure:
                     description: failure says why the export rejected the candidate.
                       It stays until the next rollout.
                     type: string
+                  failureTime:
+                    description: failureTime is when that count last rose.
+                    format: date-time
+                    type: string
+                  failures:
+                    description: failures counts the update's failures beyond the
+                      tolerance. The second rejects the candidate.
+                    format: int32
+                    type: integer
+                  habits:
+                    description: habits lists up to 32 exits from which pods recover
+                      on the stable content. They are no failures.
+                    items:
+                      description: ExportHabit is an exit of a container on the stable
+                        content, from which its pod recovered.
+                      properties:
+                        container:
+                          description: container is the container's name.
+                          type: string
+                        exitCode:
+                          description: exitCode is the code with which it exited.
+                          format: int32
+                          type: integer
+                        exits:
+                          description: exits is how often it has exited. Another pod
+                            may exit as often.
+                          format: int32
+                          type: integer
+                        recurs:
+                          description: recurs is set if the container keeps ending
+                            after that time. Another pod may then exit any number
+                            of times.
+                          type: boolean
+                        runSeconds:
+                          description: runSeconds is how long it had run.
+                          format: int64
+                          type: integer
+                        workload:
+                          description: workload is the kind and name of the pod's
+                            workload.
+                          type: string
+                      required:
+                      - container
+                      - exitCode
+                      - exits
+                      - runSeconds
+                      - workload
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                   id:
                     description: id is the revision that started the rollout.
                     format: int64
                     type: integer
+                  noTrial:
+                    description: noTrial is set once the export has found no trial
+                      to run, and asks for the rollout's last step.
+                    type: boolean
                   phase:
                     description: phase is Trial, Updating, Updated or Rejected. It
                       is empty while no pod gets a candidate.
                     type: string
+                  pods:
+                    description: pods has the history of up to 256 pods that run the
+                      candidate.
+                    items:
+                      description: ExportPod is the history of a pod that runs a candidate.
+                      properties:
+                        blocked:
+                          description: blocked is set while Kubernetes can't run the
+                            pod.
+                          type: boolean
+                        countedTime:
+                          description: countedTime is when it was counted. It is set
+                            while the pod keeps failing.
+                          format: date-time
+                          type: string
+                        exits:
+                          additionalProperties:
+                            format: int32
+                            type: integer
+                          description: exits counts the exits of each container, habits
+                            included.
+                          type: object
+                        failure:
+                          description: failure describes the last of them.
+                          type: string
+                        failures:
+                          description: failures counts each exit that is no habit,
+                            and each 30 s for which the pod kept failing.
+                          format: int32
+                          type: integer
+                        lapses:
+                          description: lapses counts how often the pod has turned
+                            unready since it last worked for a bake.
+                          format: int32
+                          type: integer
+                        name:
+                          description: name is the pod's name.
+                          type: string
+                        owner:
+                          description: owner is the name of its trial, or the kind
+                            and name of its workload.
+                          type: string
+                        reason:
+                          description: 'reason is its kind: crash or probe.'
+                          type: string
+                        startTime:
+                          description: startTime is when the pod's timeout began.
+                            It is set until the pod has worked for a bake.
+                          format: date-time
+                          type: string
+                        uid:
+                          description: uid distinguishes pods of the same name.
+                          type: string
+                        worked:
+                          description: worked is set once the pod has been ready for
+                            10 s.
+                          type: boolean
+                        workingTime:
+                          description: workingTime is since when the pod has worked
+                            without a break.
+                          format: date-time
+                          type: string
+                      required:
+                      - name
+                      - owner
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                   progress:
                     description: progress is the last progress of the workloads' update.
                     properties:
@@ -476,12 +623,36 @@ spec:
                       excused trials.
                     format: int32
                     type: integer
+                  returnTime:
+                    description: returnTime is when workloads without a trial returned
+                      to the stable content, after they failed on both.
+                    format: date-time
+                    type: string
                   sharedTime:
                     description: |-
                       sharedTime is when the workloads were given a candidate. It stays until that is
                       stable, or no pod runs it any more.
                     format: date-time
                     type: string
+                  shortages:
+                    description: shortages lists the Deployments whose trials find
+                      no node, quota or volume.
+                    items:
+                      description: ExportShortage records that a trial finds no room.
+                      properties:
+                        deployment:
+                          description: deployment is the Deployment's name.
+                          type: string
+                        time:
+                          description: time is when the shortage began.
+                          format: date-time
+                          type: string
+                      required:
+                      - deployment
+                      - time
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
                 type: object
               secretName:
                 description: secretName names the Secret that the export has written,

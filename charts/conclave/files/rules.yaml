@@ -28,13 +28,14 @@
   verbs: [get, list, watch, create, patch, delete]
 # Outdated pods are deleted, for their StatefulSet to make anew. One whose member is about
 # to be removed gets another label, by which the Service for clients leaves it out.
+# A ConfigExport patches its failed trial pod, to stop it and keep its log.
 - apiGroups: [""]
   resources: [pods]
   verbs: [list, watch, patch, delete]
 # Volume claims are noted as the cluster's, asked to grow, made to go with the
 # RaftCluster or to outlive it, and deleted once their member has been removed from
 # it, or to correct the StorageClass or size of a cluster that has no volume yet. They are
-# never made.
+# never made. A ConfigExport reads a Deployment's, whose access modes may rule out a trial.
 - apiGroups: [""]
   resources: [persistentvolumeclaims]
   verbs: [get, list, watch, patch, delete]

@@ -38,6 +38,8 @@ type cluster struct {
 	runs map[types.UID]string
 	// full keeps trial pods from getting a node.
 	full bool
+	// revoked is a mode with which no pod is ready any more.
+	revoked string
 	// admit sees each write of the operator before it happens. old is nil for a creation, and object for a deletion.
 	admit func(old, object client.Object) error
 }
@@ -154,6 +156,8 @@ func isReady(pod *corev1.Pod) bool {
 
 func onTrial(object client.Object) bool { return object.GetLabels()[v1.LabelTrial] != "" }
 
+func isKept(object client.Object) bool { return object.GetLabels()[v1.LabelFailedTrial] != "" }
+
 func (c *cluster) addPod(owner client.Object, template *corev1.PodTemplateSpec, name string) *corev1.Pod {
 	template = template.DeepCopy()
 	pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
@@ -244,21 +248,36 @@ func (c *cluster) stepStatefulSet(s *appsv1.StatefulSet) {
 	}
 }
 
+// modeOf returns the mode in a container's sources, or "mixed" if they differ.
+func (c *cluster) modeOf(container *corev1.Container) string {
+	var modes []string
+	for _, source := range container.EnvFrom {
+		if source.SecretRef != nil {
+			modes = append(modes, filesOf(c.objects["Secret/"+source.SecretRef.Name])["mode"])
+		} else {
+			modes = append(modes, filesOf(c.objects["ConfigMap/"+source.ConfigMapRef.Name])["mode"])
+		}
+	}
+	if len(slices.Compact(modes)) > 1 {
+		return "mixed"
+	}
+	return modes[0]
+}
+
 // stepPod starts the program with the content that the pod refers to. The image "needy" needs
-// the mode "cure", and "broken" never works. A crashed container stays in its back-off.
+// the mode "cure", "stumbling" exits once, and "broken" never works. A crashed container stays in its back-off.
 func (c *cluster) stepPod(pod *corev1.Pod) {
 	container, status, now := pod.Spec.Containers[0], &pod.Status, metav1.NewTime(c.now)
+	if limit := pod.Spec.ActiveDeadlineSeconds; limit != nil && c.now.Unix()-pod.CreationTimestamp.Unix() >= *limit {
+		status.Phase, status.Reason, status.Conditions = corev1.PodFailed, "DeadlineExceeded", nil
+		return
+	}
 	if c.full && onTrial(pod) {
 		status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse, Message: "0/3 nodes are available."}}
 		return
 	}
 	if c.runs[pod.UID] == "" {
-		source := container.EnvFrom[0]
-		if source.SecretRef != nil {
-			c.runs[pod.UID] = filesOf(c.objects["Secret/"+source.SecretRef.Name])["mode"]
-		} else {
-			c.runs[pod.UID] = filesOf(c.objects["ConfigMap/"+source.ConfigMapRef.Name])["mode"]
-		}
+		c.runs[pod.UID] = c.modeOf(&container)
 		*status = corev1.PodStatus{
 			Phase: corev1.PodRunning, Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionFalse, LastTransitionTime: now}},
 			ContainerStatuses: []corev1.ContainerStatus{{Name: "app", State: corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}}},
@@ -266,12 +285,17 @@ func (c *cluster) stepPod(pod *corev1.Pod) {
 		return
 	}
 	mode, age, ready := c.runs[pod.UID], c.now.Sub(pod.CreationTimestamp.Time), corev1.ConditionFalse
+	app := &status.ContainerStatuses[0]
+	exit := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3, Reason: "Error", StartedAt: pod.CreationTimestamp, FinishedAt: now}}
 	switch {
-	case mode == "crash" || mode == "late" && age >= 30*time.Second || mode == "outside" && !onTrial(pod) ||
+	case app.State.Terminated != nil:
+	case container.Image == "stumbling" && app.RestartCount == 0:
+		app.RestartCount, app.LastTerminationState, app.State.Running.StartedAt = 1, exit, now
+	case mode == "crash" || mode == "mixed" || mode == "late" && age >= 30*time.Second || mode == "outside" && !onTrial(pod) ||
 		container.Image == "broken" || container.Image == "needy" && mode != "cure":
-		status.ContainerStatuses[0] = corev1.ContainerStatus{
-			Name: "app", RestartCount: 1, LastTerminationState: corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{ExitCode: 3, Reason: "Error"}},
-		}
+		exit.Terminated.StartedAt = app.State.Running.StartedAt
+		app.State = exit
+	case mode == c.revoked:
 	case mode == "unready" || mode == "stuck" && !onTrial(pod) || mode == "fading" && age >= 20*time.Second || mode == "slow" && age < 80*time.Second:
 	default:
 		ready = corev1.ConditionTrue

@@ -43,7 +43,7 @@ func (w *world) store(f files) {
 
 // pass crashes after a number of its three steps.
 func (w *world) pass(steps int) delivery {
-	d := decide(&w.observed).delivery
+	d := decideAlone(&w.observed).delivery
 	_, nested := w.stable.content.files["a/b"]
 	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested || w.object != nil && len(w.object.GetOwnerReferences()) == 0 {
 		w.require(d.object == nil && d.restart == nil && d.why.Reason != v1.ReasonSynced, "a bad read or a foreign ConfigMap changes nothing")

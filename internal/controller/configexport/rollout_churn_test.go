@@ -29,8 +29,16 @@ var disturbances = map[string]func(*stage){
 		s.run(10 * time.Minute)
 		s.require(s.candidate != "" && s.verdict.Facts.Waiting == store.WaitRoom, "the rollout waits")
 		s.untilReady("CandidateBlocked: The trial of release better can't run: pod web-trial-")
-		s.untilReady("finds no node: 0/3 nodes are available. Remove that cause, or set spec.rollout.trialPods to 0.")
+		s.untilReady("finds no node: 0/3 nodes are available. An update of Deployment web needs that room too.")
 		s.export().Spec.Rollout.TrialPods = new(int32(0))
+	},
+	"requireTrial waits for room": func(s *stage) {
+		noRoom(s)
+		s.export().Spec.Rollout.RequireTrial = true
+		s.start("better")
+		s.run(3 * timeout)
+		s.untilReady("requireTrial keeps it waiting")
+		s.full = false
 	},
 	"a trial that failed in a common outage starts again": func(s *stage) {
 		trialIsReady(s)

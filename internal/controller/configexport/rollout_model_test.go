@@ -30,30 +30,36 @@ const (
 )
 
 // stage runs the real pass against the model of Kubernetes, and a channel with the steps 1
-// and 100% whose only reader is the export. A release is named after its mode.
+// and 100% which judges by the export "web". A release is named after its mode.
 type stage struct {
 	*cluster
 	t          *testing.T
 	controller *controller
 	workload   string
+	level      int
 
-	stable, candidate, result string
-	id                        uint64
-	last, storeDown           bool
-	verdict                   store.Verdict
-	heard, accepted           time.Time
+	// keys is the mode of the last commit.
+	keys, stable, candidate, result string
+	id                              uint64
+	last, storeDown                 bool
+	verdict                         store.Verdict
+	heard, accepted                 time.Time
+	// second is the source of the export "web-login", if there is one.
+	second *secondSource
 
 	// writes counts the operator's writes and new verdicts. It dies at killAt, for downtime.
 	writes, killAt int
 	downtime       time.Duration
 	downUntil      time.Time
 	// held is set once a trial pod has been ready with the candidate for a bake, or for a rescue.
-	held   bool
-	events []string
+	held     bool
+	events   []string
+	restarts int
 }
 
-func newStage(t *testing.T, kind string, target v1.ExportTarget) *stage {
-	s := &stage{t: t, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good"}
+// newStage returns a stage at rest. The options edit it before the first pod starts.
+func newStage(t *testing.T, kind string, target v1.ExportTarget, options ...func(*stage)) *stage {
+	s := &stage{t: t, level: 7, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good"}
 	s.cluster = &cluster{now: time.Unix(1e9, 0), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: s.admit}
 	s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{
 		Target: target, Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{{Kind: kind, Name: "web"}}, Rollout: &v1.ExportRollout{},
@@ -71,6 +77,9 @@ func newStage(t *testing.T, kind string, target v1.ExportTarget) *stage {
 		s.add(&appsv1.Deployment{ObjectMeta: metadata, Spec: appsv1.DeploymentSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template}})
 	} else {
 		s.add(&appsv1.StatefulSet{ObjectMeta: metadata, Spec: appsv1.StatefulSetSpec{Replicas: new(int32(replicas)), Selector: selector, Template: template}})
+	}
+	for _, option := range options {
+		option(s)
 	}
 	s.run(time.Minute)
 	s.writes = 0
@@ -108,9 +117,12 @@ func (s *stage) ready() string {
 	return c.Reason + ": " + c.Message
 }
 
-// modes lists the mode of each pod, with "!" if it is unready and "?" if it is on trial.
+// modes lists the mode of each running pod, with "!" if it is unready and "?" if it is on trial.
 func (s *stage) modes() (modes []string) {
 	for _, pod := range all[*corev1.Pod](s.cluster) {
+		if isKept(pod) && pod.Status.Phase == corev1.PodFailed {
+			continue
+		}
 		modes = append(modes, s.runs[pod.UID]+map[bool]string{true: "?"}[onTrial(pod)]+map[bool]string{false: "!"}[isReady(pod)])
 	}
 	slices.Sort(modes)
@@ -122,6 +134,7 @@ func (s *stage) Eventf(_, _ runtime.Object, _, reason, _, _ string, _ ...any) {
 }
 
 func (s *stage) start(mode string) {
+	s.keys = mode
 	s.id, s.candidate, s.result, s.last, s.accepted, s.held = s.id+1, mode, "", false, time.Time{}, false
 }
 
@@ -139,6 +152,8 @@ func (s *stage) read(_ context.Context, release string) (content, error) {
 	return content{files: files{"mode": cmp.Or(release, s.stable)}, keys: []int{1}}, nil
 }
 
+func (s *stage) readKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
+
 func (*stage) undone(context.Context) bool { return false }
 
 func (s *stage) report(_ context.Context, v store.Verdict) (*store.Document, error) {
@@ -146,23 +161,31 @@ func (s *stage) report(_ context.Context, v store.Verdict) (*store.Document, err
 		return nil, errKilled
 	}
 	s.verdict, s.heard = v, s.now
+	return s.answer(v), nil
+}
+
+func (s *stage) answer(v store.Verdict) *store.Document {
+	s.require(v.Facts == v.Facts.AtLevel(s.level), "a store gets only the facts of its level")
 	if s.candidate != "" && v.ETag == s.candidate && v.State == store.ReaderRejected {
 		s.end("rejected")
 	}
 	release, running := cmp.Or(s.candidate, s.stable), s.candidate != ""
-	d := &store.Document{ETag: release, Release: release, Candidate: running, Channel: store.ChannelAdvice{Level: 6, Bake: bake, Timeout: timeout, Silence: silence}}
+	d := &store.Document{ETag: release, Release: release, Candidate: running, Channel: store.ChannelAdvice{Level: s.level, Bake: bake, Timeout: timeout, Silence: silence}}
 	if running {
 		d.Channel.Rollout, d.Channel.Last, d.Channel.Rescue = s.id, s.last || v.Facts.NoTrial, v.Facts.Stable == store.StableFailed
 	}
-	return d, nil
+	return d
 }
 
 // lead is the leader. It begins the last step at the first acceptance, so only the export guards its bake.
 func (s *stage) lead() {
 	switch v := s.verdict; {
 	case s.candidate == "" || s.storeDown || v.State == store.ReaderLeaving:
-	case s.now.Sub(s.heard) > silence:
+	case s.now.Sub(s.heard) > silence && s.level == 6: // As a leader of 0.4.0 does.
 		s.end("silent")
+	case s.now.Sub(s.heard) > silence:
+		s.accepted = time.Time{}
+	case v.Facts.Waiting == store.WaitPods:
 	case v.ETag != s.candidate || v.State != store.ReaderAccepted:
 		s.accepted = time.Time{}
 	case v.Facts.Trial:
@@ -193,21 +216,32 @@ func (s *stage) admit(old, object client.Object) error {
 	switch o := object.(type) {
 	case nil:
 		pod, isPod := old.(*corev1.Pod)
-		s.require(onTrial(old) || isPod && !isReady(pod), "the operator deletes only trials and unready pods")
+		s.require(onTrial(old) || isKept(old) || isPod && !isReady(pod), "the operator deletes only trials and unready pods")
+	case *corev1.Pod:
+		s.require(onTrial(old) || isKept(old), "the operator patches only trial pods")
+		s.require(len(o.Labels) == 1 && metav1.IsControlledBy(o, s.export()) && o.Spec.ActiveDeadlineSeconds != nil, "a kept pod is the export's, in no Service, and will stop")
 	case *corev1.ConfigMap, *corev1.Secret:
 		mode := filesOf(o)["mode"]
-		s.require(kindOf(o) == string(cmp.Or(s.export().Spec.Target, v1.TargetConfigMap)), "a Secret's content stays in Secrets")
+		isSecret := s.export().Spec.Target == v1.TargetSecret || strings.HasSuffix(o.GetName(), secondName)
+		s.require((kindOf(o) == "Secret") == isSecret, "a Secret's content stays in Secrets")
 		s.require(onTrial(o) || mode == s.stable || mode == s.candidate && (s.held || s.verdict.Facts.NoTrial), "the shared object gets a candidate only after its trial")
 	case *appsv1.ReplicaSet:
 		s.require(o.Labels["git"]+o.Annotations["git"] == "", "a trial has none of the Deployment's own metadata")
-		s.require(*o.Spec.Replicas == 0 || cmp.Or(s.objects["ConfigMap/"+o.Name], s.objects["Secret/"+o.Name]) != nil, "the copy exists before the pod")
-		declared, encoded := s.deployment().Spec.Template.Spec, strings.ReplaceAll(o.Spec.Template.Spec.String(), o.Name, "web")
+		s.require(*o.Spec.Replicas == 0 || s.modeOf(&o.Spec.Template.Spec.Containers[0]) == s.candidate, "all copies exist before the pod")
+		s.require(*o.Spec.Replicas == 0 || *s.deployment().Spec.Replicas > 0, "a workload without replicas gets no pod")
+		declared, encoded := s.deployment().Spec.Template.Spec, strings.NewReplacer(o.Name+"-", "", o.Name, "web").Replace(o.Spec.Template.Spec.String())
 		s.require(encoded == declared.String(), "a trial pod is one that the Deployment declares")
 	case *appsv1.Deployment, *appsv1.StatefulSet:
+		if !maps.Equal(templateOf(old).Annotations, templateOf(o).Annotations) {
+			s.restarts++
+			s.require(s.modeOf(&templateOf(o).Spec.Containers[0]) != "mixed", "all objects are written before a restart")
+		}
 		before, after := clone(old), clone(o)
 		for _, workload := range []client.Object{before, after} {
-			delete(workload.GetLabels(), v1.LabelDigestPrefix+"web")
-			delete(templateOf(workload).Annotations, v1.AnnotationExportPrefix+"web")
+			for _, export := range all[*v1.ConfigExport](s.cluster) {
+				delete(workload.GetLabels(), v1.LabelDigestPrefix+export.Name)
+				delete(templateOf(workload).Annotations, v1.AnnotationExportPrefix+export.Name)
+			}
 			workload.SetGeneration(0)
 		}
 		s.require(equality.Semantic.DeepEqual(before, after), "a workload gets only the annotation and the label")
@@ -218,14 +252,24 @@ func (s *stage) admit(old, object client.Object) error {
 	return nil
 }
 
+// pass runs one pass for all exports, and returns the time until the next.
+func (s *stage) pass() time.Duration {
+	p := &pass{driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, readers: &s.controller.readers}
+	p.links = map[string]*link{"web": {source: s}, secondName: {source: s.second}}
+	g := new(group)
+	for _, export := range all[*v1.ConfigExport](s.cluster) {
+		o := &observed{export: export.DeepCopy(), level: int64(s.level), digestKey: []byte("key"), now: s.now, mayRestart: true, period: 10 * time.Second}
+		g.members = append(g.members, o)
+	}
+	_, wait, err := p.sync(s.t.Context(), g)
+	s.require(err == nil || s.now.Before(s.downUntil), fmt.Sprint("a pass failed: ", err))
+	return wait
+}
+
 func (s *stage) run(d time.Duration) {
 	for end := s.now.Add(d); s.now.Before(end); s.now = s.now.Add(tick) {
 		for again := 0; again < 4 && !s.now.Before(s.downUntil); again++ {
-			p := &pass{driver: &configsync.Driver{Client: s.cluster, Live: s.cluster, Events: s}, readers: &s.controller.readers, source: s}
-			o := &observed{export: s.export().DeepCopy(), level: 6, digestKey: []byte("key"), now: s.now, mayRestart: true, period: 10 * time.Second}
-			_, wait, err := p.sync(s.t.Context(), o)
-			s.require(err == nil || s.now.Before(s.downUntil), fmt.Sprint("a pass failed: ", err))
-			if wait > settleTime {
+			if s.pass() > settleTime {
 				break
 			}
 		}
@@ -234,7 +278,8 @@ func (s *stage) run(d time.Duration) {
 		for _, pod := range all[*corev1.Pod](s.cluster) {
 			if onTrial(pod) && isReady(pod) && s.runs[pod.UID] == s.candidate {
 				ready := s.now.Sub(pod.Status.Conditions[0].LastTransitionTime.Time)
-				s.held = s.held || ready >= bake || ready >= store.RescueHold && pod.Spec.Containers[0].Image == "needy"
+				rescues := ready >= 10*time.Second && pod.Spec.Containers[0].Image == "needy" || s.revoked == s.stable
+				s.held = s.held || ready >= bake || rescues
 			}
 		}
 	}
@@ -276,61 +321,11 @@ func (s *stage) settle() {
 // ran counts the pods outside trials that have started with a mode. It is called after each step.
 func (s *stage) ran(mode string, seen map[types.UID]bool) int {
 	for _, pod := range all[*corev1.Pod](s.cluster) {
-		if s.runs[pod.UID] == mode && !onTrial(pod) {
+		if s.runs[pod.UID] == mode && !onTrial(pod) && !isKept(pod) {
 			seen[pod.UID] = true
 		}
 	}
 	return len(seen)
-}
-
-func TestTheOperatorIsKilledAtEachWrite(t *testing.T) {
-	for _, c := range []struct {
-		kind, mode, image string
-		target            v1.ExportTarget
-		result, message   string
-		// reached is the most pods outside the trial that may start with the candidate.
-		reached int
-	}{
-		{"Deployment", "crash", "plain", "", "rejected", "exited with code 3 (Error)", 0},
-		{"Deployment", "late", "plain", v1.TargetSecret, "rejected", "exited with code 3", 0},
-		{"Deployment", "unready", "plain", "", "rejected", "didn't become ready within 1m40s", 0},
-		{"Deployment", "fading", "plain", "", "rejected", "was ready, and then unready for 30s", 0},
-		{"Deployment", "invalid", "plain", "", "rejected", "is not a ConfigMap key", 0},
-		{"Deployment", "better", "plain", v1.TargetSecret, "completed", "is current.", replicas},
-		{"Deployment", "outside", "plain", "", "rejected", "exited with code 3", 1},
-		{"Deployment", "stuck", "plain", "", "rejected", "no progress for 1m40s, with 0 of 3 new pods ready; pod web-", 1},
-		{"Deployment", "cure", "needy", "", "completed", "is current.", replicas},
-		{"StatefulSet", "crash", "plain", "", "rejected", "pod web-2 failed", 1},
-		{"StatefulSet", "unready", "plain", "", "rejected", "pod web-2 isn't", 1},
-		{"StatefulSet", "cure", "needy", "", "completed", "without a trial", replicas + 1},
-	} {
-		t.Run(c.kind+" "+c.mode, func(t *testing.T) {
-			t.Parallel()
-			play := func(killAt int, downtime time.Duration) *stage {
-				s, seen := newStage(t, c.kind, c.target), map[types.UID]bool{}
-				s.killAt, s.downtime = killAt, downtime
-				s.setImage(c.image)
-				s.run(3 * tick)
-				s.start(c.mode)
-				s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.reached || s.candidate == "" })
-				s.require(len(seen) <= c.reached, "the candidate reached too many pods")
-				s.require(s.result == c.result || s.result == "silent" && downtime > silence, "the result is "+c.result)
-				if s.result == "silent" && c.image == "needy" {
-					s.start(c.mode) // Nothing works without it.
-					s.heard = s.downUntil
-				}
-				s.settle()
-				s.require(s.result == "silent" || strings.Contains(s.ready(), c.message), "Ready says "+c.message)
-				return s
-			}
-			writes := play(0, 0).writes
-			for killAt := 1; killAt <= writes; killAt++ {
-				play(killAt, tick)
-				play(killAt, silence+4*tick)
-			}
-			t.Logf("killed at each of %d writes", writes)
-		})
-	}
 }
 
 func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {

@@ -54,7 +54,7 @@ func (s *story) protectWorkloads(t *testing.T) {
 		{"outside", (*webSite).returnFromLastStep},
 		{"unready", (*webSite).stopUnready},
 		{"late", (*webSite).stopLateCrash},
-		{"StatefulSet unready", func(w *webSite) { w.repairStatefulSet("unready", "no progress") }},
+		{"StatefulSet unready", func(w *webSite) { w.repairStatefulSet("unready", "didn't become ready") }},
 		{"StatefulSet crash", func(w *webSite) { w.repairStatefulSet("crash", "exited with code 3") }},
 		{"a Secret, a quota, a pause and a deletion", (*webSite).endTrials},
 	}

@@ -83,7 +83,7 @@ func (d *decider) forgetRollout() {
 		d.memory.Release = old.Release // A retry has the same release, and keeps the pod.
 		d.memory.FailedContainer = old.FailedContainer
 	}
-	if old.SharedTime != nil || isShared(old.Phase) && d.release != "" {
+	if old.SharedTime != nil {
 		d.memory.Habits = old.Habits // The new pods haven't had the time to show them.
 	}
 }

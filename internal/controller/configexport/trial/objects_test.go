@@ -37,7 +37,11 @@ func TestEveryKindOfReferenceIsSwapped(t *testing.T) {
 		deployment := parse[appsv1.Deployment](t, `{metadata: {labels: {git: x}}, spec: {selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}}}}`)
 		deployment.Spec.Template.Spec = *named("web", "web")
 		before := deployment.String()
-		set := ReplicaSet(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{Target: target}}, deployment, "copy")
+		export := &v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{Target: target}}
+		set := ReplicaSet("copy", deployment, export, []*v1.ConfigExport{export})
+		if set.Spec.Template.Labels["pod-template-hash"] == "" {
+			t.Error("the trial has no pod-template-hash")
+		}
 		if got := set.Spec.Template.Spec.String(); got != want.String() {
 			t.Errorf("target %q:\ngot  %s\nwant %s", target, got, want)
 		}
@@ -67,14 +71,18 @@ func TestWhatAPodsStatusMeans(t *testing.T) {
 		`initContainerStatuses: [{name: init, state: {terminated: {exitCode: 0}}}]`:                                              "",
 		`initContainerStatuses: [{name: init, state: {terminated: {exitCode: 2, reason: Error}}}]`:                               "pod p failed: container init exited with code 2 (Error)",
 		`containerStatuses: [{name: app, state: {waiting: {reason: CreateContainerConfigError, message: couldn't find key A}}}]`: "pod p can't start container app: couldn't find key A",
-		`phase: Failed, reason: Evicted`:                                        "absent",
-		`phase: Failed, conditions: [{type: DisruptionTarget, status: "True"}]`: "absent",
+		`phase: Failed, reason: Evicted`:                                                                 "absent",
+		`phase: Failed, conditions: [{type: DisruptionTarget, status: "True"}]`:                          "absent",
+		`phase: Failed, reason: Evicted, message: Usage of EmptyDir volume "a" exceeds the limit "1Mi".`: "pod p was evicted for exceeding its storage limit",
+		`phase: Pending, conditions: [{type: PodReadyToStartContainers, status: "False"}]`:               "waits for its volumes",
 		`phase: Failed`: "pod p failed",
 	} {
-		pod := parse[corev1.Pod](t, `{metadata: {name: p, creationTimestamp: `+start+`, ownerReferences: [{controller: true}]}, spec: {initContainers: [{name: init}]}, status: {`+status+`}}`)
+		pod := parse[corev1.Pod](t, `{metadata: {name: p, creationTimestamp: `+start+`, ownerReferences: [{controller: true}]},
+  spec: {initContainers: [{name: init}], volumes: [{name: data, persistentVolumeClaim: {claimName: data}}]}, status: {`+status+`}}`)
 		got := "absent"
 		for _, p := range ObserveTrial(new(appsv1.ReplicaSet), []corev1.Pod{*pod}).Pods {
-			got = p.fault(now, time.Hour).text + p.Blocked
+			_, f := p.state(standard{now: now, timeout: time.Hour})
+			got = f.text + p.Blocked.Text
 		}
 		if got != want {
 			t.Errorf("%s:\ngot  %q\nwant %q", status, got, want)
@@ -97,9 +105,70 @@ func TestWhichWorkloadsAllowATrialAndAVerdict(t *testing.T) {
 		parse[appsv1.DaemonSet](t, `{spec: {updateStrategy: {type: OnDelete}}}`):                  "it allows no extra pod/its strategy is OnDelete",
 		&metav1.ObjectMeta{}: "/Argo Rollouts judges its update",
 	} {
-		w := Observe(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}}, object, nil, nil)
+		w := Observe(webExport(), object, Objects{})
 		if got := w.NoTrial + "/" + w.NoVerdict; got != want || !w.NoProbe && w.Kind != "Rollout" {
 			t.Errorf("got %q and NoProbe %v, want %q", got, w.NoProbe, want)
+		}
+	}
+}
+
+func webExport() []*v1.ConfigExport {
+	return []*v1.ConfigExport{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}}
+}
+
+func TestWhichClaimsAllowATrial(t *testing.T) {
+	for _, c := range []struct {
+		modes, replicas, readOnly string
+		allowed                   bool
+	}{
+		{"ReadWriteOnce", "1", "false", false},
+		{"ReadWriteOnce", "1", "true", true},
+		{"ReadWriteOnce", "2", "false", true},
+		{"ReadWriteOnce, ReadWriteMany", "1", "false", true},
+		{"ReadWriteOncePod", "1", "true", false},
+	} {
+		claim := parse[corev1.PersistentVolumeClaim](t, `{metadata: {name: data}, spec: {accessModes: [`+c.modes+`]}}`)
+		deployment := parse[appsv1.Deployment](t, `{spec: {replicas: `+c.replicas+`, template: {spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}],
+  containers: [{name: app, envFrom: [{configMapRef: {name: web}}], volumeMounts: [{name: v, readOnly: `+c.readOnly+`}]}]}}}}`)
+		w := Observe(webExport(), deployment, Objects{Claims: []corev1.PersistentVolumeClaim{*claim}})
+		if (w.NoTrial == "") != c.allowed {
+			t.Errorf("%+v: NoTrial is %q", c, w.NoTrial)
+		}
+	}
+}
+
+func TestADeploymentsMinimum(t *testing.T) {
+	for spec, want := range map[string]int{
+		`replicas: 3`: 3,
+		`replicas: 8`: 6,
+		`replicas: 8, strategy: {type: Recreate}`:                     8,
+		`replicas: 1, strategy: {rollingUpdate: {maxUnavailable: 1}}`: 1,
+		`replicas: 3, strategy: {rollingUpdate: {maxSurge: 0}}`:       2,
+	} {
+		w := Observe(webExport(), parse[appsv1.Deployment](t, `{spec: {`+spec+`}}`), Objects{})
+		if w.minimum() != want {
+			t.Errorf("%s: got %d, want %d", spec, w.minimum(), want)
+		}
+	}
+}
+
+func TestWhichExportsFormAGroup(t *testing.T) {
+	exports := *parse[[]v1.ConfigExport](t, `
+- {metadata: {name: c}, spec: {source: {channel: live}, rollout: {}, restart: [{name: worker}]}}
+- {metadata: {name: a}, spec: {source: {channel: live}, rollout: {}, restart: [{name: web}]}}
+- {metadata: {name: b}, spec: {source: {channel: live}, rollout: {}, restart: [{name: web}, {name: worker}]}}
+- {metadata: {name: other-workload}, spec: {source: {channel: live}, rollout: {}, restart: [{name: db}]}}
+- {metadata: {name: other-channel}, spec: {source: {channel: test}, rollout: {}, restart: [{name: web}]}}
+- {metadata: {name: other-store}, spec: {cluster: {name: two}, source: {channel: live}, rollout: {}, restart: [{name: web}]}}
+- {metadata: {name: plain}, spec: {source: {channel: live}, restart: [{name: web}]}}
+- {metadata: {name: paused}, spec: {source: {channel: live}, rollout: {}, restart: [{name: web}, {name: db}], reconcilePolicy: Paused}}`)
+	for i := range exports {
+		want := exports[i].Name
+		if i < 3 {
+			want = "a b c"
+		}
+		if got := strings.Join(Group(&exports[i], exports), " "); got != want {
+			t.Errorf("the group of %s is %s, want %s", exports[i].Name, got, want)
 		}
 	}
 }

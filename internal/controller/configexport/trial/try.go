@@ -260,7 +260,9 @@ func (d *decider) share(runs []*run) {
 	m := &d.memory
 	m.Phase = v1.ExportUpdating
 	m.SharedTime = cmp.Or(m.SharedTime, statusTime(d.now))
-	m.FailingTime = nil
+	if slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.stable[w].failure.exists() }) {
+		m.FailingTime = nil // It stays through the update only if no workload has anything to lose.
+	}
 	m.ReturnTime = nil
 	m.FailedPod = ""
 	m.Shortages = slices.DeleteFunc(m.Shortages, func(s v1.ExportShortage) bool {

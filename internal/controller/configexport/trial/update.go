@@ -171,10 +171,11 @@ func (d *decider) addFailures(u *update, w *Workload, pods []tracked) {
 	}
 }
 
-// isUntriedRescue reports whether a workload that failed on the stable content has got the candidate without a trial.
+// isUntriedRescue reports whether a workload has got the candidate without a trial, while all failed on the stable content.
 func (d *decider) isUntriedRescue(w *Workload) bool {
 	untried := !d.allowsTrial(w) || d.shortageIndex(w) >= 0
-	return untried && d.memory.FailsOnStable && d.memory.Phase == v1.ExportUpdating
+	allFailed := d.memory.FailsOnStable && d.memory.FailingTime != nil
+	return untried && allFailed && d.memory.Phase == v1.ExportUpdating
 }
 
 // forgiveUnproven drops the failures of pods that haven't worked yet, and so are no worse than before.

@@ -1,0 +1,183 @@
+package configexport
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+const secondName = "web-login"
+
+// secondSource reads the same keys as the stage. Below level 7, the channel selects it only in the last step.
+type secondSource struct {
+	*stage
+	reported store.Verdict
+	cutOff   bool
+}
+
+func (s *secondSource) report(_ context.Context, v store.Verdict) (*store.Document, error) {
+	if s.cutOff || s.storeDown || s.now.Before(s.downUntil) || v != s.reported && s.write() != nil {
+		return nil, errKilled
+	}
+	s.reported = v
+	d := s.answer(v)
+	if s.level < store.RetryLevel && !d.Channel.Last && !d.Channel.Rescue {
+		d.ETag, d.Release, d.Candidate = s.stable, s.stable, false
+	}
+	return d, nil
+}
+
+// withSecondExport gives the workload a Secret too. Its program crashes if the two differ.
+func withSecondExport(s *stage) {
+	second := s.export().DeepCopy()
+	second.Name, second.Spec.Target = secondName, v1.TargetSecret
+	s.add(second)
+	s.second = &secondSource{stage: s}
+	app := &templateOf(s.objects[s.workload]).Spec.Containers[0]
+	app.EnvFrom = append(app.EnvFrom, corev1.EnvFromSource{SecretRef: &corev1.SecretEnvSource{LocalObjectReference: corev1.LocalObjectReference{Name: secondName}}})
+}
+
+func atLevel(level int) func(*stage) { return func(s *stage) { s.level = level } }
+
+func asItIs(*stage)         {}
+func needyImage(s *stage)   { s.setImage("needy") }
+func revokeStable(s *stage) { s.revoked = s.stable }
+
+func stumblingImage(s *stage) {
+	s.setImage("stumbling")
+	s.run(90 * time.Second)
+}
+
+func noRoom(s *stage) {
+	s.full = true
+	s.deployment().Spec.Strategy.RollingUpdate = &appsv1.RollingUpdateDeployment{MaxUnavailable: new(intstr.FromInt32(1))}
+}
+
+// change is one rollout, and how it must end.
+type change struct {
+	kind, mode      string
+	before          func(*stage)
+	target          v1.ExportTarget
+	result, message string
+	// reached is the most pods outside the trial that may start with the candidate.
+	reached int
+}
+
+var changes = map[string]change{
+	"crash":               {"Deployment", "crash", asItIs, "", "rejected", "exited with code 3 (Error). To see why its trial failed, run `kubectl", 0},
+	"late crash":          {"Deployment", "late", asItIs, v1.TargetSecret, "rejected", "exited with code 3", 0},
+	"unready":             {"Deployment", "unready", asItIs, "", "rejected", "didn't become ready within 1m40s", 0},
+	"fading":              {"Deployment", "fading", asItIs, "", "rejected", "was ready, and then unready for 30s", 0},
+	"invalid":             {"Deployment", "invalid", asItIs, "", "rejected", "is not a ConfigMap key", 0},
+	"good":                {"Deployment", "better", asItIs, v1.TargetSecret, "completed", "is current.", replicas},
+	"crash in the update": {"Deployment", "outside", asItIs, "", "rejected", "exited with code 3", 1},
+	"stuck update":        {"Deployment", "stuck", asItIs, "", "rejected", "didn't become ready within 1m40s", 1},
+	"image and key":       {"Deployment", "cure", needyImage, "", "completed", "is current.", replicas},
+	"revoked password":    {"Deployment", "cure", revokeStable, "", "completed", "3 of 3 pods work", replicas},
+	"habit":               {"Deployment", "better", stumblingImage, "", "completed", "is current.", replicas},
+	"crash like a habit":  {"Deployment", "crash", stumblingImage, "", "rejected", "exited with code 3", 0},
+	"no room":             {"Deployment", "better", noRoom, "", "completed", "is current.", replicas},
+	"crash without room":  {"Deployment", "crash", noRoom, "", "rejected", "exited with code 3", 1},
+	"StatefulSet crash":   {"StatefulSet", "crash", asItIs, "", "rejected", "pod web-2 failed", 1},
+	"StatefulSet unready": {"StatefulSet", "unready", asItIs, "", "rejected", "pod web-2 didn't become ready", 1},
+	"StatefulSet cure":    {"StatefulSet", "cure", needyImage, "", "completed", "without a trial", replicas + 1},
+}
+
+// play rolls the change out, and kills the operator at a write. stage.admit checks each write.
+func (c change) play(s *stage, killAt int, downtime time.Duration) {
+	c.before(s)
+	s.writes, s.killAt, s.downtime = 0, killAt, downtime
+	s.run(3 * tick)
+	s.start(c.mode)
+	seen := map[types.UID]bool{}
+	s.until("the rollout's end", func() bool { return s.ran(c.mode, seen) > c.reached || s.candidate == "" })
+	s.require(len(seen) <= c.reached, "the candidate reached too many pods")
+	s.require(s.result == c.result || s.result == "silent" && downtime > silence, "the result is "+c.result)
+	s.require(s.result != "completed" || s.restarts == 1, fmt.Sprint("a change restarts the workload once, not ", s.restarts))
+	if s.result == "silent" && c.mode == "cure" {
+		s.start(c.mode) // Nothing works without it.
+		s.heard = s.downUntil
+	}
+	s.settle()
+	s.require(s.result == "silent" || strings.Contains(s.ready(), c.message), "Ready says "+c.message)
+}
+
+// eachChange runs a test for each change, at both levels, for one export and for a group.
+func eachChange(t *testing.T, test func(t *testing.T, c change, newStage func() *stage)) {
+	for name, c := range changes {
+		for exports, option := range map[string]func(*stage){"alone": asItIs, "group": withSecondExport} {
+			for _, level := range []int{6, 7} {
+				t.Run(fmt.Sprint(name, "/", exports, "/", level), func(t *testing.T) {
+					t.Parallel()
+					test(t, c, func() *stage { return newStage(t, c.kind, c.target, option, atLevel(level)) })
+				})
+			}
+		}
+	}
+}
+
+func TestHowEachChangeEnds(t *testing.T) {
+	eachChange(t, func(_ *testing.T, c change, newStage func() *stage) { c.play(newStage(), 0, 0) })
+}
+
+func TestTheOperatorIsKilledAtEachWrite(t *testing.T) {
+	tier.Long(t)
+	eachChange(t, func(t *testing.T, c change, newStage func() *stage) {
+		whole := newStage()
+		c.play(whole, 0, 0)
+		for killAt := 1; killAt <= whole.writes; killAt++ {
+			c.play(newStage(), killAt, tick)
+			c.play(newStage(), killAt, silence+4*tick)
+		}
+		t.Logf("killed at each of %d writes", whole.writes)
+	})
+}
+
+func TestAGroupWaitsForAMemberThatIsCutOff(t *testing.T) {
+	s := newStage(t, "Deployment", "", withSecondExport)
+	trialIsReady(s)
+	s.second.cutOff = true
+	s.run(3 * bake)
+	s.require(s.shared() == "good" && strings.HasPrefix(s.ready(), "StoreUnavailable"), "the other member changes nothing")
+	s.second.cutOff = false
+	s.settle()
+	s.require(s.result == "completed" && s.verdict.Facts.Group != "" && s.verdict == s.second.reported, "both report one verdict")
+}
+
+func TestTheLastFailedPodStaysUntilTheKeysMoveOn(t *testing.T) {
+	for name, moveOn := range map[string]func(*stage){
+		"a revert":        func(s *stage) { s.keys = s.stable },
+		"the next commit": func(s *stage) { s.start("better") },
+		"no spec.rollout": func(s *stage) { s.export().Spec.Rollout = nil },
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := newStage(t, "Deployment", "")
+			kept := func() []*corev1.Pod {
+				return slices.DeleteFunc(all[*corev1.Pod](s.cluster), func(pod *corev1.Pod) bool { return !isKept(pod) })
+			}
+			earlier := ""
+			for range 2 {
+				s.start("crash")
+				s.settle()
+				s.require(len(kept()) == 1 && kept()[0].Name != earlier, "only the last failed pod stays")
+				earlier = kept()[0].Name
+				s.require(strings.Contains(s.ready(), "logs "+earlier+" -c app`"), "Ready prints the command")
+			}
+			moveOn(s)
+			s.run(2 * tick)
+			s.require(len(kept()) == 0 && !strings.Contains(s.ready(), "logs"), "the pod and the command are gone")
+		})
+	}
+}

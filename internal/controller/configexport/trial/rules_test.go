@@ -1,0 +1,232 @@
+package trial
+
+import (
+	"testing"
+	"time"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+func TestAPodsState(t *testing.T) {
+	for name, c := range map[string]struct {
+		life life
+		now  int
+		want state
+	}{
+		"no node, beyond the timeout":  {lacking(Node), 500, blocked},
+		"mounting its volumes":         {lacking(Volume), 29, starting},
+		"no volume":                    {lacking(Volume), 30, blocked},
+		"ready":                        {readyFrom(5), 5, works},
+		"ready just after an exit":     {healthy.stumblesAt(0), 10, starting},
+		"ready for 10 s after an exit": {healthy.stumblesAt(0), 11, works},
+		"ready after a long back-off":  {neverReady.exits(1, 1, 40, true), 42, starting},
+		"down":                         {healthy.diesAt(0), 0, fails},
+		"not ready yet":                {neverReady, 99, starting},
+		"not ready in time":            {neverReady, 100, fails},
+		"briefly unready":              {healthy.unreadyFrom(0), 29, starting},
+		"unready for 30 s":             {healthy.unreadyFrom(0), 30, fails},
+	} {
+		p := c.life(c.now)
+		if got, _ := p.state(standard{now: at(c.now), timeout: 100 * time.Second}); got != c.want {
+			t.Errorf("%s: got state %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestRulesOfHabits(t *testing.T) {
+	stumbled := own(healthy.stumblesAt(-999), healthy, healthy)
+	looped := allOwn(healthy.stumblesAt(-999, -997, -995, -993, -991, -989))
+	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
+	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
+	noProbe := readyFrom(0).exits(2, 1, 1, true).exits(5, 1, 10, true).exits(17, 1, 20, true)
+	checkRows(t, nil, []row{
+		{"an exit is a failure", steps{tried(neverReady.stumblesAt(3)), until(5)}, "phase=Rejected"},
+		{"unless a stable pod recovered from the same", steps{stumbled, tried(neverReady.stumblesAt(3)), until(66)}, "phase=Updating"},
+		{"it needs the same code", steps{stumbled, tried(neverReady.exits(3, 2, 1, true)), until(5)}, "phase=Rejected"},
+		{"a similar run time", steps{stumbled, tried(readyFrom(2).stumblesAt(12)), until(13)}, "phase=Rejected"},
+		{"as many restarts", steps{stumbled, tried(neverReady.stumblesAt(3, 6)), until(7)}, "phase=Rejected"},
+		{"and a recovery", steps{own(neverReady.diesAt(1), healthy, healthy), tried(neverReady.diesAt(3)), until(4)}, "phase=Rejected"},
+		{"three exits without readiness can be a habit", steps{looped, tried(neverReady.loopsAt(1, 5, 9)), until(20)}, "phase=Trial & state=applying"},
+		{"a fourth never is", steps{looped, tried(neverReady.loopsAt(1, 5, 9, 13)), until(20)}, "phase=Rejected"},
+		{"a crash loop without a probe doesn't hold", steps{looped, revert, tried(noProbe), until(39)}, "phase=Trial & state=applying"},
+		{"a habit's back-off is not unready", steps{worker, tried(readyFrom(2).exits(25, 0, 40, true)), until(58)}, "phase=Trial & state=accepted"},
+		{"a habit doesn't restart the bake", steps{worker, tried(shifts), until(62)}, "phase=Updating"},
+		{"habits outlive the stable pods", steps{worker, noTrial, updated(shifts, shifts, shifts), until(140)}, "phase=Updated & state=accepted"},
+		{"one old crash excuses only one", steps{allOwn(healthy.stumblesAt(-980)), tried(readyFrom(2).stumblesAt(20, 41)), until(42)}, "phase=Rejected"},
+		{"a pod must come back from its habit", steps{worker, firstStep, tried(readyFrom(2).exits(40, 0, 1, false)), until(175)}, "phase=Rejected"},
+	})
+}
+
+func TestRulesOfTheStableContent(t *testing.T) {
+	dead, lapsed := neverReady.diesAt(0), healthy.unreadyFrom(0)
+	checkRows(t, steps{atRest}, []row{
+		{"all work", steps{until(0)}, "state=accepted & stable=worked & 3 of 3 pods work"},
+		{"one sick pod is not enough", steps{own(dead, healthy, healthy), until(60)}, "state=accepted & 2 of 3 pods work"},
+		{"a template without a working pod fails", steps{own(dead), until(10)}, "state=rejected & stable=failed & WorkloadFailing"},
+		{"but only after 10 s", steps{own(dead), until(9)}, "!stable= & !WorkloadFailing"},
+		{"also between two crashes", steps{own(neverReady.loopsAt(0, 8)), until(12)}, "state=rejected"},
+		{"two failing pods below the minimum", steps{own(dead, dead, healthy), until(10)}, "WorkloadFailing & 1 of 3 pods work"},
+		{"but not at the minimum", steps{oneDown, own(dead, dead, healthy, healthy), until(60)}, "state=accepted"},
+		{"no pod is ready, and one was", steps{allOwn(lapsed), until(10)}, "stable=failed"},
+		{"a first start is no failure", steps{allOwn(neverReady), until(90)}, "!stable="},
+		{"nor is a lack of nodes", steps{allOwn(lacking(Node)), until(300)}, "!stable="},
+		{"an outage outlasts its pods", steps{allOwn(lapsed), until(10), allOwn(neverReady), until(20)}, "stable=failed & WorkloadFailing"},
+		{"and ends when pods work", steps{allOwn(lapsed), until(10), allOwn(healthy), until(11)}, "stable=worked & state=accepted"},
+	})
+}
+
+func TestRulesOfTheComparison(t *testing.T) {
+	dead := neverReady.diesAt(0)
+	down, degraded := allOwn(dead), own(dead, dead, healthy)
+	mountsKey := func(s *scene) { s.workload().Links["web"] = Link{MountedKeys: []string{"a"}} }
+	checkRows(t, nil, []row{
+		{"both work: bake", steps{until(62)}, "phase=Trial & state=accepted & scope=trial & !update="},
+		{"then update", steps{until(65)}, "phase=Updating & update=shared & trialPods=0"},
+		{"but only in the last step", steps{firstStep, until(300)}, "phase=Trial & state=accepted"},
+		{"a trial that never worked", steps{tried(readyFrom(2).diesAt(11)), until(20)}, "state=rejected & cause=never & scope=trial & trialPods=0"},
+		{"one that worked is evidence", steps{tried(readyFrom(2).diesAt(12)), until(20)}, "cause=evidence"},
+		{"unless a stable pod fails too", steps{own(dead, healthy, healthy), tried(readyFrom(2).diesAt(30)), until(30)}, "cause=inconclusive"},
+		{"level 6 has no causes", steps{level6, tried(dead), until(5)}, "state=rejected & !cause= & From feature level 7 on"},
+		{"a flapping trial has the timeout and a bake", steps{tried(flapping), until(159)}, "phase=Trial"},
+		{"and then has failed", steps{tried(flapping), until(160)}, "phase=Rejected & didn't stay ready"},
+		{"blocked time doesn't count", steps{tried(lacking("").then(200, neverReady)), until(299)}, "phase=Trial"},
+		{"the time after it does", steps{tried(lacking("").then(200, neverReady)), until(300)}, "phase=Rejected"},
+		{"a missing key is no missing volume", steps{oneDown, mountsKey, tried(lacking(Volume)), until(5)}, "phase=Rejected & can't mount key a"},
+
+		{"a rescue holds for 10 s", steps{firstStep, degraded, tried(readyFrom(20)), until(30)}, "phase=Trial"},
+		{"and updates in any step", steps{firstStep, degraded, tried(readyFrom(20)), until(31)}, "phase=Updating & stable=failed"},
+		{"at once if no pod is ready", steps{firstStep, down, tried(readyFrom(20)), until(20)}, "phase=Updating"},
+		{"also if pods only stay unready", steps{firstStep, allOwn(neverReady), until(45)}, "phase=Updating"},
+		{"one sick pod is no rescue", steps{own(dead, healthy, healthy), until(60)}, "phase=Trial"},
+		{"a rescue's trial runs on", steps{down, until(62)}, "phase=Updating & trialPods=1"},
+		{"for its bake", steps{down, until(63)}, "trialPods=0"},
+		{"and its failure withdraws", steps{down, tried(readyFrom(2).diesAt(40)), until(40)}, "state=rejected & stable=worked & cause=inconclusive"},
+		{"a revert holds for 10 s, and runs on", steps{revert, until(20)}, "phase=Updating & trialPods=1"},
+		{"its failure withdraws too", steps{revert, tried(readyFrom(2).diesAt(40)), until(40)}, "cause=evidence"},
+
+		{"both fail: wait", steps{down, tried(dead), until(25)}, "phase=Trial & CandidateBlocked & no verdict & retries=0"},
+		{"a new pod ends a long back-off", steps{down, tried(dead), until(30)}, "retries=1"},
+		{"if the stable content recovers, try again", steps{down, tried(dead), until(20), allOwn(healthy), until(21)}, "phase=Trial & retries=1"},
+		{"if the trial recovers, rescue", steps{down, tried(neverReady.exits(1, 1, 20, true)), until(35)}, "phase=Updating & retries=0"},
+	})
+}
+
+func TestRulesOfTheUpdate(t *testing.T) {
+	good, dead := readyFrom(2), neverReady.diesAt(0)
+	one := func(l life) step { return updated(l, good, good) }
+	tolerant := func(s *scene) { s.advice().TolerancePercent = 34 }
+	operatorDown := func(s *scene) { s.now += 60 }
+	rolledBack := func(s *scene) { s.workload().Links["web"] = Link{Unstamped: true} }
+	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
+	failsOnBoth := func(s *scene) {
+		s.own, s.updated = []life{dead}, []life{dead, dead, dead}
+		s.advice().Last = false
+	}
+	healthyWorker := func(s *scene) {
+		worker := *s.workload()
+		worker.Name, worker.Pods = "worker", s.pods("worker", []life{healthy, healthy, healthy})
+		s.in.Workloads = append(s.in.Workloads, worker)
+	}
+	checkRows(t, steps{noTrial}, []row{
+		{"all work", steps{one(good), until(5)}, "phase=Updated & state=accepted & update=shared & 3 of 3 pods work"},
+		{"the first failure restarts the bake", steps{one(good.stumblesAt(20)), until(25)}, "waiting=progress & starts again"},
+		{"and is survived", steps{one(good.stumblesAt(20)), until(35)}, "state=accepted"},
+		{"the second withdraws", steps{one(good.stumblesAt(20, 50)), until(50)}, "cause=evidence & !scope=trial"},
+		{"also between two passes", steps{one(good.stumblesAt(20, 40)), until(10), operatorDown, until(71)}, "phase=Rejected"},
+		{"also if the first pod is gone", steps{updated(good, good, good.diesAt(20)), until(21), updated(good.diesAt(25)), until(25)}, "phase=Rejected"},
+		{"a pod may fail for under 30 s", steps{one(good.diesAt(20)), until(49)}, "phase=Updated"},
+		{"then that is a second failure", steps{one(good.diesAt(20)), until(50)}, "phase=Rejected"},
+		{"an eviction counts once", steps{updated(evicted, good, good, good), until(100)}, "state=accepted"},
+		{"the tolerance covers whole pods", steps{oneDown, tolerant, one(good.diesAt(20)), until(200)}, "state=accepted"},
+		{"but none that the minimum needs", steps{tolerant, one(good.diesAt(20)), until(50)}, "phase=Rejected"},
+		{"flapping pods aren't accepted", steps{updated(flapping, flapping, flapping), until(75)}, "waiting=pods"},
+		{"and fail in the end", steps{updated(flapping, flapping, flapping), until(175)}, "phase=Rejected"},
+		{"a starting pod delays the bake's end", steps{one(good), until(5), updated(good, good, good, neverReady), until(6)}, "waiting=pods"},
+		{"not at level 6, where it would restart it", steps{level6, one(good), until(5), updated(good, good, good, neverReady), until(6)}, "state=accepted"},
+		{"never accept below the minimum", steps{one(good.then(9, lacking(Node))), until(300)}, "waiting=pods & CandidateBlocked"},
+		{"a blocked pod above it holds nothing", steps{oneDown, one(lacking(Node)), until(5)}, "state=accepted"},
+		{"a short wait for room is progress", steps{one(lacking(Node)), until(40)}, "update=shared & Progressing"},
+		{"a long one lets new keys through", steps{one(lacking(Node)), until(50)}, "update=blocked & CandidateBlocked"},
+		{"so does an outage", steps{updated(neverReady), until(50)}, "update=blocked"},
+		{"a rollback is a person's withdrawal", steps{rolledBack, one(healthy), until(5)}, "cause=person"},
+		{"failing on both contents is no evidence", steps{failsOnBoth, until(130)}, "phase=Updating & update=blocked & stable=failed"},
+		{"the stable content returns after 2 minutes", steps{failsOnBoth, until(140)}, "phase=Trial & in turn"},
+		{"and if that still fails, the candidate", steps{failsOnBoth, until(170)}, "phase=Updating"},
+		{"a healthy workload takes no turns", steps{failsOnBoth, healthyWorker, until(20)}, "cause=inconclusive"},
+		{"if the stable content works, the failure is evidence", steps{failsOnBoth, until(140), allOwn(healthy), lastStep, until(150)}, "cause=evidence"},
+	})
+}
+
+func TestRulesOfRoom(t *testing.T) {
+	full, pending := tried(lacking(Node)), own(lacking(Node), healthy, healthy)
+	retry := func(s *scene) { s.advice().NeedsTrial = true }
+	noQuota := func(s *scene) { s.workload().Blocked = Refusal("exceeded quota") }
+	noReplicas := func(s *scene) { s.workload().Replicas = 0 }
+	twoPods := func(s *scene) { s.member().TrialPods = 2 }
+	deselected := func(s *scene) { s.member().Document.Candidate = false }
+	checkRows(t, nil, []row{
+		{"a trial waits for room", steps{oneDown, full, until(100)}, "CandidateBlocked & After 1m40s without room & !trial=none"},
+		{"for the timeout", steps{oneDown, full, until(101)}, "phase=Updating & which found no room"},
+		{"and asks for the last step", steps{oneDown, firstStep, full, until(101), deselected, until(110)}, "trial=none"},
+		{"room that comes by then is used", steps{oneDown, firstStep, full, until(110), tried(neverReady), lastStep, until(120)}, "phase=Trial & trialPods=1"},
+		{"not if the update needs room too", steps{full, until(300)}, "CandidateBlocked & raise its maxUnavailable"},
+		{"not with requireTrial", steps{oneDown, requireTrial, full, until(300)}, "requireTrial keeps it waiting"},
+		{"not in a retry", steps{oneDown, retry, full, until(300)}, "A retry needs a trial"},
+		{"not for a missing image", steps{oneDown, tried(lacking("")), until(300)}, "Remove that cause"},
+		{"a failing workload waits only 10 s", steps{allOwn(neverReady.diesAt(0)), full, until(12)}, "phase=Updating"},
+		{"a pod that has room must hold", steps{oneDown, twoPods, tried(lacking(Node), readyFrom(90)), until(140)}, "phase=Trial"},
+		{"real pods get a node first", steps{until(5), pending, until(6)}, "trialPods=0 & go first"},
+		{"and quota", steps{until(5), noQuota, until(6)}, "trialPods=0"},
+		{"the trial returns afterwards", steps{pending, until(6), allOwn(healthy), until(7)}, "trialPods=1"},
+		{"that time counts as no room", steps{oneDown, pending, until(100)}, "phase=Updating"},
+		{"the only ready pod stays", steps{until(5), allOwn(lacking(Node)), until(20)}, "trialPods=1"},
+		{"yielding hides no failure", steps{tried(neverReady.diesAt(6)), until(5), pending, until(6)}, "phase=Rejected"},
+		{"a rescue's trial yields to the update", steps{allOwn(neverReady.diesAt(0)), updated(lacking(Node)), until(15)}, "phase=Updating & trialPods=0"},
+		{"trialPods 0 takes effect at once", steps{firstStep, full, until(5), noTrial, until(6)}, "trial=none & trialPods=0"},
+		{"no replicas, no pod", steps{until(5), noReplicas, until(6)}, "state=leaving & replicas=0 & trialPods=0"},
+		{"but a rejection stands", steps{tried(neverReady.diesAt(3)), until(5), noReplicas, until(6)}, "state=rejected"},
+	})
+}
+
+func TestRulesOfGroups(t *testing.T) {
+	join := func(s *scene) {
+		second := *s.member()
+		second.Name = "web-login"
+		s.in.Members = append(s.in.Members, second)
+		s.workload().Links[second.Name] = Link{}
+	}
+	second := func(edit func(*Member)) step { return func(s *scene) { edit(&s.in.Members[1]) } }
+	unchangedWorker := func(s *scene) {
+		s.in.Members[1].Candidate = "old"
+		s.in.Workloads = append(s.in.Workloads, Workload{Kind: "Deployment", Name: "worker", Replicas: 1, Links: map[string]Link{"web-login": {}}})
+	}
+	checkRows(t, steps{join}, []row{
+		{"one trial", steps{until(5)}, "trialPods=1 & group=configexport:shop/web & web, web-login form a group"},
+		{"the largest trialPods", steps{second(func(m *Member) { m.TrialPods = 3 }), until(5)}, "trialPods=3"},
+		{"any requireTrial", steps{second(func(m *Member) { m.RequireTrial = true }), oneDown, tried(lacking(Node)), until(200)}, "CandidateBlocked"},
+		{"one verdict", steps{second(func(m *Member) { m.Invalid = "too large" }), until(0)}, "state=rejected"},
+		{"any member's rejection counts", steps{until(5), second(func(m *Member) { m.Memory.Phase = v1.ExportRejected }), until(6)}, "state=rejected"},
+		{"an unchanged workload gets no trial", steps{unchangedWorker, until(5)}, "trialPods=1"},
+		{"a new member's half is tried first", steps{until(70), second(func(m *Member) { m.Memory = v1.ExportRolloutStatus{} }), until(71)}, "phase=Trial"},
+	})
+}
+
+func TestRulesOfTheFailedPod(t *testing.T) {
+	late := readyFrom(2).stumblesAt(30)
+	kept := func(l life, second int) step {
+		return func(s *scene) {
+			atRest(s)
+			s.now = second
+			s.in.Kept = s.pods("trial", []life{l})
+			s.pass()
+		}
+	}
+	noQuota := func(s *scene) { s.workload().Blocked = Refusal("exceeded quota") }
+	checkRows(t, steps{tried(late), until(30)}, []row{
+		{"it runs for at most a bake", nil, "keep=trial0 for 1m0s & `kubectl -n shop logs trial0 -c app`"},
+		{"its last run has the log", steps{kept(late, 40)}, "stop=; & -c app --previous"},
+		{"it stops when it is next down", steps{kept(late.diesAt(60), 60)}, "stop=trial0 & !--previous"},
+		{"or without replicas", steps{func(s *scene) { s.workload().Replicas = 0 }, kept(late, 40)}, "stop=trial0"},
+		{"it goes if a real pod lacks quota", steps{noQuota, kept(late, 40)}, "discard=[trial0] & !logs"},
+	})
+}

@@ -129,7 +129,9 @@ func eachChange(t *testing.T, test func(t *testing.T, c change, newStage func() 
 }
 
 func TestHowEachChangeEnds(t *testing.T) {
-	eachChange(t, func(_ *testing.T, c change, newStage func() *stage) { c.play(newStage(), 0, 0) })
+	for name, c := range changes {
+		t.Run(name, func(t *testing.T) { c.play(newStage(t, c.kind, c.target, withSecondExport), 0, 0) })
+	}
 }
 
 func TestTheOperatorIsKilledAtEachWrite(t *testing.T) {

@@ -132,6 +132,7 @@ func (d *decider) standardFor(w *Workload) standard {
 // rest reports how the workloads do on the stable content.
 func (d *decider) rest() {
 	d.judgeStable()
+	d.refreshHabits()
 	d.planReturn()
 	failure := d.stableFailure(d.judges)
 	updating := slices.ContainsFunc(d.judges, func(w *Workload) bool { return w.hasOutdatedPod(d.now) })

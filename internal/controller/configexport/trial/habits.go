@@ -12,6 +12,8 @@ const (
 	maxHabits = 32
 	// maxStumbles is how many exits without readiness can be a habit.
 	maxStumbles = 3
+	// reportLag is how long after a quick restart the kubelet may report the pod as unready.
+	reportLag = 3 * time.Second
 )
 
 // habits are the exits from which pods recover on the stable content.
@@ -96,6 +98,44 @@ func (h habits) interrupt(p *Pod) bool {
 	if last == nil {
 		return false
 	}
-	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) >= holdTime
-	return h.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain
+	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) > reportLag
+	otherIsUnready := slices.ContainsFunc(p.Unready, func(container string) bool { return container != last.Container })
+	return h.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
+}
+
+func (h habits) include(container string) bool {
+	return slices.ContainsFunc(h, func(habit v1.ExportHabit) bool { return habit.Container == container })
+}
+
+// refreshHabits records the habits at rest, because an outage overwrites the exits that show them.
+// A workload whose pods are all steady keeps only the habits that those show.
+func (d *decider) refreshHabits() {
+	if d.stable == nil {
+		return
+	}
+	var all habits
+	for _, w := range d.judges {
+		pods := d.stablePods(w)
+		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
+		if len(steady) < max(len(pods), w.minimum()) {
+			all = all.with(habits(d.memory.Habits).of(w))
+		}
+		for _, p := range steady {
+			all = all.with(habitsShownBy(w, p, d.now))
+		}
+	}
+	d.memory.Habits = all
+}
+
+// learnInRescue takes habits from a pod on the candidate, while no pod can show them on the stable content.
+// It takes a stumble at the start and an exit with 0, but no later crash.
+func (d *decider) learnInRescue(w *Workload, p Pod) {
+	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
+		return
+	}
+	if p.Ready {
+		p.Since = p.Started // A rescue may begin before the pod is steady.
+	}
+	isLateCrash := func(h v1.ExportHabit) bool { return h.ExitCode != 0 && h.RunSeconds >= int64(holdTime.Seconds()) }
+	d.memory.Habits = habits(d.memory.Habits).with(slices.DeleteFunc(habitsShownBy(w, &p, d.now), isLateCrash))
 }

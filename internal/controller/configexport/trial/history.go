@@ -34,6 +34,7 @@ func (d *decider) track(w *Workload, owner string, p *Pod) tracked {
 	if i := d.historyIndex(p); i >= 0 {
 		*h = *d.memory.Pods[i].DeepCopy()
 	}
+	d.learnInRescue(w, *p)
 	s := d.standardFor(w)
 	if h.Blocked {
 		h.StartTime = statusTime(d.now)
@@ -66,6 +67,8 @@ func (t *tracked) trackBake(s standard) {
 	case h.WorkingTime != nil && t.state != blocked && s.habits.interrupt(t.Pod):
 	case t.state != works:
 		h.WorkingTime = nil
+	case !t.Ready:
+		h.WorkingTime = statusTime(s.now)
 	case h.WorkingTime == nil || !backFromHabit:
 		h.WorkingTime = statusTime(t.readySince())
 	}
@@ -80,16 +83,10 @@ func (t *tracked) trackDeadline(s standard, bake time.Duration) {
 		h.Lapses = 0
 	case h.StartTime == nil:
 		h.StartTime = statusTime(t.Since)
-	case t.state != fails && t.missedDeadline(s, bake):
+	case t.state == starting && h.WorkingTime == nil && s.now.Sub(h.StartTime.Time)-bake >= s.timeout:
 		t.state = fails
 		t.fault = t.Pod.fault(store.ReasonProbe, fmt.Sprintf("didn't stay ready for %v within %v", bake, s.timeout+bake))
 	}
-}
-
-func (t *tracked) missedDeadline(s standard, bake time.Duration) bool {
-	h := &t.history
-	beganInTime := h.WorkingTime != nil && h.WorkingTime.Sub(h.StartTime.Time) <= s.timeout
-	return !beganInTime && s.now.Sub(h.StartTime.Time)-bake >= s.timeout
 }
 
 // countFailures adds the exits since the last pass, and the time for which the pod has kept failing.
@@ -106,6 +103,9 @@ func (t *tracked) countFailures(s standard) {
 			h.Exits = map[string]int32{}
 		}
 		h.Exits[e.Container] = e.Count
+		if s.habits.include(e.Container) {
+			unseen = 1 // The earlier ones may have been habits.
+		}
 		if !s.habits.cover(t.Pod, e) && t.Ended == "" {
 			t.addFailures(unseen, t.exitFault(e))
 		}

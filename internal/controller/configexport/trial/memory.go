@@ -78,13 +78,12 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 // forgetRollout keeps only what outlasts a rollout.
 func (d *decider) forgetRollout() {
 	old := d.memory
-	d.memory = v1.ExportRolloutStatus{SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, FailedPod: old.FailedPod}
+	d.memory = v1.ExportRolloutStatus{
+		SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, FailedPod: old.FailedPod, Habits: old.Habits,
+	}
 	if old.FailedPod != "" {
 		d.memory.Release = old.Release // A retry has the same release, and keeps the pod.
 		d.memory.FailedContainer = old.FailedContainer
-	}
-	if old.SharedTime != nil {
-		d.memory.Habits = old.Habits // The new pods haven't had the time to show them.
 	}
 }
 

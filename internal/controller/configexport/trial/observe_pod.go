@@ -86,6 +86,9 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	if c.State.Running != nil {
 		p.Started = latest(p.Started, c.State.Running.StartedAt.Time)
 	}
+	if c.State.Running != nil && !c.Ready && !p.Ready {
+		p.Unready = append(p.Unready, c.Name)
+	}
 	waiting := c.State.Waiting
 	if waiting != nil && waiting.Reason == "CreateContainerConfigError" && strings.HasPrefix(waiting.Message, "couldn't find key") {
 		p.LacksKey = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)

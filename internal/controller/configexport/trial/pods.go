@@ -31,6 +31,8 @@ type Pod struct {
 	WasReady bool
 	// Exits has the last exit of each container that has exited.
 	Exits []Exit
+	// Unready names the containers that run, but aren't ready.
+	Unready []string
 	// LacksKey describes a container that can't start without a key.
 	LacksKey string
 	// Ended says why the pod has stopped for good, such as its own storage limit.

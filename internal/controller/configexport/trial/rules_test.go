@@ -39,6 +39,12 @@ func TestRulesOfHabits(t *testing.T) {
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	noProbe := readyFrom(0).exits(2, 1, 1, true).exits(5, 1, 10, true).exits(17, 1, 20, true)
+	down, stumbler := allOwn(neverReady.loopsAt(0, 4).diesAt(8)), neverReady.stumblesAt(3)
+	besideSickContainer := func(now int) Pod {
+		p := readyFrom(2).exits(25, 0, 300, true)(now)
+		p.Unready = []string{"other"}
+		return p
+	}
 	checkRows(t, nil, []row{
 		{"an exit is a failure", steps{tried(neverReady.stumblesAt(3)), until(5)}, "phase=Rejected"},
 		{"unless a stable pod recovered from the same", steps{stumbled, tried(neverReady.stumblesAt(3)), until(66)}, "phase=Updating"},
@@ -52,6 +58,11 @@ func TestRulesOfHabits(t *testing.T) {
 		{"a habit's back-off is not unready", steps{worker, tried(readyFrom(2).exits(25, 0, 40, true)), until(58)}, "phase=Trial & state=accepted"},
 		{"a habit doesn't restart the bake", steps{worker, tried(shifts), until(62)}, "phase=Updating"},
 		{"habits outlive the stable pods", steps{worker, noTrial, updated(shifts, shifts, shifts), until(140)}, "phase=Updated & state=accepted"},
+		{"and an outage", steps{atRest, stumbled, until(0), allOwn(neverReady), until(1), commit, noTrial, updated(stumbler, stumbler, stumbler), until(30)}, "state=accepted"},
+		{"but not steady pods without them", steps{atRest, stumbled, until(0), allOwn(healthy), until(1), commit, tried(stumbler), until(5)}, "phase=Rejected"},
+		{"a rescue learns a stumble from its trial", steps{down, tried(stumbler), updated(stumbler, stumbler, stumbler), until(40)}, "phase=Updated & state=accepted"},
+		{"and an exit with 0", steps{down, tried(shifts), updated(shifts, shifts, shifts), until(100)}, "phase=Updated & state=accepted"},
+		{"a habit hides no other container", steps{worker, tried(besideSickContainer), until(70)}, "phase=Trial & state=applying"},
 		{"one old crash excuses only one", steps{allOwn(healthy.stumblesAt(-980)), tried(readyFrom(2).stumblesAt(20, 41)), until(42)}, "phase=Rejected"},
 		{"a pod must come back from its habit", steps{worker, firstStep, tried(readyFrom(2).exits(40, 0, 1, false)), until(175)}, "phase=Rejected"},
 	})
@@ -89,6 +100,8 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"level 6 has no causes", steps{level6, tried(dead), until(5)}, "state=rejected & !cause= & From feature level 7 on"},
 		{"a flapping trial has the timeout and a bake", steps{tried(flapping), until(159)}, "phase=Trial"},
 		{"and then has failed", steps{tried(flapping), until(160)}, "phase=Rejected & didn't stay ready"},
+		{"unless it works by then", steps{tried(life(flapping).then(144, readyFrom(144))), until(206)}, "phase=Updating"},
+		{"a workload that stays down after a rejection fails", steps{tried(dead), until(2), atRest, allOwn(neverReady), until(40)}, "stable=failed"},
 		{"blocked time doesn't count", steps{tried(lacking("").then(200, neverReady)), until(299)}, "phase=Trial"},
 		{"the time after it does", steps{tried(lacking("").then(200, neverReady)), until(300)}, "phase=Rejected"},
 		{"a missing key is no missing volume", steps{oneDown, mountsKey, tried(lacking(Volume)), until(5)}, "phase=Rejected & can't mount key a"},
@@ -139,8 +152,9 @@ func TestRulesOfTheUpdate(t *testing.T) {
 		{"an eviction counts once", steps{updated(evicted, good, good, good), until(100)}, "state=accepted"},
 		{"the tolerance covers whole pods", steps{oneDown, tolerant, one(good.diesAt(20)), until(200)}, "state=accepted"},
 		{"but none that the minimum needs", steps{tolerant, one(good.diesAt(20)), until(50)}, "phase=Rejected"},
+		{"nor one that holds the update up", steps{oneDown, tolerant, updated(neverReady), until(135)}, "phase=Rejected"},
 		{"flapping pods aren't accepted", steps{updated(flapping, flapping, flapping), until(75)}, "waiting=pods"},
-		{"and fail in the end", steps{updated(flapping, flapping, flapping), until(175)}, "phase=Rejected"},
+		{"and fail at the first lapse after their deadline", steps{updated(flapping, flapping, flapping), until(180)}, "phase=Rejected"},
 		{"a starting pod delays the bake's end", steps{one(good), until(5), updated(good, good, good, neverReady), until(6)}, "waiting=pods"},
 		{"not at level 6, where it would restart it", steps{level6, one(good), until(5), updated(good, good, good, neverReady), until(6)}, "state=accepted"},
 		{"never accept below the minimum", steps{one(good.then(9, lacking(Node))), until(300)}, "waiting=pods & CandidateBlocked"},

@@ -184,6 +184,10 @@ func atRest(s *scene) {
 	s.member().Document.Candidate, s.member().Candidate, s.advice().Rollout = false, "", 0
 }
 
+func commit(s *scene) {
+	s.member().Document.Candidate, s.member().Candidate, s.advice().Rollout = true, "new", 8
+}
+
 // summary has all that a row may ask for.
 func (s *scene) summary() string {
 	first, pods := s.plan.Members[0], 0

@@ -13,6 +13,8 @@ import (
 type baseline struct {
 	// working counts the pods that work, and sick those that fail or have lost their readiness.
 	working, sick int
+	// resting counts the working pods that a habit keeps unready.
+	resting int
 	// workingSince is when the first working pod of the current template began to work. works is set if there is one.
 	works        bool
 	workingSince time.Time
@@ -138,13 +140,16 @@ func (d *decider) baselineOf(w *Workload) baseline {
 	case lapsed.exists() && b.working == 0 && !w.hasReadyPod():
 		b.failure = lapsed
 	case !b.works:
-		b.failure = d.outrunByTrial(w)
+		b.failure = cmp.Or(d.outrunByTrial(w), d.downAfterReturn(w))
 	}
 	return b
 }
 
 func (b *baseline) addWorking(p *Pod) {
 	b.working++
+	if !p.Ready {
+		b.resting++
+	}
 	if !p.Current {
 		return
 	}
@@ -164,6 +169,21 @@ func (d *decider) outrunByTrial(w *Workload) fault {
 			if isLate && tried.isSteady(d.now) {
 				return p.fault(store.ReasonProbe, "doesn't get ready, unlike the trial pod")
 			}
+		}
+	}
+	return fault{}
+}
+
+// downAfterReturn finds a workload that stays down after a rejection or an outage has replaced its ready pods.
+// It may only be slow to start, so the rule needs a trial, which makes a retry harmless.
+func (d *decider) downAfterReturn(w *Workload) fault {
+	returned := d.memory.FailsOnStable || d.memory.Failure != ""
+	if !returned || !d.allowsTrial(w) || w.hasReadyPod() {
+		return fault{}
+	}
+	for _, p := range d.stablePods(w) {
+		if p.Current && !p.Blocked.exists() && d.now.Sub(p.Started) >= unreadyLimit {
+			return p.fault(store.ReasonProbe, fmt.Sprintf("isn't ready after %v, and no other pod is", unreadyLimit))
 		}
 	}
 	return fault{}

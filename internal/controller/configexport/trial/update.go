@@ -159,6 +159,9 @@ func (d *decider) addFailures(u *update, w *Workload, pods []tracked) {
 	failed := d.failedPods(w.String())
 	// A workload that stays below its minimum would never get a verdict.
 	tolerated := min(w.Replicas*d.advice.TolerancePercent/100, w.Replicas-w.minimum(), len(failed))
+	if progress := d.memory.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.advice.Timeout {
+		tolerated = 0 // Nor would an update that its failed pods hold up.
+	}
 	for _, h := range failed[tolerated:] {
 		u.failures += h.Failures
 		u.failure = cmp.Or(u.failure, lastFailure(&h))

@@ -122,12 +122,17 @@ func (d *decider) notes() (notes []string) {
 }
 
 func (d *decider) workingPodsNote() string {
-	working, wanted := 0, 0
+	working, resting, wanted := 0, 0, 0
 	for _, w := range d.judges {
 		working += min(d.stable[w].working, w.Replicas)
+		resting += d.stable[w].resting
 		wanted += w.Replicas
 	}
-	return fmt.Sprintf("%d of %d pods work on the stable content.", working, wanted)
+	note := fmt.Sprintf("%d of %d pods work on the stable content.", working, wanted)
+	if resting > 0 {
+		note += fmt.Sprintf(" That includes %d that exited after a good run, and will be unready until the restart.", resting)
+	}
+	return note
 }
 
 // workloadNotes says which protection a workload lacks.

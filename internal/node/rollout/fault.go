@@ -115,7 +115,8 @@ func (d *decider) documentFault(doc *document) *fault {
 	case doc.Exits <= maxExits:
 		return nil
 	case doc.exited > 0:
-		text := fmt.Sprintf("%d readers of %s exited with status 0 right after they got the candidate; see their logs", doc.Exits, doc.Name)
+		// Exits is no number of readers here: the first trier's exit counts twice, and one reader may exit again.
+		text := fmt.Sprintf("readers of %s repeatedly exited with status 0 right after they got the candidate; see their logs", doc.Name)
 		return &fault{text: text, cause: config.CauseEvidence, document: doc}
 	}
 	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs", doc.Exits, doc.Name)

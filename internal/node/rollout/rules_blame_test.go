@@ -240,12 +240,12 @@ var exitRules = []rule{
 		s.steps(100)
 		onCandidate(exits, s.add("web", 5)[:3]...)
 		s.finish()
-	}, "withdrawn: 3 readers of web exited with status 0 right after they got the candidate; see their logs"},
+	}, "withdrawn: readers of web repeatedly exited with status 0 right after they got the candidate; see their logs"},
 	{"in step 1, the first exit counts twice, so the second withdraws", func(s *scene) {
 		onCandidate(exits, s.add("web", 5)...)
 		s.finish()
 		s.expectReached("web-0 web-1")
-	}, "withdrawn: 3 readers of web exited with status 0 right after they got the candidate; see their logs"},
+	}, "withdrawn: readers of web repeatedly exited with status 0 right after they got the candidate; see their logs"},
 	{"agents that leave in good order never add up", func(s *scene) {
 		onCandidate(leaves, s.add("web", 5)[:4]...)
 		s.finish()

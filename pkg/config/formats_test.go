@@ -58,17 +58,7 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	rolling := rollingChannel(level5.state.View())
 	rolling.Channel.Policy.Checks, rolling.Channel.Rollout.First = []string{"c"}, "p"
 	written["set channel"] = encode(t, rolling)
-	fleet := *rolling.Channel
-	fleet.Fleet = config.Fleet{
-		Wide: true, Round: 2, Halted: "h", HaltedBy: 7, Suspects: []uint64{9},
-		Documents: []config.RolloutDocument{{ID: 7, Name: "a/", Trier: 8, Exits: 1, Several: true, Passed: true}},
-	}
-	written["set channel at level 6"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
-	fleet.Attempt = config.Attempt{
-		Retry: config.RetryOutage, ScheduledRetries: 2, Accepted: true, Cause: config.CauseEvidence,
-		Failed: config.FailedDocument{ID: 7, Name: "a/", InTrial: true},
-	}
-	written["set channel at level 7"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
+	addLaterChannels(t, written, *rolling.Channel)
 	level5.apply(rolling)
 	frames = payloads(snapshot(t, level5.state))
 	written["level 5 payloads"] = bytes.Join(frames[9:11], nil)
@@ -111,4 +101,18 @@ func examples(t *testing.T) map[string][]byte {
 		}
 	}
 	return found
+}
+
+// addLaterChannels adds the examples of the channel's later layouts.
+func addLaterChannels(t *testing.T, written map[string][]byte, fleet config.Channel) {
+	fleet.Fleet = config.Fleet{
+		Wide: true, Round: 2, Halted: "h", HaltedBy: 7, Suspects: []uint64{9},
+		Documents: []config.RolloutDocument{{ID: 7, Name: "a/", Trier: 8, Exits: 1, Several: true, Passed: true}},
+	}
+	written["set channel at level 6"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
+	fleet.Attempt = config.Attempt{
+		Retry: config.RetryOutage, ScheduledRetries: 2, Accepted: true, Cause: config.CauseEvidence,
+		Failed: config.FailedDocument{ID: 7, Name: "a/", InTrial: true},
+	}
+	written["set channel at level 7"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
 }

@@ -47,7 +47,7 @@ func TestTheCauseOfAWithdrawalDecidesOnARetry(t *testing.T) {
 			if !strings.Contains(got.body, `"retry":"scheduled","scheduledRetries":1`) {
 				t.Errorf("the retry gave %s", got.body)
 			}
-			log := a.do(getOf("/v1/activity/pay?events=1&kind=retried")).body
+			log := a.do(getOf("/v1/activity?namespace=pay&events=1&kind=retried")).body
 			if !strings.Contains(log, "release live-r6 began its rollout and is a retry") {
 				t.Errorf("the log is %s", log)
 			}

@@ -119,7 +119,7 @@ func (d *decider) addWorkload(u *update, w *Workload) {
 		switch {
 		case p.Current:
 			pods = append(pods, d.track(w, w.String(), d.withMissingKey(w, *p)))
-		case d.memory.FailsOnStable && w.keeps(p):
+		case d.blocksUpdate(w, p):
 			d.plan.Stuck = append(d.plan.Stuck, p.Name)
 		}
 		if p.Ready {
@@ -150,6 +150,12 @@ func (d *decider) addWorkload(u *update, w *Workload) {
 	u.belowMinimum = u.belowMinimum || working < w.minimum()
 	u.down = u.down || ready < w.minimum()
 	u.obstacle = cmp.Or(u.obstacle, w.obstacle(d.now))
+}
+
+// blocksUpdate reports whether an outdated pod fails, and its workload would wait for it for ever.
+func (d *decider) blocksUpdate(w *Workload, p *Pod) bool {
+	state, _ := p.state(d.standardFor(w))
+	return w.keeps(p) && (d.memory.FailsOnStable || state == fails)
 }
 
 // addFailures records the pods' histories. The tolerance covers the pods with the most failures.

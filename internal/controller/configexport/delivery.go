@@ -181,7 +181,9 @@ func (o *observed) lostRestart(w workload) bool {
 	}
 	// kubectl rollout undo can bring back the stamp of a withdrawn candidate.
 	_, template := w.pods()
-	onTheWayBack := o.export.Status.Rollout.Digest != o.export.Status.Digest
+	record := o.export.Status.Rollout
+	updates := record.Phase == v1.ExportUpdating && o.rollout.reply.Channel.Rollout == uint64(record.ID)
+	onTheWayBack := record.Digest != o.export.Status.Digest && !updates
 	return onTheWayBack && template != nil && !stamp.IsCurrent(o.export, template)
 }
 

@@ -25,7 +25,7 @@ var proof = Law{
 	},
 	"test/fleet": {
 		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision", "./internal/controller/configexport/trial",
-			"./internal/node/readertable", "./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/apimachinery/..."},
+			"./internal/controller/configexport/stamp", "./internal/node/readertable", "./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{{network, "a simulated fleet meets nothing that isn't simulated"}},
 	},
 	"test/e2e": {

@@ -2,156 +2,161 @@ package fleet
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/conclave-dev/conclave/internal/node/readertable"
 )
 
 // kind is how an app's pods get their document.
-type kind int
+type kind string
 
 const (
-	wrapped kind = iota
-	sidecar
-	follow
-	script
-	oldAgent
-	export
+	wrapped  kind = "agent that runs the program"
+	sidecar  kind = "agent in a sidecar"
+	follow   kind = "Follow"
+	script   kind = "script"
+	oldAgent kind = "agent of 0.3.0"
+	export   kind = "export"
 )
 
 // strategy is how an app's pods are replaced.
-type strategy int
+type strategy string
 
 const (
-	rollingUpdate strategy = iota
-	recreate
+	rollingUpdate strategy = "RollingUpdate"
+	recreate      strategy = "Recreate"
 	// statefulSet replaces one pod at a time, under the same name.
-	statefulSet
+	statefulSet strategy = "StatefulSet"
 )
 
-type image int
+// shortage is what limits the number of an app's pods.
+type shortage string
 
 const (
-	plainImage image = iota
-	needsNewVersion
-	brokenImage
+	plenty shortage = ""
+	// nodes leaves further pods pending.
+	nodes shortage = "nodes"
+	// quota keeps further pods from being created.
+	quota shortage = "quota"
 )
 
-// app is a workload, whose pods share one document.
+// secret says whether a second export writes a Secret for the same workload.
+type secret string
+
+const (
+	noSecret        secret = ""
+	unchangedSecret secret = "unchanged"
+	// changedSecret holds the password for the login in the first export. Half of a change crashes the program.
+	changedSecret secret = "changed"
+)
+
+// manifest is what an app's owner has declared, and the room that the cluster has for it.
+type manifest struct {
+	kind                     kind
+	strategy                 strategy
+	replicas, maxUnavailable int
+	image                    image
+	// edits counts the owner's changes of the pod template.
+	edits int
+	// room is the number of pods that fit, if something is scarce.
+	scarce shortage
+	room   int
+
+	// These apply to exports.
+	secondExport secret
+	trialPods    int
+	requireTrial bool
+}
+
+// app is a program with its workload.
 type app struct {
-	w        *world
-	name     string
-	request  readertable.Request
-	kind     kind
-	strategy strategy
-	// startup and drain are how long a program takes to get ready, and to stop.
-	startup, drain int
-	// changed is set if the new version changes its document, and victim if that is bad for it.
-	changed, victim bool
-	// blind is set if the program never reads a changed file.
-	blind bool
-
-	replicas, generation, made int
-	image                      image
-	pods                       []*pod
-	exporter
+	w    *world
+	name string
+	manifest
+	program
 	witness
+	// source is the document that its pods read, or its first export.
+	source source
+
+	// real is the workload that Conclave serves. Only an export has a twin. workloads lists both.
+	real, twin *workload
+	workloads  []*workload
+	exports    *group
 }
 
-func newApp(w *world, number int, k kind) *app {
-	a := &app{w: w, name: fmt.Sprint("app", number), kind: k, startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40)}
-	a.strategy, a.shared = oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), oldVersion
-	a.restarts = map[string]int{}
-	a.request = readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/base/\x00app/" + a.name + "/"}
-	return a
+// source is a document of the channel.
+type source struct {
+	request readertable.Request
+	// changed is set if the commits change it.
+	changed bool
 }
 
-// versionIn returns the version of the app's document in a release.
-func (a *app) versionIn(release string) string {
-	if !a.changed {
+// versionIn returns the version of the document in a release.
+func (s *source) versionIn(release version) version {
+	if !s.changed {
 		return oldVersion
 	}
 	return release
 }
 
-// update replaces all pods.
-func (a *app) update(next image) { a.image, a.generation = next, a.generation+1 }
+func (w *world) addSource(name string, changed bool) source {
+	request := readertable.Request{Namespace: "pay", Channel: "live", Layers: "app/base/\x00app/" + name + "/"}
+	w.changedLayers[request.Layers] = changed
+	return source{request: request, changed: changed}
+}
 
-func (a *app) sicken() {
-	if len(a.pods) > 0 {
-		a.pods[0].sick, a.hadSickPod, a.w.seemedFailing = true, true, true
+// addApp adds an ordinary app. The scenario may alter it before deploy.
+func (w *world) addApp(k kind, mostReplicas int) *app {
+	a := &app{w: w, name: fmt.Sprint("app", len(w.apps))}
+	a.manifest = manifest{kind: k, strategy: oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), trialPods: 1}
+	a.program = program{startup: w.between(1, 8), drain: oneOf(w, 0, 2, 10, 40), changed: true, victim: w.isBad(newVersion)}
+	a.replicas = w.between(1, mostReplicas)
+	if k == export {
+		a.replicas = min(a.replicas, 8)
+	} else if a.strategy == statefulSet {
+		a.replicas = min(a.replicas, 12)
+	}
+	w.apps = append(w.apps, a)
+	return a
+}
+
+// deploy creates the app's workloads and exports.
+func (a *app) deploy() {
+	a.w.log("%s: %+v %+v", a.name, a.manifest, a.program)
+	a.source = a.w.addSource(a.name, a.changed)
+	if a.kind == export {
+		a.exports = newGroup(a)
+	}
+	a.real = a.addWorkload(a.name)
+	if a.kind == export {
+		a.twin = a.addWorkload("twin-of-" + a.name)
 	}
 }
 
 func (a *app) tick() {
 	if a.kind == export {
-		a.runExport()
+		a.exports.tick()
 	}
-	a.pods = slices.DeleteFunc(a.pods, func(p *pod) bool { return p.gone })
-	a.control()
-	for _, p := range a.pods {
-		p.tick()
+	for _, l := range a.workloads {
+		l.tick()
 	}
-}
-
-func (a *app) add(name string) *pod {
-	a.made++
-	if name == "" {
-		name = fmt.Sprint(a.name, "-", a.generation, "-", a.made)
-	}
-	p := &pod{app: a, name: name, generation: a.generation, image: a.image, startAt: a.w.now + 1, created: a.w.now}
-	a.pods = append(a.pods, p)
-	return p
-}
-
-// control is the workload's controller.
-func (a *app) control() {
-	var current, outdated []*pod
-	ready, stopping := 0, 0
-	for _, p := range a.pods {
-		switch {
-		case p.trial != "":
-		case p.removed:
-			stopping++
-		case p.generation == a.generation:
-			current, ready = append(current, p), ready+count(p.ready)
-		default:
-			outdated = append(outdated, p)
-		}
-	}
-	if len(current) > a.replicas {
-		current[len(current)-1].remove()
-		return
-	}
-	wanted, surge := a.replicas, (a.replicas+3)/4
-	for i, p := range outdated {
-		// A person deletes the failing pods of a StatefulSet, for which its controller waits.
-		if a.strategy == recreate || !p.ready && (a.strategy == rollingUpdate || a.w.now-p.readyChanged > 60) || len(outdated)-i+ready > a.replicas ||
-			a.strategy == statefulSet && i == 0 && stopping == 0 && ready == len(current) && len(current)+len(outdated) == a.replicas {
-			p.remove()
-		}
-	}
-	switch {
-	case a.strategy == statefulSet:
-		for i := 0; len(current)+len(outdated)+stopping < a.replicas; i++ {
-			if name := fmt.Sprint(a.name, "-", i); !slices.ContainsFunc(a.pods, func(p *pod) bool { return p.name == name }) {
-				current = append(current, a.add(name))
-			}
-		}
-		return
-	case a.strategy == recreate && len(current) == 0 && len(outdated)+stopping > 0:
-		return
-	case a.strategy == rollingUpdate:
-		wanted = min(wanted, a.replicas+surge-len(outdated))
-	}
-	for range wanted - len(current) {
-		a.add("")
+	if a.kind == export {
+		a.watchWorkload()
+		a.checkFloor()
+		a.checkTrialPods()
 	}
 }
 
-func count(condition bool) int {
-	if condition {
-		return 1
+// allowsTrial reports whether an export's manifest allows a trial pod.
+func (a *app) allowsTrial() bool {
+	return a.strategy == rollingUpdate && !a.locksVolume && a.trialPods > 0
+}
+
+// anyApp reports whether a condition holds for some app.
+func (w *world) anyApp(holds func(*app) bool) bool {
+	for _, a := range w.apps {
+		if holds(a) {
+			return true
+		}
 	}
-	return 0
+	return false
 }

@@ -8,24 +8,56 @@
 //
 // # Promises
 //
-// promises.go checks them against what the programs really did:
+// It checks them against what the programs really did:
 //
 //  1. Small blast. One reader at a time runs a bad change.
 //  2. Evidence. A rollout completes only if a reader of each changed document ran it for a whole
-//     bake, or the result names the document as dropped.
-//  3. Blame. A good change completes, unless the evidence is ambiguous.
+//     bake, or the result says why none did.
+//  3. Blame. Only a mishap withdraws a good change.
 //  4. No harm. A reader that fails without the candidate gets it, and keeps it.
-//  5. Truth. The ConfigChannel isn't Synced while no reader of a document works, and a result says
-//     if nothing read the change.
+//  5. Truth. Nothing is Synced while its readers fail, and each endless wait names the way on.
+//  6. Floor. An export's workload isn't below both its twin and its minimum for more than 90 s.
+//  7. Arrival. If the twin ends healthy on git's keys, so does the workload.
 //
-// "Limits of the promises" in docs/understand/rollouts.md lists every exception that the checks allow. Add a
-// new exception there too.
+// "Limits of the promises" in docs/understand/rollouts.md lists every exception that the checks
+// allow. Before you add one, look for a better rule in the product.
+//
+// # Files
+//
+// Start at [Run]. A seed chooses what happens:
+//
+//	scenario.go   the policy, the apps and the change
+//	events.go     restarts, scaling, drains, outages and people
+//
+// These model what is around Conclave:
+//
+//	app.go        an app's manifest
+//	program.go    its faults and habits
+//	workload.go   the controllers and the scheduler of Kubernetes
+//	pod.go        the kubelet
+//	objects.go    all of that as API objects
+//
+// These drive Conclave's decisions:
+//
+//	store.go      the record, the members and the leader
+//	operator.go   the ConfigChannel, git and Prometheus
+//	export.go     the ConfigExports of a workload
+//	reader.go     agents and other readers
+//
+// These judge the run:
+//
+//	witness.go    what really happened
+//	promises.go   promises 1 to 5
+//	twin.go       promises 6 and 7
+//	limits.go     the mishaps that they yield to
+//	rules.go      the rules for trials and retries that no promise implies
+//	outcome.go    how the run ended, and why
 //
 // # Running it
 //
 //	make fleet SEEDS=20000
-//	go test ./test/fleet -run TestSeeds -seed 17
+//	go test ./test/fleet -run TestSeeds -seed 17 -v
 //
-// The second command replays a seed and prints its events. make fleet-mutants checks that the
-// simulator catches each bug in the folder mutants.
+// The first command counts the outcomes by their causes. The second replays a seed and prints its
+// events. make fleet-mutants checks that the simulator catches each bug in the folder mutants.
 package fleet

@@ -2,10 +2,11 @@ package fleet_test
 
 import (
 	"flag"
-	"maps"
+	"fmt"
 	"os"
 	"runtime/debug"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/fleet"
@@ -21,16 +22,18 @@ var (
 
 func TestSeeds(t *testing.T) {
 	if *seed != 0 {
-		if report := fleet.Run(*seed, os.Stdout); report.Failure != "" {
+		report := fleet.Run(*seed, os.Stdout)
+		t.Logf("%+v", report.Outcome)
+		if report.Failure != "" {
 			t.Fatal(report.Failure)
 		}
 		return
 	}
-	defer debug.SetGCPercent(debug.SetGCPercent(800)) // A run keeps little, so the default collects all the time.
-	outcomes := map[string]int{}
+	defer debug.SetGCPercent(debug.SetGCPercent(400)) // A run keeps little, so the default collects all the time.
+	all := outcomes{}
 	for seed := *first; seed < *first+*seeds; seed++ {
 		report := fleet.Run(seed, nil)
-		outcomes[report.Outcome]++
+		all[report.Outcome] = append(all[report.Outcome], seed)
 		if report.Failure != "" {
 			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/fleet -run TestSeeds -seed %[1]d", seed, report.Failure)
 			if *stop {
@@ -38,20 +41,74 @@ func TestSeeds(t *testing.T) {
 			}
 		}
 	}
-	for _, outcome := range slices.Sorted(maps.Keys(outcomes)) {
-		t.Logf("%6d %s", outcomes[outcome], outcome)
-	}
-	for _, wanted := range []string{"good: completed", "bad for one document: withdrawn", "cure: completed", "renamed key: completed"} {
-		if *seeds >= 300 && outcomes[wanted] == 0 {
-			t.Errorf("no seed ended as %q", wanted)
+	t.Log("outcomes, with their first seeds:\n" + all.String())
+	checkRates(t, all)
+}
+
+// checkRates keeps the limits of the promises from becoming the common case.
+func checkRates(t *testing.T, all outcomes) {
+	for _, rate := range []struct {
+		family      fleet.Family
+		keys        fleet.Keys
+		end         fleet.End
+		least, most float64
+		// seeds is how many it takes to measure the rate.
+		seeds uint64
+	}{
+		{fleet.MixedFleet, fleet.GoodKeys, fleet.Completed, 90, 100, 300},
+		{fleet.MixedFleet, fleet.BadKeys, fleet.Withdrawn, 80, 100, 300},
+		{fleet.DemandingWorkload, fleet.GoodKeys, fleet.Completed, 70, 100, 300},
+		{fleet.DemandingWorkload, fleet.BadKeys, fleet.Withdrawn, 70, 100, 300},
+		{fleet.MixedFleet, fleet.GoodKeys, fleet.Withdrawn, 0, 1, 20000},
+		{fleet.MixedFleet, fleet.BadKeys, fleet.Completed, 0, 0.2, 20000},
+	} {
+		percent := all.percent(rate.family, rate.keys, rate.end)
+		text := fmt.Sprintf("%s, %s keys: %.2f %% %s", rate.family, rate.keys, percent, rate.end)
+		t.Log(text)
+		if *seeds >= rate.seeds && (percent < rate.least || percent > rate.most) {
+			t.Errorf("%s, want %v to %v %%", text, rate.least, rate.most)
 		}
 	}
 }
 
+// outcomes has the seeds that ended in each way.
+type outcomes map[fleet.Outcome][]uint64
+
+// percent returns the share of one end at the newest feature level.
+func (all outcomes) percent(family fleet.Family, keys fleet.Keys, end fleet.End) float64 {
+	part, whole := 0, 0
+	for o, seeds := range all {
+		if o.Family != family || o.Keys != keys || o.OldLevel {
+			continue
+		}
+		whole += len(seeds)
+		if o.End == end {
+			part += len(seeds)
+		}
+	}
+	return 100 * float64(part) / float64(max(whole, 1))
+}
+
+func (all outcomes) String() string {
+	var lines []string
+	for o, seeds := range all {
+		family := string(o.Family)
+		if o.OldLevel {
+			family += ", old level"
+		}
+		lines = append(lines, fmt.Sprintf("%-22s %-17s %-9s %-36s %5d %v", family, o.Keys, o.End, o.Cause, len(seeds), seeds[:min(len(seeds), 3)]))
+	}
+	slices.Sort(lines)
+	return strings.Join(lines, "\n")
+}
+
 func TestASeedRepeats(t *testing.T) {
 	for seed := range uint64(20) {
-		if a, b := fleet.Run(seed, nil), fleet.Run(seed, nil); a != b {
-			t.Errorf("seed %d gave %+v, and then %+v", seed, a, b)
+		var once, again strings.Builder
+		fleet.Run(seed, &once)
+		fleet.Run(seed, &again)
+		if once.String() != again.String() {
+			t.Errorf("seed %d gave other events the second time", seed)
 		}
 	}
 }

@@ -14,18 +14,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+const operatorName = "configchannel:pay/live"
+
 // operator is the ConfigChannel with its controller, and the keys in git.
 type operator struct {
 	resource *v1.ConfigChannel
 	status   v1.ConfigChannelStatus
 	round    *decision.Round
-	keys     string
+	// ready is the condition Ready.
+	ready decision.Why
+	keys  version
 	// written is the revision of the keys, and changedAt when the operator saw them.
 	written   uint64
 	changedAt time.Time
 	nextPass  int
+	// readers was listed at readersAt, when the channel had the revision readersOf.
+	readers   client.ReaderPage
+	readersAt int
+	readersOf uint64
 	// lostStable is the release that was stable before a restore.
-	lostStable string
+	lostStable version
+	// These say when the operator and its Prometheus return after a failure.
+	operatorDownUntil, prometheusDownUntil int
 }
 
 func stepNames(steps []config.Step) (names []string) {
@@ -44,9 +54,15 @@ func (w *world) setUpOperator(p config.ChannelPolicy) {
 	}
 }
 
-func (w *world) commit(keys string) {
+func (w *world) commit(keys version) {
 	w.revision++
-	w.keys, w.written, w.changedAt, w.nextPass = keys, w.revision, w.time(), w.now
+	w.keys = keys
+	w.written = w.revision
+	w.changedAt = w.time()
+	w.nextPass = w.now
+	for _, a := range w.apps {
+		a.commitToTwin(keys)
+	}
 }
 
 // observe returns what the controller reads from the store.
@@ -54,8 +70,8 @@ func (w *world) observe() *decision.Observed {
 	c, r := w.channel, &w.channel.Rollout
 	o := &decision.Observed{
 		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
-		Keys:    decision.Keys{Revision: w.revision, Newest: w.written, Count: 1, Digest: w.keys, Changed: w.changedAt},
-		Matches: r.Release.Name == w.keys, MatchesStable: c.Stable.Name == w.keys, Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
+		Keys:    decision.Keys{Revision: w.revision, Newest: w.written, Count: 1, Digest: w.keys.String(), Changed: w.changedAt},
+		Matches: r.Release.Name == w.keys.String(), MatchesStable: c.Stable.Name == w.keys.String(), Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
 	o.Channel = &client.Channel{Name: c.Name, Stable: c.Stable.Name, Previous: c.Previous.Name, Held: c.Held, Policy: client.ChannelPolicy{
 		Prefix: c.Policy.Prefix, Steps: stepNames(c.Policy.Steps), Checks: c.Policy.Checks,
@@ -64,30 +80,55 @@ func (w *world) observe() *decision.Observed {
 	o.Channel.Rollout = &client.Rollout{
 		ID: r.Start, State: client.RolloutState(r.State.String()), Release: r.Release.Name, ReleaseRevision: 1, By: r.Starter, Reason: r.Reason,
 		Started: time.UnixMilli(int64(r.StartMillis)), Step: int(r.Step), Halted: c.Fleet.Halted,
+		Cause: client.WithdrawalCause(c.Attempt.Cause), Retry: client.RetryKind(c.Attempt.Retry), ScheduledRetries: int(c.Attempt.ScheduledRetries),
+		Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
 		Progress: &client.RolloutProgress{Waiting: w.progress.Waiting, BakeLeftMillis: w.progress.BakeLeftMillis, Readers: w.progress.Readers},
 	}
-	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: c.StableSince, Limit: 1}, w.time())
-	o.Readers.Complete = page.Incomplete == ""
-	for _, d := range page.Documents {
-		o.Readers.Documents = append(o.Readers.Documents, client.DocumentReaders{Name: d.Request.Name(), Readers: d.Readers, Working: d.Working, Failing: d.Failing})
+	if r.EndMillis != 0 {
+		o.Channel.Rollout.Ended = time.UnixMilli(int64(r.EndMillis))
 	}
+	o.Readers = w.readers
 	return o
 }
 
+// listReaders lists them once a period, and after each change of the channel.
+func (w *world) listReaders() {
+	if w.readersOf == w.channel.Revision && w.now-w.readersAt < passAtRest-1 {
+		return
+	}
+	w.readersOf = w.channel.Revision
+	w.readersAt = w.now
+	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live", Stable: w.channel.StableSince, State: readertable.Accepted, Limit: 1}, w.time())
+	w.readers = client.ReaderPage{Complete: page.Incomplete == ""}
+	for _, d := range page.Documents {
+		w.readers.Documents = append(w.readers.Documents, client.DocumentReaders{
+			Name: d.Request.Name(), Readers: d.Readers, Working: d.Working, Failing: d.Failing, FailingExports: d.FailingExports, Rescued: d.Rescued,
+		})
+	}
+}
+
 func (w *world) runOperator() {
+	if w.now < w.operatorDownUntil {
+		w.round = nil // It loses all but the status.
+		w.changedAt = w.time()
+		return
+	}
 	if w.now < w.nextPass || w.now < w.downUntil {
 		return
 	}
+	w.listReaders()
 	for range decision.MaxActions {
 		n := decision.Decide(w.observe())
-		w.status, w.nextPass = n.Status, w.now+10
-		if len(w.resource.Spec.Checks) > 0 {
-			w.nextPass = w.now + seconds(n.Wait)
-			w.runChecks(&n)
-		}
+		w.status = n.Status
+		w.nextPass = w.now + seconds(n.Wait)
+		w.runChecks(&n)
 		if n.Action == decision.None {
-			w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: n.Why.Reason}}
-			w.checkStatus(n.Why.Reason)
+			w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: n.Why.Reason, Message: n.Why.Message}}
+			if n.Why.Reason != w.ready.Reason {
+				w.log("ConfigChannel is %s: %s", n.Why.Reason, n.Why.Message)
+			}
+			w.ready = n.Why
+			w.checkStatus()
 			return
 		}
 		w.log("operator: action %d %s", n.Action, n.Reason)
@@ -97,6 +138,7 @@ func (w *world) runOperator() {
 
 func (w *world) act(n *decision.Next) {
 	c := w.channel
+	cause := config.WithdrawalCause(n.Cause)
 	switch n.Action {
 	case decision.SetPolicy:
 		policy := c.Policy
@@ -111,43 +153,61 @@ func (w *world) act(n *decision.Next) {
 			return
 		}
 		w.status.ClusterID = w.clusterID
-		if next != c {
-			w.write(next, "")
-		}
+		w.request(next, "")
 	case decision.Start, decision.StartNow:
-		w.start("configchannel:pay/live", n.Action == decision.StartNow)
+		w.start(operatorName, n.Action == decision.StartNow)
+	case decision.Retry:
+		next, err := rollout.Retry(c, config.RetryKind(n.Retry))
+		if err != nil {
+			w.fail("the operator asked for a retry that the store refuses: %v", err)
+			return
+		}
+		w.request(next, operatorName)
 	case decision.Promote:
-		w.write(rollout.Complete(c, "it was promoted on request"), "")
+		w.request(rollout.Complete(c, "it was promoted on request"), "")
 	case decision.Withdraw:
-		w.write(rollout.Withdraw(c, n.Reason, config.WithdrawalCause(n.Cause)), "")
+		w.request(rollout.Withdraw(c, n.Reason, cause), "")
 	case decision.FailCheck:
-		w.write(rollout.Fail(c, n.Reason, config.WithdrawalCause(n.Cause)), "")
+		w.request(rollout.Fail(c, n.Reason, cause), "")
 		w.checkEnd()
 	case decision.Hold:
-		w.write(rollout.Hold(c, n.Reason), "")
-		w.at(w.now+60, "a person ends the hold", func() { w.start("admin", true) })
+		w.request(rollout.Hold(c, n.Reason), "")
+		w.at(w.now+60, "a person ends the hold", w.startByHand)
 	default:
 		w.fail("the operator took the unexpected action %d", n.Action)
 	}
 }
 
-// runChecks is Prometheus: a query fails for the pods that answer with errors.
+// runChecks posts the results of the last round of checks, and runs the next.
 func (w *world) runChecks(n *decision.Next) {
 	for _, check := range n.Passed {
 		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()}
 		w.round.Posted = true
 	}
-	if n.Query == nil {
-		return
+	for _, check := range n.Pending {
+		pass := w.passes[check]
+		pass.Pending = w.time()
+		w.passes[check] = pass
+		w.round.Posted = true
 	}
-	var answer decision.Answer
+	if n.Query != nil {
+		n.Query.Finish([]decision.Answer{w.query(n.Query.Readers)}, w.round)
+		w.round = n.Query
+		w.nextPass = w.now + 1
+	}
+}
+
+// query is Prometheus. A query fails for the pods that answer with errors.
+func (w *world) query(readers []string) (answer decision.Answer) {
+	if w.now < w.prometheusDownUntil {
+		return decision.Answer{Problem: "Prometheus doesn't answer"}
+	}
 	for _, a := range w.apps {
-		for _, p := range a.pods {
-			if p.fault().kind == answersErrors && slices.Contains(n.Query.Readers, p.name) {
+		for _, p := range a.real.pods {
+			if p.answersErrors() && slices.Contains(readers, p.name) {
 				answer.Failing = append(answer.Failing, p.name)
 			}
 		}
 	}
-	n.Query.Finish([]decision.Answer{answer}, w.round)
-	w.round, w.nextPass = n.Query, w.now+1
+	return answer
 }

@@ -1,286 +1,255 @@
 package fleet
 
-import (
-	"cmp"
-
-	"github.com/conclave-dev/conclave/internal/agent/verdict"
-	"github.com/conclave-dev/conclave/pkg/client"
-)
-
-type faultKind int
+import "github.com/conclave-dev/conclave/internal/agent/verdict"
 
 const (
-	healthy faultKind = iota
-	crashes
-	exits
-	hangs
-	failsProbe
-	refuses
-	freezes
-	failsLiveness
-	answersErrors
+	// The kubelet doubles a container's back-off from shortestBackOff to longestBackOff, and
+	// forgets it after a run of backOffMemory.
+	shortestBackOff = 10
+	longestBackOff  = 300
+	backOffMemory   = 600
+	// killed is the exit code of a container that ran out of memory.
+	killed = 137
 )
 
-// fault is what a program does some seconds after it got a version.
-type fault struct {
-	kind  faultKind
-	after int
-}
-
-// pod is a program with its reader.
+// pod is a pod with its kubelet.
 type pod struct {
-	*app
-	name                string
-	generation, created int
-	image               image
-	sick                bool
-	// trial names the trial of an export that the pod belongs to.
-	trial string
+	w        *world
+	app      *app
+	workload *workload
+	set      *replicaSet
+	name     string
+	created  int
 
-	// up is set while the container runs. Otherwise it starts at startAt.
-	up, frozen                bool
-	startAt, started, backOff int
+	scheduled   bool
+	scheduledAt int
+	// main runs the program. helper runs only with the habit helperRestarts.
+	main, helper container
+	// passesProbe is about the main container, and ready about both.
+	passesProbe, ready bool
+	readyChanged       int
 	// removed is set once the pod is deleted, and gone once it has stopped, at stopsAt.
 	removed, gone bool
 	stopsAt       int
-	// version is what the program has since got, or "". candidate is set if it came as one.
-	version   string
-	candidate bool
-	got       int
-	// ready, wasReady and crash are the pod's status.
-	ready, wasReady bool
-	readyChanged    int
-	crash           string
-	// failedOnStable is set once the program has failed on the stable version.
-	failedOnStable bool
 
-	judge  verdict.Judge
-	memory verdict.Memory
-	// hasCopy is set once the agent has saved a stable document, and held is the ETag of its last reply.
-	hasCopy bool
-	held    string
-	offered client.Document
-	poll    poll
+	// version is what the program last got, at gotAt. candidate is set if an agent gave it as one.
+	version   version
+	gotAt     int
+	candidate bool
+	// A sick pod fails its probe for good. An unlucky one is about to crash once.
+	sick, unlucky, frozen bool
+
+	podWitness
+	// reader is unused in the pods of an export.
+	reader
 }
 
-// fault returns what the program does with its version.
-func (p *pod) fault() fault { return p.faultOf(p.version) }
+// container is what the kubelet knows about one.
+type container struct {
+	// up is set while it runs, since started. Otherwise it starts at startAt.
+	up               bool
+	started, startAt int
+	backOff          int
+	exits            int
+	last             termination
+}
 
-func (p *pod) faultOf(version string) fault {
-	f, w := fault{}, p.w
-	switch {
-	case p.sick:
-		f = fault{failsProbe, 0}
-	case w.now < w.outageUntil, p.image == brokenImage, p.image == needsNewVersion && version == oldVersion:
-		f = fault{crashes, 0}
-	case version == newVersion && (p.victim || w.change == renamed && p.app == w.apps[0] && p.image == plainImage):
-		f = w.fault
-	}
-	switch {
-	case f.kind == healthy || f.kind == hangs || f.kind == answersErrors:
-	case p.kind == sidecar && f.kind != refuses, p.kind == export && f.kind == freezes: // Only the probe shows it.
-		f.kind = failsProbe
-	case (p.kind == export || p.kind == follow || p.kind == script) && (f.kind == exits || f.kind == failsLiveness), p.kind == export && f.kind == refuses:
-		f.kind = crashes
-	}
-	return f
+type termination struct{ code, started, finished int }
+
+func (l *workload) addPod(set *replicaSet, name string) {
+	w := l.app.w
+	l.pods = append(l.pods, &pod{w: w, app: l.app, workload: l, set: set, name: name, created: w.now, readyChanged: w.now})
+	set.live++
+	l.revision++
+}
+
+func (p *pod) isTrial() bool { return p.set.copied != noVersion }
+
+func (p *pod) isCurrent() bool { return p.set == p.workload.current() }
+
+// bind gives the pod a node.
+func (p *pod) bind() {
+	p.scheduled = true
+	p.scheduledAt = p.w.now
+	p.readyChanged = p.w.now
+	p.main.startAt = p.w.now + 1
+	p.helper.startAt = p.w.now + 1
+	p.workload.revision++
 }
 
 func (p *pod) tick() {
-	w := p.w
-	p.gone = p.gone || p.removed && w.now >= p.stopsAt
-	if p.gone || p.frozen || !p.up && (w.now < p.startAt || p.removed) {
+	if p.removed && p.w.now >= p.stopsAt {
+		p.gone = true
+		p.workload.revision++
+	}
+	if p.gone || p.frozen || !p.scheduled {
 		return
 	}
-	if !p.up {
-		p.up, p.started, p.version, p.held, p.poll, p.wasReady = true, w.now, "", "", poll{}, false
-		p.judge = verdict.Start(p.memory, verdict.Setup{Channel: true, Supervises: p.kind == wrapped, Unverified: p.blind})
-	}
-	if p.kind == export {
-		if p.version == "" {
-			p.run(cmp.Or(p.trialVersion(p), p.shared), p.trial != "")
-		}
-		p.live()
-		return
-	}
-	if w.serves() {
-		if d, ended := w.wake(p.app, &p.poll); ended {
-			p.receive(d)
-		}
-	}
-	if p.version == "" && p.held != "" {
-		p.receive(p.offered)
-	}
-	for i := 0; i < 3 && p.live() && w.serves(); i++ {
-		v := p.verdict()
-		if v == p.poll.verdict && w.now < p.poll.ends {
-			return
-		}
-		d := w.ask(p.app, p.name, &p.poll, v)
-		if d.ETag != p.held {
-			p.poll.ends = 0
-		}
-		p.receive(d)
-	}
-}
-
-func (p *pod) verdict() client.Verdict {
-	v := p.judge.On(p.held)
-	switch p.kind {
-	case follow:
-		v.Facts.Kind = client.KindProgram
-	case script, oldAgent:
-		v.Facts = client.ReaderFacts{}
-	default:
-	}
-	return v
-}
-
-func (p *pod) receive(d client.Document) {
-	offer := verdict.Document{ETag: d.ETag, Candidate: d.Candidate}
-	p.held, p.offered = d.ETag, d
-	if p.removed {
-		return
-	}
-	if d.Candidate && p.w.now < p.w.outageUntil {
-		p.w.excuse = "an outage"
+	if !p.removed {
+		p.startContainers()
+		p.followHabit()
 	}
 	switch {
-	case d.Channel.Rollout != 0 && p.judge.AwaitsRescue(offer) && p.w.now-p.started < seconds(verdict.RescueWait):
-	case !p.judge.Offer(offer):
-		if p.version == "" && p.hasCopy {
-			p.judge.Use(verdict.Document{})
-			p.run(p.versionIn(p.w.channel.Stable.Name), false)
-		}
-	case p.faultOf(d.ETag).kind == refuses:
-		p.judge.Refuse(d.ETag)
+	case !p.main.up:
+	case p.app.kind == export:
+		p.runProgram()
 	default:
-		p.judge.Use(offer)
-		p.hasCopy = p.hasCopy || !d.Candidate
-		p.run(d.ETag, d.Candidate)
+		p.runReader()
+	}
+	p.noteWork()
+}
+
+// startContainers starts those whose back-off has ended.
+func (p *pod) startContainers() {
+	if p.lacksHelper() && p.w.now >= p.helper.startAt {
+		p.start(&p.helper)
+	}
+	if p.main.up || p.w.now < p.main.startAt {
+		return
+	}
+	p.start(&p.main)
+	p.version = noVersion
+	switch {
+	case p.isTrial():
+		p.use(p.set.copied)
+	case p.app.kind == export:
+		p.use(p.workload.shared)
+	default:
+		p.startReader()
 	}
 }
 
-func (p *pod) run(version string, candidate bool) {
-	p.candidate = candidate
-	if p.version != version {
-		p.w.log("%s runs %s", p.name, version)
-		p.version, p.got = version, p.w.now
+func (p *pod) lacksHelper() bool { return p.app.habit == helperRestarts && !p.helper.up }
+
+func (p *pod) start(c *container) {
+	c.up = true
+	c.started = p.w.now
+	p.workload.revision++
+}
+
+// use gives the program a version.
+func (p *pod) use(v version) {
+	if p.version != v {
+		p.w.log("%s runs %s", p.name, v)
+		p.version = v
+		p.gotAt = p.w.now
 	}
 }
 
-// live plays a second of the program, and reports whether the reader goes on.
-func (p *pod) live() bool {
-	if p.version == "" {
-		return true
-	}
-	f, age, condition := p.fault(), p.w.now-p.got, verdict.Starting
-	if age < f.after || f.kind == answersErrors {
-		f.kind = healthy
-	}
+// runProgram plays a second of the program, which may end or freeze its container.
+func (p *pod) runProgram() {
 	if p.removed {
-		f.kind = failsProbe // It has closed its port.
-	} else if f.kind != healthy && !p.candidate {
-		p.failedOnStable = true
+		p.show(verdict.ProbeFails) // It has closed its port.
+		return
 	}
-	switch f.kind {
-	case crashes, exits, failsLiveness:
-		p.end(f.kind)
-		return false
-	case freezes:
+	if p.unlucky {
+		p.unlucky = false
+		p.noteFailure(strayCrash)
+		p.exit(&p.main, killed)
+		return
+	}
+	f := p.faultOn(p.version)
+	age := p.w.now - p.gotAt
+	symptom := f.at(age)
+	if symptom != healthy {
+		p.noteFailure(f.cause)
+	}
+	switch {
+	case symptom == healthy && age >= p.app.startup:
+		p.show(verdict.Works)
+	case symptom == crashes, symptom == exits, symptom == failsLiveness:
+		if p.app.kind != export {
+			p.endReader(symptom)
+		}
+		p.exit(&p.main, symptom.exitCode())
+	case symptom == freezes:
 		p.frozen = true
-		return false
-	case failsProbe:
-		condition = verdict.ProbeFails
-		if !p.candidate && !p.removed && age > 10 {
-			p.starve()
+	case symptom == failsProbe:
+		if !p.candidate && age > 10 {
+			p.checkStarving()
 		}
-	case healthy:
-		if age >= p.startup {
-			condition = verdict.Works
-		}
+		p.show(verdict.ProbeFails)
 	default:
+		p.show(verdict.Starting)
 	}
-	p.setReady(condition == verdict.Works)
-	p.judge.See(condition, p.w.time())
-	p.see(p)
-	return true
+}
+
+// show gives the program's condition to the kubelet and the agent.
+func (p *pod) show(condition verdict.Condition) {
+	passes := condition == verdict.Works
+	if passes != p.passesProbe {
+		p.passesProbe = passes
+		p.workload.revision++
+	}
+	p.setReady(passes && !p.lacksHelper())
+	if p.app.kind != export {
+		p.judge.See(condition, p.w.time())
+	}
 }
 
 func (p *pod) setReady(ready bool) {
-	if ready != p.ready {
-		p.ready, p.wasReady, p.readyChanged = ready, true, p.w.now
+	if ready == p.ready {
+		return
 	}
-}
-
-// end ends the container. The kubelet starts it again after a back-off.
-func (p *pod) end(how faultKind) {
-	w := p.w
-	w.log("%s ends on %s", p.name, p.version)
-	if p.memory.Failed != "" && !p.candidate {
-		p.starve()
-	}
-	if how == failsLiveness {
-		p.judge.Leave()
+	p.ready = ready
+	p.readyChanged = p.w.now
+	p.workload.revision++
+	if ready {
+		p.set.ready++
 	} else {
-		p.judge.Exit(count(how == crashes))
+		p.set.ready--
 	}
-	if (p.kind == wrapped || p.kind == oldAgent) && w.serves() {
-		w.ask(p.app, p.name, &p.poll, p.verdict())
-	}
-	p.memory = p.judge.Memory()
-	if p.kind == oldAgent {
-		p.memory.Failed = ""
-	} else if p.kind != wrapped {
-		p.memory = verdict.Memory{}
-	}
-	if p.kind == export && p.image == brokenImage && p.shared == newVersion {
-		w.excuse = "a broken image in an export's last step"
-	}
-	if (p.kind == follow || p.kind == script) && p.image == brokenImage && p.candidate {
-		w.excuse = "a reader vanished" // It dies before it can report on either release.
-	}
-	p.setReady(false)
-	p.backOff = min(max(10, 2*p.backOff), 300)
-	p.up, p.startAt, p.crash, p.wasReady = false, w.now+p.backOff, "exited", false
 }
 
-// remove deletes the pod in good order.
-func (p *pod) remove() {
+// exit ends a container. The kubelet starts it again after a back-off.
+func (p *pod) exit(c *container, code int) {
 	w := p.w
-	if p.removed {
-		return
+	if c.exits == 0 || w.now-c.started > backOffMemory {
+		c.backOff = w.firstBackOff
+	} else {
+		c.backOff = min(max(shortestBackOff, 2*c.backOff), longestBackOff)
 	}
-	if !p.up || p.frozen || p.kind == script || !w.serves() {
+	w.log("%s exits with %d on %s, and backs off for %d s", p.name, code, p.version, c.backOff)
+	c.up = false
+	c.startAt = w.now + c.backOff
+	c.exits++
+	p.lastExitWasHabit = false
+	c.last = termination{code: code, started: c.started, finished: w.now}
+	p.setReady(false)
+	p.workload.revision++
+}
+
+// remove deletes the pod in good order. Its reader says so, if it can.
+func (p *pod) remove() {
+	switch {
+	case p.app.kind == export && p.main.up:
+		p.stopIn(p.app.drain)
+	case p.app.kind == export:
+		p.stopIn(0)
+	case !p.main.up, p.frozen, p.app.kind == script, !p.w.serves():
 		p.vanish()
-		return
+	default:
+		p.stopIn(p.app.drain)
+		p.leave()
 	}
-	w.log("%s is deleted", p.name)
-	p.removed, p.stopsAt = true, w.now+p.drain
-	p.judge.Leave()
-	if p.strategy == statefulSet && p.poll.choice.Rollout != 0 {
-		p.restarts[p.name]++
-		if p.restarts[p.name] >= 3 {
-			w.excuse = "a third restart"
-		}
-	}
-	if p.kind == oldAgent && p.candidate {
-		p.leftWithoutFacts++
-	}
-	if p.kind != export {
-		w.ask(p.app, p.name, &p.poll, p.verdict())
-		p.up = p.kind == sidecar // Only a sidecar reports while its pod drains.
-	}
-	p.disturbed = w.now
 }
 
 // vanish deletes the pod without a word to the store.
 func (p *pod) vanish() {
-	w := p.w
-	w.log("%s vanishes", p.name)
-	w.seemedFailing = true
-	if p.kind != export && (p.candidate || p.offered.Candidate || p.poll.choice.Rollout != 0 || p.image == brokenImage && p.strategy == statefulSet) {
-		w.excuse = "a reader vanished"
+	p.w.log("%s vanishes", p.name)
+	p.noteVanishing()
+	p.main.up = false
+	p.stopIn(0)
+}
+
+func (p *pod) stopIn(drain int) {
+	p.w.log("%s is deleted", p.name)
+	p.setReady(false)
+	p.removed = true
+	p.stopsAt = p.w.now + drain
+	p.set.live--
+	p.workload.revision++
+	if p.workload == p.app.real {
+		p.app.disturbedAt = p.w.now
 	}
-	p.removed, p.up, p.stopsAt, p.disturbed = true, false, w.now, w.now
 }

@@ -1,165 +1,188 @@
 package fleet
 
 import (
-	"slices"
-
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// witness is what really happened to an app.
-type witness struct {
-	// longestRun is the longest time for which a program worked with the new version.
-	longestRun int
-	// lastWorked is when a program last worked, and disturbed when a pod was last deleted.
-	lastWorked, disturbed int
-	// starvedSince is since when a pod has kept failing for lack of the running rollout's candidate, or 0.
-	starvedSince int
-	// present is set if the app had a working reader when the rollout began. fullLevel is set if that was at level 6.
-	present, fullLevel bool
-	scaled, hadSickPod bool
-	// restarts counts how often each name was deleted with the candidate.
-	restarts         map[string]int
-	leftWithoutFacts int
-}
-
-func (s *witness) see(p *pod) {
-	if !p.ready {
-		return
-	}
-	s.lastWorked = p.w.now
-	if p.version == newVersion && p.fault().kind != answersErrors {
-		s.longestRun = max(s.longestRun, p.w.now-p.got)
-		if p.kind == export && p.shared == newVersion { // Its pods are one reader.
-			s.longestRun = max(s.longestRun, p.w.now-p.sharedAt)
-		}
-	}
-}
-
-// began notes the fleet at a rollout's start.
-func (w *world) began() {
-	for _, a := range w.apps {
-		a.present, a.fullLevel = a.lastWorked >= w.now-1 && w.now-w.shaken > 45, w.level >= config.FleetLevel
-	}
-}
-
-func (w *world) running() bool { return w.channel.Rollout.State == config.RolloutRunning }
+// starvingLimit is for how long pods may keep failing while the leader knows that they need the candidate.
+const starvingLimit = 100
 
 // coversDocuments reports whether the promises hold for each document.
 func (w *world) coversDocuments() bool {
-	return len(w.apps) == 1 || w.apps[0].fullLevel && len(w.apps) <= rollout.MaxCompared
+	return len(w.apps) == 1 || w.attempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared
 }
 
 // checkBlast checks promise 1.
 func (w *world) checkBlast() {
-	if w.change != badForAll && w.change != badForOne || !w.running() || w.channel.Steps()[0] != config.StepOne || w.change == badForOne && !w.coversDocuments() {
+	promised := w.change == badForAll || w.change == badForOne && w.coversDocuments()
+	if !promised || !w.running() || w.channel.Steps()[0] != config.StepOne {
 		return
 	}
-	var victims []string
+	victims := 0
 	for _, a := range w.apps {
-		// An app that lacked its readers in step 1 couldn't be tried there.
-		if !a.victim || a.scaled || a.hadSickPod || !a.present || a.kind == export && a.strategy != rollingUpdate {
-			continue
-		}
-		for _, p := range a.pods {
-			if p.version == newVersion && !p.removed && !p.failedOnStable && (a.kind == export || rollout.Choose(w.channel, &p.poll.report).Rollout != 0) {
-				victims = append(victims, p.name)
-			}
+		if a.victim && a.couldBeTried() {
+			victims += a.real.count((*pod).isVictim)
 		}
 	}
-	if len(victims) > 1 {
-		w.fail("small blast: %d readers run the bad change, such as %s and %s", len(victims), victims[0], victims[1])
+	if victims > 1 {
+		w.fail("small blast: %d readers run the bad change", victims)
 	}
 }
 
-// checkSharing checks that an export's trial has held for a bake before all its pods get a candidate.
-func (a *app) checkSharing(version string, d *client.Document) {
-	if d.Candidate && version == d.ETag && !d.Channel.Rescue && a.strategy == rollingUpdate && a.longestRun < seconds(a.w.channel.Policy.Bake) {
-		a.w.fail("small blast: %s shared the candidate after a trial of %d s", a.name, a.longestRun)
-	}
+// couldBeTried reports whether the app had what step 1 needs.
+func (a *app) couldBeTried() bool {
+	lacksTrial := a.kind == export && (!a.allowsTrial() || a.cramped > 0)
+	return a.present && a.scaledAt == 0 && !a.hadSickPod && !lacksTrial
 }
 
-// checkEnd checks a rollout that has just ended by itself.
-func (w *world) checkEnd() {
-	r := &w.channel.Rollout
-	result := resultOf(r)
+// isVictim reports whether the running rollout gives the new version to a pod that had no need of it.
+func (p *pod) isVictim() bool {
 	switch {
-	case r.State == config.RolloutCompleted && w.change != reverted:
-		w.checkEvidence(r)
-	case r.State != config.RolloutWithdrawn || w.change == badForAll || w.change == badForOne:
-	case w.change == cure || w.change == renamed:
-		if w.excuse == "" && !w.mayBeUnaware() {
-			w.fail("no harm: the cure was withdrawn: %s", r.Reason)
-		}
-	case w.excuse == "an outage":
-	case !result.inconclusive && (w.excuse == "" || result.blamesSilence):
-		w.fail("blame: a good change was withdrawn: %s", r.Reason)
-	case w.excuse == "" && (w.apps[0].fullLevel || w.change == good && !slices.ContainsFunc(w.apps, func(a *app) bool { return a.hadSickPod })) &&
-		!slices.ContainsFunc(w.apps, func(a *app) bool { return a.leftWithoutFacts >= 3 }):
-		w.fail("blame: a good change was withdrawn without ambiguous evidence: %s", r.Reason)
+	case p.version != newVersion:
+		return false
+	case p.app.kind == export:
+		return p.isTrial() || p.workload.shared == newVersion
+	}
+	return !p.failedOnStable && rollout.Choose(p.w.channel, &p.poll.report).Rollout != 0
+}
+
+// checkEnd checks a rollout that may just have ended by itself.
+func (w *world) checkEnd() {
+	state := w.channel.Rollout.State
+	if state == config.RolloutCompleted && w.change != reverted {
+		w.checkEvidence()
+	}
+	if state == config.RolloutWithdrawn && !w.isBad(w.attempt().version) {
+		w.checkBlame()
 	}
 }
 
-// mayBeUnaware reports whether the leader may not know that a reader needs the candidate.
+// checkBlame checks promises 3 and 4 for the withdrawal of a version that isn't bad.
+func (w *world) checkBlame() {
+	last, result, reason := w.attempt(), w.result(), w.channel.Rollout.Reason
+	// Below level 6, the leader can't give a failed reader the stable release to compare.
+	cannotCompare := last.level < config.FleetLevel && (w.change != good || w.anyApp(func(a *app) bool { return a.hadSickPod }))
+	switch {
+	case result.blamesSilence && !result.inconclusive:
+		w.fail("blame: silence counted as evidence: %s", reason)
+	case last.mishap != noMishap, cannotCompare && result.inconclusive:
+	case !w.comesWithImage():
+		w.fail("blame: a good change was withdrawn without a mishap: %s", reason)
+	case !w.mayBeUnaware():
+		w.fail("no harm: the cure was withdrawn: %s", reason)
+	}
+}
+
+// mayBeUnaware reports whether the leader may not know that a reader needs a renamed key.
 func (w *world) mayBeUnaware() bool {
 	a := w.apps[0]
-	return w.change == renamed && (a.kind == export || w.now-w.shaken < 360 && w.shaken > 0 ||
-		!slices.ContainsFunc(a.pods, func(p *pod) bool { return p.failedOnStable && !p.removed && w.now-p.created > 8 }))
+	reported := a.real.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
+	return w.change == renamed && (a.kind == export || w.leaderIsNew() || reported == 0)
+}
+
+// leaderIsNew reports whether the leader may not have heard from a reader in a crash back-off.
+func (w *world) leaderIsNew() bool {
+	return w.electedAt > 0 && w.now-w.electedAt <= seconds(readertable.MaxBackOff)
 }
 
 // checkEvidence checks promise 2, and that the result is true.
-func (w *world) checkEvidence(r *config.Rollout) {
-	result := resultOf(r)
+func (w *world) checkEvidence() {
+	result, reason := w.result(), w.channel.Rollout.Reason
 	if w.apps[0].blind && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
-		w.fail("truth: no program read the change, but the result is: %s", r.Reason)
+		w.fail("truth: no program read the change, but the result is: %s", reason)
+	}
+	if !w.coversDocuments() || w.restored {
+		return
 	}
 	for _, a := range w.apps {
-		dropped := result.droppedDocument && (a.scaled || a.hadSickPod || a.image == brokenImage || a.generation > 0 || w.outageUntil > 0 || a.victim && w.shaken > commitAt)
-		if a.changed && a.present && !dropped && w.coversDocuments() && !w.restored && a.longestRun < seconds(w.channel.Policy.Bake) {
-			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, a.longestRun, r.Reason)
+		ran := a.longestRun[w.attempt().version]
+		exempt := result.droppedDocument && a.mayBeDropped() || a.kind == export && a.lacksReplicas()
+		if a.changed && a.present && !exempt && ran < seconds(w.channel.Policy.Bake) {
+			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
 		}
 	}
 }
 
-// starve checks promise 4 for a pod that fails on the stable release, and has told the leader.
-func (p *pod) starve() {
+// mayBeDropped reports whether the app may have lost its readers without the leader seeing them die on the candidate.
+func (a *app) mayBeDropped() bool {
+	w := a.w
+	diedUnseen := a.victim && w.electedAt > commitAt
+	return a.scaledAt > 0 || a.hadSickPod || a.edits > 0 || w.outageUntil > 0 || diedUnseen
+}
+
+// lacksReplicas reports whether the app has no replicas, or has got some too late for the leader to know.
+func (a *app) lacksReplicas() bool {
+	w := a.w
+	return a.replicas == 0 || a.wokenAt > 0 && w.now-max(a.wokenAt, w.operatorDownUntil) <= reactionTime
+}
+
+// checkStarving checks promise 4 for a pod that fails on the stable release, and has told the leader.
+func (p *pod) checkStarving() {
 	a, w := p.app, p.w
-	switch needed := w.change == reverted && w.keys == oldVersion && a.fullLevel || p.image == needsNewVersion; {
-	case !needed || !w.running() || a.kind == export:
-	case a.starvedSince <= max(w.shaken, w.downUntil, a.disturbed-100, w.lateUntil) || a.scaled:
+	needsRevert := w.change == reverted && w.keys == oldVersion && w.attempt().level >= config.FleetLevel
+	needsCandidate := needsRevert || p.set.image == needsNewVersion
+	if !needsCandidate || !w.running() || a.kind == export {
+		return
+	}
+	lastDisruption := max(w.electedAt, w.downUntil, w.lateUntil, a.disturbedAt-starvingLimit)
+	if a.starvedSince <= lastDisruption || a.scaledAt > 0 {
 		a.starvedSince = w.now
-	case w.now-a.starvedSince > 100 && w.now-a.disturbed > 100:
+	}
+	if w.now-max(a.starvedSince, a.disturbedAt) > starvingLimit {
 		w.fail("no harm: pods of %s have failed for lack of the candidate for %d s", a.name, w.now-a.starvedSince)
 	}
 }
 
 // checkStatus checks promise 5 for the ConfigChannel.
-func (w *world) checkStatus(reason string) {
-	if a := w.apps[0]; reason == v1.ReasonSynced && w.change == reverted && w.keys == newVersion && !a.scaled &&
-		w.now-max(a.lastWorked, a.disturbed, w.downUntil) > seconds(readertable.SilentAfter)+10 && (w.shaken == 0 || w.now-w.shaken > 360) {
-		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.lastWorked)
+func (w *world) checkStatus() {
+	a := w.apps[0]
+	stableIsBad := w.change == reverted && w.keys == newVersion
+	if w.ready.Reason != v1.ReasonSynced || !stableIsBad || a.scaledAt > 0 || w.leaderIsNew() {
+		return
+	}
+	if w.now-max(a.workedAt, a.disturbedAt, w.downUntil) > seconds(readertable.SilentAfter)+10 {
+		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.workedAt)
 	}
 }
 
-// checkStuck judges a rollout that still runs long after the last event. It may wait for a
-// document that has no working reader, or whose readers ended on the candidate.
-func (w *world) checkStuck() {
-	if w.level < config.FleetLevel && w.outageUntil > 0 {
-		return // Only level 6 can give the stable release back to readers that failed on both.
+// checkEndlessWait judges a rollout that hasn't ended long after the last event.
+func (w *world) checkEndlessWait() {
+	switch {
+	case w.keysAreSettled():
+	case w.causeOfWait() == "":
+		w.fail("blame: the rollout never ends: %s", w.ready.Message)
+	case w.running() && !w.statusNamesWayOn():
+		w.fail("truth: the rollout waits for a person, and no status names the way on: %s", w.ready.Message)
 	}
-	if !w.running() && w.restored && w.excuse != "" {
-		return // The restore lost a withdrawal, which the operator doesn't retry.
+}
+
+// causeOfWait returns why a rollout may wait for a person, or "".
+func (w *world) causeOfWait() string {
+	ambiguous := w.attempt().mishap != noMishap
+	isDown := func(a *app) bool { return a.changed && w.now-a.workedAt > 60 }
+	switch {
+	case !w.running() && w.restored && ambiguous:
+		return "a restore lost the withdrawal"
+	case !w.running():
+		return ""
+	case w.level < config.FleetLevel && w.outageUntil > 0:
+		return "an outage at level 5"
+	case w.channel.Fleet.Halted != "" && (ambiguous || w.seemedFailing && w.showsWithinBake()):
+		return "a halt"
+	case w.personHoldsChange(), w.anyApp((*app).hasNoRoomToUpdate):
+		return "no room"
+	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadSickPod }):
+		return "a document's only reader is sick"
+	case w.anyApp(func(a *app) bool { return isDown(a) && a.victim && w.isBad(w.keys) }):
+		return "a document's readers died"
 	}
-	if w.channel.Fleet.Halted != "" && (w.excuse != "" || w.seemedFailing && (w.change == badForAll || w.change == badForOne) || slices.ContainsFunc(w.apps, func(a *app) bool { return a.leftWithoutFacts >= 3 })) {
-		return // Ambiguous evidence during a rescue needs a person.
-	}
-	if w.running() && slices.ContainsFunc(w.apps, func(a *app) bool {
-		return a.changed && w.now-a.lastWorked > 60 && (a.hadSickPod || a.victim && w.change != reverted)
-	}) {
-		return
-	}
-	w.fail("blame: the rollout of a change that is %s never ends; it waits for %s", changeNames[w.change], w.progress.Waiting)
+	return ""
+}
+
+// hasNoRoomToUpdate reports whether a plain Deployment couldn't get all its pods updated either.
+func (a *app) hasNoRoomToUpdate() bool {
+	return a.scarce != plenty && a.replicas-a.maxUnavailable >= a.room
 }

@@ -1,10 +1,6 @@
 package fleet
 
-import (
-	"strings"
-
-	"github.com/conclave-dev/conclave/pkg/config"
-)
+import "strings"
 
 // result is what the reason of an ended rollout tells a person.
 type result struct {
@@ -18,15 +14,19 @@ type result struct {
 	droppedDocument bool
 	// unverified admits that no reader knew whether its program read the change.
 	unverified bool
+	// untried admits that a workload had no replicas.
+	untried bool
 }
 
-// resultOf reads a reason. The record has only this text, and the promises are about what it says.
-func resultOf(r *config.Rollout) result {
+// result reads the reason as a person would, because the promises are about what it says.
+func (w *world) result() result {
+	r := &w.channel.Rollout
 	return result{
 		inconclusive:    strings.HasPrefix(r.Reason, "inconclusive: "),
 		blamesSilence:   strings.Contains(r.Reason, "silent"),
 		passedEveryStep: strings.HasPrefix(r.Reason, "every"),
 		droppedDocument: strings.Contains(r.Reason, "dropped"),
 		unverified:      strings.Contains(r.Reason, "--on-change nothing"),
+		untried:         strings.Contains(r.Reason, "untried"),
 	}
 }

@@ -18,6 +18,11 @@ type store struct {
 	clusterID       string
 	// downUntil is when a lost quorum returns, and lateUntil when reports stop being late.
 	downUntil, lateUntil int
+	// electedAt is when the leader last lost what it knew.
+	electedAt int
+	restored  bool
+	// changedLayers says whether the commits change the document with these layers.
+	changedLayers map[string]bool
 	// queue holds the reports on their way to the leader. sent counts all reports.
 	queue []delivery
 	sent  uint64
@@ -35,53 +40,91 @@ type delivery struct {
 	member uint32
 }
 
-func release(version string) config.ReleaseRef {
-	return config.ReleaseRef{Name: version, CreateRevision: 1}
+func (w *world) setUpStore(policy config.ChannelPolicy) {
+	w.channel = &config.Channel{Name: "live", Policy: policy}
+	w.clusterID = "1"
+	w.revision = w.random.Uint64N(1 << 20)
+	w.changedLayers = map[string]bool{}
+	w.keys = oldVersion
+	w.start(operatorName, false)
+	w.elect()
 }
 
-func (w *world) setUpStore(policy config.ChannelPolicy) {
-	w.channel, w.clusterID, w.revision = &config.Channel{Name: "live", Policy: policy}, "1", w.random.Uint64N(1<<20)
-	w.keys = oldVersion
-	w.start("configchannel:pay/live", false)
-	w.elect()
+func (w *world) running() bool { return w.channel.Rollout.State == config.RolloutRunning }
+
+func (w *world) stable() version { return versionNamed(w.channel.Stable.Name) }
+
+// levelOfLayout is the feature level that each layout of the command SetChannel needs.
+var levelOfLayout = map[byte]uint64{2: config.FleetLevel, 3: config.RetryLevel}
+
+// request writes what a person or the operator has asked for, as the gate does.
+func (w *world) request(next *config.Channel, by string) {
+	if next != w.channel {
+		w.write(rollout.AtLevel(next, w.level), by)
+	}
 }
 
 // write does what Apply does to a record.
 func (w *world) write(next *config.Channel, by string) {
 	command, err := (&config.SetChannel{Namespace: "pay", Name: "live", Channel: next}).Encode()
-	if err != nil || command[1] > 1 && w.level < config.FleetLevel {
+	if err != nil || w.level < levelOfLayout[command[1]] {
 		w.fail("the store refuses the record %+v at level %d: %v", next, w.level, err)
 	}
-	old, r := w.channel, &next.Rollout
 	w.revision++
 	next.Revision = w.revision
-	if next.Stable != old.Stable {
+	if next.Stable != w.channel.Stable {
 		next.StableSince = w.revision
 	}
+	r := &next.Rollout
 	if r.Start == 0 {
-		r.Start, r.StartMillis, r.Starter = w.revision, uint64(w.time().UnixMilli()), by
-		w.passes, w.progress = map[string]rollout.Pass{}, rollout.Progress{}
-		w.began()
+		r.Start = w.revision
+		r.StartMillis = uint64(w.time().UnixMilli())
+		r.Starter = by
+		w.passes = map[string]rollout.Pass{}
+		w.progress = rollout.Progress{}
+		w.noteStart(r)
+	}
+	if r.State != config.RolloutRunning && r.EndMillis == 0 {
+		r.EndMillis = uint64(w.time().UnixMilli())
+		w.noteEnd(r)
 	}
 	w.channel = next
-	w.log("record: %v %s step %d first %q cut %x %q held %q fleet %+v", r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Fleet)
+	w.log("record: %v %s step %d first %q cut %x %q held %q %+v %+v", r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Attempt, next.Fleet)
 }
 
 func (w *world) start(by string, now bool) {
-	w.write(rollout.Start(w.channel, release(w.keys), now), by)
+	release := config.ReleaseRef{Name: w.keys.String(), CreateRevision: 1}
+	w.request(rollout.Start(w.channel, release, now), by)
+}
+
+func (w *world) startByHand() { w.start("admin", true) }
+
+func (w *world) withdrawByHand() {
+	if w.running() && w.serves() {
+		w.noteMishap(person, true)
+		w.request(rollout.Withdraw(w.channel, "it was withdrawn on request", config.CausePerson), "admin")
+	}
 }
 
 // elect forgets all that only the leader knew.
 func (w *world) elect() {
-	w.table, w.timers, w.passes, w.shaken = readertable.NewTable(1<<30, w.time()), rollout.Timers{}, map[string]rollout.Pass{}, w.now
+	w.table = readertable.NewTable(1<<30, w.time())
+	w.timers = rollout.Timers{}
+	w.passes = map[string]rollout.Pass{}
+	w.electedAt = w.now
 }
 
 func (w *world) restore() {
 	if w.backup == nil {
 		return
 	}
-	w.lostStable = w.status.Rollout.Stable // The operator can protect only a release that it has seen.
-	w.channel, w.backup, w.clusterID, w.queue, w.restored, w.changedAt = w.backup, nil, w.clusterID+"1", nil, true, w.time()
+	w.lostStable = versionNamed(w.status.Rollout.Stable) // The operator can protect only a release that it has seen.
+	w.channel = w.backup
+	w.backup = nil
+	w.clusterID += "1"
+	w.queue = nil
+	w.restored = true
+	w.changedAt = w.time()
 	w.elect()
 }
 
@@ -90,20 +133,22 @@ func (w *world) serves() bool {
 	return w.now >= w.downUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
 }
 
-// document returns what a choice gives an app.
-func (w *world) document(a *app, choice rollout.Choice) client.Document {
+// document returns what a choice gives the readers of a source.
+func (w *world) document(s *source, choice rollout.Choice) client.Document {
 	p, r := &w.channel.Policy, &w.channel.Rollout
-	d := client.Document{ETag: a.versionIn(choice.Release), Release: choice.Release}
-	d.Candidate = choice.Rollout != 0 && d.ETag != a.versionIn(w.channel.Stable.Name)
+	chosen := s.versionIn(versionNamed(choice.Release))
+	d := client.Document{ETag: chosen.String(), Release: choice.Release}
+	d.Candidate = choice.Rollout != 0 && chosen != s.versionIn(w.stable())
 	d.Channel = client.ChannelAdvice{
 		Level: int(w.level), Last: d.Candidate && choice.Last, Rescue: d.Candidate && choice.Rescue,
+		Revert: d.Candidate && choice.Revert, NeedsTrial: d.Candidate && choice.NeedsTrial,
 		Bake: p.Bake, Timeout: p.Timeout, Silence: p.Silence, TolerancePercent: int(p.TolerancePercent),
 	}
 	if r.State == config.RolloutRunning {
 		d.Channel.Rollout = r.Start
 	}
-	if w.restored && w.lostStable == newVersion && a.changed && d.ETag == oldVersion {
-		w.fail("no harm: after the restore, %s got values older than the lost stable release", a.name)
+	if w.restored && w.lostStable == newVersion && s.changed && chosen == oldVersion {
+		w.fail("no harm: after the restore, %s got values older than the lost stable release", s.request.Name())
 	}
 	return d
 }
@@ -119,34 +164,38 @@ type poll struct {
 }
 
 // ask is a member's answer to a request with a verdict.
-func (w *world) ask(a *app, name string, p *poll, v client.Verdict) client.Document {
+func (w *world) ask(s *source, name string, p *poll, v client.Verdict) client.Document {
 	f := v.Facts
-	p.verdict, p.report = v, readertable.Report{
-		Name: name, Request: a.request, State: readertable.State(cmp.Or(v.State, client.ReaderApplying)), Reason: string(v.Reason),
+	p.verdict = v
+	p.report = readertable.Report{
+		Name: name, Request: s.request, State: readertable.State(cmp.Or(v.State, client.ReaderApplying)), Reason: string(v.Reason),
 		Started: v.ETag == "" && v.State == client.ReaderApplying,
 		Facts: readertable.Facts{
 			Kind: string(f.Kind), Stable: string(f.Stable), Waiting: string(f.Waiting), Pods: f.Pods,
 			Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial,
+			Cause: string(f.Cause), Group: f.Group, Update: string(f.Update), NoReplicas: f.NoReplicas,
 		},
 	}
-	p.choice, p.revision = rollout.Choose(w.channel, &p.report), w.channel.Revision
+	p.choice = rollout.Choose(w.channel, &p.report)
+	p.revision = w.channel.Revision
 	p.ends = w.now + seconds(min(p.choice.MaxWait, readertable.MaxPoll)) - w.random.IntN(3)
-	d := w.document(a, p.choice)
+	d := w.document(s, p.choice)
 	w.send(p.choice.Stamp(p.report, d.ETag == v.ETag, w.revision))
 	return d
 }
 
+// hasNews reports whether the record has changed during an open poll.
+func (w *world) hasNews(p *poll) bool { return p.revision != w.channel.Revision && w.now < p.ends }
+
 // wake ends a poll whose choice has changed.
-func (w *world) wake(a *app, p *poll) (d client.Document, ended bool) {
-	if p.revision == w.channel.Revision || p.ends <= w.now {
-		return d, false
-	}
+func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
 	choice := rollout.Choose(w.channel, &p.report)
 	p.revision = w.channel.Revision
 	if choice == p.choice {
 		return d, false
 	}
-	d, p.ends = w.document(a, choice), 0
+	d = w.document(s, choice)
+	p.ends = 0
 	if choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != readertable.Leaving {
 		sent := choice.Stamp(p.report, false, 0)
 		sent.Sent = true
@@ -181,7 +230,7 @@ func (w *world) deliver() {
 		if d.report.Started && slices.ContainsFunc(waiting, func(earlier delivery) bool {
 			return earlier.report.Name == d.report.Name && earlier.report.State == readertable.Leaving && earlier.report.Rollout != 0
 		}) {
-			w.excuse = "a reader vanished" // The leader hears of its successor first, as after a kill.
+			w.noteMishap(vanishedReader, true) // The leader hears of its successor first, as after a kill.
 		}
 		now := w.time()
 		if d.member != 0 { // Real clocks tell the reports of one second apart.
@@ -207,7 +256,7 @@ func (w *world) runLeader() {
 	if w.now%10 == 0 {
 		w.table.Forget(w.time())
 	}
-	if w.channel.Rollout.State == config.RolloutRunning {
+	if w.running() {
 		w.decide()
 	}
 }
@@ -220,7 +269,7 @@ func (w *world) decide() {
 	}
 	for _, request := range in.Readers.Requests() {
 		in.Effects[request] = rollout.Unchanged
-		if w.apps[slices.IndexFunc(w.apps, func(a *app) bool { return a.request.Layers == request.Layers })].changed {
+		if w.changedLayers[request.Layers] {
 			in.Effects[request] = rollout.Changed
 		}
 	}

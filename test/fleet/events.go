@@ -1,0 +1,161 @@
+package fleet
+
+import "github.com/conclave-dev/conclave/pkg/config"
+
+// planFleetEvent plans one thing that can happen to any fleet.
+func (w *world) planFleetEvent(at int) {
+	a := oneOf(w, w.apps...)
+	switch w.random.IntN(14) {
+	case 0, 1, 2:
+		w.at(at, "rolling restart of "+a.name, func() { a.setImage(a.image) })
+	case 3:
+		w.planScaling(at, a, w.between(1, 2*a.replicas))
+	case 4:
+		w.planScaling(at, a, 0)
+		w.planScaling(at+oneOf(w, 20, 100, 200, 900), a, a.replicas)
+	case 5:
+		w.at(at+w.between(0, 3), "election", w.elect)
+		fallthrough
+	case 6:
+		w.at(at, "drain", func() { w.hitPods(30, (*pod).remove) })
+	case 7:
+		w.at(at, "election", w.elect)
+	case 8:
+		w.planOutage(at, w.between(5, 120), "the quorum", &w.downUntil)
+	case 9:
+		w.at(oneOf(w, at, commitAt-w.between(1, 60)), "a machine dies", func() { w.hitPods(15, (*pod).vanish) })
+	case 10:
+		if a.kind != export {
+			w.planSickPod(a)
+		}
+	case 11:
+		if w.change == good {
+			w.planOutage(at, w.between(20, 200), "the database", &w.outageUntil)
+		}
+	case 12:
+		steps := oneOf(w, []string{"100%"}, []string{"1", "30%", "100%"})
+		w.at(at, "edit of the steps", func() { w.resource.Spec.Steps = steps })
+	default:
+		w.planStoreEvent(at)
+	}
+}
+
+func (w *world) planStoreEvent(at int) {
+	switch {
+	case w.level < config.FeatureLevel:
+		w.at(at, "the feature level rises", func() { w.level = config.FeatureLevel })
+	case w.change == good && w.family == MixedFleet && w.chance(50):
+		w.at(w.between(commitAt-20, at+20), "backup", func() { w.backup = new(*w.channel) })
+		w.at(at+w.between(30, 300), "restore", w.restore)
+	default:
+		w.at(at, "reports come late, twice and out of order", func() { w.lateUntil = w.now + 120 })
+	}
+}
+
+// planExportEvent plans one thing that matters to the first app, which is an export.
+func (w *world) planExportEvent(at int) {
+	a := w.apps[0]
+	if len(w.channel.Policy.Checks) > 0 && w.chance(50) {
+		w.planOutage(at, w.between(20, 400), "Prometheus", &w.prometheusDownUntil)
+		return
+	}
+	switch w.random.IntN(12) {
+	case 0, 1, 2:
+		w.at(at, "the newest pod of "+a.name+" crashes once", a.crashNewestPod)
+	case 3, 4:
+		if w.change == good || w.change == newPassword {
+			w.at(at, "the next commit", func() { w.commit(nextVersion) })
+		}
+	case 5, 6:
+		w.planOutage(at, w.between(5, 200), "the operator", &w.operatorDownUntil)
+	case 7:
+		w.planSickPod(a)
+	case 8, 9:
+		w.planScaling(at, a, a.replicas+1)
+	case 10:
+		w.at(at, "a person withdraws", w.withdrawByHand)
+	default:
+		if w.chance(50) {
+			w.planScaling(oneOf(w, at, commitAt-30), a, 0)
+		} else {
+			w.at(at, "trialPods becomes 0", func() { a.trialPods = 0 })
+		}
+	}
+}
+
+// planOutage takes something down for a while. until is the field that says when it returns.
+func (w *world) planOutage(at, length int, what string, until *int) {
+	w.at(at, what+" fails", func() { *until = max(*until, at+length) })
+	w.at(at+length, "end of a failure of "+what, func() {})
+}
+
+func (w *world) planScaling(at int, a *app, replicas int) {
+	if a.locksVolume {
+		replicas = min(replicas, 1)
+	}
+	w.at(at, "scale "+a.name, func() { a.scale(replicas) })
+}
+
+func (w *world) planSickPod(a *app) {
+	if w.change == good || w.showsWithinBake() {
+		w.at(commitAt-60, "a pod of "+a.name+" falls sick", a.sickenOldestPod)
+	}
+}
+
+// hitPods acts on a share of all pods. A twin loses the pods at the same places in its list.
+func (w *world) hitPods(percent int, act func(*pod)) {
+	for _, a := range w.apps {
+		var hit []bool
+		for _, l := range a.workloads {
+			for i, p := range l.livePods() {
+				if i == len(hit) {
+					hit = append(hit, w.chance(percent))
+				}
+				if hit[i] {
+					act(p)
+				}
+			}
+		}
+	}
+}
+
+// setImage replaces all pods, even if the image stays the same.
+func (a *app) setImage(next image) {
+	a.image = next
+	a.edits++
+	for _, l := range a.workloads {
+		l.restart()
+	}
+}
+
+func (a *app) scale(replicas int) {
+	a.w.log("%s has %d replicas", a.name, replicas)
+	if a.replicas == 0 {
+		a.wokenAt = a.w.now
+	}
+	a.replicas = replicas
+	a.scaledAt = a.w.now
+	for _, l := range a.workloads {
+		l.scale()
+	}
+}
+
+// sickenOldestPod makes a pod fail its probe until it is replaced.
+func (a *app) sickenOldestPod() {
+	for _, l := range a.workloads {
+		if len(l.pods) > 0 {
+			l.pods[0].sick = true
+			a.hadSickPod = true
+			a.w.seemedFailing = true
+		}
+	}
+}
+
+func (a *app) crashNewestPod() {
+	for _, l := range a.workloads {
+		pods := l.livePods()
+		if len(pods) > 0 {
+			pods[len(pods)-1].unlucky = true
+		}
+	}
+}

@@ -1,0 +1,111 @@
+package fleet
+
+import (
+	"cmp"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// Report is the result of one seed.
+type Report struct {
+	// Failure names the first broken promise, or is empty.
+	Failure string
+	Outcome Outcome
+}
+
+// Family is a kind of scenario. Each gets half of the seeds.
+type Family string
+
+const (
+	// MixedFleet has ordinary programs with readers of all kinds. They meet churn, outages, elections and restores.
+	MixedFleet Family = "mixed fleet"
+	// DemandingWorkload has an export. It adds habits, scarce room, late dependencies, revoked
+	// passwords, second exports and commits, slow faults, and an operator or Prometheus that fails.
+	DemandingWorkload Family = "demanding workload"
+)
+
+// Keys says what git holds at the end of a run.
+type Keys string
+
+const (
+	// GoodKeys work for all readers in the end.
+	GoodKeys Keys = "good"
+	// BadKeys harm a reader within a bake.
+	BadKeys Keys = "bad"
+	// SlowlyBadKeys do so only after minutes.
+	SlowlyBadKeys Keys = "bad after minutes"
+)
+
+// End is what became of the keys.
+type End string
+
+// The ends of a run.
+const (
+	Completed End = "completed"
+	Withdrawn End = "withdrawn"
+	Waits     End = "waits"
+)
+
+// Outcome says how a run ended, and why.
+type Outcome struct {
+	Family Family
+	// OldLevel is set if the last rollout began below the newest feature level.
+	OldLevel bool
+	Keys     Keys
+	End      End
+	// Cause is empty if the first rollout ended as it should.
+	Cause string
+}
+
+func (w *world) outcome() Outcome {
+	o := Outcome{Family: w.family, OldLevel: !w.promisesFloor(), Keys: GoodKeys}
+	if w.showsWithinBake() {
+		o.Keys = BadKeys
+	} else if w.change == badLater {
+		o.Keys = SlowlyBadKeys
+	}
+	switch {
+	case w.running():
+		o.End = Waits
+		o.Cause = cmp.Or(w.causeOfWait(), "unexplained")
+	case w.stable() == w.keys:
+		o.End = Completed
+		o.Cause = w.causeOfCompletion()
+	default:
+		o.End = Withdrawn
+		o.Cause = w.causeOfWithdrawal()
+	}
+	return o
+}
+
+func (w *world) causeOfCompletion() string {
+	result := w.result()
+	switch {
+	case result.droppedDocument:
+		return "a document was dropped"
+	case result.untried:
+		return "no replicas"
+	case w.showsWithinBake() && !w.coversDocuments():
+		return "documents weren't told apart"
+	case w.showsWithinBake():
+		return "its victims were away"
+	case w.attempt().retry:
+		return "a retry"
+	}
+	return ""
+}
+
+func (w *world) causeOfWithdrawal() string {
+	last := w.attempt()
+	switch {
+	case w.isBad(w.keys):
+		return ""
+	case last.mishap != noMishap:
+		return string(last.mishap)
+	case w.change == renamed:
+		return "the old image failed first"
+	case last.level < config.FleetLevel:
+		return "a reader that fails on both releases"
+	}
+	return "unexplained"
+}

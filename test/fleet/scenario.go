@@ -1,0 +1,238 @@
+package fleet
+
+import (
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// change is what the new version does to the programs.
+type change string
+
+const (
+	good      change = "good"
+	badForAll change = "bad for all"
+	badForOne change = "bad for one document"
+	// cure comes with an image that fails on the old version.
+	cure change = "cure"
+	// renamed is a cure on which the old image fails.
+	renamed           change = "renamed key"
+	besideBrokenImage change = "good beside a broken image"
+	// reverted is bad for all. Somebody promotes it, and commits the old keys later.
+	reverted change = "promoted and reverted"
+
+	// lateDependency works only once something else has arrived.
+	lateDependency change = "late dependency"
+	// newPassword is taken by the database at some time, and the old one is revoked then or later.
+	newPassword change = "new password"
+	// badLater is bad for all, but shows only after minutes.
+	badLater change = "bad after minutes"
+	// regretted is good. Somebody commits the old keys all the same.
+	regretted change = "good and reverted"
+)
+
+// scenario is what a seed has chosen before the run.
+type scenario struct {
+	family Family
+	change change
+	// fault is what a bad version does to its victims.
+	fault fault
+	// The first app works with the new version from dependencyAt on, and with the old one until revokedAt.
+	dependencyAt, revokedAt int
+	// withoutDependency is what it does otherwise.
+	withoutDependency symptom
+	// firstBackOff is how long the kubelet takes for a container's first restart.
+	firstBackOff int
+}
+
+// isBad reports whether a version harms some program, whatever else happens.
+func (s *scenario) isBad(v version) bool {
+	return v == newVersion && (s.showsWithinBake() || s.change == badLater || s.change == reverted)
+}
+
+// showsWithinBake reports whether the change is one that a rollout must stop.
+func (s *scenario) showsWithinBake() bool { return s.change == badForAll || s.change == badForOne }
+
+func (s *scenario) comesWithImage() bool { return s.change == cure || s.change == renamed }
+
+func (w *world) setUp() {
+	w.family = oneOf(w, MixedFleet, DemandingWorkload)
+	w.revokedAt = never
+	policy := w.choosePolicy()
+	w.chooseChange()
+	w.chooseFault(&policy)
+	w.log("%s, change %q, fault %+v, level %d, policy %+v", w.family, w.change, w.fault, w.level, policy)
+	w.setUpStore(policy)
+	w.setUpOperator(policy)
+	if w.family == MixedFleet {
+		w.chooseMixedFleet()
+	} else {
+		w.chooseDemandingWorkload()
+	}
+	for _, a := range w.apps {
+		a.deploy()
+	}
+
+	w.at(commitAt, "commit", func() { w.commit(newVersion) })
+	w.planChange()
+	lastBakeEnds := commitAt + len(policy.Steps)*seconds(policy.Bake) + 20
+	for range oneOf(w, 0, 1, 1, 2, 3, 5) {
+		if w.family == DemandingWorkload && w.chance(60) {
+			w.planExportEvent(w.between(commitAt, lastBakeEnds+seconds(policy.Bake)))
+		} else {
+			w.planFleetEvent(w.between(commitAt-40, lastBakeEnds))
+		}
+	}
+}
+
+func (w *world) choosePolicy() config.ChannelPolicy {
+	policy := config.DefaultChannelPolicy("app/")
+	if w.chance(96) {
+		policy.Bake = time.Duration(w.between(40, 80)) * time.Second
+		policy.Timeout = time.Duration(w.between(60, 120)) * time.Second
+		policy.Steps = oneOf(w, [][]config.Step{policy.Steps, {0, 100}, {0, 100}, {0, 50}, {0}, {20, 100}, {100}}...)
+		policy.TolerancePercent = oneOf[uint64](w, 0, 1, 1, 30)
+	}
+	if w.chance(8) {
+		policy.Checks = []string{"errors"}
+	}
+	return policy
+}
+
+// chooseChange chooses the change, and a feature level that promises something about it.
+func (w *world) chooseChange() {
+	w.level = config.FeatureLevel
+	if w.family == DemandingWorkload {
+		w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForAll, cure, besideBrokenImage,
+			lateDependency, newPassword, newPassword, badLater, regretted)
+		return
+	}
+	w.change = oneOf(w, good, good, good, good, badForAll, badForAll, badForOne, badForOne, cure, renamed, besideBrokenImage, reverted)
+	if w.chance(15) {
+		w.level = oneOf[uint64](w, config.FleetLevel-1, config.FleetLevel)
+	}
+	if w.comesWithImage() {
+		w.level = max(w.level, config.FleetLevel)
+	}
+}
+
+func (w *world) chooseFault(policy *config.ChannelPolicy) {
+	switch {
+	case w.change == reverted || w.change == renamed:
+		w.fault = fault{symptom: crashes}
+	case w.change == badLater:
+		w.fault = fault{symptom: crashes, after: w.between(90, 300)}
+	case len(policy.Checks) > 0 && w.chance(50):
+		w.fault = fault{symptom: answersErrors}
+	case w.family == DemandingWorkload && w.chance(10):
+		w.fault = fault{symptom: flaps}
+	default:
+		w.fault = oneOf(w,
+			fault{symptom: crashes},
+			fault{symptom: crashes, after: 1},
+			fault{symptom: crashes, after: w.between(10, 30)},
+			fault{symptom: exits},
+			fault{symptom: hangs},
+			fault{symptom: failsProbe, after: w.between(0, 30)},
+			fault{symptom: refuses},
+			fault{symptom: freezes, after: w.between(0, 20)},
+			fault{symptom: failsLiveness, after: w.between(10, 30)})
+	}
+}
+
+// chooseMixedFleet adds apps of all kinds. A few seeds get many pods or many documents.
+func (w *world) chooseMixedFleet() {
+	w.firstBackOff = 10
+	documents := oneOf(w, 1, 1, 1, 2, 2, 3)
+	mostReplicas := oneOf(w, 1, 3, 5, 8)
+	size := w.random.IntN(1000)
+	switch {
+	case size < 2:
+		mostReplicas = 500
+	case size < 5:
+		documents = w.between(50, 80)
+		mostReplicas = 3
+	case size < 20:
+		mostReplicas = 50
+	}
+	blind := w.change == good && w.chance(5)
+	for i := range documents {
+		a := w.addApp(w.chooseKind(documents), mostReplicas)
+		if w.change == badForOne {
+			a.victim = i == documents-1
+		}
+		a.changed = i == 0 || a.victim || w.chance(85)
+		if blind {
+			a.kind = sidecar
+			a.blind = true
+		}
+	}
+}
+
+// chooseKind chooses the next app's kind. An app that will need a rescue gets one that can ask for it.
+func (w *world) chooseKind(documents int) kind {
+	k := oneOf(w, wrapped, wrapped, wrapped, sidecar, sidecar, follow, script, oldAgent, export)
+	needsRescue := w.change == reverted || len(w.apps) == 0 && w.comesWithImage()
+	asksForRescue := k == wrapped || k == sidecar || k == export
+	allowsExports := w.level >= config.FleetLevel && documents <= 3
+	if needsRescue && !asksForRescue || k == export && !allowsExports {
+		return wrapped
+	}
+	return k
+}
+
+// chooseDemandingWorkload adds an export whose workload makes a trial hard, and sometimes a second app.
+func (w *world) chooseDemandingWorkload() {
+	w.firstBackOff = 1
+	a := w.addApp(export, oneOf(w, 1, 2, 4, 8))
+	a.strategy = oneOf(w, rollingUpdate, rollingUpdate, rollingUpdate, a.strategy)
+	a.maxUnavailable = oneOf(w, a.replicas/4, 1)
+	switch w.random.IntN(10) {
+	case 0, 1, 2:
+		a.habit = oneOf(w, stumblesAtStart, exitsWhenDone, helperRestarts)
+		a.habitAfter = w.between(25, 60)
+	case 3, 4:
+		a.strategy = rollingUpdate
+		a.scarce = oneOf(w, nodes, quota)
+		a.room = a.replicas + oneOf(w, 0, 0, 1)
+		a.requireTrial = w.chance(15)
+	case 5:
+		a.locksVolume = true
+		a.replicas = 1
+		a.maxUnavailable = 1
+		a.drain = 0
+	}
+	if w.chance(25) {
+		a.secondExport = oneOf(w, changedSecret, changedSecret, unchangedSecret)
+	}
+	if w.chance(15) && w.fault.symptom != flaps {
+		w.addApp(oneOf(w, wrapped, export), 3)
+	}
+}
+
+// planChange plans the events that belong to the change.
+func (w *world) planChange() {
+	a := w.apps[0]
+	w.withoutDependency = oneOf(w, crashes, crashes, failsProbe)
+	switch w.change {
+	case cure, renamed:
+		w.at(commitAt, "a new image", func() { a.setImage(needsNewVersion) })
+	case besideBrokenImage:
+		w.at(commitAt+w.between(0, 200), "a broken image", func() { a.setImage(brokenImage) })
+		w.at(commitAt+w.between(400, 700), "the old image returns", func() { a.setImage(plainImage) })
+	case reverted:
+		w.at(commitAt, "start without steps", w.startByHand)
+		w.at(commitAt+w.between(60, 600), "revert", func() { w.commit(oldVersion) })
+	case regretted:
+		w.at(commitAt+w.between(60, 600), "revert", func() { w.commit(oldVersion) })
+	case lateDependency:
+		w.dependencyAt = commitAt + w.between(20, oneOf(w, 200, 1200))
+		w.at(w.dependencyAt, "the dependency arrives", func() {})
+	case newPassword:
+		w.dependencyAt = commitAt + oneOf(w, 0, 0, w.between(20, 200), w.between(20, 1200))
+		w.revokedAt = w.dependencyAt + oneOf(w, 0, w.between(0, 300))
+		w.at(w.dependencyAt, "the database takes the new password", func() {})
+		w.at(w.revokedAt, "the database revokes the old password", func() {})
+	case good, badForAll, badForOne, badLater:
+	}
+}

@@ -1,0 +1,242 @@
+package fleet
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// workload is a Deployment or StatefulSet, with the controllers and the scheduler of Kubernetes.
+type workload struct {
+	app  *app
+	name string
+	// sets has the templates that still have pods, oldest first. The last is the current one.
+	sets []*replicaSet
+	// trials are the ReplicaSets of the app's exports.
+	trials []*replicaSet
+	// pods includes trial pods, oldest first.
+	pods []*pod
+	// shared is what a container reads from the ConfigMap and Secret at its start.
+	shared version
+
+	// generation counts the templates, and made the pods.
+	generation, made int
+	// revision counts the changes of all objects. The controllers last ran at controlled.
+	revision, controlled int
+}
+
+// replicaSet is a template with its pods. For a StatefulSet, it stands for a revision.
+type replicaSet struct {
+	name     string
+	image    image
+	created  int
+	template *corev1.PodTemplateSpec
+	// wanted is spec.replicas. live counts the pods that aren't deleted, and ready those of them that are ready.
+	wanted, live, ready int
+	// refused is set while the quota keeps it from creating a pod, since refusedAt.
+	refused   bool
+	refusedAt int
+
+	// copied is what the pods of a trial read. Other sets have noVersion.
+	copied version
+}
+
+func (a *app) addWorkload(name string) *workload {
+	l := &workload{app: a, name: name, shared: oldVersion}
+	l.restart()
+	a.workloads = append(a.workloads, l)
+	return l
+}
+
+func (l *workload) current() *replicaSet { return l.sets[len(l.sets)-1] }
+
+func (l *workload) outdated() []*replicaSet { return l.sets[:len(l.sets)-1] }
+
+// restart gives the workload a new template.
+func (l *workload) restart() {
+	l.generation++
+	l.revision++
+	l.sets = append(l.sets, l.newSet(fmt.Sprint(l.name, "-", l.generation)))
+}
+
+func (l *workload) newSet(name string) *replicaSet {
+	a := l.app
+	set := &replicaSet{name: name, image: a.image, created: a.w.now}
+	if a.kind == export {
+		set.template = a.newTemplate()
+	}
+	return set
+}
+
+// scale applies a new number of replicas. The next step of the strategy does the rest.
+func (l *workload) scale() {
+	l.revision++
+	for _, set := range l.sets {
+		set.wanted = min(set.wanted, l.app.replicas)
+	}
+}
+
+func (l *workload) tick() {
+	waitsForPerson := l.app.strategy == statefulSet && len(l.sets) > 1
+	if l.controlled != l.revision || waitsForPerson {
+		l.controlled = l.revision
+		l.control()
+	}
+	for _, p := range l.pods {
+		p.tick()
+	}
+}
+
+// control runs the controllers and the scheduler once.
+func (l *workload) control() {
+	l.pods = slices.DeleteFunc(l.pods, func(p *pod) bool { return p.gone })
+	current := l.current()
+	l.sets = slices.DeleteFunc(l.sets, func(set *replicaSet) bool { return set != current && set.wanted+set.live == 0 })
+	switch l.app.strategy {
+	case statefulSet:
+		l.updateInPlace()
+	case recreate:
+		l.recreate()
+		l.fillSets()
+	case rollingUpdate:
+		l.roll()
+		l.fillSets()
+	}
+	l.schedule()
+}
+
+// roll is one step of a rolling update, with a maxSurge of 25 %.
+func (l *workload) roll() {
+	a, current := l.app, l.current()
+	wanted, ready := 0, 0
+	for _, set := range l.sets {
+		wanted += set.wanted
+		ready += min(set.ready, set.wanted)
+	}
+	surge := (a.replicas + 3) / 4
+	added := min(a.replicas+surge-wanted, a.replicas-current.wanted)
+	if added > 0 {
+		l.resize(current, current.wanted+added)
+		wanted += added
+	}
+
+	// Old pods go as far as the minimum allows, and the unready ones first.
+	minimum := max(0, a.replicas-a.maxUnavailable)
+	spare := wanted - minimum - max(0, current.wanted-current.ready)
+	for _, set := range l.outdated() {
+		removed := max(0, min(spare, set.wanted-set.ready))
+		l.resize(set, set.wanted-removed)
+		spare -= removed
+	}
+	for _, set := range l.outdated() {
+		removed := max(0, min(ready-minimum, set.wanted))
+		l.resize(set, set.wanted-removed)
+		ready -= removed
+	}
+}
+
+// recreate starts the new pods once all old ones have stopped.
+func (l *workload) recreate() {
+	for _, set := range l.outdated() {
+		l.resize(set, 0)
+	}
+	if !slices.ContainsFunc(l.pods, func(p *pod) bool { return !p.isCurrent() }) {
+		l.resize(l.current(), l.app.replicas)
+	}
+}
+
+func (l *workload) resize(set *replicaSet, wanted int) {
+	if set.wanted != wanted {
+		set.wanted = wanted
+		l.revision++
+	}
+}
+
+// fillSets is the controller of ReplicaSets.
+func (l *workload) fillSets() {
+	for _, set := range slices.Concat(l.sets, l.trials) {
+		for set.live > set.wanted {
+			l.leastUseful(set).remove()
+		}
+		for set.live < set.wanted && l.hasQuota() {
+			l.made++
+			l.addPod(set, fmt.Sprint(set.name, "-", l.made))
+		}
+		refused := set.live < set.wanted
+		if refused != set.refused {
+			set.refused = refused
+			set.refusedAt = l.app.w.now
+			l.revision++
+		}
+	}
+}
+
+func (l *workload) hasQuota() bool { return l.app.scarce != quota || len(l.pods) < l.app.room }
+
+// leastUseful returns a set's newest unready pod, or else its newest.
+func (l *workload) leastUseful(set *replicaSet) (found *pod) {
+	for _, p := range l.pods {
+		if p.set == set && !p.removed && (found == nil || found.ready || !p.ready) {
+			found = p
+		}
+	}
+	return found
+}
+
+// updateInPlace is the controller of a StatefulSet.
+func (l *workload) updateInPlace() {
+	a, current, live := l.app, l.current(), l.livePods()
+	if len(live) > a.replicas {
+		live[len(live)-1].remove()
+		return
+	}
+	mayReplace := len(live) == a.replicas && len(l.pods) == a.replicas && current.ready == current.live
+	for i, p := range live {
+		// A person deletes the failing pods for which the controller would wait.
+		stuck := !p.ready && a.w.now-p.readyChanged > 60
+		if !p.isCurrent() && (stuck || i == 0 && mayReplace) {
+			p.remove()
+		}
+	}
+	for ordinal := 0; len(l.pods) < a.replicas; ordinal++ {
+		name := fmt.Sprint(l.name, "-", ordinal)
+		if l.podNamed(name) == nil {
+			l.addPod(current, name)
+		}
+	}
+}
+
+// schedule gives the free nodes to the pods that have waited longest.
+func (l *workload) schedule() {
+	for i, p := range l.pods {
+		fits := l.app.scarce != nodes || i < l.app.room
+		if !p.scheduled && !p.removed && fits {
+			p.bind()
+		}
+	}
+}
+
+func (l *workload) podNamed(name string) *pod {
+	for _, p := range l.pods {
+		if p.name == name {
+			return p
+		}
+	}
+	return nil
+}
+
+// livePods returns the pods that aren't deleted.
+func (l *workload) livePods() []*pod {
+	return slices.DeleteFunc(slices.Clone(l.pods), func(p *pod) bool { return p.removed })
+}
+
+// count returns for how many live pods a condition holds.
+func (l *workload) count(holds func(*pod) bool) (n int) {
+	for _, p := range l.pods {
+		if !p.removed && holds(p) {
+			n++
+		}
+	}
+	return n
+}

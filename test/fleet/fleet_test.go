@@ -31,9 +31,13 @@ func TestSeeds(t *testing.T) {
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // A run keeps little, so the default collects all the time.
 	all := outcomes{}
+	var luckyTwins []uint64
 	for seed := *first; seed < *first+*seeds; seed++ {
 		report := fleet.Run(seed, nil)
 		all[report.Outcome] = append(all[report.Outcome], seed)
+		if report.LuckyTwin && report.Failure == "" {
+			luckyTwins = append(luckyTwins, seed)
+		}
 		if report.Failure != "" {
 			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/fleet -run TestSeeds -seed %[1]d", seed, report.Failure)
 			if *stop {
@@ -42,6 +46,7 @@ func TestSeeds(t *testing.T) {
 		}
 	}
 	t.Log("outcomes, with their first seeds:\n" + all.String())
+	t.Logf("%d seeds had a lucky twin: %v", len(luckyTwins), luckyTwins[:min(len(luckyTwins), 10)])
 	checkRates(t, all)
 }
 

@@ -158,10 +158,17 @@ func (w *world) personHoldsChange() bool {
 	if !w.running() {
 		return w.attempt().mishap == person && w.attempt().version == w.keys
 	}
-	return w.anyApp(func(a *app) bool { return a.requireTrial && a.trialPods > 0 && a.replicas >= a.room })
+	return w.anyApp(func(a *app) bool { return a.requireTrial && a.trialPods > 0 && a.cramped > 0 })
 }
 
 // serviceIsDown reports whether limit 4 applies now.
 func (w *world) serviceIsDown() bool {
 	return !w.serves() || w.now < w.operatorDownUntil || w.now < w.prometheusDownUntil
+}
+
+// awaitsRestart reports whether limit 6 applies to a pod: it is down whatever the content is,
+// and a restart at a lucky moment would have replaced it.
+func (p *pod) awaitsRestart() bool {
+	backsOffAfterOutage := !p.main.up && p.lastCause == outage
+	return !p.isTrial() && !p.works() && (p.sick || p.set.image == brokenImage || backsOffAfterOutage)
 }

@@ -129,6 +129,7 @@ func (w *world) runOperator() {
 			}
 			w.ready = n.Why
 			w.checkStatus()
+			w.checkRetryStatus()
 			return
 		}
 		w.log("operator: action %d %s", n.Action, n.Reason)

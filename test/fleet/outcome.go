@@ -11,6 +11,8 @@ type Report struct {
 	// Failure names the first broken promise, or is empty.
 	Failure string
 	Outcome Outcome
+	// LuckyTwin is set if the twin did better only because its restart came at another moment.
+	LuckyTwin bool
 }
 
 // Family is a kind of scenario. Each gets half of the seeds.

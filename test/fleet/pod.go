@@ -157,7 +157,7 @@ func (p *pod) runProgram() {
 	switch {
 	case symptom == healthy && age >= p.app.startup:
 		p.show(verdict.Works)
-	case symptom == crashes, symptom == exits, symptom == failsLiveness:
+	case symptom.endsContainer():
 		if p.app.kind != export {
 			p.endReader(symptom)
 		}

@@ -120,11 +120,10 @@ func (p *pod) ownFaultOn(v version) fault {
 
 // shows returns how a symptom looks in an app of this kind.
 func (k kind) shows(s symptom) symptom {
-	endsContainer := s == crashes || s == exits || s == failsLiveness
 	switch {
-	case k == sidecar && (endsContainer || s == freezes), k == export && s == freezes:
+	case k == sidecar && (s.endsContainer() || s == freezes), k == export && s == freezes:
 		return failsProbe // The reader runs on, and sees only the probe.
-	case (k == follow || k == script) && endsContainer, k == export && s == refuses:
+	case (k == follow || k == script) && s.endsContainer(), k == export && s == refuses:
 		return crashes
 	}
 	return s
@@ -142,6 +141,8 @@ func (f fault) at(age int) symptom {
 	}
 	return healthy
 }
+
+func (s symptom) endsContainer() bool { return s == crashes || s == exits || s == failsLiveness }
 
 // exitCode returns the code with which a symptom ends the container.
 func (s symptom) exitCode() int {

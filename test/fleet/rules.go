@@ -6,6 +6,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // This file checks the rules for exports and retries that no promise implies.
@@ -25,6 +26,7 @@ func (a *app) checkSharing(v version) {
 	if v == a.source.versionIn(w.stable()) || v == mixedVersion || !a.allowsTrial() || a.replicas == 0 {
 		return
 	}
+	a.checkRevertTrial(v)
 	policy, held := &w.channel.Policy, a.longestTrial[v]
 	failedJustNow := a.failedAt > 0 && w.now-a.failedAt <= reactionTime
 	mayGoUntried := a.maxUnavailable > 0 && !a.requireTrial && !a.failedTrial
@@ -73,10 +75,47 @@ func (w *world) checkStart(next *attempt) {
 	switch {
 	case next.retry && w.attempt().mishap == person:
 		w.fail("retry: the operator retried what a person withdrew")
+	case next.retry && !w.restored && !w.retryIsDue() && !w.anyApp((*app).hasFailedOnStable):
+		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works", w.retries()+2, w.now-w.attempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
 		w.fail("retry: the channel has had %d rollouts", len(w.attempts))
 	case w.running() && next.version == nextVersion && w.anyApp((*app).updatesSmoothly):
 		w.fail("next commit: new keys replaced a rollout whose candidate works in real pods")
+	}
+}
+
+// retryIsDue reports whether the schedule allows a retry now.
+func (w *world) retryIsDue() bool {
+	pauses := [scheduledRetries]int{60, 180, 540}
+	done := w.retries()
+	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(pauses) && w.now-w.attempt().endedAt >= pauses[done]
+}
+
+// hasFailedOnStable reports whether the app may have given cause for a retry outside the schedule.
+func (a *app) hasFailedOnStable() bool {
+	return a.failedOnStable || a.w.seemedFailing || a.habit != noHabit
+}
+
+// checkRetryStatus checks that Ready doesn't flap during a retry that no reader has accepted.
+func (w *world) checkRetryStatus() {
+	last := w.attempt()
+	if !w.running() || !last.retry || w.restored || w.keys != last.version || w.ready.Reason != v1.ReasonProgressing {
+		return
+	}
+	if !w.anyApp(func(a *app) bool { return a.longestRun[last.version] > 0 || w.fault.symptom == answersErrors }) {
+		w.fail("truth: the ConfigChannel left the reason Withdrawn before a reader worked in the retry")
+	}
+}
+
+// checkRevertTrial checks that the trial of a revert is short, if nothing else could have delayed it.
+func (a *app) checkRevertTrial(v version) {
+	w := a.w
+	undisturbed := len(w.apps) == 1 && w.calmAt < w.attempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
+	if w.change != regretted || v != oldVersion || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.habit != noHabit {
+		return
+	}
+	if a.longestTrial[v] > len(w.channel.Steps())*2*revertBake+reactionTime {
+		w.fail("revert: the trial of %s took %d s", a.name, a.longestTrial[v])
 	}
 }
 
@@ -99,11 +138,14 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	}
 	failingFor := w.now - max(a.soundAt, a.workedAt, a.disturbedAt, w.operatorDownUntil, w.downUntil)
 	synced := plan.Reason == ""
-	if synced && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
+	// An exit on the stable content after a time of readiness is a habit by definition.
+	faultIsHabit := w.isBad(w.stable()) && w.fault.after >= provenAfter && w.fault.symptom.endsContainer()
+	if synced && !faultIsHabit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
 		w.fail("truth: %s is Synced, but its workload has failed for %d s", a.name, failingFor)
 	}
 	accepts := plan.Share && plan.Members[0].Verdict.State == client.ReaderAccepted
-	if accepts && a.habit == noHabit && a.real.count((*pod).isUp) < a.minimum() {
+	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a habit.
+	if accepts && a.real.count(mayWork) < a.minimum() {
 		w.fail("truth: %s accepts the candidate below its minimum", a.name)
 	}
 }

@@ -190,7 +190,7 @@ func (w *world) chooseDemandingWorkload() {
 	switch w.random.IntN(10) {
 	case 0, 1, 2:
 		a.habit = oneOf(w, stumblesAtStart, exitsWhenDone, helperRestarts)
-		a.habitAfter = w.between(25, 60)
+		a.habitAfter = w.between(35, 60)
 	case 3, 4:
 		a.strategy = rollingUpdate
 		a.scarce = oneOf(w, nodes, quota)

@@ -44,15 +44,18 @@ func (l *workload) isHealthyOn(keys version) bool {
 func (a *app) checkFloor() {
 	w := a.w
 	working := a.real.count((*pod).works)
-	isBelow := working < a.minimum() && working < a.twin.count((*pod).works)
-	if !isBelow || !w.promisesFloor() || w.serviceIsDown() || w.personHoldsChange() {
-		a.belowFloor = 0
-		return
+	floor := a.minimum()
+	if working < floor {
+		floor = min(floor, a.twin.count((*pod).works))
 	}
-	a.belowFloor++
-	if a.belowFloor > floorGrace {
-		w.fail("floor: for %d s, %s has had fewer working pods than its twin and its minimum; now %d, %d and %d",
-			a.belowFloor, a.name, working, a.twin.count((*pod).works), a.minimum())
+	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() && !w.personHoldsChange()
+	byContent := isBelow && working+a.real.count((*pod).awaitsRestart) < floor && !a.hasNoRoomToUpdate()
+	a.belowFloor = streak(a.belowFloor, isBelow)
+	a.belowByContent = streak(a.belowByContent, byContent)
+	if a.belowByContent > floorGrace {
+		w.fail("floor: for %d s, %s has had fewer working pods than its twin and its minimum; now %d of %d", a.belowFloor, a.name, working, floor)
+	} else if a.belowFloor > floorGrace {
+		w.luckyTwin = true
 	}
 }
 
@@ -70,7 +73,11 @@ func (w *world) checkArrival() {
 		return
 	}
 	for _, a := range w.apps {
-		if a.twin != nil && !a.real.isHealthyOn(w.keys) {
+		switch {
+		case a.twin == nil, a.real.isHealthyOn(w.keys):
+		case w.anyApp((*app).hasNoRoomToUpdate):
+			w.luckyTwin = true
+		default:
 			w.fail("arrival: the twin of %s is healthy on %s, but the workload isn't: %s", a.name, w.keys, w.ready.Message)
 		}
 	}

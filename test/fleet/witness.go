@@ -36,6 +36,8 @@ type witness struct {
 	// present is set if the app had a working reader when the rollout began.
 	present    bool
 	hadSickPod bool
+	// failedOnStable is set once one of its programs has failed on the stable release.
+	failedOnStable bool
 	// These are the last times at which a program worked, a pod was deleted, and the replicas changed.
 	workedAt, disturbedAt, scaledAt int
 	// wokenAt is when it last got replicas after having none.
@@ -55,7 +57,7 @@ type witness struct {
 	// cramped counts the seconds of this rollout in which some pod lacked room.
 	cramped int
 	// These count the seconds in a row for which a check has found something amiss.
-	belowFloor, trialInTheWay, trialUnwanted int
+	belowFloor, belowByContent, trialInTheWay, trialUnwanted int
 }
 
 // podWitness is what happened to a pod.
@@ -70,6 +72,8 @@ type podWitness struct {
 	// It has had cleanVersion without a failure since cleanSince.
 	cleanVersion version
 	cleanSince   int
+	// lastCause is that of its last failure.
+	lastCause mishap
 	// countedAt is the time of its last failure that counted as a new one.
 	countedAt int
 }
@@ -147,11 +151,15 @@ func (p *pod) noteFailure(cause mishap) {
 	if p.isTrial() {
 		p.app.trialFailedAt = now
 	}
+	if p.workload == p.app.real && p.version == p.app.source.versionIn(p.w.stable()) {
+		p.app.failedOnStable = true
+	}
 	p.failing = true
+	p.lastCause = cause
 	p.resting = false
 	p.cleanSince = now
 	p.failedOnStable = p.failedOnStable || !p.candidate
-	if p.countedAt < p.gotAt || now-p.countedAt >= failureEvery {
+	if cause == strayCrash || p.countedAt < p.gotAt || now-p.countedAt >= failureEvery {
 		p.countedAt = now
 		p.noteMishap(cause)
 	}

@@ -191,11 +191,11 @@ func (l *workload) updateInPlace() {
 		live[len(live)-1].remove()
 		return
 	}
-	mayReplace := len(live) == a.replicas && len(l.pods) == a.replicas && current.ready == current.live
+	allReady := len(l.pods) == a.replicas && l.count(func(p *pod) bool { return p.ready }) == a.replicas
 	for i, p := range live {
 		// A person deletes the failing pods for which the controller would wait.
 		stuck := !p.ready && a.w.now-p.readyChanged > 60
-		if !p.isCurrent() && (stuck || i == 0 && mayReplace) {
+		if !p.isCurrent() && (stuck || i == 0 && allReady) {
 			p.remove()
 		}
 	}

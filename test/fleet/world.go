@@ -15,8 +15,8 @@ const (
 	commitAt = 130
 	// never is later than the end of any run.
 	never = 1 << 30
-	// longestRetryWait is more than the ConfigChannel waits before its last retry.
-	longestRetryWait = 10 * 60
+	// settlingTime lets every back-off and update end.
+	settlingTime = 10 * 60
 	// patience is how long after the last event a run may take, beyond its rollouts' steps.
 	patience = 1500
 )
@@ -41,6 +41,8 @@ type world struct {
 	attempts []*attempt
 	// seemedFailing is set once a pod has fallen sick or vanished. Its successor may be rescued without need.
 	seemedFailing bool
+	// luckyTwin is set if the run needed limit 6.
+	luckyTwin bool
 	// failure is the first broken promise.
 	failure string
 }
@@ -55,7 +57,7 @@ func Run(seed uint64, trace io.Writer) Report {
 	}
 	w.checkArrival()
 	w.checkEndlessWait()
-	return Report{Failure: w.failure, Outcome: w.outcome()}
+	return Report{Failure: w.failure, Outcome: w.outcome(), LuckyTwin: w.luckyTwin}
 }
 
 // tick plays one second.
@@ -79,25 +81,26 @@ func (w *world) isOver() bool {
 	policy := &w.channel.Policy
 	longestRollout := (len(w.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
 	lastStart := w.attempts[min(len(w.attempts), maxAttempts)-1].startedAt
-	return w.isAtRest() || w.now >= max(w.calmAt, lastStart)+patience+longestRollout
+	deadline := max(w.calmAt, lastStart) + longestRollout
+	if !w.running() || !w.apps[0].hasNoRoomToUpdate() {
+		deadline += patience
+	}
+	return w.isAtRest() || w.now >= deadline
 }
 
 func (w *world) isAtRest() bool {
-	if !w.keysAreSettled() {
+	if !w.keysAreSettled() || w.status.Rollout.NextRetryTime != nil {
 		return false
 	}
-	if w.now-max(w.attempt().endedAt, w.calmAt) > longestRetryWait {
+	quietFor := w.now - max(w.attempt().endedAt, w.calmAt)
+	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
+	switch {
+	case quietFor > settlingTime:
 		return true
+	case withdrawn && (quietFor <= reactionTime || !w.isBad(w.keys)):
+		return false // A retry may still come.
 	}
-	if w.channel.Rollout.State == config.RolloutWithdrawn {
-		return false
-	}
-	for _, a := range w.apps {
-		if a.kind == export && !a.real.isHealthyOn(w.keys) {
-			return false
-		}
-	}
-	return true
+	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.real.isHealthyOn(w.stable()) })
 }
 
 // keysAreSettled reports whether the last rollout had git's keys, and has ended.

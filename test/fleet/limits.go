@@ -1,6 +1,10 @@
 package fleet
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
 
 // This file has the limits of Blame, Floor and Arrival. A mishap belongs to the rollout in which
 // it struck a reader of the candidate, so it explains one withdrawal, and no later one.
@@ -122,15 +126,15 @@ func (w *world) noteDeparture(who string) {
 	}
 }
 
-// mayStayWithdrawn reports whether a limit of Arrival covers the last withdrawal.
-func (w *world) mayStayWithdrawn() bool {
+// mayStayStopped reports whether a limit of Arrival covers the last withdrawal or halt.
+func (w *world) mayStayStopped() bool {
 	last := w.attempt()
 	switch {
 	case last.mishap == person:
 		return true // Limit 3.
 	case last.mishap == noMishap, w.anyApp((*app).needsChange):
 		return false
-	case last.looksLikeEvidence && !w.result().inconclusive:
+	case last.looksLikeEvidence && w.channel.Attempt.Cause == config.CauseEvidence:
 		return true // Limit 1 and, without a trial, limit 2.
 	}
 	return w.retries() >= scheduledRetries // Limit 2.

@@ -98,6 +98,7 @@ func (w *world) checkEvidence() {
 		return
 	}
 	for _, a := range w.apps {
+		a.checkLastBake()
 		ran := a.longestRun[w.attempt().version]
 		exempt := result.droppedDocument && a.mayBeDropped() || a.kind == export && a.lacksReplicas()
 		if a.changed && a.present && !exempt && ran < seconds(w.channel.Policy.Bake) {

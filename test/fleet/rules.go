@@ -136,6 +136,9 @@ func (a *app) checkPlan(plan *trial.Plan) {
 			w.fail("trial: the operator deleted the ready pod %s", name)
 		}
 	}
+	if plan.Share && len(plan.Trials) == 0 && plan.Members[0].Verdict.State != client.ReaderRejected {
+		a.checkTrialEnd()
+	}
 	failingFor := w.now - max(a.soundAt, a.workedAt, a.disturbedAt, w.operatorDownUntil, w.downUntil)
 	synced := plan.Reason == ""
 	// An exit on the stable content after a time of readiness is a habit by definition.
@@ -147,6 +150,30 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a habit.
 	if accepts && a.real.count(mayWork) < a.minimum() {
 		w.fail("truth: %s accepts the candidate below its minimum", a.name)
+	}
+}
+
+// checkTrialEnd checks that a trial which ends during the update has had its bake, as in a rescue or revert.
+func (a *app) checkTrialEnd() {
+	w := a.w
+	couldGoOn := a.allowsTrial() && a.scarce == plenty && a.edits == 0
+	isYoung := func(p *pod) bool { return p.isTrial() && p.ready && w.now-p.created < seconds(w.channel.Policy.Bake) }
+	if couldGoOn && a.real.count(isYoung) > 0 {
+		w.fail("trial: %s ended its trial before a whole bake", a.name)
+	}
+}
+
+// checkLastBake checks that a crash in the update has restarted the bake of a rollout that completes now.
+func (a *app) checkLastBake() {
+	w, policy := a.w, &a.w.channel.Policy
+	mayBeExcused := a.failedOnStable || a.replicas*int(policy.TolerancePercent) >= 100
+	crashedInBake := func(p *pod) bool {
+		last := &p.main.last
+		leaderKnows := w.now-last.finished > reactionTime && last.finished > w.operatorDownUntil
+		return p.isCurrent() && last.code == killed && leaderKnows && w.now-last.finished < seconds(policy.Bake)
+	}
+	if !mayBeExcused && a.real.count(crashedInBake) > 0 {
+		w.fail("evidence: a pod of %s crashed during the last bake", a.name)
 	}
 }
 

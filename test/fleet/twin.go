@@ -69,7 +69,8 @@ func (w *world) checkArrival() {
 	if twinFails || w.isBad(w.keys) || !w.promisesFloor() || w.personHoldsChange() {
 		return
 	}
-	if w.channel.Rollout.State == config.RolloutWithdrawn && w.mayStayWithdrawn() {
+	stopped := w.channel.Rollout.State == config.RolloutWithdrawn || w.channel.Fleet.Halted != ""
+	if stopped && w.mayStayStopped() {
 		return
 	}
 	for _, a := range w.apps {

@@ -144,7 +144,7 @@ func (c *Client) PutAccess(ctx context.Context, namespace string, d *access.Docu
 		return 0, fmt.Errorf("client: access document: %w", err)
 	}
 	put := call{method: http.MethodPut, path: accessPath(namespace), header: http.Header{"Content-Type": {"application/json"}}, body: body}
-	put.try(o.DryRun)
+	put.setDryRun(o.DryRun)
 	return c.write(ctx, put, precondition{revision: o.IfRevision, absent: o.IfUnset})
 }
 
@@ -155,6 +155,6 @@ func (c *Client) DeleteAccess(ctx context.Context, namespace string, o AccessOpt
 		return 0, errors.New("client: a namespace is needed")
 	}
 	remove := call{method: http.MethodDelete, path: accessPath(namespace), header: http.Header{}}
-	remove.try(o.DryRun)
+	remove.setDryRun(o.DryRun)
 	return c.write(ctx, remove, precondition{revision: o.IfRevision, absent: o.IfUnset})
 }

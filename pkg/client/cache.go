@@ -23,15 +23,15 @@ type Cache struct {
 	options   WatchOptions
 
 	mu sync.RWMutex
-	// entries are what is told, and coming the state that is being told anew,
-	// which replaces it at once.
-	entries, coming map[string]*Entry
-	revision        uint64
-	// heard is when entries were last known to be all up to revision.
-	heard time.Time
-	// changed is closed when entries change next; ready when they are first told.
+	// entries are what readers see. loading collects a new initial state, which replaces them at
+	// its EventSync.
+	entries, loading map[string]*Entry
+	revision         uint64
+	// confirmedAt is when a node last confirmed that entries are complete up to revision.
+	confirmedAt time.Time
+	// changed is closed at the next change of entries, and ready when they are first loaded.
 	changed, ready chan struct{}
-	told           sync.Once
+	becomeReady    sync.Once
 	// refusal is set before ready is closed, if Run was refused before it got the state.
 	refusal error
 	// restored is set while the entries come from a Copy.
@@ -41,7 +41,7 @@ type Cache struct {
 // NewCache returns a cache, which is empty until Run fills it.
 func (c *Client) NewCache(namespace, prefix string) *Cache {
 	return &Cache{client: c, namespace: namespace, options: WatchOptions{Prefix: prefix, Initial: true},
-		coming: map[string]*Entry{}, changed: make(chan struct{}), ready: make(chan struct{})}
+		loading: map[string]*Entry{}, changed: make(chan struct{}), ready: make(chan struct{})}
 }
 
 // Run keeps the cache current until ctx ends or the watch fails permanently, and returns the
@@ -50,22 +50,22 @@ func (k *Cache) Run(ctx context.Context) error {
 	for event, err := range k.client.Watch(ctx, k.namespace, k.options) {
 		if err != nil {
 			if errors.Is(err, CodeForbidden) || errors.Is(err, CodeUnauthenticated) {
-				k.told.Do(func() { k.refusal = err; close(k.ready) })
+				k.becomeReady.Do(func() { k.refusal = err; close(k.ready) })
 			}
 			return err
 		}
-		k.take(event)
+		k.apply(event)
 	}
 	return nil
 }
 
-// take does what an event tells.
-func (k *Cache) take(event *Event) {
+// apply updates the cache with an event of its watch.
+func (k *Cache) apply(event *Event) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch event.Kind {
 	case EventResync:
-		k.coming = map[string]*Entry{}
+		k.loading = map[string]*Entry{}
 		return
 	case EventBookmark:
 		if k.restored {
@@ -73,14 +73,14 @@ func (k *Cache) take(event *Event) {
 		}
 	case EventSync:
 		k.revision, k.restored = 0, false // A re-created store has lower revisions.
-		if k.coming != nil {
-			k.entries, k.coming = k.coming, nil
+		if k.loading != nil {
+			k.entries, k.loading = k.loading, nil
 		}
-		k.told.Do(func() { close(k.ready) })
+		k.becomeReady.Do(func() { close(k.ready) })
 	case EventChange:
 		into := k.entries
-		if k.coming != nil {
-			into = k.coming
+		if k.loading != nil {
+			into = k.loading
 		}
 		for i := range event.Changes {
 			change := event.Changes[i] // a copy, for one entry must not keep all values of its revision
@@ -90,12 +90,13 @@ func (k *Cache) take(event *Event) {
 				into[change.Entry.Key] = &change.Entry
 			}
 		}
-		if k.coming != nil {
+		if k.loading != nil {
 			return
 		}
 	}
-	// A state that comes anew says nothing of the entries that are told meanwhile.
-	k.heard = time.Now()
+	// The events of a state that is still loading don't get here: they don't confirm the old
+	// entries.
+	k.confirmedAt = time.Now()
 	k.revision = max(k.revision, event.Revision)
 	if event.Kind != EventBookmark {
 		close(k.changed)
@@ -146,10 +147,10 @@ func (k *Cache) Revision() uint64 {
 func (k *Cache) Age() time.Duration {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
-	if k.heard.IsZero() {
+	if k.confirmedAt.IsZero() {
 		return Unproven
 	}
-	return time.Since(k.heard)
+	return time.Since(k.confirmedAt)
 }
 
 // Changed returns a channel that is closed at the next change. To miss no change, call it

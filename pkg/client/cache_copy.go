@@ -18,7 +18,7 @@ func (k *Cache) source() CopySource {
 // Copy returns the entries for a later Restore. It fails until the cache is ready.
 func (k *Cache) Copy() (*Copy, error) {
 	k.mu.RLock()
-	saved := &Copy{Source: k.source(), Revision: k.revision, Time: k.heard.UTC()}
+	saved := &Copy{Source: k.source(), Revision: k.revision, Time: k.confirmedAt.UTC()}
 	entries, ready := slices.Collect(maps.Values(k.entries)), k.entries != nil
 	k.mu.RUnlock()
 	if !ready {
@@ -45,12 +45,12 @@ func (k *Cache) Restore(saved *Copy) error {
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	k.told.Do(func() {
+	k.becomeReady.Do(func() {
 		k.entries = make(map[string]*Entry, len(entries))
 		for _, entry := range entries {
 			k.entries[entry.Key] = &entry
 		}
-		k.revision, k.heard, k.restored = saved.Revision, saved.Time, true
+		k.revision, k.confirmedAt, k.restored = saved.Revision, saved.Time, true
 		close(k.ready)
 		close(k.changed)
 		k.changed = make(chan struct{})

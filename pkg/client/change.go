@@ -27,13 +27,13 @@ type Change struct {
 	Reason string
 }
 
-// sentChange is the form in which the API sends a change.
+// sentChange is the API's JSON for a change.
 type sentChange struct {
 	Op   string     `json:"op"`
 	Time *time.Time `json:"time,omitempty"`
 	// Reason is the writer's message.
 	Reason string `json:"reason,omitempty"`
-	// What follows is as in sentEntry.
+	// The remaining fields are those of sentEntry.
 	Key            string  `json:"key,omitempty"`
 	Revision       uint64  `json:"revision"`
 	CreateRevision uint64  `json:"createRevision,omitempty"`
@@ -44,14 +44,14 @@ type sentChange struct {
 	Author         string  `json:"by,omitempty"`
 }
 
-// sendChange makes the form of a change.
+// sendChange converts a change to the API's JSON.
 func sendChange(op string, e Entry) sentChange {
 	sent := sentChange{Op: op, Key: e.Key, Revision: e.Revision, CreateRevision: e.CreateRevision, Version: e.Version, Type: e.Type, Author: e.Author}
 	sent.Text, sent.Base64 = sendValue(e.Value)
 	return sent
 }
 
-// entry is what the change says of the key.
+// entry returns the key as it was after the change.
 func (s *sentChange) entry() (Entry, error) {
 	value, err := receiveValue(s.Text, s.Base64)
 	return Entry{"", s.Key, s.Revision, s.CreateRevision, s.Version, s.Type, value, s.Author}, err

@@ -100,7 +100,7 @@ func (o Options) Validate() error {
 }
 
 func checkEndpoint(endpoint string) error {
-	// An address without its scheme doesn't parse; the error would not say what lacks.
+	// An address without a scheme doesn't parse, and the parser's error wouldn't name that cause.
 	if u, err := url.Parse(endpoint); err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" {
 		base := strings.TrimSuffix(u.Path, "/")
 		if path.Base(base) == "v1" || base == "/console" {
@@ -176,8 +176,8 @@ type call struct {
 	reads bool
 	// waits is how long the node may hold the request.
 	waits time.Duration
-	// mustExist is set for a call to a revision that is of no use unless the store has
-	// reached it: waiting would make it another one than was meant.
+	// mustExist is set if the call names a revision that the store must already have. A retry
+	// could otherwise find a later write under that number.
 	mustExist bool
 	// reconnects is set for a watch that has reached a node before. It retries when
 	// a proxy answers with a page of its own, and while it waits for a new token.
@@ -195,8 +195,8 @@ type call struct {
 // writes reports whether the call may change the store.
 func (c call) writes() bool { return !c.reads && c.method != http.MethodGet }
 
-// repeatable reports whether the call may be sent again whatever became of it
-// before: it changes nothing, or the nodes answer it as they did the first time.
+// repeatable reports whether the call is safe to send again after any outcome: it is a read,
+// or a write with an idempotency key.
 func (c call) repeatable() bool { return !c.writes() || c.header.Get(idempotencyHeader) != "" }
 
 // describe names the call in errors.
@@ -209,8 +209,8 @@ type reply struct {
 	body   []byte
 }
 
-// writeTimeout is how long an endpoint may take to answer a write that can't be sent again. Nodes
-// give up before: they take 30 s for a request at most, and a minute for its answer.
+// writeTimeout is how long an endpoint may take to answer a write that can't be sent again. It
+// exceeds the nodes' own limits: 30 s to read a request, and a minute to answer it.
 const writeTimeout = 2 * time.Minute
 
 // do sends a call, to several endpoints if need be, and returns a success or an
@@ -268,7 +268,7 @@ func (c *Client) ask(ctx context.Context, endpoint string, call call, receiving 
 	return &reply{response.StatusCode, response.Header, body}, nil
 }
 
-// send makes one request of open.
+// send makes one HTTP request. open calls it again after a new token.
 func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
 	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
 	failure.Err = ctx.Err()
@@ -322,11 +322,11 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if call.writes() && call.repeatable() && trace.got.Load() > 1 {
 		// net/http resends a request with Idempotency-Key when a reused connection
 		// dies. This refusal answers the last copy only.
-		failure.doubt()
+		failure.markUnknown()
 	}
 	if response.Close {
-		// The next attempt makes a connection of its own, which may lead to another node
-		// behind the same name. The pause that was asked for is that of this one.
+		// The next attempt opens a new connection, which may reach another node behind the same name.
+		// Retry-After applies only to the node that sent it.
 		failure.RetryAfter = 0
 	}
 	return nil, failure

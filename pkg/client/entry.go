@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 )
 
-// entryType is the representation of an entry that holds all its fields.
+// entryType is the media type of an entry with all its fields.
 const entryType = "application/vnd.conclave.entry+json"
 
 // Entry is a key with its value at one revision.
@@ -63,7 +63,7 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 	return err
 }
 
-// sendValue returns a value as text or base64, and neither for none.
+// sendValue returns a value as text or as base64. Both are nil for a nil value.
 func sendValue(value []byte) (text *string, base64 []byte) {
 	switch {
 	case value == nil:
@@ -108,8 +108,8 @@ func keyPath(endpoint, namespace, key string) (string, error) {
 	return endpoint + escapeSegment(namespace) + "/" + strings.Join(segments, "/"), nil
 }
 
-// prefixPath returns a path that ends in a prefix of keys, which may be empty or end
-// within a segment or before one.
+// prefixPath returns a path that ends in a prefix of keys. Unlike a key, a prefix may be
+// empty, or end with a slash or a part of a segment.
 func prefixPath(endpoint, namespace, prefix string) (string, error) {
 	if namespace == "" {
 		return "", errors.New("client: a namespace is needed")
@@ -160,7 +160,7 @@ func readETag(tag string) (uint64, error) {
 // and the transport has undone the compression.
 func strongETag(tag string) string { return strings.TrimPrefix(tag, "W/") }
 
-// readRevision reads the revision that an answer is of.
+// readRevision returns the store's revision from a reply's header.
 func readRevision(header http.Header) (uint64, error) {
 	if err := checkOrigin(header); err != nil {
 		return 0, err

@@ -124,8 +124,8 @@ func (e *Error) Is(target error) bool {
 	return ok && code == e.Code
 }
 
-// outcomeUnread judges a call that may have reached a node, and whose answer
-// can't be read.
+// outcomeUnread returns the outcome of a call that may have reached a node, but has no readable
+// reply.
 func outcomeUnread(c call) Outcome {
 	if c.writes() {
 		return Unknown
@@ -133,8 +133,8 @@ func outcomeUnread(c call) Outcome {
 	return Rejected
 }
 
-// read fills in what a refusal says. What doesn't have the form of one comes from
-// something between us and the nodes, which may have passed a write on.
+// read fills the error from a node's refusal. A reply in any other format comes from a proxy,
+// which may have forwarded the write.
 func (e *Error) read(header http.Header, body []byte) {
 	e.RetryAfter = retryAfter(header)
 	mediaType, _, _ := mime.ParseMediaType(header.Get("Content-Type"))
@@ -177,7 +177,7 @@ func (e *Error) read(header http.Header, body []byte) {
 	}
 }
 
-// retryAfter reads the header Retry-After in its form of seconds.
+// retryAfter parses the header Retry-After as seconds. It ignores a date.
 func retryAfter(header http.Header) time.Duration {
 	seconds, err := strconv.ParseUint(header.Get("Retry-After"), 10, 16)
 	if err != nil {

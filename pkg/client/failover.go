@@ -46,21 +46,22 @@ type failover[T any] struct {
 	delay time.Duration
 	// failure is what the call returns unless an attempt succeeds.
 	failure *Error
-	// unknown: some attempt may have been applied. final: no further one starts.
+	// unknown is set if an attempt may have been applied. final is set once no further attempt may
+	// start.
 	unknown, final bool
 }
 
 // attempt is the result of asking one endpoint.
 type attempt[T any] struct {
 	endpoint int
-	// sent tells that it took a permit.
+	// sent is set if the attempt took a permit.
 	sent    bool
 	value   T
 	failure *Error
 }
 
-// run returns the first success or an *Error. No attempt outlives it. A write that one
-// endpoint may have applied stays unknown, whatever the others say for themselves.
+// run returns the first success or an *Error. No attempt outlives it. If one endpoint may have
+// applied a write, its outcome stays unknown even if the others reject their copies.
 func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	copies := 1
 	if f.call.repeatable() {
@@ -112,7 +113,7 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 		return value, nil
 	}
 	if f.unknown {
-		f.failure.doubt()
+		f.failure.markUnknown()
 	}
 	return value, f.failure
 }
@@ -248,7 +249,7 @@ func (f *failover[T]) record(result attempt[T]) bool {
 // Only the last endpoint of a round causes a pause.
 func (f *failover[T]) judge(ctx context.Context, result attempt[T]) (pause time.Duration, again bool) {
 	o, failure := &f.client.options, result.failure
-	f.final = f.final || !failure.again(f.call) || failure.refusedByProxy() && f.started >= len(o.Endpoints)
+	f.final = f.final || !failure.mayRetry(f.call) || failure.refusedByProxy() && f.started >= len(o.Endpoints)
 	if result.sent && (f.call.repeatable() || !f.final) {
 		<-f.permits
 	}
@@ -263,7 +264,7 @@ func (f *failover[T]) judge(ctx context.Context, result attempt[T]) (pause time.
 	}
 	if o.OnRetry != nil {
 		if f.unknown {
-			failure.doubt()
+			failure.markUnknown()
 		}
 		o.OnRetry(failure, pause)
 	}
@@ -280,7 +281,7 @@ func (f *failover[T]) lost() bool {
 	case !f.call.repeatable(), len(f.permits) == 0:
 		return true
 	case f.call.writes():
-		return f.failure.speaksForAll()
+		return f.failure.coversEarlierAttempts()
 	}
 	return f.failure.Code != ""
 }

@@ -84,8 +84,7 @@ func (c *Client) Diff(ctx context.Context, namespace string, o DiffOptions) iter
 	}
 }
 
-// pages asks for the pages of an answer one after the other, and yields what is in
-// them.
+// pages requests each page of a listing in turn, and yields its items.
 func pages[P, T any](ctx context.Context, c *Client, first call, o ReadOptions, yield func(*T, error) bool, open func(*P) ([]T, string)) {
 	for cursor := ""; ; {
 		reply, err := c.do(ctx, first)

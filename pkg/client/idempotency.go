@@ -5,7 +5,7 @@ import (
 	"net/http"
 )
 
-// idempotencyHeader names a write, so that a node knows it again.
+// idempotencyHeader carries the key by which a node recognizes a repeated write.
 const idempotencyHeader = "Idempotency-Key"
 
 // NewIdempotencyKey returns a random key that makes a write safe to retry.
@@ -18,8 +18,8 @@ const idempotencyHeader = "Idempotency-Key"
 // Callers may also choose their own keys, of 1 to 255 printable ASCII characters.
 func NewIdempotencyKey() string { return rand.Text() }
 
-// nameWrite adds a key, if there is one.
-func nameWrite(header http.Header, key string) {
+// setIdempotencyKey adds the header, unless the key is empty.
+func setIdempotencyKey(header http.Header, key string) {
 	if key != "" {
 		header.Set(idempotencyHeader, key)
 	}

@@ -57,14 +57,14 @@ func (c *Client) Put(ctx context.Context, namespace, key string, value []byte, o
 	if o.KeepType {
 		header.Set("Prefer", "keep-type")
 	}
-	nameWrite(header, o.IdempotencyKey)
+	setIdempotencyKey(header, o.IdempotencyKey)
 	put := call{method: http.MethodPut, header: header, body: value}
-	put.try(o.DryRun)
+	put.setDryRun(o.DryRun)
 	return c.writeKey(ctx, put, namespace, key, precondition{o.IfRevision, o.IfAbsent, o.IfExists})
 }
 
-// try makes the write a dry run, if that is wanted.
-func (c *call) try(dryRun bool) {
+// setDryRun makes the write a dry run if the caller asked for one.
+func (c *call) setDryRun(dryRun bool) {
 	if dryRun {
 		c.query, c.reads = url.Values{"dry-run": {"1"}}, true
 	}
@@ -85,7 +85,7 @@ type DeleteOptions struct {
 // doesn't exist and there is no condition.
 func (c *Client) Delete(ctx context.Context, namespace, key string, o DeleteOptions) (revision uint64, err error) {
 	header := http.Header{}
-	nameWrite(header, o.IdempotencyKey)
+	setIdempotencyKey(header, o.IdempotencyKey)
 	return c.writeKey(ctx, call{method: http.MethodDelete, header: header}, namespace, key, precondition{o.IfRevision, false, o.IfExists})
 }
 
@@ -111,13 +111,13 @@ func (c *Client) Patch(ctx context.Context, namespace, key string, patch []byte,
 		return 0, errors.New("client: a patch needs IfRevision, or IfExists to patch any revision")
 	}
 	header := http.Header{"Content-Type": {"application/merge-patch+json"}}
-	nameWrite(header, o.IdempotencyKey)
+	setIdempotencyKey(header, o.IdempotencyKey)
 	change := call{method: http.MethodPatch, header: header, body: patch}
-	change.try(o.DryRun)
+	change.setDryRun(o.DryRun)
 	return c.writeKey(ctx, change, namespace, key, precondition{o.IfRevision, false, o.IfExists})
 }
 
-// writeKey sends what Put, Delete and Patch have in common.
+// writeKey sends a Put, Delete or Patch of one key.
 func (c *Client) writeKey(ctx context.Context, write call, namespace, key string, when precondition) (revision uint64, err error) {
 	if write.path, err = entryPath(namespace, key); err != nil {
 		return 0, err
@@ -125,7 +125,7 @@ func (c *Client) writeKey(ctx context.Context, write call, namespace, key string
 	return c.write(ctx, write, when)
 }
 
-// write sends a write on a condition, and returns the store's revision that it made.
+// write sends a conditional write, and returns its revision.
 func (c *Client) write(ctx context.Context, write call, when precondition) (revision uint64, err error) {
 	if err := when.set(write.header); err != nil {
 		return 0, err
@@ -140,8 +140,8 @@ func (c *Client) write(ctx context.Context, write call, when precondition) (revi
 	return revision, nil
 }
 
-// precondition is what must hold of what is written: at most one of the three, and
-// nothing if none is set.
+// precondition is the condition of a write. At most one field is set. With none, the write is
+// unconditional.
 type precondition struct {
 	revision       uint64
 	absent, exists bool

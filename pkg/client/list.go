@@ -97,7 +97,7 @@ func (c *Client) Pages(ctx context.Context, namespace string, o ListOptions) ite
 	}
 }
 
-// streamType is the representation of a listing as a stream of lines.
+// streamType is the media type of a listing with one entry a line.
 const streamType = "application/x-ndjson"
 
 // Entries yields all keys under o.Prefix at one revision, in byte order. It streams them, so
@@ -120,7 +120,7 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 			return
 		}
 		defer lines.close()
-		if err := o.stand(lines.response.Header); err != nil {
+		if err := o.readStanding(lines.response.Header); err != nil {
 			yield(nil, lines.broken(err))
 			return
 		}
@@ -133,7 +133,8 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 	}
 }
 
-// entry reads the next line of a listing, nil for its end after so many entries.
+// entry reads the next entry of a listing. At the last line, it checks the number of entries
+// and returns nil.
 func (s *stream) entry(count int) (*Entry, error) {
 	text, err := s.line()
 	if errors.Is(err, io.EOF) {

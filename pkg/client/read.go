@@ -87,8 +87,8 @@ func (o ReadOptions) set(query url.Values) {
 	}
 }
 
-// stand reads what an answer is worth.
-func (o ReadOptions) stand(header http.Header) error {
+// readStanding reads a reply's revision, consistency and staleness from its headers.
+func (o ReadOptions) readStanding(header http.Header) error {
 	if o.Standing == nil {
 		return nil
 	}
@@ -109,7 +109,7 @@ func (o ReadOptions) stand(header http.Header) error {
 		if err != nil {
 			return fmt.Errorf("header Conclave-Staleness-Ms: %w", err)
 		}
-		// An age beyond what can be counted proves nothing.
+		// An age that overflows a Duration counts as unproven.
 		o.Standing.Staleness = Unproven
 		if millis < uint64(Unproven/time.Millisecond) {
 			o.Standing.Staleness = time.Duration(millis) * time.Millisecond
@@ -118,18 +118,18 @@ func (o ReadOptions) stand(header http.Header) error {
 	return nil
 }
 
-// readAs reads the JSON of an answer to a read, and what it is worth.
+// readAs decodes the JSON reply to a read, and its Standing.
 func (r *reply) readAs(call call, o ReadOptions, value any) error {
 	if err := r.decode(call, value); err != nil {
 		return err
 	}
-	if err := o.stand(r.header); err != nil {
+	if err := o.readStanding(r.header); err != nil {
 		return r.unreadable(call, err)
 	}
 	return nil
 }
 
-// unreadable is the error of an answer that was a success and can't be read.
+// unreadable returns the error for a successful reply that can't be decoded.
 func (r *reply) unreadable(call call, err error) error {
 	return &Error{Op: call.describe(), Status: r.status, Outcome: outcomeUnread(call), Err: err}
 }

@@ -66,7 +66,7 @@ func (c *Client) MakeRelease(ctx context.Context, namespace, name string, o Make
 		return 0, fmt.Errorf("client: make release: %w", err)
 	}
 	put.header.Set("Content-Type", "application/json")
-	nameWrite(put.header, o.IdempotencyKey)
+	setIdempotencyKey(put.header, o.IdempotencyKey)
 	return c.write(ctx, put, precondition{})
 }
 
@@ -77,7 +77,7 @@ func (c *Client) DeleteRelease(ctx context.Context, namespace, name string, o De
 	if err != nil {
 		return 0, err
 	}
-	nameWrite(remove.header, o.IdempotencyKey)
+	setIdempotencyKey(remove.header, o.IdempotencyKey)
 	return c.write(ctx, remove, precondition{})
 }
 

@@ -158,7 +158,7 @@ func (c *Client) Explain(ctx context.Context, namespace string, o RenderOptions)
 	if err != nil {
 		return nil, err
 	}
-	if err := o.stand(reply.header); err != nil {
+	if err := o.readStanding(reply.header); err != nil {
 		return nil, reply.unreadable(explain, err)
 	}
 	var body struct{ Fields []FieldSource }
@@ -209,7 +209,7 @@ func (o RenderOptions) call(namespace string) (call, error) {
 func (o RenderOptions) document(render call, reply *reply) (*Document, error) {
 	revision, err := readRevision(reply.header)
 	unchanged := reply.status == http.StatusNotModified // A proxy may drop the headers of a 304.
-	if err := cmp.Or(err, o.stand(reply.header)); err != nil && !unchanged {
+	if err := cmp.Or(err, o.readStanding(reply.header)); err != nil && !unchanged {
 		return nil, reply.unreadable(render, err)
 	}
 	d := &Document{Type: reply.header.Get("Content-Type"), ETag: documentETag(reply.header.Get("ETag")), Bytes: reply.body, Revision: revision}

@@ -11,25 +11,26 @@ import (
 // pauseMin is the pause after the endpoints have all failed for the first time.
 const pauseMin = 100 * time.Millisecond
 
-// again reports whether the call may be sent once more: after everything that may
-// pass if it is repeatable, and otherwise only if it was certainly not applied.
-func (e *Error) again(call call) bool {
+// mayRetry reports whether the call may be sent again. A repeatable call may after any
+// temporary failure. Another call may only if it was certainly not applied.
+func (e *Error) mayRetry(call call) bool {
 	if e.Outcome != Rejected {
 		return call.repeatable()
 	}
 	return e.Retryable && !(call.mustExist && errors.Is(e, CodeNotReached))
 }
 
-// speaksForAll reports whether a refusal holds for the earlier attempts of a write
-// with an idempotency key, too: it comes from the state, which keeps it for all of
-// them. Any other is of one node at one time.
-func (e *Error) speaksForAll() bool {
+// coversEarlierAttempts reports whether a refusal also holds for the earlier attempts of a
+// write with an idempotency key. That is so if the replicated state refused it, because the
+// state remembers its answer under the key. Any other refusal is one node's, at one time.
+func (e *Error) coversEarlierAttempts() bool {
 	return errors.Is(e, ErrChanged) || errors.Is(e, ErrNotFound)
 }
 
-// doubt makes the outcome unknown because another copy of the write may have been applied.
-func (e *Error) doubt() {
-	if !e.speaksForAll() {
+// markUnknown makes the outcome unknown, because another copy of the write may have been
+// applied.
+func (e *Error) markUnknown() {
+	if !e.coversEarlierAttempts() {
 		e.Outcome, e.Retryable = Unknown, false
 	}
 }
@@ -45,9 +46,9 @@ func (e *Error) refusedByProxy() bool {
 	return false
 }
 
-// pause is how long to wait after so many rounds before: longer each time, and as
-// long as was asked for, both within PauseMax. Up to a quarter comes on top, so
-// that those who failed together don't come back together.
+// pause returns the wait after a number of failed rounds. It grows with each round, and is at
+// least what the node asked for, but at most PauseMax. A random part of up to a quarter is
+// added, so that clients that failed together don't retry together.
 func (c *Client) pause(round int, asked time.Duration) time.Duration {
 	pause := c.options.PauseMax
 	if round < 16 {
@@ -69,7 +70,7 @@ func sleep(ctx context.Context, pause time.Duration) bool {
 	}
 }
 
-// avoid has another endpoint asked first, if that one would be.
+// avoid moves the preference to the next endpoint, if this one is preferred.
 func (c *Client) avoid(endpoint string) {
 	at := c.preferred.Load()
 	if c.options.Endpoints[at] == endpoint {

@@ -29,7 +29,7 @@ func (c *Client) Revert(ctx context.Context, namespace string, revision uint64, 
 	if err != nil {
 		return nil, err
 	}
-	nameWrite(post.header, o.IdempotencyKey)
+	setIdempotencyKey(post.header, o.IdempotencyKey)
 	result := new(RevertResult)
 	if err := c.post(ctx, post, result); err != nil {
 		return nil, err
@@ -75,7 +75,7 @@ func (c *Client) PreviewRevert(ctx context.Context, namespace string, revision u
 	if err != nil {
 		return nil, err
 	}
-	post.try(true)
+	post.setDryRun(true)
 	preview := new(RevertPreview)
 	if err := c.post(ctx, post, preview); err != nil {
 		return nil, err

@@ -44,7 +44,7 @@ func (c *Client) Rollback(ctx context.Context, namespace string, o Rollback) (*R
 	if err != nil {
 		return nil, err
 	}
-	nameWrite(post.header, o.IdempotencyKey)
+	setIdempotencyKey(post.header, o.IdempotencyKey)
 	result := new(RollbackResult)
 	if err := c.post(ctx, post, result); err != nil {
 		return nil, err

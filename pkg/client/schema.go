@@ -54,7 +54,7 @@ func (c *Client) writeSchema(ctx context.Context, write call, namespace, prefix 
 	if write.path, err = prefixPath("/v1/schemas/", namespace, prefix); err != nil {
 		return 0, err
 	}
-	nameWrite(write.header, o.IdempotencyKey)
+	setIdempotencyKey(write.header, o.IdempotencyKey)
 	return c.write(ctx, write, precondition{o.IfRevision, o.IfAbsent, o.IfExists})
 }
 
@@ -72,7 +72,7 @@ func (c *Client) Schema(ctx context.Context, namespace, prefix string, o ReadOpt
 		return nil, err
 	}
 	revision, err := readETag(reply.header.Get("ETag"))
-	if err := cmp.Or(checkOrigin(reply.header), err, o.stand(reply.header)); err != nil {
+	if err := cmp.Or(checkOrigin(reply.header), err, o.readStanding(reply.header)); err != nil {
 		return nil, reply.unreadable(get, err)
 	}
 	return &Schema{Prefix: prefix, Revision: revision, Bytes: len(reply.body), Document: reply.body}, nil

@@ -47,8 +47,7 @@ type SettingsOptions struct {
 	IfUnset    bool
 }
 
-// storeSettings is the path of the settings of the store, below which are those of
-// namespaces.
+// storeSettings is the path of the store's settings. A namespace's settings are below it.
 const storeSettings = "/v1/settings"
 
 // Settings reads the settings of the store.
@@ -136,7 +135,7 @@ func (c *Client) writeSettings(ctx context.Context, write call, o SettingsOption
 	return c.write(ctx, write, precondition{revision: o.IfRevision, absent: o.IfUnset})
 }
 
-// namespacePath returns the path of what a namespace has below another path.
+// namespacePath appends a namespace to a path.
 func namespacePath(path, namespace string) (string, error) {
 	if namespace == "" {
 		return "", errors.New("client: a namespace is needed")

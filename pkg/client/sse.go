@@ -7,22 +7,21 @@ import (
 	"time"
 )
 
-// sent is one server-sent event (the HTML standard, section 9.2).
-type sent struct {
+// serverEvent is one server-sent event (the HTML standard, section 9.2).
+type serverEvent struct {
 	// id is empty when the event has none of its own.
 	id, kind string
 	data     []byte
 	// time is the time of the revision in id. It is empty if the node sent none.
 	time string
-	// retry is the pause that the node wants before a connection is made anew, 0
-	// when it says nothing.
+	// retry is the pause that the node asks for before a reconnection, or 0.
 	retry time.Duration
 }
 
-// event reads the next event; io.EOF after the last. One that is cut off doesn't
-// count, as in the standard.
-func (s *stream) event() (*sent, error) {
-	e := &sent{}
+// event reads the next event, or returns io.EOF after the last. It drops an incomplete event,
+// as the standard requires.
+func (s *stream) event() (*serverEvent, error) {
+	e := &serverEvent{}
 	for begun := false; ; {
 		line, err := s.line()
 		if err != nil {

@@ -11,25 +11,25 @@ import (
 	"time"
 )
 
-// lineBytesMax bounds a line of a stream: the largest revision, 8 MiB, each byte of
-// it shown by six as JSON shows control characters, and what stands around it.
+// lineBytesMax bounds a line of a stream. The largest revision has 8 MiB, JSON needs up to six
+// bytes for each byte, and the rest is for the surrounding fields.
 const lineBytesMax = 64 << 20
 
-// errSilent is why a stream is given up that says nothing.
+// errSilent ends a stream on which nothing arrives in time.
 var errSilent = errors.New("the node stopped sending")
 
-// A stream is an answer that is read line by line while it comes. It ends with an
-// error when nothing comes for too long.
+// A stream is a reply that is read line by line as it arrives. It fails if the node is silent
+// for too long.
 type stream struct {
 	call     call
 	endpoint string
 	response *http.Response
 	lines    *bufio.Reader
-	// context ends with the stream; silence ends it when the timer does.
+	// context ends with the stream. The timer silence cancels it.
 	context context.Context
 	end     context.CancelCauseFunc
 	silence *time.Timer
-	// patience is how long nothing may come.
+	// patience is how long the node may be silent.
 	patience time.Duration
 }
 
@@ -51,7 +51,7 @@ func (c *Client) follow(ctx context.Context, call call, patience time.Duration) 
 			err = &Error{Op: call.describe(), Endpoint: endpoint, Status: s.response.StatusCode, Outcome: Rejected, Retryable: call.reconnects, Err: err}
 		}
 		defer s.close()
-		return nil, s.because(err)
+		return nil, s.explainSilence(err)
 	}
 	s, err := f.run(ctx)
 	if err != nil {
@@ -62,7 +62,7 @@ func (c *Client) follow(ctx context.Context, call call, patience time.Duration) 
 	return s, nil
 }
 
-// close gives the stream up.
+// close ends the stream and releases its connection.
 func (s *stream) close() {
 	s.silence.Stop()
 	s.end(nil)
@@ -71,18 +71,18 @@ func (s *stream) close() {
 	}
 }
 
-// because names silence as the reason of an error that it caused.
-func (s *stream) because(err error) error {
+// explainSilence replaces an error with errSilent if the timer caused it.
+func (s *stream) explainSilence(err error) error {
 	if errors.Is(context.Cause(s.context), errSilent) {
 		return &Error{Op: s.call.describe(), Endpoint: s.endpoint, Outcome: Rejected, Retryable: true, Err: errSilent}
 	}
 	return err
 }
 
-// line returns the next line without its end; io.EOF after the last. A line that
-// the answer ends within is an error.
+// line returns the next line without its newline, or io.EOF after the last. A reply that ends
+// within a line is an error.
 func (s *stream) line() ([]byte, error) {
-	// While the caller works, the node isn't the one who is silent.
+	// The timer runs only during the read, so a slow caller doesn't count as a silent node.
 	defer s.silence.Stop()
 	var line []byte
 	for {
@@ -101,7 +101,7 @@ func (s *stream) line() ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return nil, s.broken(io.ErrUnexpectedEOF)
 		default:
-			return nil, s.because(s.broken(err))
+			return nil, s.explainSilence(s.broken(err))
 		}
 	}
 }

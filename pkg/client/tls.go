@@ -68,7 +68,7 @@ func (f TLSFiles) SecureWith(transport *http.Transport, readFile func(name strin
 	return nil
 }
 
-// read makes a configuration of what the files hold now.
+// read builds a TLS configuration from the files' current content.
 func (f TLSFiles) read(readFile func(string) ([]byte, error)) (*tls.Config, error) {
 	config := &tls.Config{MinVersion: tls.VersionTLS12, NextProtos: []string{"http/1.1"}}
 	if f.CA != "" {
@@ -97,8 +97,8 @@ func (f TLSFiles) read(readFile func(string) ([]byte, error)) (*tls.Config, erro
 	return config, nil
 }
 
-// explainTLS says what an error of the handshake means when the other side doesn't
-// speak TLS, or isn't known to an authority.
+// explainTLS adds the likely cause to a failed handshake: the endpoint doesn't speak TLS, or
+// no known CA signed its certificate.
 func explainTLS(err error) error {
 	var header tls.RecordHeaderError
 	var unknown x509.UnknownAuthorityError
@@ -111,8 +111,8 @@ func explainTLS(err error) error {
 	return err
 }
 
-// wantsTLS tells whether an answer is what Go's servers say in the clear to those who
-// forgot TLS.
+// wantsTLS reports whether a reply is the one that Go's TLS servers give to a plain HTTP
+// request.
 func wantsTLS(status int, body []byte) bool {
 	return status == http.StatusBadRequest && strings.HasPrefix(string(body), "Client sent an HTTP request to an HTTPS server")
 }

@@ -114,7 +114,7 @@ func (c *Client) Txn(ctx context.Context, txn Txn) (*TxnResult, error) {
 		return nil, fmt.Errorf("client: transaction: %w", err)
 	}
 	post := call{method: http.MethodPost, path: "/v1/txn", body: body, header: http.Header{"Content-Type": {"application/json"}}}
-	nameWrite(post.header, txn.IdempotencyKey)
+	setIdempotencyKey(post.header, txn.IdempotencyKey)
 	result := new(TxnResult)
 	if err := c.post(ctx, post, result); err != nil {
 		return nil, err

@@ -91,24 +91,23 @@ func (c *Client) Watch(ctx context.Context, namespace string, o WatchOptions) it
 // errStop ends a watch whose caller wants no more.
 var errStop = errors.New("the caller wants no more")
 
-// defaultReconnect is the pause before a lost connection is made anew, when the node
-// named none.
+// defaultReconnect is the pause before a reconnection, unless the node asked for another.
 const defaultReconnect = time.Second
 
-// watch is a watch under way.
+// watch is the state of a running Watch.
 type watch struct {
 	client    *Client
 	namespace string
 	options   WatchOptions
 	yield     func(*Event, error) bool
-	// cursor is the last revision that was told, which may be 0; resumes tells that
-	// there is one, and that the watch needn't begin anew.
+	// cursor is the last revision that the caller got, which may be 0. resumes is set if the
+	// cursor is valid, so that the next connection continues from it.
 	cursor  uint64
 	resumes bool
 	// cursorTime is the time of that revision, if known. A node uses it to recognize
 	// the cursor of another store.
 	cursorTime string
-	// partial: some of the state was told, but not all.
+	// partial is set while the caller has only a part of the initial keys.
 	partial bool
 	// reconnect is the pause that the node wants before the next connection.
 	reconnect time.Duration
@@ -128,12 +127,11 @@ func (w *watch) check() error {
 	return nil
 }
 
-// run makes one connection and tells what comes over it. Without an error, there
-// is to be another.
+// run opens one connection and delivers its events. After a nil result, the watch reconnects.
 func (w *watch) run(ctx context.Context) error {
 	if w.partial {
 		w.partial = false
-		if err := w.tell(&Event{Kind: EventResync}); err != nil {
+		if err := w.deliver(&Event{Kind: EventResync}); err != nil {
 			return err
 		}
 	}
@@ -150,7 +148,7 @@ func (w *watch) run(ctx context.Context) error {
 		return err
 	case ctx.Err() != nil:
 		return fmt.Errorf("client: watch %s: %w", w.namespace, ctx.Err())
-	case err != nil && (!errors.As(err, &failure) || !failure.again(watch)):
+	case err != nil && (!errors.As(err, &failure) || !failure.mayRetry(watch)):
 		return err
 	case lines == nil: // all endpoints have been asked in vain
 		w.reconnect = w.client.options.PauseMax
@@ -182,9 +180,9 @@ func (w *watch) call() call {
 	return watch
 }
 
-// read tells what comes over a connection, until it ends.
+// read delivers a connection's events until it ends.
 func (w *watch) read(lines *stream) error {
-	if err := w.options.stand(lines.response.Header); err != nil {
+	if err := w.options.readStanding(lines.response.Header); err != nil {
 		return lines.broken(err)
 	}
 	for {
@@ -204,8 +202,8 @@ func (w *watch) read(lines *stream) error {
 	}
 }
 
-// handle tells one event. over: the node sends no more over this connection.
-func (w *watch) handle(event *sent, lines *stream) (over bool, err error) {
+// handle delivers one event. over is set if it is the connection's last.
+func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error) {
 	var body struct {
 		Revision, OldestRevision uint64
 		ReconnectAfterMs         int64
@@ -233,7 +231,7 @@ func (w *watch) handle(event *sent, lines *stream) (over bool, err error) {
 			w.cursorTime = event.time
 		}
 		w.partial, w.resumes, w.cursor = false, true, max(w.cursor, body.Revision)
-		return false, w.tell(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
+		return false, w.deliver(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
 	case EventResync:
 		if !w.options.Initial {
 			title := "The next revision is pruned"
@@ -259,8 +257,8 @@ func (w *watch) handle(event *sent, lines *stream) (over bool, err error) {
 	return false, nil // of a later version
 }
 
-// change tells the changes of one revision, or a part of the state.
-func (w *watch) change(event *sent, changes []Change, lines *stream) error {
+// change delivers the changes of one revision, or a part of the initial keys.
+func (w *watch) change(event *serverEvent, changes []Change, lines *stream) error {
 	revision := uint64(0)
 	if event.id != "" {
 		var err error
@@ -277,11 +275,11 @@ func (w *watch) change(event *sent, changes []Change, lines *stream) error {
 	for i := range changes {
 		changes[i].Entry.Namespace = w.namespace
 	}
-	return w.tell(&Event{Kind: EventChange, Revision: revision, Changes: changes})
+	return w.deliver(&Event{Kind: EventChange, Revision: revision, Changes: changes})
 }
 
-// tell hands an event to the caller.
-func (w *watch) tell(event *Event) error {
+// deliver hands an event to the caller.
+func (w *watch) deliver(event *Event) error {
 	if !w.yield(event, nil) {
 		return errStop
 	}

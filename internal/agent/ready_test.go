@@ -14,7 +14,7 @@ import (
 
 // listenAsSystemd returns a function that counts the messages since its last call.
 func listenAsSystemd(t *testing.T) func() int {
-	dir, err := os.MkdirTemp("", "ready") //nolint:usetesting // The path of a socket must be short.
+	dir, err := os.MkdirTemp("", "ready") // The path of a socket must be short.
 	must(t, err)
 	t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	address := &net.UnixAddr{Name: filepath.Join(dir, "socket"), Net: "unixgram"}

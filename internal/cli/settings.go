@@ -122,7 +122,7 @@ func showPairs(env *command.Env, pairs ...any) error {
 
 // formatMillis formats a duration as the flags accept it.
 func formatMillis(n uint64) string {
-	text := (time.Duration(n) * time.Millisecond).String() //nolint:gosec // at most ten years
+	text := (time.Duration(n) * time.Millisecond).String() // at most ten years
 	if short, ok := strings.CutSuffix(text, "m0s"); ok {
 		text = short + "m"
 	}

@@ -15,7 +15,7 @@ type limitedConnection struct {
 	connections *Connections
 	listener    *limitedListener
 	// ctx holds the values of the server's ConnContext.
-	ctx context.Context //nolint:containedctx // it outlives each stay in the server
+	ctx context.Context // it outlives each stay in the server
 	// greeting is set on a TLS connection until the server's first write, which follows the costly part of the handshake.
 	greeting atomic.Bool
 	// inTurn ends the turn that the connection holds, if any.

@@ -178,7 +178,7 @@ func (c *Connections) displaceable() (one *limitedConnection, in time.Duration) 
 // that have got one since leave the list here.
 func longest(among *list.List) *limitedConnection {
 	for front := among.Front(); front != nil; front = among.Front() {
-		one := front.Value.(*limitedConnection) //nolint:forcetypeassert // nothing else is in there
+		one := front.Value.(*limitedConnection)
 		if !one.busy.Load() {
 			return one
 		}

@@ -19,7 +19,7 @@ func connect(t testing.TB) (server, client net.Conn) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bounded := NewConnections(1).Listen(&http.Server{}, l) //nolint:gosec // it serves nothing
+	bounded := NewConnections(1).Listen(&http.Server{}, l)
 	defer bounded.Close()
 	if client, err = net.Dial("tcp", l.Addr().String()); err != nil {
 		t.Fatal(err)

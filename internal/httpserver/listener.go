@@ -37,7 +37,7 @@ func limitedOf(conn net.Conn) *limitedConnection {
 	if wrapped, ok := conn.(interface{ NetConn() net.Conn }); ok {
 		conn = wrapped.NetConn()
 	}
-	return conn.(*limitedConnection) //nolint:forcetypeassert // the server has no other listener
+	return conn.(*limitedConnection) // the server has no other listener
 }
 
 type limitedListener struct {

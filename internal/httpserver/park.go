@@ -20,7 +20,7 @@ type Parked struct {
 	// unread holds the bytes of the next request that were read already.
 	unread []byte
 
-	ctx    context.Context //nolint:containedctx // it replaces the request's
+	ctx    context.Context // it replaces the request's
 	cancel context.CancelFunc
 	// pending counts Finish and the arrival of input. The later of them resumes the connection.
 	pending atomic.Int32

@@ -31,7 +31,7 @@ var replyBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 1
 
 func (r *reply) buffer() *bufio.Writer {
 	if r.out == nil {
-		r.out = replyBuffers.Get().(*bufio.Writer) //nolint:forcetypeassert // the pool holds nothing else
+		r.out = replyBuffers.Get().(*bufio.Writer)
 		r.out.Reset(r.conn)
 	}
 	return r.out

@@ -255,7 +255,7 @@ func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Ti
 		}
 		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
 		overdue += is("overdue", rollout.Overdue(c, now))
-		ended := time.UnixMilli(int64(c.Rollout.EndMillis)) //nolint:gosec // a wall clock
+		ended := time.UnixMilli(int64(c.Rollout.EndMillis))
 		withdrawn += is("withdrawn", c.Rollout.State == config.RolloutWithdrawn && now.Sub(ended) < withdrawalShown)
 		is("halted", c.Fleet.Halted != "")
 		is("held", c.Held != "")

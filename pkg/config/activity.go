@@ -191,9 +191,9 @@ func (s *Store) Summarizer() func(Difference) Summary {
 // lastRevisionBy returns the journal's last revision up to a time, or 0. It is a binary
 // search. If a leader's clock went back, several revisions fit and it returns one of them.
 func (v *View) lastRevisionBy(t time.Time) uint64 {
-	return uint64(sort.Search(int(v.Revision), func(n int) bool { //nolint:gosec // at most maxRevision
-		for r := range v.journal.from(uint64(n) + 1) { //nolint:gosec // not negative
-			return int64(r.timeMillis) > t.UnixMilli() //nolint:gosec // a wall clock
+	return uint64(sort.Search(int(v.Revision), func(n int) bool { // at most maxRevision
+		for r := range v.journal.from(uint64(n) + 1) {
+			return int64(r.timeMillis) > t.UnixMilli()
 		}
 		return true
 	}))

@@ -108,7 +108,7 @@ func (b *block) name(name string) uint8 {
 		at = len(b.names)
 		b.names = append(b.names, name)
 	}
-	return uint8(at) //nolint:gosec // two for each revision
+	return uint8(at) // two for each revision
 }
 
 // holds reports whether the revision at a place is still in the journal.
@@ -205,7 +205,7 @@ func (b *block) joinBefore() {
 	b.replaced, b.ends = make([]byte, 0, b.beforeBytes()), make([]uint32, len(b.before))
 	for i, p := range b.before {
 		b.replaced = append(b.replaced, p...)
-		b.ends[i] = uint32(len(b.replaced)) //nolint:gosec // at most leanBytes
+		b.ends[i] = uint32(len(b.replaced)) // at most leanBytes
 	}
 	b.before = nil
 }
@@ -216,7 +216,7 @@ func (b *block) find(number uint64) (at int, found bool) {
 		return 0, false
 	}
 	if at := number - b.revisions[0].number; at < uint64(len(b.revisions)) && b.revisions[at].number == number {
-		return int(at), true //nolint:gosec // less than a length
+		return int(at), true
 	}
 	// slices.BinarySearchFunc would copy each revision, and so read following while Apply sets it.
 	return sort.Find(len(b.revisions), func(i int) int { return cmp.Compare(number, b.revisions[i].number) })

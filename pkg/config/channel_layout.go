@@ -77,7 +77,7 @@ type channelReader struct{ fieldReader }
 func (in *channelReader) text() string { return string(in.bytes()) }
 
 func (in *channelReader) duration() time.Duration {
-	return time.Duration(in.number()) * time.Millisecond //nolint:gosec // checkLimits follows
+	return time.Duration(in.number()) * time.Millisecond // checkLimits follows
 }
 
 func (in *channelReader) ref() ReleaseRef { return ReleaseRef{in.text(), in.number()} }
@@ -85,7 +85,7 @@ func (in *channelReader) ref() ReleaseRef { return ReleaseRef{in.text(), in.numb
 func (in *channelReader) names() []string { return channelList(in, MaxChannelItems, in.text) }
 
 func (in *channelReader) steps() []Step {
-	return channelList(in, MaxChannelItems, func() Step { return Step(in.number()) }) //nolint:gosec // decodeChannel compares the bytes
+	return channelList(in, MaxChannelItems, func() Step { return Step(in.number()) }) // decodeChannel compares the bytes
 }
 
 // channelList reads a list. It stops after one element too many, which the caller refuses.
@@ -103,7 +103,7 @@ func decodeChannel(data []byte) (*Channel, error) {
 	p.Bake, p.Timeout, p.Silence, p.TolerancePercent = in.duration(), in.duration(), in.duration(), in.number()
 	p.Checks, p.Reporters = in.names(), in.names()
 	c.Stable, c.Previous, r.Release, c.StableSince = in.ref(), in.ref(), in.ref(), in.number()
-	r.State, r.Start, r.StartMillis, r.EndMillis = RolloutState(in.number()), in.number(), in.number(), in.number() //nolint:gosec // compared below
+	r.State, r.Start, r.StartMillis, r.EndMillis = RolloutState(in.number()), in.number(), in.number(), in.number() // compared below
 	r.Step, r.Replaced, r.Cut, r.Expected = in.number(), in.number(), in.number(), in.number()
 	r.Starter, r.First, r.Reason, r.Message = in.text(), in.text(), in.text(), in.text()
 	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = in.names(), in.text(), in.number(), in.number() == 1

@@ -26,7 +26,7 @@ func compress(command []byte, level uint64) ([]byte, error) {
 	if level < CompressionLevel || len(command) < compressFromBytes {
 		return command, nil
 	}
-	block := compressBuffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds nothing else
+	block := compressBuffers.Get().(*[]byte)
 	defer compressBuffers.Put(block)
 	*block = s2.Encode((*block)[:cap(*block)], command)
 	if len(*block) > len(command)/4*3 {

@@ -113,7 +113,7 @@ func (v *View) tryRollback(f *rollbackFields, release *Release) Result {
 	}
 	result.Outcome = v.Settings.admit(sp, v.LiveBytes, sp.growth(writes...))
 	if result.Outcome == OutcomeApplied {
-		result.Changes = uint32(len(writes)) //nolint:gosec // at most MaxRevisionChanges
+		result.Changes = uint32(len(writes)) // at most MaxRevisionChanges
 	}
 	return result
 }

@@ -58,7 +58,7 @@ func (j *journal) push(r *packedRevision) {
 // succeed notes which change replaced an entry.
 func (j *journal) succeed(p packedEntry, revision uint64, place int) {
 	if r, ok := j.get(p.modRevision()); ok {
-		r.in.next[r.first+int(p.place())].set(revision, uint32(place)) //nolint:gosec // less than MaxRevisionChanges
+		r.in.next[r.first+int(p.place())].set(revision, uint32(place)) // less than MaxRevisionChanges
 	}
 }
 
@@ -120,7 +120,7 @@ func (j *journal) block(number uint64) *block {
 // deleted, nil where history doesn't reach.
 func (j *journal) before(p packedEntry) packedEntry {
 	if r, ok := j.get(p.modRevision()); ok {
-		return r.before(int(p.place())) //nolint:gosec // less than MaxRevisionChanges
+		return r.before(int(p.place())) // less than MaxRevisionChanges
 	}
 	return nil
 }
@@ -128,7 +128,7 @@ func (j *journal) before(p packedEntry) packedEntry {
 // beforeHead is before, but may lack the value. Use it to pass over versions.
 func (j *journal) beforeHead(p packedEntry) packedEntry {
 	if r, ok := j.get(p.modRevision()); ok {
-		return r.beforeHead(int(p.place())) //nolint:gosec // less than MaxRevisionChanges
+		return r.beforeHead(int(p.place())) // less than MaxRevisionChanges
 	}
 	return nil
 }

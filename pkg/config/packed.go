@@ -24,7 +24,7 @@ func pack(e *Entry, place int, author uint64) packedEntry {
 	var numbers [6 * binary.MaxVarintLen64]byte
 	head := numbers[:0]
 	for _, n := range [...]uint64{
-		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, author<<placeBits | uint64(place), uint64(len(mediaType)), //nolint:gosec // lengths
+		e.ModRevision, e.ModRevision - e.CreateRevision, e.Version, e.TimeMillis, author<<placeBits | uint64(place), uint64(len(mediaType)),
 	} {
 		head = binary.AppendUvarint(head, n)
 	}

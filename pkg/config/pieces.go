@@ -56,7 +56,7 @@ func (p packedEntry) cut() *cutEntry {
 	var pieces []unique.Handle[string]
 	for rest := u.value; len(rest) > 0; {
 		n := pieceLength(rest)
-		pieces, rest = append(pieces, unique.Make(unsafe.String(&rest[0], n))), rest[n:] //nolint:gosec // Make copies a new string
+		pieces, rest = append(pieces, unique.Make(unsafe.String(&rest[0], n))), rest[n:] // Make copies a new string
 	}
 	return &cutEntry{head: bytes.Clone(p[:len(p)-len(u.value)]), size: len(p), pieces: slices.Clone(pieces)}
 }
@@ -80,7 +80,7 @@ func (c *cutEntry) whole() packedEntry {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if first := c.joined.Value(); first != nil {
-		return unsafe.Slice(first, c.size) //nolint:gosec // the array that was made below
+		return unsafe.Slice(first, c.size) // the array that was made below
 	}
 	p := c.appendTo(make([]byte, 0, c.size))
 	c.joined = weak.Make(&p[0])

@@ -71,7 +71,7 @@ func (all *places) makeRoom(limit, slots, above int64) bool {
 			}
 			return false
 		}
-		oldest := largest.places.Front().Value.(*Place) //nolint:forcetypeassert // nothing else is in there
+		oldest := largest.places.Front().Value.(*Place)
 		all.remove(oldest)
 		displaced = append(displaced, oldest)
 	}

@@ -145,7 +145,7 @@ func (l *linker) link(sp *space, key string, p packedEntry) error {
 // find returns where a revision is. Nearly always no number is missing.
 func (l *linker) find(number uint64) (at int, found bool) {
 	if at := number - l.revisions[0].number; at < uint64(len(l.revisions)) && l.revisions[at].number == number {
-		return int(at), true //nolint:gosec // less than a length
+		return int(at), true
 	}
 	return slices.BinarySearchFunc(l.revisions, number, func(r *packedRevision, n uint64) int { return cmp.Compare(r.number, n) })
 }

@@ -120,7 +120,7 @@ func (s *State) revert(f *revertFields) Result {
 	reason := cmp.Or(s.turn.reason, fmt.Sprintf("revert of revision %d", f.Revision))
 	result.Outcome = s.offer(f.Namespace, reason, writes...)
 	if result.Outcome == OutcomeApplied {
-		result.Revision, result.Changes = s.revision, uint32(len(writes)) //nolint:gosec // at most MaxRevisionChanges
+		result.Revision, result.Changes = s.revision, uint32(len(writes)) // at most MaxRevisionChanges
 	}
 	return result
 }

@@ -160,7 +160,7 @@ func (b *scrubber) journal() {
 		if r.number == from.at && from.key != "" {
 			done = 1 + r.place(from.key)
 		} else {
-			b.numbers(r.number, r.timeMillis, r.ageMillis, uint64(r.changes)) //nolint:gosec // a length
+			b.numbers(r.number, r.timeMillis, r.ageMillis, uint64(r.changes))
 			b.texts(r.reason(), r.namespace())
 			if r.author != 0 {
 				b.numbers(r.author)

@@ -278,7 +278,7 @@ func appendRevision(out []byte, r pastRevision) []byte {
 	for _, n := range [...]uint64{r.number, r.timeMillis, r.ageMillis} {
 		out = binary.AppendUvarint(out, n)
 	}
-	out = binary.AppendUvarint(appendText(appendText(out, r.reason()), r.namespace()), uint64(r.changes)) //nolint:gosec // a length
+	out = binary.AppendUvarint(appendText(appendText(out, r.reason()), r.namespace()), uint64(r.changes))
 	if r.author != 0 {
 		out = binary.AppendUvarint(out, r.author)
 	}
@@ -335,7 +335,7 @@ func (w *frameWriter) begin(kind frameKind) []byte { return append(w.buffer[:0],
 // payload writes the frame of a payload.
 func (w *frameWriter) payload(payload []byte) error {
 	w.buffer = payload
-	binary.BigEndian.PutUint32(w.prelude[:4], uint32(len(payload))) //nolint:gosec // at most maxFrameBytes
+	binary.BigEndian.PutUint32(w.prelude[:4], uint32(len(payload))) // at most maxFrameBytes
 	binary.BigEndian.PutUint32(w.prelude[4:], crc32.Checksum(payload, castagnoli))
 	if err := w.raw(w.prelude[:]); err != nil {
 		return err

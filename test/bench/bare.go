@@ -19,7 +19,7 @@ func bareCommand() *cobra.Command {
 			if err := json.Unmarshal([]byte(args[1]), &header); err != nil {
 				return err
 			}
-			server := &http.Server{Addr: args[0], Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { //nolint:gosec // timeouts would not be bare
+			server := &http.Server{Addr: args[0], Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { // timeouts would not be bare
 				maps.Copy(w.Header(), header)
 				w.WriteHeader(http.StatusNotModified)
 			})}

@@ -48,7 +48,7 @@ func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, er
 func (e edits) original(file int) []byte { return yamlCorpus()[file*e.size:][:e.size] }
 
 func (e edits) write(ctx context.Context, c client, file int) error {
-	random, text := rand.New(rand.NewPCG(uint64(file), 2)), e.original(file) //nolint:gosec // repeatable data
+	random, text := rand.New(rand.NewPCG(uint64(file), 2)), e.original(file) // repeatable data
 	for range e.versions {
 		if err := c.put(ctx, keyName(file), text); err != nil {
 			return err

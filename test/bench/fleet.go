@@ -140,7 +140,7 @@ func (r *fleetRun) close() {
 // The versions have nothing in common, so history takes its full size in memory.
 func fillQuota(ctx context.Context, c *httpClient) (err error) {
 	const size = 64 << 10
-	keys, random := -1, rand.New(rand.NewPCG(1, 1)) //nolint:gosec // repeatable data
+	keys, random := -1, rand.New(rand.NewPCG(1, 1)) // repeatable data
 	for err == nil {
 		keys++
 		err = c.put(ctx, keyName(keys), excerpt(randomCorpus(), size, random))

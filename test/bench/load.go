@@ -118,7 +118,7 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 // work is what one worker does until the end. With a rate, all that was due counts, however
 // late it is done.
 func (l load) work(ctx context.Context, number int, all *tally, begin, end time.Time) {
-	random := rand.New(rand.NewPCG(uint64(number), 1)) //nolint:gosec // the same keys in each round
+	random := rand.New(rand.NewPCG(uint64(number), 1)) // the same keys in each round
 	var pause time.Duration
 	due := begin.Add(-l.warm)
 	if l.rate > 0 {

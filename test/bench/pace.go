@@ -49,7 +49,7 @@ func (p *pacer) watch(ctx context.Context, under string) (err error) {
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
 	runtime.LockOSThread() // whose processor time is measured
 	defer runtime.UnlockOSThread()
-	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // the same numbers each time
+	random := rand.New(rand.NewPCG(1, 1)) // the same numbers each time
 	unsorted, numbers, value := random.Perm(paceNumbers), make([]int, paceNumbers), valueOf(256)
 	tick := time.NewTicker(paceEach)
 	defer tick.Stop()

@@ -23,7 +23,7 @@ type pair struct {
 // sample generates a configuration with ten settings per service, in key order. Hosts,
 // digests and IDs are random, so it compresses like a real one. Each call returns the same.
 func sample(keys int) []pair {
-	random := rand.New(rand.NewPCG(1, 1)) //nolint:gosec // repeatable data
+	random := rand.New(rand.NewPCG(1, 1)) // repeatable data
 	words := strings.Fields("account billing cart catalog checkout coupon export fraud invoice ledger mail order payment report search stock")
 	word := func() string { return words[random.IntN(len(words))] }
 	hex := func() string { return fmt.Sprintf("%016x%016x", random.Uint64(), random.Uint64()) }

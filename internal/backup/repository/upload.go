@@ -3,7 +3,7 @@ package repository
 import (
 	"bytes"
 	"context"
-	"crypto/md5" //nolint:gosec // A bucket with object lock requires Content-MD5.
+	"crypto/md5" // A bucket with object lock requires Content-MD5.
 	"crypto/sha256"
 	"encoding/base64"
 	"encoding/hex"
@@ -26,7 +26,7 @@ func (p *part) fill(content io.Reader) (last bool, err error) {
 }
 
 func (p *part) checksums() (md5Base64, sha256Hex string) {
-	weak, strong := md5.Sum(p.Bytes()), sha256.Sum256(p.Bytes()) //nolint:gosec // See the import.
+	weak, strong := md5.Sum(p.Bytes()), sha256.Sum256(p.Bytes())
 	return base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:])
 }
 

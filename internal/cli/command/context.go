@@ -40,7 +40,7 @@ func (env *Env) ReadContexts() (*Contexts, error) {
 		saved.path = filepath.Join(filepath.Dir(sessions), "contexts.json")
 	}
 	if _, err := os.Stat(saved.path); err != nil {
-		return saved, nil //nolint:nilerr // Many containers have a home directory that the user can't enter.
+		return saved, nil // Many containers have a home directory that the user can't enter.
 	}
 	data, err := bounded.ReadFile(saved.path, contextsBytesMax)
 	if err == nil {

@@ -26,7 +26,7 @@ const (
 )
 
 // Why is a reason and message of the condition Ready. It can travel as an error.
-type Why struct{ Reason, Message string } //nolint:errname // it also describes success
+type Why struct{ Reason, Message string } // it also describes success
 
 func (w Why) Error() string { return w.Message }
 

@@ -21,7 +21,7 @@ func maxClients(files uint64) int {
 	if files == 0 || files >= httpserver.DefaultMaxConnections+ownFiles {
 		return httpserver.DefaultMaxConnections
 	}
-	return int(max(files, ownFiles+64) - ownFiles) //nolint:gosec // it is small
+	return int(max(files, ownFiles+64) - ownFiles)
 }
 
 // MaxWatches returns how many clients may wait for a change. The other connections stay free for requests.

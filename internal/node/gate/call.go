@@ -58,7 +58,7 @@ var calls = sync.Pool{New: func() any { return new(Call) }}
 
 // Begin identifies the caller. Call Admit next, and End last.
 func (g *Gate) Begin(ctx context.Context, r Request) *Call {
-	c := calls.Get().(*Call) //nolint:forcetypeassert // the pool holds nothing else
+	c := calls.Get().(*Call)
 	c.gate, c.request = g, r
 	c.identify(g.policy(g.store.Current()))
 	if c.cause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) && r.Credentials.HasStoreToken() {

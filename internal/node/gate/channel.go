@@ -134,7 +134,7 @@ func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Ke
 	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
 		return "", false, err
 	} else if err != nil {
-		return "", false, nil //nolint:nilerr // the answer is that it doesn't render
+		return "", false, nil // the answer is that it doesn't render
 	}
 	defer doc.Release()
 	if doc.Absent {

@@ -173,7 +173,7 @@ func readTime(query url.Values, name string) (time.Time, error) {
 }
 
 func formatMillis(millis uint64) string {
-	return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano) //nolint:gosec // a wall clock
+	return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano)
 }
 
 // changeName says what happens to a key between two entries, either of which may be nil.

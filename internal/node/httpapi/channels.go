@@ -98,7 +98,7 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 	}
 	for to, millis := range map[*time.Duration]*uint64{&p.Bake: b.BakeMillis, &p.Timeout: b.TimeoutMillis, &p.Silence: b.SilenceMillis} {
 		if millis != nil {
-			*to = time.Duration(min(*millis, math.MaxInt64/1_000_000)) * time.Millisecond //nolint:gosec // limited here
+			*to = time.Duration(min(*millis, math.MaxInt64/1_000_000)) * time.Millisecond
 		}
 	}
 	if b.TolerancePercent != nil {
@@ -109,9 +109,9 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 
 func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
 	p, r := &c.Policy, &c.Rollout
-	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) } //nolint:gosec // never negative
+	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) }
 	clock := func(millis uint64) string {
-		return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano) //nolint:gosec // a wall clock
+		return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano)
 	}
 	body := channelBody{Name: c.Name, Revision: c.Revision, Stable: c.Stable.Name, StableSince: c.StableSince, Previous: c.Previous.Name, Policy: policyBody{
 		Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),

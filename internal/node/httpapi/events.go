@@ -176,7 +176,7 @@ func (e *eventWriter) text(parts ...string) {
 // room returns a buffer for so many bytes, at most eventBufferBytes.
 func (e *eventWriter) room(size int) *bytes.Buffer {
 	if e.held == nil {
-		e.held = eventBuffers.Get().(*bytes.Buffer) //nolint:forcetypeassert // nothing else is in there
+		e.held = eventBuffers.Get().(*bytes.Buffer)
 	}
 	if e.held.Len()+size > eventBufferBytes {
 		e.send(e.held.Bytes())

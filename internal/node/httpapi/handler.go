@@ -26,7 +26,7 @@ type Handler struct {
 
 	// parked counts the parked polls and watches. Their connections close when ending is done.
 	parked sync.WaitGroup
-	ending context.Context //nolint:containedctx // it is the handler's own
+	ending context.Context // it is the handler's own
 	end    context.CancelFunc
 }
 

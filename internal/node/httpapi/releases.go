@@ -46,7 +46,7 @@ func visibleReleases(r *http.Request, to target) ([]releaseBody, config.Standing
 			list = append(list, releaseBody{
 				Name: one.Name, Prefix: one.Prefix, Revision: one.Revision, CreateRevision: one.CreateRevision,
 				By: one.Author, Keys: one.Keys(), Bytes: one.Bytes(),
-				Time: time.UnixMilli(int64(one.TimeMillis)).UTC().Format(time.RFC3339Nano), //nolint:gosec // a wall clock
+				Time: time.UnixMilli(int64(one.TimeMillis)).UTC().Format(time.RFC3339Nano),
 			})
 		}
 	}

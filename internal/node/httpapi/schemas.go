@@ -47,7 +47,7 @@ func (h *Handler) listSchemas(w http.ResponseWriter, r *http.Request, to target)
 	for _, s := range view.Schemas(to.namespace) {
 		body.Schemas = append(body.Schemas, schemaBody{
 			Prefix: s.Prefix, Revision: s.Revision, Bytes: len(s.Document),
-			Time: time.UnixMilli(int64(s.TimeMillis)).UTC().Format(time.RFC3339Nano), //nolint:gosec // a wall clock
+			Time: time.UnixMilli(int64(s.TimeMillis)).UTC().Format(time.RFC3339Nano),
 		})
 	}
 	return writeJSON(w, standing, body)

@@ -23,7 +23,7 @@ func readWithdrawn(r *http.Request, to target, view *config.View, channel *confi
 		return nil, problem.Malformed.Because("release and revision need withdrawn=1")
 	}
 	if !asked {
-		return nil, nil //nolint:nilnil // The reply omits the field.
+		return nil, nil // The reply omits the field.
 	}
 	revision, err := readRevision(to.query)
 	if err != nil {

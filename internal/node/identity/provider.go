@@ -35,7 +35,7 @@ type provider struct {
 	// announce tells long requests that the keys changed.
 	announce func()
 	// life ends the running fetch when stop is called.
-	life context.Context //nolint:containedctx // fetches belong to no request
+	life context.Context // fetches belong to no request
 	stop context.CancelFunc
 
 	state   atomic.Pointer[providerState]

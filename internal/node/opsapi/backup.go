@@ -77,7 +77,7 @@ func (a *api) restore(w http.ResponseWriter, r *http.Request) {
 }
 
 func requestLog(r *http.Request) *slog.Logger {
-	return r.Context().Value(logKey{}).(*slog.Logger) //nolint:forcetypeassert // authorized sets it
+	return r.Context().Value(logKey{}).(*slog.Logger) // authorized sets it
 }
 
 // transfer is a request's body and reply, with deadlines that move as data flows.

@@ -180,7 +180,7 @@ func (c *Cache) forget(doc *Document) {
 // evict drops unused documents, oldest first, until the rest fit the limit.
 func (c *Cache) evict(limit int64) {
 	for element := c.lru.Front(); element != nil && c.used > limit; {
-		doc := element.Value.(*Document) //nolint:forcetypeassert // nothing else is in there
+		doc := element.Value.(*Document)
 		element = element.Next()
 		if doc.users == 0 {
 			c.drop(doc)

@@ -66,7 +66,7 @@ func (c Compressors) NewStream() *GzipStream {
 // Add compresses data.
 func (s *GzipStream) Add(data []byte) {
 	s.checksum = crc32.Update(s.checksum, crc32.IEEETable, data)
-	s.size += uint32(len(data)) //nolint:gosec // gzip records the size modulo 2^32
+	s.size += uint32(len(data)) // gzip records the size modulo 2^32
 	for piece := range slices.Chunk(data, gzipPieceBytes) {
 		s.compressors.deflate(&s.out, piece)
 	}

@@ -23,13 +23,13 @@ func (p *parser) parseFlat() error {
 	var root *node
 	reader := flatfile.Reader{
 		NextDocument: func(s flatfile.Separator) {
-			if root == nil || !s.Exact && (p.file.options.Profile == "" || !p.file.corrects(&node{from: p.section, line: int32(s.Line)}, fixSeparator)) { //nolint:gosec // a value has at most 2 MiB
+			if root == nil || !s.Exact && (p.file.options.Profile == "" || !p.file.corrects(&node{from: p.section, line: int32(s.Line)}, fixSeparator)) { // a value has at most 2 MiB
 				return
 			}
 			p.end(root)
 			root = nil
 			if !s.Spring {
-				p.section.ignoredSplit = int32(s.Line) //nolint:gosec // as above
+				p.section.ignoredSplit = int32(s.Line)
 			}
 		},
 		Assign: func(a flatfile.Assignment) error {

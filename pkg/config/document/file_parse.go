@@ -52,7 +52,7 @@ func (p *parser) node(of nodeKind, line, depth int) (*node, error) {
 	if err := p.file.budget.node(depth); err != nil {
 		return nil, badLine(line, "%v, with the earlier sources; split the file", err)
 	}
-	return &node{kind: of, line: int32(line), order: int32(p.file.budget.nodes), from: p.section}, nil //nolint:gosec // both are limited
+	return &node{kind: of, line: int32(line), order: int32(p.file.budget.nodes), from: p.section}, nil
 }
 
 // lineAt returns the line of an offset. It is fast while offsets grow.

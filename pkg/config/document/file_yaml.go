@@ -120,7 +120,7 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments boo
 			written := y.Content[i]
 			extra.head, extra.line, extra.foot = written.HeadComment, written.LineComment, written.FootComment
 		}
-		child.extra, child.line = mergeExtras(extra, child.extra), int32(y.Content[i].Line) //nolint:gosec // YAML has at most 1 MiB
+		child.extra, child.line = mergeExtras(extra, child.extra), int32(y.Content[i].Line) // YAML has at most 1 MiB
 		switch old := object.member(key.Value); {
 		case old == nil:
 			object.add(key.Value, child)

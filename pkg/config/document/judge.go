@@ -111,7 +111,7 @@ func lookUp(value any, name string) (_ any, found bool) {
 func (j *judge) checkFile(key string, root *node) error {
 	var size extent
 	if !j.covers(key) || root.measure(JSON, &size, 0) != nil {
-		return nil //nolint:nilerr // A schema can't judge what JSON can't carry.
+		return nil // A schema can't judge what JSON can't carry.
 	}
 	out := &limitedBuffer{}
 	if err := j.workspace.Run(size.encodeBytes(JSON), func() error {

@@ -54,7 +54,7 @@ func runDelete(ctx context.Context, env *command.Env, opts *deleteOptions) error
 	case byPrefix:
 		return deletePrefix(ctx, env, opts)
 	case env.NArg() == 1:
-		return errors.New("KEY is missing: want NAMESPACE KEY, or NAMESPACE --prefix PREFIX/")
+		return fmt.Errorf("KEY %w: want NAMESPACE KEY, or NAMESPACE --prefix PREFIX/", command.ErrArgumentMissing)
 	case opts.yes || opts.dryRun:
 		return errors.New("--yes and --dry-run need --prefix; omit them to delete one key")
 	}

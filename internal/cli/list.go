@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/spf13/cobra"
@@ -75,10 +74,10 @@ func runList(ctx context.Context, env *command.Env, opts *listOptions) error {
 // listNamespaces prints the namespaces.
 func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions, names bool) error {
 	if o.Release != "" {
-		return errors.New("NAMESPACE is missing: a release belongs to one namespace")
+		return fmt.Errorf("NAMESPACE %w: a release belongs to one namespace", command.ErrArgumentMissing)
 	}
 	if o.Prefix != "" || o.Revision != 0 {
-		return errors.New("NAMESPACE is missing: --prefix, --at and --revision select keys of one namespace")
+		return fmt.Errorf("NAMESPACE %w: --prefix, --at and --revision select keys of one namespace", command.ErrArgumentMissing)
 	}
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {

@@ -21,6 +21,9 @@ func ExactArgs(n int, want string) cobra.PositionalArgs {
 	}
 }
 
+// ErrArgumentMissing follows the name of a required argument.
+var ErrArgumentMissing = errors.New("is missing")
+
 // ArgsFromUsage requires the arguments that cmd.Use names before its first flag. Those in brackets are optional.
 func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 	usage := strings.TrimPrefix(cmd.UseLine(), cmd.CommandPath()+" ")
@@ -43,7 +46,7 @@ func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 	}
 	for _, name := range names[len(args):] {
 		if !strings.HasPrefix(name, "[") {
-			return fmt.Errorf("%s is missing: expected %s", name, strings.TrimSuffix(usage, " [flags]"))
+			return fmt.Errorf("%s %w: expected %s", name, ErrArgumentMissing, strings.TrimSuffix(usage, " [flags]"))
 		}
 	}
 	return nil

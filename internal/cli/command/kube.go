@@ -90,8 +90,12 @@ func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
 // NamespaceHint explains -n if a failed command may have got it in place of the argument NAMESPACE.
 func NamespaceHint(env *Env, called *cobra.Command, err error) string {
 	flags := called.Flags()
+	if !flags.Changed("namespace") || !strings.Contains(called.Use, "NAMESPACE") {
+		return ""
+	}
 	noCluster := env.Connected && env.Kube.Cluster == nil && flags.NArg() == 0
-	if !flags.Changed("namespace") || !strings.Contains(called.Use, "NAMESPACE") || !noCluster && (env.Connected || !strings.Contains(err.Error(), " is missing")) {
+	lacksArgument := !env.Connected && errors.Is(err, ErrArgumentMissing)
+	if !noCluster && !lacksArgument {
 		return ""
 	}
 	return fmt.Sprintf("-n names the Kubernetes namespace of a RaftCluster. The store's namespace is an argument: %s %s",

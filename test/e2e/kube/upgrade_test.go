@@ -144,8 +144,7 @@ func (u *installation) upgradeUnderLoad(check func()) *witness {
 	t := u.t
 	before := u.applications()
 	t.Log(before)
-	// A busy machine can stall a write for the default timeout. The table has the longest pause.
-	w := u.startWitness(t, "while-upgrading", "", "--attempts=2", "--timeout=5s")
+	w := u.startWitness(t, "while-upgrading", "", "--attempts=2")
 	w.mark(t, "asked")
 
 	u.backUpNow("before-upgrade")

@@ -56,7 +56,10 @@ func (a *Agent) startProgram() error {
 	cmd := newCommand(a.options.Program, a.current.variables)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// In the background, reading a terminal would suspend the program.
-	if info, err := os.Stdin.Stat(); a.terminal.give(cmd, a.program.Load()) || err == nil && info.Mode()&os.ModeCharDevice == 0 {
+	inForeground := a.terminal.give(cmd, a.program.Load())
+	info, err := os.Stdin.Stat()
+	isFileOrPipe := err == nil && info.Mode()&os.ModeCharDevice == 0
+	if inForeground || isFileOrPipe {
 		cmd.Stdin = os.Stdin
 	}
 	program, err := a.processes.start(cmd)
@@ -65,6 +68,7 @@ func (a *Agent) startProgram() error {
 	}
 	a.startedWith = a.current
 	a.program.Store(program)
+	a.terminal.resume(program) // Its SIGCHLD may have come before the agent knew the program.
 	a.log.Info("started the program", "pid", program.Pid)
 	return nil
 }

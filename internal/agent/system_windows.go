@@ -26,6 +26,8 @@ type terminal struct{}
 
 func (*terminal) lend(func() *process) (takeBack func()) { return func() {} }
 
+func (*terminal) resume(*process) {}
+
 func (*terminal) give(*exec.Cmd, *process) bool { return true }
 
 func (*processes) reapOrphans() (stop func()) { return func() {} }

@@ -34,23 +34,31 @@ func (t *terminal) lend(program func() *process) (takeBack func()) {
 	if !t.lent {
 		return func() {}
 	}
-	inForeground := func() bool { return program() != nil && foreground() == program().Pid }
 	changes := make(chan os.Signal, 1)
 	signal.Notify(changes, syscall.SIGCHLD)
 	go func() {
 		for range changes {
-			if inForeground() {
-				program().signalGroup(syscall.SIGCONT)
-			}
+			t.resume(program())
 		}
 	}()
 	return func() {
 		signal.Stop(changes)
 		close(changes)
-		if inForeground() {
+		if t.isHeldBy(program()) {
 			signal.Ignore(syscall.SIGTTOU) // Otherwise the next call would suspend the agent.
 			_ = unix.IoctlSetPointerInt(syscall.Stdin, unix.TIOCSPGRP, syscall.Getpgrp())
 		}
+	}
+}
+
+func (t *terminal) isHeldBy(program *process) bool {
+	return t.lent && program != nil && foreground() == program.Pid
+}
+
+// resume continues a program that may have been suspended while it holds the terminal.
+func (t *terminal) resume(program *process) {
+	if t.isHeldBy(program) {
+		program.signalGroup(syscall.SIGCONT)
 	}
 }
 

@@ -122,11 +122,3 @@ func RunE[E, O any](env E, run func(context.Context, E, *O) error, opts *O, fiel
 		return run(cmd.Context(), env, opts)
 	}
 }
-
-// Argument returns an optional argument, or "".
-func Argument(args []string, at int) string {
-	if at < len(args) {
-		return args[at]
-	}
-	return ""
-}

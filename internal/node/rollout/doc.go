@@ -45,10 +45,11 @@
 //
 // # Where a new rule goes
 //
-//	another way to fail on the candidate         a [failure], in observe.go
+//	another way to fail on the candidate         a [failure] in reader.go, set in observe.go, worded in fault.go
 //	another meaning of a reader's health         judge.go
 //	another reason to withdraw                   fault.go
-//	another thing that a step waits for          bake.go
+//	another condition for the end of a step      bake.go
+//	another condition for the start of a step    the callers of beginStep, in steps.go and plan.go
 //	another preference for the reader that tries triers.go
 //	another reader that gets the candidate       choice.go, by a field of the record
 //

@@ -7,7 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxExits is how many readers of a document are replaced after they ended with the candidate.
+// maxExits is the highest count of exits on the candidate that a document tolerates.
+// In step 1, both updateDocuments and countExit count the first exit, so the second is too many.
 const maxExits = 2
 
 // fault is evidence against the candidate that the policy doesn't tolerate.

@@ -13,7 +13,8 @@ type tally struct {
 
 	// These count readers that don't fail on the stable release.
 	//
-	// needStable readers report. A halt waits until they have left.
+	// needStable counts those that still report, even if they accept the candidate.
+	// A halt waits until they have left.
 	needStable int
 	// available readers could be named to try the candidate.
 	available int

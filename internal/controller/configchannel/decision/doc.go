@@ -5,7 +5,8 @@
 //
 //   - The keys are what the store has under the prefix now.
 //   - The record is the status's copy of the last rollout. It outlives a restore of the store.
-//   - A rollout settles the keys for which the operator starts no further rollout, however it ends.
+//   - Keys are settled once a rollout has carried or overridden them. The operator doesn't start
+//     them again, however that rollout ends.
 //
 // A method that takes a *Next is a step, and changes only that. Every other method of
 // [Observed] is a question, and changes nothing.

@@ -41,7 +41,8 @@ func readWithdrawn(r *http.Request, to target, view *config.View, channel *confi
 }
 
 // checkSource refuses a release or revision that a rollout can't start from. As for a
-// start, a release outside the query's prefix counts as absent.
+// start, a release outside the query's prefix counts as absent. The running rollout's
+// candidate is the exception: whoever may read the channel may read its keys there.
 func checkSource(to target, view *config.View, name string, revision uint64) error {
 	if revision != 0 {
 		return view.CheckRevisionIn(to.namespace, revision)
@@ -51,10 +52,12 @@ func checkSource(to target, view *config.View, name string, revision uint64) err
 	}
 	within := to.query.Get("prefix")
 	release, err := view.Release(to.namespace, name)
-	if err != nil || !strings.HasPrefix(release.Prefix, within) {
+	channel := view.Channel(to.namespace, to.name)
+	isCandidate := channel.Rollout.State == config.RolloutRunning && channel.Rollout.Release.Name == name
+	visible := err == nil && (isCandidate || strings.HasPrefix(release.Prefix, within))
+	if !visible {
 		return fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, name, to.namespace, within)
 	}
-	channel := view.Channel(to.namespace, to.name)
 	if !strings.HasPrefix(channel.Policy.Prefix, release.Prefix) {
 		return fmt.Errorf("release %s doesn't hold the channel's prefix %q", name, channel.Policy.Prefix)
 	}

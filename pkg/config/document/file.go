@@ -84,6 +84,8 @@ type fileMerge struct {
 	indexed int
 	// yamlBytes is the length of all YAML scalars. An alias counts each time it is used.
 	yamlBytes int
+	// keepsAliases makes a YAML alias a text, and a merge key an ordinary field. Only a revert sets it.
+	keepsAliases bool
 	// inTree is set for a file of RenderTree, and judge is shared by its files.
 	inTree bool
 	judge  *judge

@@ -25,6 +25,9 @@ func (p *parser) parseYAML() error {
 
 // yamlValue expands aliases and merge keys. Only the anchor keeps its comments.
 func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error) {
+	if y.Kind == yaml.AliasNode && p.file.keepsAliases {
+		y = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.TaggedStyle, Tag: aliasTag, Value: y.Value, Line: y.Line}
+	}
 	written := y
 	y = behindAlias(y)
 	p.file.yamlBytes += len(y.Value)
@@ -98,7 +101,7 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments boo
 	for i := 0; i+1 < len(y.Content); i += 2 {
 		key := behindAlias(y.Content[i])
 		p.file.yamlBytes += len(key.Value)
-		isMerge := key.ShortTag() == "!!merge"
+		isMerge := key.ShortTag() == "!!merge" && !p.file.keepsAliases
 		child, err := p.yamlValue(y.Content[i+1], depth, comments && !isMerge)
 		if err != nil {
 			return err

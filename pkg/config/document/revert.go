@@ -103,19 +103,34 @@ type fileRevert struct {
 	readAs Part
 	// texts end in a newline, so that the last line is like any other.
 	texts versions[string]
+	// keepsAliases is set within mergeAsWritten.
+	keepsAliases bool
 }
 
 func (r *fileRevert) merge() ([]byte, error) {
+	trees, err := r.parseVersions()
+	if err != nil {
+		return nil, err
+	}
+	if slices.Contains(trees.all(), nil) {
+		return r.mergeByLines(trees.now != nil)
+	}
+	merged, refusal := r.mergeByFields(trees)
+	if refusal == nil || !r.mayHaveAliases() {
+		return merged, refusal
+	}
+	merged, err = r.mergeAsWritten(trees)
+	if err != nil {
+		return nil, refusal // It names the field as readers see it.
+	}
+	return merged, nil
+}
+
+func (r *fileRevert) parseVersions() (versions[*node], error) {
 	then, thenErr := r.parse(r.parts.then.Value)
 	made, madeErr := r.parse(r.parts.made.Value)
 	now, nowErr := r.parse(r.parts.now.Value)
-	if err := errors.Join(thenErr, madeErr, nowErr); err != nil {
-		return nil, err
-	}
-	if then == nil || made == nil || now == nil {
-		return r.mergeByLines(now != nil)
-	}
-	return r.mergeByFields(versions[*node]{then, made, now})
+	return versions[*node]{then, made, now}, errors.Join(thenErr, madeErr, nowErr)
 }
 
 // parse returns a text's documents as a list, or nil if it has no format or a syntax error.
@@ -127,6 +142,7 @@ func (r *fileRevert) parse(text []byte) (*node, error) {
 		return nil, nil
 	}
 	file := r.workspace.newFile()
+	file.keepsAliases = r.keepsAliases
 	err := file.parse(&part)
 	if _, broken := errors.AsType[*DecodeError](err); broken {
 		return nil, nil
@@ -169,7 +185,7 @@ func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 func (r *fileRevert) mergeByFields(trees versions[*node]) ([]byte, error) {
 	var wanted []*node
 	var places linePlaces
-	size := r.textBytes() + matchBytes*(trees.then.count()+trees.made.count()+trees.now.count())
+	size := r.textBytes() + bytesToMatch(trees)
 	err := r.workspace.Run(size, func() error {
 		for _, fields := range []fieldRevert{{laterFirst: false}, {laterFirst: true}} {
 			documents, err := fields.documents(trees)
@@ -211,6 +227,10 @@ func (r *fileRevert) mergeByFields(trees versions[*node]) ([]byte, error) {
 		return r.parts.now.Value, nil
 	}
 	return nil, errRevertLayout
+}
+
+func bytesToMatch(trees versions[*node]) int64 {
+	return matchBytes * (trees.then.count() + trees.made.count() + trees.now.count())
 }
 
 func (r *fileRevert) textBytes() int64 {

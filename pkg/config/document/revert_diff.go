@@ -111,18 +111,47 @@ func slideDown(a []string, edits []edit) []edit {
 	slid := slices.Clone(edits)
 	limit := len(a)
 	for i, e := range slices.Backward(slid) {
-		e.pieces = slices.Clone(e.pieces)
-		for e.end < limit && e.firstPiece(a) == a[e.end] {
-			if len(e.pieces) > 0 {
-				e.pieces = append(e.pieces[1:], a[e.end])
-			}
-			e.start++
-			e.end++
-		}
-		slid[i] = e
-		limit = e.start - 1
+		slid[i] = e.slidTo(a, limit)
+		limit = slid[i].start - 1
 	}
 	return slid
+}
+
+// joinSplit joins two insertions, or two deletions, if the first can slide down to the second.
+// An alignment splits a block in that way if the block repeats a line above it.
+func joinSplit(a []string, edits []edit) (joined []edit) {
+	for _, e := range edits {
+		last := len(joined) - 1
+		if last < 0 || !joined[last].canJoin(a, e) {
+			joined = append(joined, e)
+			continue
+		}
+		slid := joined[last].slidTo(a, e.start)
+		joined[last] = edit{slid.start, e.end, append(slid.pieces, e.pieces...)}
+	}
+	return joined
+}
+
+// maxJoinedPieces keeps the copying of joined insertions from taking quadratic time.
+const maxJoinedPieces = 256
+
+func (e edit) canJoin(a []string, next edit) bool {
+	bothInsert := e.start == e.end && next.start == next.end && len(e.pieces) <= maxJoinedPieces
+	bothDelete := len(e.pieces) == 0 && len(next.pieces) == 0
+	return (bothInsert || bothDelete) && e.slidTo(a, next.start).end == next.start
+}
+
+// slidTo returns the edit at the last place where it has the same effect, and ends at limit or before.
+func (e edit) slidTo(a []string, limit int) edit {
+	e.pieces = slices.Clone(e.pieces)
+	for e.end < limit && e.firstPiece(a) == a[e.end] {
+		if len(e.pieces) > 0 {
+			e.pieces = append(e.pieces[1:], a[e.end])
+		}
+		e.start++
+		e.end++
+	}
+	return e
 }
 
 // firstPiece returns the first piece that an edit inserts or deletes. It is "" for a replacement.

@@ -66,10 +66,8 @@ func allOfKind(v versions[*node], kind nodeKind) bool {
 
 func (f fieldRevert) object(path string, v versions[*node]) (*node, error) {
 	then, made, now := v.then.members(), v.made.members(), v.now.members()
-	names := slices.Concat(slices.Collect(maps.Keys(then)), slices.Collect(maps.Keys(made)), slices.Collect(maps.Keys(now)))
-	slices.Sort(names)
 	var members []*node
-	for _, name := range slices.Compact(names) {
+	for _, name := range namesInAny(v) {
 		member, err := f.value(memberPath(path, name), versions[*node]{then[name], made[name], now[name]})
 		if err != nil {
 			return nil, err
@@ -80,6 +78,15 @@ func (f fieldRevert) object(path string, v versions[*node]) (*node, error) {
 	}
 	result := v.now.withChildren(members)
 	return result, f.checkNumberedItems(path, v, result)
+}
+
+// namesInAny returns the sorted names of the members that any version of an object has.
+func namesInAny(v versions[*node]) (names []string) {
+	for _, member := range slices.Concat(v.then.children, v.made.children, v.now.children) {
+		names = append(names, member.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
 }
 
 func changedSince(path string) error {

@@ -21,8 +21,8 @@ type lineRevert struct {
 
 func mergeLines(texts versions[string]) (string, error) {
 	then, made, now := linesOf(texts.then), linesOf(texts.made), linesOf(texts.now)
-	undo := slideDown(made, editsBetween(made, then))
-	later := slideDown(made, editsBetween(made, now))
+	undo := slideDown(made, joinSplit(made, editsBetween(made, then)))
+	later := slideDown(made, joinSplit(made, editsBetween(made, now)))
 	l := &lineRevert{
 		made:      made,
 		places:    placesAfter(len(made), later),

@@ -1,12 +1,13 @@
 // Tier: ci
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
+import { readFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { after, test } from 'node:test';
 import { fileURLToPath } from 'node:url';
 import { checkAccessible, launch, open } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
-import { commit, createToken, enforce, entry, putMany, send } from './harness/data.js';
+import { commit, createToken, enforce, entry, put, putMany, send } from './harness/data.js';
 import { activate, click, control, go, openTray, publish, replaceText, save, see } from './harness/page.js';
 
 const browser = await launch();
@@ -123,6 +124,105 @@ test('a whole file is compared before it is promoted, and a tangled field goes t
   await openTray(page);
   await publish(page);
   assert.equal((await entry(cluster, 'whole/prod/app.yaml')).text, 'a: &n 1\nb: *n\n');
+});
+
+test('Promote takes JSON with comments and arrays of tables, and keeps export', async (t) => {
+  const files = [
+    ['app.json', 'pool', '{"pool": 32}', '// ours\n{\n  "pool": 8, // tuned\n}\n', '// ours\n{\n  "pool": 32, // tuned\n}\n'],
+    ['app.toml', 'db', '[[db]]\nhost = "a"\n[[db]]\nhost = "b"\n', '[[db]]\nhost = "a"\n[log]\nn = 1\n', '[[db]]\nhost = "a"\n[[db]]\nhost = "b"\n[log]\nn = 1\n'],
+    ['app.env', 'POOL', 'POOL=32\n', 'export HOST=h\n', 'export HOST=h\nexport POOL=32\n'],
+  ];
+  for (const [name, , source, target] of files) await commit(cluster, 'forms', { [`qa/${name}`]: source, [`prod/${name}`]: target });
+  const page = await visit(t, '#/environments/forms/');
+  for (const [name, field] of files) await click(page, `Promote ${field} of ${name} to prod`);
+  await page.getByRole('button', { name: /^Review 3 change/ }).click();
+  await see(page, 'which a strict JSON reader refuses');
+  await publish(page);
+  for (const [name, , , , want] of files) assert.equal((await entry(cluster, `forms/prod/${name}`)).text, want);
+});
+
+test('a promotion reaches no other item after somebody sorted the list', async (t) => {
+  const flags = (...items) => items.map(([name, on], i) => `FLAGS_${i}_NAME=${name}\nFLAGS_${i}_ZONE=eu\nFLAGS_${i}_ON=${on}\n\n`).join('');
+  await commit(cluster, 'sorted', { 'qa/app.env': flags(['search', false], ['pay', true]), 'prod/app.env': flags(['search', true], ['pay', true]) });
+  const page = await visit(t, '#/environments/sorted/');
+  await click(page, 'Promote FLAGS_0_ON of app.env to prod');
+  await see(page, 'unpublished');
+  await commit(cluster, 'sorted', { 'prod/app.env': flags(['pay', true], ['search', true]) });
+  await openTray(page);
+  await see(page, 'repeat the promotion');
+  assert.equal(await control(page, 'Merge both').count(), 0);
+  await click(page, 'Keep their version');
+  await page.reload();
+  await click(page, 'Promote FLAGS_0_ON of app.env to prod');
+  await see(page, 'It is unclear which item of FLAGS this is in prod');
+  assert.equal(await page.getByText('unpublished').count(), 0);
+});
+
+test('no field is promoted between SOPS files', async (t) => {
+  const file = (data) => `pool: ENC[AES256_GCM,data:${data}]\nsops:\n  mac: ENC[AES256_GCM,data:${data}]\n`;
+  await commit(cluster, 'sops', { 'qa/app.yaml': file('YQ=='), 'prod/app.yaml': file('Yg==') });
+  const page = await visit(t, '#/environments/sops/');
+  await click(page, 'Promote pool of app.yaml to prod');
+  await see(page, 'This file is encrypted');
+});
+
+test('a cell shows what a channel runs until a rollout brings the stored value', async (t) => {
+  const start = () => send(cluster, 'POST', '/v1/rollouts/runs/live', { action: 'start', now: true });
+  await commit(cluster, 'runs', { 'base/app.yaml': 'a: 1\nb: 1\n', 'prod/app.yaml': 'b: 2\nc: 3\n', 'base/pool': '8', 'prod/pool': '16', 'prod/gone': MARKUP });
+  await send(cluster, 'PUT', '/v1/channels/runs/live', { prefix: '', steps: ['100%'], bakeMillis: 0 });
+  await start();
+  await commit(cluster, 'runs', { 'base/app.yaml': 'a: 5\nb: 1\n', 'prod/app.yaml': 'b: 2\n', 'base/pool': '9', 'prod/gone': null, 'prod/new': 'x' });
+  const page = await visit(t, '#/environments/runs/');
+  await row(page, 'a');
+  const shown = await page.locator('.runs').evaluateAll((all) => all.map((one) =>
+    [one.closest('tr').cells[0].textContent, one.closest('td').dataset.layer, one.textContent.replace('Running in live: ', '')].join(' ')));
+  assert.deepEqual(shown, ['app.yaml base Another version', 'app.yaml prod Another version', 'a base 1', 'a prod 1', 'c prod 3', `gone prod ${MARKUP}`, 'new prod Not set', 'pool base 8']);
+  await checkAccessible(page);
+  await start();
+  await page.locator('.runs').first().waitFor({ state: 'detached' });
+});
+
+test('a running value under a sensitive prefix is masked too', async (t) => {
+  await commit(cluster, 'rotated', { 'qa/db/password': 'x', 'prod/db/password': 'hunter1', 'prod/db/app.yaml': 'password: hunter2\n' });
+  await send(cluster, 'PUT', '/v1/channels/rotated/live', { prefix: 'prod/db/', steps: ['100%'], bakeMillis: 0 });
+  await send(cluster, 'POST', '/v1/rollouts/rotated/live', { action: 'start' });
+  await commit(cluster, 'rotated', { 'prod/db/password': 'hunter3', 'prod/db/app.yaml': 'password: hunter4\n' });
+  await send(cluster, 'PUT', '/v1/access/rotated', { rules: [], sensitive: ['prod/'] });
+  const page = await visit(t, `#token=${cluster.adminToken}`);
+  await go(page, '#/environments/rotated/');
+  await see(page, 'Running in live');
+  assert.doesNotMatch(await page.content(), /hunter/);
+  await click(page, 'Reveal db/password');
+  await see(page.locator('.runs'), 'hunter1');
+  await click(page, 'Reveal db/app.yaml');
+  await click(page, 'db/app.yaml');
+  await see(page.locator('.member .runs'), 'hunter2');
+});
+
+test('Effective offers a keystore as its bytes, under its name', async (t) => {
+  const keystore = Buffer.from([0xFE, 0xED, 0xFE, 0xED, 0, 0, 0, 2]);
+  await commit(cluster, 'tls', { 'base/app.yaml': 'port: 443\n', 'prod/ca.pem': 'a certificate\n' });
+  await put(cluster, 'tls/prod/keystore.jks', keystore, 'application/octet-stream');
+  const page = await visit(t, '#/effective/tls/prod/');
+  assert.equal(await sourceOf(page, 'port: 443'), 'base/app.yaml');
+  assert.doesNotMatch(await page.getByRole('main').textContent(), /base64/);
+  await page.getByRole('combobox').selectOption('keystore.jks');
+  await see(page, 'Readers get the bytes of prod/keystore.jks');
+  await see(page.locator('.command'), /--key keystore.jks --endpoint \S+ --to keystore.jks$/);
+  const [download] = await Promise.all([page.waitForEvent('download'), click(page, 'Download')]);
+  assert.deepEqual([download.suggestedFilename(), readFileSync(await download.path())], ['keystore.jks', keystore]);
+  await page.getByRole('combobox').selectOption('ca.pem');
+  assert.equal(await sourceOf(page, 'a certificate'), 'prod/ca.pem');
+});
+
+test("Environments and Effective show a render's warnings", async (t) => {
+  await commit(cluster, 'warned', { 'base/app.env': 'export HOST=a\nexport URL=${HOST}/x\n', 'prod/app.env': 'export HOST=b\n' });
+  const page = await visit(t, '#/environments/warned/');
+  for (const notes of [page.locator('.matrix .note'), page.locator('.notice p')]) {
+    await see(notes, /^(Warning: )?key "[^"]*"[^"]* has no export[^"]*$/);
+    await see(notes, /^(Warning: )?key "[^"]*"[^"]* a later line overrides[^"]*$/);
+    await go(page, '#/effective/warned/prod/');
+  }
 });
 
 test('long layers are read by the page, and no key seems absent', async (t) => {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
+import { unclearList } from '../../internal/node/console/static/lib/numbered.js';
 import { lineAt, outline } from '../../internal/node/console/static/lib/outline.js';
 import { transplant } from '../../internal/node/console/static/lib/transplant.js';
 import { UndoHistory } from '../../internal/node/console/static/lib/undo.js';
@@ -82,7 +83,36 @@ test('a promoted field changes only its own lines', () => {
     ['properties', '/db', 'db=x\n', 'db.pool=1\n', undefined],
     ['dotenv', '/POOL', 'POOL=9 # theirs\n', 'export POOL="1" # ours\n', 'export POOL=9 # ours\n'],
     ['dotenv', '/POOL', 'POOL="9"\n', 'Z=1', 'Z=1\nPOOL="9"\n'],
+    ['dotenv', '/POOL', 'POOL=9\n', 'export Z=1\n', 'export Z=1\nexport POOL=9\n'],
+    ['dotenv', '/POOL', 'export POOL=9\n', '', 'export POOL=9\n'],
+    ['dotenv', '/POOL', 'export POOL=9\n', '\uFEFFexport Z=1\r\n', '\uFEFFexport Z=1\r\nexport POOL=9\r\n'],
+    ['json', '/n', '{"n": 2}', '{\n  "z": 1, /* ours */\n}', '{\n  "z": 1, /* ours */\n  "n": 2,\n}'],
+    ['toml', '/db', '[[db]] # theirs\nn = 3\n[db.tls]\non = true\n[z]\n', '# ours\n[[db]]\nn = 1\n\n[[db]]\nn = 2\n\n# last\n[z]\n',
+      '# ours\n[[db]] # theirs\nn = 3\n[db.tls]\non = true\n\n# last\n[z]\n'],
+    ['toml', '/db', '[[db]]\n[y]\n[[db]]\n[[db.r]]\nn = 3', '[[db]]\nn = 1\n[z]\nm = 1\n[[db]]\nn = 2', '[[db]]\n\n[[db]]\n[[db.r]]\nn = 3\n[z]\nm = 1\n'],
+    ['toml', '/in/cpu', '[[in.cpu]]\nn = 3\n', '[[in.disk]]\r\nn = 1\r\n', '[[in.disk]]\r\nn = 1\r\n\r\n[[in.cpu]]\r\nn = 3\r\n'],
+    ['toml', '/db', '[[db]]\nn = 3\n', 'db = [\n  {n = 1},\n]\nz = 1\n', 'z = 1\n\n[[db]]\nn = 3\n'],
+    ['toml', '/db', 'db = []\n', 'z = 1\n[[db]]\nn = 1\n', 'z = 1\ndb = []\n'],
+    ['toml', '/db', '[[db]]\nn = 3\n', '[db]\nn = 1\n', undefined],
+    ['toml', '/db/0/n', '[db.0]\nn = 3\n', '[[db]]\nn = 1\n', undefined],
+    ['yaml', '/l/0/n', 'l:\n  0:\n    n: 2\n', 'l:\n- n: 1\n', undefined],
   ]) assert.equal(transplant(pointer, from, target, syntax), want, `${pointer} into ${JSON.stringify(target)}`);
+});
+
+test('a numbered name is promoted only where its number means the same item', () => {
+  const values = (text) => new Map(text.split(' ').map((pair) => `/${pair}`.split('=')));
+  for (const [name, source, target, want] of [
+    ['F_0_ON', 'F_0_ID=a F_0_ON=yes F_1_ID=b', 'F_0_ID=a F_0_ON=no', undefined],
+    ['F_0_ON', 'F_0_ID=a F_0_ON=yes F_1_ID=b', 'F_0_ID=b F_0_ON=no F_1_ID=a', 'F'],
+    ['F__0__R__0__N', 'F__0__ID=a F__0__R__0__ID=x F__0__R__0__N=2', 'F__0__ID=a F__0__R__0__ID=y F__0__R__0__N=1', 'F__0__R'],
+    ['DB_1_POOL', 'DB_1_HOST=a DB_1_POOL=2', 'DB_1_HOST=b DB_1_POOL=1', 'DB'],
+    ['HOST_1', 'HOST_1=x HOST_2=b', 'HOST_1=a HOST_2=b', undefined],
+    ['HOST_1', 'HOST_1=x HOST_2=a', 'HOST_1=a', 'HOST'],
+    ['HOST_3', 'HOST_1=a HOST_2=b HOST_3=c', 'HOST_1=a', 'HOST'],
+    ['F_1_ID', 'F_0_ID=a F_1_ID=b F_1_ON=yes', 'F_0_ID=a F_1_ON=yes', undefined],
+    ['E_404_PAGE', 'E_404_PAGE=a E_500_PAGE=b', 'E_404_PAGE=b E_500_PAGE=a', undefined],
+    ['S3_URL', 'S3_URL=a S3_ID=a', 'S3_URL=b S3_ID=b', undefined],
+  ]) assert.equal(unclearList(`/${name}`, values(source), values(target)), want, `${name} into ${target}`);
 });
 
 test('undo steps back by words, and redo returns', () => {

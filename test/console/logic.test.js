@@ -58,6 +58,18 @@ test('a merge keeps both edits or refuses', () => {
   assert.equal(merge(base, '', 'a\nB\nc\nd'), undefined);
 });
 
+test('a merge refuses an edit of a list that the other side sorted', () => {
+  for (const write of [
+    ([name, on]) => `- name: ${name}\n  zone: east\n  on: ${on}\n  weight: 1\n`,
+    ([name, on], i) => `F_${i}_NAME=${name}\nF_${i}_ZONE=east\nF_${i}_ON=${on}\nF_${i}_WEIGHT=1\n`,
+  ]) {
+    const list = (...items) => items.map(write).join('');
+    const [base, mine] = [list(['z', true], ['a', true]), list(['z', false], ['a', true])];
+    assert.equal(merge(base, mine, list(['a', true], ['z', true])), undefined);
+    assert.equal(merge(base, mine, list(['z', true], ['a', false])), list(['z', false], ['a', false]));
+  }
+});
+
 test('a grant on a key is not a grant on a prefix', () => {
   const caller = { mode: 'enforced', grants: [{ may: ['read'], keys: ['db/', 'db/x/', 'db/url', 'app/a', 'app/a'] }] };
   assert.deepEqual(scopes(caller, 'read'), ['app/a', 'db/']);

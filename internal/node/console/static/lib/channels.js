@@ -22,6 +22,9 @@ export const visibleChannels = (place) => listChannels(place).catch((error) => (
 /** Returns the running rollout, if there is one. @param {Channel} channel */
 export const running = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
 
+/** Returns the releases that a channel's readers get. @param {Channel} channel */
+export const served = (channel) => [channel.stable, running(channel)?.awaitsApproval ? undefined : running(channel)?.release].flatMap((name) => name ?? []);
+
 /**
  * Returns the first keys whose stored values differ from a release of a channel. `more` says that there may be others.
  * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel @param {string} release @param {string} [key] the only key to compare

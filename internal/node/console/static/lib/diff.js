@@ -91,13 +91,33 @@ function hunks(base, other) {
   return found;
 }
 
+/** Returns a line without what its place in a list decides: a comma, or a number in its name. @param {string} line */
+const withoutPosition = (line) => line.trim().replace(/,$/, '').replace(/^[^=:]*(?=[=:])/, (name) => name.replace(/\d+/g, ''));
+
+/** Reports whether an edit moves a line that the text has once, as a sort does. @param {string[]} lines @param {ReturnType<typeof hunks>} edit */
+function movesLines(lines, edit) {
+  /** The position of each line, or -1 if it repeats. @type {Map<string, number>} */
+  const positions = new Map();
+  for (const [i, line] of lines.map(withoutPosition).entries()) positions.set(line, positions.has(line) ? -1 : i);
+  positions.delete('');
+  const removers = Array(lines.length);
+  for (const hunk of edit) removers.fill(hunk, hunk.start, hunk.end);
+  return edit.some((hunk) => splitLines(hunk.text).some((line) => {
+    const remover = removers[positions.get(withoutPosition(line)) ?? -1];
+    return remover !== undefined && remover !== hunk;
+  }));
+}
+
 /**
  * Applies two edits of one text. Returns undefined if they change the same or adjacent lines.
+ * It also does if one moves lines, because the other might then change another item of a list.
  * @param {string} base @param {string} mine @param {string} theirs
  */
 export function merge(base, mine, theirs) {
   const lines = splitLines(base);
-  const all = [mine, theirs].flatMap((text) => hunks(lines, splitLines(text))).sort((p, q) => p.start - q.start);
+  const edits = [mine, theirs].map((text) => hunks(lines, splitLines(text)));
+  if (edits.some((edit) => movesLines(lines, edit))) return undefined;
+  const all = edits.flat().sort((p, q) => p.start - q.start);
   if (all.some((hunk, i) => i > 0 && hunk.start <= all[i - 1].end)) return undefined;
   const changed = all.map((hunk, i) => lines.slice(all[i - 1]?.end ?? 0, hunk.start).join('') + hunk.text);
   return changed.join('') + lines.slice(all.at(-1)?.end ?? 0).join('');

@@ -19,9 +19,9 @@ export function hasFields({ entries }) {
 /** Returns JSON on one line, with a space after each comma and colon. @param {string} json */
 const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, mark) => string ?? (mark ? `${mark} ` : ''));
 
-/** @param {string} namespace @param {Stack} layers @param {string} name @returns {Promise<Map<string, Field>>} */
-export async function fieldsOf(namespace, layers, name) {
-  const recipe = { namespace, layers, keys: [name], format: 'json' };
+/** @param {string} namespace @param {Stack} layers @param {string} name @param {string} [release] @returns {Promise<Map<string, Field>>} */
+export async function fieldsOf(namespace, layers, name, release) {
+  const recipe = { namespace, layers, keys: [name], format: 'json', release };
   const { bytes, revision } = await readDocument(recipe);
   const text = toEditor(new TextDecoder().decode(bytes));
   const places = outline(text, 'json');
@@ -46,10 +46,22 @@ export async function compareFields(namespace, stacks, { name, entries }) {
     return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))].map((pointer) => [path(pointer), pointer])
       .sort(([a], [b]) => (a < b ? -1 : 1)).map(([, pointer]) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
   } catch (error) {
-    const problem = Problem.from(error);
-    if (![404, 409, 413].includes(problem.status)) throw problem;
-    return problem.message;
+    return whyUnrenderable(error);
   }
+}
+
+/** Returns the message of a problem with a file itself, and throws any other. @param {unknown} error */
+export function whyUnrenderable(error) {
+  const problem = Problem.from(error);
+  if (![404, 409, 413].includes(problem.status)) throw problem;
+  return problem.message;
+}
+
+/** Returns what the node warns of when it merges a file's layers in their own format. @param {string} namespace @param {Stack[]} stacks @param {Row} row */
+export async function mergeWarnings(namespace, stacks, { name, entries }) {
+  const merged = stacks.filter((stack) => stack.length > 1 && stack.some((layer) => entries[layer]));
+  const lists = await Promise.all(merged.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, whyUnrenderable)));
+  return [...new Set(lists.flat())];
 }
 
 /** Returns the columns that are compared: not a base, unless it has only one environment. @param {Stack[]} stacks */

@@ -111,7 +111,7 @@ export async function request(path, options = {}) {
     hasLeader: reply.headers.get('Conclave-Leader') !== 'unknown',
     headers: reply.headers,
     // The browser joins repeated headers with commas.
-    warnings: reply.headers.get('Conclave-Warning')?.split(/, (?=key ")/) ?? [],
+    warnings: reply.headers.get('Conclave-Warning')?.split(/, (?=(?:key|prefix|overlay) "|\d+ more warnings)/) ?? [],
   };
 }
 

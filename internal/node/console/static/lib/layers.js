@@ -123,3 +123,11 @@ export async function readRows(namespace, layers, start, wanted) {
   const known = [...rows.values()].filter(({ name }) => ends.every((end) => byBytes(name, end) <= 0)).sort((a, b) => byBytes(a.name, b.name));
   return { rows: known.slice(0, wanted), more: ends.length > 0 || known.length > wanted };
 }
+
+/** Adds a row without entries for each name that the listed range lacks. @param {{rows: Row[], more: boolean}} listing @param {string[]} names @returns {Row[]} */
+export function withAbsent({ rows, more }, names) {
+  const listed = new Set(rows.map(({ name }) => name));
+  const inRange = (/** @type {string} */ name) => !more || byBytes(name, rows.at(-1)?.name ?? '') < 0;
+  const absent = [...new Set(names)].filter((name) => !listed.has(name) && inRange(name));
+  return [...rows, ...absent.map((name) => ({ name, entries: {} }))].sort((a, b) => byBytes(a.name, b.name));
+}

@@ -9,7 +9,8 @@
  * @property {number} from where the value starts; in block YAML, right after the colon
  * @property {number} to where the value ends
  * @property {boolean} [flow] whether the field stands between brackets
- * @property {boolean} [repeated] whether the file has the field more than once, or in TOML may have
+ * @property {boolean} [repeated] whether the file has the field more than once
+ * @property {boolean} [tables] in TOML, whether the field is an array of tables
  * @property {string} [table] in TOML, the pointer of the header above the field's line
  * @property {Place} [last] the value's last member
  */
@@ -184,19 +185,56 @@ function readYAML(text, root, places) {
 
 /** @param {string} text @param {Place} root @param {Outline} places */
 function readTOML(text, root, places) {
-  const statement = /^[ \t]*(?:\[\[?(.+?)\]|([\w"'-][^=\n]*)=[ \t]*)/gm;
-  let table = { pointer: '', place: root };
+  const statement = /^[ \t]*(?:\[(\[)?(.+?)\]\]?|([\w"'-][^=\n]*)=[ \t]*)/gm;
+  /** @type {Map<string, number>} */
+  const lengths = new Map();
+  /** @type {Table} */
+  let table = { pointer: '', place: root, arrays: [] };
   for (let match; (match = statement.exec(text));) {
-    const [, header, name = header] = match;
-    const from = statement.lastIndex;
-    const pointer = dottedPointer(header ? '' : table.pointer, name);
-    const place = { name: name.trim(), start: match.index, from, to: from, table: header ? undefined : table.pointer, repeated: match[0].includes('[[') };
-    add(places, pointer, place);
-    if (header) table = { pointer, place };
-    else readFlow(text, from, pointer, place, places, TOML_TOKEN);
-    if (!header) table.place.last = place;
+    const [, doubled, header, name = header] = match;
+    /** @type {Place} */
+    const place = { name: name.trim(), start: match.index, from: statement.lastIndex, to: statement.lastIndex };
+    if (header) {
+      table = openTable(place, Boolean(doubled), lengths, places);
+    } else {
+      const pointer = dottedPointer(table.pointer, name);
+      place.table = table.pointer;
+      add(places, pointer, place);
+      readFlow(text, place.from, pointer, place, places, TOML_TOKEN);
+      table.place.last = place;
+    }
+    for (const array of table.arrays) {
+      array.to = place.to;
+      array.last = place;
+    }
     statement.lastIndex = place.to;
   }
+}
+
+/** A TOML table, and the arrays of tables around it. @typedef {{pointer: string, place: Place, arrays: Place[]}} Table */
+
+/**
+ * Adds the table of a header. In a header, the name of an array of tables stands for its last item.
+ * @param {Place} place @param {boolean} isItem @param {Map<string, number>} lengths of the arrays so far @param {Outline} places @returns {Table}
+ */
+function openTable(place, isItem, lengths, places) {
+  const names = (place.name.match(TOML_NAME) ?? []).slice(0, MAX_DEPTH);
+  const arrays = [];
+  let pointer = '';
+  for (const [i, name] of names.entries()) {
+    pointer = pointerTo(pointer, name);
+    let length = lengths.get(pointer) ?? 0;
+    if (isItem && i === names.length - 1) {
+      if (length === 0) add(places, pointer, { ...place, from: place.start, tables: true });
+      length++;
+      lengths.set(pointer, length);
+    }
+    if (length === 0) continue;
+    arrays.push(/** @type {Place} */ (places.get(pointer)));
+    pointer += `/${length - 1}`;
+  }
+  add(places, pointer, place);
+  return { pointer, place, arrays };
 }
 
 /** @param {string} text @param {Syntax} syntax @param {Outline} places */

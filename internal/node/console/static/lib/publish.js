@@ -1,7 +1,9 @@
 // Checks and publishes the tray's items as one transaction.
 import { takesMessages } from './cluster.js';
 import { Problem, messageHeader, request } from './http.js';
+import { syntaxOf } from './outline.js';
 import { writeKey } from './store.js';
+import { toEditor } from './value.js';
 /** @import {Item} from './tray.js' */
 
 /** @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number, configSet?: string}} Finding */
@@ -25,8 +27,41 @@ export async function postWithMessage(path, body, message, signal) {
   return (await request(path, { method: 'POST', headers, body: JSON.stringify(body), signal })).body;
 }
 
+/** @param {Finding} finding */
+export const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
+
+/** Comments in a JSON file that had them before are only a warning. @param {Item[]} items @param {AbortSignal} signal */
+export async function checkItems(items, signal) {
+  const verdict = await check(items, signal);
+  for (const finding of verdict.findings?.filter(isSyntaxError) ?? []) {
+    const item = items.find(({ key }) => key === finding.key);
+    if (!item || !await keepsRelaxedJSON(item, signal)) continue;
+    Object.assign(finding, { kind: 'warning', severity: 'warning', message: 'This file has comments or trailing commas, which a strict JSON reader refuses.' });
+  }
+  return verdict;
+}
+
+/** Reports whether a file parses before and after its change, but wasn't strict JSON. @param {Item} item @param {AbortSignal} signal */
+async function keepsRelaxedJSON(item, signal) {
+  const { key, base, value } = item;
+  if (syntaxOf(key) !== 'json' || !base?.text || !value?.text || isStrictJSON(base.text)) return false;
+  // Without a JSON media type, the node reads a file by its name, which allows comments.
+  const verdicts = await Promise.all([base, value].map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal)));
+  return !verdicts.some(({ findings }) => findings?.some(isSyntaxError));
+}
+
+/** @param {string} text */
+function isStrictJSON(text) {
+  try {
+    JSON.parse(toEditor(text));
+    return true;
+  } catch {
+    return false;
+  }
+}
+
 /** @param {Item[]} items @param {AbortSignal} signal @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>} */
-export function checkItems(items, signal) {
+function check(items, signal) {
   return postWithMessage('check', transaction(items), '', signal).catch(async (error) => {
     const { warnings } = await createAlone(items, error, { dryRun: true, signal });
     return { accepted: true, findings: warnings.map((message) => ({ kind: 'warning', severity: 'warning', key: items[0].key, message })) };

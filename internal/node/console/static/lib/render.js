@@ -26,7 +26,7 @@ export async function readDocument(recipe) {
 
 /** @param {Recipe} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
 export async function readSources(recipe, revision) {
-  return (await request(pathOf(recipe), { query: { explain: 'true', revision: revision || undefined } })).body.fields;
+  return (await request(pathOf(recipe), { query: { explain: 'true', revision: (!recipe.release && revision) || undefined } })).body.fields;
 }
 
 /** Quotes a word for a POSIX shell. @param {string} word */

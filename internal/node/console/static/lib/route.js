@@ -32,3 +32,10 @@ export function currentRoute() {
     return invalid;
   }
 }
+
+/** Returns the deepest folder that holds all paths. @param {string[]} paths */
+export function commonFolder(paths) {
+  let folder = folderOf(paths[0]);
+  while (!paths.every((path) => path.startsWith(folder))) folder = folderOf(folder.slice(0, -1));
+  return folder;
+}

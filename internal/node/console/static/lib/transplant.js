@@ -12,6 +12,7 @@ const BLOCK = /^\s*(?:[!&]\S*\s+)*[|>]\d?(\+?)/;
 /** The first line of a YAML value whose content starts below it, and that line's comment. */
 const HEAD = /^((?:[ \t]*(?:[!&]\S*|[|>][\d+-]*))*)([ \t]+#.*)?(?=\n)/;
 const ANCHOR = /^\s*(?:!\S*\s+)?&([^\s,[\]{}]+)/;
+const EXPORT = /^[ \t]*export[ \t]/;
 
 /** @param {string} text @param {number} from @param {number} to @param {string} middle */
 const splice = (text, from, to, middle) => text.slice(0, from) + middle + text.slice(to);
@@ -33,8 +34,10 @@ export function transplant(pointer, source, target, syntax) {
   if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) return undefined;
   const isAbove = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
   const repeats = [from, into].some(({ places }) => [...places].some(([name, { repeated }]) => repeated && (name === field || isAbove(name))));
-  if (repeats || (syntax === 'yaml' && entangled(from, into, isCopied, isAbove))) return undefined;
-  const text = ((flat && intoLines) || (syntax === 'toml' && intoTables) || intoTree)(field, from, into, syntax);
+  // A list is copied whole. In a pointer, a number is a member's name and never an item's position.
+  const entersList = [...into.places].some(([name, { tables, last }]) => isAbove(name) && (tables || last?.name === ''));
+  if (repeats || entersList || (syntax === 'yaml' && entangled(from, into, isCopied, isAbove))) return undefined;
+  const text = ((flat && intoLines) || (syntax === 'toml' && intoTOML) || intoTree)(field, from, into, syntax);
   if (text === undefined) return undefined;
   const edited = { text, places: outline(text, syntax) };
   const exact = agree(from, edited, isCopied) && agree(edited, from, isCopied) && agree(into, edited, (name) => !isCopied(name) && !isAbove(name));
@@ -89,17 +92,55 @@ const appended = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\n' 
 function intoLines(field, source, { text, places }, syntax) {
   const [copied, old] = [source.places, places]
     .map((all) => [...all].flatMap(([name, place]) => (name === field || name.startsWith(`${field}[`) ? [place] : [])).sort((a, b) => a.start - b.start));
-  const lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
+  let lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
+  if (syntax === 'dotenv' && mostlyExports({ text, places }) && !EXPORT.test(lines)) lines = `export ${lines.trimStart()}`;
   const nested = [...places.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
   if (old.length === 0) return nested && syntax === 'properties' ? undefined : appended(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
   if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, written(source, copied[0]));
   return old.reduceRight((rest, { start, to }, i) => (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
 }
 
+/** A shell passes on only exported variables, so a new one follows the file's habit. @param {File} file */
+function mostlyExports({ text, places }) {
+  const exported = [...places.values()].filter(({ start, from }) => EXPORT.test(text.slice(start, from)));
+  return exported.length > 0 && 2 * exported.length >= places.size;
+}
+
+/** @param {Place} place in TOML */
+const isHeader = ({ flow, table }) => !flow && table === undefined;
+
+/** @param {string} field @param {File} source @param {File} target */
+function intoTOML(field, source, target) {
+  const place = /** @type {Place} */ (source.places.get(field));
+  const old = target.places.get(field);
+  if (!place.tables && !old?.tables) return intoTables(field, source, target);
+  if (old && !old.tables && old.table === undefined) return undefined; // It is a table, or stands between braces.
+  const spans = linesOfField(field, target);
+  const rest = spans.reduceRight((text, { start, end }) => splice(text, start, end + 1, ''), target.text);
+  if (!place.tables) return intoTables(field, source, { text: rest, places: outline(rest, 'toml') });
+  const tables = linesOfField(field, source).map(({ start, end }) => source.text.slice(start, end)).join('\n\n');
+  if (old?.tables) return splice(rest, old.start, old.start, `${tables}\n`);
+  const gap = rest === '' || rest.endsWith('\n\n') ? [] : [''];
+  return appended(rest, [...gap, ...commentsAbove(source, place), tables].join('\n'));
+}
+
+/** Returns the runs of lines that hold a TOML field. Other tables may stand between those of an array. @param {string} field @param {File} file */
+function linesOfField(field, { text, places }) {
+  const spans = [];
+  let continues = false;
+  for (const [pointer, { start, to, flow, tables }] of places) {
+    if (flow || tables) continue;
+    const belongs = pointer === field || pointer.startsWith(`${field}/`);
+    if (belongs && continues) spans[spans.length - 1].end = lineEnd(text, to);
+    else if (belongs) spans.push({ start, end: lineEnd(text, to) });
+    continues = belongs;
+  }
+  return spans;
+}
+
 /** TOML allows one definition of a table: by a header, by dotted keys, or inline. A new field must join that one. @param {string} field @param {File} source @param {File} target */
 function intoTables(field, source, { text, places }) {
   const place = /** @type {Place} */ (source.places.get(field));
-  const isHeader = (/** @type {Place} */ { flow, table }) => !flow && table === undefined;
   const dotted = (/** @type {string} */ pointer) => namesOf(pointer).map((name) => (/^[\w-]+$/.test(name) ? name : JSON.stringify(name))).join('.');
   const [value, old, parent] = [written(source, place), places.get(field), parentOf(field)];
   if (isHeader(place)) return undefined;
@@ -159,7 +200,8 @@ function intoFlow(text, at, member) {
   if (!text.slice(at.from, at.to).trim().startsWith('{')) return undefined;
   if (!at.last) return splice(text, at.to - 1, at.to - 1, member);
   const before = text.slice(lineStart(text, at.last.start), at.last.start);
-  // The comment after the last member stays on its line.
-  const comment = before.trim() ? '' : /^[ \t]*(?:\/\/|#).*/.exec(text.slice(at.last.to))?.[0] ?? '';
-  return splice(text, at.last.to, at.last.to + comment.length, `,${before.trim() ? ' ' : `${comment}\n${before}`}${member}`);
+  if (before.trim()) return splice(text, at.last.to, at.last.to, `, ${member}`);
+  // The comment after the last member stays on its line, and a trailing comma is repeated.
+  const [tail, comma = '', comment = ''] = /^([ \t]*,)?((?:[ \t]*\/\*.*?\*\/)*(?:[ \t]*(?:\/\/|#).*)?)/.exec(text.slice(at.last.to)) ?? [''];
+  return splice(text, at.last.to, at.last.to + tail.length, `${comma || ','}${comment}\n${before}${member}${comma}`);
 }

@@ -1,5 +1,5 @@
 // Shows the document that an environment's readers get, the key behind each field, and the commands that deliver it.
-import { visibleChannels } from '../lib/channels.js';
+import { served, visibleChannels } from '../lib/channels.js';
 import { token } from '../lib/credential.js';
 import { h, refill } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
@@ -20,7 +20,7 @@ import { concealed } from '../ui/mask.js';
 import { button, emptyState, field, isolated, notice, problemNotice } from '../ui/parts.js';
 import { annotated } from './annotated.js';
 import { layerName, layersButton, layersLink } from './layers.js';
-import { runningCard, served } from './running.js';
+import { runningCard } from './running.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Stack} from '../lib/layers.js' */
 /** @import {Recipe} from '../lib/render.js' */
@@ -29,6 +29,8 @@ import { runningCard, served } from './running.js';
 
 /** Each format, with the extension of its files. @type {Record<string, string>} */
 const FORMATS = { 'yaml': 'yaml', 'json': 'json', 'toml': 'toml', 'properties': 'properties', 'env': 'sh', 'dotenv': 'env', 'env-file': 'env' };
+/** The names of files that have no fields, such as keystores. Others with a dot, such as db.pool, are single values. */
+const OPAQUE_FILE = /\.(jks|jceks|p12|pfx|keystore|truststore|keytab|der|pem|crt|cer|conf|cfg|ini|xml|txt|sh|sql|html|png|ico|gz|zip|bin)$|(^|\/)cacerts$/i;
 /** A larger document is only offered for download. */
 const MAX_SHOWN_BYTES = 1 << 20;
 /** The list of sources is several times as large as its document. */
@@ -56,10 +58,11 @@ export function effectiveView(context) {
 /** @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers @param {string[]} names the layers' first keys */
 function page(context, root, stacks, layers, names) {
   const { namespace, query, signal, actions } = context;
-  const files = names.filter((name) => syntaxOf(name));
+  const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
   // A folder of files is read file by file, and any other as a whole.
   const keys = query.has('key') || query.has('all') ? query.getAll('key') : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
-  const formats = Object.keys(FORMATS).filter((name) => name !== 'toml' || keys.length > 0);
+  const opaque = keys.some(isOpaque);
+  const formats = opaque ? [] : Object.keys(FORMATS).filter((name) => name !== 'toml' || keys.length > 0);
   const format = formats.find((name) => name === query.get('format')) ?? (keys.length > 0 ? syntaxOf(keys[0]) : 'yaml');
   const profile = (keys.length > 0 && query.get('profile')) || undefined;
   const recipe = { namespace, layers, keys, format, profile };
@@ -82,7 +85,7 @@ function page(context, root, stacks, layers, names) {
     document.getElementById(refocus)?.focus({ preventScroll: true });
     refocus = '';
   });
-  const file = `${keys[0]?.slice(folderOf(keys[0]).length).replace(/\.[^.]*$/, '') ?? 'config'}.${FORMATS[format ?? ''] ?? 'txt'}`;
+  const file = fileName(keys[0] ?? 'config', format);
   // The listings of the layers have named their sensitive prefixes.
   const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
   const channels = async () => (await visibleChannels({ ...context, path: layers[0] })).filter(({ policy }) => layers.every((layer) => layer.startsWith(policy.prefix)));
@@ -93,11 +96,20 @@ function page(context, root, stacks, layers, names) {
     h('div', { class: 'row fields recipe' },
       stacks.length > 1 && switcher('Environment', stacks.map((stack) => [layerName(ownLayer(stack), root), address({ of: ownLayer(stack) }), stack === layers])),
       choices.length > 1 && field('Document', chooser),
-      switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
+      !opaque && switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
       keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
     secret ? h('div', { class: 'card' }, concealed('the document', documents)) : documents(),
     live(signal, async () => (await channels()).map(({ name }) => name), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
   ];
+}
+
+/** @param {string} name */
+const isOpaque = (name) => !syntaxOf(name) && OPAQUE_FILE.test(name);
+
+/** Returns the name for a document's file. @param {string} key @param {string} [format] none if the document is served as stored */
+function fileName(key, format) {
+  const name = key.slice(folderOf(key).length);
+  return format ? `${name.replace(/\.[^.]*$/, '')}.${FORMATS[format]}` : name;
 }
 
 /** The id of the control that led to the next address, which gets the focus back. */
@@ -153,9 +165,12 @@ function documentCard(recipe, signal, place, revealed) {
     const { text, type, sources, warnings, sensitive, keyCounts } = loaded;
     if (/^[0,]+$/.test(keyCounts)) return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
     const readable = text !== undefined && !/[\0\uFFFD]/.test(text);
-    const body = () => (readable
-      ? annotated(text, typeof sources === 'string' ? [] : sources, recipe, place)
-      : emptyState('download', 'This document is too large to show, or not text', 'Download it, or choose a file or a narrower folder.'));
+    const known = typeof sources === 'string' ? [] : sources;
+    function body() {
+      if (text === undefined) return emptyState('download', 'This document is too large to show', 'Download it, or choose a file or a narrower folder.');
+      if (readable) return annotated(text, known, recipe, place);
+      return emptyState('download', 'This document is not UTF-8 text', known.length === 1 ? `Readers get the bytes of ${known[0].key}.` : 'Download it.');
+    }
     return [
       typeof sources === 'string' && notice('warn', 'Sources are not shown', h('p', {}, sources)),
       ...warnings.map((warning) => notice('warn', 'Warning', h('p', {}, warning))),

@@ -1,11 +1,13 @@
 // Shows the keys of several layers side by side.
 import { fill, h, refill } from '../lib/dom.js';
 import { childOf, keepFresh, on } from '../lib/events.js';
-import { compareFields, hasFields } from '../lib/fields.js';
+import { compareFields, hasFields, mergeWarnings } from '../lib/fields.js';
+import { follow } from '../lib/follow.js';
 import { count } from '../lib/format.js';
-import { discover, ownLayer, readRows, rootOf, stacksOf, withEnvironments } from '../lib/layers.js';
+import { discover, ownLayer, readRows, rootOf, stacksOf, withAbsent, withEnvironments } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
+import { readServed, runningIn, servedNames } from '../lib/served.js';
 import { revealed } from '../lib/store.js';
 import { setVisitState, visitState } from '../lib/visit.js';
 import { icon } from '../ui/icons.js';
@@ -15,11 +17,12 @@ import { layerName, layersButton, layersLink } from './layers.js';
 import { Matrix } from './matrix.js';
 /** @import {FieldRow} from '../lib/fields.js' */
 /** @import {Row, Stack} from '../lib/layers.js' */
+/** @import {Running} from '../lib/served.js' */
 /** @import {Context} from './workspace.js' */
 
 const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
-/** The first files open by themselves, if they are small. Each costs two renders a column. */
+/** The first files open by themselves, if they are small. Each costs three renders a column. */
 const OPEN_FILES = 3;
 const OPEN_LENGTH = 64 * 1024;
 const FILTER_DELAY_MS = 200;
@@ -59,8 +62,11 @@ class Comparison {
   /** @type {Row[]} */
   rows = [];
   more = false;
-  /** The fields of open files, with the entries that they were read for. @type {Map<string, {id: string, fields: FieldRow[] | string}>} */
+  /** The fields of open files, with the entries that they were read for. @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>} */
   files = new Map();
+  /** What each column runs instead of a row's stored value. @type {Map<string, Running[][]>} */
+  running = new Map();
+  runningIsPartial = false;
   /** `open` has the files that the user opened or closed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
   state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
   queue = Promise.resolve(true);
@@ -90,6 +96,7 @@ class Comparison {
         h('div', { class: 'row' }, h('div', { class: 'search' }, icon('search'), filter), h('label', { class: 'row' }, differing, 'Only differences')),
         h('p', { class: 'row small muted legend' }, h('span', { class: 'differs' }, 'Differs from the environment before it'), h('span', { class: 'inherited' }, 'Inherited'))),
       this.status, this.table, this.end);
+    follow(signal); // The workspace's watch reports only key changes.
     keepFresh(signal, () => this.reload());
     on('tray', () => this.draw(), signal);
   }
@@ -106,7 +113,11 @@ class Comparison {
 
   async load() {
     const { namespace, signal } = this.context;
-    const { rows, more } = await readRows(namespace, [...new Set(this.stacks.flat())], this.state.start, this.state.wanted);
+    const { start, wanted } = this.state;
+    const layers = [...new Set(this.stacks.flat())];
+    const [listing, releases] = await Promise.all([readRows(namespace, layers, start, wanted), readServed(this.context, layers.map((layer) => layer + start))]);
+    const { more } = listing;
+    const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
     for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
       for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealed(namespace, entry.key, entry);
     }
@@ -117,22 +128,37 @@ class Comparison {
     for (const row of rows.filter(hasFields).filter((file, i) => chosen.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
       const id = JSON.stringify(row.entries);
       const known = this.files.get(row.name);
-      files.set(row.name, known?.id === id ? known : { id, fields: await compareFields(namespace, this.stacks, row) });
+      files.set(row.name, known?.id === id ? known : { id, ...await this.readFile(row) });
     }
-    Object.assign(this, { rows, more, files });
+    const running = new Map();
+    for (const row of rows) {
+      const options = { merges: hasFields(row), open: Array.isArray(files.get(row.name)?.fields), reveal: this.matrix.revealed.has(row.name) };
+      running.set(row.name, await Promise.all(this.stacks.map((stack) => runningIn(namespace, releases, stack, row, options))));
+    }
+    Object.assign(this, { rows, more, files, running, runningIsPartial: releases.some((release) => release.more) });
     // Drawing unchanged rows would only lose the user's selection.
-    const shown = JSON.stringify([this.state, [...this.matrix.revealed], more, rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
+    const shown = JSON.stringify([this.state, [...this.matrix.revealed], more, [...running], this.runningIsPartial,
+      rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
     if (shown !== this.shown && !signal.aborted) this.draw();
     this.shown = shown;
   }
 
+  /** @param {Row} row */
+  async readFile(row) {
+    const { namespace } = this.context;
+    const fields = await compareFields(namespace, this.stacks, row);
+    const warnings = typeof fields === 'string' ? [] : await mergeWarnings(namespace, this.stacks, row);
+    return { fields, warnings };
+  }
+
   draw() {
     const { rows, more, state: { wanted, differing, start } } = this;
-    const lines = rows.flatMap((row) => this.matrix.lines(row, this.files.get(row.name)?.fields, differing));
+    const lines = rows.flatMap((row) => this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, differing));
+    if (this.runningIsPartial) lines.push(this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
     const nothing = rows.length > 0 ? `No differences${more ? ' among these keys' : ''}.` : `These layers have no keys${start && ' that start like this'}.`;
     this.table.hidden = false;
     refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)), lines.length === 0 && h('p', { class: 'padded muted' }, nothing));
-    const canExtend = more && rows.length === wanted && wanted < MAX_ROWS;
+    const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
     if (!more) fill(this.end, count(rows.length, 'key'));
     else refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`, canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));
   }

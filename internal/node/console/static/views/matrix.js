@@ -4,8 +4,9 @@ import { comparedColumns, hasFields } from '../lib/fields.js';
 import { count, size, visible } from '../lib/format.js';
 import { Problem } from '../lib/http.js';
 import { ownLayer } from '../lib/layers.js';
+import { unclearList } from '../lib/numbered.js';
 import { namesOf, outline, syntaxOf } from '../lib/outline.js';
-import { checkItems } from '../lib/publish.js';
+import { checkItems, isSyntaxError } from '../lib/publish.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
@@ -17,10 +18,13 @@ import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { badge, isolated, toast } from '../ui/parts.js';
 import { layerName, layersLink } from './layers.js';
+import { channelLink } from './rollout-summary.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {FieldRow} from '../lib/fields.js' */
 /** @import {Row, Stack} from '../lib/layers.js' */
+/** @import {Running} from '../lib/served.js' */
 /** @import {Entry} from '../lib/store.js' */
+/** @import {Proposal} from '../lib/tray.js' */
 /** @import {Value} from '../lib/value.js' */
 /** @import {Context} from './workspace.js' */
 
@@ -28,9 +32,12 @@ import { layerName, layersLink } from './layers.js';
  * What one environment has for a key or field. `from` supplies it; equal values have the same `id`.
  * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
  */
+/** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} Choice */
 
 const MAX_FIELDS = 500;
 const MAX_SHOWN = 160;
+/** The checksum of a SOPS file, which covers all its values. */
+const SOPS_MAC = /mac["']?\s*[:=]\s*["']?ENC\[AES256_GCM,/;
 
 /** @param {string} text */
 const clipped = (text) => isolated(visible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
@@ -42,6 +49,21 @@ const remark = (text) => h('span', { class: 'remark' }, text);
 function preview(value) {
   if (!isText(value)) return remark(`Binary, ${size(bytesOf(value).length)}`);
   return value.text ? clipped(value.text) : remark('Empty');
+}
+
+const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, '••••••••');
+
+/** Drops the quotes of a string that can't be taken for another type. @param {string} json */
+const plain = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
+
+/** @param {Running} running @param {Row} row @param {string} [pointer] */
+function runningContent({ entry, fields }, row, pointer) {
+  if (pointer !== undefined) {
+    const json = fields?.[pointer];
+    return json ? clipped(plain(json)) : remark('Not set');
+  }
+  if (!entry) return remark('Not set');
+  return hasFields(row) ? remark('Another version') : preview(entry);
 }
 
 /** Returns the text of each field of a file. @param {string} key @param {Value} file @param {Map<Value, Map<string, string>>} cache */
@@ -81,22 +103,28 @@ export class Matrix {
       h('span', { class: 'remark' }, stack.length > 1 ? ['over ', isolated(layerName(stack[stack.length - 2], root))] : 'inherits nothing')))));
   }
 
-  /** Returns the table rows of one key. @param {Row} row @param {FieldRow[] | string | undefined} fields of an open file @param {boolean} differing */
-  lines(row, fields, differing) {
+  /**
+   * Returns the table rows of one key. Only an open file has `fields` and `warnings`.
+   * @param {Row} row @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details @param {boolean} differing
+   */
+  lines(row, { fields, warnings = [], running }, differing) {
     const { name, entries } = row;
     const file = hasFields(row);
     const sensitive = this.stacks.flat().some((layer) => isSensitive(this.context.namespace, layer + name));
     const hidden = sensitive && !this.revealed.has(name);
     const cells = this.stacks.map((stack, column) => this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
     const open = fields !== undefined;
-    const comparable = Array.isArray(fields) ? this.fieldLines(row, fields, hidden, differing) : undefined;
+    const comparable = Array.isArray(fields) ? this.fieldLines(row, fields, running, hidden, differing) : undefined;
     const unknown = Object.values(entries).some((entry) => entry.hidden);
-    if (differing && !unknown && (comparable ? comparable.length === 0 : !cells.some((_, column) => this.differs(cells, column)))) return [];
+    const differs = comparable ? comparable.length > 0 : cells.some((_, column) => this.differs(cells, column));
+    const notable = unknown || differs || warnings.length > 0 || running.flat().length > 0;
+    if (differing && !notable) return [];
     const opener = file && h('button', { 'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open) }, icon('chevron'), isolated(name));
     const reveal = sensitive && h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden), 'onclick': () => this.reveal(name) }, icon('eye'));
     return [
       h('tr', { class: file && 'file' }, h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), isolated(name)], reveal)),
-        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !comparable && !unknown }))),
+        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !comparable && !unknown, running: running[column] }))),
+      ...warnings.map((warning) => this.note(`Warning: ${warning}`)),
       ...comparable ?? [],
       typeof fields === 'string' && this.note(`The fields can't be compared: ${fields}`),
     ].filter((line) => line !== false);
@@ -124,23 +152,26 @@ export class Matrix {
     return { from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content, pending: pending !== undefined };
   }
 
-  /** @param {Row} row @param {FieldRow[]} fields @param {boolean} hidden @param {boolean} differing */
-  fieldLines(row, fields, hidden, differing) {
+  /** @param {Row} row @param {FieldRow[]} fields @param {Running[][]} running @param {boolean} hidden @param {boolean} differing */
+  fieldLines(row, fields, running, hidden, differing) {
     const cache = new Map();
     const byKey = new Map(Object.values(row.entries).map((entry) => [entry.key, entry]));
-    const rows = fields.map(({ pointer, cells }) => ({
+    const removed = new Set(running.flat().flatMap((one) => Object.keys(one.fields ?? {})));
+    for (const { pointer } of fields) removed.delete(pointer);
+    const all = [...fields, ...[...removed].map((pointer) => ({ pointer, cells: this.stacks.map(() => undefined) }))];
+    const rows = all.map(({ pointer, cells }) => ({
       pointer,
+      runs: running.map((column) => column.filter((one) => one.fields?.[pointer] !== undefined)),
       cells: cells.map((field, column) => {
         const pending = this.pendingField(this.layers[column] + row.name, pointer, cache);
         const from = byKey.get(field?.key ?? '') ?? (pending === undefined ? undefined : Object.values(row.entries)[0]);
-        const shown = field?.json?.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
-        const text = pending ?? shown;
+        const text = pending ?? (field?.json && plain(field.json));
         return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : clipped(text), pending: pending !== undefined };
       }),
-    })).filter(({ cells }) => !differing || cells.some((_, column) => this.differs(cells, column)));
-    const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells }) => h('tr', { class: 'member' },
+    })).filter(({ cells, runs }) => !differing || runs.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
+    const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells, runs }) => h('tr', { class: 'member' },
       h('th', { scope: 'row' }, isolated(namesOf(pointer).join('.') || 'The value')),
-      cells.map((_, column) => this.cell(row, cells, column, { hidden, marked: true, pointer }))));
+      cells.map((_, column) => this.cell(row, cells, column, { hidden, marked: true, running: runs[column], choice: { pointer, fields } }))));
     return rows.length > MAX_FIELDS ? [...lines, this.note(`${count(rows.length - MAX_FIELDS, 'more field')}. Show only differences, or compare the files.`)] : lines;
   }
 
@@ -159,17 +190,18 @@ export class Matrix {
     return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
   }
 
-  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, pointer?: string}} options */
-  cell(row, cells, column, { hidden, marked, pointer }) {
+  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, running: Running[], choice?: Choice}} options */
+  cell(row, cells, column, { hidden, marked, running, choice }) {
+    const pointer = choice?.pointer;
     const { namespace, caller } = this.context;
     const cell = cells[column];
     const key = this.layers[column] + row.name;
     const inherited = cell && !cell.pending && cell.from.key !== key;
     const differs = marked && this.differs(cells, column);
     const subject = pointer ? `${namesOf(pointer).join('.')} of ${row.name}` : row.name;
-    const content = cell ? (hidden ? h('span', { 'role': 'img', 'aria-label': 'Hidden' }, '••••••••') : cell.content) : remark('Not set');
+    const content = cell ? (hidden ? masked() : cell.content) : remark('Not set');
     // A new override needs the media type of the other layers: as text, 8 would be a string.
-    const type = row.entries[this.layers[column]] ? undefined : (cell?.from ?? Object.values(row.entries)[0]).type;
+    const type = row.entries[this.layers[column]] ? undefined : (cell?.from ?? Object.values(row.entries)[0])?.type;
     const address = link('edit', namespace, key, { ...(pointer && { field: pointer }), ...(type ? { type } : {}), back: this.page.here });
     const title = inherited && `Inherited from ${cell.from.key}`;
     return h('td', { 'class': [inherited && 'inherited', differs && 'differs', cell?.pending && 'pending'].filter(Boolean).join(' '), 'data-layer': this.names[column] },
@@ -178,11 +210,15 @@ export class Matrix {
         cell?.pending && badge('unpublished', 'accent'),
         h('span', { class: 'offers' },
           may(caller, 'write', key) && h('a', { 'class': 'button edit', 'href': address, 'aria-label': `Edit ${subject} in ${this.names[column]}`, 'title': 'Edit' }, icon('edit')),
-          this.promoteButton(row, cells, column, subject, pointer))));
+          this.promoteButton(row, cells, column, subject, choice))),
+      running.map((one) => h('p', { class: 'runs' },
+        h('a', { href: channelLink(namespace, one.channel), title: `Release ${one.release}` }, `Running in ${one.channel.name}`), ': ',
+        hidden ? masked() : runningContent(one, row, pointer))));
   }
 
-  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {string} [pointer] */
-  promoteButton(row, cells, column, subject, pointer) {
+  /** @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {Choice} [choice] */
+  promoteButton(row, cells, column, subject, choice) {
+    const pointer = choice?.pointer;
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
     const source = row.entries[this.layers[column]];
     if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden) || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
@@ -192,8 +228,11 @@ export class Matrix {
     if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key) || (!pointer && sameValue(source, base))) return undefined;
     const whole = !pointer && hasFields(row);
     const done = cells[next]?.pending && !whole;
-    const promote = () => (whole ? this.compare(source, key, base, [this.names[next], this.names[column]])
-      : this.promotions = this.promotions.then(() => this.promote(source, key, base, pointer)));
+    const copy = () => (choice && pointer ? this.promoteField(row, choice, column, next) : this.promote(source, key, base));
+    const promote = () => {
+      if (whole) this.compare(source, key, base, [this.names[next], this.names[column]]);
+      else this.promotions = this.promotions.then(copy);
+    };
     const label = whole ? `Compare ${subject} with ${this.names[next]}` : `Promote ${subject} to ${this.names[next]}`;
     return h('button', { 'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label, 'aria-disabled': done && 'true', 'onclick': () => done || promote() },
       whole ? 'Compare' : 'Promote', icon(done ? 'check' : 'arrow'));
@@ -207,38 +246,87 @@ export class Matrix {
       { label: 'Add to changes', run: () => this.promote(source, key, base) });
   }
 
-  /** @param {Entry} source @param {string} key @param {Entry | null} stored @param {string} [pointer] */
-  async promote(source, key, stored, pointer) {
+  /** Stages a whole value. @param {Entry} source @param {string} key @param {Entry | null} base */
+  promote(source, key, base) {
+    if (this.exposes(source, key)) return refuseExposure(key);
     const { namespace } = this.context;
-    if (isSensitive(namespace, source.key) && !isSensitive(namespace, key)) {
-      return void openDialog('This would expose a sensitive value', h('p', {}, h('code', {}, isolated(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
-    }
-    const item = staged(namespace, key);
-    const earlier = pointer && item?.value ? item : undefined;
-    const base = earlier ? earlier.base : stored;
-    /** @type {Value} */
-    let value = { type: source.type, text: source.text, base64: source.base64 };
-    if (pointer) {
-      const target = earlier?.value ?? base ?? { type: source.type, text: '' };
-      const syntax = syntaxOf(key, target.type);
-      const text = syntax && syntax === syntaxOf(source.key, source.type) ? transplant(pointer, source.text ?? '', target.text ?? '', syntax) : undefined;
-      value = { type: target.type, text };
-      // Without an answer, the tray's own check finds the error.
-      const { findings = [] } = text === undefined ? {} : await checkItems([{ namespace, key, base, value, kind: 'promotion' }], this.context.signal).catch(() => ({ findings: [] }));
-      if (text === undefined || findings.some(({ kind, severity }) => kind === 'syntax' && severity === 'error')) return this.offerEditor(key, pointer, source.key);
-    }
-    try {
-      stage({ namespace, key, base, value, kind: 'promotion', note: `from ${source.key}`, source: pointer ? undefined : { key: source.key, revision: source.revision } });
-      toast('Added to your changes');
-    } catch (error) {
-      toast(Problem.from(error).message);
-    }
+    return stagePromotion({ namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`, source: { key: source.key, revision: source.revision } });
   }
 
-  /** @param {string} key @param {string} field @param {string} from */
-  offerEditor(key, field, from) {
-    openDialog('Promote this field in the editor',
-      h('p', {}, "A copy could change other fields or break the file, because the field uses an anchor or the files differ in shape. Nothing was changed."),
+  /** Stages one field, on top of what the tray has for its file. @param {Row} row @param {Choice} choice @param {number} column @param {number} next */
+  async promoteField(row, { pointer, fields }, column, next) {
+    const { namespace, signal } = this.context;
+    const source = row.entries[this.layers[column]];
+    const key = this.layers[next] + row.name;
+    if (this.exposes(source, key)) return refuseExposure(key);
+    const refuse = (/** @type {Child} */ cause) => this.offerEditor(key, pointer, source.key, cause);
+    const list = unclearList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
+    if (list !== undefined) {
+      return refuse(['It is unclear which item of ', h('code', {}, isolated(list || row.name)), ` this is in ${this.names[next]}, because the lists differ in their items or order.`]);
+    }
+    const earlier = staged(namespace, key);
+    const base = earlier?.value ? earlier.base : row.entries[this.layers[next]] ?? null;
+    const target = earlier?.value ?? base ?? { type: source.type, text: '' };
+    if ([source, target].some((file) => SOPS_MAC.test(file.text ?? ''))) {
+      return void openDialog('This file is encrypted', h('p', {}, "SOPS can't decrypt a file with a field from another one. Change it with sops, and upload it."));
+    }
+    const syntax = syntaxOf(key, target.type);
+    if (!syntax || syntax !== syntaxOf(source.key, source.type)) return refuse('The two files have different formats.');
+    const text = transplant(pointer, source.text ?? '', target.text ?? '', syntax);
+    if (text === undefined) return refuse('A copy could change other fields, because the field uses an anchor or the files differ in shape.');
+    /** @type {Proposal} */
+    const proposal = { namespace, key, base, value: { type: target.type, text }, kind: 'promotion', note: `from ${source.key}` };
+    // Without an answer, the tray's own check finds the error.
+    const { findings = [] } = await checkItems([proposal], signal).catch(() => ({ findings: [] }));
+    return findings.some(isSyntaxError) ? refuse("A copy would break the file's syntax.") : stagePromotion(proposal);
+  }
+
+  /** Returns a column's values with the tray's changes. @param {string} key @param {FieldRow[]} fields @param {number} column */
+  pendingValues(key, fields, column) {
+    const values = storedValues(fields, column);
+    const cache = new Map();
+    for (const { pointer } of fields) {
+      const pending = this.pendingField(key, pointer, cache);
+      if (pending !== undefined) values.set(pointer, unquoted(pending));
+    }
+    return values;
+  }
+
+  /** @param {Entry} source @param {string} key */
+  exposes(source, key) {
+    const { namespace } = this.context;
+    return isSensitive(namespace, source.key) && !isSensitive(namespace, key);
+  }
+
+  /** @param {string} key @param {string} field @param {string} from @param {Child} cause */
+  offerEditor(key, field, from, cause) {
+    openDialog('Promote this field in the editor', h('p', {}, cause, ' Nothing was changed.'),
       { label: 'Open the editor', run: () => location.assign(link('edit', this.context.namespace, key, { field, from, back: this.page.here })) });
+  }
+}
+
+/** @param {string} text */
+const unquoted = (text) => text.replace(/^(["'])(.*)\1$/s, '$2');
+
+/** @param {FieldRow[]} fields @param {number} column @returns {Map<string, string>} */
+function storedValues(fields, column) {
+  return new Map(fields.flatMap(({ pointer, cells }) => {
+    const json = cells[column]?.json;
+    return json === undefined ? [] : [[pointer, unquoted(json)]];
+  }));
+}
+
+/** @param {string} key */
+function refuseExposure(key) {
+  openDialog('This would expose a sensitive value', h('p', {}, h('code', {}, isolated(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
+}
+
+/** @param {Proposal} proposal */
+function stagePromotion(proposal) {
+  try {
+    stage(proposal);
+    toast('Added to your changes');
+  } catch (error) {
+    toast(Problem.from(error).message);
   }
 }

@@ -1,11 +1,11 @@
 // Shows what the readers of a channel run where that differs from what is stored, and offers the quickest way back.
-import { differences, running, visibleChannels } from '../lib/channels.js';
+import { differences, running, served, visibleChannels } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
 import { follow } from '../lib/follow.js';
 import { get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
-import { folderOf } from '../lib/route.js';
+import { commonFolder } from '../lib/route.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { live } from '../ui/live.js';
@@ -16,9 +16,6 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Place} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
-
-/** Returns the releases that a channel's readers get. @param {Channel} channel */
-export const served = (channel) => [channel.stable, running(channel)?.awaitsApproval ? undefined : running(channel)?.release].flatMap((name) => name ?? []);
 
 /** Shows a running value beside the stored one. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
 export function runningCard(namespace, channel, release, change, sensitive = false) {
@@ -41,9 +38,7 @@ export function runningValue(place) {
 
 /** Returns the channels that hold back a write of some keys. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
 export async function channelsOver(namespace, keys, signal) {
-  let path = folderOf(keys[0]);
-  while (!keys.every((key) => key.startsWith(path))) path = folderOf(path.slice(0, -1));
-  const place = { namespace, path, signal, caller: await get('whoami', { namespace }, signal) };
+  const place = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
   return { place, channels: (await visibleChannels(place)).filter(({ policy }) => keys.some((key) => key.startsWith(policy.prefix))) };
 }
 

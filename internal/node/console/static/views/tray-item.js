@@ -56,10 +56,13 @@ export function itemCard(item, leave) {
 /** @param {Item} item @param {Entry | null} theirs */
 function conflict(item, theirs) {
   const { namespace, key, base, value = null } = item;
-  const mergeable = base && theirs && value && [base, theirs, value].every(isText) && theirs.type === base.type;
+  // These find an item of a list by its identity, which a merge by lines doesn't know.
+  const repeatable = item.kind === 'revert' || item.kind === 'promotion';
+  const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText) && theirs.type === base.type;
   const text = mergeable ? merge(base.text ?? '', value.text ?? '', theirs.text ?? '') : undefined;
   return h('section', { 'class': 'stack tight', 'aria-label': `Conflict in ${key}` },
     notice('danger', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
+      repeatable && h('p', {}, `To get both changes, keep their version and repeat the ${item.kind}.`),
       h('div', { class: 'row' },
         value && text !== undefined && button('Merge both', () => stage({ ...item, base: theirs, value: { type: value.type, text }, source: undefined })),
         button('Keep my version', () => stage({ ...item, base: theirs, value })),

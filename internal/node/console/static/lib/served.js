@@ -1,0 +1,87 @@
+// Finds the keys and fields of environments that a channel serves with another value than the stored one.
+import { served, visibleChannels } from './channels.js';
+import { fieldsOf, whyUnrenderable } from './fields.js';
+import { ownLayer } from './layers.js';
+import { readChanges } from './releases.js';
+import { commonFolder, folderOf } from './route.js';
+import { revealed } from './store.js';
+/** @import {Channel} from './channels.js' */
+/** @import {Row, Stack} from './layers.js' */
+/** @import {Place} from './releases.js' */
+/** @import {Entry} from './store.js' */
+
+/**
+ * A release that readers get. `entries` has its keys that differ from the stored ones, with undefined for one that it lacks.
+ * `more` says that further keys differ.
+ * @typedef {{channel: Pick<Channel, 'name' | 'policy'>, release: string, entries: Map<string, Entry | undefined>, more: boolean}} Served
+ */
+/**
+ * What one environment runs for a key. `fields` has the JSON of each field that differs, or null if the release lacks it.
+ * @typedef {{channel: Served['channel'], release: string, entry?: Entry, fields?: Record<string, string | null>}} Running
+ */
+
+/** The pages of one layer's diff. */
+const MAX_PAGES = 10;
+
+/** @param {Place} place @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
+export async function readServed(place, prefixes) {
+  const channels = await visibleChannels({ ...place, path: commonFolder(prefixes) });
+  return Promise.all(channels.flatMap((channel) => served(channel).map((release) => readRelease(place, channel, release, prefixes))));
+}
+
+/** @param {Place} place @param {Channel} channel @param {string} release @param {string[]} prefixes */
+async function readRelease({ namespace, signal }, { name, policy }, release, prefixes) {
+  /** @type {Served} */
+  const found = { channel: { name, policy }, release, entries: new Map(), more: false };
+  const narrowed = prefixes.map((prefix) => (policy.prefix.startsWith(prefix) ? policy.prefix : prefix));
+  for (const prefix of narrowed.filter((one) => one.startsWith(policy.prefix))) {
+    let cursor;
+    for (let pages = 0; pages < MAX_PAGES && (cursor || pages === 0); pages++) {
+      const page = await readChanges(namespace, { prefix, from: release }, cursor, signal);
+      for (const { key, before } of page.items) found.entries.set(key, before && { ...before, key });
+      cursor = page.next;
+    }
+    found.more ||= Boolean(cursor);
+  }
+  return found;
+}
+
+/** Returns the names, within the layers, of the keys that differ. @param {Served[]} releases @param {string[]} layers */
+export function servedNames(releases, layers) {
+  const keys = releases.flatMap(({ entries }) => [...entries.keys()]);
+  return layers.flatMap((layer) => keys.filter((key) => key.startsWith(layer)).map((key) => key.slice(layer.length)));
+}
+
+/**
+ * Returns what an environment runs for a row, from each release that differs there.
+ * @param {string} namespace @param {Served[]} releases @param {Stack} stack @param {Row} row
+ * @param {{merges: boolean, open: boolean, reveal: boolean}} options `merges` marks a file with fields
+ * @returns {Promise<Running[]>}
+ */
+export async function runningIn(namespace, releases, stack, { name, entries: stored }, { merges, open, reveal }) {
+  const found = [];
+  for (const { channel, release, entries } of releases) {
+    const layers = stack.filter((layer) => (layer + name).startsWith(channel.policy.prefix));
+    if (!layers.includes(ownLayer(stack))) continue;
+    const now = layers.flatMap((layer) => stored[layer] ?? []);
+    const then = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
+    const last = then.at(-1);
+    const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== now.at(-1);
+    if (!differs) continue;
+    const entry = last && reveal ? await revealed(namespace, last.key, last) : last;
+    const comparable = open && then.length > 0 && now.length > 0;
+    const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void whyUnrenderable(error)) : undefined;
+    if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, entry, fields });
+  }
+  return found;
+}
+
+/** @param {string} namespace @param {Stack} layers @param {string} name @param {string} release */
+async function differingFields(namespace, layers, name, release) {
+  // A release may hold only a folder within a layer.
+  const folders = layers.map((layer) => layer + folderOf(name));
+  const file = name.slice(folderOf(name).length);
+  const [then, now] = await Promise.all([fieldsOf(namespace, folders, file, release), fieldsOf(namespace, folders, file)]);
+  const pointers = [...then.keys(), ...now.keys()].filter((pointer) => then.get(pointer)?.json !== now.get(pointer)?.json);
+  return Object.fromEntries(pointers.map((pointer) => [pointer, then.get(pointer)?.json ?? null]));
+}

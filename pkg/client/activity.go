@@ -32,7 +32,7 @@ type ActivityOptions struct {
 
 // ActivityKinds returns "keys", which stands for writes of keys, and the kinds of events.
 func ActivityKinds() []string {
-	return []string{"keys", "started", "waiting", "approved", "completed", "withdrawn", "undone", "halted", "held", "schema", "access"}
+	return []string{"keys", "started", "waiting", "approved", "completed", "withdrawn", "undone", "halted", "held", "schema", "access", "policy"}
 }
 
 // ActivityPage is a page of revisions, newest first.
@@ -61,7 +61,7 @@ type Activity struct {
 	Event *ActivityEvent `json:"event,omitempty"`
 }
 
-// ActivityEvent is what a revision did to a rollout, a schema or access rules.
+// ActivityEvent is what a revision did to a rollout, a channel's policy, a schema or access rules.
 type ActivityEvent struct {
 	// Kinds has one or more ActivityKinds, such as started and waiting. Later versions may add some.
 	Kinds []string `json:"kinds"`

@@ -76,7 +76,7 @@ func (s *State) setChannel(f *channelFields) Result {
 		return result
 	}
 	s.revision++
-	s.note(channelEvent(old, next, s.revision))
+	s.noteChannel(old, next)
 	s.record(&packedRevision{})
 	s.changes.add(channelTopics(f.Namespace), f.Name)
 	sp = s.open(f.Namespace)

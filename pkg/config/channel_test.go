@@ -277,3 +277,31 @@ func TestChannelsAgreeWithAModel(t *testing.T) {
 		t.Errorf("%d live bytes remain, want %d", got, keyBytes)
 	}
 }
+
+func TestTheLargestPolicyEventSurvivesASnapshot(t *testing.T) {
+	store, fake := newStore(t, config.StoreOptions{})
+	fake.apply(&config.FirstLevel{Level: config.PolicyEventLevel})
+	for revision, letter := range []string{"a", "b"} {
+		policy := config.DefaultChannelPolicy(strings.Repeat(letter, config.MaxKeyBytes))
+		for i := range config.MaxChannelItems {
+			name := fmt.Sprint(strings.Repeat(letter, 60), i)
+			policy.Checks = append(policy.Checks, name)
+			policy.Reporters = append(policy.Reporters, "token:"+name)
+			policy.Approvers = append(policy.Approvers, "token:"+name)
+		}
+		channel := &config.Channel{Policy: policy, Held: strings.Repeat("h", revision*config.MaxRolloutReasonBytes)}
+		fails(t, nil)(store.SetChannel(t.Context(), config.SetChannel{Namespace: "pay", Name: "live", IfRevision: uint64(revision), Channel: channel}))
+	}
+	restored := config.NewState()
+	if err := restored.Restore(bytes.NewReader(snapshot(t, fake.state))); err != nil {
+		t.Fatal(err)
+	}
+	page, err := restored.View().Activity(config.ActivityOptions{Visible: func(string, config.Event) bool { return true }})
+	if err != nil {
+		t.Fatal(err)
+	}
+	e := page.Revisions[0].Event
+	if fmt.Sprint(e.Kinds) != "[held policy]" || len(e.Cause) != config.MaxRolloutReasonBytes || !strings.Contains(e.Policy, "removed approvers token:aaa") {
+		t.Errorf("the event is %+v", e)
+	}
+}

@@ -72,6 +72,7 @@
 //	idempotency, fingerprint     deduplication of client retries
 //	history, journal, block      past revisions
 //	timeline, activity           revisions by namespace and by time
+//	event*                       what a revision did to a channel, a schema or rules
 //	floor, history_share         where a namespace's history starts; its size
 //	retention, cleanup, purge    pruning
 //	scrub                        detecting corrupted memory

@@ -2,6 +2,7 @@ package config
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -13,15 +14,15 @@ const (
 	// eventSeparator precedes each stored field of an event. No reason, name or prefix has it.
 	eventSeparator = "\x00"
 	// maxEventBytes is more than all fields of an event at their limits.
-	maxEventBytes = 2048
+	maxEventBytes = 4096
 )
 
-// Event is what a revision did to a rollout, a schema or access rules. Apply derives it
+// Event is what a revision did to a channel, a schema or access rules. Apply derives it
 // from the command. History stores it after the revision's reason, so whatever prunes or
 // purges the reason removes the event too.
 type Event struct {
-	// Kinds has one or more of started, waiting, approved, completed, withdrawn, undone, halted
-	// and held, or else schema or access. It is empty if the revision has no event.
+	// Kinds has one or more of started, waiting, approved, completed, withdrawn, undone, halted,
+	// held and policy, or else schema or access. It is empty if the revision has no event.
 	Kinds []string
 	// Prefix is the channel's or the schema's.
 	Prefix, Channel string
@@ -31,15 +32,29 @@ type Event struct {
 	Rollout uint64
 	// Cause is the starter's message, or why the rollout ended or stopped.
 	Cause string
+	// Policy says how the channel's policy changed, as in "bake 5m -> 1s". It goes with the kind policy.
+	Policy string
 }
 
 // note attaches an event to the next revision.
 func (s *State) note(e Event) {
-	if len(e.Kinds) > 0 && s.settings.FeatureLevel >= EventLevel {
-		s.turn.reason = strings.Join([]string{
-			s.turn.reason, strings.Join(e.Kinds, " "), e.Prefix, e.Channel, e.Release, e.Stable, strconv.FormatUint(e.Rollout, 10), e.Cause,
-		}, eventSeparator)
+	if len(e.Kinds) == 0 || s.settings.FeatureLevel < EventLevel {
+		return
 	}
+	fields := []string{s.turn.reason, strings.Join(e.Kinds, " "), e.Prefix, e.Channel, e.Release, e.Stable, strconv.FormatUint(e.Rollout, 10), e.Cause}
+	if e.Policy != "" {
+		fields = append(fields, e.Policy)
+	}
+	s.turn.reason = strings.Join(fields, eventSeparator)
+}
+
+// noteChannel attaches the event of a channel's change to the next revision.
+func (s *State) noteChannel(old, next *Channel) {
+	e := channelEvent(old, next, s.revision)
+	if s.settings.FeatureLevel >= PolicyEventLevel {
+		e = withPolicyChange(e, old, next)
+	}
+	s.note(e)
 }
 
 // writersReason returns a stored reason without its event.
@@ -50,11 +65,16 @@ func writersReason(stored string) string {
 
 // eventIn returns the event of a stored reason.
 func eventIn(stored string) Event {
-	if f := strings.SplitN(stored, eventSeparator, 8); len(f) == 8 {
-		rollout, _ := strconv.ParseUint(f[6], 10, 64) // note wrote it.
-		return Event{strings.Fields(f[1]), f[2], f[3], f[4], f[5], rollout, f[7]}
+	f := strings.SplitN(stored, eventSeparator, 8)
+	if len(f) < 8 {
+		return Event{}
 	}
-	return Event{}
+	rollout, _ := strconv.ParseUint(f[6], 10, 64) // note wrote it.
+	e := Event{Kinds: strings.Fields(f[1]), Prefix: f[2], Channel: f[3], Release: f[4], Stable: f[5], Rollout: rollout, Cause: f[7]}
+	if slices.Contains(e.Kinds, policyKind) {
+		e.Cause, e.Policy, _ = strings.Cut(e.Cause, eventSeparator)
+	}
+	return e
 }
 
 // channelEvent compares a channel's records, before Apply stamps the next one. Either may be nil.

@@ -214,6 +214,19 @@ func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) a
 
 // describeEvent returns the sentence that the console, the log and webhooks show.
 func describeEvent(e config.Event) string {
+	if e.Policy == "" {
+		return describeKinds(e)
+	}
+	text := fmt.Sprintf("policy of channel %s: %s", e.Channel, e.Policy)
+	e.Kinds = slices.DeleteFunc(slices.Clone(e.Kinds), func(kind string) bool { return kind == "policy" })
+	if len(e.Kinds) > 0 {
+		text += "; " + describeKinds(e)
+	}
+	return text
+}
+
+// describeKinds describes an event that has no kind policy.
+func describeKinds(e config.Event) string {
 	var parts []string
 	for _, kind := range e.Kinds {
 		switch kind {

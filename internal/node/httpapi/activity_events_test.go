@@ -126,3 +126,28 @@ func TestAWriteNamesTheChannelsThatLackIt(t *testing.T) {
 	r.editAccess(func(d *access.Document) { d.Rules[0].May = []access.Right{access.Write} })
 	r.ok("a", writeOf("app/k", "blind")).wantHeader(t, map[string]string{"Conclave-Pending": ""})
 }
+
+func TestTheFeedSaysHowAPolicyChanged(t *testing.T) {
+	const channel = "/v1/channels/pay/beta"
+	r := newReviewWithEvents(t)
+	r.ok("a", jsonPut("/v1/channels/pay/old", `{"prefix":"old/"}`)) // Level 6 records nothing.
+	r.ok("admin", jsonPut("/v1/settings", `{"featureLevel":7}`))
+	r.ok("a", jsonPut(channel, `{"prefix":"web/","bakeMillis":60000,"checks":["x","y"]}`))
+	r.ok("a", jsonPut(channel, `{"prefix":"web/","bakeMillis":60000,"checks":["y","x"]}`)) // It means the same.
+	r.ok("b", jsonPut(channel, `{"prefix":"web/","bakeMillis":0,"steps":["100%"],"checks":["y","z"]}`, "Conclave-Reason: hurry"))
+	r.ok("b", request{method: "DELETE", target: channel})
+	r.ok("a", writeOf("app/k", "1"))
+	r.ok("a", actionOf("start"))
+	r.ok("admin", jsonPut(liveChannel, `{"prefix":"app/"}`))
+	want := `policy|token:a||policy of channel beta: created; bake 1m; added checks x, y
+policy|token:b|hurry|policy of channel beta: steps 1,10%,50%,100% -> 100%; bake 1m -> 0s; added checks z; removed checks x
+policy|token:b||policy of channel beta: deleted
+policy|admin||policy of channel live: removed approvers group:pay`
+	if got := r.events("viewer", "&kind=policy"); got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+	r.editAccess(func(d *access.Document) { d.Rules[1].Keys = []string{"other/"} })
+	if got := r.events("viewer", "&kind=policy"); got != "" {
+		t.Errorf("a reader of another prefix sees %s", got)
+	}
+}

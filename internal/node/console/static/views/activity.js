@@ -24,7 +24,7 @@ const PAGE_SIZE = 30;
 const KEYS_SHOWN = 3;
 const HOUR_MS = 3_600_000;
 const PERIODS = [['', 'Any time'], ['1', 'Last hour'], ['24', 'Last 24 hours'], ['168', 'Last 7 days']];
-const KINDS = [['', 'Any kind'], ['keys', 'Keys'], ['started,waiting,approved,completed,withdrawn,undone,halted,held', 'Rollouts'], ['schema', 'Schemas'], ['access', 'Access']];
+const KINDS = [['', 'Any kind'], ['keys', 'Keys'], ['started,waiting,approved,completed,withdrawn,undone,halted,held', 'Rollouts'], ['policy', 'Channel policies'], ['schema', 'Schemas'], ['access', 'Access']];
 /** @type {Record<string, string>} */
 const TONES = { waiting: 'warn', completed: 'ok', withdrawn: 'danger', undone: 'warn', halted: 'danger', held: 'danger' };
 
@@ -98,7 +98,7 @@ function row({ revision, namespace = '', time, by, reason, changed, changes, eve
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
   const toDiff = (/** @type {Node | string} */ label) => (caller && !event && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
   // The leader takes most steps of a rollout, and has no name.
-  const unsigned = event?.channel && !by;
+  const unsigned = event?.channel && !by && !event.kinds.includes('policy');
   return h('li', {}, unsigned ? h('span', { class: 'avatar unsigned' }, icon('rocket')) : avatar(by),
     h('div', { class: 'feed-body' },
       h('p', { class: 'feed-title' }, h('strong', {}, unsigned ? 'Rollout' : author(by)), namespace && [' in ', h('a', { href: link('keys', namespace) }, namespace)],

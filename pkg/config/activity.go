@@ -36,6 +36,9 @@ type ActivityOptions struct {
 	Visible func(namespace string, e Event) bool
 	// Kinds, unless empty, keeps only events of these kinds, and writes of keys if it has "keys".
 	Kinds []string
+	// WithoutValues leaves Value out of the changes' entries. Otherwise one page may hold all
+	// values of history.
+	WithoutValues bool
 }
 
 // Activity is a page of revisions, newest first.
@@ -153,11 +156,28 @@ func (s *activityScan) visit(r pastRevision) (active ActiveRevision, shown bool)
 		}
 		active.Changed++
 		if active.Changed <= MaxActivityKeys {
-			before, after := s.view.space(namespace).sides(&s.view.journal, r, place)
-			active.Changes = append(active.Changes, Difference{Key: key, Before: before, After: after})
+			active.Changes = append(active.Changes, s.view.change(r, place, !s.WithoutValues))
 		}
 	}
 	return active, active.Changed > 0
+}
+
+// change returns the two sides of a change, with or without their values.
+func (v *View) change(r pastRevision, place int, values bool) Difference {
+	key := r.key(place)
+	side := func(stored version) *Entry {
+		if stored.head == nil || stored.head.deleted() {
+			return nil
+		}
+		if values {
+			return stored.whole().entry(key, v.journal.authors)
+		}
+		e := stored.head.entry(key, v.journal.authors)
+		e.Value = nil
+		return e
+	}
+	made := v.space(r.namespace()).madeVersion(&v.journal, r, place)
+	return Difference{Key: key, Before: side(r.replaced(place)), After: side(made)}
 }
 
 func (s *activityScan) wants(kind string) bool {
@@ -186,6 +206,29 @@ func (s *Store) Summarizer() func(Difference) Summary {
 		return new(partOf(e))
 	}
 	return func(d Difference) Summary { return summarizer.Summarize(part(d.Before), part(d.After)) }
+}
+
+// ActivitySummarizer is Summarizer for the changes on a view's page of activity, which need no
+// values. Each call reads the values of one change, unless they are too large for a summary.
+func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) Summary {
+	summarize := s.Summarizer()
+	return func(revision uint64, d Difference) Summary {
+		r, ok := v.journal.get(revision)
+		if !ok {
+			return Summary{}
+		}
+		place := r.place(d.Key)
+		if place < 0 {
+			return Summary{}
+		}
+		made := v.space(r.namespace()).madeVersion(&v.journal, r, place)
+		large := max(r.replaced(place).valueBytes(), made.valueBytes()) > document.MaxSummaryValueBytes
+		retyped := d.Before != nil && d.After != nil && d.Before.MediaType != d.After.MediaType
+		if large && !retyped {
+			return Summary{}
+		}
+		return summarize(v.change(r, place, true))
+	}
 }
 
 // lastRevisionBy returns the journal's last revision up to a time, or 0. It is a binary

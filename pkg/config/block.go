@@ -15,8 +15,6 @@ const (
 	// leanBytes is how much that its changes replaced a full block copies. Where it is more,
 	// there are few.
 	leanBytes = 1 << 20
-	// leanEntryBytes is the average entry size above which a block copies nothing.
-	leanEntryBytes = 32 << 10
 )
 
 // block holds revisions that follow each other, in columns. What was stored in it stays as
@@ -43,8 +41,8 @@ type block struct {
 	made, before []packedEntry
 	replaced     []byte
 	ends         []uint32
-	// cut is nil, or has an element for each change. Where that isn't nil, before lacks the value.
-	cut []*cutEntry
+	// deltas ends with the last change that has one. Such a change's before lacks the value.
+	deltas []*delta
 }
 
 // blockRevision is what a block knows of a revision beside its changes.
@@ -98,7 +96,19 @@ func (b *block) add(r *packedRevision) {
 		c := &r.changes[i]
 		b.keys, b.deleted, b.next = append(b.keys, c.key), append(b.deleted, r.deletes && c.made.deleted()), append(b.next, nextChange{})
 		b.made, b.before = append(b.made, c.made), append(b.before, c.before)
+		b.addDelta(c.delta)
 	}
+}
+
+// addDelta gives the last change its delta, which may be nil.
+func (b *block) addDelta(d *delta) {
+	if d == nil {
+		return
+	}
+	for len(b.deltas) < len(b.keys)-1 {
+		b.deltas = append(b.deltas, nil)
+	}
+	b.deltas = append(b.deltas, d)
 }
 
 // name returns the place of a name, which it adds if it is new.
@@ -159,9 +169,7 @@ func (b *block) copyRevision(r pastRevision) {
 	b.bytes += r.bytes
 	for place := range r.changes {
 		b.keys, b.deleted, b.before = append(b.keys, r.key(place)), append(b.deleted, r.deleted(place)), append(b.before, r.beforeHead(place))
-		if r.in.cut != nil {
-			b.cut = append(b.cut, r.in.cut[r.first+place])
-		}
+		b.addDelta(r.replaced(place).delta)
 		if r.in.made != nil {
 			b.made = append(b.made, r.in.made[r.first+place])
 		}
@@ -175,19 +183,9 @@ func (b *block) copyRevision(r pastRevision) {
 func (b *block) lean() *block {
 	full := *b
 	full.made = nil
-	for i, p := range b.before {
-		if !p.editedInto(b.made[i]) {
-			continue
-		}
-		if full.cut == nil {
-			// Views share b's columns, which also have room for many more revisions. b has no removed ones.
-			full = full.compact()
-			full.cut = make([]*cutEntry, len(b.before))
-		}
-		full.cut[i] = p.cut()
-		full.before[i] = full.cut[i].head
-	}
-	if full.beforeBytes() <= min(leanBytes, leanEntryBytes*len(b.before)) {
+	// A large entry may be the base of deltas. It must exist once, and keep no other in memory.
+	hasLarge := slices.ContainsFunc(b.before, func(p packedEntry) bool { return len(p) >= deltaFromBytes })
+	if !hasLarge && full.beforeBytes() <= leanBytes {
 		full.joinBefore()
 	}
 	return &full
@@ -248,19 +246,15 @@ func (r pastRevision) deleted(place int) bool { return r.in.deleted[r.first+plac
 
 // before returns what the key of a change was until then: a tombstone if it had been
 // deleted, nil if history knows of nothing.
-func (r pastRevision) before(place int) packedEntry {
-	if cut := r.cut(place); cut != nil {
-		return cut.whole()
-	}
-	return r.beforeHead(place)
-}
+func (r pastRevision) before(place int) packedEntry { return r.replaced(place).whole() }
 
-// cut returns the pieces of before, or nil if history keeps it whole.
-func (r pastRevision) cut(place int) *cutEntry {
-	if r.in.cut == nil {
-		return nil
+// replaced is before as history keeps it.
+func (r pastRevision) replaced(place int) version {
+	v := version{head: r.beforeHead(place)}
+	if at := r.first + place; at < len(r.in.deltas) {
+		v.delta = r.in.deltas[at]
 	}
-	return r.in.cut[r.first+place]
+	return v
 }
 
 // beforeHead is before, but may lack the value. It never allocates.

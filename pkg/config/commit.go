@@ -100,6 +100,8 @@ func (s *State) commit(namespace, reason string, growth int64, writes ...write) 
 		s.authors.retainChange(c)
 		s.changes.add(sp.name, c.key)
 		revision.bytes += c.chargeBytes()
+		kept := s.history.keep(sp.name, c.before)
+		c.before, c.delta = kept.head, kept.delta
 	}
 	s.keys += sp.entries.Len()
 	s.record(revision)

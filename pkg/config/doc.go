@@ -71,6 +71,7 @@
 //	once                         deduplication of proposals
 //	idempotency, fingerprint     deduplication of client retries
 //	history, journal, block      past revisions
+//	delta*                       old versions of a large value, as edits of an earlier one
 //	timeline, activity           revisions by namespace and by time
 //	event*                       what a revision did to a channel, a schema or rules
 //	floor, history_share         where a namespace's history starts; its size

@@ -3,7 +3,6 @@ package config
 import (
 	"crypto/sha512"
 	"fmt"
-	"unsafe"
 	"weak"
 )
 
@@ -229,34 +228,38 @@ func CommandOfBlock(block []byte) []byte {
 	return command
 }
 
-func cutEntries(s *State) (all []*cutEntry) {
+func deltas(s *State) (all []*delta) {
 	for r := range s.history.journal.from(0) {
 		for place := range r.changes {
-			if cut := r.cut(place); cut != nil {
-				all = append(all, cut)
+			if d := r.replaced(place).delta; d != nil {
+				all = append(all, d)
 			}
 		}
 	}
 	return all
 }
 
-// CutEntries counts the versions that history keeps in pieces.
-func CutEntries(s *State) int { return len(cutEntries(s)) }
+// Deltas counts the versions that history keeps as deltas.
+func Deltas(s *State) int { return len(deltas(s)) }
 
-// WatchPieces returns a function that counts how many of history's current pieces are still in memory.
-func WatchPieces(s *State) func() int {
-	var pieces []weak.Pointer[byte]
-	for _, cut := range cutEntries(s) {
-		for _, piece := range cut.pieces {
-			pieces = append(pieces, weak.Make(unsafe.StringData(piece.Value())))
-		}
+// WatchDeltas returns a function that counts how many of history's current edits and bases are still in memory.
+func WatchDeltas(s *State) func() int {
+	var parts []weak.Pointer[byte]
+	for _, d := range deltas(s) {
+		parts = append(parts, weak.Make(&d.base[0]), weak.Make(&d.edits[0]))
 	}
 	return func() (kept int) {
-		for _, piece := range pieces {
-			if piece.Value() != nil {
+		for _, part := range parts {
+			if part.Value() != nil {
 				kept++
 			}
 		}
 		return kept
 	}
 }
+
+// The two directions of a delta's edits.
+var (
+	FindEdits    = findEdits
+	AppendEdited = appendEdited
+)

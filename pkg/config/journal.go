@@ -40,9 +40,7 @@ func (j *journal) own() *btree.Map[uint64, *block] {
 // push adds a revision that is later than all others.
 func (j *journal) push(r *packedRevision) {
 	if len(j.tail.revisions) >= blockRevisions || j.tail.bytes >= blockBytes {
-		j.own().Set(j.tail.revisions[0].number, j.tail.lean())
-		// Most often the next block gets about as many changes.
-		j.tail = newBlock(blockRevisions, len(j.tail.keys))
+		j.seal()
 	} else if len(j.tail.revisions) == 0 {
 		j.tail = newBlock(blockRevisions, blockRevisions)
 	}
@@ -55,10 +53,20 @@ func (j *journal) push(r *packedRevision) {
 	}
 }
 
+// seal turns the tail into a full block.
+func (j *journal) seal() {
+	if len(j.tail.revisions) == 0 {
+		return
+	}
+	j.own().Set(j.tail.revisions[0].number, j.tail.lean())
+	// Most often the next block gets about as many revisions and changes.
+	j.tail = newBlock(len(j.tail.revisions), len(j.tail.keys))
+}
+
 // succeed notes which change replaced an entry.
 func (j *journal) succeed(p packedEntry, revision uint64, place int) {
 	if r, ok := j.get(p.modRevision()); ok {
-		r.in.next[r.first+int(p.place())].set(revision, uint32(place)) // less than MaxRevisionChanges
+		r.in.next[r.first+int(p.place())].set(revision, uint32(place))
 	}
 }
 
@@ -118,19 +126,17 @@ func (j *journal) block(number uint64) *block {
 
 // before returns what the key of an entry was before it, a tombstone if it had been
 // deleted, nil where history doesn't reach.
-func (j *journal) before(p packedEntry) packedEntry {
-	if r, ok := j.get(p.modRevision()); ok {
-		return r.before(int(p.place())) // less than MaxRevisionChanges
-	}
-	return nil
-}
+func (j *journal) before(p packedEntry) packedEntry { return j.previous(p).whole() }
 
 // beforeHead is before, but may lack the value. Use it to pass over versions.
-func (j *journal) beforeHead(p packedEntry) packedEntry {
+func (j *journal) beforeHead(p packedEntry) packedEntry { return j.previous(p).head }
+
+// previous is before as history keeps it.
+func (j *journal) previous(p packedEntry) version {
 	if r, ok := j.get(p.modRevision()); ok {
-		return r.beforeHead(int(p.place())) // less than MaxRevisionChanges
+		return r.replaced(int(p.place()))
 	}
-	return nil
+	return version{}
 }
 
 // from walks over the revisions from a number on.

@@ -394,7 +394,7 @@ func TestRandomCommandsDoWhatTheModelDoes(t *testing.T) {
 	}
 }
 
-// TestRandomCommandsOnEditedFilesDoWhatTheModelDoes reads old versions from pieces. A twin
+// TestRandomCommandsOnEditedFilesDoWhatTheModelDoes reads old versions from deltas. A twin
 // replays the log, and the state itself goes through snapshots.
 func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 	const quota = 1 << 20
@@ -405,7 +405,7 @@ func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 		config.SetLevel(s, config.CompressionLevel)
 		return s
 	}
-	l, replayed, cut := &log{t: t, state: fresh()}, fresh(), 0
+	l, replayed, deltas := &log{t: t, state: fresh()}, fresh(), 0
 	for step := range steps / 5 {
 		m.author = strings.Repeat("a", random.IntN(3))
 		one := m.step(t, random, l)
@@ -422,11 +422,11 @@ func TestRandomCommandsOnEditedFilesDoWhatTheModelDoes(t *testing.T) {
 			m.forget(t, l.state.View())
 			m.comparePast(t, random, l.state.View())
 			m.comparePast(t, random, replayed.View())
-			cut = max(cut, config.CutEntries(l.state))
+			deltas = max(deltas, config.Deltas(l.state))
 		}
 	}
-	if cut < 20 {
-		t.Errorf("history held at most %d versions in pieces", cut)
+	if deltas < 20 {
+		t.Errorf("history held at most %d versions as deltas", deltas)
 	}
 	if !bytes.Equal(snapshot(t, l.state), snapshot(t, replayed)) || l.state.View().Hash != replayed.View().Hash {
 		t.Error("the same log gave another snapshot or hash")

@@ -168,4 +168,6 @@ type packedChange struct {
 	// it was until then: a tombstone if it had been deleted, nil if history knows of
 	// nothing.
 	made, before packedEntry
+	// delta, if set, holds the value of before.
+	delta *delta
 }

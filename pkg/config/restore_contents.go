@@ -74,14 +74,14 @@ func (r *frameReader) entries(c *contents, keys, revision uint64, add func(strin
 			return err
 		}
 		last = key
-		if err := add(key, entry); err != nil {
+		if err := add(key, bytes.Clone(entry)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// readEntry reads what appendEntry wrote, of a store at revision.
+// readEntry reads what appendEntry wrote, of a store at revision. The entry is a part of fields.
 func readEntry(fields []byte, revision uint64) (key string, entry packedEntry, err error) {
 	in := fieldReader{rest: fields}
 	key = string(in.bytes())
@@ -91,7 +91,7 @@ func readEntry(fields []byte, revision uint64) (key string, entry packedEntry, e
 	if len(in.rest) == 0 {
 		return key, nil, nil
 	}
-	entry = bytes.Clone(in.rest)
+	entry = in.rest
 	u, ok := entry.unpack()
 	switch {
 	case !ok:

@@ -38,7 +38,7 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 		changes: make([]packedChange, changes), bytes: revisionOverheadBytes + int64(len(reason)),
 	}
 	for place := range revision.changes {
-		if err := r.change(revision, place); err != nil {
+		if err := r.change(c, revision, place); err != nil {
 			return err
 		}
 		if err := c.authors.restoreUse(revision.changes[place].before.author()); err != nil {
@@ -51,7 +51,7 @@ func (r *frameReader) revision(c *contents, fields []byte) error {
 
 // change reads a change of a revision. What it made is left out unless that is a
 // tombstone: link finds it.
-func (r *frameReader) change(revision *packedRevision, place int) error {
+func (r *frameReader) change(c *contents, revision *packedRevision, place int) error {
 	kind, fields, err := r.frame()
 	if err != nil {
 		return err
@@ -71,7 +71,30 @@ func (r *frameReader) change(revision *packedRevision, place int) error {
 		return fmt.Errorf("%w: a frame of kind %q and key %q where a change of revision %d belongs", ErrBadSnapshot, kind, key, revision.number)
 	}
 	revision.bytes += change.chargeBytes()
+	kept := r.keep(c, revision.namespace, before)
+	change.before, change.delta = kept.head, kept.delta
 	return nil
+}
+
+// keep is history.keep for an entry in the frame's buffer. It copies only what stays, so a
+// restore needs little more memory than its result.
+func (r *frameReader) keep(c *contents, namespace string, p packedEntry) version {
+	if c.history.mayHaveDelta(namespace, p) {
+		if v, ok := p.asDelta(r.previous(p)); ok {
+			return v
+		}
+	}
+	return version{head: bytes.Clone(p)}
+}
+
+// previous is journal.previous among the revisions that were read. link checks later that it has p's key.
+func (r *frameReader) previous(p packedEntry) version {
+	at, found := findRevision(r.revisions, p.modRevision())
+	if !found || p.place() >= uint64(len(r.revisions[at].changes)) {
+		return version{}
+	}
+	change := &r.revisions[at].changes[p.place()]
+	return version{change.before, change.delta}
 }
 
 // linker finds what the changes of a snapshot made: each entry, be it live or what a later
@@ -114,6 +137,7 @@ func (r *frameReader) link(c *contents) error {
 		r.revisions[i] = nil // The journal copies small entries, and the originals become garbage.
 		c.history.push(revision)
 	}
+	c.history.journal.seal() // Only the tail keeps what its changes made, and that may lack values here.
 	return c.history.resumePurges()
 }
 
@@ -123,7 +147,7 @@ func (l *linker) link(sp *space, key string, p packedEntry) error {
 		return nil
 	}
 	u, _ := p.unpack()
-	at, found := l.find(u.modRevision)
+	at, found := findRevision(l.revisions, u.modRevision)
 	if !found && u.modRevision <= l.history.floors.get(sp.name) {
 		return nil
 	}
@@ -142,12 +166,15 @@ func (l *linker) link(sp *space, key string, p packedEntry) error {
 	return nil
 }
 
-// find returns where a revision is. Nearly always no number is missing.
-func (l *linker) find(number uint64) (at int, found bool) {
-	if at := number - l.revisions[0].number; at < uint64(len(l.revisions)) && l.revisions[at].number == number {
+// findRevision returns where a revision is. Nearly always no number is missing.
+func findRevision(revisions []*packedRevision, number uint64) (at int, found bool) {
+	if len(revisions) == 0 {
+		return 0, false
+	}
+	if at := number - revisions[0].number; at < uint64(len(revisions)) && revisions[at].number == number {
 		return int(at), true
 	}
-	return slices.BinarySearchFunc(l.revisions, number, func(r *packedRevision, n uint64) int { return cmp.Compare(r.number, n) })
+	return slices.BinarySearchFunc(revisions, number, func(r *packedRevision, n uint64) int { return cmp.Compare(r.number, n) })
 }
 
 // settle looks at a change to which all later entries were given.

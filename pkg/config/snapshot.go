@@ -258,11 +258,7 @@ func (s *Snapshot) writeJournal(out *frameWriter) error {
 				kind = frameDelete
 			}
 			payload := appendText(out.begin(kind), r.key(place))
-			if cut := r.cut(place); cut != nil {
-				payload = cut.appendTo(payload) // Joining would allocate all of history.
-			} else {
-				payload = append(payload, r.before(place)...)
-			}
+			payload = r.replaced(place).appendTo(payload) // Joining would allocate all of history.
 			if err := out.payload(payload); err != nil {
 				return err
 			}

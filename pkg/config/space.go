@@ -99,22 +99,27 @@ func (s *space) last(j *journal, key string, revision uint64) packedEntry {
 
 // made returns what a change made of its key, a tombstone if it deleted it.
 func (s *space) made(j *journal, r pastRevision, place int) packedEntry {
+	return s.madeVersion(j, r, place).whole()
+}
+
+// madeVersion is made as history keeps it.
+func (s *space) madeVersion(j *journal, r pastRevision, place int) version {
 	if s == nil {
-		return nil
+		return version{}
 	}
 	if r.in.made != nil {
-		return r.in.made[r.first+place]
+		return version{head: r.in.made[r.first+place]}
 	}
 	next := &r.in.next[r.first+place]
 	// One that came after the journal was copied has changed nothing here.
 	if later, ok := j.get(next.revision.Load()); ok {
-		return later.before(int(next.place.Load()))
+		return later.replaced(int(next.place.Load()))
 	}
 	p, live := s.entries.Get(r.key(place))
 	if !live {
 		p, _ = s.deleted.Get(r.key(place))
 	}
-	return p
+	return version{head: p}
 }
 
 // empty tells whether the space holds nothing, live or older, no settings, no

@@ -37,12 +37,18 @@ func (c *Call) mayReadPart(namespace string) bool {
 		c.invalid == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads)
 }
 
+// ActivityPage is a page whose changes have no values. Summarize reads them one at a time.
+type ActivityPage struct {
+	config.Activity
+	view *config.View
+}
+
 // Activity returns a page of the changes that the caller may read. The keys on the page
 // become the call's needs, so the audit log has them. events adds the events that the caller may see.
-func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bool, fresh config.ReadOptions) (config.Activity, config.Standing, error) {
+func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bool, fresh config.ReadOptions) (ActivityPage, config.Standing, error) {
 	view, standing, err := c.viewOfAny(ctx, o.Namespace, fresh)
 	if err != nil {
-		return config.Activity{}, standing, err
+		return ActivityPage{}, standing, err
 	}
 	standing.Revision = view.Revision
 	o.Caller, o.Readable = c.author(), func(namespace, key string) bool {
@@ -51,6 +57,7 @@ func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bo
 	if events {
 		o.Visible = c.maySee
 	}
+	o.WithoutValues = true
 	page, err := view.Activity(o)
 	var needs []access.Need
 	for _, r := range page.Revisions {
@@ -62,7 +69,7 @@ func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bo
 		c.recorded = undecided // A wait has recorded its decision without these keys.
 		err = c.Admit(ctx, needs)
 	}
-	return page, standing, err
+	return ActivityPage{page, view}, standing, err
 }
 
 // maySee asks for the rights that a read of an event's channel, schema or access rules needs.
@@ -85,7 +92,7 @@ type ChangeSummary struct {
 
 // Summarize returns a summary for each change of each revision. Without values, it only
 // marks the sensitive ones.
-func (c *Call) Summarize(ctx context.Context, page config.Activity, values bool) ([][]ChangeSummary, error) {
+func (c *Call) Summarize(ctx context.Context, page ActivityPage, values bool) ([][]ChangeSummary, error) {
 	if values && len(page.Revisions) > 0 {
 		ctx, cancel := context.WithTimeout(ctx, c.gate.options.ReadTimeout)
 		defer cancel()
@@ -94,13 +101,13 @@ func (c *Call) Summarize(ctx context.Context, page config.Activity, values bool)
 		}
 		defer c.gate.LeaveParser()
 	}
-	summarize := c.gate.store.Summarizer()
+	summarize := c.gate.store.ActivitySummarizer(page.view)
 	summaries := make([][]ChangeSummary, len(page.Revisions))
 	for i, r := range page.Revisions {
 		for _, change := range r.Changes {
 			summary := ChangeSummary{Sensitive: c.IsSensitive(r.Namespace, change.Key)}
 			if values && !summary.Sensitive {
-				summary.Summary = summarize(change)
+				summary.Summary = summarize(r.Number, change)
 			}
 			summaries[i] = append(summaries[i], summary)
 		}

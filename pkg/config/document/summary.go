@@ -15,11 +15,11 @@ const (
 	MaxSummaryFields = 3
 	// shortTextBytes is the length of the longest text in a summary.
 	shortTextBytes = 80
-	// A Summarizer parses values of up to summaryValueBytes, until it has seen
-	// summaryBytes or summaryNodes.
-	summaryValueBytes = 32 << 10
-	summaryBytes      = 256 << 10
-	summaryNodes      = 30_000
+	// MaxSummaryValueBytes is the size of the largest value whose content a summary describes.
+	MaxSummaryValueBytes = 32 << 10
+	// A Summarizer parses values until it has seen summaryBytes or summaryNodes.
+	summaryBytes = 256 << 10
+	summaryNodes = 30_000
 )
 
 // Summary describes a change of a value in a few words. It is empty for a value that is
@@ -105,7 +105,7 @@ func shortText(p *Part) (text *string, fits bool) {
 // summarizeLines returns the changed lines of two texts, if the budget allows it.
 func (s *Summarizer) summarizeLines(before, after []byte) (summary Summary) {
 	size := len(before) + len(after)
-	if max(len(before), len(after)) > summaryValueBytes || s.lineBytes+size > summaryBytes || !utf8.Valid(before) || !utf8.Valid(after) {
+	if max(len(before), len(after)) > MaxSummaryValueBytes || s.lineBytes+size > summaryBytes || !utf8.Valid(before) || !utf8.Valid(after) {
 		return summary
 	}
 	s.lineBytes += size
@@ -138,7 +138,7 @@ func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
 
 // documents parses a file, if the budget allows it.
 func (s *Summarizer) documents(p *Part) []*section {
-	if formatOf(*p) == "" || len(p.Value) > summaryValueBytes || s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
+	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes || s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
 		return nil
 	}
 	file, start := s.Workspace.newFile(), MaxNodes-summaryNodes+s.nodes

@@ -147,6 +147,7 @@ func (p *pass) act(ctx context.Context, next decision.Next) (err error) {
 				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.Arguments(), configsync.Explain(err).Message)
 		}
 	case decision.Start, decision.StartNow:
+		next.Warnings = append(next.Warnings, p.withdrawnWarnings(ctx)...)
 		channel, err = s.StartRollout(ctx, s.Namespace, name, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
 		if err == nil {
 			p.Matches = true

@@ -8,6 +8,7 @@
 //	controller.go  one pass: observe, decide, act, report
 //	keys.go        reading the keys, and timing their quiet
 //	decision/      the decision, without clock or I/O
+//	withdrawn.go   the warning that a rollout brings withdrawn changes back
 //	checks.go      running rounds of checks
 //	prometheus.go  one query
 //	metrics.go     the status metric

@@ -102,11 +102,12 @@ func (k *kube) channelChecks(t *testing.T) {
 		s.awaitData(s.await(export, "Synced"), "one")
 		s.equal("changes of the export", s.field(export, "status.changes"), 1)
 	}
+	s.commit(live, "slow, b: other", "Withdrawn") // It brings the withdrawn value along.
 	s.commit(live, "two", "Synced")
 	for _, export := range exports {
 		s.awaitData(export, "two")
 	}
-	for _, reason := range []string{"RolloutStarted", "RolloutCompleted", "Withdrawn"} {
+	for _, reason := range []string{"RolloutStarted", "RolloutCompleted", "Withdrawn,", "WithdrawnChangesReturn"} {
 		eventually(t, "Reason:"+reason, func() string {
 			var events eventsv1.EventList
 			must(t, s.api.List(t.Context(), &events, client.InNamespace(s.pay)))

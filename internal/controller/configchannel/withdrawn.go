@@ -1,0 +1,28 @@
+package configchannel
+
+import (
+	"context"
+
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// withdrawnWarnings names the withdrawn or undone changes that a rollout of the keys brings
+// back. An error doesn't stop the rollout, which may be the way out of an outage.
+func (p *pass) withdrawnWarnings(ctx context.Context) []decision.Why {
+	if p.Matches { // The last rollout had the same keys, so they bring nothing along.
+		return nil
+	}
+	keys := store.StartOptions{ChannelWriteOptions: store.ChannelWriteOptions{Prefix: p.Resource.Spec.Prefix}, Revision: p.Keys.Revision}
+	found, err := p.store.Withdrawn(ctx, p.store.Namespace, p.Resource.Name, keys)
+	if err != nil {
+		log.FromContext(ctx).Info("The rollout was not checked for withdrawn changes", "cause", err.Error())
+		return nil
+	}
+	if found.Warning == "" {
+		return nil
+	}
+	return []decision.Why{{Reason: "WithdrawnChangesReturn", Message: "The store warns: " + found.Warning + "."}}
+}

@@ -81,15 +81,21 @@ func (f *follower) warnOfEmptySelection(ctx context.Context) {
 	if f.Namespace != "" {
 		f.WarnIfEmpty(ctx, f.client, f.Namespace, f.Prefix, client.ReadOptions{})
 	}
-	if f.Author == "" {
-		return
+	if f.Namespace == "" && f.Prefix != "" && f.historyLacks(ctx, client.ActivityOptions{Prefix: f.Prefix, Kind: "keys"}) {
+		f.Warnf("history has no change of a key with the prefix %q; a prefix doesn't include the namespace", f.Prefix)
 	}
-	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
-	defer cancel()
-	page, err := f.client.Activity(ctx, client.ActivityOptions{Namespace: f.Namespace, Author: f.Author, Events: true, Limit: 1})
-	if err == nil && len(page.Revisions) == 0 && page.Next == 0 {
+	if f.Author != "" && f.historyLacks(ctx, client.ActivityOptions{Namespace: f.Namespace, Author: f.Author, Events: true}) {
 		f.Warnf("history has no change by %q; name the author as the log prints it, such as token:ci", f.Author)
 	}
+}
+
+// historyLacks reports whether the options certainly select nothing.
+func (f *follower) historyLacks(ctx context.Context, o client.ActivityOptions) bool {
+	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+	defer cancel()
+	o.Limit = 1
+	page, err := f.client.Activity(ctx, o)
+	return err == nil && len(page.Revisions) == 0 && page.Next == 0
 }
 
 // resume continues at the position in the text of --state.

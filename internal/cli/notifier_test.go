@@ -112,6 +112,7 @@ func TestAFollowerWarnsOfASelectionThatMatchesNothing(t *testing.T) {
 	g := newServing(t)
 	g.followUntil("log pya --follow --kind withdrawn", `namespace "pya" has no keys`)
 	g.followUntil("log pay --follow --prefix ap/", `prefix "ap/" matches no key`)
+	g.followUntil("log --follow --prefix pay/app/", `no change of a key with the prefix "pay/app/"`)
 	g.followUntil("log --follow --author ci", `history has no change by "ci"`)
 }
 

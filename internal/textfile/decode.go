@@ -44,6 +44,21 @@ func UTF8(name string, data []byte) ([]byte, error) {
 	return text, nil
 }
 
+// Comparable returns a text whose lines can be compared, or false for binary data. It converts
+// UTF-16 and UTF-32 to UTF-8. Lines in an unknown encoding, such as Latin-1, keep their bytes.
+func Comparable(data []byte) ([]byte, bool) {
+	if WideEncoding(data) != "" {
+		if text, err := UTF8("", data); err == nil {
+			return text, true
+		}
+	}
+	if utf8.Valid(data) {
+		return data, true
+	}
+	isBinary := func(r rune) bool { return r < ' ' && r != '\t' && r != '\n' && r != '\r' }
+	return data, bytes.Contains(data, []byte("\n")) && !bytes.ContainsFunc(data, isBinary)
+}
+
 // Line returns the number, from 1, of the line that holds the byte at offset.
 func Line(text []byte, offset int) int {
 	end := []byte("\n")

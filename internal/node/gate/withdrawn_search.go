@@ -5,8 +5,8 @@ import (
 	"iter"
 	"maps"
 	"strings"
-	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -50,6 +50,9 @@ func (s *changeSearch) returns(r retreat, d config.Difference) bool {
 		return false
 	}
 	change := s.changeOf(good, bad)
+	if len(change) == 0 {
+		return s.keepsOrder(bad, d.After, append(proved, good))
+	}
 	returning := s.partIn(change, d.After)
 	for _, entry := range proved {
 		for piece := range s.partIn(returning, entry) {
@@ -57,6 +60,39 @@ func (s *changeSearch) returns(r retreat, d config.Difference) bool {
 		}
 	}
 	return len(returning) > 0
+}
+
+// keepsOrder follows a change that only moved pieces, such as two swapped values. It reports
+// whether next has a pair of neighbours that bad has, and no harmless version.
+func (s *changeSearch) keepsOrder(bad, next *config.Entry, harmless []*config.Entry) bool {
+	suspect := map[[2]string]bool{}
+	for pair := range s.neighbours(bad) {
+		suspect[pair] = true
+	}
+	for _, entry := range harmless {
+		for pair := range s.neighbours(entry) {
+			delete(suspect, pair)
+		}
+	}
+	for pair := range s.neighbours(next) {
+		if suspect[pair] {
+			return true
+		}
+	}
+	return false
+}
+
+// neighbours yields each piece with the one before it.
+func (s *changeSearch) neighbours(entry *config.Entry) iter.Seq[[2]string] {
+	return func(yield func([2]string) bool) {
+		previous := ""
+		for piece := range s.pieces(entry) {
+			if !yield([2]string{previous, piece}) {
+				return
+			}
+			previous = piece
+		}
+	}
 }
 
 // pieceChange says how often a piece occurred before and after a change.
@@ -113,8 +149,9 @@ func (s *changeSearch) pieces(entry *config.Entry) iter.Seq[string] {
 			return
 		}
 		s.bytes += len(entry.Value)
+		text, _ := textfile.Comparable(entry.Value)
 		isSeparator := func(r rune) bool { return strings.ContainsRune("\r\n,[]{}", r) }
-		for piece := range strings.FieldsFuncSeq(string(entry.Value), isSeparator) {
+		for piece := range strings.FieldsFuncSeq(string(text), isSeparator) {
 			if strings.TrimSpace(piece) != "" && !yield(piece) {
 				return
 			}
@@ -131,7 +168,13 @@ func fieldName(piece string) string {
 	return strings.TrimSpace(piece[:end])
 }
 
-func isText(entry *config.Entry) bool { return entry != nil && utf8.Valid(entry.Value) }
+func isText(entry *config.Entry) bool {
+	if entry == nil {
+		return false
+	}
+	_, ok := textfile.Comparable(entry.Value)
+	return ok
+}
 
 func sameEntry(a, b *config.Entry) bool {
 	if a == nil || b == nil {

@@ -2,12 +2,15 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"hash/maphash"
 	"strconv"
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"github.com/conclave-dev/conclave/internal/textfile"
 )
 
 const (
@@ -105,11 +108,20 @@ func shortText(p *Part) (text *string, fits bool) {
 // summarizeLines returns the changed lines of two texts, if the budget allows it.
 func (s *Summarizer) summarizeLines(before, after []byte) (summary Summary) {
 	size := len(before) + len(after)
-	if max(len(before), len(after)) > MaxSummaryValueBytes || s.lineBytes+size > summaryBytes || !utf8.Valid(before) || !utf8.Valid(after) {
+	if max(len(before), len(after)) > MaxSummaryValueBytes || s.lineBytes+size > summaryBytes {
+		return summary
+	}
+	oldText, wasText := textfile.Comparable(before)
+	nextText, isText := textfile.Comparable(after)
+	if !wasText || !isText {
 		return summary
 	}
 	s.lineBytes += size
-	old, next := splitLines(before), splitLines(after)
+	if bytes.Equal(oldText, nextText) {
+		summary.addTexts("encoding", describeEncoding(before), describeEncoding(after))
+		return summary
+	}
+	old, next := splitLines(oldText), splitLines(nextText)
 	align(old, next, func(i, j int) {
 		switch {
 		case j == absent:
@@ -122,7 +134,7 @@ func (s *Summarizer) summarizeLines(before, after []byte) (summary Summary) {
 	})
 	if summary.ChangedFields == 0 {
 		ending := func(text []byte) *string { return new(strconv.FormatBool(bytes.HasSuffix(text, []byte("\n")))) }
-		summary.add("final newline", ending(before), ending(after))
+		summary.add("final newline", ending(oldText), ending(nextText))
 	}
 	return summary
 }
@@ -132,6 +144,11 @@ func splitLines(text []byte) (lines []string) {
 		lines = append(lines, strings.TrimSuffix(line, "\n"))
 	}
 	return lines
+}
+
+// describeEncoding includes the size, which shows a byte order mark.
+func describeEncoding(data []byte) string {
+	return fmt.Sprintf("%s, %d bytes", cmp.Or(textfile.WideEncoding(data), "UTF-8"), len(data))
 }
 
 func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
@@ -280,10 +297,10 @@ func (n *node) writeBrief(line *strings.Builder) {
 	line.WriteString(end)
 }
 
-// shortLine returns the start of a text, in quotes if it has control characters.
+// shortLine returns the start of a text, in quotes if it has control characters or isn't UTF-8.
 func shortLine(text string) string {
 	text = excerpt(text, 0)
-	if strings.ContainsFunc(text, unicode.IsControl) {
+	if strings.ContainsFunc(text, unicode.IsControl) || !utf8.ValidString(text) {
 		return strconv.Quote(text)
 	}
 	return text

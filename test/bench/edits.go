@@ -41,7 +41,10 @@ func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	if err := d.processes().start(); err != nil {
 		return m, err
 	}
-	m.Restarted, err = e.atRest(ctx, d, p)
+	if m.Restarted, err = e.atRest(ctx, d, p); err != nil {
+		return m, err
+	}
+	m.RestartPeak, err = d.processes().total((*server).peak)
 	return m, err
 }
 

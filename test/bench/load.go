@@ -35,8 +35,8 @@ type measurement struct {
 	CPU time.Duration
 	// Resident is their memory at the end, or while a fleet waits, in bytes.
 	Resident int64
-	// Restarted is their memory after a restart.
-	Restarted int64
+	// Restarted is their memory after a restart, and RestartPeak the most that it took until then.
+	Restarted, RestartPeak int64
 	// Idle is their memory before a fleet connects, and Readers how many of it they hold.
 	Idle    int64
 	Readers int

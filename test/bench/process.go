@@ -114,7 +114,13 @@ func (s *server) cpu() (time.Duration, error) {
 
 // resident is the memory that the process has to itself, in bytes. What it maps
 // from files counts as far as it is in memory.
-func (s *server) resident() (int64, error) {
+func (s *server) resident() (int64, error) { return s.memory("VmRSS") }
+
+// peak is the most resident memory since the process started.
+func (s *server) peak() (int64, error) { return s.memory("VmHWM") }
+
+// memory reads a field of the process's status, in bytes.
+func (s *server) memory(field string) (int64, error) {
 	if s.cmd == nil {
 		return 0, errors.New(s.name + " doesn't run")
 	}
@@ -123,12 +129,12 @@ func (s *server) resident() (int64, error) {
 		return 0, err
 	}
 	for line := range strings.Lines(string(raw)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			kib, err := strconv.ParseInt(strings.TrimSuffix(strings.TrimSpace(rest), " kB"), 10, 64)
 			return kib << 10, err
 		}
 	}
-	return 0, fmt.Errorf("/proc/%d/status has no VmRSS", s.cmd.Process.Pid)
+	return 0, fmt.Errorf("/proc/%d/status has no %s", s.cmd.Process.Pid, field)
 }
 
 // cluster is the servers of one cluster and where their data lies.
@@ -197,10 +203,13 @@ func (c *cluster) cpu() (time.Duration, error) {
 }
 
 // resident is the memory of all servers together.
-func (c *cluster) resident() (int64, error) {
+func (c *cluster) resident() (int64, error) { return c.total((*server).resident) }
+
+// total adds up a figure of all servers.
+func (c *cluster) total(of func(*server) (int64, error)) (int64, error) {
 	var sum int64
 	for _, s := range c.servers {
-		bytes, err := s.resident()
+		bytes, err := of(s)
 		if err != nil {
 			return 0, err
 		}

@@ -18,8 +18,9 @@ type figure struct {
 	count bool
 	// absolute is set if the bound applies to the median. Other figures are ratios to a baseline.
 	absolute bool
-	// plain, if set, takes the baseline from the same measurement.
-	plain func(measurement) float64
+	// plain, if set, takes the baseline from the same measurement. plainName names it.
+	plain     func(measurement) float64
+	plainName string
 }
 
 var (
@@ -36,9 +37,13 @@ var (
 	readerMemory = figure{
 		of: func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) }, unit: " KiB", absolute: true,
 	}
+	restartPeak = figure{
+		of: func(m measurement) float64 { return float64(m.RestartPeak) / (1 << 20) }, unit: " MiB",
+		plain: memory.of, plainName: "before it",
+	}
 	replySize = figure{
 		of: func(m measurement) float64 { return float64(m.SentBytes) }, unit: " B",
-		plain: func(m measurement) float64 { return float64(m.PlainBytes) },
+		plain: func(m measurement) float64 { return float64(m.PlainBytes) }, plainName: "without gzip",
 	}
 )
 
@@ -92,7 +97,7 @@ func (r *row) fill(all []series) {
 		r.value = math.Round(median(ours)) // as the table shows it
 		return
 	}
-	best, of := series{"without gzip", all[0].Rounds}, r.plain
+	best, of := series{r.plainName, all[0].Rounds}, r.plain
 	if of == nil {
 		order := func(a, b series) int { return cmp.Compare(middle(&a, r.of), middle(&b, r.of)) }
 		if best, of = slices.MinFunc(all[1:], order), r.of; r.higher {

@@ -89,7 +89,11 @@ var trials = []trial{
 	},
 	{
 		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true, ours: edits{files: 50, size: 50_000, versions: 100}.run,
-		targets: []target{{figure: memory, bound: 0.2}, {title: "the same after a restart", figure: restarted, bound: 0.2}},
+		targets: []target{
+			{figure: memory, bound: 0.2},
+			{title: "the same after a restart", figure: restarted, bound: 0.2},
+			{title: "the peak of that restart", figure: restartPeak, bound: 1.3},
+		},
 	},
 	largeValues("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5),
 	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.75),

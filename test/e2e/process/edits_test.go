@@ -84,8 +84,7 @@ func TestEditedFilesOutliveAReturnToTheReleaseAndLevel6(t *testing.T) {
 	file.check(c)
 }
 
-// The versions are the worst for history. They look like edits, so it cuts them, but they
-// share nearly nothing.
+// The versions look like edits in their samples, but share nearly nothing.
 func TestMemoryHoldsFloodsOfHistoryReadsAndCompressedValues(t *testing.T) {
 	tier.Long(t)
 	c := newCluster(t, tier.Size(1, 3), tokenFile(t)...)

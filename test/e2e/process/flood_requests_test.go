@@ -21,7 +21,7 @@ type flood struct {
 	target, header, body string
 	// refusal has the codes that the request may get in a full store, separated by spaces.
 	refusal string
-	// span, unless 0, makes {n} go round through so many numbers from first.
+	// span, unless 0, makes {n} go round through so many numbers from first. Then body may hold it too.
 	first, span int64
 }
 

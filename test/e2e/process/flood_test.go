@@ -135,6 +135,7 @@ func (f flood) send(conn net.Conn, in *bufio.Reader, n int64) (*http.Response, e
 	method, _, _ := strings.Cut(f.route, " ")
 	if f.span > 0 {
 		n = f.first + n%f.span
+		f.body = strings.ReplaceAll(f.body, "{n}", strconv.FormatInt(n, 10))
 	}
 	header := f.header
 	if f.body != "" && !strings.Contains(header, "Content-Type") {

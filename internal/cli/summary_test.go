@@ -28,6 +28,7 @@ func completedWith(readers http.HandlerFunc) http.HandlerFunc {
 func TestEverySummaryShowsFailingReaders(t *testing.T) {
 	for want, readers := range map[string]http.HandlerFunc{
 		"2 of 3 rejected (r1: crash, ...)": readersPage(`"complete":true,"counts":{"rejected":2,"accepted":1,"leaving":4},"readers":[{"name":"r1","reason":"crash"}]`),
+		"(r1: crash with exit status 139)": readersPage(`"complete":true,"counts":{"rejected":1},"readers":[{"name":"r1","reason":"crash","exitStatus":139}]`),
 		"2 of 2 silent, 2 of 2 failed on":  readersPage(`"complete":true,"counts":{"silent":2},"documents":[{"failing":1},{"failing":1}]`),
 		"their state is unknown":           refuse(http.StatusForbidden, `"code":"forbidden","title":"Forbidden"`),
 	} {

@@ -36,6 +36,7 @@ type Reader struct {
 	FailsOnStable bool `json:"failsOnStable,omitempty"`
 	// These repeat the reader's ReaderFacts.
 	Kind       ReaderKind `json:"kind,omitempty"`
+	ExitStatus int        `json:"exitStatus,omitempty"`
 	Unverified bool       `json:"unverified,omitempty"`
 	Trial      bool       `json:"trial,omitempty"`
 	NoTrial    bool       `json:"noTrial,omitempty"`

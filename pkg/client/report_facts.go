@@ -56,6 +56,8 @@ type ReaderFacts struct {
 	Stable StableVerdict
 	// Exited means that the program ended with status 0 by itself. It needs ReaderLeaving.
 	Exited bool
+	// ExitStatus goes with ReasonCrash. Nodes after 0.4.0 show a status from 1 to 255.
+	ExitStatus int
 	// Unverified means that nothing shows that the program has read the document.
 	Unverified bool
 	// NoTrial marks an export that can't try a candidate on extra pods. It gets the
@@ -85,6 +87,7 @@ func (f ReaderFacts) String() string {
 	add(f.Kind != "", "kind="+string(f.Kind))
 	add(f.Stable != "", "stable="+string(f.Stable))
 	add(f.Exited, "exit=0")
+	add(f.ExitStatus != 0, "x-status="+strconv.Itoa(f.ExitStatus)) // Members of 0.4.0 refuse a new fact without x-.
 	add(f.Unverified, "acceptance=unverified")
 	add(f.NoTrial, "trial=none")
 	add(f.Trial, "scope=trial")

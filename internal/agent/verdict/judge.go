@@ -71,6 +71,8 @@ type Judge struct {
 	// past is Memory without what the document in use adds to it.
 	past            Memory
 	leaving, exited bool
+	// exitStatus belongs to the condition crashed.
+	exitStatus int
 }
 
 // Start begins a run.
@@ -169,6 +171,7 @@ func (j *Judge) Exit(code int) {
 	case code == 0:
 		j.leaving, j.exited = true, true
 	default:
+		j.exitStatus = code
 		j.See(crashed, time.Time{})
 	}
 }
@@ -220,6 +223,9 @@ func (j *Judge) On(etag string) client.Verdict {
 	case j.refusal != "":
 		v.State, v.Reason = client.ReaderRejected, j.refusal
 	case etag != j.used.ETag:
+	case j.condition == crashed:
+		v.State, v.Reason = client.ReaderRejected, client.ReasonCrash
+		v.Facts.ExitStatus = j.exitStatus
 	case reasons[j.condition] != "":
 		v.State, v.Reason = client.ReaderRejected, reasons[j.condition]
 	case j.condition == Works:

@@ -106,3 +106,13 @@ func TestOnlyAStartWithTheFailedDocumentAwaitsRescue(t *testing.T) {
 		t.Error("a running program waits")
 	}
 }
+
+func TestACrashReportsItsExitStatus(t *testing.T) {
+	j, d := Start(Memory{}, Setup{Supervises: true}), Document{ETag: "a"}
+	j.Offer(d)
+	j.Use(d)
+	j.Exit(139)
+	if got := j.Verdict().Facts.String(); got != "kind=agent; x-status=139" {
+		t.Errorf("the facts are %q", got)
+	}
+}

@@ -62,12 +62,20 @@ func summarize(env *command.Env, c *client.Client, namespace string, channel *cl
 		health.FailOnStable += document.Failing
 	}
 	for _, reader := range page.Readers {
-		health.rejections = append(health.rejections, fmt.Sprintf("%s: %s", reader.Name, reader.Reason))
+		health.rejections = append(health.rejections, fmt.Sprintf("%s: %s", reader.Name, describeRejection(reader.Reason, reader.ExitStatus)))
 	}
 	if health.Rejected > len(health.rejections) {
 		health.rejections = append(health.rejections, "...")
 	}
 	return summary{channel, health}
+}
+
+// describeRejection adds the exit status of a crash to a reader's reason.
+func describeRejection(reason client.RejectReason, exitStatus int) string {
+	if exitStatus == 0 {
+		return string(reason)
+	}
+	return fmt.Sprintf("%s with exit status %d", reason, exitStatus)
 }
 
 // trouble describes the failing readers, or returns "" if there are none.

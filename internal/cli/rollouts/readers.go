@@ -133,7 +133,7 @@ func readerFacts(r *client.Reader) (facts []string) {
 			facts = append(facts, fact)
 		}
 	}
-	add(r.Reason != "", string(r.Reason))
+	add(r.Reason != "", describeRejection(r.Reason, r.ExitStatus))
 	add(r.FailsOnStable, "fails on stable")
 	add(r.Unverified && r.State == client.ReaderAccepted && r.Channel != "", "unverified")
 	add(r.Trial, "trial")

@@ -122,6 +122,7 @@ type readerBody struct {
 	Candidate     bool              `json:"candidate,omitempty"`
 	FailsOnStable bool              `json:"failsOnStable,omitempty"`
 	Kind          string            `json:"kind,omitempty"`
+	ExitStatus    uint8             `json:"exitStatus,omitempty"`
 	Unverified    bool              `json:"unverified,omitempty"`
 	Trial         bool              `json:"trial,omitempty"`
 	NoTrial       bool              `json:"noTrial,omitempty"`
@@ -175,7 +176,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 func readerOf(call *gate.Call, row *readertable.Listed) readerBody {
 	request, f := row.Request, &row.Facts
 	body := readerBody{
-		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, Revision: row.Revision,
+		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, ExitStatus: f.ExitStatus, Revision: row.Revision,
 		Channel: request.Channel, Candidate: row.Rollout != 0, Format: request.Format, FailsOnStable: row.FailsOnStable,
 		Kind: f.Kind, Unverified: f.Unverified, Trial: f.Trial, NoTrial: f.NoTrial, Waiting: f.Waiting,
 	}

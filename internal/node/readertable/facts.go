@@ -3,6 +3,7 @@ package readertable
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -16,6 +17,7 @@ type Facts struct {
 	Waiting    string `json:",omitempty"`
 	Pods       string `json:",omitempty"`
 	Exited     bool   `json:",omitempty"`
+	ExitStatus uint8  `json:",omitempty"`
 	Unverified bool   `json:",omitempty"`
 	NoTrial    bool   `json:",omitempty"`
 	Trial      bool   `json:",omitempty"`
@@ -65,6 +67,7 @@ func ParseFacts(header string, state State) (Facts, error) {
 	for parameter := range strings.SplitSeq(header, ";") {
 		key, value, _ := strings.Cut(strings.TrimSpace(parameter), "=")
 		switch values, known := factValues[key]; {
+		case key == "x-status": // It takes any value.
 		case key == "" && value == "", strings.HasPrefix(key, "x-"):
 			continue
 		case given[key] != "":
@@ -81,6 +84,8 @@ func ParseFacts(header string, state State) (Facts, error) {
 		given[key] = value
 	}
 	f := Facts{
+		ExitStatus: exitStatus(given["x-status"]),
+
 		Kind: given["kind"], Stable: given["stable"], Waiting: given["waiting"], Pods: strings.Clone(given["pods"]),
 		Exited: given["exit"] != "", Unverified: given["acceptance"] != "", NoTrial: given["trial"] != "", Trial: given["scope"] != "",
 	}
@@ -103,6 +108,8 @@ type Traits struct {
 	Waits Wait
 	// Exited is set if the reader leaves because its program ended by itself, with status 0.
 	Exited bool
+	// ExitStatus is that of a program that crashed, or 0.
+	ExitStatus uint8
 	// Unverified is set if the reader can't tell whether its program read the document.
 	Unverified bool
 	// NoTrial is set if an export's workloads allow no trial pod.
@@ -118,6 +125,7 @@ func (f *Facts) Traits() Traits {
 	return Traits{
 		Kind: Kind(index(kinds, f.Kind)), Waits: Wait(index(waits, f.Waiting)),
 		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
+		ExitStatus: f.ExitStatus,
 	}
 }
 
@@ -125,7 +133,17 @@ func (t Traits) facts(pods string) Facts {
 	return Facts{
 		Kind: kinds[t.Kind], Waiting: waits[t.Waits], Pods: pods,
 		Exited: t.Exited, Unverified: t.Unverified, NoTrial: t.NoTrial, Trial: t.Trial,
+		ExitStatus: t.ExitStatus,
 	}
+}
+
+// exitStatus returns a status from 1 to 255, or else 0. No fact that starts with x- is refused.
+func exitStatus(text string) uint8 {
+	status, err := strconv.ParseUint(text, 10, 8)
+	if err != nil {
+		return 0
+	}
+	return uint8(status)
 }
 
 // index returns a value's place in a short list, or 0 if the list lacks it.

@@ -2,7 +2,7 @@
 import { get } from './http.js';
 /** @import {Channel} from './channels.js' */
 
-/** @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string}[], documents?: {failing: number}[]}} Rejections */
+/** @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[], documents?: {failing: number}[]}} Rejections */
 
 const NAMED = 3;
 const POLL_MS = 5000;
@@ -11,7 +11,7 @@ const POLL_MS = 5000;
 export function describeTrouble({ counts, readers, documents = [] }) {
   const total = Object.entries(counts).reduce((sum, [state, count]) => (state === 'leaving' ? sum : sum + count), 0);
   const onStable = documents.reduce((sum, { failing }) => sum + failing, 0);
-  const names = readers.map(({ name, reason }) => `${name}: ${reason}`);
+  const names = readers.map((reader) => `${reader.name}: ${rejection(reader)}`);
   if (counts.rejected > names.length) names.push('…');
   return [
     counts.rejected > 0 && `${counts.rejected} of ${total} rejected (${names.join(', ')})`,
@@ -34,4 +34,9 @@ export function pollReaders(signal, refresh) {
   if (signal.aborted) return;
   const timer = setInterval(() => document.hidden || refresh(), POLL_MS);
   signal.addEventListener('abort', () => clearInterval(timer));
+}
+
+/** Why a reader rejected its document. @param {{reason?: string, exitStatus?: number}} reader */
+export function rejection({ reason = '', exitStatus }) {
+  return exitStatus ? `${reason} with exit status ${exitStatus}` : reason;
 }

@@ -4,13 +4,14 @@ import { h, refill } from '../lib/dom.js';
 import { ago, count } from '../lib/format.js';
 import { get } from '../lib/http.js';
 import { listReleases } from '../lib/releases.js';
+import { rejection } from '../lib/trouble.js';
 import { attempt } from '../ui/live.js';
 import { badge, button, isolated, loading } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Place, Release} from '../lib/releases.js' */
 
 /**
- * @typedef {{name: string, identity?: string, state: string, reason?: string, revision?: number, ageMillis: number,
+ * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number, ageMillis: number,
  *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[], kind?: string, failsOnStable?: boolean}} Reader
  * @typedef {{incomplete?: string, counts: Record<string, number>, matching: number, readers: Reader[]}} Readers
  */
@@ -27,7 +28,7 @@ const VERBS = { accepted: 'Running', rejected: 'Rejected' };
 const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 
 /** @param {Reader} reader */
-export const verdict = ({ state, reason }) => badge(reason ? `${state}: ${reason}` : state, `${TONES[state] ?? ''} dot`);
+export const verdict = ({ state, reason, exitStatus }) => badge(reason ? `${state}: ${rejection({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
 
 /** Failures come first, then readers of a candidate. @param {Reader[]} readers */
 export function byUrgency(readers) {

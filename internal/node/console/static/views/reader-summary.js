@@ -28,7 +28,7 @@ export function readersOfKey({ namespace, key, caller, signal }) {
     const page = await get(`readers/${namespace}`, { prefix: key || folder }, signal).catch(() => undefined);
     const readers = byUrgency(page?.readers.filter((reader) => reads(reader, key)) ?? []);
     const more = page && (page.incomplete || page.matching > page.readers.length) ? 'At least ' : '';
-    const current = more + JSON.stringify(readers, ['name', 'state', 'reason', 'channel']);
+    const current = more + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel']);
     if (current === shown) return;
     shown = current;
     if (readers.length > 0) await useStyle('rollouts');

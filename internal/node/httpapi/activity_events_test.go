@@ -138,11 +138,12 @@ func TestTheFeedSaysHowAPolicyChanged(t *testing.T) {
 	r.ok("b", request{method: "DELETE", target: channel})
 	r.ok("a", writeOf("app/k", "1"))
 	r.ok("a", actionOf("start"))
-	r.ok("admin", jsonPut(liveChannel, `{"prefix":"app/"}`))
+	r.ok("admin", jsonPut(liveChannel, `{"prefix":"app/"}`)) // Without approvers, the waiting release completes.
 	want := `policy|token:a||policy of channel beta: created; bake 1m; added checks x, y
 policy|token:b|hurry|policy of channel beta: steps 1,10%,50%,100% -> 100%; bake 1m -> 0s; added checks z; removed checks x
 policy|token:b||policy of channel beta: deleted
-policy|admin||policy of channel live: removed approvers group:pay`
+completed+policy|admin|it is the channel's first release|policy of channel live: steps 1,100% -> 1,10%,50%,100%; bake 0s -> 5m; ` +
+		`removed approvers group:pay; channel live: release live-r11 became stable`
 	if got := r.events("viewer", "&kind=policy"); got != want {
 		t.Errorf("got\n%s\nwant\n%s", got, want)
 	}

@@ -137,7 +137,7 @@ func TestTheLogWorksBetweenThisVersionAndOneWithoutEvents(t *testing.T) {
 	released("", "put", namespace, "app/v", "--value", "bad")
 	released("", "rollout", "start", namespace, "live", "--now")
 	released("", "rollout", "undo", namespace, "live", "--reason", "latency rose")
-	if got := conclave("", "log"); strings.Count(got, "channel live: ") != 3 || !strings.Contains(got, "latency rose\n    channel live: ") {
+	if got := conclave("", "log"); strings.Count(got, "channel live: release ") != 3 || !strings.Contains(got, "latency rose\n    channel live: ") {
 		t.Errorf("this version shows\n%s", got)
 	}
 	want := regexp.MustCompile(`^\d+ .* latency rose\n\d+ .*\n    modified app/v: good -> bad\n\d+ .*\n    created app/v: good\n$`)

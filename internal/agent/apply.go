@@ -81,12 +81,6 @@ func (a *Agent) logWarnings(document *client.Copy) {
 	for _, warning := range document.Warnings {
 		a.Warn(warning)
 	}
-	// An empty overlay is no error, because an environment may have no differences yet.
-	for i, overlay := range document.Source.Overlays {
-		if layer := i + 1; a.current == nil && layer < len(document.Keys) && document.Keys[layer] == 0 {
-			a.log.Warn("an overlay matches no key; check --overlay", "overlay", overlay)
-		}
-	}
 }
 
 // deliver checks content and writes it. It reports whether the program has something new to read.

@@ -76,19 +76,12 @@ func hasVariables(d *client.Copy) bool {
 	return document.Format(d.Source.Format).HasVariables() && len(bytes.TrimSpace(d.Document)) > 0
 }
 
-// warnOfUnusedNames warns of a --prefix or --key that adds nothing to the first document.
-// It may be misspelled, and the program would then run without production's values.
+// warnOfUnusedNames warns of a --prefix, --overlay or --key that adds nothing, as a newer node does.
+// It may be misspelled. It is no error, because an environment may have no differences yet.
 func (a *Agent) warnOfUnusedNames(d *client.Copy) {
-	if a.current != nil || len(d.Source.Keys) == 0 {
-		return
-	}
-	if len(d.Keys) > 0 && d.Keys[0] == 0 {
-		a.Warn(fmt.Sprintf("prefix %q has none of the keys %q; check --prefix", d.Source.Prefix, d.Source.Keys))
-	}
-	for _, key := range d.Source.Keys {
-		if !slices.ContainsFunc(d.Sources, func(source string) bool { return strings.HasSuffix("/"+source, "/"+key) }) {
-			a.Warn(fmt.Sprintf("no layer has the key %q; check --key", key))
-		}
+	coverage := document.Coverage{Prefix: d.Source.Prefix, Overlays: d.Source.Overlays, Files: d.Source.Keys, Counts: d.Keys, Sources: d.Sources}
+	for _, warning := range coverage.Warnings() {
+		a.Warn(warning)
 	}
 }
 

@@ -31,7 +31,7 @@ func TestAMisspelledKeyOrPrefixIsWarnedOf(t *testing.T) {
 	must(t, a.receive(t.Context(), reading{document: &client.Copy{
 		Source: a.copies.source, Document: []byte("{}"), Keys: []int{0, 1}, Sources: []string{"prod/app.json"},
 	}}))
-	if got := log.String(); strings.Count(got, "check --key") != 1 || !strings.Contains(got, `Prodution.json\"; check --key`) || !strings.Contains(got, "check --prefix") {
+	if got := log.String(); strings.Count(got, "is in no layer") != 1 || !strings.Contains(got, `Prodution.json\" is in no layer`) || !strings.Contains(got, `bsae/\" has none`) {
 		t.Errorf("log:\n%s", got)
 	}
 }

@@ -59,7 +59,7 @@ func TestAMistypedOverlayIsLoggedOnce(t *testing.T) {
 	for _, text := range []string{"1", "2"} {
 		must(t, a.receive(t.Context(), reading{document: &client.Copy{Source: a.copies.source, Document: []byte(text), Keys: []int{1, 1, 0}}}))
 	}
-	if got := log.String(); strings.Count(got, "overlay=") != 1 || !strings.Contains(got, "overlay=typo/") {
+	if got := log.String(); strings.Count(got, "matches no key") != 1 || !strings.Contains(got, `overlay \"typo/\"`) {
 		t.Errorf("want one warning, about typo/:\n%s", got)
 	}
 }

@@ -1,7 +1,6 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -25,6 +24,7 @@ const manifestBytesMax = 64 << 20
 type checkOptions struct {
 	namespace, path, prefix string
 	syntaxOnly              bool
+	skip                    command.SkipSyntax
 }
 
 func checkCommand(env *command.Env) *cobra.Command {
@@ -44,7 +44,7 @@ not checked.
 Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 1 or 7 the schemas could not be read.`,
 		Example: `  kubectl kustomize overlays/prod | conclave check shop -
-  conclave check shop config/ --prefix app/
+  conclave check shop config/ --prefix app/ --skip-syntax templates
   conclave check shop configset.yaml --syntax-only`,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 			if len(args) == 1 {
@@ -56,6 +56,7 @@ Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 	}
 	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "prepend this to the name of each file of a directory")
 	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "skip the schemas, and contact no node")
+	command.SkipSyntaxFlag(cmd, &opts.skip)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	return cmd
 }
@@ -65,6 +66,8 @@ type checkResult struct {
 	Source    string `json:"source"`
 	Namespace string `json:"namespace"`
 	Keys      int    `json:"keys"`
+	// Skipped counts the keys that match --skip-syntax.
+	Skipped int `json:"skipped,omitempty"`
 	// WithSchema counts the keys that a schema covers. It is nil with --syntax-only.
 	WithSchema *int     `json:"withSchema,omitempty"`
 	Problems   []string `json:"problems"`
@@ -74,6 +77,9 @@ func (r checkResult) String() string {
 	schemas := "schemas not checked"
 	if r.WithSchema != nil {
 		schemas = fmt.Sprintf("%d with a schema in namespace %s", *r.WithSchema, r.Namespace)
+	}
+	if r.Skipped > 0 {
+		schemas += fmt.Sprintf(", syntax of %d skipped", r.Skipped)
 	}
 	if len(r.Problems) > 0 {
 		return r.Source + ": " + strings.Join(r.Problems, "\n"+r.Source+": ")
@@ -104,7 +110,7 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 		}
 	}
 	for _, set := range sets {
-		result, err := checkSet(ctx, env, c, set)
+		result, err := checkSet(ctx, env, c, set, opts.skip)
 		if err == nil && c != nil && len(result.Problems) == 0 {
 			err = warnOfOverlays(ctx, env, c, set, declared)
 		}
@@ -176,7 +182,7 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 }
 
 // checkSet checks the syntax of each key, and with a client its schemas.
-func checkSet(ctx context.Context, env *command.Env, c *client.Client, set exchange.DeclaredSet) (result checkResult, err error) {
+func checkSet(ctx context.Context, env *command.Env, c *client.Client, set exchange.DeclaredSet, skip command.SkipSyntax) (result checkResult, err error) {
 	result = checkResult{Source: set.Name, Namespace: set.Namespace, Keys: len(set.Items), Problems: []string{}}
 	if set.Err != nil {
 		result.Problems = append(result.Problems, set.Err.Error())
@@ -191,20 +197,17 @@ func checkSet(ctx context.Context, env *command.Env, c *client.Client, set excha
 	}
 	for _, item := range set.Items {
 		part := document.Part{Key: set.Prefix + item.Key, MediaType: item.Type, Value: item.Value}
-		if err := new(document.Workspace).CheckFile(part); err != nil {
-			if syntax, ok := errors.AsType[*document.RenderError](err); ok {
-				if env.Hides(part.Key) {
-					syntax = syntax.WithoutNames()
-				}
-				err = errors.New(syntax.Reason)
+		if skip.Matches(set.Prefix, item) {
+			result.Skipped++
+		} else if problem := syntaxProblem(part, env.Hides(part.Key)); problem != "" {
+			result.Problems = append(result.Problems, fmt.Sprintf("key %q %s", part.Key, problem))
+			if note := exchange.SkipNote(part.Key, part.Value, part.MediaType); note != "" {
+				env.Notef("key %q %s", part.Key, note)
 			}
-			result.Problems = append(result.Problems, fmt.Sprintf("key %q %v", part.Key, err))
 			continue
 		}
-		// A merge skips an empty file, but a program that gets it as stored can't parse it.
-		if document.FileFormat(part) == document.JSON && len(bytes.TrimSpace(part.Value)) == 0 {
-			result.Problems = append(result.Problems, fmt.Sprintf("key %q is empty, which is not JSON; write {}", part.Key))
-			continue
+		if c != nil {
+			_ = env.ReadAndRefuseEmptying(ctx, c, set.Namespace, part) // An empty file is valid, so its warning is enough.
 		}
 		covering := slices.DeleteFunc(slices.Clone(schemas), func(s prefixSchema) bool { return !strings.HasPrefix(part.Key, s.prefix) })
 		if len(covering) > 0 {
@@ -215,6 +218,24 @@ func checkSet(ctx context.Context, env *command.Env, c *client.Client, set excha
 		}
 	}
 	return result, nil
+}
+
+// syntaxProblem says why a file doesn't parse, or returns "".
+func syntaxProblem(part document.Part, sensitive bool) string {
+	err := new(document.Workspace).CheckFile(part)
+	syntax, isSyntax := errors.AsType[*document.RenderError](err)
+	switch {
+	case isSyntax && sensitive:
+		return syntax.WithoutNames().Reason
+	case isSyntax:
+		return syntax.Reason
+	case err != nil:
+		return err.Error()
+	case document.FileFormat(part) == document.JSON && document.IsEmptyFile(part):
+		// A merge skips an empty file, but a program that gets it as stored can't parse it.
+		return "is empty, which is not JSON; write {}"
+	}
+	return ""
 }
 
 // prefixSchema is a schema of the store.

@@ -17,6 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 type editOptions struct {
@@ -88,6 +89,9 @@ func edit(ctx context.Context, env *command.Env, c *client.Client, namespace, ke
 	}
 	if err == nil {
 		err = cmp.Or(checkSaved(env, file, entry.Value, changed, strict), env.CheckValue(file, key, changed, options.Type, strict))
+	}
+	if err == nil && strict {
+		err = env.RefuseEmptying(entry, document.Part{Key: key, MediaType: options.Type, Value: changed})
 	}
 	if err == nil {
 		var revision uint64

@@ -99,7 +99,7 @@ func TestEditReportsWhatTheEditorDid(t *testing.T) {
 		{"a: 1\n", "a: 2\r\n", "a: 2\r\n", "line ends"},
 		{"a: 1", "\ufeffa: 2", "\ufeffa: 2", "byte order mark"},
 		{"1", "\xfe\xff\x002\x00\n", "\xfe\xff\x002\x00\n", "encoding"},
-		{"a: 1", "a: 1\nb: no", "a: 1\nb: no", "line 2: an unquoted no"},
+		{"a: 1", "a: 1\nb: 0755", "a: 1\nb: 0755", "line 2: an unquoted number"},
 	} {
 		editor := scratchFile(t, "my editor", "#!/bin/sh\ncp '"+scratchFile(t, "saved", c.saved)+"' \"$1\"\n")
 		env := func(name string) string { return map[string]string{"EDITOR": editor, "CONCLAVE_ENDPOINT": url}[name] }

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 const (
@@ -55,8 +56,8 @@ input and other files keep the key's current media type; a new key gets
 application/octet-stream. --value is plain text, unless the key is JSON or YAML and the
 value parses as that.
 
-put warns about a file that render can't read, by its media type or else by the key's
-extension, and about scalars that YAML 1.1 and 1.2 read differently, such as no and 0755.
+put warns about a file that doesn't parse, by its media type or else by the key's
+extension, about a YAML number such as 0755, and about an empty file over one with fields.
 --strict refuses such a value with exit status 2.
 --dry-run also warns if the key would break a render of its folder, or if a ConfigSet
 manages it. With --strict, a broken render gives exit status 2.`,
@@ -116,6 +117,12 @@ func (p *putter) send(w command.Conn, o client.PutOptions) (uint64, error) {
 			return 0, err
 		}
 	}
+	if p.strict {
+		file := document.Part{Key: p.key, MediaType: o.Type, Value: p.source.Data}
+		if err := p.ReadAndRefuseEmptying(w.Ctx, w.Client, p.namespace, file); err != nil {
+			return 0, err
+		}
+	}
 	put := func(w command.Conn) (uint64, error) { return w.Put(w.Ctx, p.namespace, p.key, p.source.Data, o) }
 	if o.DryRun {
 		revision, err := put(w)
@@ -133,6 +140,9 @@ func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 	switch entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{}); {
 	case err == nil && textfile.SyntaxOf(entry.Type) != textfile.Other:
 		if err := p.CheckValue(p.source.Name, p.key, p.source.Data, entry.Type, true); err != nil {
+			return 0, err
+		}
+		if err := p.RefuseEmptying(entry, document.Part{Key: p.key, MediaType: entry.Type, Value: p.source.Data}); err != nil {
 			return 0, err
 		}
 		p.checkedType = o.Type

@@ -15,6 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // shownDocument is the JSON form of a document.
@@ -169,21 +170,17 @@ func warnLayers(ctx context.Context, env *command.Env, c *client.Client, namespa
 		return
 	}
 	for _, prefix := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {
-		env.WarnPrefix(ctx, c, namespace, prefix, o.ReadOptions)
+		if err != nil { // Only a successful reply names the empty layers.
+			env.WarnIfEmpty(ctx, c, namespace, prefix, o.ReadOptions)
+		}
+		env.WarnIfCut(ctx, c, namespace, prefix, o.ReadOptions)
 	}
 }
 
-// warnUnusedSources warns about a layer or key that adds nothing to a file, which may be mistyped.
+// warnUnusedSources warns about a layer or key that adds nothing, unless the node has done so.
 func warnUnusedSources(env *command.Env, o client.RenderOptions, d *client.Document) {
-	keys := o.Keys.Names()
-	for i, prefix := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {
-		if len(keys) > 0 && i < len(d.Keys) && d.Keys[i] == 0 {
-			env.Warnf("prefix %q has none of the keys %q; check its spelling", prefix, keys)
-		}
-	}
-	for _, key := range keys {
-		if !slices.ContainsFunc(d.Sources, func(source string) bool { return strings.HasSuffix("/"+source, "/"+key) }) {
-			env.Warnf("no layer has the key %q; check its spelling", key)
-		}
+	coverage := document.Coverage{Prefix: o.Prefix, Overlays: o.Overlays.Prefixes(), Files: o.Keys.Names(), Counts: d.Keys, Sources: d.Sources}
+	for _, warning := range coverage.Warnings() {
+		env.WarnOnce(warning)
 	}
 }

@@ -9,10 +9,12 @@ import (
 )
 
 func (s *Source) readDotenv(text []byte, name string) error {
+	s.warnIfEncrypted(text, name)
 	return placeError(s.flatReader(name).Dotenv(text), name)
 }
 
 func (s *Source) readEnvFile(text []byte, name string) error {
+	s.warnIfEncrypted(text, name)
 	return placeError(s.flatReader(name).EnvFile(text), name)
 }
 
@@ -36,7 +38,9 @@ func (s *Source) flatReader(name string) flatfile.Reader {
 			return s.set(Item{Key: a.Name, Value: []byte(a.Value), Origin: at(a.Line)})
 		},
 		NextDocument: func(separator flatfile.Separator) {
-			s.warn(at(separator.Line), "Spring Boot starts another document here, but import merges them; use one file per profile")
+			if separator.Spring {
+				s.warn(at(separator.Line), "Spring Boot starts another document here, but import merges them; use one file per profile")
+			}
 		},
 		Warn: func(line int, message string) { s.warn(at(line), message) },
 	}

@@ -36,11 +36,30 @@ func (s *Source) readNested(text []byte, name string) error {
 		return fmt.Errorf("%s: field %q can't be a key segment; rename it, or store the file whole with conclave put", name, shorten(field))
 	}
 	if mediaType == yamlType {
-		for _, w := range textfile.Check(text, mediaType) {
+		for _, w := range textfile.AmbiguousScalars(text) {
 			s.warn(fmt.Sprintf("%s:%d", name, w.Line), w.Message)
 		}
 	}
+	s.warnIfEncrypted(text, name)
+	s.remarkOnProfiles(document.Part{Key: name, MediaType: mediaType, Value: text})
 	return s.split(object, "", name)
+}
+
+// remarkOnProfiles passes on what a render says about merging a file's documents.
+func (s *Source) remarkOnProfiles(file document.Part) {
+	if len(s.profiles) == 0 {
+		return
+	}
+	options := document.FileOptions{Profile: strings.Join(s.profiles, ","), FeatureLevel: document.NewestCorrections}
+	merged, _ := new(document.Workspace).RenderFile([]document.Part{file}, options) // decodeNested has reported any error.
+	s.Remarks = merged.Warnings
+}
+
+// warnIfEncrypted warns of an encrypted file that is split into keys.
+func (s *Source) warnIfEncrypted(text []byte, name string) {
+	if document.IsEncrypted(text) {
+		s.warn(name, "the file is encrypted, and can't be decrypted once it is split into keys; store it whole with conclave put")
+	}
 }
 
 // documentMarker matches a "---" that is not on the first line.

@@ -48,6 +48,8 @@ type Source struct {
 	Notes []Note
 	// Warnings list probable mistakes, each with its place and remedy.
 	Warnings []string
+	// Remarks are the warnings of a merge that the user asked for. They refuse nothing.
+	Remarks []string
 	// Guessed is set if only the content suggested NAME=value lines. Log output looks the same.
 	Guessed bool
 

@@ -5,39 +5,34 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
+	"regexp"
 
 	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// CheckValue returns the mistakes in a JSON or YAML value: those that textfile.Check
-// finds, and the first one that the nodes' decoder refuses.
-func CheckValue(value []byte, mediaType string) []textfile.Warning {
-	warnings := textfile.Check(value, mediaType)
-	invalid := slices.ContainsFunc(warnings, func(w textfile.Warning) bool { return !w.Ambiguous() })
-	if invalid || textfile.SyntaxOf(mediaType) == textfile.Other {
+// CheckKey returns the mistakes in the value of a key. Unless the media type is JSON or YAML,
+// the key's name decides the format. What matters only in a conversion is left to the render.
+func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.Warning) {
+	file := document.Part{Key: key, MediaType: mediaType, Value: value}
+	if !document.AllowsComments(file) {
+		warnings = textfile.Check(value, mediaType) // It has the most exact causes.
+	}
+	if len(warnings) > 0 {
 		return warnings
 	}
-	var refusal *document.DecodeError
-	if err := new(document.Workspace).CheckSyntax(document.Part{MediaType: mediaType, Value: value}); errors.As(err, &refusal) {
-		warnings = append(warnings, textfile.Warning{Line: max(1, refusal.Line), Message: "render as JSON or YAML will refuse this value: " + refusal.Reason})
+	if textfile.SyntaxOf(mediaType) == textfile.YAML {
+		warnings = textfile.AmbiguousNumbers(value)
 	}
-	return warnings
-}
-
-// CheckKey is CheckValue for the value of a key. Unless the media type is JSON or YAML, the
-// key's name decides the format, as it does in a render.
-func CheckKey(key string, value []byte, mediaType string) []textfile.Warning {
-	if textfile.SyntaxOf(mediaType) != textfile.Other {
-		return CheckValue(value, mediaType)
+	mistake, found := errors.AsType[*document.DecodeError](new(document.Workspace).CheckWrite(file))
+	if !found {
+		return warnings
 	}
-	file := document.Part{Key: key, MediaType: mediaType, Value: value}
-	mistake := new(document.Workspace).Mistake(file)
-	if mistake == nil {
-		return nil
+	effect := "render as JSON or YAML will refuse this value"
+	if HasSyntax(key, "") {
+		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))
 	}
-	return []textfile.Warning{{Line: max(1, mistake.Line), Message: fmt.Sprintf("can't be read as %s: %s", document.FileFormat(file), mistake.Reason)}}
+	return append(warnings, textfile.Warning{Line: max(1, mistake.Line), Message: effect + ": " + mistake.Reason})
 }
 
 // HasSyntax reports whether CheckKey checks a key's value.
@@ -45,12 +40,20 @@ func HasSyntax(key, mediaType string) bool {
 	return document.FileFormat(document.Part{Key: key, MediaType: mediaType}) != ""
 }
 
-// FileNote returns a remark on JSON with comments, which CheckValue refuses and a render with
-// a key reads, or "". The note continues a sentence that starts with the file's name.
-func FileNote(value []byte, mediaType string) string {
+// SkipNote says why a file with a mistake may be right for its program, and how to pass it.
+// It continues a sentence that starts with the file's name. It is "" for other files.
+func SkipNote(key string, value []byte, mediaType string) string {
 	text := bytes.TrimPrefix(value, []byte("\ufeff"))
-	if textfile.SyntaxOf(mediaType) == textfile.JSON && !json.Valid(text) && json.Valid(document.StrictJSON(text)) {
-		return "may keep its comments and trailing commas if you read it with --key or --to-dir"
+	file := document.Part{Key: key, MediaType: mediaType, Value: value}
+	isJSON := textfile.SyntaxOf(mediaType) == textfile.JSON
+	switch {
+	case isJSON && !document.AllowsComments(file) && !json.Valid(text) && json.Valid(document.StrictJSON(text)):
+		return "may keep its comments and trailing commas if its program accepts them; name it in --skip-syntax, and read it with --key or --to-dir"
+	case templateMark.Match(text) && new(document.Workspace).Mistake(file) != nil:
+		return "looks like a template; if its program expands it, name it in --skip-syntax"
 	}
 	return ""
 }
+
+// templateMark matches the start of an action in Go's templates, Jinja and ERB, or a Maven property.
+var templateMark = regexp.MustCompile(`\{\{|\{%|<%| @[\w.-]+@`)

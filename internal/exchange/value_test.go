@@ -5,27 +5,28 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-func TestCheckValueReportsWhatNodesRefuse(t *testing.T) {
+func TestCheckKeyReportsWhatNodesRefuse(t *testing.T) {
 	deep := strings.Repeat("[", 65) + strings.Repeat("]", 65)
 	for _, value := range []string{"{{ x }}", "!Ref x", ".inf", "!!binary AA==", "{<<: 1}", "1.0e+999", "&a [*a]", deep} {
-		if got := CheckValue([]byte("a: no\nb: "+value), yamlType); len(got) != 2 || got[1].Line != 2 {
+		if got := CheckKey("k", []byte("a: 0755\nb: "+value), yamlType); len(got) != 2 || got[1].Line != 2 {
 			t.Errorf("%s: got %v, want a second warning, for line 2", value, got)
 		}
 	}
 	for _, value := range []string{"1e999", deep, "[1,]"} {
-		if got := CheckValue([]byte("\n"+value), jsonType); len(got) != 1 || got[0].Line != 2 {
+		if got := CheckKey("k", []byte("\n"+value), jsonType); len(got) != 1 || got[0].Line != 2 {
 			t.Errorf("%s: got %v, want one warning for line 2", value, got)
 		}
 	}
 }
 
-func TestCheckValueNamesTheNodesReading(t *testing.T) {
+func TestAnAmbiguityNamesTheNodesReading(t *testing.T) {
 	for scalar := range strings.FieldsSeq("yes NO 0755 089 0o17 0b11 -0x1F 1_000 1_0.5 22:22 1e3 2024-01-31") {
 		value, err := document.Decode([]byte(scalar), yamlType)
-		_, reading, found := strings.Cut(fmt.Sprint(CheckValue([]byte(scalar), yamlType)), "Conclave reads it as ")
+		_, reading, found := strings.Cut(fmt.Sprint(textfile.AmbiguousScalars([]byte(scalar))), "Conclave reads it as ")
 		if err != nil || !found || (value == scalar) != strings.HasPrefix(reading, "a string") ||
 			scalar == "0755" && !strings.Contains(reading, fmt.Sprint("becomes ", value)) {
 			t.Errorf("%s is %#v (%v), but the warning says %q", scalar, value, err, reading)

@@ -42,7 +42,7 @@ func SyntaxOf(mediaType string) Syntax {
 }
 
 // Check returns the mistakes in a JSON or YAML value: an encoding other than UTF-8, a
-// syntax error, a duplicate name, or a scalar that YAML 1.1 and 1.2 read differently.
+// syntax error or a duplicate name.
 // Values of other media types have none. The caller limits the size: parsing YAML takes
 // about 100 bytes of memory a byte.
 func Check(value []byte, mediaType string) []Warning {

@@ -20,7 +20,7 @@ var ambiguous = []struct {
 }{
 	{regexp.MustCompile(`^(y|Y|yes|Yes|YES|on|On|ON)$`), "yes, y or on", "true", "a string", "a string"},
 	{regexp.MustCompile(`^(n|N|no|No|NO|off|Off|OFF)$`), "no, n or off", "false", "a string", "a string"},
-	{regexp.MustCompile(`^[-+]?0+[1-7][0-7]+$`), "number with a leading zero", "octal", "decimal", "octal (0755 becomes 493)"},
+	{octal, "number with a leading zero", "octal", "decimal", "octal (0755 becomes 493)"},
 	{regexp.MustCompile(`^[-+]?0[0-7]*[89][0-9]*$`), "number with a leading zero", "a string", "decimal", "decimal"},
 	{regexp.MustCompile(`^0o[0-7]+$`), "number with 0o", "a string", "octal", "octal"},
 	{regexp.MustCompile(`^([-+]?0b[01_]+|[-+]0x[0-9a-fA-F_]+)$`), "binary or signed hexadecimal number", "a number", "a string", "a number"},
@@ -33,10 +33,43 @@ var ambiguous = []struct {
 		"date", "a timestamp", "a string", "a string"},
 }
 
-const ambiguousStart = "an unquoted "
+// octal matches the scalars that both versions take for numbers, but for different ones.
+var octal = regexp.MustCompile(`^[-+]?0+[1-7][0-7]+$`)
 
-// Ambiguous reports whether the warning is about valid YAML that has two readings.
-func (w Warning) Ambiguous() bool { return strings.HasPrefix(w.Message, ambiguousStart) }
+// IsAmbiguous reports whether YAML 1.1 and 1.2 read a plain scalar differently.
+func IsAmbiguous(scalar string) bool { return ambiguity(scalar) != "" }
+
+// ambiguity returns the warning for a plain scalar, or "".
+func ambiguity(scalar string) string {
+	for _, a := range ambiguous {
+		if a.pattern.MatchString(scalar) {
+			return fmt.Sprintf("an unquoted %s is %s in YAML 1.1 but %s in YAML 1.2, and Conclave reads it as %s; "+
+				"quote it if it is a string, or write it another way", a.what, a.v11, a.v12, a.ours)
+		}
+	}
+	return ""
+}
+
+// AmbiguousScalars warns of each scalar that YAML 1.1 and 1.2 read differently. They matter when a file is converted.
+func AmbiguousScalars(text []byte) []Warning { return findScalars(text, IsAmbiguous) }
+
+// AmbiguousNumbers warns only of scalars such as 0755, which readers take for different numbers without an error.
+func AmbiguousNumbers(text []byte) []Warning { return findScalars(text, octal.MatchString) }
+
+func findScalars(text []byte, matches func(scalar string) bool) (warnings []Warning) {
+	var visit func(n *yaml.Node)
+	visit = func(n *yaml.Node) {
+		isPlain := n.Kind == yaml.ScalarNode && n.Style == 0
+		if isPlain && len(warnings) < MaxWarnings && matches(n.Value) {
+			warnings = append(warnings, Warning{n.Line, ambiguity(n.Value)})
+		}
+		for _, child := range n.Content {
+			visit(child)
+		}
+	}
+	_ = eachDocument(text, visit) // Check reports a syntax error.
+	return warnings
+}
 
 func checkYAML(text []byte) []Warning {
 	var warnings []Warning
@@ -111,14 +144,6 @@ func checkNode(warnings []Warning, n *yaml.Node, duplicate bool) []Warning {
 		return warnings
 	case duplicate:
 		return append(warnings, Warning{n.Line, "a name appears twice in one YAML mapping; remove one"})
-	case n.Kind == yaml.ScalarNode && n.Style == 0:
-		for _, a := range ambiguous {
-			if a.pattern.MatchString(n.Value) {
-				return append(warnings, Warning{n.Line, fmt.Sprintf(
-					ambiguousStart+"%s is %s in YAML 1.1 but %s in YAML 1.2, and Conclave reads it as %s; quote it if it is a string, or write it another way",
-					a.what, a.v11, a.v12, a.ours)})
-			}
-		}
 	}
 	seen := map[string]bool{}
 	for i, child := range n.Content {

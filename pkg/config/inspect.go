@@ -155,7 +155,7 @@ func (s *Store) inspectValue(ctx context.Context, v *View, namespace string, val
 	}
 	var syntax *document.DecodeError
 	if value.written {
-		if err := s.Workspace().CheckSyntax(partOf(e)); errors.As(err, &syntax) {
+		if err := s.Workspace().CheckWrite(partOf(e)); errors.As(err, &syntax) {
 			in.Add(syntaxFinding(value, syntax))
 		} else if err != nil {
 			return err

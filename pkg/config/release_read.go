@@ -31,8 +31,9 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 		return nil, err
 	}
 	pinned := *v
+	pinned.unpinned = v
 	pinned.pinned, pinned.Revision, pinned.oldest = r, r.Revision, r.Revision
-	pinned.floors, pinned.highestFloor, pinned.live = nil, 0, v.space(namespace)
+	pinned.floors, pinned.highestFloor = nil, 0
 	pinned.journal = journal{authors: v.journal.authors}
 	pinned.spaces = new(btree.Map[string, *space])
 	pinned.spaces.Set(namespace, r.content)

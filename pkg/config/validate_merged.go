@@ -10,13 +10,13 @@ import (
 // SchemaRevision returns the last change of a namespace's schemas, or 0. A view of a
 // release has the schemas of the view that it came from.
 func (v *View) SchemaRevision(namespace string) uint64 {
-	return schemasOf(cmp.Or(v.live, v.space(namespace)))
+	return schemasOf(cmp.Or(v.unpinned, v).space(namespace))
 }
 
 // SchemasOf returns the schemas with which a render judges merged values, or nil if the
 // namespace has none. It skips a schema that this member can't compile.
 func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
-	sp := cmp.Or(v.live, v.space(namespace))
+	sp := cmp.Or(v.unpinned, v).space(namespace)
 	if sp == nil || len(sp.schemas) == 0 {
 		return nil
 	}

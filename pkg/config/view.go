@@ -54,8 +54,8 @@ type View struct {
 	keptShares *btree.Map[string, int64]
 	// pinned is the release of a view from AtRelease.
 	pinned *Release
-	// live is the release's namespace in the view that it came from.
-	live *space
+	// unpinned is the view from which AtRelease made this one. It has the schemas and the history.
+	unpinned *View
 	// cleanupMillis is the idle time after which a Cleanup frees memory.
 	cleanupMillis uint64
 	// fault is why the state stands still, nil while it doesn't.

@@ -35,6 +35,8 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 		n.expectRecordedReads(dir, 300)
 		raiseToLevel6(n)
 		n.expectRecordedReads(dir, 300) // None of them has a kind that level 6 corrects.
+		n.expect(200, request{"PUT", "/v1/settings", asAdmin, `{"featureLevel":7}`})
+		n.expectRecordedReads(dir, 300)
 	})
 }
 

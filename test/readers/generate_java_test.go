@@ -84,8 +84,20 @@ func (d dice) springFile(name string, first []entry, documents int) file {
 		condition := entry{[]string{"spring", "config", "activate", pick(d, "on-profile", "on-profile", "on-profile", "on-profile", "onProfile", "on_profile")},
 			pick(d, "prod", "prod", "dev", "dev", "cloud", "'!prod'", "'prod & eu'", "'dev | test'", "dev,prod", "[prod test]", "default")}
 		text += separator + write(append([]entry{condition}, d.springEntries(1, 4, yaml)...))
+		if !yaml && d.chance(20) {
+			text += d.banner()
+		}
+	}
+	if !yaml && d.chance(10) {
+		text += d.banner()
 	}
 	return file{name, d.windows(text)}
+}
+
+// banner returns a heading of a properties file that looks like a separator, and a setting below it.
+func (d dice) banner() string {
+	heading := pick(d, "#---\n# Cache\n#---\n", "\n#---\n# Cache\n#---\n\n", "# Cache\n#---\n", "#---\n\n# Cache\n", "!---\n! Cache\n!---\n", "! Cache\n#---\n", " #---\n")
+	return heading + "cache.size=" + pick(d, "1", "2", "3", "4") + "\n"
 }
 
 func springSet(d dice) set {
@@ -95,6 +107,7 @@ func springSet(d dice) set {
 	switch roll := d.IntN(100); {
 	case roll < 5:
 		first, profiles = []entry{{[]string{"spring.profiles.include"}, "cloud"}}, append([]string{"cloud"}, profiles...)
+		profiles = slices.DeleteFunc(profiles, func(name string) bool { return name == "default" })
 	case roll < 12:
 		if first = []entry{{[]string{"spring.profiles.group.prod"}, "[cloud]"}}; profiles[0] == "prod" {
 			profiles = slices.Insert(profiles, 1, "cloud")
@@ -102,6 +115,12 @@ func springSet(d dice) set {
 	case roll < 16:
 		first = []entry{{[]string{"spring.config.import"}, "extra.properties"}}
 		s.Beside = []file{{"extra.properties", d.properties(d.entries(springSettings, 4, 8))}}
+	case roll < 40: // The file names the profiles of a program that starts without any.
+		own := pick(d, "dev", "dev", "prod", "prod,eu")
+		first = []entry{{[]string{"spring", "profiles", pick(d, "default", "default", "active")}, own}}
+		if s.Profile == "default" {
+			profiles = strings.Split(own, ",")
+		}
 	}
 	s.Sources = []file{d.springFile("application"+extension, first, pick(d, 0, 0, 1, 2, 3))}
 	for _, profile := range profiles {

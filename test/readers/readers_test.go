@@ -44,13 +44,13 @@ type set struct {
 	Mode string
 }
 
-func (s set) render(corrected bool) (document.Result, error) {
+func (s set) render(level uint64) (document.Result, error) {
 	var parts []document.Part
 	for _, source := range s.Sources {
 		parts = append(parts, document.Part{Key: source.Name, MediaType: "text/plain", Value: []byte(source.Text)})
 	}
 	return new(document.Workspace).RenderFile(parts, document.FileOptions{
-		Format: s.Format, Profile: s.Profile, Separator: s.Separator, KeepCase: s.Separator != "", Corrected: corrected,
+		Format: s.Format, Profile: s.Profile, Separator: s.Separator, KeepCase: s.Separator != "", FeatureLevel: level,
 	})
 }
 
@@ -117,7 +117,7 @@ func (r reader) setsToRun(t *testing.T) (sets []set) {
 
 func trialsOf(sets []set) (trials []trial) {
 	for _, s := range sets {
-		result, err := s.render(true)
+		result, err := s.render(document.NewestCorrections)
 		trials = append(trials, trial{set: s, result: result, refusal: err})
 	}
 	return trials
@@ -221,22 +221,26 @@ func judge(t *testing.T, trials []trial, limit int) (valid, needless int) {
 	return valid, needless
 }
 
-func TestEveryCorrectionIsAnnouncedBelowLevel6(t *testing.T) {
-	kinds := map[string]int{}
-	for _, r := range readers {
-		for i, tr := range trialsOf(r.generated(recordedSets)) {
-			before, err := tr.render(false)
-			if err != nil || tr.refusal == nil && string(before.Bytes) == string(tr.result.Bytes) {
-				continue
-			}
-			_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"), "from feature level 6, ")
-			if kinds[kind[:min(len(kind), 20)]]++; !announced {
-				t.Fatalf("%s, set %d changes unannounced from\n%s\n%s", r.name, i, before.Bytes, tr)
+func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
+	for level, wantKinds := range map[uint64]int{6: 6, 7: 2} {
+		kinds := map[string]int{}
+		for _, r := range readers {
+			for i, s := range r.generated(recordedSets) {
+				before, err := s.render(level - 1)
+				after, refusal := s.render(level)
+				if err != nil || refusal == nil && string(before.Bytes) == string(after.Bytes) {
+					continue
+				}
+				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"), fmt.Sprintf("from feature level %d, ", level))
+				if !announced {
+					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s", r.name, i, level, before.Bytes, trial{set: s, result: after, refusal: refusal})
+				}
+				kinds[kind[:min(len(kind), 20)]]++
 			}
 		}
-	}
-	if len(kinds) < 6 {
-		t.Errorf("the sets cover only these corrections: %v", kinds)
+		if len(kinds) < wantKinds {
+			t.Errorf("the sets cover only these corrections of level %d: %v", level, kinds)
+		}
 	}
 }
 

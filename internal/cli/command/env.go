@@ -60,6 +60,8 @@ type Env struct {
 	pending sync.Map
 	// checksSyntax is set once CheckValue has run.
 	checksSyntax atomic.Bool
+	// skipped holds the keys of SkipCheck, as the warnings of a dry run name them.
+	skipped sync.Map
 	// noContext is set once ApplyContext has nothing more to do.
 	noContext bool
 	// contextName is the saved context that gave the endpoints, or "".

@@ -34,8 +34,12 @@ func (env *Env) WarnOnce(warning string) {
 	}
 }
 
-// passWarning prints a node's warning, unless CheckValue has said the same.
+// passWarning prints a node's warning, unless CheckValue has said the same or SkipCheck applies.
 func (env *Env) passWarning(warning string) {
+	place, _, _ := strings.Cut(warning, ", line ")
+	if _, isSkipped := env.skipped.Load(place); isSkipped {
+		return
+	}
 	if !env.checksSyntax.Load() || !strings.Contains(warning, document.WrittenBroken) {
 		env.WarnOnce(warning)
 	}
@@ -71,7 +75,7 @@ func (env *Env) Notef(format string, args ...any) {
 
 // StrictFlag adds the flag that makes CheckValue refuse.
 func StrictFlag(cmd *cobra.Command, strict *bool) {
-	cmd.Flags().BoolVar(strict, "strict", false, "refuse a file that doesn't parse, or ambiguous JSON and YAML, instead of warning")
+	cmd.Flags().BoolVar(strict, "strict", false, "refuse a file that doesn't parse, has an ambiguous number or is emptied, instead of warning")
 }
 
 // CheckValue warns about the mistakes in the value for a key, which comes from the named source.
@@ -86,6 +90,34 @@ func (env *Env) CheckValue(name, key string, value []byte, mediaType string, str
 		return ErrStrict
 	}
 	return nil
+}
+
+// SkipCheck keeps the nodes' warnings of syntax quiet, for a value that the user has exempted from CheckValue.
+func (env *Env) SkipCheck(key string) {
+	env.checksSyntax.Store(true)
+	env.skipped.Store(fmt.Sprintf("key %+.200q", key), true)
+}
+
+// RefuseEmptying warns and returns ErrStrict if a file is empty, but its stored entry, which may
+// be nil, has fields. A write without --strict gets the node's warning instead.
+func (env *Env) RefuseEmptying(stored *client.Entry, file document.Part) error {
+	if stored == nil || !document.Empties(document.Part{Key: file.Key, MediaType: stored.Type, Value: stored.Value}, file) {
+		return nil
+	}
+	env.Warnf("key %q has fields, but its new value is empty; %s", file.Key, document.EmptiedRemedy)
+	return ErrStrict
+}
+
+// ReadAndRefuseEmptying is RefuseEmptying for a caller that hasn't read the key. It passes a key that it may not read.
+func (env *Env) ReadAndRefuseEmptying(ctx context.Context, c *client.Client, namespace string, file document.Part) error {
+	if !document.IsEmptyFile(file) || !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}) {
+		return nil
+	}
+	stored, err := c.Get(ctx, namespace, file.Key, client.ReadOptions{})
+	if err != nil && !errors.Is(err, client.ErrNotFound) && !Denied(err) {
+		return err
+	}
+	return env.RefuseEmptying(stored, file)
 }
 
 // WarnPrefix warns if a prefix matches no key or lacks its final slash.

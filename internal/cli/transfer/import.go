@@ -50,6 +50,7 @@ type importSummary struct {
 type importOptions struct {
 	namespace, path, prefix, format, profile string
 	dryRun, atomic, prune, strict            bool
+	skip                                     command.SkipSyntax
 }
 
 // ImportCommand returns the import command.
@@ -86,7 +87,8 @@ earlier writes stay. --dry-run checks the values against the schemas without wri
 	cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "show the changes without making them")
 	cmd.Flags().BoolVar(&opts.atomic, "atomic", false, "make all changes in one transaction (up to 1,000 keys and 4 MiB)")
 	cmd.Flags().BoolVar(&opts.prune, "prune", false, "after all writes, delete the keys under --prefix that the source lacks")
-	cmd.Flags().BoolVar(&opts.strict, "strict", false, "write nothing if the source, or a JSON or YAML value in it, causes a warning")
+	cmd.Flags().BoolVar(&opts.strict, "strict", false, "write nothing if the source, or a file in it, causes a warning")
+	command.SkipSyntaxFlag(cmd, &opts.skip)
 	cmd.Flags().StringVar(&opts.profile, "profile", "", "with --format nested, merge the YAML documents of these Spring profiles, such as prod,eu")
 	importFormats.addFlag(cmd, &opts.format)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
@@ -138,7 +140,7 @@ func (i *importer) readSource(formatName, path string) error {
 	if len(i.source.Items) == 0 && !i.prune {
 		warnings = append(warnings, path+" has no keys; check the path or the command that produced it")
 	}
-	for _, warning := range warnings {
+	for _, warning := range slices.Concat(warnings, i.source.Remarks) {
 		i.Warnf("%s", warning)
 	}
 	switch {
@@ -222,13 +224,17 @@ func (i *importer) checkAll(ctx context.Context) (refusal error) {
 
 // checkItem warns about the mistakes in a JSON or YAML value, or in a file that a render can merge.
 func (i *importer) checkItem(one exchange.Item, mediaType string) error {
+	if i.skip.Matches(i.prefix, one) {
+		i.SkipCheck(i.prefix + one.Key)
+		return nil
+	}
 	name := one.Origin
 	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+one.Key) { // lines count from the start of the value
 		name += fmt.Sprintf(", value of %q", one.Key)
 		return i.CheckValue(name, one.Key, one.Value, mediaType, i.strict)
 	}
 	err := i.CheckValue(name, one.Key, one.Value, mediaType, i.strict)
-	if note := exchange.FileNote(one.Value, mediaType); note != "" {
+	if note := exchange.SkipNote(one.Key, one.Value, mediaType); note != "" {
 		i.WarnOnce(name + " " + note)
 	}
 	return err

@@ -11,6 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // change is the write that an item needs, conditional on the key staying as it was read.
@@ -64,6 +65,9 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 		}
 		c.same = c.made(now)
 		refusal = cmp.Or(refusal, i.checkItem(one, c.options.Type))
+		if i.strict {
+			refusal = cmp.Or(refusal, i.RefuseEmptying(now, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}))
+		}
 	})
 	if err != nil {
 		return changes[:read], fmt.Errorf("%s: %w", items[read].Origin, err)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -78,7 +79,7 @@ func read(ctx context.Context, s *configsync.Store, spec *v1.ConfigExportSpec) (
 	} else if err != nil {
 		return content{}, err
 	}
-	c := content{files: files{}, revision: rendered.Revision, keys: rendered.Keys, sources: rendered.Sources, warnings: rendered.Warnings}
+	c := content{files: files{}, revision: rendered.Revision, keys: rendered.Keys, sources: rendered.Sources, warnings: renderWarnings(&spec.Source, rendered)}
 	switch {
 	case spec.Fallback:
 		c.files[v1.FallbackKey], err = fallback(s, options, rendered)
@@ -213,14 +214,14 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 		}
 		return func() {}, nil
 	}}
-	parts, err := workspace.Merge(layers)
+	parts, warnings, err := workspace.MergeWithWarnings(layers)
 	if err != nil {
 		return content{}, renderError{err}
 	}
 	for _, part := range parts {
 		c.files[part.Key] = string(part.Value)
 	}
-	c.warnings = overriddenFiles(layers)
+	c.warnings = slices.Concat(emptiedFiles(ctx, s, layers, release), warnings, overriddenFiles(layers))
 	return c, nil
 }
 
@@ -241,4 +242,32 @@ func overriddenFiles(layers []document.Layer) []string {
 		return nil
 	}
 	return []string{"the keys " + configsync.NameSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys"}
+}
+
+// renderWarnings returns a render's warnings, except those of missing layers and keys, which the status names itself.
+func renderWarnings(source *v1.ExportSource, rendered *store.Document) []string {
+	coverage := document.Coverage{Prefix: source.Prefix, Overlays: source.Overlays, Files: source.Keys, Counts: rendered.Keys, Sources: rendered.Sources}
+	missing := coverage.Warnings()
+	return slices.DeleteFunc(slices.Clone(rendered.Warnings), func(warning string) bool { return slices.Contains(missing, warning) })
+}
+
+// emptiedFiles asks a node, which has the history, whether the layers' empty files had fields.
+// It asks for as many as one render takes, the last layer's first.
+func emptiedFiles(ctx context.Context, s *configsync.Store, layers []document.Layer, release string) []string {
+	var keys []string
+	for _, layer := range slices.Backward(layers) {
+		for _, part := range layer.Parts {
+			if document.IsEmptyFile(part) && len(keys) < document.MaxFileKeys {
+				keys = append(keys, part.Key)
+			}
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	tree, err := s.Render(ctx, s.Namespace, store.RenderOptions{ReadOptions: store.ReadOptions{Release: release}, Keys: store.Keys(keys...), Format: store.FormatTree})
+	if err != nil {
+		return nil // The export doesn't depend on this read.
+	}
+	return tree.Warnings
 }

@@ -53,6 +53,7 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 			found.Add(f)
 		}
 	}
+	c.findEmptied(view, txn, &found)
 	if !c.warnsOfOwners() {
 		return found, nil
 	}

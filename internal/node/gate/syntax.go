@@ -3,16 +3,19 @@ package gate
 import (
 	"context"
 	"fmt"
+	"slices"
 
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// warnOfSyntax adds a Conclave-Warning for each file of a revision that doesn't parse. The
-// write has succeeded, so a node that is short of parsers or memory leaves the check out.
+// warnOfSyntax adds a Conclave-Warning for each file of a revision that doesn't parse or was
+// emptied. The write has succeeded, so a node that is short of parsers or memory leaves the check out.
 func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
 	header := c.request.ReplyHeader
-	revision := c.gate.store.Current().RevisionAt(number)
+	view := c.gate.store.Current()
+	revision := view.RevisionAt(number)
 	if header == nil || revision == nil {
 		return
 	}
@@ -22,8 +25,16 @@ func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
 		if change.Entry.Deleted() || document.PlainlyParses(file) {
 			continue
 		}
+		if warnings == maxWarnings {
+			return
+		}
+		if c.empties(view, change.Namespace, file, number) {
+			warnings++
+			header.Add("Conclave-Warning", fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy))
+			continue
+		}
 		mistake, err := c.findMistake(ctx, file)
-		if err != nil || warnings == maxWarnings {
+		if err != nil {
 			return
 		}
 		if mistake == nil {
@@ -35,6 +46,23 @@ func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
 		warnings++
 		header.Add("Conclave-Warning", asciiLine(fmt.Sprintf("key %.100q %s %s: %.200s",
 			file.Key, document.WrittenBroken, document.FileFormat(file), mistake.Error())))
+	}
+}
+
+// empties reports whether a file is empty, but had fields up to a revision. Only a caller that may read the key learns that.
+func (c *Call) empties(view *config.View, namespace string, file document.Part, revision uint64) bool {
+	read := access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}
+	return document.IsEmptyFile(file) && c.May(read) && view.HadFields(namespace, file.Key, revision)
+}
+
+// findEmptied adds a warning for each file that a dry run's transaction would empty.
+func (c *Call) findEmptied(view *config.View, txn config.Txn, found *Inspection) {
+	for _, o := range slices.Concat(txn.Then, txn.Else) {
+		file := document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
+		if o.Kind == config.OperationPut && c.empties(view, txn.Namespace, file, view.Revision) && slices.Contains(found.Changed, o.Key) {
+			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key,
+				Message: "the file had fields, and would be empty; " + document.EmptiedRemedy})
+		}
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // StartWrite applies WriteTimeout. Each write method calls it. A handler calls it too if
@@ -133,6 +134,10 @@ func (c *Call) MergePatch(ctx context.Context, base *config.Entry, patch []byte)
 		return nil, err
 	}
 	defer c.gate.LeaveParser()
+	if header := c.request.ReplyHeader; header != nil && document.IsEncrypted(base.Value) {
+		header.Set("Conclave-Warning", fmt.Sprintf("key %+.100q is encrypted, and may not decrypt after a patch; "+
+			"put the whole file, as its tool writes it", base.Key))
+	}
 	return c.gate.store.MergePatch(base.Value, base.MediaType, patch)
 }
 

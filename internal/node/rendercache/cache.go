@@ -49,8 +49,6 @@ const (
 	entryBytes = 40
 	// maxGathering limits the concurrent listings, of up to 10 MB each.
 	maxGathering = 2
-	// correctionsLevel is the feature level from which files merge with document.FileOptions.Corrected.
-	correctionsLevel = 6
 )
 
 var (
@@ -80,7 +78,7 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 // Get returns the document at a revision of the view, or a newer one. The caller must
 // release it. Errors: those of a render, config.ErrOverloaded and ErrAbandoned.
 func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64) (*Document, error) {
-	key.corrected = view.Settings.FeatureLevel >= correctionsLevel
+	key.featureLevel = view.Settings.FeatureLevel
 	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
 		key.schemaRevision = view.SchemaRevision(key.Namespace)
 	}

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -32,7 +33,7 @@ type Key struct {
 	At, Release uint64
 
 	// Get sets these from the view.
-	corrected      bool
+	featureLevel   uint64
 	schemaRevision uint64
 }
 
@@ -196,12 +197,19 @@ func (c *Cache) render(ctx context.Context, doc *Document, j job, layers func() 
 	if c.Schemas != nil && doc.key.schemaRevision != 0 {
 		workspace.Schemas = c.Schemas(j.view, doc.key.Namespace)
 	}
-	result, err := doc.key.render(workspace, layers())
+	found := layers()
+	result, err := doc.key.render(workspace, found)
 	if errors.Is(err, config.ErrTooLarge) {
 		return problem.ReplyTooLarge.Because("%v", err)
 	} else if err != nil {
 		return err
 	}
+	// Headers keep the first warnings. Only a broken schema matters more than a missing layer.
+	place := 0
+	if result.BreaksSchema {
+		place = 1
+	}
+	result.Warnings = slices.Insert(result.Warnings, place, doc.layerWarnings(j.view, found)...)
 	size := cap(result.Bytes) + len(strings.Join(doc.Sources, "")) + len(strings.Join(result.Warnings, ""))
 	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
 		return err

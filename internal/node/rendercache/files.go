@@ -35,6 +35,26 @@ const maxSourcesBytes = 3 << 10
 // maxListedBytes limits Conclave-Sources and Conclave-Warning together, for the same reason.
 const maxListedBytes = maxSourcesBytes + 128
 
+// layerWarnings names the layers and files that are missing or were emptied.
+func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) []string {
+	coverage := document.Coverage{Prefix: doc.prefixes[0], Overlays: doc.prefixes[1:]}
+	for _, layer := range layers {
+		coverage.Counts = append(coverage.Counts, len(layer.Parts))
+	}
+	if doc.key.Files != "" {
+		coverage.Files = strings.Split(doc.key.Files, LayerSeparator)
+		for _, layer := range layers {
+			for _, part := range layer.Parts {
+				coverage.Sources = append(coverage.Sources, part.Key)
+			}
+		}
+	}
+	emptied := document.EmptiedWarnings(layers, func(file document.Part) bool {
+		return view.HadFields(doc.key.Namespace, file.Key, file.Revision)
+	})
+	return append(emptied, coverage.Warnings()...)
+}
+
 // fitWarnings replaces the warnings that exceed room with their number.
 func fitWarnings(warnings []string, room int) []string {
 	const header, summary = len("Conclave-Warning: \r\n"), "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
@@ -77,7 +97,7 @@ func (k Key) Scopes() (scopes []config.Scope) {
 
 // FileOptions returns the options for a file or tree.
 func (k Key) FileOptions() document.FileOptions {
-	return document.FileOptions{Format: k.Format, KeepCase: k.KeepCase, Separator: k.Separator, Profile: k.Profile, Explain: k.Explain, Corrected: k.corrected}
+	return document.FileOptions{Format: k.Format, KeepCase: k.KeepCase, Separator: k.Separator, Profile: k.Profile, Explain: k.Explain, FeatureLevel: k.featureLevel}
 }
 
 // unchanged reports whether the document's keys are the same at a revision as at an

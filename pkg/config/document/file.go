@@ -29,9 +29,11 @@ type FileOptions struct {
 	Profile string
 	// Explain returns JSON with the key, revision and author of each field instead.
 	Explain bool
-	// Corrected applies the corrections of feature level 6. Without it, a render has the bytes
-	// of 0.3.0, and warns where a correction would apply.
+	// Corrected is the same as a FeatureLevel of at least 6.
 	Corrected bool
+	// FeatureLevel applies the corrections up to that level. Below 6, a render has the bytes of
+	// 0.3.0. It warns where a later correction would apply.
+	FeatureLevel uint64
 }
 
 var (
@@ -59,7 +61,7 @@ func (o FileOptions) Check() error {
 //
 // It returns a single source as it is stored, unless the options ask for another format
 // or select among its documents. If a source is not JSON, YAML, TOML, properties or dotenv,
-// it returns the last one. Its errors are those of Render.
+// or if all are encrypted, it returns the last one. Its errors are those of Render.
 func (w *Workspace) RenderFile(sources []Part, o FileOptions) (Result, error) {
 	if err := o.Check(); err != nil {
 		return Result{}, err
@@ -111,6 +113,10 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		}
 		return f.stored(last)
 	}
+	if lastReplacesEncrypted(sources, o.Format) && f.corrects(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
+		f.notes.add(last.Key, warnEncryptedWhole)
+		return f.stored(last)
+	}
 	own := formatOf(sources[0])
 	// A reader that asks for JSON can't take comments or a byte order mark.
 	asStored := len(sources) == 1 && !o.Explain &&
@@ -138,6 +144,12 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 // combine merges and writes the sections.
 func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	o := f.options
+	for _, source := range sources {
+		f.notes.checkEncrypted(source)
+	}
+	if field := f.pastedName(); field != nil {
+		f.warn(field, warnPastedName)
+	}
 	for _, n := range slices.SortedFunc(maps.Values(f.disputed), func(a, b *node) int { return int(a.order - b.order) }) {
 		f.warn(n, warnSpace)
 	}
@@ -169,6 +181,9 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	if o.Format != Dotenv { // A dotenv result keeps the spelling, and leaves the choice to its reader.
 		f.checkVariables(root)
 	}
+	if o.Format == JSON || o.Format == TOML {
+		f.checkReadings(root)
+	}
 	return f.write(root)
 }
 
@@ -182,7 +197,11 @@ func (f *fileMerge) stored(source *Part) (Result, error) {
 
 // read parses a source and appends its documents to the sections.
 func (f *fileMerge) read(source *Part) error {
-	err := f.parse(source)
+	return unreadable(source, f.parse(source))
+}
+
+// unreadable turns a source's *DecodeError into a *RenderError.
+func unreadable(source *Part, err error) error {
 	if refusal, ok := errors.AsType[*DecodeError](err); ok {
 		reason := refusal.Error()
 		if !strings.Contains(reason, "; ") {

@@ -1,22 +1,48 @@
 package document
 
-// The corrections of feature level 6. Each completes the warning that a render gives below that level.
-const (
-	fixSeparator = "#--- with trailing white space will start a document, as in Spring Boot; remove the white space"
-	fixCondition = "a condition such as onProfile will count, and of repeated ones only the last, as in Spring Boot; write on-profile once"
-	fixEmpty     = `a name without a value will be empty and delete nothing, as in Spring Boot; write "", or remove the name`
-	fixNewName   = "a new name without a value will stay in the result; give it a value, or remove it"
-	fixSpelling  = "this field will also override its other spellings, as in Spring Boot; spell it alike in all sources"
-	fixDocuments = "a file of a tree without profile conditions will keep its documents; to merge them, use key"
-	fixReference = "this variable will follow those that it uses; define them earlier in the first source, or write their values"
+import "fmt"
+
+// A correction changes the bytes of some renders. It begins at a feature level, so that
+// members of two versions answer alike.
+type correction struct {
+	level uint64
+	// change completes the warning that a render gives below the level.
+	change string
+}
+
+// NewestCorrections is the FileOptions.FeatureLevel at which all corrections apply.
+const NewestCorrections = 7
+
+var (
+	fixSeparator = correction{6, "#--- with trailing white space will start a document, as in Spring Boot; remove the white space"}
+	fixCondition = correction{6, "a condition such as onProfile will count, and of repeated ones only the last, as in Spring Boot; write on-profile once"}
+	fixEmpty     = correction{6, `a name without a value will be empty and delete nothing, as in Spring Boot; write "", or remove the name`}
+	fixNewName   = correction{6, "a new name without a value will stay in the result; give it a value, or remove it"}
+	fixSpelling  = correction{6, "this field will also override its other spellings, as in Spring Boot; spell it alike in all sources"}
+	fixDocuments = correction{6, "a file of a tree without profile conditions will keep its documents; to merge them, use key"}
+	fixReference = correction{6, "this variable will follow those that it uses; define them earlier in the first source, or write their values"}
+
+	fixBanner = correction{7, "a #--- that is indented or next to a comment will start no document, as in Spring Boot; " +
+		"remove it if it is decoration, or else unindent it and move the comment"}
+	fixOwnProfiles = correction{7, "the profile default will select the profiles that this field names, as in Spring Boot; name them in profile"}
+	fixEncrypted   = correction{7, "this encrypted file will replace the earlier ones whole; put all that it needs into it"}
 )
 
-// corrects reports whether a correction applies. If not, it warns of the coming change.
-func (f *fileMerge) corrects(at *node, fix string) bool {
-	if !f.options.Corrected {
-		f.warn(at, "from feature level 6, "+fix)
+// level returns the feature level whose corrections apply.
+func (o FileOptions) level() uint64 {
+	if o.Corrected {
+		return max(o.FeatureLevel, 6)
 	}
-	return f.options.Corrected
+	return o.FeatureLevel
+}
+
+// corrects reports whether a correction applies. If not, it warns of the coming change.
+func (f *fileMerge) corrects(at *node, fix correction) bool {
+	if f.options.level() >= fix.level {
+		return true
+	}
+	f.warn(at, fmt.Sprintf("from feature level %d, %s", fix.level, fix.change))
+	return false
 }
 
 func (f *fileMerge) warn(at *node, cause string) {

@@ -8,13 +8,18 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/conclave-dev/conclave/internal/textfile"
 )
 
 // Warnings of files that are valid, but probably don't say what their author meant.
 const (
-	warnEmptyValue = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
-	warnDropped    = "this null has no earlier field to delete, so the result lacks it; remove it, or put it into the first source"
-	warnNoProfile  = "has documents for other profiles only; check the spelling of profile"
+	warnEmptyValue  = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
+	warnDropped     = "this null has no earlier field to delete, so the result lacks it; remove it, or put it into the first source"
+	warnGluedField  = "this text replaces a whole section, because no plain space follows its colon; add the space, or quote the text"
+	warnTwoReadings = "YAML readers disagree on an unquoted value such as no, 22:22 or 0755, and the conversion picks one reading; " +
+		"write true, false or a decimal number, or quote a text"
+	warnNoProfile = "has documents for other profiles only; check the spelling of profile"
 )
 
 // addAt is add with the line of the first occurrence, so that a cause stays one warning.
@@ -26,6 +31,24 @@ func (w *warnings) addAt(key string, line int, cause string) {
 		}
 	}
 	w.add(key, fmt.Sprintf("line %d: %s", line, cause))
+}
+
+// gluedField matches a YAML scalar such as pool:32, but no URL.
+var gluedField = regexp.MustCompile(`^[\w.-]+:[^/]`)
+
+// onlyYAML11 matches the booleans and base-60 numbers of YAML 1.1, which a conversion turns into text.
+var onlyYAML11 = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[-+]?[1-9][0-9_]*(:[0-5]?[0-9])+)$`)
+
+// checkReadings warns of YAML scalars whose type or value depends on the reader. JSON and TOML can keep only one reading.
+func (f *fileMerge) checkReadings(n *node) {
+	isPlainYAML := n.from.format == YAML && n.style == 0
+	isRespelled := n.kind == kindNumber && n.spelling != n.text && textfile.IsAmbiguous(n.spelling)
+	if isPlainYAML && (isRespelled || onlyYAML11.MatchString(n.spelling)) {
+		f.warn(n, warnTwoReadings)
+	}
+	for child := range n.present() {
+		f.checkReadings(child)
+	}
 }
 
 // checkNulls decides what each null of a later document does. base is nil under a new name.
@@ -42,6 +65,8 @@ func (f *fileMerge) checkNulls(base, over *node) {
 		}
 		bare, springs := member.spelling == "" && member.tag == "", f.reader == spring && format != TOML
 		switch {
+		case old != nil && old.kind == kindObject && member.style == 0 && gluedField.MatchString(member.text):
+			f.warn(member, warnGluedField)
 		case member.kind != kindNull:
 			f.checkNulls(old, member)
 		case old != nil && (old.kind == kindNull || old.kind == kindDeleted && !springs):

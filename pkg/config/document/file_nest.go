@@ -23,13 +23,9 @@ func (p *parser) parseFlat() error {
 	var root *node
 	reader := flatfile.Reader{
 		NextDocument: func(s flatfile.Separator) {
-			if root == nil || !s.Exact && (p.file.options.Profile == "" || !p.file.corrects(&node{from: p.section, line: int32(s.Line)}, fixSeparator)) { // a value has at most 2 MiB
-				return
-			}
-			p.end(root)
-			root = nil
-			if !s.Spring {
-				p.section.ignoredSplit = int32(s.Line)
+			if root != nil && p.splitsAt(s) {
+				p.end(root)
+				root = nil
 			}
 		},
 		Assign: func(a flatfile.Assignment) error {
@@ -65,6 +61,18 @@ func (p *parser) parseFlat() error {
 	err := read(p.text)
 	p.end(root)
 	return err
+}
+
+// splitsAt reports whether a separator starts a document at the render's feature level.
+func (p *parser) splitsAt(s flatfile.Separator) bool {
+	at := &node{from: p.section, line: int32(s.Line)} // a value has at most 2 MiB
+	switch {
+	case !s.Spring:
+		return !p.file.corrects(at, fixBanner)
+	case !s.Exact:
+		return p.file.options.Profile != "" && p.file.corrects(at, fixSeparator)
+	}
+	return true
 }
 
 // step is one level of a field's path.

@@ -113,7 +113,12 @@ func words(values ...*node) (list []string) {
 
 // activeSections returns the documents that the profile selects, without their conditions.
 func (f *fileMerge) activeSections() (active []*section, err error) {
+	second := f.secondPlainDocument()
 	if f.options.Profile == "" {
+		if second != nil {
+			return nil, second.fault("another document starts here; read the file from one layer without a format, or split it. " +
+				"The profile default would merge its documents into one, as Spring Boot does")
+		}
 		for i, s := range f.sections {
 			if i > 0 && s.part == f.sections[i-1].part {
 				return nil, s.root.fault("another document starts here; select among them with profile, such as prod or default")
@@ -126,17 +131,11 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 	if err := f.checkProfileBytes(); err != nil {
 		return nil, err
 	}
-	for i, s := range f.sections {
-		if f.inTree && i > 0 && f.sections[0].part != f.sections[len(f.sections)-1].part && s.part == f.sections[i-1].part {
-			if !slices.ContainsFunc(f.sections, isConditional) {
-				f.warn(s.root, "the documents of this file become one; keep the file in one layer, or split it")
-			}
-			break
-		}
+	if second != nil {
+		f.warn(second, warnOneDocument)
 	}
 	profiles, added := f.profiles()
 	f.checkProfiles(profiles, added)
-	var above struct{ matches, conditional bool }
 	for _, s := range f.sections {
 		conditions := s.conditions()
 		expressions := words(s.effective()...)
@@ -148,12 +147,6 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 			}
 			matches = matches || match
 		}
-		// To Spring Boot, the two are one document.
-		if s.ignoredSplit > 0 && (matches || above.matches) && (len(conditions) > 0 || above.conditional) {
-			f.warn(&node{from: s, line: s.ignoredSplit}, warnNotASplit)
-		}
-		above.matches = matches
-		above.conditional = len(conditions) > 0
 		if !matches {
 			continue
 		}
@@ -164,6 +157,21 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 		active = append(active, s)
 	}
 	return active, nil
+}
+
+// secondPlainDocument returns the second document of the first YAML source that has several and
+// no condition, or nil. Such a file is usually a list of manifests, which a merge would destroy.
+func (f *fileMerge) secondPlainDocument() *node {
+	conditional := map[*Part]bool{}
+	for _, s := range f.sections {
+		conditional[s.part] = conditional[s.part] || isConditional(s)
+	}
+	for i, s := range f.sections {
+		if i > 0 && s.part == f.sections[i-1].part && s.format == YAML && !conditional[s.part] {
+			return s.root
+		}
+	}
+	return nil
 }
 
 // maxConditionBytes limits the profile names in all sources together.
@@ -199,13 +207,59 @@ func (f *fileMerge) profiles() (active map[string]bool, added []*node) {
 			groups[name] = own[name]
 		})
 	}
+	named := words(&node{text: f.options.Profile})
+	if own := f.ownProfiles(added); len(own) > 0 && f.corrects(own[0], fixOwnProfiles) {
+		named = nil
+		added = own
+	}
 	active = map[string]bool{}
-	for pending := append(words(&node{text: f.options.Profile}), words(added...)...); len(pending) > 0; pending = pending[1:] {
+	for pending := append(named, words(added...)...); len(pending) > 0; pending = pending[1:] {
 		if name := pending[0]; !active[name] {
 			active[name], pending, added = true, append(pending, words(groups[name]...)...), append(added, groups[name]...)
 		}
 	}
 	return active, added
+}
+
+// ownProfiles returns the fields that choose the profiles of a program that starts without any.
+// included are those of spring.profiles.include. The result is empty unless the profile is default.
+func (f *fileMerge) ownProfiles(included []*node) []*node {
+	if f.options.Profile != "default" {
+		return nil
+	}
+	own := slices.Concat(f.lastUnconditional("spring.profiles.active"), included)
+	if len(words(own...)) == 0 {
+		own = f.lastUnconditional("spring.profiles.default")
+	}
+	names := words(own...)
+	if slices.ContainsFunc(names, isPlaceholder) {
+		f.warn(own[0], warnUnknownProfile)
+		return nil
+	}
+	if len(names) == 0 {
+		return nil
+	}
+	return own
+}
+
+// isPlaceholder matches Spring's ${name} and Maven's @name@.
+func isPlaceholder(name string) bool {
+	return strings.Contains(name, "${") || strings.HasPrefix(name, "@")
+}
+
+// lastUnconditional returns a property's values in the last document that has it and no condition.
+func (f *fileMerge) lastUnconditional(name string) []*node {
+	for _, s := range slices.Backward(f.sections) {
+		values := s.root.property(name)
+		if len(values) == 0 || isConditional(s) {
+			continue
+		}
+		if last := values[len(values)-1]; !strings.HasSuffix(last.name, "]") {
+			return []*node{last} // Properties may repeat a name.
+		}
+		return values
+	}
+	return nil
 }
 
 // remove deletes nodes under an object, and the objects that are then empty.
@@ -290,7 +344,7 @@ func (e *profileExpression) operand() bool {
 // DecodeProfile is Decode for the merged documents that Spring profiles select.
 // profile lists them, separated by commas.
 func DecodeProfile(value []byte, mediaType, profile string) (any, error) {
-	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{Format: JSON, Profile: profile, Corrected: true})
+	merged, err := new(Workspace).RenderFile([]Part{{MediaType: mediaType, Value: value}}, FileOptions{Format: JSON, Profile: profile, FeatureLevel: NewestCorrections})
 	if refusal, ok := errors.AsType[*RenderError](err); ok {
 		return nil, badDocument("%s", refusal.Reason)
 	} else if err != nil {

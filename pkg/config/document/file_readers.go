@@ -12,19 +12,20 @@ import (
 // Warnings of merges whose result a framework reads unlike the sources. test/readers
 // compares them with the frameworks.
 const (
-	unmerged         = ", or deliver the files unmerged"
-	warnSpellings    = "another source spells this field differently, so both stay; spell and nest it alike in all sources"
-	warnItems        = "another source writes this list differently, so items of both stay; write it as one list in all sources"
-	warnSpringKeeps  = "a later source removes this field, which Spring Boot would keep; override it with a value" + unmerged
-	warnIndexKeeps   = "a later source removes this field or item, which .NET and Quarkus would keep; override every item" + unmerged
-	warnChartDefault = "the result lacks this null, so Helm would use the chart's default; put the null into the first source" + unmerged
-	warnProfileLine  = "Quarkus prefers this %profile field to the one in a later source; override it with the same prefix" + unmerged
-	warnImport       = "the import gets another rank in the result; move it to the last document of a file" + unmerged
-	warnAddedName    = "this adds a profile that no condition or key mentions; add its file to key, or its name to profile"
-	warnNotASplit    = "Spring Boot ignores a #--- that is indented or next to a comment, but this render splits there; unindent it, and move the comment"
-	warnLatin1       = `Spring Boot reads properties as ISO 8859-1, but this value was read as UTF-8; write its characters as \u00e9`
-	warnScalar       = "Spring Boot respells a YAML value such as 0755, 1.10 or yes, but not a property; quote it, or write it as 493, 1.1 or true"
-	warnUnbound      = "Spring Boot can't restore this name from a variable; use the format properties"
+	unmerged           = ", or deliver the files unmerged"
+	warnSpellings      = "another source spells this field differently, so both stay; spell and nest it alike in all sources"
+	warnItems          = "another source writes this list differently, so items of both stay; write it as one list in all sources"
+	warnSpringKeeps    = "a later source removes this field, which Spring Boot would keep; override it with a value" + unmerged
+	warnIndexKeeps     = "a later source removes this field or item, which .NET and Quarkus would keep; override every item" + unmerged
+	warnChartDefault   = "the result lacks this null, so Helm would use the chart's default; put the null into the first source" + unmerged
+	warnProfileLine    = "Quarkus prefers this %profile field to the one in a later source; override it with the same prefix" + unmerged
+	warnImport         = "the import gets another rank in the result; move it to the last document of a file" + unmerged
+	warnAddedName      = "this adds a profile that no condition or key mentions; add its file to key, or its name to profile"
+	warnOneDocument    = "the documents of this file become one; read it from one layer without profile and format, or split it"
+	warnUnknownProfile = "only the program can resolve the name of this profile; name it in profile"
+	warnLatin1         = `Spring Boot reads properties as ISO 8859-1, but this value was read as UTF-8; write its characters as \u00e9`
+	warnScalar         = "Spring Boot respells a YAML value such as 0755, 1.10 or yes, but not a property; quote it, or write it as 493, 1.1 or true"
+	warnUnbound        = "Spring Boot can't restore this name from a variable; use the format properties"
 )
 
 // reader is the framework whose rules a merge follows or warns of.

@@ -141,7 +141,7 @@ func BaseKey(key, prefix string) string {
 // CheckOverlay returns the warning of a render in which an overlay breaks the schema of its base, or "".
 func (w *Workspace) CheckOverlay(base, overlay Part, schema *Schema) string {
 	judging := Workspace{Reserve: w.Reserve, Schemas: func(string) []*Schema { return []*Schema{schema} }}
-	merged, err := judging.RenderFile([]Part{base, overlay}, FileOptions{Corrected: true})
+	merged, err := judging.RenderFile([]Part{base, overlay}, FileOptions{FeatureLevel: NewestCorrections})
 	if err != nil || !merged.BreaksSchema {
 		return ""
 	}

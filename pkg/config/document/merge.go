@@ -16,20 +16,30 @@ import (
 // name, which keeps its syntax. A null deletes the name and all names under it. Any
 // other value replaces the earlier one. A value that no patch changes keeps its bytes.
 func (w *Workspace) Merge(layers []Layer) ([]Part, error) {
+	parts, _, err := w.MergeWithWarnings(layers)
+	return parts, err
+}
+
+// MergeWithWarnings is Merge. It also warns of encrypted files that it rewrites, and of
+// overlays that miss their target.
+func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) {
 	named, err := w.nameLayers(layers)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	merged, err := w.mergeKeys(named)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
+	notes := new(warnings)
+	merged.checkEncrypted(notes)
+	_ = w.checkOverlayNames(named, RenderOptions{}, notes) // Without memory for this check, the merge still holds.
 	parts := make([]Part, 0, len(merged.values))
 	for _, part := range merged.parts() {
 		part.Key = part.name
 		parts = append(parts, part.Part)
 	}
-	return parts, nil
+	return parts, notes.lines(), nil
 }
 
 // keyMerge is the state of a merge by key.
@@ -38,6 +48,8 @@ type keyMerge struct {
 	values    map[string]*mergedValue
 	// deleted holds the null that removed each name.
 	deleted map[string]*Part
+	// encrypted holds the keys of the encrypted files that a patch has rewritten.
+	encrypted []string
 	// nodes and encodedBytes count all layers against the limits.
 	nodes, encodedBytes int
 }
@@ -152,6 +164,12 @@ func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 	} else if !hasNull(change) {
 		return nil
 	}
+	for _, source := range next.sources {
+		if IsEncrypted(source.Value) {
+			m.encrypted = append(m.encrypted, source.Key)
+			break
+		}
+	}
 	if target, err = m.workspace.patch(target, change); err != nil {
 		return err
 	}
@@ -167,6 +185,12 @@ func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 		return errRenderTooLarge
 	}
 	return err
+}
+
+func (m *keyMerge) checkEncrypted(notes *warnings) {
+	for _, key := range m.encrypted {
+		notes.add(key, warnEncrypted)
+	}
 }
 
 // checkShapes refuses an object whose fields another layer stores as keys. Both

@@ -65,8 +65,6 @@ type section struct {
 	// rawUTF8 marks properties with unescaped characters beyond ASCII, and exported a .env
 	// file with export on every line.
 	rawUTF8, exported bool
-	// ignoredSplit is the line of the separator above, if Spring Boot doesn't take it for one.
-	ignoredSplit int32
 	// relaxed makes conditions follow Spring Boot; see fixCondition.
 	relaxed bool
 }
@@ -153,7 +151,7 @@ func (n *node) checkFormat(format Format) error {
 	case format == YAML:
 		return nil
 	case n.tag != "" && !standardTags[n.tag]:
-		return n.fault("the value has a YAML tag, which %s can't carry; remove the tag, or use the format yaml", format)
+		return n.fault("the value has a YAML tag, which %s can't carry; use the format yaml", format)
 	case n.kind == kindSpecial && format == JSON:
 		return n.fault("json has no infinity or NaN; quote the value")
 	case n.kind == kindNull && format == TOML:

@@ -166,6 +166,7 @@ func (w *Workspace) render(entries []Part, o RenderOptions, notes *warnings) (do
 		return nil, err
 	}
 	merged.overrideNames(o)
+	merged.checkEncrypted(notes)
 	if err := judge.checkKeys(layers, merged); err != nil {
 		return nil, err
 	}

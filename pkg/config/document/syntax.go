@@ -48,7 +48,7 @@ func (w *Workspace) CheckFile(source Part) error {
 	if formatOf(source) == "" {
 		return nil
 	}
-	return w.newFile().read(&source)
+	return unreadable(&source, w.checkAsFile(source))
 }
 
 func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, notes: new(warnings)} }

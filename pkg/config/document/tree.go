@@ -31,13 +31,14 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 	}
 	names, notes := slices.Sorted(maps.Keys(sources)), new(warnings)
 	files, size := make([][]byte, len(names)), 0
+	notes.checkFileNames(layers)
 	var fields []field
 	judge := &judge{workspace: w, notes: notes}
 	for i, name := range names {
 		if err := checkFileName(name, sources); err != nil {
 			return Result{}, err
 		}
-		merge := &fileMerge{workspace: w, options: FileOptions{Profile: o.Profile, Separator: o.Separator, Corrected: o.Corrected},
+		merge := &fileMerge{workspace: w, options: FileOptions{Profile: o.Profile, Separator: o.Separator, FeatureLevel: o.level()},
 			notes: notes, judge: judge, inTree: true}
 		file, err := merge.render(sources[name])
 		if err != nil {
@@ -85,6 +86,25 @@ func treeSources(layers []Layer) (map[string][]Part, error) {
 		return nil, tooMany
 	}
 	return sources, nil
+}
+
+// checkFileNames warns of an overlay's file, such as app.yml, that an earlier layer spells differently.
+func (w *warnings) checkFileNames(layers []Layer) {
+	exact, similar := map[string]bool{}, map[string]bool{}
+	for _, layer := range layers {
+		var names []string
+		for _, part := range layer.Parts {
+			name := strings.TrimPrefix(strings.TrimPrefix(part.Key, layer.Prefix), "/")
+			if !exact[name] && similar[lookalike(name)] {
+				w.add(part.Key, warnOtherName)
+			}
+			names = append(names, name)
+		}
+		for _, name := range names {
+			exact[name] = true
+			similar[lookalike(name)] = true
+		}
+	}
 }
 
 // checkFileName refuses a name that a directory can't hold safely. Names that start

@@ -12,7 +12,7 @@ import (
 // The causes of warnings. Each completes a sentence that starts with the key.
 const (
 	warnBinary    = `is binary, so it becomes {"base64": ...}; for its bytes, use key or the format tree`
-	warnDocuments = "has several YAML documents, so it becomes a list, which an overlay replaces whole; use key and profile"
+	warnDocuments = "has several YAML documents, so it becomes a list, which an overlay replaces whole; use key, and for Spring Boot also profile"
 	warnOrder     = "has fields that this render sorts by name; to keep their order, use key"
 	warnSpelling  = "has a number such as 0755, which this render respells; quote it, or use key"
 	warnWholeFile = "is a file that becomes one value; for one value per field, use key"
@@ -53,16 +53,22 @@ func (w *warnings) add(key, cause string) {
 
 func (w *warnings) lines() (lines []string) {
 	for _, one := range *w {
-		key := strconv.QuoteToASCII(one.first)
-		if len(key) > warningKeyBytes {
-			key = key[:warningKeyBytes] + `..."`
-		}
+		key := quoteKey(one.first)
 		if one.more > 0 {
 			key += fmt.Sprintf(" (and %d more)", one.more)
 		}
 		lines = append(lines, "key "+key+" "+one.cause)
 	}
 	return lines
+}
+
+// quoteKey returns a key or prefix as a warning names it.
+func quoteKey(key string) string {
+	quoted := strconv.QuoteToASCII(key)
+	if len(quoted) > warningKeyBytes {
+		return quoted[:warningKeyBytes] + `..."`
+	}
+	return quoted
 }
 
 // checkYAML warns of what a value lost in the decoder. Order counts only in a file.
@@ -72,6 +78,9 @@ func (w *warnings) checkYAML(key string, d *yamlDecoder) {
 		w.add(key, warnDocuments)
 	case d.unsorted && formatByName(key) == YAML:
 		w.add(key, warnOrder)
+	}
+	if d.twoReadings > 0 {
+		w.addAt(key, d.twoReadings, warnTwoReadings)
 	}
 	if d.respelled {
 		w.add(key, warnSpelling)
@@ -104,6 +113,8 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 			}
 			if lineFormats[format] != nil {
 				w.checkAssignment(part, format, byName, layer)
+			} else if syntaxOf(part.MediaType) != syntaxOther {
+				w.checkEncrypted(part.Part)
 			}
 		}
 	}
@@ -111,7 +122,7 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 
 // checkOverlayNames warns of keys that an overlay probably means to replace, but doesn't.
 func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, notes *warnings) error {
-	if len(layers) == 1 {
+	if len(layers) <= 1 {
 		return nil
 	}
 	rename, size := func(name string) string { return name }, int64(0)
@@ -120,6 +131,7 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, not
 	}
 	for _, parts := range layers[1:] {
 		for _, part := range parts {
+			w.checkPastedNames(part.Part, notes)
 			size += 2 * (itemBytes + int64(len(part.name)))
 		}
 	}
@@ -128,7 +140,7 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, not
 		for layer, parts := range slices.Backward(layers) {
 			for _, part := range parts {
 				list, _, isItem := strings.Cut(part.name, "[")
-				if over := later[relaxed(part.name)]; over == nil && isItem && lists[list] {
+				if over := later[lookalike(part.name)]; over == nil && isItem && lists[list] {
 					notes.add(part.Key, warnListTail)
 				} else if over != nil && over.name != part.name && rename(over.name) != rename(part.name) {
 					notes.add(over.Key, warnOtherName)
@@ -138,7 +150,7 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, not
 				if list, _, isFirst := strings.Cut(parts[i].name, "[0]"); isFirst {
 					lists[list] = true
 				}
-				later[relaxed(parts[i].name)] = &parts[i]
+				later[lookalike(parts[i].name)] = &parts[i]
 			}
 		}
 		return nil

@@ -131,6 +131,8 @@ type yamlDecoder struct {
 	// These record what the decoded form loses: that it is a list of documents, the
 	// order of a mapping, and the spelling of a number such as 0755.
 	several, unsorted, respelled bool
+	// twoReadings is the line of the first text that YAML 1.1 takes for a boolean or number, or 0.
+	twoReadings int
 }
 
 // value returns what n stands for, below depth others. An alias within its
@@ -154,6 +156,9 @@ func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 		v, err := scalar(n)
 		if number, ok := v.(json.Number); ok && string(number) != n.Value {
 			d.respelled = true
+		}
+		if d.twoReadings == 0 && n.Style == 0 && onlyYAML11.MatchString(n.Value) {
+			d.twoReadings = n.Line
 		}
 		return v, err
 	case n.Kind == yaml.SequenceNode && tag == "!!seq":
@@ -190,6 +195,9 @@ func behindAlias(n *yaml.Node) *yaml.Node {
 }
 
 func noCounterpart(n *yaml.Node) error {
+	if n.Style&yaml.TaggedStyle != 0 && !standardTags[n.ShortTag()] {
+		return badLine(n.Line, "JSON can't represent this tag; to keep it, read the file by key or in a tree")
+	}
 	return badLine(n.Line, "JSON can't represent this tag, number or name; quote it")
 }
 

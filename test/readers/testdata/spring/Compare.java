@@ -45,8 +45,11 @@ public class Compare {
                 Files.readAllLines(dir.resolve(name)).forEach(line -> variables.put(line.split("=")[0], line.split("=", 2)[1]));
             }
         }
-        environment.getPropertySources().addLast(new MapPropertySource("arguments",
-                Map.of("spring.config.location", "optional:file:" + dir + "/", "spring.profiles.active", profile)));
+        var arguments = new HashMap<String, Object>(Map.of("spring.config.location", "optional:file:" + dir + "/"));
+        if (!profile.equals("default")) { // That stands for a program that starts without a profile.
+            arguments.put("spring.profiles.active", profile);
+        }
+        environment.getPropertySources().addLast(new MapPropertySource("arguments", arguments));
         environment.getPropertySources().addLast(new SystemEnvironmentPropertySource("systemEnvironment", variables));
         ConfigurationPropertySources.attach(environment);
         ConfigDataEnvironmentPostProcessor.applyTo(environment);

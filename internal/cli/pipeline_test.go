@@ -1,0 +1,105 @@
+package cli
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// wantSilence runs a command that must succeed without a warning.
+func (g *guarded) wantSilence(line, in string) {
+	g.t.Helper()
+	if got := g.want(line, in, 0, ""); strings.Contains(got.err, "warning") {
+		g.t.Errorf("%s: %s", line, got.err)
+	}
+}
+
+func TestValidFilesPassEveryStrictCheck(t *testing.T) {
+	g := newGuarded(t)
+	g.check(os.Mkdir("dir", 0o700))
+	for name, text := range map[string]string{
+		"tags.yaml":        "rules: !include rules.yaml\nlimit: .inf\n",
+		"words.yaml":       "on: push\nbecome: yes\nsince: 2020-01-01\nat: 12:30\nsize: 1_000\n",
+		"appsettings.json": "\ufeff{\"a\": 1, // why\n}",
+		"empty.yaml":       "",
+	} {
+		g.save("dir/"+name, text)
+		g.wantSilence("put one "+name+" dir/"+name+" --strict --dry-run", "")
+		g.wantSilence("put one "+name+" dir/"+name+" --strict", "")
+	}
+	for _, line := range []string{"check all dir", "import all dir --strict --dry-run", "import all dir --strict"} {
+		g.wantSilence(line, "")
+	}
+	g.want("render all --key words.yaml --format json", "", 0, "line 2: YAML readers disagree")
+	g.want("put all words.yaml - --strict", strings.Repeat("- no\n", 30)+"- 0755\n", exitUsage, "line 31: an unquoted number")
+	g.want("put all words.yaml - --strict", "a:\n\u00a0\u00a0b: 1\n", exitUsage, "no-break space")
+}
+
+func TestSkipSyntaxExemptsOnlyTheFilesThatMatch(t *testing.T) {
+	g := newGuarded(t)
+	g.check(os.MkdirAll("dir/web/templates", 0o700))
+	g.save("dir/web/templates/a.yaml", "a:\n{{- range .b }}\n")
+	for _, line := range []string{"check pay dir", "import pay dir --strict --dry-run", "import pay dir --strict"} {
+		g.want(line, "", exitUsage, "name it in --skip-syntax")
+		g.want(line+" --skip-syntax temp", "", exitUsage, "looks like a template")
+		g.want(line+" --skip-syntax [", "", exitUsage, "as in a shell")
+		for _, pattern := range []string{"templates", "./web/templates/", "*.yaml", "**/templates/**", "dir/web/*/a.yaml"} {
+			g.wantSilence(line+" --skip-syntax "+pattern, "")
+		}
+	}
+	g.want("get pay web/templates/a.yaml", "", 0, "range")
+}
+
+func TestAnEmptiedFileIsNamedToWritersAndReaders(t *testing.T) {
+	g := newGuarded(t)
+	g.check(os.MkdirAll("dir/prod", 0o700))
+	g.save("dir/prod/a.yaml", "")
+	g.wantSilence("put pay base/a.yaml - --type application/yaml", "db: dev")
+	g.wantSilence("put pay prod/a.yaml - --type application/yaml", "db: prod")
+	g.want("put pay prod/a.yaml - --strict", "\n", exitUsage, "its new value is empty")
+	g.want("import pay dir --strict", "", exitUsage, "its new value is empty")
+	g.want("check pay dir", "", 0, "its new value is empty")
+	g.want("put pay prod/a.yaml - --dry-run", "", 0, "would be empty")
+	g.want("import pay dir", "", 0, "is empty now")
+	g.want("txn pay -", `{"then":[{"op":"put","key":"prod/a.yaml","text":""}]}`, 0, "is empty now")
+	g.want("settings set --feature-level 4", "", 0, "")
+	g.want("release create pay v1", "", 0, "")
+	const render = "render pay --prefix base/ --overlay prod/"
+	for _, flags := range []string{"", " --key a.yaml", " --format tree", " --format env", " --explain"} {
+		g.want(render+flags, "", 0, `key "prod/a.yaml" had fields`)
+	}
+	for _, text := range []string{"{}", "# no differences", ""} {
+		g.wantSilence("put pay prod/a.yaml - --strict", text)
+		g.wantSilence(render+" --key a.yaml", "")
+	}
+	g.want(render+" --release v1", "", 0, `key "prod/a.yaml" had fields`)
+}
+
+func TestAMissingLayerIsNamedOnce(t *testing.T) {
+	g := newGuarded(t)
+	g.wantSilence("put pay base/a.json -", "{}")
+	for flags, want := range map[string]string{
+		"--prefix base/ --overlay typo/":                   `overlay "typo/" matches no key`,
+		"--prefix base/ --overlay prod/,eu/ --format tree": "repeat overlay for each",
+		"--prefix typo/ --overlay base/ --key a.json":      `prefix "typo/" has none of`,
+		"--prefix base --key a.json --key b.json":          `key "b.json" is in no layer`,
+		"--prefix base/ --overlay base/ --key a.json":      "is the base itself",
+	} {
+		// With --explain, the command derives nothing, so the warning is the node's.
+		for _, explain := range []string{"", " --explain"} {
+			if got := g.want("render pay "+flags+explain, "", 0, want); strings.Count(got.err, "warning:") != 1 {
+				t.Errorf("%s%s: %s", flags, explain, got.err)
+			}
+		}
+	}
+}
+
+func TestAWriteThatSpoilsAFileSaysSo(t *testing.T) {
+	g := newGuarded(t)
+	const encrypted = `{"a":"ENC[AES256_GCM,data:AA]","sops":{"mac":"ENC[AES256_GCM,data:BB]"}}`
+	g.wantSilence("put pay a.toml - --strict", encrypted)
+	g.wantSilence("put pay a.json - --type application/json --strict", encrypted)
+	g.want("patch pay a.json - --if-match *", `{"b":1}`, 0, "may not decrypt after a patch")
+	g.want("import pay - --format nested --strict", encrypted, exitUsage, "once it is split into keys")
+	g.want("import pay - --format nested --profile default", "kind: A\n---\nkind: B\n", 0, "become one")
+}

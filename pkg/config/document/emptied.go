@@ -1,0 +1,79 @@
+package document
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// EmptiedRemedy ends each warning of a file that had fields and is empty.
+const EmptiedRemedy = "check what produced it. To empty it on purpose, write a comment, or {} in JSON"
+
+// blanks are white space and the byte order mark.
+const blanks = " \t\r\n\ufeff"
+
+// IsEmptyFile reports whether a value has a format with fields, and nothing but white space.
+// That is what a failed generator leaves behind.
+func IsEmptyFile(p Part) bool {
+	return len(bytes.TrimLeft(p.Value, blanks)) == 0 && formatOf(p) != ""
+}
+
+// HasFields reports, without parsing, whether a file has more than comments and {}.
+func HasFields(p Part) bool {
+	switch formatOf(p) {
+	case "":
+		return false
+	case JSON:
+		return hasJSONContent(p.Value)
+	case YAML:
+		return hasLine(p.Value, "#", func(line []byte) bool {
+			content, _, _ := bytes.Cut(line, []byte("#"))
+			return len(bytes.Trim(content, blanks+"{}-.")) > 0
+		})
+	}
+	// The key spring.env with the value prod is no file.
+	return hasLine(p.Value, "#!", func(line []byte) bool { return bytes.ContainsAny(line, "=:") })
+}
+
+// Empties reports whether a write replaces a file that has fields with an empty one.
+func Empties(before, after Part) bool { return IsEmptyFile(after) && HasFields(before) }
+
+func hasJSONContent(text []byte) bool {
+	for {
+		text = bytes.TrimLeft(text, blanks+"{}")
+		comment := commentBytes(text)
+		if comment == 0 {
+			return len(text) > 0
+		}
+		text = text[comment:]
+	}
+}
+
+// hasLine reports whether a line matches that starts with none of the comment marks.
+func hasLine(text []byte, commentMarks string, matches func(line []byte) bool) bool {
+	for line := range bytes.Lines(text) {
+		line = bytes.TrimLeft(line, blanks)
+		if len(line) > 0 && !bytes.ContainsAny(line[:1], commentMarks) && matches(line) {
+			return true
+		}
+	}
+	return false
+}
+
+// EmptiedWarnings returns a render's warning of the empty files for which hadFields is true.
+// It has the revision, so a reader that logs each warning once also logs the next accident.
+func EmptiedWarnings(layers []Layer, hadFields func(Part) bool) []string {
+	var notes warnings
+	cause := ""
+	for _, layer := range layers {
+		for _, part := range layer.Parts {
+			if !IsEmptyFile(part) || !hadFields(part) {
+				continue
+			}
+			if cause == "" {
+				cause = fmt.Sprintf("had fields, but is empty at revision %d, so it sets nothing; %s", part.Revision, EmptiedRemedy)
+			}
+			notes.add(part.Key, cause)
+		}
+	}
+	return notes.lines()
+}

@@ -1,0 +1,51 @@
+package document
+
+import (
+	"bytes"
+	"regexp"
+	"slices"
+)
+
+const (
+	warnEncrypted = "is encrypted, and may not decrypt after this merge or conversion; " +
+		"give it a name that no other layer has, and read it by key or in a tree, without a format"
+	warnEncryptedWhole = "replaces the earlier sources whole, because encrypted files can't be merged; put all that it needs into it"
+)
+
+// sopsMAC matches the checksum that SOPS adds to JSON, YAML, dotenv and INI.
+var sopsMAC = regexp.MustCompile(`mac"? *[:=] *["']?ENC\[AES256_GCM,`)
+
+// sopsSection matches the start of SOPS's own fields, but not in a file that another one quotes.
+var sopsSection = regexp.MustCompile(`(?m)^(sops:|sops_mac=|\[sops])|"sops" *:`)
+
+// envelopes start the files that Ansible Vault, age and OpenPGP encrypt whole. To YAML, such a file is one scalar.
+var envelopes = []string{"$ANSIBLE_VAULT;", "-----BEGIN AGE ENCRYPTED FILE-----", "-----BEGIN PGP MESSAGE-----"}
+
+// IsEncrypted reports whether a value is a file of SOPS, Ansible Vault, age or OpenPGP.
+// Its tool can't decrypt it after a change to its fields, their order or its lines.
+func IsEncrypted(value []byte) bool {
+	return hasEnvelope(value) || sopsMAC.Match(value) && sopsSection.Match(value)
+}
+
+func hasEnvelope(value []byte) bool {
+	return slices.ContainsFunc(envelopes, func(start string) bool { return bytes.HasPrefix(value, []byte(start)) })
+}
+
+// lastReplacesEncrypted reports whether all sources are encrypted, and the last one can stand for them.
+func lastReplacesEncrypted(sources []Part, format Format) bool {
+	if len(sources) == 1 {
+		return false
+	}
+	if format == "" {
+		format = formatOf(sources[0])
+	}
+	anyPlain := slices.ContainsFunc(sources, func(p Part) bool { return !IsEncrypted(p.Value) })
+	return !anyPlain && formatOf(sources[len(sources)-1]) == format
+}
+
+// checkEncrypted warns of an encrypted file that a render is about to rewrite.
+func (w *warnings) checkEncrypted(p Part) {
+	if IsEncrypted(p.Value) {
+		w.add(p.Key, warnEncrypted)
+	}
+}

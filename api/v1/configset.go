@@ -129,6 +129,14 @@ type ConfigSetSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	Replaces string `json:"replaces,omitempty"`
 
+	// waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
+	// ConfigSet is then Reconciling until they are stable, and Stalled if they are withdrawn or
+	// refused. Deploy tools read these conditions. Ready doesn't depend on them.
+	// +optional
+	// +kubebuilder:validation:MaxLength=63
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	WaitFor string `json:"waitFor,omitempty"`
+
 	// retention controls whether the keys outlive the ConfigSet.
 	// +optional
 	// +kubebuilder:default={}
@@ -200,4 +208,24 @@ type ConfigSetStatus struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	AppliedDigest string `json:"appliedDigest,omitempty"`
+
+	// observedDigest is the same hash of the sources that the conditions describe. It is set with spec.waitFor.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	ObservedDigest string `json:"observedDigest,omitempty"`
+
+	// firstDigest is the first observedDigest of this generation. Later content never sets Stalled.
+	// +optional
+	// +kubebuilder:validation:MaxLength=64
+	FirstDigest string `json:"firstDigest,omitempty"`
 }
+
+// Reasons of Verdict, for the conditions Reconciling and Stalled of a ConfigSet with spec.waitFor.
+const (
+	ReasonDelivering      = "Delivering"
+	ReasonDelivered       = "Delivered"
+	ReasonKeysWithdrawn   = "KeysWithdrawn"
+	ReasonKeysRefused     = "KeysRefused"
+	ReasonChannelMissing  = "ChannelMissing"
+	ReasonChannelMismatch = "ChannelMismatch"
+)

@@ -27,6 +27,16 @@ data:
       return {status = "Progressing", message = "Waiting for the Conclave operator"}
     end
 
+    -- With spec.waitFor, a ConfigSet's health is the verdict on its keys.
+    if obj.kind == "ConfigSet" and ready.reason ~= "SyncPaused" then
+      for kind, health in pairs({Stalled = "Degraded", Reconciling = "Progressing"}) do
+        local verdict = conditions[kind] or {}
+        if verdict.status == "True" then
+          return {status = health, message = verdict.reason .. ": " .. (verdict.message or "")}
+        end
+      end
+    end
+
     local health = "Degraded"
     local rolloutTimedOut = reason("MembersUpdated") == "MemberNotReady"
     if ready.reason == "SyncPaused" or ready.reason == "RolloutPaused" or ready.reason == "MembershipPaused" or ready.reason == "AwaitingApproval" then

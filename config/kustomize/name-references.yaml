@@ -11,6 +11,7 @@ nameReference:
   kind: ConfigChannel
   fieldSpecs:
   - {group: conclave.dev, kind: ConfigExport, path: spec/source/channel}
+  - {group: conclave.dev, kind: ConfigSet, path: spec/waitFor}
 - group: apps
   kind: Deployment
   fieldSpecs:

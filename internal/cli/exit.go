@@ -37,7 +37,7 @@ func exitStatus(err error) int {
 	switch {
 	case errors.Is(err, command.ErrStrict):
 		return exitUsage
-	case errors.Is(err, repository.ErrNotFound):
+	case errors.Is(err, repository.ErrNotFound), errors.Is(err, kubectl.ErrNotFound):
 		return exitNotFound
 	case errors.Is(err, backup.ErrDamaged), errors.As(err, &differ), errors.As(err, &problem) && problem.Code == "damaged":
 		return exitDamaged

@@ -95,6 +95,29 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 	}
 }
 
+func TestArgoCDHealthFollowsAConfigSetsVerdict(t *testing.T) {
+	for _, c := range []struct {
+		ready, reconciling, stalled metav1.ConditionStatus
+		reason, want                string
+	}{
+		{"True", "False", "False", v1.ReasonSynced, "Healthy"},
+		{"True", "True", "False", v1.ReasonSynced, "Progressing"},
+		{"True", "False", "True", v1.ReasonSynced, "Degraded"},
+		{"False", "True", "False", v1.ReasonSyncPaused, "Suspended"},
+	} {
+		set := v1.ConfigSet{TypeMeta: metav1.TypeMeta{Kind: v1.KindConfigSet}, ObjectMeta: metav1.ObjectMeta{Generation: 1}}
+		set.Status.ObservedGeneration = 1
+		set.Status.Conditions = []metav1.Condition{
+			{Type: v1.ConditionReady, Status: c.ready, Reason: c.reason},
+			{Type: v1.ConditionReconciling, Status: c.reconciling},
+			{Type: v1.ConditionStalled, Status: c.stalled},
+		}
+		if got := argoHealth(t, v1.KindConfigSet, set); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
 func TestArgoCDHealthOfTheOperatorsStatus(t *testing.T) {
 	tier.Long(t)
 	if got := argoHealth(t, v1.KindRaftCluster, fixture.Cluster(3)); got != "Progressing" {

@@ -102,6 +102,16 @@ func NamespaceHint(env *Env, called *cobra.Command, err error) string {
 		called.Parent().CommandPath(), called.Use)
 }
 
+// Kubectl says how to run kubectl for the flags of this command.
+func (env *Env) Kubectl() kubectl.Config {
+	config := env.Kube.config
+	config.Stderr = env.RawErr
+	if IsTerminal(env.Stdin) {
+		config.Stdin = env.Stdin
+	}
+	return config
+}
+
 // ReachCluster opens the tunnel, if the command is meant for a RaftCluster.
 func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 	k := &env.Kube
@@ -125,11 +135,8 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 		return err
 	}
 	ctx := env.Cmd.Context()
-	env.Connected, k.config.Stderr = true, env.RawErr
-	if IsTerminal(env.Stdin) {
-		k.config.Stdin = env.Stdin
-	}
-	if k.Cluster, err = kubectl.Find(ctx, k.config, k.name); err != nil {
+	env.Connected = true
+	if k.Cluster, err = kubectl.Find(ctx, env.Kubectl(), k.name); err != nil {
 		return err
 	}
 	if k.Cluster.TLS && len(env.GivenFlags("ca")) == 0 {

@@ -67,14 +67,7 @@ func Find(ctx context.Context, config Config, name string) (*Cluster, error) {
 			return nil, err
 		}
 	}
-	config.Namespace, config.Stdin, config.Stderr = r.Metadata.Namespace, nil, nil
-	if config.Context == "" {
-		// A later "kubectl config use-context" must not redirect a running command.
-		// Inside a pod, there is no context.
-		if current, err := config.output(ctx, "config", "current-context"); err == nil {
-			config.Context = strings.TrimSpace(string(current))
-		}
-	}
+	config = config.Pinned(ctx, r.Metadata.Namespace)
 	return &Cluster{Name: r.Metadata.Name, Namespace: config.Namespace, TLS: r.Spec.TLS.Mode != "Disabled", config: config, resource: r}, nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -24,12 +25,44 @@ const (
 // ErrForbidden means that the user lacks a Kubernetes right. The wrapping error names it.
 var ErrForbidden = errors.New("missing Kubernetes right")
 
+// ErrNotFound means that Get found no object. The wrapping error names it.
+var ErrNotFound = errors.New("doesn't exist")
+
 // Config says how to run kubectl. Empty fields take kubectl's defaults.
 type Config struct {
 	Kubeconfig, Context, Namespace string
-	// Stdin and Stderr serve the prompts of a credential plugin during Find.
+	// Stdin and Stderr serve the prompts of a credential plugin in the first call.
 	Stdin  io.Reader
 	Stderr io.Writer
+}
+
+// Pinned returns the Config for the calls after the first. They don't prompt, and a later
+// "kubectl config use-context" doesn't redirect them.
+func (c Config) Pinned(ctx context.Context, namespace string) Config {
+	c.Namespace, c.Stdin, c.Stderr = namespace, nil, nil
+	if c.Context != "" {
+		return c
+	}
+	current, err := c.output(ctx, "config", "current-context")
+	if err == nil { // Inside a pod, there is no context.
+		c.Context = strings.TrimSpace(string(current))
+	}
+	return c
+}
+
+// Get decodes the object TYPE/NAME.
+func (c Config) Get(ctx context.Context, object string, into any) error {
+	out, err := c.output(ctx, "get", object, "--ignore-not-found", "--output=json")
+	if err != nil {
+		return err
+	}
+	if len(out) == 0 {
+		return fmt.Errorf("%s %w; check its name, and pass its Kubernetes namespace with -n", object, ErrNotFound)
+	}
+	if err := json.Unmarshal(out, into); err != nil {
+		return fmt.Errorf("decode the output of kubectl get %s: %w", object, err)
+	}
+	return nil
 }
 
 // run runs kubectl until it exits or ctx ends.

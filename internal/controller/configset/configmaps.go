@@ -2,9 +2,6 @@ package configset
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -25,11 +22,10 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 		return
 	}
 	var all []exchange.ConfigData
-	hash, size := sha256.New(), 0
+	digest, size := exchange.NewSourceDigest(), 0
 	for _, source := range o.set.Spec.DataFrom {
 		data, why := readConfigMap(ctx, live, o.set.Namespace, source)
 		for _, item := range data.Items() {
-			fmt.Fprintf(hash, "%q %d %s", item.Key, len(item.Value), item.Value)
 			size += len(item.Key) + len(item.Value)
 		}
 		if size > v1.MaxConfigBytes {
@@ -39,17 +35,18 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 		if why.Reason != "" {
 			return
 		}
+		digest.AddConfigMap(data)
 		all = append(all, data)
 	}
 	if len(o.set.Spec.SecretData) > 0 {
 		secret := exchange.ConfigData{Origin: exchange.SecretOrigin}
-		secret.BinaryData, o.dataFailure = readSecrets(ctx, live, o.set, hash)
+		secret.BinaryData, o.dataFailure = readSecrets(ctx, live, o.set, digest)
 		if o.dataFailure.Reason != "" {
 			return
 		}
 		all = append(all, secret)
 	}
-	o.digest = hex.EncodeToString(hash.Sum(nil))
+	o.digest = digest.String()
 	o.declare(all)
 }
 

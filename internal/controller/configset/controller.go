@@ -25,6 +25,8 @@ func Setup(mgr manager.Manager, options configsync.Options) error {
 		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Pass: new(controller).pass,
 		NewList: func() client.ObjectList { return new(v1.ConfigSetList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
+		Awaited: &v1.ConfigChannel{},
+		Awaits:  func(o client.Object) string { return o.(*v1.ConfigSet).Spec.WaitFor },
 	})
 }
 
@@ -182,6 +184,9 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 			next = decide(o)
 		default:
 			o.revision = result.Revision
+			for _, operation := range next.txn.Then {
+				o.revisions[operation.Key] = result.Revision
+			}
 			recordWrite(d, o, next.txn, result.Revision)
 		}
 	}
@@ -197,6 +202,14 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 	if next.why.Reason == v1.ReasonSynced && (writes || !o.applied(status)) {
 		status.Revision, status.AppliedGeneration, status.AppliedDigest = int64(o.revision), set.Generation, o.digest
 	}
+	var delivered delivery
+	if set.Spec.WaitFor != "" && next.why.Reason == v1.ReasonSynced {
+		delivered = o.readDelivery(ctx, d.Live, s)
+	}
+	if delivered.err != nil {
+		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
+	}
+	showVerdict(after, judge(set, next.why, delivered), o.digest)
 	return next.why.Reason, d.Report(ctx, set, after, &status.SyncStatus, next.why)
 }
 

@@ -11,5 +11,8 @@
 // succession.go decides which keys pass from one ConfigSet to the next, after a
 // rename or a restore.
 //
+// channel.go observes the ConfigChannel of spec.waitFor, and verdict.go turns that into
+// the conditions Reconciling and Stalled.
+//
 // cmd/operator calls Setup.
 package configset

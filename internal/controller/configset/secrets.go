@@ -3,8 +3,6 @@ package configset
 import (
 	"context"
 	"errors"
-	"fmt"
-	"io"
 	"maps"
 	"slices"
 	"strconv"
@@ -15,12 +13,12 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/exchange"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// readSecrets returns the values of spec.secretData. It writes the Secrets' versions to
-// digest, because a hash of their values could confirm a guess.
-func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest io.Writer) (map[string][]byte, configsync.Why) {
+// readSecrets returns the values of spec.secretData, and adds the Secrets to digest.
+func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest exchange.SourceDigest) (map[string][]byte, configsync.Why) {
 	values, secrets := map[string][]byte{}, map[string]*corev1.Secret{}
 	for _, key := range slices.Sorted(maps.Keys(set.Spec.SecretData)) {
 		entry := set.Spec.SecretData[key]
@@ -32,7 +30,7 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 				return nil, why
 			}
 			secrets[entry.Name] = secret
-			_, _ = fmt.Fprintf(digest, "%s %s\n", secret.UID, secret.ResourceVersion)
+			digest.AddSecret(string(secret.UID), secret.ResourceVersion)
 		}
 		value, ok := secret.Data[entry.Key]
 		if !ok {

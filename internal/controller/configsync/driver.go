@@ -57,6 +57,10 @@ type Kind struct {
 	// or the one that its label NameLabel names.
 	Cached    map[client.Object]cache.ByObject
 	NameLabel string
+	// Awaited, if set, is another kind to watch. A change of such an object triggers the
+	// resources of its namespace for which Awaits returns its name.
+	Awaited client.Object
+	Awaits  func(client.Object) string
 	// Delay is the time from a change in the store to the pass.
 	Delay time.Duration
 	// Level is the feature level that the kind needs, if that is above 4.
@@ -167,6 +171,11 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	for object := range d.kind.Cached {
 		sources = append(sources, source.Kind(own, object, handler.EnqueueRequestsFromMapFunc(d.triggered)))
 	}
+	if d.kind.Awaited != nil {
+		// As a Func, the source doesn't hold up the controller while its CRD is missing.
+		awaited := source.Kind(own, d.kind.Awaited, handler.EnqueueRequestsFromMapFunc(d.awaitedChanged))
+		sources = append(sources, source.Func(awaited.Start))
+	}
 	for _, s := range sources {
 		if err := c.Watch(s); err != nil {
 			return fmt.Errorf("watch: %w", err)
@@ -192,14 +201,24 @@ func (d *Driver) close() {
 }
 
 // clusterChanged drops the connection to a cluster, and returns the resources that name it.
-func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) (requests []reconcile.Request) {
-	key, list := client.ObjectKeyFromObject(cluster), d.kind.NewList()
+func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) []reconcile.Request {
+	key := client.ObjectKeyFromObject(cluster)
 	d.disconnect(key)
-	if d.Cache.List(ctx, list, client.UnsafeDisableDeepCopy) != nil {
+	return d.requestsFor(ctx, cache.AllNamespaces, func(resource client.Object) bool { return ClusterKey(resource, d.kind.Cluster(resource)) == key })
+}
+
+func (d *Driver) awaitedChanged(ctx context.Context, awaited client.Object) []reconcile.Request {
+	return d.requestsFor(ctx, awaited.GetNamespace(), func(resource client.Object) bool { return d.kind.Awaits(resource) == awaited.GetName() })
+}
+
+// requestsFor returns a request for each resource of a namespace that matches.
+func (d *Driver) requestsFor(ctx context.Context, namespace string, matches func(client.Object) bool) (requests []reconcile.Request) {
+	list := d.kind.NewList()
+	if d.Cache.List(ctx, list, client.InNamespace(namespace), client.UnsafeDisableDeepCopy) != nil {
 		return nil // The cache is starting, and will enqueue every resource.
 	}
 	_ = meta.EachListItem(list, func(item runtime.Object) error {
-		if object, ok := item.(client.Object); ok && ClusterKey(object, d.kind.Cluster(object)) == key {
+		if object, ok := item.(client.Object); ok && matches(object) {
 			requests = append(requests, reconcile.Request{NamespacedName: client.ObjectKeyFromObject(object)})
 		}
 		return nil

@@ -104,6 +104,8 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a channel through restarts and restores", k.channelMemory)
 	t.Run("a guarded channel", k.guardedChannel)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
+	t.Run("verdicts for deploy tools", k.verdicts)
+	t.Run("verdicts without polling", k.wokenByChannel)
 	t.Run("messages in history", k.messages)
 	t.Run("a password from Secret to Secret", k.password)
 	t.Run("a change of target", k.changedTarget)

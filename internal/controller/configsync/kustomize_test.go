@@ -12,7 +12,7 @@ import (
 )
 
 const otherReferences = `
-{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: remote}, spec: {cluster: {name: cfg, namespace: platform}}}
+{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: remote}, spec: {cluster: {name: cfg, namespace: platform}, waitFor: live}}
 ---
 {apiVersion: conclave.dev/v1, kind: ConfigExport, metadata: {name: db}, spec: {restart: [{kind: StatefulSet, name: db}, {kind: DaemonSet, name: logs}]}}
 ---
@@ -50,6 +50,7 @@ func TestKustomizeNamePrefixKeepsReferences(t *testing.T) {
 			`cluster: name: cfg namespace: platform `:                                 1,
 			`restart: - kind: Deployment name: x-app `:                                1,
 			`restart: - kind: StatefulSet name: x-db - kind: DaemonSet name: x-logs `: 1,
+			`waitFor: x-live`: 1,
 			`channel: x-live`:                                                         1,
 			`configMapRef: name: x-app `:                                              1,
 			`configMap: name: x-(reader-fallback|db)`:                                 2,

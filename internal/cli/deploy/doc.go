@@ -1,0 +1,7 @@
+// Package deploy holds the commands that serve deploy tools. Package cli adds them to the tree.
+//
+// They never contact a store, and change nothing in Kubernetes.
+//
+//	wait.go       wait, which follows a ConfigSet's verdict
+//	configset.go  reading a ConfigSet and its sources through kubectl
+package deploy

@@ -1,0 +1,51 @@
+//go:build unix
+
+package cli
+
+import (
+	"fmt"
+	"os"
+	"strings"
+	"testing"
+)
+
+// replayingKubectl prints the next line of "replies" for each get, and then repeats the last.
+// The tests of internal/controller/configsync run wait against a real API server and operator.
+const replayingKubectl = `#!/bin/sh
+case "$*" in *current-context) exit 1 ;; esac
+head -n 1 replies
+tail -n +2 replies > rest
+if [ -s rest ]; then mv rest replies; fi
+`
+
+func TestWaitJudgesTheKeysOfItsStart(t *testing.T) {
+	dir := t.TempDir()
+	t.Chdir(dir)
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	g := &guarded{t: t}
+	g.save("kubectl", replayingKubectl)
+	set := func(generation, observed int, value, reason string) string {
+		return fmt.Sprintf(`{"metadata": {"generation": %d}, "spec": {"waitFor": "live", "data": {"a": %q}}, "status": {"observedGeneration": %d, `+
+			`"conditions": [{"type": "Reconciling", "reason": %q, "message": %[4]q}]}}`, generation, value, observed, reason)
+	}
+	stale := set(2, 1, "x", "Delivered")
+	for _, c := range []struct {
+		replies []string
+		status  int
+		says    string
+	}{
+		{[]string{stale, stale, set(2, 2, "x", "KeysWithdrawn")}, exitWithdrawn, "KeysWithdrawn"},
+		{[]string{stale, set(3, 3, "reverted", "Delivered")}, exitWithdrawn, "Newer keys"},
+		{[]string{stale, set(3, 3, "x", "Delivered")}, exitOK, "Delivered"},
+		{[]string{stale, "cut off", set(2, 2, "x", "Delivered")}, exitOK, "will keep trying"},
+		{[]string{set(2, 2, "x", "KeysRefused")}, exitFailure, "KeysRefused"},
+		{[]string{"{}"}, exitFailure, "no spec.waitFor"},
+		{nil, exitNotFound, "doesn't exist"},
+	} {
+		g.save("replies", strings.Join(c.replies, "\n"))
+		g.want("wait configset/web", "", c.status, c.says)
+	}
+	g.save("replies", stale)
+	g.want("wait configset/web --timeout 200ms", "", exitFailure, "")
+	g.want("wait deployment/web", "", exitUsage, "write configset/NAME")
+}

@@ -1,0 +1,125 @@
+package configset
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// finalRefusals are the reasons of Ready that last until a person acts. The others may end
+// with the rest of the same deployment, as a missing ConfigMap or a taken prefix does.
+var finalRefusals = []string{
+	v1.ReasonSchemaViolation, v1.ReasonDataInvalid, v1.ReasonTooLarge, v1.ReasonKeysInTheWay,
+	v1.ReasonKeyNotSensitive, v1.ReasonForbidden, v1.ReasonStoreRefused,
+}
+
+// delivery is what the ConfigChannel of spec.waitFor has done with the ConfigSet's keys.
+type delivery struct {
+	// err says why the other fields are void.
+	err error
+	// channel is nil if the ConfigChannel doesn't exist.
+	channel *v1.ConfigChannel
+	// seen is set if the channel's status was written after the keys.
+	seen bool
+	// inStable and inCandidate say whether the stable release, and that of the last rollout, have the keys' content.
+	inStable, inCandidate bool
+}
+
+// judge returns the reason and message of Reconciling and Stalled, or the zero value if the
+// ConfigSet has neither. d counts only if ready says that the store has the keys.
+func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
+	name := set.Spec.WaitFor
+	switch {
+	case name == "", ready.Reason == v1.ReasonReplaced:
+		return configsync.Why{}
+	case slices.Contains(finalRefusals, ready.Reason):
+		return configsync.Because(v1.ReasonKeysRefused, "%s", ready.Message)
+	case ready.Reason != v1.ReasonSynced:
+		// Ready's message may hold a network error, which differs in each pass.
+		return configsync.Because(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
+	case d.err != nil:
+		return configsync.Because(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v", name, d.err)
+	case d.channel == nil:
+		return configsync.Because(v1.ReasonChannelMissing, "ConfigChannel %s doesn't exist. Create it, or correct spec.waitFor.", name)
+	case !covers(d.channel, set):
+		return configsync.Because(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
+			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
+	case !d.seen:
+		return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name)
+	case d.inStable && !d.otherKeysAreRollingOut():
+		return configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name)
+	case d.inCandidate && withdrawnForGood(&d.channel.Status):
+		return configsync.Because(v1.ReasonKeysWithdrawn, "ConfigChannel %s: %s", name, readyMessage(d.channel))
+	}
+	return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
+}
+
+// otherKeysAreRollingOut reports whether readers still get other content, as just after a revert.
+func (d delivery) otherKeysAreRollingOut() bool {
+	r := d.channel.Status.Rollout
+	return r != nil && r.State == string(store.RolloutRunning) && !d.inCandidate
+}
+
+// withdrawnForGood reports whether a deploy tool should give up on the channel's last rollout.
+func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
+	r := status.Rollout
+	if r == nil || r.Digest != status.Digest {
+		return false // The channel has newer keys, so another rollout follows.
+	}
+	return r.State == string(store.RolloutWithdrawn) || r.State == string(store.RolloutUndone)
+}
+
+// covers reports whether a channel rolls out all keys of a ConfigSet.
+func covers(channel *v1.ConfigChannel, set *v1.ConfigSet) bool {
+	sameCluster := configsync.ClusterKey(channel, channel.Spec.Cluster) == configsync.ClusterKey(set, set.Spec.Cluster)
+	sameNamespace := cmp.Or(channel.Spec.Namespace, channel.Namespace) == storeNamespace(set)
+	return sameCluster && sameNamespace && strings.HasPrefix(set.Spec.Prefix, channel.Spec.Prefix)
+}
+
+func readyMessage(channel *v1.ConfigChannel) string {
+	ready := meta.FindStatusCondition(channel.Status.Conditions, v1.ConditionReady)
+	if ready == nil {
+		return "It has no status yet."
+	}
+	return ready.Message
+}
+
+// showVerdict writes judge's result to a status whose observedGeneration is still that of the pass before.
+// digest describes the sources, and is empty if there are none or they weren't read.
+func showVerdict(set *v1.ConfigSet, verdict configsync.Why, digest string) {
+	status := &set.Status
+	if verdict.Reason == "" {
+		status.ObservedDigest, status.FirstDigest = "", ""
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionReconciling)
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionStalled)
+		return
+	}
+	status.ObservedDigest = digest
+	if status.ObservedGeneration != set.Generation || status.FirstDigest == "" {
+		status.FirstDigest = digest
+	}
+
+	// Sources that change in place raise no generation. A deploy tool would apply their revert,
+	// read Stalled before the operator has noticed, and fail the revert.
+	changedInPlace := digest != status.FirstDigest
+	keysFailed := verdict.Reason == v1.ReasonKeysWithdrawn || verdict.Reason == v1.ReasonKeysRefused
+	stalled := keysFailed && !changedInPlace || verdict.Reason == v1.ReasonChannelMismatch
+	reconciling := !stalled && verdict.Reason != v1.ReasonDelivered
+	setCondition(set, v1.ConditionReconciling, reconciling, verdict)
+	setCondition(set, v1.ConditionStalled, stalled, verdict)
+}
+
+func setCondition(set *v1.ConfigSet, name string, holds bool, why configsync.Why) {
+	condition := metav1.Condition{Type: name, Status: metav1.ConditionFalse, Reason: why.Reason, Message: why.Message, ObservedGeneration: set.Generation}
+	if holds {
+		condition.Status = metav1.ConditionTrue
+	}
+	meta.SetStatusCondition(&set.Status.Conditions, condition)
+}

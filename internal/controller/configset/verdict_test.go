@@ -1,0 +1,75 @@
+package configset
+
+import (
+	"errors"
+	"testing"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+func TestTheVerdictFollowsTheChannel(t *testing.T) {
+	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/db/", WaitFor: "live"}}
+	for _, c := range []struct {
+		name, state, want string
+		change            func(*delivery)
+	}{
+		{"running", "running", "Delivering", func(*delivery) {}},
+		{"completed", "completed", "Delivered", func(d *delivery) { d.inStable = true }},
+		{"withdrawn", "withdrawn", "KeysWithdrawn", func(*delivery) {}},
+		{"undone", "undone", "KeysWithdrawn", func(*delivery) {}},
+		{"a fix after a withdrawal", "withdrawn", "Delivering", func(d *delivery) { d.inCandidate = false }},
+		{"a fix by another ConfigSet", "withdrawn", "Delivering", func(d *delivery) { d.channel.Status.Digest = "newer" }},
+		{"a revert after a withdrawal", "withdrawn", "Delivered", func(d *delivery) { d.inStable, d.inCandidate = true, false }},
+		{"a revert during a rollout", "running", "Delivering", func(d *delivery) { d.inStable, d.inCandidate = true, false }},
+		{"another ConfigSet's rollout", "running", "Delivered", func(d *delivery) { d.inStable = true }},
+		{"another ConfigSet's withdrawal", "withdrawn", "Delivered", func(d *delivery) { d.inStable = true }},
+		{"a stale status", "completed", "Delivering", func(d *delivery) { d.inStable, d.seen = true, false }},
+		{"a failed read", "withdrawn", "Delivering", func(d *delivery) { d.err = errors.New("timeout") }},
+		{"no channel", "", "ChannelMissing", func(d *delivery) { d.channel = nil }},
+		{"a narrower prefix", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Prefix = "app/db/x/" }},
+		{"another cluster", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Cluster.Name = "other" }},
+		{"another namespace", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Namespace = "other" }},
+	} {
+		d := delivery{channel: &v1.ConfigChannel{Spec: v1.ConfigChannelSpec{Prefix: "app/"}}, seen: true, inCandidate: true}
+		d.channel.Status.Rollout = &v1.ChannelRollout{State: c.state}
+		c.change(&d)
+		if got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
+			t.Errorf("%s: got %s (%s), want %s", c.name, got.Reason, got.Message, c.want)
+		}
+	}
+	for ready, want := range map[string]string{"SchemaViolation": "KeysRefused", "ConfigMapMissing": "Delivering", "StoreUnavailable": "Delivering", "Replaced": ""} {
+		if got := judge(set, configsync.Why{Reason: ready}, delivery{}); got.Reason != want {
+			t.Errorf("Ready is %s: got %q, want %q", ready, got.Reason, want)
+		}
+	}
+}
+
+func TestOnlyAGenerationsFirstContentStalls(t *testing.T) {
+	set := new(v1.ConfigSet)
+	for i, pass := range []struct {
+		generation           int64
+		digest, reason, want string
+	}{
+		{1, "", "Delivering", "Reconciling"},
+		{1, "a", "KeysWithdrawn", "Stalled"},
+		{2, "b", "Delivered", ""},
+		{2, "", "Delivering", "Reconciling"},
+		{2, "c", "KeysWithdrawn", "Reconciling"},
+		{2, "d", "KeysRefused", "Reconciling"},
+		{3, "d", "KeysRefused", "Stalled"},
+		{3, "e", "ChannelMismatch", "Stalled"},
+		{4, "e", "", ""},
+	} {
+		set.Generation = pass.generation
+		showVerdict(set, configsync.Why{Reason: pass.reason}, pass.digest)
+		set.Status.ObservedGeneration = pass.generation
+		for _, name := range []string{v1.ConditionReconciling, v1.ConditionStalled} {
+			if got := meta.IsStatusConditionTrue(set.Status.Conditions, name); got != (name == pass.want) {
+				t.Errorf("pass %d: %s is %t", i, name, got)
+			}
+		}
+	}
+}

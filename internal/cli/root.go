@@ -115,7 +115,7 @@ func addCommands(env *command.Env, root *cobra.Command) {
 	group("Key", getCommand(env), putCommand(env), patchCommand(env), editCommand(env), deleteCommand(env), txnCommand(env), listCommand(env), watchCommand(env))
 	group("History", logCommand(env), historyCommand(env), diffCommand(env), revertCommand(env), rollbackCommand(env), releaseCommand(env), purgeCommand(env))
 	group("Delivery", renderCommand(env), agentCommand(env), consulCommand(env), rollouts.ReadersCommand(env), transfer.ExportCommand(env), transfer.ImportCommand(env))
-	group("Rollout", rollouts.ChannelCommand(env), rollouts.Command(env), deploy.WaitCommand(env))
+	group("Rollout", rollouts.ChannelCommand(env), rollouts.Command(env), deploy.ProtectCommand(env), deploy.WaitCommand(env))
 	group("Access", contextCommand(env), loginCommand(env), logoutCommand(env), access.WhoamiCommand(env), access.CanICommand(env), access.Command(env))
 	group("Store", schemaCommand(env), checkCommand(env), settingsCommand(env), usageCommand(env), consoleCommand(env))
 	group("Cluster", statusCommand(env), members.Command(env), backup.Command(env))

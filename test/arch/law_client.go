@@ -61,5 +61,6 @@ var clientSide = Law{
 	},
 	"internal/cli/backup":     {May: []string{"./pkg/config"}},
 	"internal/cli/localproxy": {Never: []Ban{{project, "it forwards requests and holds no credential"}}},
+	"internal/cli/protect":    {May: []string{"go.yaml.in/yaml/v3"}},
 	"internal/cli/login":      {May: []string{"golang.org/x/oauth2", "golang.org/x/sys/windows"}},
 }

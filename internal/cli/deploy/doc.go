@@ -2,6 +2,7 @@
 //
 // They never contact a store, and change nothing in Kubernetes.
 //
+//	protect.go    protect, whose work is in package protect
 //	wait.go       wait, which follows a ConfigSet's verdict
 //	configset.go  reading a ConfigSet and its sources through kubectl
 package deploy

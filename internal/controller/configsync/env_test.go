@@ -106,6 +106,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
 	t.Run("verdicts for deploy tools", k.verdicts)
 	t.Run("verdicts without polling", k.wokenByChannel)
+	t.Run("a protected chart", k.protectedChart)
 	t.Run("messages in history", k.messages)
 	t.Run("a password from Secret to Secret", k.password)
 	t.Run("a change of target", k.changedTarget)

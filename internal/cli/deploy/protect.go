@@ -1,0 +1,167 @@
+package deploy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/protect"
+)
+
+type protectOptions struct {
+	settings         protect.Settings
+	file, out, check string
+	force            bool
+}
+
+// ProtectCommand returns the command "protect".
+func ProtectCommand(env *command.Env) *cobra.Command {
+	o := &protectOptions{file: "-"}
+	cmd := &cobra.Command{
+		Use:   "protect [FILE]",
+		Short: "Generate the resources and the patch that protect an existing chart",
+		Long: `Read an application's manifests from FILE or standard input, and write a folder with
+resources that roll out its ConfigMaps, and a patch that points its pods at the exported
+copies. The command contacts no cluster. It prints a line for each workload, and the next steps.
+
+You may edit the files. The command replaces an edited file only with --force.
+Here, -n is the application's Kubernetes namespace; the default is that of the manifests.
+
+--check writes nothing. If the manifests need other resources or another patch than the folder
+was generated with, it prints the difference and exits with status 1.`,
+		Example: `  helm template web ./chart -n shop | conclave protect --raftcluster cfg --name web --out conclave/
+  helm template web ./chart -n shop | conclave protect --check conclave/`,
+		RunE: command.RunE(env, runProtect, o, &o.file),
+	}
+	flags := cmd.Flags()
+	flags.StringVar(&o.settings.RaftCluster, "raftcluster", "", "RaftCluster that stores the keys, as `[NAMESPACE/]NAME`")
+	flags.StringVar(&o.settings.Name, "name", "", "name of the ConfigSet, the ConfigChannel and their prefix")
+	flags.StringSliceVar(&o.settings.Skip, "skip", nil, "comma-separated `NAMES` of ConfigMaps to leave unprotected")
+	flags.StringVar(&o.out, "out", "", "`FOLDER` to write")
+	flags.BoolVar(&o.force, "force", false, "replace edited files")
+	flags.StringVar(&o.check, "check", "", "`FOLDER` to compare with the manifests")
+	for _, name := range []string{"raftcluster", "name", "skip", "out", "force"} {
+		cmd.MarkFlagsMutuallyExclusive("check", name)
+	}
+	return cmd
+}
+
+func runProtect(_ context.Context, env *command.Env, o *protectOptions) error {
+	env.WarnIgnored("protect contacts no cluster", "endpoint", "cluster", "context", "kubeconfig", "service-account", "timeout")
+	settings, err := o.chooseSettings(env)
+	if err != nil {
+		return err
+	}
+	if o.file == "-" && command.IsTerminal(env.Stdin) {
+		return errors.New("the manifests are missing; name a FILE, or pipe in the output of helm template or kubectl kustomize")
+	}
+	in, err := env.ReadInput(o.file, "manifests", protect.MaxInputBytes)
+	if err != nil {
+		return err
+	}
+	manifests, err := protect.Read(in.Name, in.Data)
+	if err != nil {
+		return err
+	}
+	plan, err := protect.NewPlan(manifests, settings)
+	if err != nil {
+		return err
+	}
+	env.Connected = true
+	if o.check != "" {
+		return checkFolder(env, plan, o.check)
+	}
+	if err := plan.Write(o.out, o.force); err != nil {
+		return err
+	}
+	for _, warning := range plan.Warnings {
+		env.Warnf("%s", warning)
+	}
+	return env.Show(plan.Findings, func() error {
+		for _, finding := range plan.Findings {
+			fmt.Fprintln(env.Stdout, finding)
+		}
+		_, err := fmt.Fprint(env.Stdout, nextSteps(plan, o.out))
+		return err
+	})
+}
+
+func (o *protectOptions) chooseSettings(env *command.Env) (protect.Settings, error) {
+	if o.check != "" {
+		env.WarnIgnored("--check uses the flags that the folder was generated with", "namespace")
+		return protect.ReadSettings(o.check)
+	}
+	settings := o.settings
+	if o.out == "" {
+		return settings, errors.New("name a folder with --out or --check")
+	}
+	settings.Namespace = env.Kubectl().Namespace
+	return settings, settings.Validate()
+}
+
+func checkFolder(env *command.Env, plan *protect.Plan, dir string) error {
+	drift, err := plan.Check(dir)
+	if err != nil {
+		return err
+	}
+	for _, path := range drift.Edited {
+		env.Notef("the edits in %s aren't checked", path)
+	}
+	if drift.Diff == "" {
+		return env.ShowLine(drift, dir, "fits the manifests")
+	}
+	err = env.Show(drift, func() error {
+		_, err := fmt.Fprint(env.Stdout, drift.Diff)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	s := plan.Settings
+	flags := fmt.Sprintf("--raftcluster %s --name %s --out %s%s", s.RaftCluster, s.Name, command.ShellWord(dir), namespaceFlag(s.Namespace))
+	if len(s.Skip) > 0 {
+		flags += " --skip " + command.ShellWord(strings.Join(s.Skip, ","))
+	}
+	return fmt.Errorf("the manifests have outgrown %s; pipe them into: %s protect %s", dir, env.ProgramName(), flags)
+}
+
+func namespaceFlag(namespace string) string {
+	if namespace == "" {
+		return ""
+	}
+	return " -n " + namespace
+}
+
+const steps = `
+To move in, while the application runs:
+  kubectl apply -f {resources}
+  kubectl wait --for=condition=Ready -f {resources} --timeout=3m
+Then add the patch, and keep it in every later deployment:
+  Helm 3              helm upgrade ... --post-renderer {script}
+  Helm 4              helm plugin install {folder} && helm upgrade ... --post-renderer conclave-{name}
+  kustomize, Argo CD  list {folder} under components
+  Flux's HelmRelease  copy {flux} into its spec
+The ConfigMaps change in place, so your deploy tool gets no verdict. After each change, run:
+  kubectl conclave wait configset/{name}{namespace} --timeout 30m
+To move out, deploy without the patch, wait for the new pods, and run:
+  kubectl delete -f {resources}
+`
+
+func nextSteps(plan *protect.Plan, dir string) string {
+	path := func(file string) string {
+		joined := filepath.Join(dir, file)
+		if filepath.IsLocal(joined) {
+			joined = "./" + joined // Helm would look for a bare name in PATH.
+		}
+		return command.ShellWord(joined)
+	}
+	return strings.NewReplacer(
+		"{resources}", path(protect.ResourcesFile), "{script}", path(protect.ScriptFile), "{flux}", path(protect.FluxFile),
+		"{folder}", path(""), "{name}", plan.Settings.Name, "{namespace}", namespaceFlag(plan.Namespace),
+	).Replace(steps)
+}

@@ -1,0 +1,109 @@
+package protect
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+var settings = Settings{Name: "shop", RaftCluster: "cfg"}
+
+const small = `{apiVersion: v1, kind: ConfigMap, metadata: {name: files}, data: {a: b}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 2,
+  template: {metadata: {}, spec: {containers: [{args: []}], volumes: [{configMap: {name: files}}]}}}}
+`
+
+func planOf(text string, s Settings) (*Plan, error) {
+	m, err := Read("input", []byte(text))
+	if err != nil {
+		return nil, err
+	}
+	return NewPlan(m, s)
+}
+
+// outcome describes a plan or its error.
+func outcome(text string, s Settings) string {
+	plan, err := planOf(text, s)
+	if err != nil {
+		return err.Error()
+	}
+	return fmt.Sprint(plan.Findings, plan.Warnings, plan.Patches)
+}
+
+func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(small) }
+
+func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
+	const protected = "[Deployment/web: protected with a trial] []"
+	configMap, deployment, _ := strings.Cut(small, "---")
+	var manyUsers, manyConfigMaps strings.Builder
+	for i := range maxConfigMaps + 1 {
+		manyUsers.WriteString("---" + strings.ReplaceAll(deployment, "web", fmt.Sprint("web", i)))
+		manyConfigMaps.WriteString("---\n" + edited("web", fmt.Sprint("web", i), "files", fmt.Sprint("files", i)))
+	}
+	for _, c := range []struct{ input, want string }{
+		{small, protected},
+		{"\ufeff---\r\n# empty\r\n---\r\n" + edited("\n", "\r\n"), protected},
+		{"{kind: List, items: [" + edited("---", ",") + "]}", protected},
+		{edited("a: b", "8080: b"), protected},
+		{edited("name: files}, ", "name: files, namespace: pay}, "), protected},
+		{edited("volumes: [", "volumes: [null, "), "/volumes/1/configMap/name files files-live"},
+		{edited("files", strings.Repeat("x", 70)), " " + strings.Repeat("x", 51) + "-"},
+
+		{edited("Deployment", "DaemonSet"), "without a trial, because a DaemonSet"},
+		{edited("replicas: 2", "strategy: {type: Recreate}"), "without a trial, because its strategy is Recreate"},
+		{edited("replicas: 2", "strategy: {rollingUpdate: {maxSurge: 0}}"), "maxSurge is 0"},
+		{edited("replicas: 2", "strategy: {rollingUpdate: {maxSurge: 100%}}"), protected},
+		{edited("replicas: 2", "replicas: 0"), "not protected, because it has no replicas"},
+		{edited("replicas: 2", "paused: true"), "it is paused"},
+		{edited("replicas: 2", "updateStrategy: {type: OnDelete}"), "OnDelete"},
+		{edited("replicas: 2", "updateStrategy: {rollingUpdate: {partition: 1}}"), "partition"},
+		{edited("apps/", "batch/", "Deployment", "Job"), "Job/web: not protected"},
+
+		{edited("a: b", ""), "files: it is empty"},
+		{edited("name: files}, ", "name: files, annotations: {helm.sh/hook: test}}, "), "files: it is a hook"},
+		{edited("args: []", "args: [--configmap=$(NS)/files]"), "through the API"},
+		{edited("args: []", "args: [--watch-config, --config-map, files]"), "through the API"},
+		{edited("args: []", "args: [files, --name=files, --config=/etc/files]"), protected},
+		{deployment, "files: it isn't among the manifests"},
+		{configMap + manyUsers.String(), "33 workloads use it"},
+		{small + "---\n" + strings.ReplaceAll(configMap, "files", "files-live"), "has the name of its copy"},
+
+		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a, checksum/secret: b, config-hash: c, git-sha: d, rollme: e}}"),
+			"removes checksum/config, config-hash, rollme] []"},
+		{edited("metadata: {}", "metadata: {annotations: {checksum: a}}", "volumes: [", "volumes: [{secret: {secretName: s}}, "), "uses a Secret"},
+		{edited("volumes: [", "volumes: [{configMap: {name: other}}, "), "no restart: other"},
+		{edited("name: web", `name: web, annotations: {reloader.stakater.com/auto: "true"}`), "Reloader restarts it"},
+
+		{"", "input has no manifests"},
+		{"Error: no such chart", "line 1: this is no Kubernetes manifest"},
+		{small + "---\n- a list", "line 6: this is no Kubernetes manifest"},
+		{"a: [", "helm template"},
+		{edited("replicas: 2", "replicas: two"), "malformed (line 3"},
+		{configMap, "nothing to protect"},
+		{small + "---" + deployment, "Deployment/web twice"},
+		{small + "---\n" + configMap, "ConfigMap/files twice"},
+		{edited("files", "files-7g4h9mk2tb"), "kustomize's hash"},
+		{edited("files}}]", "files-live}}]"), "before the patch"},
+		{manyConfigMaps.String(), "these are 33, 33 and"},
+		{edited("a: b", "a: "+strings.Repeat("x", maxBytes)), "--skip files"},
+	} {
+		if got := outcome(c.input, settings); !strings.Contains(got, c.want) {
+			t.Errorf("%.400s\ngot %.400s\nwant %s", c.input, got, c.want)
+		}
+	}
+}
+
+func TestSettingsSelectObjects(t *testing.T) {
+	in := func(namespace string) string { return edited("metadata: {name", "metadata: {namespace: "+namespace+", name") }
+	for want, s := range map[string]Settings{
+		"span the Kubernetes namespaces a, b": {},
+		"it is in namespace a Deployment/web: protected with": {Namespace: "b"},
+		"--skip names it": {Namespace: "a", Skip: []string{"files"}},
+		`no ConfigMap "typo"`: {Namespace: "a", Skip: []string{"typo"}},
+	} {
+		if got := outcome(in("a")+"---\n"+in("b"), s); !strings.Contains(got, want) {
+			t.Errorf("%+v: got %s, want %s", s, got, want)
+		}
+	}
+}

@@ -1,0 +1,214 @@
+package protect
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// workload is the part of an object with a pod template that a plan depends on.
+type workload struct {
+	Kind     string
+	Metadata metadata
+	Spec     struct {
+		Replicas       *int
+		Paused         bool
+		Strategy       strategy
+		UpdateStrategy strategy `yaml:"updateStrategy"`
+		Template       struct {
+			Metadata metadata
+			Spec     pod
+		}
+	}
+}
+
+type strategy struct {
+	Type          string
+	RollingUpdate struct {
+		MaxSurge  string `yaml:"maxSurge"`
+		Partition int
+	} `yaml:"rollingUpdate"`
+}
+
+// The lists hold pointers, because the decoder would drop a null item, and so shift the indexes of a patch.
+type pod struct {
+	InitContainers []*container `yaml:"initContainers"`
+	Containers     []*container
+	Volumes        []*volume
+}
+
+type container struct {
+	Command, Args []string
+	EnvFrom       []*envSource `yaml:"envFrom"`
+	Env           []*variable
+}
+
+type envSource struct {
+	ConfigMap *named `yaml:"configMapRef"`
+	Secret    *named `yaml:"secretRef"`
+}
+
+type variable struct {
+	From struct {
+		ConfigMap *named `yaml:"configMapKeyRef"`
+		Secret    *named `yaml:"secretKeyRef"`
+	} `yaml:"valueFrom"`
+}
+
+type volume struct {
+	Source    fileSource `yaml:",inline"`
+	Projected struct{ Sources []*fileSource }
+}
+
+type fileSource struct {
+	ConfigMap *named `yaml:"configMap"`
+	Secret    *named
+}
+
+type named struct{ Name string }
+
+// present yields the items that aren't null, with their indexes.
+func present[T any](items []*T) iter.Seq2[int, *T] {
+	return func(yield func(int, *T) bool) {
+		for i, item := range items {
+			if item != nil && !yield(i, item) {
+				return
+			}
+		}
+	}
+}
+
+// reference is a ConfigMap's name, and the JSON pointer to it.
+type reference struct{ name, pointer string }
+
+// references are what a pod template takes from ConfigMaps and Secrets.
+type references struct {
+	configMaps []reference
+	hasSecret  bool
+}
+
+func (r *references) add(configMap, secret *named, pointer string) {
+	if configMap != nil {
+		r.configMaps = append(r.configMaps, reference{configMap.Name, "/spec/template/spec/" + pointer + "/name"})
+	}
+	if secret != nil {
+		r.hasSecret = true
+	}
+}
+
+func (r *references) addContainers(field string, containers []*container) {
+	for i, c := range present(containers) {
+		for j, from := range present(c.EnvFrom) {
+			r.add(from.ConfigMap, from.Secret, fmt.Sprintf("%s/%d/envFrom/%d/configMapRef", field, i, j))
+		}
+		for j, v := range present(c.Env) {
+			r.add(v.From.ConfigMap, v.From.Secret, fmt.Sprintf("%s/%d/env/%d/valueFrom/configMapKeyRef", field, i, j))
+		}
+	}
+}
+
+func (w *workload) references() (r references) {
+	spec := &w.Spec.Template.Spec
+	r.addContainers("initContainers", spec.InitContainers)
+	r.addContainers("containers", spec.Containers)
+	for i, v := range present(spec.Volumes) {
+		r.add(v.Source.ConfigMap, v.Source.Secret, fmt.Sprintf("volumes/%d/configMap", i))
+		for j, source := range present(v.Projected.Sources) {
+			r.add(source.ConfigMap, source.Secret, fmt.Sprintf("volumes/%d/projected/sources/%d/configMap", i, j))
+		}
+	}
+	return r
+}
+
+// configMapNames returns the ConfigMaps that the pods refer to, sorted and each once.
+func (w *workload) configMapNames() (names []string) {
+	for _, r := range w.references().configMaps {
+		names = append(names, r.name)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+func (w *workload) String() string { return w.Kind + "/" + w.Metadata.Name }
+
+// whyNoVerdict says why the workload's pods can't judge a change, or returns "".
+func (w *workload) whyNoVerdict() string {
+	switch spec := &w.Spec; {
+	case w.Kind == "Job" || w.Kind == "CronJob":
+		return "a Job can't judge a change"
+	case w.Kind == "Rollout":
+		return "Argo Rollouts judges its updates"
+	case w.Metadata.isHook():
+		return "it is a hook"
+	case spec.Paused:
+		return "it is paused"
+	case spec.Replicas != nil && *spec.Replicas == 0:
+		return "it has no replicas"
+	case spec.UpdateStrategy.Type == "OnDelete":
+		return "its strategy is OnDelete"
+	case spec.UpdateStrategy.RollingUpdate.Partition > 0:
+		return "its update has a partition"
+	}
+	return ""
+}
+
+// whyNoTrial says why the operator will run no trial pod, or returns "".
+func (w *workload) whyNoTrial() string {
+	switch update := &w.Spec.Strategy; {
+	case w.Kind != "Deployment":
+		return "a " + w.Kind + " allows no extra pod"
+	case update.Type == "Recreate":
+		return "its strategy is Recreate"
+	case strings.TrimSuffix(update.RollingUpdate.MaxSurge, "%") == "0":
+		return "its maxSurge is 0"
+	}
+	return ""
+}
+
+// configFlag matches a flag such as --configmap=NAMESPACE/NAME, whose value is no absolute path.
+var configFlag = regexp.MustCompile(`(?i)(?:^|\s)-[-\w.]*(?:config|\bcm\b)[-\w.]*[=\s]+["']?([^-/.\s"'][^\s"']*)`)
+
+// namesInArguments returns the values of the flags that may name a ConfigMap.
+func (w *workload) namesInArguments() (names []string) {
+	spec := &w.Spec.Template.Spec
+	for _, c := range present(slices.Concat(spec.InitContainers, spec.Containers)) {
+		line := strings.Join(slices.Concat(c.Command, c.Args), " ")
+		for _, match := range configFlag.FindAllStringSubmatch(line, -1) {
+			names = append(names, path.Base(match[1]))
+		}
+	}
+	return names
+}
+
+var (
+	// rollme is the name that Helm's manual gives to an annotation that changes with each upgrade.
+	checksumName = regexp.MustCompile(`(?i)checksum|(config|configmap|cm)[-_./]?(hash|sha\d*)$|^rollme$`)
+	secretName   = regexp.MustCompile(`(?i)secret[^/]*$`)
+)
+
+// checksums returns the pod annotations that restart the pods when the configuration changes.
+// It leaves out those named for a Secret, because nothing else would restart the pods for that.
+func (w *workload) checksums() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(w.Spec.Template.Metadata.Annotations)) {
+		if checksumName.MatchString(name) && !secretName.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// reloaderAnnotation returns the annotation by which Reloader restarts the pods for a ConfigMap, or "".
+func (w *workload) reloaderAnnotation() string {
+	for _, name := range []string{"reloader.stakater.com/auto", "configmap.reloader.stakater.com/auto", "configmap.reloader.stakater.com/reload"} {
+		value := cmp.Or(w.Metadata.Annotations[name], w.Spec.Template.Metadata.Annotations[name])
+		if value != "" && value != "false" {
+			return name
+		}
+	}
+	return ""
+}

@@ -53,8 +53,11 @@ jwksURL: ""
 
 prometheus:
   # The Prometheus that runs the checks of all ConfigChannels, such as
-  # http://prometheus-operated.monitoring:9090. The operator sends no credentials.
+  # http://prometheus-operated.monitoring:9090.
   url: ""
+  # A Secret in the operator's namespace with credentials for it. Its keys are ca.crt,
+  # token, username, password or header.NAME. Every ConfigChannel queries with them.
+  secretName: ""
 
 log:
   # json or text

@@ -31,6 +31,7 @@ type options struct {
 	restarts        bool
 	jwksURL         string
 	prometheusURL   string
+	prometheusDir   string
 	logFormat       string
 	logLevel        slog.Level
 	showVersion     bool
@@ -54,6 +55,7 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	flags.BoolVar(&o.restarts, "restart-workloads", false, "let ConfigExports restart workloads of their namespace, and run trial pods")
 	flags.StringVar(&o.jwksURL, "jwks-url", "", "https URL of the keys that sign ServiceAccount tokens; empty to ask the API server, then the issuer")
 	flags.StringVar(&o.prometheusURL, "prometheus-url", "", "URL of the Prometheus that runs the checks of all ConfigChannels, such as http://prometheus.monitoring:9090")
+	flags.StringVar(&o.prometheusDir, "prometheus-secret-dir", "", "directory with credentials for that Prometheus, in the files ca.crt, token, username, password or header.NAME")
 	flags.StringVar(&o.logFormat, "log-format", "json", "log format: json or text")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
 	flags.BoolVar(&o.showVersion, "version", false, "print the version and exit")
@@ -107,6 +109,9 @@ func (o options) validate() error {
 	if u, err := url.Parse(o.prometheusURL); o.prometheusURL != "" &&
 		(err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.ContainsAny(o.prometheusURL, "?#")) {
 		errs = append(errs, errors.New("--prometheus-url must be an http or https URL without credentials or query, such as http://prometheus.monitoring:9090"))
+	}
+	if o.prometheusDir != "" && o.prometheusURL == "" {
+		errs = append(errs, errors.New("--prometheus-secret-dir needs --prometheus-url"))
 	}
 	if o.logFormat != "json" && o.logFormat != "text" {
 		errs = append(errs, fmt.Errorf("--log-format %q is neither json nor text", o.logFormat))

@@ -108,7 +108,8 @@ func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
 		return nil, fmt.Errorf("set up the controller: %w", err)
 	}
 	shared := configsync.Options{Namespaces: o.namespaces}
-	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts), configchannel.Setup(mgr, shared, o.prometheusURL)); err != nil {
+	checks := configchannel.PrometheusOptions{URL: o.prometheusURL, SecretDir: o.prometheusDir}
+	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts), configchannel.Setup(mgr, shared, checks)); err != nil {
 		return nil, fmt.Errorf("set up the configuration controllers: %w", err)
 	}
 	if err := controller.RegisterMetrics(mgr); err != nil {

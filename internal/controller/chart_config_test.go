@@ -49,3 +49,16 @@ func TestAnUpgradeWithOldValuesAddsTheConfigKinds(t *testing.T) {
 		}
 	}
 }
+
+func TestChartMountsTheSecretForPrometheus(t *testing.T) {
+	tier.CI(t)
+	rendered := mustHelm(t, "template", "rel", chartDir, "--set", "prometheus.url=https://prometheus.test,prometheus.secretName=login")
+	pod := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec
+	volume, mount := pod.Volumes[0], pod.Containers[0].VolumeMounts[0]
+	if volume.Secret.SecretName != "login" || mount.Name != volume.Name || !slices.Contains(pod.Containers[0].Args, "--prometheus-secret-dir="+mount.MountPath) {
+		t.Errorf("the operator's pod is %v", pod.String())
+	}
+	if out, _ := run(t, os.Getenv(helmVariable), "template", chartDir, "--set", "prometheus.secretName=login"); !strings.Contains(out, "needs prometheus.url") {
+		t.Errorf("without a URL: %.200s", out)
+	}
+}

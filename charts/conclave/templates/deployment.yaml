@@ -55,6 +55,10 @@ spec:
             {{- with (.Values.prometheus).url }}
             - {{ printf "--prometheus-url=%s" . | quote }}
             {{- end }}
+            {{- if (.Values.prometheus).secretName }}
+            {{- $_ := required "prometheus.secretName needs prometheus.url" .Values.prometheus.url }}
+            - --prometheus-secret-dir=/etc/conclave/prometheus
+            {{- end }}
             {{- with .Values.watchNamespaces }}
             - {{ printf "--watch-namespaces=%s" (join "," .) | quote }}
             {{- end }}
@@ -97,6 +101,18 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: ["ALL"]
+      {{- with (.Values.prometheus).secretName }}
+          volumeMounts:
+            - name: prometheus
+              mountPath: /etc/conclave/prometheus
+              readOnly: true
+      volumes:
+        - name: prometheus
+          secret:
+            secretName: {{ . | quote }}
+            # A missing Secret stops only the checks, not the operator.
+            optional: true
+      {{- end }}
       {{- with .Values.nodeSelector }}
       nodeSelector:
         {{- toYaml . | nindent 8 }}

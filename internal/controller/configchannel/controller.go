@@ -22,12 +22,12 @@ import (
 
 const channelLevel = 5
 
-// Setup adds the ConfigChannel controller to a manager. Checks go to prometheusURL, which may be empty.
-func Setup(mgr manager.Manager, options configsync.Options, prometheusURL string) error {
+// Setup adds the ConfigChannel controller to a manager.
+func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOptions) error {
 	if err := registerMetrics(); err != nil {
 		return err
 	}
-	c := &controller{prometheus: newPrometheus(prometheusURL), memories: map[client.ObjectKey]*memory{}}
+	c := &controller{prometheus: newPrometheus(server), memories: map[client.ObjectKey]*memory{}}
 	return configsync.Setup(mgr, options, configsync.Kind{
 		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Pass: c.pass, Level: channelLevel, Measure: measure,
 		NewList: func() client.ObjectList { return new(v1.ConfigChannelList) },

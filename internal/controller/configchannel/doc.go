@@ -10,7 +10,7 @@
 //	decision/      the decision, without clock or I/O
 //	withdrawn.go   the warning that a rollout brings withdrawn changes back
 //	checks.go      running rounds of checks
-//	prometheus.go  one query
+//	prometheus.go  one query; prometheus_secret.go has its credentials
 //	metrics.go     the status metric
 //
 // Command operator calls it.

@@ -2,6 +2,7 @@ package configchannel
 
 import (
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -21,20 +22,39 @@ const (
 	maxReplyBytes = 1 << 20
 )
 
-// prometheus is the one server that checks query.
-type prometheus struct {
-	queryURL string
-	client   *http.Client
+// PrometheusOptions come from the operator's flags, so no resource chooses an address or a credential.
+type PrometheusOptions struct {
+	// URL is empty if there is no Prometheus.
+	URL string
+	// SecretDir holds the files of the Secret with the credentials. It may be empty.
+	SecretDir string
 }
 
-// newPrometheus returns nil for an empty address.
-func newPrometheus(address string) *prometheus {
-	if address == "" {
+// prometheus is the one server that checks query.
+type prometheus struct{ queryURL, secretDir string }
+
+// newPrometheus returns nil for an empty URL.
+func newPrometheus(o PrometheusOptions) *prometheus {
+	if o.URL == "" {
 		return nil
 	}
-	return &prometheus{strings.TrimSuffix(address, "/") + "/api/v1/query", &http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}}
+	return &prometheus{queryURL: strings.TrimSuffix(o.URL, "/") + "/api/v1/query", secretDir: o.SecretDir}
+}
+
+// prepare adds the credentials to a request, and returns its client. It reads the Secret each time,
+// and so follows a rotation. The client follows no redirect, which would carry the headers elsewhere.
+func (p *prometheus) prepare(request *http.Request) (*http.Client, error) {
+	client := &http.Client{CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
+	if p.secretDir == "" {
+		return client, nil
+	}
+	s, err := readSecret(p.secretDir)
+	if err != nil {
+		return nil, err
+	}
+	s.authorize(request)
+	client.Transport, err = s.transport()
+	return client, err
 }
 
 // expand replaces $readers by a regular expression that matches exactly these names. It
@@ -78,7 +98,14 @@ func (p *prometheus) ask(ctx context.Context, query string, readers []string, at
 		return decision.Answer{Problem: "the chart value prometheus.url is not a URL"}
 	}
 	request.Header.Set("Content-Type", "application/x-www-form-urlencoded")
-	response, err := p.client.Do(request)
+	client, err := p.prepare(request)
+	if err != nil {
+		return decision.Answer{Problem: "the Secret of the chart value prometheus.secretName " + err.Error()}
+	}
+	response, err := client.Do(request)
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		return decision.Answer{Problem: "the certificate of Prometheus has an unknown CA or another name, or has expired; check ca.crt in the Secret of the chart value prometheus.secretName"}
+	}
 	if err != nil {
 		return decision.Answer{Problem: "Prometheus didn't answer (" + causeOf(err) + "); check the chart value prometheus.url"}
 	}
@@ -114,6 +141,7 @@ func evaluate(status int, body []byte, readers []string) decision.Answer {
 	var reply struct {
 		Status, ErrorType, Error string
 		Warnings                 []string
+		IsPartial                bool // VictoriaMetrics sets it.
 		Data                     struct {
 			ResultType string
 			Result     json.RawMessage
@@ -122,12 +150,16 @@ func evaluate(status int, body []byte, readers []string) decision.Answer {
 	err := json.Unmarshal(body, &reply)
 	var samples []sample
 	switch {
+	case status == http.StatusUnauthorized || status == http.StatusForbidden:
+		return decision.Answer{Problem: fmt.Sprintf("Prometheus denies access with status %d; check the Secret of the chart value prometheus.secretName", status)}
 	case reply.ErrorType == "bad_data":
 		return decision.Answer{Problem: "Prometheus refuses the query: " + reply.Error}
 	case reply.ErrorType != "":
 		return decision.Answer{Problem: fmt.Sprintf("Prometheus reports an error of type %.20q; run the query there to see it", reply.ErrorType)}
 	case err != nil || status != http.StatusOK || reply.Status != "success":
 		return decision.Answer{Problem: fmt.Sprintf("the answer has status %d and is no query result; check the chart value prometheus.url", status)}
+	case reply.IsPartial:
+		return decision.Answer{Problem: "Prometheus marks its answer as partial; check that all its storage nodes are up"}
 	// Prometheus 2 lists its hints on style among the warnings.
 	case slices.ContainsFunc(reply.Warnings, func(text string) bool { return !strings.HasPrefix(text, "PromQL info:") }):
 		return decision.Answer{Problem: "Prometheus adds a warning, so the answer may be incomplete; run the query there to see it"}

@@ -36,6 +36,8 @@ func TestOnlySamplesOfOnePass(t *testing.T) {
 		{200, vector("a=1"), `lacking ["b"], failing []`},
 		{200, vector(), `lacking [""], failing []`},
 		{200, success("vector", `null`), `lacking [""], failing []`},
+		{200, `{"isPartial": true, ` + one[1:], "partial"},
+		{200, `{"isPartial": false, ` + one[1:], passes},
 		{200, `{"warnings": ["remote read of private failed"], ` + one[1:], "adds a warning"},
 		{200, `{"warnings": ["PromQL info: metric might not be a counter"], ` + one[1:], passes},
 		{200, vector("a=NaN"), "NaN, as a ratio does without traffic"},
@@ -58,7 +60,7 @@ func TestOnlySamplesOfOnePass(t *testing.T) {
 			w.WriteHeader(c.status)
 			_, _ = w.Write([]byte(c.body))
 		}))
-		answer := newPrometheus(server.URL+"/base/").ask(t.Context(), "a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
+		answer := newPrometheus(PrometheusOptions{URL: server.URL + "/base/"}).ask(t.Context(), "a+b&c$readers", []string{"a", "b"}, time.Unix(1e9, 0))
 		server.Close()
 		got := cmp.Or(answer.Problem, fmt.Sprintf("lacking %q, failing %q", answer.Lacking, answer.Failing))
 		if !strings.Contains(got, c.want) || strings.Contains(got, "private") {

@@ -197,7 +197,8 @@ func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	must(s.t, err)
-	must(s.t, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart), configchannel.Setup(mgr, options, s.prometheusURL)))
+	must(s.t, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart),
+		configchannel.Setup(mgr, options, configchannel.PrometheusOptions{URL: s.prometheusURL})))
 	stopped := make(chan error)
 	go func() { stopped <- mgr.Start(s.t.Context()) }()
 	s.t.Cleanup(func() { must(s.t, <-stopped) })

@@ -149,8 +149,8 @@ func CacheOptions(namespaces []string) cache.Options {
 	return options
 }
 
-// keepOfPod drops what no decision rests on: of each pod's description the images and
-// the node are kept, which is a tenth of it.
+// keepOfPod drops what no decision rests on: of each pod's description the images, the node
+// and the required anti-affinity are kept, which is a tenth of it.
 func keepOfPod(object any) (any, error) {
 	pod, ok := object.(*corev1.Pod)
 	if !ok {
@@ -158,6 +158,9 @@ func keepOfPod(object any) (any, error) {
 	}
 	pod.ManagedFields = nil
 	spec := corev1.PodSpec{NodeName: pod.Spec.NodeName}
+	if rules := plan.RequiredAntiAffinity(pod); len(rules) > 0 {
+		spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: rules}}
+	}
 	for _, c := range pod.Spec.Containers {
 		spec.Containers = append(spec.Containers, corev1.Container{Name: c.Name, Image: c.Image})
 	}

@@ -215,6 +215,7 @@ func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
 // waiting for it. Any other pod restarts only while the membership has no step to take:
 //
 //   - no operation is in progress,
+//   - a new pod is repelled by the outdated ones (see isRepelled),
 //   - a removal waits for more healthy voters, or
 //   - the operation only waits for a removed member's pod or claim to disappear.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
@@ -223,7 +224,8 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 		return plan.do(restart, plan.rollout.verdict)
 	}
 	next := plan.move
-	waits := next.step == nil && (next.operation == nil || next.waitsForCleanup || next.Reason == v1.ReasonRemovalUnsafe)
+	needsUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForRepelledPod(o, next.operation)
+	waits := next.step == nil && (next.operation == nil || next.waitsForCleanup || needsUpdate)
 	if waits && plan.rollout.handOver.operation != nil {
 		next = plan.rollout.handOver
 	}

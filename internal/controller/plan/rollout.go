@@ -215,14 +215,15 @@ func missingPods(o *Observed, id identity) []string {
 }
 
 // rolloutBlockers returns the members that the next restart must wait for: those whose pod is
-// missing or terminating, and updated ones that aren't Ready and healthy yet.
+// missing or terminating, and updated ones that aren't Ready and healthy yet, unless they are repelled.
 func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) []string {
 	var names []string
 	for ordinal := range id.members {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		pod := o.Pods[name]
 		replaced := pod != nil && !slices.Contains(outdated, pod)
-		if pod == nil || pod.DeletionTimestamp != nil || replaced && !v.isReadyAndHealthy(o, name) {
+		awaited := replaced && !v.isReadyAndHealthy(o, name) && !isRepelled(v, pod, outdated)
+		if pod == nil || pod.DeletionTimestamp != nil || awaited {
 			names = append(names, name)
 		}
 	}

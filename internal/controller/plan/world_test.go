@@ -281,7 +281,10 @@ func (w *world) startPod(name string) {
 		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: "prod", UID: types.UID(fmt.Sprint(w.made)),
 			Labels:          map[string]string{appsv1.ControllerRevisionHashLabelKey: w.StatefulSet().Status.UpdateRevision},
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}},
-		Spec: corev1.PodSpec{Containers: []corev1.Container{{Name: resources.ContainerName, Image: fixture.Image}}},
+		Spec: corev1.PodSpec{
+			Containers: []corev1.Container{{Name: resources.ContainerName, Image: fixture.Image}},
+			Affinity:   w.StatefulSet().Spec.Template.Spec.Affinity,
+		},
 		Status: corev1.PodStatus{
 			Conditions: []corev1.PodCondition{{Type: corev1.PodReady, Status: corev1.ConditionTrue}},
 			ContainerStatuses: []corev1.ContainerStatus{{

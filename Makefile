@@ -75,16 +75,16 @@ fresh:
 		&& for file in $(GENERATED); do cmp "$$file" "$$new/$$file" || { echo "stale: run make generate"; exit 1; }; done
 
 # install.yaml writes the file INSTALL, which installs IMAGE (NAME:TAG). It takes Helm from HELM or the PATH,
-# or builds it with test/kube.
+# or builds it with test/kube. SET holds chart values, as for Helm's --set.
 INSTALL ?= bin/install.yaml
 IMAGE   ?= conclave:$(VERSION)
 .PHONY: install.yaml
-install.yaml: $(if $(HELM)$(shell command -v helm),,bin/kube) ## write the operator as plain manifests; IMAGE=NAME:TAG
+install.yaml: $(if $(HELM)$(shell command -v helm),,bin/kube) ## write the operator as plain manifests; IMAGE=NAME:TAG SET=KEY=VALUE,...
 	@image='$(IMAGE)'; case "$${image##*/}" in *@*) false;; *:*);; *) false;; esac || { echo "IMAGE=$$image: want NAME:TAG" >&2; exit 1; }; \
 		helm=$${HELM:-$$(command -v helm)} || { bin/kube build helm && helm=$$(bin/kube env HELM); } || exit 1; \
 		mkdir -p '$(dir $(INSTALL))' && { printf '%s\n' 'apiVersion: v1' 'kind: Namespace' 'metadata:' '  name: conclave-system' \
 			'  labels:' '    pod-security.kubernetes.io/enforce: restricted'; \
-		"$$helm" template conclave charts/conclave --namespace conclave-system --skip-tests --set crd.keep=false \
+		"$$helm" template conclave charts/conclave --namespace conclave-system --skip-tests --set crd.keep=false $(if $(SET),--set '$(SET)') \
 			--set-string "image.repository=$${image%:*},image.tag=$${image##*:}"; } > '$(INSTALL)' || { rm -f '$(INSTALL)'; exit 1; }
 
 PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 windows/arm64
@@ -92,6 +92,7 @@ PLATFORMS ?= linux/amd64 linux/arm64 darwin/amd64 darwin/arm64 windows/amd64 win
 dist: build ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
 	rm -rf dist
 	$(MAKE) install.yaml INSTALL=dist/install.yaml
+	$(MAKE) install.yaml INSTALL=dist/install-trials.yaml SET=rbac.restartWorkloads=true
 	HELM=$${HELM:-$$(command -v helm || echo "$$(bin/kube env HELM)")} \
 		DIST=dist VERSION='$(VERSION)' IMAGE='$(IMAGE)' PLATFORMS='$(PLATFORMS)' tools/dist.sh archives chart image checksums
 # The release workflow calls this. The Dockerfile cross-compiles, so it needs no emulator.

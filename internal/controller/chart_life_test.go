@@ -271,6 +271,12 @@ func TestOperatorIsInstalledFromOneFileWithoutHelm(t *testing.T) {
 		t.Errorf("the operator runs %s", got)
 	}
 	i.makeCluster()
+	mustRun(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "INSTALL="+file, "HELM="+program, "IMAGE=conclave:1", "SET=log.level=warn,rbac.restartWorkloads=true")
+	mustRun(t, kubectl, "apply", "--server-side", "--filename", file)
+	i.get(&operator, "conclave-system", "conclave")
+	if args := strings.Join(operator.Spec.Template.Spec.Containers[0].Args, " "); !strings.Contains(args, "--restart-workloads") {
+		t.Errorf("with SET, the operator has the arguments %s", args)
+	}
 	for _, image := range []string{"conclave", "r.test:5000/conclave", "conclave@sha256:0"} {
 		if output, err := run(t, "make", "-C", filepath.Join("..", ".."), "install.yaml", "IMAGE="+image, "INSTALL="+file+"2", "HELM="+program); err == nil {
 			t.Errorf("IMAGE=%s is taken: %s", image, output)

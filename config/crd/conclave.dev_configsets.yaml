@@ -228,6 +228,14 @@ spec:
                 - message: keys must have no control character and no empty, . or
                     .. segment, such as db/password
                   rule: self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))
+              waitFor:
+                description: |-
+                  waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
+                  ConfigSet is then Reconciling until they are stable, and Stalled if they are withdrawn or
+                  refused. Deploy tools read these conditions. Ready doesn't depend on them.
+                maxLength: 63
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
             required:
             - cluster
             - prefix
@@ -337,11 +345,21 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              firstDigest:
+                description: firstDigest is the first observedDigest of this generation.
+                  Later content never sets Stalled.
+                maxLength: 64
+                type: string
               observedClusterID:
                 description: |-
                   observedClusterID is the cluster that the condition Ready describes. It is
                   empty if the RaftCluster was missing, unavailable or closed to this namespace.
                 maxLength: 32
+                type: string
+              observedDigest:
+                description: observedDigest is the same hash of the sources that the
+                  conditions describe. It is set with spec.waitFor.
+                maxLength: 64
                 type: string
               observedGeneration:
                 description: observedGeneration is the generation that the conditions

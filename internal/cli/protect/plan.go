@@ -162,7 +162,9 @@ func NewPlan(m *Manifests, s Settings) (_ *Plan, err error) {
 	return &p.Plan, p.checkLimits()
 }
 
-func (p *planner) inNamespace(m metadata) bool { return m.Namespace == "" || m.Namespace == p.Namespace }
+func (p *planner) inNamespace(m metadata) bool {
+	return m.Namespace == "" || m.Namespace == p.Namespace
+}
 
 func (p *planner) indexConfigMaps(all []*configMap) error {
 	for _, c := range all {

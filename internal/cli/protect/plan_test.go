@@ -95,11 +95,13 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 }
 
 func TestSettingsSelectObjects(t *testing.T) {
-	in := func(namespace string) string { return edited("metadata: {name", "metadata: {namespace: "+namespace+", name") }
+	in := func(namespace string) string {
+		return edited("metadata: {name", "metadata: {namespace: "+namespace+", name")
+	}
 	for want, s := range map[string]Settings{
-		"span the Kubernetes namespaces a, b": {},
+		"span the Kubernetes namespaces a, b":                 {},
 		"it is in namespace a Deployment/web: protected with": {Namespace: "b"},
-		"--skip names it": {Namespace: "a", Skip: []string{"files"}},
+		"--skip names it":     {Namespace: "a", Skip: []string{"files"}},
 		`no ConfigMap "typo"`: {Namespace: "a", Skip: []string{"typo"}},
 	} {
 		if got := outcome(in("a")+"---\n"+in("b"), s); !strings.Contains(got, want) {

@@ -62,13 +62,13 @@ func TestTheSecretGivesHeadersOrNamesItsMistake(t *testing.T) {
 	p := newPrometheus(PrometheusOptions{URL: server.URL, SecretDir: t.TempDir()})
 	for want, s := range map[string]secret{
 		"0 failing, 0 lacking": {"token": "\ufeffprivate\r\n", "header.X-Scope-OrgID": "shop\n", "other": ""},
-		"status 403": {"token": "private"},
-		"none of the keys": {"Token": "private"},
-		"empty key token": {"token": "\n"},
-		"control character": {"token": "private\nprivate"},
-		"add the other": {"password": password},
-		"remove one": {"token": "private", "username": "u", "password": password},
-		"no PEM certificate": {"ca.crt": "private"},
+		"status 403":           {"token": "private"},
+		"none of the keys":     {"Token": "private"},
+		"empty key token":      {"token": "\n"},
+		"control character":    {"token": "private\nprivate"},
+		"add the other":        {"password": password},
+		"remove one":           {"token": "private", "username": "u", "password": password},
+		"no PEM certificate":   {"ca.crt": "private"},
 	} {
 		if got := askWith(t, p, s, "1"); !strings.Contains(got, want) {
 			t.Errorf("%q: got %s, want %s", s, got, want)
@@ -108,10 +108,10 @@ func TestChecksReachPrometheusBehindTLSAndAPassword(t *testing.T) {
 	right := secret{"ca.crt": ca, "username": "conclave", "password": password + "\n"}
 	harness.Until(t, "a check passes", func() bool { return askWith(t, p, right, "vector(1) < bool 2") == "0 failing, 0 lacking" })
 	for want, s := range map[string]secret{
-		"1 failing": right,
-		"status 401": {"ca.crt": ca, "username": "conclave", "password": "private, but old"},
+		"1 failing":             right,
+		"status 401":            {"ca.crt": ca, "username": "conclave", "password": "private, but old"},
 		"prometheus.secretName": {"ca.crt": ca},
-		"certificate": {"username": "conclave", "password": password},
+		"certificate":           {"username": "conclave", "password": password},
 	} {
 		if got := askWith(t, p, s, "vector(3) < bool 2"); !strings.Contains(got, want) {
 			t.Errorf("got %s, want %s", got, want)

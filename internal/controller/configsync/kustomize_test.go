@@ -50,7 +50,7 @@ func TestKustomizeNamePrefixKeepsReferences(t *testing.T) {
 			`cluster: name: cfg namespace: platform `:                                 1,
 			`restart: - kind: Deployment name: x-app `:                                1,
 			`restart: - kind: StatefulSet name: x-db - kind: DaemonSet name: x-logs `: 1,
-			`waitFor: x-live`: 1,
+			`waitFor: x-live`:                                                         1,
 			`channel: x-live`:                                                         1,
 			`configMapRef: name: x-app `:                                              1,
 			`configMap: name: x-(reader-fallback|db)`:                                 2,

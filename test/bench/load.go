@@ -35,8 +35,8 @@ type measurement struct {
 	CPU time.Duration
 	// Resident is their memory at the end, or while a fleet waits, in bytes.
 	Resident int64
-	// Restarted is their memory after a restart.
-	Restarted int64
+	// Restarted is their memory after a restart, and RestartPeak the most that it took until then.
+	Restarted, RestartPeak int64
 	// Idle is their memory before a fleet connects, and Readers how many of it they hold.
 	Idle    int64
 	Readers int
@@ -118,7 +118,7 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 // work is what one worker does until the end. With a rate, all that was due counts, however
 // late it is done.
 func (l load) work(ctx context.Context, number int, all *tally, begin, end time.Time) {
-	random := rand.New(rand.NewPCG(uint64(number), 1)) //nolint:gosec // the same keys in each round
+	random := rand.New(rand.NewPCG(uint64(number), 1)) // the same keys in each round
 	var pause time.Duration
 	due := begin.Add(-l.warm)
 	if l.rate > 0 {

@@ -90,12 +90,26 @@ func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
 // NamespaceHint explains -n if a failed command may have got it in place of the argument NAMESPACE.
 func NamespaceHint(env *Env, called *cobra.Command, err error) string {
 	flags := called.Flags()
+	if !flags.Changed("namespace") || !strings.Contains(called.Use, "NAMESPACE") {
+		return ""
+	}
 	noCluster := env.Connected && env.Kube.Cluster == nil && flags.NArg() == 0
-	if !flags.Changed("namespace") || !strings.Contains(called.Use, "NAMESPACE") || !noCluster && (env.Connected || !strings.Contains(err.Error(), " is missing")) {
+	lacksArgument := !env.Connected && errors.Is(err, ErrArgumentMissing)
+	if !noCluster && !lacksArgument {
 		return ""
 	}
 	return fmt.Sprintf("-n names the Kubernetes namespace of a RaftCluster. The store's namespace is an argument: %s %s",
 		called.Parent().CommandPath(), called.Use)
+}
+
+// Kubectl says how to run kubectl for the flags of this command.
+func (env *Env) Kubectl() kubectl.Config {
+	config := env.Kube.config
+	config.Stderr = env.RawErr
+	if IsTerminal(env.Stdin) {
+		config.Stdin = env.Stdin
+	}
+	return config
 }
 
 // ReachCluster opens the tunnel, if the command is meant for a RaftCluster.
@@ -121,11 +135,8 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 		return err
 	}
 	ctx := env.Cmd.Context()
-	env.Connected, k.config.Stderr = true, env.RawErr
-	if IsTerminal(env.Stdin) {
-		k.config.Stdin = env.Stdin
-	}
-	if k.Cluster, err = kubectl.Find(ctx, k.config, k.name); err != nil {
+	env.Connected = true
+	if k.Cluster, err = kubectl.Find(ctx, env.Kubectl(), k.name); err != nil {
 		return err
 	}
 	if k.Cluster.TLS && len(env.GivenFlags("ca")) == 0 {

@@ -22,12 +22,12 @@ import (
 
 const channelLevel = 5
 
-// Setup adds the ConfigChannel controller to a manager. Checks go to prometheusURL, which may be empty.
-func Setup(mgr manager.Manager, options configsync.Options, prometheusURL string) error {
+// Setup adds the ConfigChannel controller to a manager.
+func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOptions) error {
 	if err := registerMetrics(); err != nil {
 		return err
 	}
-	c := &controller{prometheus: newPrometheus(prometheusURL), memories: map[client.ObjectKey]*memory{}}
+	c := &controller{prometheus: newPrometheus(server), memories: map[client.ObjectKey]*memory{}}
 	return configsync.Setup(mgr, options, configsync.Kind{
 		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Pass: c.pass, Level: channelLevel, Measure: measure,
 		NewList: func() client.ObjectList { return new(v1.ConfigChannelList) },
@@ -147,6 +147,7 @@ func (p *pass) act(ctx context.Context, next decision.Next) (err error) {
 				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.Arguments(), configsync.Explain(err).Message)
 		}
 	case decision.Start, decision.StartNow:
+		next.Warnings = append(next.Warnings, p.withdrawnWarnings(ctx)...)
 		channel, err = s.StartRollout(ctx, s.Namespace, name, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
 		if err == nil {
 			p.Matches = true

@@ -105,6 +105,9 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a guarded channel", k.guardedChannel)
 	t.Run("a channel that retries", k.channelRetry)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
+	t.Run("verdicts for deploy tools", k.verdicts)
+	t.Run("verdicts without polling", k.wokenByChannel)
+	t.Run("a protected chart", k.protectedChart)
 	t.Run("messages in history", k.messages)
 	t.Run("a password from Secret to Secret", k.password)
 	t.Run("a change of target", k.changedTarget)
@@ -195,7 +198,8 @@ func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
 	must(s.t, err)
-	must(s.t, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart), configchannel.Setup(mgr, options, s.prometheusURL)))
+	must(s.t, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart),
+		configchannel.Setup(mgr, options, configchannel.PrometheusOptions{URL: s.prometheusURL})))
 	stopped := make(chan error)
 	go func() { stopped <- mgr.Start(s.t.Context()) }()
 	s.t.Cleanup(func() { must(s.t, <-stopped) })

@@ -111,7 +111,7 @@ func lookUp(value any, name string) (_ any, found bool) {
 func (j *judge) checkFile(key string, root *node) error {
 	var size extent
 	if !j.covers(key) || root.measure(JSON, &size, 0) != nil {
-		return nil //nolint:nilerr // A schema can't judge what JSON can't carry.
+		return nil // A schema can't judge what JSON can't carry.
 	}
 	out := &limitedBuffer{}
 	if err := j.workspace.Run(size.encodeBytes(JSON), func() error {
@@ -141,7 +141,7 @@ func BaseKey(key, prefix string) string {
 // CheckOverlay returns the warning of a render in which an overlay breaks the schema of its base, or "".
 func (w *Workspace) CheckOverlay(base, overlay Part, schema *Schema) string {
 	judging := Workspace{Reserve: w.Reserve, Schemas: func(string) []*Schema { return []*Schema{schema} }}
-	merged, err := judging.RenderFile([]Part{base, overlay}, FileOptions{Corrected: true})
+	merged, err := judging.RenderFile([]Part{base, overlay}, FileOptions{FeatureLevel: NewestCorrections})
 	if err != nil || !merged.BreaksSchema {
 		return ""
 	}

@@ -1,0 +1,8 @@
+// Package deploy holds the commands that serve deploy tools. Package cli adds them to the tree.
+//
+// They never contact a store, and change nothing in Kubernetes.
+//
+//	protect.go    protect, whose work is in package protect
+//	wait.go       wait, which follows a ConfigSet's verdict
+//	configset.go  reading a ConfigSet and its sources through kubectl
+package deploy

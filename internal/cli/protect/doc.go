@@ -6,6 +6,7 @@
 //
 //	manifests.go  reading ConfigMaps and workloads
 //	workload.go   what one workload refers to, and how it can be protected
+//	claims.go     the volumes that rule out a trial pod
 //	plan.go       the choice of ConfigMaps, workloads and checksums
 //	folder.go     writing and checking the files, which come from templates/
 //

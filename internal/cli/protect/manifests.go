@@ -54,6 +54,7 @@ func (c *configMap) size() int {
 // Manifests are the ConfigMaps and workloads of an application.
 type Manifests struct {
 	configMaps []*configMap
+	claims     []*claim
 	workloads  []*workload
 }
 
@@ -122,6 +123,10 @@ func (m *Manifests) add(object *yaml.Node) error {
 	case head.APIVersion == "v1" && head.Kind == "ConfigMap":
 		c := new(configMap)
 		m.configMaps = append(m.configMaps, c)
+		return decode(object, c)
+	case head.APIVersion == "v1" && head.Kind == "PersistentVolumeClaim":
+		c := new(claim)
+		m.claims = append(m.claims, c)
 		return decode(object, c)
 	case slices.Contains(workloadKinds, group+"/"+head.Kind):
 		w := new(workload)

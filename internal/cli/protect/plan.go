@@ -126,14 +126,16 @@ func (f Finding) String() string {
 	return line
 }
 
-// planner holds a plan, and the indexes that it is made from. The maps' keys are names of ConfigMaps.
+// planner holds a plan, and the indexes that it is made from.
 type planner struct {
 	Plan
 	configMaps map[string]*configMap
 	// users are the workloads that refer to a ConfigMap and can judge a change.
 	users map[string][]Object
-	// namedBy is a workload that has the name in an argument.
+	// namedBy is a workload that has a ConfigMap's name in an argument.
 	namedBy map[string]*workload
+	// accessModes are those of each claim.
+	accessModes map[string][]string
 }
 
 // NewPlan chooses what to protect. It fails if that is nothing. The order of the manifests doesn't matter.
@@ -144,6 +146,7 @@ func NewPlan(m *Manifests, s Settings) (_ *Plan, err error) {
 			return nil, err
 		}
 	}
+	p.indexClaims(m.claims)
 	workloads := slices.SortedStableFunc(slices.Values(m.workloads), func(a, b *workload) int { return cmp.Compare(a.String(), b.String()) })
 	if err := cmp.Or(p.indexConfigMaps(m.configMaps), p.indexWorkloads(workloads)); err != nil {
 		return nil, err
@@ -164,6 +167,15 @@ func NewPlan(m *Manifests, s Settings) (_ *Plan, err error) {
 
 func (p *planner) inNamespace(m metadata) bool {
 	return m.Namespace == "" || m.Namespace == p.Namespace
+}
+
+func (p *planner) indexClaims(all []*claim) {
+	p.accessModes = map[string][]string{}
+	for _, c := range all {
+		if p.inNamespace(c.Metadata) {
+			p.accessModes[c.Metadata.Name] = c.Spec.AccessModes
+		}
+	}
 }
 
 func (p *planner) indexConfigMaps(all []*configMap) error {
@@ -289,7 +301,8 @@ func (p *planner) planWorkload(w *workload) {
 		p.leave(w.String(), reason)
 		return
 	}
-	finding := Finding{Object: w.String(), Protection: WithTrial, Reason: w.whyNoTrial(), Checksums: w.checksums()}
+	finding := Finding{Object: w.String(), Protection: WithTrial, Checksums: w.checksums()}
+	finding.Reason = cmp.Or(w.whyNoTrial(), w.whyNoSharing(p.accessModes))
 	if finding.Reason != "" {
 		finding.Protection = WithoutTrial
 	}

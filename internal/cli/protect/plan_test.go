@@ -33,6 +33,12 @@ func outcome(text string, s Settings) string {
 
 func edited(pairs ...string) string { return strings.NewReplacer(pairs...).Replace(small) }
 
+func withClaim(mode, replicas, readOnly string) string {
+	pod := edited("replicas: 2", "replicas: "+replicas, "args: []", "volumeMounts: [{name: v, readOnly: "+readOnly+"}]",
+		"volumes: [", "volumes: [{name: v, persistentVolumeClaim: {claimName: data}}, ")
+	return pod + "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [" + mode + "]}}"
+}
+
 func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 	const protected = "[Deployment/web: protected with a trial] []"
 	configMap, deployment, _ := strings.Cut(small, "---")
@@ -54,6 +60,10 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{edited("replicas: 2", "strategy: {type: Recreate}"), "without a trial, because its strategy is Recreate"},
 		{edited("replicas: 2", "strategy: {rollingUpdate: {maxSurge: 0}}"), "maxSurge is 0"},
 		{edited("replicas: 2", "strategy: {rollingUpdate: {maxSurge: 100%}}"), protected},
+		{withClaim("ReadWriteOncePod", "1", "true"), "without a trial, because its claim data"},
+		{withClaim("ReadWriteOnce", "1", "false"), "without a trial, because its only pod writes"},
+		{withClaim("ReadWriteOnce", "1", "true"), protected},
+		{withClaim("ReadWriteOnce", "2", "false"), protected},
 		{edited("replicas: 2", "replicas: 0"), "not protected, because it has no replicas"},
 		{edited("replicas: 2", "paused: true"), "it is paused"},
 		{edited("replicas: 2", "updateStrategy: {type: OnDelete}"), "OnDelete"},

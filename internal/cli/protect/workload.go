@@ -43,6 +43,8 @@ type pod struct {
 }
 
 type container struct {
+	Mounts        []mount `yaml:"volumeMounts"`
+	Devices       []mount `yaml:"volumeDevices"`
 	Command, Args []string
 	EnvFrom       []*envSource `yaml:"envFrom"`
 	Env           []*variable
@@ -61,7 +63,9 @@ type variable struct {
 }
 
 type volume struct {
-	Source    fileSource `yaml:",inline"`
+	Name      string
+	Claim     claimSource `yaml:"persistentVolumeClaim"`
+	Source    fileSource  `yaml:",inline"`
 	Projected struct{ Sources []*fileSource }
 }
 

@@ -68,12 +68,22 @@ func (d delivery) otherKeysAreRollingOut() bool {
 }
 
 // withdrawnForGood reports whether a deploy tool should give up on the channel's last rollout.
+// It waits for the first retry, which heals one stumble at a pod's start. Later ones take too long.
 func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
 	r := status.Rollout
 	if r == nil || r.Digest != status.Digest {
 		return false // The channel has newer keys, so another rollout follows.
 	}
-	return r.State == string(store.RolloutWithdrawn) || r.State == string(store.RolloutUndone)
+	switch store.RolloutState(r.State) {
+	case store.RolloutWithdrawn:
+		return r.Retry > 0 || r.NextRetryTime == nil
+	case store.RolloutRunning:
+		return r.Retry > 1 // The verdict stands until a later retry completes.
+	case store.RolloutUndone:
+		return true
+	default:
+		return false
+	}
 }
 
 // covers reports whether a channel rolls out all keys of a ConfigSet.

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
@@ -12,6 +13,11 @@ import (
 
 func TestTheVerdictFollowsTheChannel(t *testing.T) {
 	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/db/", WaitFor: "live"}}
+	retry := func(number int32, next *metav1.Time) func(*delivery) {
+		return func(d *delivery) {
+			d.channel.Status.Rollout.Retry, d.channel.Status.Rollout.NextRetryTime = number, next
+		}
+	}
 	for _, c := range []struct {
 		name, state, want string
 		change            func(*delivery)
@@ -19,6 +25,10 @@ func TestTheVerdictFollowsTheChannel(t *testing.T) {
 		{"running", "running", "Delivering", func(*delivery) {}},
 		{"completed", "completed", "Delivered", func(d *delivery) { d.inStable = true }},
 		{"withdrawn", "withdrawn", "KeysWithdrawn", func(*delivery) {}},
+		{"before the first retry", "withdrawn", "Delivering", retry(0, new(metav1.Time))},
+		{"in the first retry", "running", "Delivering", retry(1, nil)},
+		{"after the first retry", "withdrawn", "KeysWithdrawn", retry(1, new(metav1.Time))},
+		{"in the second retry", "running", "KeysWithdrawn", retry(2, nil)},
 		{"undone", "undone", "KeysWithdrawn", func(*delivery) {}},
 		{"a fix after a withdrawal", "withdrawn", "Delivering", func(d *delivery) { d.inCandidate = false }},
 		{"a fix by another ConfigSet", "withdrawn", "Delivering", func(d *delivery) { d.channel.Status.Digest = "newer" }},

@@ -172,7 +172,8 @@ func (s *stage) answer(v store.Verdict) *store.Document {
 	release, running := cmp.Or(s.candidate, s.stable), s.candidate != ""
 	d := &store.Document{ETag: release, Release: release, Candidate: running, Channel: store.ChannelAdvice{Level: s.level, Bake: bake, Timeout: timeout, Silence: silence}}
 	if running {
-		d.Channel.Rollout, d.Channel.Last, d.Channel.Rescue = s.id, s.last || v.Facts.NoTrial, v.Facts.Stable == store.StableFailed
+		s.last = s.last || v.Facts.NoTrial
+		d.Channel.Rollout, d.Channel.Last, d.Channel.Rescue = s.id, s.last, v.Facts.Stable == store.StableFailed
 	}
 	return d
 }

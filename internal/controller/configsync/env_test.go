@@ -88,6 +88,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("restarts of each kind of workload", k.workloadKinds)
 	t.Run("restarts of Argo's Rollout", k.argoRollout)
 	t.Run("what a rollout of an export needs", k.rolloutNeeds)
+	t.Run("two exports of one Deployment", k.exportGroup)
 	t.Run("an undo that removes a file", k.undoneFile)
 	t.Run("refused restarts", k.refusedRestarts)
 	t.Run("a restored cluster", k.restored)

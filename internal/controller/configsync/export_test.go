@@ -2,6 +2,7 @@ package configsync_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -64,6 +65,41 @@ func (k *kube) rolloutNeeds(t *testing.T) {
 	must(t, err)
 	eventually(t, "trials: []", trials)
 	s.awaitData(s.await(export, "Synced"), "A:two")
+}
+
+// exportGroup checks that two exports find each other, and that a pause takes one out of their trial.
+func (k *kube) exportGroup(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.grant("restart-rules.yaml")
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
+	s.operate(quick, true)
+	s.setReporters()
+	s.release(true, "app/web/a", "one", "app/db/b", "one")
+	spec := strings.Replace(webSpec, "envFrom: [", "envFrom: [{configMapRef: {name: db}}, ", 1)
+	s.apply(s.pay, `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {`+spec+`}}`)
+	const protected = "format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: Deployment, name: web}], rollout: {}"
+	web := s.export(s.pay, "web", fmt.Sprintf(protected, "web"))
+	s.await(s.export(s.pay, "db", fmt.Sprintf(protected, "db")), "Synced", "db, web form a group")
+	s.awaitRest(s.await(web, "Synced", "db, web form a group"))
+
+	trialsRead := func() string {
+		var sets appsv1.ReplicaSetList
+		must(t, s.api.List(t.Context(), &sets, client.InNamespace(s.pay)))
+		var found []string
+		for _, set := range sets.Items {
+			for _, from := range set.Spec.Template.Spec.Containers[0].EnvFrom {
+				object := configMapOf(web)
+				object.SetName(from.ConfigMapRef.Name)
+				found = append(found, s.field(object, "data"))
+			}
+		}
+		return fmt.Sprint("trials read ", found)
+	}
+	s.release(false, "app/web/a", "two", "app/db/b", "two")
+	eventually(t, "trials read [map[B:two] map[A:two]]", trialsRead)
+	s.awaitData(s.await(web, "Progressing", "waits for its pods"), "A:one")
+	s.export(s.pay, "db", fmt.Sprintf(protected, "db")+", reconcilePolicy: Paused")
+	eventually(t, "trials read [map[B:one] map[A:two]]", trialsRead)
 }
 
 func (k *kube) undoneFile(t *testing.T) {

@@ -102,7 +102,7 @@ func (d *decider) notes() (notes []string) {
 	if wouldRetry && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
-	if len(d.stable) > 0 {
+	if len(d.judges) > 0 && m.SharedTime == nil {
 		add("%s", d.workingPodsNote())
 	}
 	for i := range d.in.Workloads {
@@ -124,11 +124,12 @@ func (d *decider) notes() (notes []string) {
 func (d *decider) workingPodsNote() string {
 	working, resting, wanted := 0, 0, 0
 	for _, w := range d.judges {
-		working += min(d.stable[w].working, w.Replicas)
-		resting += d.stable[w].resting
+		b := d.baselineOf(w)
+		working += min(b.working, w.Replicas)
+		resting += b.resting
 		wanted += w.Replicas
 	}
-	note := fmt.Sprintf("%d of %d pods work on the stable content.", working, wanted)
+	note := fmt.Sprintf("%d of %d pods work.", working, wanted)
 	if resting > 0 {
 		note += fmt.Sprintf(" That includes %d that exited after a good run, and will be unready until the restart.", resting)
 	}

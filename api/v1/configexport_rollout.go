@@ -1,0 +1,223 @@
+package v1
+
+import (
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+)
+
+// ExportPhase says how far a candidate has come in one ConfigExport.
+type ExportPhase string
+
+// The phases of a candidate.
+const (
+	// ExportTrial means that only trial pods get the candidate.
+	ExportTrial ExportPhase = "Trial"
+	// ExportUpdating means that the workloads are restarting with it.
+	ExportUpdating ExportPhase = "Updating"
+	// ExportUpdated means that all their pods have been replaced.
+	ExportUpdated ExportPhase = "Updated"
+	// ExportRejected means that the export has returned to the stable content.
+	ExportRejected ExportPhase = "Rejected"
+)
+
+// ExportRolloutStatus is what the operator remembers of a candidate across its restarts.
+type ExportRolloutStatus struct {
+	// id is the revision that started the rollout.
+	// +optional
+	ID int64 `json:"id,omitempty"`
+
+	// release is the candidate.
+	// +optional
+	Release string `json:"release,omitempty"`
+
+	// digest is a hash of the candidate's content, like status.digest.
+	// +optional
+	Digest string `json:"digest,omitempty"`
+
+	// phase is Trial, Updating, Updated or Rejected. It is empty while no pod gets a candidate.
+	// +optional
+	Phase ExportPhase `json:"phase,omitempty"`
+
+	// failure says why the export rejected the candidate. It stays until the next rollout.
+	// +optional
+	Failure string `json:"failure,omitempty"`
+
+	// reason is the kind of that failure: check, crash or probe.
+	// +optional
+	Reason string `json:"reason,omitempty"`
+
+	// cause says what that failure proves, and so whether the change is tried again.
+	// +optional
+	Cause string `json:"cause,omitempty"`
+
+	// failedInTrial is set if the failure was a trial pod's.
+	// +optional
+	FailedInTrial bool `json:"failedInTrial,omitempty"`
+
+	// failedPod names the last trial pod that failed. The operator keeps it, stopped, for its log.
+	// +optional
+	FailedPod string `json:"failedPod,omitempty"`
+
+	// failedContainer is the container of that pod which exited, if one did.
+	// +optional
+	FailedContainer string `json:"failedContainer,omitempty"`
+
+	// failingTime is when a workload began to fail on the stable content.
+	// +optional
+	FailingTime *metav1.Time `json:"failingTime,omitempty"`
+
+	// failsOnStable is set once that has lasted for 10 s, and until the workloads work again.
+	// +optional
+	FailsOnStable bool `json:"failsOnStable,omitempty"`
+
+	// excused lists the trials that failed while no pod of their template worked on the stable content.
+	// +optional
+	// +listType=atomic
+	Excused []string `json:"excused,omitempty"`
+
+	// retries counts how often the operator has replaced excused trials.
+	// +optional
+	Retries int32 `json:"retries,omitempty"`
+
+	// sharedTime is when the workloads were given a candidate. It stays until that is
+	// stable, or no pod runs it any more.
+	// +optional
+	SharedTime *metav1.Time `json:"sharedTime,omitempty"`
+
+	// progress is the last progress of the workloads' update.
+	// +optional
+	Progress *ExportProgress `json:"progress,omitempty"`
+
+	// failures counts the update's failures beyond the tolerance. The second rejects the candidate.
+	// +optional
+	Failures int32 `json:"failures,omitempty"`
+
+	// failureTime is when that count last rose.
+	// +optional
+	FailureTime *metav1.Time `json:"failureTime,omitempty"`
+
+	// returnTime is when workloads without a trial returned to the stable content, after they failed on both.
+	// +optional
+	ReturnTime *metav1.Time `json:"returnTime,omitempty"`
+
+	// noTrial is set once the export has found no trial to run, and asks for the rollout's last step.
+	// +optional
+	NoTrial bool `json:"noTrial,omitempty"`
+
+	// habits lists up to 32 exits from which pods recover on the stable content. They are no failures.
+	// +optional
+	// +listType=atomic
+	Habits []ExportHabit `json:"habits,omitempty"`
+
+	// pods has the history of up to 256 pods that run the candidate.
+	// +optional
+	// +listType=atomic
+	Pods []ExportPod `json:"pods,omitempty"`
+
+	// shortages lists the Deployments whose trials find no node, quota or volume.
+	// +optional
+	// +listType=atomic
+	Shortages []ExportShortage `json:"shortages,omitempty"`
+}
+
+// ExportHabit is an exit of a container on the stable content, from which its pod recovered.
+type ExportHabit struct {
+	// workload is the kind and name of the pod's workload.
+	Workload string `json:"workload"`
+
+	// container is the container's name.
+	Container string `json:"container"`
+
+	// exitCode is the code with which it exited.
+	ExitCode int32 `json:"exitCode"`
+
+	// runSeconds is how long it had run.
+	RunSeconds int64 `json:"runSeconds"`
+
+	// exits is how often it has exited. Another pod may exit as often.
+	Exits int32 `json:"exits"`
+
+	// recurs is set if the container keeps ending after that time. Another pod may then exit any number of times.
+	// +optional
+	Recurs bool `json:"recurs,omitempty"`
+}
+
+// ExportPod is the history of a pod that runs a candidate.
+type ExportPod struct {
+	// name is the pod's name.
+	Name string `json:"name"`
+
+	// uid distinguishes pods of the same name.
+	// +optional
+	UID string `json:"uid,omitempty"`
+
+	// owner is the name of its trial, or the kind and name of its workload.
+	Owner string `json:"owner"`
+
+	// exits counts the exits of each container, habits included.
+	// +optional
+	Exits map[string]int32 `json:"exits,omitempty"`
+
+	// failures counts each exit that is no habit, and each 30 s for which the pod kept failing.
+	// +optional
+	Failures int32 `json:"failures,omitempty"`
+
+	// failure describes the last of them.
+	// +optional
+	Failure string `json:"failure,omitempty"`
+
+	// reason is its kind: crash or probe.
+	// +optional
+	Reason string `json:"reason,omitempty"`
+
+	// countedTime is when it was counted. It is set while the pod keeps failing.
+	// +optional
+	CountedTime *metav1.Time `json:"countedTime,omitempty"`
+
+	// worked is set once the pod has been ready for 10 s.
+	// +optional
+	Worked bool `json:"worked,omitempty"`
+
+	// lapses counts how often the pod has turned unready since it last worked for a bake.
+	// +optional
+	Lapses int32 `json:"lapses,omitempty"`
+
+	// blocked is set while Kubernetes can't run the pod.
+	// +optional
+	Blocked bool `json:"blocked,omitempty"`
+
+	// startTime is when the pod's timeout began. It is set until the pod has worked for a bake.
+	// +optional
+	StartTime *metav1.Time `json:"startTime,omitempty"`
+
+	// workingTime is since when the pod has worked without a break.
+	// +optional
+	WorkingTime *metav1.Time `json:"workingTime,omitempty"`
+}
+
+// ExportShortage records that a trial finds no room.
+type ExportShortage struct {
+	// deployment is the Deployment's name.
+	Deployment string `json:"deployment"`
+
+	// time is when the shortage began.
+	Time metav1.Time `json:"time"`
+}
+
+// ExportProgress records how far an update has come.
+type ExportProgress struct {
+	// templates is a hash of the workloads' pod templates.
+	Templates string `json:"templates"`
+
+	// ready is the most pods of those templates that were ready together.
+	Ready int32 `json:"ready"`
+
+	// time is when that number was reached.
+	Time metav1.Time `json:"time"`
+}
+
+// Reasons of ConfigExport that come from spec.rollout. It also uses ReasonProgressing.
+const (
+	ReasonRolloutUnavailable = "RolloutUnavailable"
+	ReasonCandidateBlocked   = "CandidateBlocked"
+	ReasonWorkloadFailing    = "WorkloadFailing"
+)

@@ -89,7 +89,7 @@ func (a *app) watchHabit() {
 	}
 	a.habitShown = 0
 	for _, p := range a.real.pods {
-		if !p.removed && !p.isTrial() && p.worked && p.lastExitWasHabit {
+		if !p.removed && !p.isTrial() && p.worked && p.showsHabit {
 			a.habitShown = max(a.habitShown, p.exits())
 		}
 	}

@@ -213,7 +213,7 @@ func (p *pod) exit(c *container, code int) {
 	c.up = false
 	c.startAt = w.now + c.backOff
 	c.exits++
-	p.lastExitWasHabit = false
+	p.showsHabit = false
 	c.last = termination{code: code, started: c.started, finished: w.now}
 	p.setReady(false)
 	p.workload.revision++

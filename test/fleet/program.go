@@ -173,5 +173,5 @@ func (p *pod) exitByHabit(c *container, code int) {
 	p.resting = p.resting || p.ready
 	p.noteHabit()
 	p.exit(c, code)
-	p.lastExitWasHabit = true
+	p.showsHabit = !p.failing
 }

@@ -139,7 +139,7 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	if plan.Share && len(plan.Trials) == 0 && plan.Members[0].Verdict.State != client.ReaderRejected {
 		a.checkTrialEnd()
 	}
-	failingFor := w.now - max(a.soundAt, a.workedAt, a.disturbedAt, w.operatorDownUntil, w.downUntil)
+	failingFor := w.now - max(a.soundAt, a.workedAt, a.disturbedAt, a.sharedAt, w.operatorDownUntil, w.downUntil)
 	synced := plan.Reason == ""
 	// An exit on the stable content after a time of readiness is a habit by definition.
 	faultIsHabit := w.isBad(w.stable()) && w.fault.after >= provenAfter && w.fault.symptom.endsContainer()

@@ -67,8 +67,9 @@ type podWitness struct {
 	// failedOnStable is set once the program has failed without a candidate.
 	failedOnStable bool
 	// resting is set while only its habit keeps it from being ready.
-	resting          bool
-	lastExitWasHabit bool
+	resting bool
+	// showsHabit is set if its last exit was by habit, and it didn't fail then.
+	showsHabit bool
 	// It has had cleanVersion without a failure since cleanSince.
 	cleanVersion version
 	cleanSince   int

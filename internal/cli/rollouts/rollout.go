@@ -146,9 +146,9 @@ type rolloutWithdrawOptions struct {
 func rolloutWithdrawCommand(env *command.Env) *cobra.Command {
 	var opts rolloutWithdrawOptions
 	cmd := opts.addFlag(env, &cobra.Command{
-		Use:     "withdraw NAMESPACE CHANNEL",
-		Short:   "Return every reader to the stable release",
-		Long:    `End the running rollout, and return every reader to the stable release. No key changes.
+		Use:   "withdraw NAMESPACE CHANNEL",
+		Short: "Return every reader to the stable release",
+		Long: `End the running rollout, and return every reader to the stable release. No key changes.
 A ConfigChannel never retries what you withdraw. Between two tries, this command ends the retries.`,
 		Example: "  conclave rollout withdraw pay live --reason 'checkout is slow'",
 		RunE:    command.RunE(env, runRolloutWithdraw, &opts, &opts.namespace, &opts.name),

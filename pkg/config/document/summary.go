@@ -207,30 +207,6 @@ func (s *Summary) compare(path string, old, next *node) {
 	}
 }
 
-// compareItems names a removed item by its old place, and any other by its new one.
-func (s *Summary) compareItems(path string, old, next []*node) {
-	seed := maphash.MakeSeed()
-	hashes := func(items []*node) []uint64 {
-		list := make([]uint64, len(items))
-		if len(old) != len(next) { // Otherwise align needs none.
-			for i, item := range items {
-				list[i] = item.hash(seed)
-			}
-		}
-		return list
-	}
-	align(hashes(old), hashes(next), func(i, j int) {
-		switch {
-		case j == absent:
-			s.compare(fmt.Sprintf("%s[%d]", path, i), old[i], nil)
-		case i == absent:
-			s.compare(fmt.Sprintf("%s[%d]", path, j), nil, next[j])
-		default:
-			s.compare(fmt.Sprintf("%s[%d]", path, j), old[i], next[j])
-		}
-	})
-}
-
 // hash is the same for equal nodes. It reads only the start of a long text, which aliases may repeat.
 func (n *node) hash(seed maphash.Seed) uint64 {
 	const textBytes = 256

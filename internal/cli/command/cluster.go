@@ -80,7 +80,7 @@ func (env *Env) whyNoContext(flag, variable string, urls []string, usesKube bool
 	case env.Changed(flag):
 		return fmt.Sprintf("--%s sends this command to %s; drop one of the two", flag, target)
 	case flag == "endpoint" && env.Getenv(variable) != "":
-		return fmt.Sprintf("%s sends this command to %s; unset one of the two, or pass --endpoint", variable, target)
+		return fmt.Sprintf("%s sends this command to %s; unset it, or pass --endpoint", variable, target)
 	}
 	return fmt.Sprintf("this command takes no context, and goes to %s; name its cluster with --%s", target, flag)
 }

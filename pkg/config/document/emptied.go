@@ -70,7 +70,7 @@ func EmptiedWarnings(layers []Layer, hadFields func(Part) bool) []string {
 				continue
 			}
 			if cause == "" {
-				cause = fmt.Sprintf("had fields, but is empty at revision %d, so it sets nothing; %s", part.Revision, EmptiedRemedy)
+				cause = fmt.Sprintf("had fields, but is empty at revision %d; %s", part.Revision, EmptiedRemedy)
 			}
 			notes.add(part.Key, cause)
 		}

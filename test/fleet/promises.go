@@ -175,6 +175,8 @@ func (w *world) causeOfWait() string {
 		return "a halt"
 	case w.personHoldsChange(), w.anyApp((*app).hasNoRoomToUpdate):
 		return "no room"
+	case w.anyApp(func(a *app) bool { return a.failedTrial && a.real.lacksRoom(a.real.trials) }):
+		return "no room" // A retry needs a trial.
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadSickPod }):
 		return "a document's only reader is sick"
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.victim && w.isBad(w.keys) }):

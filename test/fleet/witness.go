@@ -155,6 +155,7 @@ func (p *pod) noteFailure(cause mishap) {
 	if p.workload == p.app.real && p.version == p.app.source.versionIn(p.w.stable()) {
 		p.app.failedOnStable = true
 	}
+	p.worked = p.worked || p.ready && now-p.readyChanged >= provenAfter
 	p.failing = true
 	p.lastCause = cause
 	p.resting = false

@@ -9,6 +9,7 @@ import (
 	"io/fs"
 	"net/http"
 	"path"
+	"regexp"
 	"strconv"
 	"strings"
 	"sync"
@@ -42,6 +43,9 @@ type asset struct {
 	plain, compressed []byte
 }
 
+// docLine matches a JSDoc comment that fills its line. Browsers don't need it.
+var docLine = regexp.MustCompile(`(?m)^ */\*\* [^*\n]*\*/$`)
+
 // assets maps URL paths to files. It compresses them at the first request.
 var assets = sync.OnceValues(func() (map[string]*asset, error) {
 	all := map[string]*asset{}
@@ -53,6 +57,9 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 		plain, err := static.ReadFile(name)
 		if err != nil {
 			return err
+		}
+		if path.Ext(name) == ".js" {
+			plain = docLine.ReplaceAll(plain, nil) // The empty lines stay, so a stack trace fits the source.
 		}
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)

@@ -81,6 +81,9 @@ func TestETagsSurviveACompressingProxy(t *testing.T) {
 	if _, err := c.Settings(ctx, o); err != nil {
 		t.Error(err)
 	}
+	if _, err := c.Put(ctx, "pay", "pool", []byte("8"), client.PutOptions{}); err != nil { // An empty render has its own warning.
+		t.Fatal(err)
+	}
 	if d, err := c.WaitRender(ctx, "pay", client.RenderOptions{}, ""); err != nil || strings.Contains(d.ETag, "sha256-") {
 		t.Errorf("got %+v, %v, want the node's tag", d, err)
 	}

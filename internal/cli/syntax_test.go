@@ -44,3 +44,13 @@ func TestANodeDoesNotWarnOfAFileThatARenderCanRead(t *testing.T) {
 		}
 	}
 }
+
+func TestGoingBackToABrokenFileWarns(t *testing.T) {
+	const warning = `warning: key "a.json"`
+	g := newServing(t)
+	broken := strings.TrimSpace(g.want("put pay a.json --value [1", "", 0, "").out)
+	mended := strings.TrimSpace(g.want("put pay a.json --value [1]", "", 0, "").out)
+	g.want("revert pay --yes "+mended, "", 0, warning)
+	g.want("put pay a.json --value [1]", "", 0, "")
+	g.want("rollback pay --yes --to "+broken, "", 0, warning)
+}

@@ -136,3 +136,14 @@ func TestATerminalAsksBeforeAWithdrawnChangeSkipsTheSteps(t *testing.T) {
 		g.want("render pay --prefix app/ --channel live", "", 0, c.serves)
 	}
 }
+
+func TestARefusedUndoNamesAWithdrawnChangeInTheReleaseThatItAdvises(t *testing.T) {
+	g := newServing(t)
+	for _, value := range []string{"old", "new"} {
+		g.want("put pay app/v --value "+value, "", 0, "")
+		g.want("rollout start pay live --now", "", 0, "")
+	}
+	g.want("put pay app/v --value old", "", 0, "")
+	g.withdraw()
+	g.want("rollout undo pay live", "", 1, bringsBack)
+}

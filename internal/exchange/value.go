@@ -21,7 +21,7 @@ func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.W
 	if len(warnings) > 0 {
 		return warnings
 	}
-	if textfile.SyntaxOf(mediaType) == textfile.YAML {
+	if document.FileFormat(file) == document.YAML {
 		warnings = textfile.AmbiguousNumbers(value)
 	}
 	mistake, found := errors.AsType[*document.DecodeError](new(document.Workspace).CheckWrite(file))

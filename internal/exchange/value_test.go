@@ -54,3 +54,11 @@ func TestLostCharactersWarn(t *testing.T) {
 		}
 	}
 }
+
+func TestAKeysNameIsEnoughToWarnOfAnOctalNumber(t *testing.T) {
+	for key, want := range map[string]int{"a.yaml": 1, "a.txt": 0} {
+		if got := CheckKey(key, []byte("mode: 0755\n"), "text/plain"); len(got) != want {
+			t.Errorf("%s: got %v, want %d warnings", key, got, want)
+		}
+	}
+}

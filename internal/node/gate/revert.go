@@ -69,7 +69,7 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
 		return config.Result{}, problem.Harmless(err)
 	}
-	return write(ctx, c, r, c.gate.store.Revert)
+	return writeValues(ctx, c, r, c.gate.store.Revert)
 }
 
 // TryRevert returns what Revert would do now. It admits the call itself.

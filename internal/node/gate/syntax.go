@@ -40,7 +40,8 @@ func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
 		if mistake == nil {
 			continue
 		}
-		if c.IsSensitive(change.Namespace, file.Key) {
+		mayRead := c.May(access.Need{Right: access.Read, Namespace: change.Namespace, Name: file.Key})
+		if !mayRead || c.IsSensitive(change.Namespace, file.Key) { // A rollback writes values that the caller never sent.
 			mistake = mistake.WithoutNames()
 		}
 		warnings++

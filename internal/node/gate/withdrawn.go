@@ -124,7 +124,7 @@ func (w *Withdrawn) describe(channel string) string {
 	case rest > 0:
 		names = append(names, fmt.Sprintf("and %d more", rest))
 	}
-	return fmt.Sprintf("a rollout to channel %s brings back changes that were taken from its readers: %s; to leave them out, restore those keys first",
+	return fmt.Sprintf("a rollout to channel %s brings back changes that were taken from its readers: %s; to leave them out, restore those keys first, and roll out the live keys",
 		channel, strings.Join(names, ", "))
 }
 

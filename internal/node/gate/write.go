@@ -67,7 +67,7 @@ func (c *Call) Delete(ctx context.Context, change config.Delete) (config.Result,
 
 // Rollback returns a prefix to a revision or release.
 func (c *Call) Rollback(ctx context.Context, change config.Rollback) (config.Result, error) {
-	return write(ctx, c, change, c.gate.store.Rollback)
+	return writeValues(ctx, c, change, c.gate.store.Rollback)
 }
 
 // MakeRelease creates a release.

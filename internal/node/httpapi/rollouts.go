@@ -89,6 +89,10 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 			return nil, err
 		}
 		if err := body.checkUndo(c, r.Header.Get("If-Match") != ""); err != nil {
+			advised := &gate.RolloutAction{Action: "start", Release: c.Previous.Name}
+			if caveat := to.call.WithdrawnIn(ctx, view, c, advised); caveat != "" {
+				return nil, fmt.Errorf("%w; but %s", err, caveat)
+			}
 			return nil, err
 		}
 		action := (*gate.RolloutAction)(&body)

@@ -237,7 +237,8 @@ func (n *node) brief() *string {
 // briefBeside is brief beside a node of another kind. Quotes tell the text "1" from the number 1.
 func (n *node) briefBeside(other *node) *string {
 	text := n.brief()
-	if n.kind == kindString && *text == *other.brief() {
+	otherIsScalar := other.kind != kindObject && other.kind != kindList
+	if n.kind == kindString && (otherIsScalar || *text == *other.brief()) {
 		return new(strconv.Quote(*text))
 	}
 	return text

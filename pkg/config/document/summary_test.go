@@ -65,6 +65,7 @@ func TestASummaryShowsAShortChangeWithTwoDifferentSides(t *testing.T) {
 		{"a.yaml", "l: [90, 81]", "l: [22, 81, 90]", "->- l[order]:90 before 81>81 before 90 l[0]:->22"},
 		{"a.yaml", "l: [c, b, a]", "l: [a, c]", "->- l[order]:c before a>a before c l[1]:b>-"},
 		{"a.yaml", "l: [{k: z}, {k: b}]", "l: [{k: b}, {k: z}]", "->- l[order]:{k: z} before {k: b}>{k: b} before {k: z}"},
+		{"a.yaml", "a: '1'", "a: 1.0", `->- a:"1">1.0`},
 		{"a.yaml", "l: [a, a, b]", "l: [a, b]", "->- l[1]:a>-"},
 		{"a.json", `{"l":[{"n":"a","on":1},{"n":"b","on":1}]}`, `{"l":[{"n":"b","on":1}]}`, "->- l[0]:{n: a, on: 1}>-"},
 		{"a.toml", "l = [1]\n", "l = []\n", "->- l[0]:1>-"},

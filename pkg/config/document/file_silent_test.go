@@ -40,7 +40,7 @@ func TestTheCorrectionsOfLevel7(t *testing.T) {
 		expectWarning(t, c.sources, before.Warnings, err, "from feature level 7")
 		after, err := renderFile(c.sources, fileOptions{Profile: c.profile, FeatureLevel: 7})
 		if err != nil || string(before.Bytes) != c.before || string(after.Bytes) != c.after {
-			t.Errorf("%q: got %q, then %q, %v; want %q, then %q", c.sources, before.Bytes, after.Bytes, err, c.before, c.after)
+			t.Errorf("%q: got %q, then %q, %v; want %q, then %q", c.sources[0].Value, before.Bytes, after.Bytes, err, c.before, c.after)
 		}
 	}
 }

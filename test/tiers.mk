@@ -160,8 +160,8 @@ $(call in-both,store): bin/runner $(KUBE)
 	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(STORE_PACKAGES)
 $(call in-both,node): bin/runner
 	@$(GOTEST) -timeout $(TIMEOUT) -- $(NODE_PACKAGES)
-$(call in-both,client): bin/runner
-	@$(GOTEST) -timeout $(TIMEOUT) -- $(CLIENT_PACKAGES)
+$(call in-both,client): bin/runner $(KUBE)
+	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(CLIENT_PACKAGES)
 # Only a run of all tests on the API server can tell which of the chart's rights go unused. So this one includes those of make ci.
 long-operator: export CONCLAVE_TIER =
 $(call in-both,operator): bin/runner $(KUBE)

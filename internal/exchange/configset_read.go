@@ -60,7 +60,7 @@ type declaredSpec struct {
 }
 
 // keylessFields are the fields of a ConfigSet's spec that don't affect its keys.
-var keylessFields = []string{"cluster", "replaces", "retention", "reconcilePolicy", "message"}
+var keylessFields = []string{"cluster", "replaces", "retention", "reconcilePolicy", "message", "waitFor"}
 
 // ReadConfigSets returns the ConfigSets among Kubernetes manifests, such as the output of
 // kubectl kustomize or helm template. Their ConfigMaps must be among the manifests too.

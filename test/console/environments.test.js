@@ -33,7 +33,8 @@ test('a field is promoted from staging to prod, and the effective document names
     'prod/application.yaml': '# Ask before you change this.\r\ndb:\r\n  host: db.prod # primary\r\n',
   });
   const page = await visit(t, '#/');
-  await page.evaluate(() => addEventListener('click', ({ isTrusted }) => { window.clicks = (window.clicks ?? 0) + Number(isTrusted); }, true));
+  // Playwright stops a click at the window and repeats it if a redraw moved its target. Only the repeat reaches the document.
+  await page.evaluate(() => document.addEventListener('click', ({ isTrusted }) => { window.clicks = (window.clicks ?? 0) + Number(isTrusted); }, true));
   await page.getByRole('main').getByRole('link', { name: /^shop\b/ }).first().click();
   await click(page, 'Environments');
   assert.deepEqual(await row(page, 'greeting'), ['Hello', 'Hello (inherited)', 'Hello (inherited)']);

@@ -28,7 +28,7 @@ const start = (namespace, fields) => send(cluster, 'POST', `/v1/rollouts/${names
 async function openAs(t, name, clicks = { count: 0 }) {
   const page = await open(t, browser, `${cluster.url}/console/#token=${tokens[name] ?? cluster.adminToken}`, { failedRequests: /400|412/ });
   await page.exposeFunction('countClick', () => { clicks.count += 1; });
-  await page.evaluate(() => addEventListener('click', (event) => event.isTrusted && window.countClick(), true));
+  await page.evaluate(() => document.addEventListener('click', (event) => event.isTrusted && window.countClick(), true));
   return page;
 }
 

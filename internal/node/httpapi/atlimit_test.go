@@ -5,9 +5,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -339,10 +343,20 @@ func TestLimitsOfWhatIsThereAreMetExactly(t *testing.T) {
 	send(t, base, back("big/", full)).wantProblem(t, 413, "too_large")
 }
 
+// allowForRaceDetector extends the timeouts in a build with -race, which parses about 15 times slower.
+// Any other build must answer within the defaults.
+func allowForRaceDetector(_ *config.StoreOptions, o *httpapi.Options) {
+	build, ok := debug.ReadBuildInfo()
+	if ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+		o.ReadTimeout = time.Minute
+		o.WriteTimeout = time.Minute
+	}
+}
+
 // TestHostileDocumentsAreRefused sends what makes careless readers of JSON, YAML and
 // patterns use up time, stack or memory.
 func TestHostileDocumentsAreRefused(t *testing.T) {
-	a := newAPI(t, nil)
+	a := newAPI(t, allowForRaceDetector)
 	a.putJSON("a", `{"x":"`+strings.Repeat("a", 50_000)+`"}`)
 	base := a.serve()
 	deep := strings.Repeat("[", 500_000) + strings.Repeat("]", 500_000)

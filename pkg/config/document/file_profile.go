@@ -134,6 +134,7 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 	if second != nil {
 		f.warn(second, warnOneDocument)
 	}
+	f.warnOfConditionalDefault()
 	profiles, added := f.profiles()
 	f.checkProfiles(profiles, added)
 	for _, s := range f.sections {
@@ -240,6 +241,19 @@ func (f *fileMerge) ownProfiles(included []*node) []*node {
 		return nil
 	}
 	return own
+}
+
+// warnOfConditionalDefault finds a default profile that Spring Boot obeys, and ownProfiles doesn't.
+func (f *fileMerge) warnOfConditionalDefault() {
+	if f.options.Profile != "default" {
+		return
+	}
+	for _, s := range f.sections {
+		values := s.root.property("spring.profiles.default")
+		if len(values) > 0 && isConditional(s) {
+			f.warn(values[0], "the render ignores a default profile in a document with a condition, unlike Spring Boot; set profile to that name")
+		}
+	}
 }
 
 // isPlaceholder matches Spring's ${name} and Maven's @name@.

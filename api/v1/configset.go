@@ -150,7 +150,7 @@ type ConfigSetSpec struct {
 
 // DataSource names a ConfigMap whose keys a ConfigSet declares.
 type DataSource struct {
-	// configMapName is the ConfigMap's name. The operator rereads it every 10 s.
+	// configMapName is the ConfigMap's name. The operator follows its changes.
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	ConfigMapName string `json:"configMapName"`

@@ -5,6 +5,9 @@ package v1
 // Jobs and their pods have the value NAME.backup or NAME.restore.
 const LabelCluster = "conclave.dev/cluster"
 
+// LabelWatched is "true" on each workload that a ConfigExport restarts. The operator watches only those.
+const LabelWatched = "conclave.dev/watched"
+
 const (
 	// AnnotationClusterID holds the cluster ID on the ConfigMap, the
 	// StatefulSet and each volume claim of a cluster that has had a leader. A

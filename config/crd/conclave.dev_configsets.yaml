@@ -118,7 +118,7 @@ spec:
                   properties:
                     configMapName:
                       description: configMapName is the ConfigMap's name. The operator
-                        rereads it every 10 s.
+                        follows its changes.
                       maxLength: 253
                       pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                       type: string

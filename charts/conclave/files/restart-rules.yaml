@@ -1,7 +1,7 @@
-# Only rbac.restartWorkloads grants these.
+# Only rbac.restartWorkloads grants these. Without list and watch, the operator polls each workload.
 - apiGroups: [apps]
   resources: [deployments, statefulsets, daemonsets]
-  verbs: [get, patch]
+  verbs: [get, list, watch, patch]
 - apiGroups: [argoproj.io]
   resources: [rollouts]
   verbs: [get, patch]

@@ -9,6 +9,11 @@ const (
 	KindConfigExport = "ConfigExport"
 	// LabelExport holds the ConfigExport's name on its ConfigMap or Secret.
 	LabelExport = "conclave.dev/export"
+	// LabelAdopt holds a ConfigExport's name on a ConfigMap or Secret of that name without a controller.
+	// It is the owner's consent: that export takes the object over, and never deletes it.
+	LabelAdopt = "conclave.dev/adopt"
+	// LabelPrevious holds the ConfigExport's name on the object that keeps its old content while new content is untried.
+	LabelPrevious = "conclave.dev/previous"
 	// AnnotationExportPrefix and a ConfigExport's name form the pod template
 	// annotation that restarts a workload.
 	AnnotationExportPrefix = "export.conclave.dev/"
@@ -25,7 +30,7 @@ const (
 	FallbackKey = "fallback"
 )
 
-// ConfigExport copies a prefix to a ConfigMap or Secret of the same name. Deleting it deletes that copy.
+// ConfigExport copies a prefix to a ConfigMap or Secret of the same name. By default, deleting it deletes that copy.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:path=configexports,singular=configexport,categories=conclave
@@ -124,10 +129,22 @@ type ConfigExportSpec struct {
 	// +optional
 	Rollout *ExportRollout `json:"rollout,omitempty"`
 
+	// retention controls whether the copy outlives the ConfigExport.
+	// +optional
+	Retention ExportRetention `json:"retention,omitzero"`
+
 	// reconcilePolicy Paused stops all changes to the copy and all restarts, and ends a trial.
 	// +optional
 	// +kubebuilder:default=Managed
 	ReconcilePolicy ReconcilePolicy `json:"reconcilePolicy,omitempty"`
+}
+
+// ExportRetention controls whether a ConfigMap or Secret outlives its ConfigExport.
+type ExportRetention struct {
+	// whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
+	// reference. The default is Delete. A copy that was once retained or adopted is never deleted.
+	// +optional
+	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
 }
 
 // ExportRollout makes a ConfigExport a reader of its channel, whose pods judge each change.
@@ -285,6 +302,14 @@ type ConfigExportStatus struct {
 	// restartedTime is when the operator last restarted a workload.
 	// +optional
 	RestartedTime *metav1.Time `json:"restartedTime,omitempty"`
+
+	// sourceHash identifies the cluster, source, format and target that the export last read.
+	// +optional
+	SourceHash string `json:"sourceHash,omitempty"`
+
+	// untried is set while the export holds back stable content that no pod has run, as after an edit of its source.
+	// +optional
+	Untried *ExportUntried `json:"untried,omitempty"`
 
 	// rollout describes the running or last candidate. It is set while spec.rollout is in effect.
 	// +optional

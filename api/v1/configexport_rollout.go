@@ -21,7 +21,7 @@ const (
 
 // ExportRolloutStatus is what the operator remembers of a candidate across its restarts.
 type ExportRolloutStatus struct {
-	// id is the revision that started the rollout.
+	// id is the revision that started the rollout, or ownTrial.id.
 	// +optional
 	ID int64 `json:"id,omitempty"`
 
@@ -37,7 +37,7 @@ type ExportRolloutStatus struct {
 	// +optional
 	Phase ExportPhase `json:"phase,omitempty"`
 
-	// failure says why the export rejected the candidate. It stays until the next rollout.
+	// failure says why the export rejected the candidate. It stays until the next rollout, or until the stable content changes.
 	// +optional
 	Failure string `json:"failure,omitempty"`
 
@@ -117,6 +117,75 @@ type ExportRolloutStatus struct {
 	// +optional
 	// +listType=atomic
 	Shortages []ExportShortage `json:"shortages,omitempty"`
+
+	// stableHash identifies the stable content of the export's group. It is set with failure or ownTrial.
+	// +optional
+	StableHash string `json:"stableHash,omitempty"`
+
+	// ownTrial is set while an export of the group has status.untried.
+	// +optional
+	OwnTrial *ExportOwnTrial `json:"ownTrial,omitempty"`
+}
+
+// ExportUntried describes stable content that no rollout has brought to the pods.
+type ExportUntried struct {
+	// digest is a hash of that content, like status.digest. It is empty while the content can't be exported.
+	// +optional
+	Digest string `json:"digest,omitempty"`
+
+	// previousKind is the kind of the object that keeps the old content, with the label
+	// conclave.dev/previous. It is empty if the export found no old content.
+	// +optional
+	PreviousKind ExportTarget `json:"previousKind,omitempty"`
+
+	// previousRevision is status.revision of the old content.
+	// +optional
+	PreviousRevision int64 `json:"previousRevision,omitempty"`
+}
+
+// ExportOwnTrial is the running or last attempt of a group of exports to bring untried content to its pods.
+type ExportOwnTrial struct {
+	// id is when the attempt began, in milliseconds since 1970.
+	ID int64 `json:"id"`
+
+	// release has the content.
+	Release string `json:"release"`
+
+	// setup is a hash of the pod templates and spec.rollout. After a rejection, another setup gets another attempt.
+	// +optional
+	Setup string `json:"setup,omitempty"`
+
+	// retries counts the scheduled retries, up to 3.
+	// +optional
+	Retries int32 `json:"retries,omitempty"`
+
+	// triedInOutage is set if an attempt has run since the workloads began to fail on the old content.
+	// +optional
+	TriedInOutage bool `json:"triedInOutage,omitempty"`
+
+	// acceptedTime is when the last bake began.
+	// +optional
+	AcceptedTime *metav1.Time `json:"acceptedTime,omitempty"`
+
+	// passed is set once that bake has ended.
+	// +optional
+	Passed bool `json:"passed,omitempty"`
+
+	// rejectedTime is when the attempt failed.
+	// +optional
+	RejectedTime *metav1.Time `json:"rejectedTime,omitempty"`
+
+	// failure says why the last attempt failed. It stays during a retry.
+	// +optional
+	Failure string `json:"failure,omitempty"`
+
+	// cause says what that failure proves.
+	// +optional
+	Cause string `json:"cause,omitempty"`
+
+	// failedInTrial is set if the failure was a trial pod's.
+	// +optional
+	FailedInTrial bool `json:"failedInTrial,omitempty"`
 }
 
 // ExportHabit is an exit of a container on the stable content, from which its pod recovered.
@@ -220,4 +289,5 @@ const (
 	ReasonRolloutUnavailable = "RolloutUnavailable"
 	ReasonCandidateBlocked   = "CandidateBlocked"
 	ReasonWorkloadFailing    = "WorkloadFailing"
+	ReasonContentRejected    = "ContentRejected"
 )

@@ -435,7 +435,7 @@ spec:
     schema:
       openAPIV3Schema:
         description: ConfigExport copies a prefix to a ConfigMap or Secret of the
-          same name. Deleting it deletes that copy.
+          same name. By default, deleting it deletes that copy.
         properties:
           apiVersion:
             description: |-
@@ -550,6 +550,18 @@ spec:
                 - kind
                 - name
                 x-kubernetes-list-type: map
+              retention:
+                description: retention controls whether the copy outlives the ConfigExport.
+                properties:
+                  whenDeleted:
+                    description: |-
+                      whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
+                      reference. The default is Delete. A copy that was once retained or adopted is never deleted.
+                    enum:
+                    - Retain
+                    - Delete
+                    type: string
+                type: object
               rollout:
                 description: |-
                   rollout tries each change on extra pods, watches the workloads' update, and returns
@@ -848,7 +860,8 @@ spec:
                     type: boolean
                   failure:
                     description: failure says why the export rejected the candidate.
-                      It stays until the next rollout.
+                      It stays until the next rollout, or until the stable content
+                      changes.
                     type: string
                   failureTime:
                     description: failureTime is when that count last rose.
@@ -901,13 +914,63 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   id:
-                    description: id is the revision that started the rollout.
+                    description: id is the revision that started the rollout, or ownTrial.id.
                     format: int64
                     type: integer
                   noTrial:
                     description: noTrial is set once the export has found no trial
                       to run, and asks for the rollout's last step.
                     type: boolean
+                  ownTrial:
+                    description: ownTrial is set while an export of the group has
+                      status.untried.
+                    properties:
+                      acceptedTime:
+                        description: acceptedTime is when the last bake began.
+                        format: date-time
+                        type: string
+                      cause:
+                        description: cause says what that failure proves.
+                        type: string
+                      failedInTrial:
+                        description: failedInTrial is set if the failure was a trial
+                          pod's.
+                        type: boolean
+                      failure:
+                        description: failure says why the last attempt failed. It
+                          stays during a retry.
+                        type: string
+                      id:
+                        description: id is when the attempt began, in milliseconds
+                          since 1970.
+                        format: int64
+                        type: integer
+                      passed:
+                        description: passed is set once that bake has ended.
+                        type: boolean
+                      rejectedTime:
+                        description: rejectedTime is when the attempt failed.
+                        format: date-time
+                        type: string
+                      release:
+                        description: release has the content.
+                        type: string
+                      retries:
+                        description: retries counts the scheduled retries, up to 3.
+                        format: int32
+                        type: integer
+                      setup:
+                        description: setup is a hash of the pod templates and spec.rollout.
+                          After a rejection, another setup gets another attempt.
+                        type: string
+                      triedInOutage:
+                        description: triedInOutage is set if an attempt has run since
+                          the workloads began to fail on the old content.
+                        type: boolean
+                    required:
+                    - id
+                    - release
+                    type: object
                   phase:
                     description: phase is Trial, Updating, Updated or Rejected. It
                       is empty while no pod gets a candidate.
@@ -1042,11 +1105,19 @@ spec:
                       type: object
                     type: array
                     x-kubernetes-list-type: atomic
+                  stableHash:
+                    description: stableHash identifies the stable content of the export's
+                      group. It is set with failure or ownTrial.
+                    type: string
                 type: object
               secretName:
                 description: secretName names the Secret that the export has written,
                   while it exists.
                 maxLength: 63
+                type: string
+              sourceHash:
+                description: sourceHash identifies the cluster, source, format and
+                  target that the export last read.
                 type: string
               sources:
                 description: sources lists the stored keys that source.keys found.
@@ -1055,6 +1126,27 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              untried:
+                description: untried is set while the export holds back stable content
+                  that no pod has run, as after an edit of its source.
+                properties:
+                  digest:
+                    description: digest is a hash of that content, like status.digest.
+                      It is empty while the content can't be exported.
+                    type: string
+                  previousKind:
+                    description: |-
+                      previousKind is the kind of the object that keeps the old content, with the label
+                      conclave.dev/previous. It is empty if the export found no old content.
+                    enum:
+                    - ConfigMap
+                    - Secret
+                    type: string
+                  previousRevision:
+                    description: previousRevision is status.revision of the old content.
+                    format: int64
+                    type: integer
+                type: object
             type: object
         required:
         - spec

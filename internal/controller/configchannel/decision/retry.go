@@ -152,7 +152,9 @@ func (o *Observed) outageHasEnded(name string) bool {
 		if document.Name != name {
 			continue
 		}
-		if hasOutage(document) || document.Working+document.Failing < document.Readers {
+		// Beside failing readers, those that work may do so only on the candidate.
+		mayStillFail := document.Failing > 0 && o.runningRollout() != nil
+		if hasOutage(document) || mayStillFail || document.Working+document.Failing < document.Readers {
 			return false
 		}
 		ended = true

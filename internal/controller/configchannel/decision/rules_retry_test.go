@@ -115,6 +115,8 @@ func TestRulesOfRetriesInAnOutage(t *testing.T) {
 		{"an outage gets one retry", given{triedOnce}, awaitsOutage},
 		{"it doesn't end while a reader has no verdict", given{triedOnce, oneIsApplying, pass, noReaderWorks}, awaitsOutage},
 		{"or is unknown to a new leader", given{triedOnce, allWork, newLeader, pass, noReaderWorks}, awaitsOutage},
+		{"or works only on the candidate",
+			given{evidence, noReaderWorks, retried(store.RetryOutage), pass, oneIsSick, pass, noReaderWorks, ends(store.CauseEvidence)}, awaitsOutage},
 		{"the next outage gets another", given{triedOnce, allWork, pass, noReaderWorks}, retriesAtOnce},
 		{"what a person withdrew is never retried", given{bFailed(store.CausePerson), noReaderWorks}, staysWithdrawn},
 		{"nor is a withdrawal without a cause", given{bFailed(""), noReaderWorks}, staysWithdrawn},

@@ -124,7 +124,10 @@ func (d *decider) failureIsOutdated(r *reader) bool {
 	recoveredFromOutage := h.StableAtFailure == fails && worksAgain
 	// It left after its failure, and what returned under its name fails on the stable release.
 	replacedByAnotherImage := r.stable == fails && h.JoinedAt > h.FailedAt
-	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage
+	// An outage struck it first on the candidate and then on the stable release, and it has held the candidate since.
+	failedOnStableLater := r.stable == fails && h.FailedOnStableAt > h.FailedAt
+	holdsCandidate := r.hasCandidate && h.Accepts && r.seen-h.AcceptedAt >= d.policy.Bake
+	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || failedOnStableLater && holdsCandidate
 }
 
 // mayHaveGotCandidate reports whether a silent reader may have the candidate.

@@ -80,6 +80,14 @@ var exportRules = []rule{
 		s.expect("step 1: a reader that works; if there is none, promote or withdraw the rollout")
 		s.run(time.Minute + time.Second)
 	}, "step 2: the bake to end"},
+	{"so it does if that reader fails on both releases", func(s *scene) {
+		s.addExport("shop").facts.NoTrial = true
+		onCandidate(rejects, s.addFailing("web", 1)...)
+		s.run(9 * time.Minute)
+		s.expectReached("web-0")
+		s.untilStep(2)
+		s.finish()
+	}, everyStepPassed + "; dropped after 10m0s without a working reader: web"},
 	{"an export that stops allowing a trial takes the rollout to the last step at once", func(s *scene) {
 		s.steps(config.StepOne, 50, 100)
 		export := s.addExport("shop")

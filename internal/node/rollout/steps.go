@@ -45,13 +45,25 @@ func (d *decider) awaitRecordedDocument() *config.Channel {
 }
 
 // skipsToLastStep reports whether no reader can take the earlier steps any more. If the table
-// lacks a document's readers, they first get dropAfter to return.
+// lacks a document's readers, or they fail on both releases, they first get dropAfter to return.
 func (d *decider) skipsToLastStep() bool {
-	if inLastStep(d.channel) || !d.all.nobodyAllowsTrial() {
-		return false
-	}
+	waitedEnough := d.now-d.timers.stepSince >= dropAfter
 	lacksReaders := func(doc *document) bool { return doc.readers == 0 }
-	return !slices.ContainsFunc(d.documents, lacksReaders) || d.now-d.timers.stepSince >= dropAfter
+	switch {
+	case inLastStep(d.channel):
+		return false
+	case d.all.nobodyAllowsTrial():
+		return waitedEnough || !slices.ContainsFunc(d.documents, lacksReaders)
+	}
+	return waitedEnough && d.onlySickReadersAllowTrial()
+}
+
+// onlySickReadersAllowTrial reports whether an export without a trial waits for readers that can give no evidence.
+func (d *decider) onlySickReadersAllowTrial() bool {
+	mayGiveEvidence := func(r *reader) bool { return r.allowsTrial() && r.standing != excused }
+	awaitsLastStep := func(r *reader) bool { return r.reports() && !r.allowsTrial() }
+	endedOnCandidate := func(doc *document) bool { return doc.Ended }
+	return d.anyReader(awaitsLastStep) && !d.anyReader(mayGiveEvidence) && !slices.ContainsFunc(d.documents, endedOnCandidate)
 }
 
 // nobodyHasReplicas reports whether the candidate changes only workloads that are scaled to zero.

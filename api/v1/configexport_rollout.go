@@ -69,6 +69,10 @@ type ExportRolloutStatus struct {
 	// +optional
 	FailsOnStable bool `json:"failsOnStable,omitempty"`
 
+	// rescueFailed is set once the workloads have returned from a candidate during that outage.
+	// +optional
+	RescueFailed bool `json:"rescueFailed,omitempty"`
+
 	// excused lists the trials that failed while no pod of their template worked on the stable content.
 	// +optional
 	// +listType=atomic

@@ -1070,6 +1070,10 @@ spec:
                   release:
                     description: release is the candidate.
                     type: string
+                  rescueFailed:
+                    description: rescueFailed is set once the workloads have returned
+                      from a candidate during that outage.
+                    type: boolean
                   retries:
                     description: retries counts how often the operator has replaced
                       excused trials.

@@ -103,7 +103,7 @@ func (p *pass) deleteStuck(ctx context.Context, o *observed, pods []corev1.Pod, 
 			return client.IgnoreNotFound(err)
 		}
 		p.driver.Record(o.export, pod, corev1.EventTypeNormal,
-			configsync.Because("PodDeleted", "Deleted the unready pod %s, which its StatefulSet would not replace.", pod.Name))
+			configsync.Because("PodDeleted", "Deleted the unready pod %s, which held up the update of its workload.", pod.Name))
 	}
 	return nil
 }

@@ -149,11 +149,31 @@ func (d *decider) rest() {
 	case d.verdict.Facts.Stable == store.StableWorked && !updating:
 		d.verdict.State = store.ReaderAccepted
 	}
+	if d.plan.Reason == "" {
+		d.warnOfBackOff()
+	}
+}
+
+// warnOfBackOff keeps a workload without a ready pod from being Synced while a habit of crashing holds it down.
+// That is no verdict on the stable content.
+func (d *decider) warnOfBackOff() {
+	for _, w := range d.judges {
+		for _, p := range d.stablePods(w) {
+			crash := p.lastingCrash(d.now)
+			if crash != nil && !w.hasReadyPod() {
+				d.say(v1.ReasonWorkloadFailing, "%s has no ready pod, and %s. See why with kubectl logs.", w, p.exitFault(crash).text)
+				return
+			}
+		}
+	}
 }
 
 // reject records a rejection. If the workloads have the candidate, the next decision takes it away.
 func (d *decider) reject(f fault, cause store.WithdrawalCause) {
 	m := &d.memory
+	if m.FailsOnStable && isShared(m.Phase) {
+		m.RescueFailed = true
+	}
 	d.forgetAttempt()
 	m.Phase = v1.ExportRejected
 	m.Reason = string(f.reason)

@@ -20,12 +20,15 @@ const (
 type habits []v1.ExportHabit
 
 // habitsShownBy returns the habits of a pod that runs the stable content.
-func habitsShownBy(w *Workload, p *Pod, now time.Time) (shown habits) {
+// A container that has been down for grace after a crash shows none: that may be the start of an outage.
+func habitsShownBy(w *Workload, p *Pod, now time.Time, grace time.Duration) (shown habits) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		longRun := e.runTime() >= holdTime
 		readyAfter := p.isSteady(now) || p.Ready && longRun
-		if p.Ended != "" || !readyAfter && !p.wasReadyUntil(e) {
+		staysDown := e.Down && e.Code != 0 && now.Sub(e.Finished) >= grace
+		readyBefore := p.wasReadyUntil(e) && !staysDown
+		if p.Ended != "" || !readyAfter && !readyBefore {
 			continue
 		}
 		// A worker that ends by design keeps doing so, also after the pod that showed it is gone.
@@ -41,9 +44,7 @@ func habitsShownBy(w *Workload, p *Pod, now time.Time) (shown habits) {
 // with adds habits. One that resembles a known habit extends that.
 func (h habits) with(more habits) habits {
 	for _, next := range more {
-		i := slices.IndexFunc(h, func(known v1.ExportHabit) bool {
-			return known.Workload == next.Workload && resembles(&known, next.Container, next.ExitCode, next.RunSeconds)
-		})
+		i := h.indexOf(next)
 		switch {
 		case i >= 0:
 			h[i].Exits = max(h[i].Exits, next.Exits)
@@ -53,6 +54,13 @@ func (h habits) with(more habits) habits {
 		}
 	}
 	return h
+}
+
+// indexOf returns the place of a habit that resembles another, or -1.
+func (h habits) indexOf(other v1.ExportHabit) int {
+	return slices.IndexFunc(h, func(known v1.ExportHabit) bool {
+		return known.Workload == other.Workload && resembles(&known, other.Container, other.ExitCode, other.RunSeconds)
+	})
 }
 
 func resembles(habit *v1.ExportHabit, container string, code int32, runSeconds int64) bool {
@@ -121,14 +129,15 @@ func (d *decider) refreshHabits() {
 			all = all.with(habits(d.memory.Habits).of(w))
 		}
 		for _, p := range steady {
-			all = all.with(habitsShownBy(w, p, d.now))
+			all = all.with(habitsShownBy(w, p, d.now, 0))
 		}
 	}
 	d.memory.Habits = all
 }
 
 // learnInRescue takes habits from a pod on the candidate, while no pod can show them on the stable content.
-// It takes a stumble at the start and an exit with 0, but no later crash.
+// It takes a stumble at the start and an exit with 0. It takes a later crash only once a return to the
+// stable content has failed too: a pod that works between its crashes is then the better one.
 func (d *decider) learnInRescue(w *Workload, p Pod) {
 	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
 		return
@@ -136,6 +145,13 @@ func (d *decider) learnInRescue(w *Workload, p Pod) {
 	if p.Ready {
 		p.Since = p.Started // A rescue may begin before the pod is steady.
 	}
-	isLateCrash := func(h v1.ExportHabit) bool { return h.ExitCode != 0 && h.RunSeconds >= int64(holdTime.Seconds()) }
-	d.memory.Habits = habits(d.memory.Habits).with(slices.DeleteFunc(habitsShownBy(w, &p, d.now), isLateCrash))
+	shown := habitsShownBy(w, &p, d.now, recoveryTime)
+	if !d.memory.RescueFailed {
+		shown = slices.DeleteFunc(shown, isLateCrash)
+	}
+	d.memory.Habits = habits(d.memory.Habits).with(shown)
+}
+
+func isLateCrash(h v1.ExportHabit) bool {
+	return h.ExitCode != 0 && h.RunSeconds >= int64(holdTime.Seconds())
 }

@@ -79,7 +79,8 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 func (d *decider) forgetRollout() {
 	old := d.memory
 	d.memory = v1.ExportRolloutStatus{
-		SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, FailedPod: old.FailedPod, Habits: old.Habits,
+		SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, RescueFailed: old.RescueFailed,
+		FailedPod: old.FailedPod, Habits: old.Habits,
 	}
 	if old.FailedPod != "" {
 		d.memory.Release = old.Release // A retry has the same release, and keeps the pod.

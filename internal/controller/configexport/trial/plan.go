@@ -57,7 +57,7 @@ type Plan struct {
 	Members []MemberPlan
 	// Trials has each trial that should exist, by name. All others must go.
 	Trials map[string]TrialPlan
-	// Stuck names the unready pods of StatefulSets that block the update or the return to the stable content. Delete them.
+	// Stuck names the unready pods that block the update or the return to the stable content. Delete them.
 	Stuck []string
 	// Keep names a failed pod to take out of its trial. It may run on for KeepRunning.
 	Keep        string

@@ -13,6 +13,8 @@ const (
 	holdTime = 10 * time.Second
 	// unreadyLimit is how long a pod that has been ready may be unready.
 	unreadyLimit = 30 * time.Second
+	// recoveryTime covers the kubelet's first two back-offs.
+	recoveryTime = 15 * time.Second
 	// mountTime is how long a pod may wait for its volumes before it counts as blocked.
 	mountTime = 30 * time.Second
 )
@@ -141,6 +143,20 @@ func (p *Pod) isDown() bool {
 	}
 	return false
 }
+
+// lastingCrash returns an exit with an error after which a container has been down for recoveryTime, or nil.
+func (p *Pod) lastingCrash(now time.Time) *Exit {
+	for i := range p.Exits {
+		e := &p.Exits[i]
+		if e.Down && e.Code != 0 && now.Sub(e.Finished) >= recoveryTime {
+			return e
+		}
+	}
+	return nil
+}
+
+// hasRun reports whether one of the pod's containers has started.
+func (p *Pod) hasRun() bool { return p.Ready || len(p.Unready) > 0 || len(p.Exits) > 0 }
 
 // hasJustStumbled reports whether a short run has ended, and the next hasn't lasted yet. Even
 // if that is a habit, the pod may be in a crash loop.

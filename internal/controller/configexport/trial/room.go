@@ -20,7 +20,7 @@ func (d *decider) planRoom(r *run) {
 	m := &d.memory
 	i := d.shortageIndex(w)
 	// A pod that was just created may still turn out to have no node.
-	hasRoom := len(r.pods) >= d.trialPods && !slices.ContainsFunc(r.pods, func(t tracked) bool { return !t.Ready })
+	hasRoom := len(r.pods) >= d.trialPods && !slices.ContainsFunc(r.pods, func(t tracked) bool { return !t.hasRun() })
 	switch {
 	case r.obstacle.Lacks != "" && i < 0:
 		m.Shortages = append(m.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})

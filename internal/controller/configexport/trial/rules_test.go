@@ -40,6 +40,13 @@ func TestRulesOfHabits(t *testing.T) {
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	noProbe := readyFrom(0).exits(2, 1, 1, true).exits(5, 1, 10, true).exits(17, 1, 20, true)
 	down, stumbler := allOwn(neverReady.loopsAt(0, 4).diesAt(8)), neverReady.stumblesAt(3)
+	crasher := readyFrom(2).stumblesAt(40)
+	secondCrasher := readyFrom(62).exits(110, 1, 1, true)
+	rescueFails := func(s *scene) {
+		for _, apply := range (steps{tried(crasher), until(40), atRest, until(60), commit}) {
+			apply(s)
+		}
+	}
 	besideSickContainer := func(now int) Pod {
 		p := readyFrom(2).exits(25, 0, 300, true)(now)
 		p.Unready = []string{"other"}
@@ -62,6 +69,10 @@ func TestRulesOfHabits(t *testing.T) {
 		{"but not steady pods without them", steps{atRest, stumbled, until(0), allOwn(healthy), until(1), commit, tried(stumbler), until(5)}, "phase=Rejected"},
 		{"a rescue learns a stumble from its trial", steps{down, tried(stumbler), updated(stumbler, stumbler, stumbler), until(40)}, "phase=Updated & state=accepted"},
 		{"and an exit with 0", steps{down, tried(shifts), updated(shifts, shifts, shifts), until(100)}, "phase=Updated & state=accepted"},
+		{"but no late crash", steps{down, tried(crasher), until(45)}, "phase=Rejected"},
+		{"until the way back has failed too", steps{down, rescueFails, tried(secondCrasher), until(150)}, "phase=Updating"},
+		{"which ends with the outage", steps{down, rescueFails, allOwn(healthy), tried(secondCrasher), until(150)}, "phase=Rejected"},
+		{"a crash isn't recorded before the recovery", steps{own(readyFrom(-15).diesAt(5), healthy, healthy), tried(readyFrom(2).diesAt(15)), until(15)}, "phase=Rejected"},
 		{"a habit hides no other container", steps{worker, tried(besideSickContainer), until(70)}, "phase=Trial & state=applying"},
 		{"one old crash excuses only one", steps{allOwn(healthy.stumblesAt(-980)), tried(readyFrom(2).stumblesAt(20, 41)), until(42)}, "phase=Rejected"},
 		{"a pod must come back from its habit", steps{worker, firstStep, tried(readyFrom(2).exits(40, 0, 1, false)), until(175)}, "phase=Rejected"},
@@ -79,6 +90,9 @@ func TestRulesOfTheStableContent(t *testing.T) {
 		{"two failing pods below the minimum", steps{own(dead, dead, healthy), until(10)}, "WorkloadFailing & 1 of 3 pods work"},
 		{"but not at the minimum", steps{oneDown, own(dead, dead, healthy, healthy), until(60)}, "state=accepted"},
 		{"no pod is ready, and one was", steps{allOwn(lapsed), until(10)}, "stable=failed"},
+		{"a crash after a good run may pass", steps{allOwn(healthy.diesAt(0)), until(14)}, "stable=worked & !WorkloadFailing"},
+		{"but not if the pods stay down", steps{allOwn(healthy.diesAt(0)), until(25)}, "stable=failed"},
+		{"a known crash is no outage, but Ready shows it", steps{allOwn(readyFrom(-50).stumblesAt(-30, -10).diesAt(10)), until(60)}, "stable=worked & WorkloadFailing"},
 		{"a first start is no failure", steps{allOwn(neverReady), until(90)}, "!stable="},
 		{"nor is a lack of nodes", steps{allOwn(lacking(Node)), until(300)}, "!stable="},
 		{"an outage outlasts its pods", steps{allOwn(lapsed), until(10), allOwn(neverReady), until(20)}, "stable=failed & WorkloadFailing"},
@@ -118,7 +132,7 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"its failure withdraws too", steps{revert, tried(readyFrom(2).diesAt(40)), until(40)}, "cause=evidence"},
 
 		{"both fail: wait", steps{down, tried(dead), until(25)}, "phase=Trial & CandidateBlocked & no verdict & retries=0"},
-		{"a new pod ends a long back-off", steps{down, tried(dead), until(30)}, "retries=1"},
+		{"a new pod ends a long back-off", steps{down, tried(dead), until(30)}, "retries=1 & Correct the template"},
 		{"if the stable content recovers, try again", steps{down, tried(dead), until(20), allOwn(healthy), until(21)}, "phase=Trial & retries=1"},
 		{"if the trial recovers, rescue", steps{down, tried(neverReady.exits(1, 1, 20, true)), until(35)}, "phase=Updating & retries=0"},
 	})
@@ -176,6 +190,7 @@ func TestRulesOfRoom(t *testing.T) {
 	retry := func(s *scene) { s.advice().NeedsTrial = true }
 	noQuota := func(s *scene) { s.workload().Blocked = Refusal("exceeded quota") }
 	noReplicas := func(s *scene) { s.workload().Replicas = 0 }
+	runsUnready := func(int) Pod { return Pod{Started: at(10), Since: at(10), Unready: []string{"app"}} }
 	twoPods := func(s *scene) { s.member().TrialPods = 2 }
 	deselected := func(s *scene) { s.member().Document.Candidate = false }
 	checkRows(t, nil, []row{
@@ -183,6 +198,7 @@ func TestRulesOfRoom(t *testing.T) {
 		{"for the timeout", steps{oneDown, full, until(101)}, "phase=Updating & which found no room"},
 		{"and asks for the last step", steps{oneDown, firstStep, full, until(101), deselected, until(110)}, "trial=none"},
 		{"room that comes by then is used", steps{oneDown, firstStep, full, until(110), tried(neverReady), lastStep, until(120)}, "phase=Trial & trialPods=1"},
+		{"a pod that has run starts that time again", steps{oneDown, full, until(10), tried(runsUnready), until(90), full, until(150)}, "phase=Trial & !trial=none"},
 		{"not if the update needs room too", steps{full, until(300)}, "CandidateBlocked & raise its maxUnavailable"},
 		{"not with requireTrial", steps{oneDown, requireTrial, full, until(300)}, "requireTrial keeps it waiting"},
 		{"not in a retry", steps{oneDown, retry, full, until(300)}, "A retry needs a trial"},
@@ -199,6 +215,18 @@ func TestRulesOfRoom(t *testing.T) {
 		{"trialPods 0 takes effect at once", steps{firstStep, full, until(5), noTrial, until(6)}, "trial=none & trialPods=0"},
 		{"no replicas, no pod", steps{until(5), noReplicas, until(6)}, "state=leaving & replicas=0 & trialPods=0"},
 		{"but a rejection stands", steps{tried(neverReady.diesAt(3)), until(5), noReplicas, until(6)}, "state=rejected"},
+	})
+}
+
+func TestRulesOfOutdatedPods(t *testing.T) {
+	lapsed, pending := healthy.unreadyFrom(65), updated(lacking(Node))
+	checkRows(t, nil, []row{
+		{"failed ones that hold the update's room are deleted", steps{pending, remaining(lapsed, lapsed, healthy), until(75)}, "stuck=[old0 old1]"},
+		{"not before 10 s", steps{pending, remaining(lapsed), until(74)}, "stuck=[]"},
+		{"not if there is room", steps{updated(neverReady), remaining(lapsed), until(90)}, "stuck=[]"},
+		{"not at the minimum", steps{oneDown, pending, remaining(lapsed, healthy, healthy), until(90)}, "stuck=[]"},
+		{"not while no pod has worked on the candidate", steps{noTrial, pending, remaining(lapsed), until(90)}, "stuck=[]"},
+		{"not if they have restarted with it", steps{pending, remaining(healthy.stumblesAt(66).diesAt(68)), until(90)}, "stuck=[]"},
 	})
 }
 

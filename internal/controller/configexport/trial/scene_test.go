@@ -107,6 +107,8 @@ type scene struct {
 	now  int
 	// own are the Deployment's pods, updated those that replace them at once in the update, and tried those of each trial.
 	own, updated, tried []life
+	// remaining are outdated pods that outlast the update's start.
+	remaining []life
 }
 
 type step func(*scene)
@@ -142,6 +144,10 @@ func (s *scene) pass() {
 	s.workload().Pods = s.pods("old", s.own)
 	if s.plan.Share {
 		s.workload().Pods = s.pods("new", s.updated)
+		for _, p := range s.pods("old", s.remaining) {
+			p.Current = false
+			s.workload().Pods = append(s.workload().Pods, p)
+		}
 	}
 	s.in.Trials = map[string]Trial{}
 	for name, planned := range s.plan.Trials {
@@ -172,6 +178,8 @@ func allOwn(l life) step         { return own(l, l, l) }
 func tried(lives ...life) step   { return func(s *scene) { s.tried = lives } }
 func updated(lives ...life) step { return func(s *scene) { s.updated = lives } }
 
+func remaining(lives ...life) step { return func(s *scene) { s.remaining = lives } }
+
 func noTrial(s *scene)      { s.member().TrialPods = 0 }
 func requireTrial(s *scene) { s.member().RequireTrial = true }
 func oneDown(s *scene)      { s.workload().MaxUnavailable = 1 }
@@ -194,9 +202,9 @@ func (s *scene) summary() string {
 	for _, planned := range s.plan.Trials {
 		pods += planned.Pods
 	}
-	return fmt.Sprintf("phase=%s; state=%s; %s; trialPods=%d; retries=%d; keep=%s for %v; stop=%s; discard=%v; %s: %s %s",
+	return fmt.Sprintf("phase=%s; state=%s; %s; trialPods=%d; retries=%d; keep=%s for %v; stop=%s; discard=%v; stuck=%v; %s: %s %s",
 		first.Memory.Phase, first.Verdict.State, first.Verdict.Facts, pods, first.Memory.Retries,
-		s.plan.Keep, s.plan.KeepRunning, s.plan.Stop, s.plan.Discard, s.plan.Reason, s.plan.Message, strings.Join(s.plan.Notes, " "))
+		s.plan.Keep, s.plan.KeepRunning, s.plan.Stop, s.plan.Discard, s.plan.Stuck, s.plan.Reason, s.plan.Message, strings.Join(s.plan.Notes, " "))
 }
 
 type steps []step

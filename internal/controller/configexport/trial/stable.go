@@ -49,12 +49,25 @@ func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 	return pods
 }
 
-// visibleHabits returns the habits that a workload's pods show on the stable content.
-func (d *decider) visibleHabits(w *Workload) (visible habits) {
+// provenHabits returns the habits that a workload's pods show on the stable content.
+func (d *decider) provenHabits(w *Workload) (proven habits) {
 	for _, p := range d.stablePods(w) {
-		visible = visible.with(habitsShownBy(w, p, d.now))
+		proven = proven.with(habitsShownBy(w, p, d.now, 0))
 	}
-	return visible
+	for _, habit := range d.likelyHabits(w) {
+		if habits(d.memory.Habits).indexOf(habit) >= 0 { // A pod has recovered from the same before.
+			proven = proven.with(habits{habit})
+		}
+	}
+	return proven
+}
+
+// likelyHabits also has the crashes from which a pod may be about to recover.
+func (d *decider) likelyHabits(w *Workload) (likely habits) {
+	for _, p := range d.stablePods(w) {
+		likely = likely.with(habitsShownBy(w, p, d.now, recoveryTime))
+	}
+	return likely
 }
 
 // judgeStable finds each judge's baseline, and records whether the group fails on the stable content.
@@ -79,6 +92,9 @@ func (d *decider) judgeStable() {
 		m.FailingTime = cmp.Or(m.FailingTime, statusTime(d.now))
 		m.FailsOnStable = m.FailsOnStable || d.now.Sub(m.FailingTime.Time) >= holdTime
 	case allWork:
+		if m.RescueFailed {
+			m.Habits = slices.DeleteFunc(m.Habits, isLateCrash) // They may be the candidate's.
+		}
 		d.forgetStableFailure()
 		d.verdict.Facts.Stable = store.StableWorked
 	default:
@@ -89,6 +105,7 @@ func (d *decider) judgeStable() {
 func (d *decider) forgetStableFailure() {
 	d.memory.FailingTime = nil
 	d.memory.FailsOnStable = false
+	d.memory.RescueFailed = false
 }
 
 // stableFailure returns why one of some workloads has been failing on the stable content, or the zero value.
@@ -109,7 +126,7 @@ func (d *decider) failsOnStable(w *Workload) bool {
 // baselineOf judges a workload's pods together. One sick pod among working ones is no failure.
 func (d *decider) baselineOf(w *Workload) baseline {
 	s := d.standardFor(w)
-	s.habits = s.habits.with(d.visibleHabits(w))
+	s.habits = s.habits.with(d.likelyHabits(w))
 	b := baseline{workingSince: d.now}
 	var failing []fault
 	var ofTemplate, lapsed fault

@@ -75,7 +75,7 @@ func (d *decider) try() {
 	case findings[outdated] != nil:
 		d.memory.Retries++
 		d.plan.Trials = nil
-		d.wait(store.WaitProgress, "The trial of release %s starts again.", d.release)
+		d.wait(store.WaitProgress, "The trial of release %s starts again.%s", d.release, d.outageRemedy())
 	case findings[noEvidence] != nil:
 		d.excuse(runs)
 		r := findings[noEvidence]
@@ -84,6 +84,14 @@ func (d *decider) try() {
 	default:
 		d.bake(runs)
 	}
+}
+
+// outageRemedy returns sentences for a trial that keeps starting again during an outage, or "".
+func (d *decider) outageRemedy() string {
+	if !d.memory.FailsOnStable || d.memory.Retries == 0 {
+		return ""
+	}
+	return " Its last pod failed, and so do those on the stable content. Correct the template, the keys or what they depend on."
 }
 
 // readyForTrial reports whether the workloads are back from an earlier candidate, or can't get back.
@@ -97,7 +105,7 @@ func (d *decider) planRuns() (runs []*run) {
 	m := &d.memory
 	d.plan.Trials = map[string]TrialPlan{}
 	for _, w := range d.affected {
-		m.Habits = habits(m.Habits).with(d.visibleHabits(w))
+		m.Habits = habits(m.Habits).with(d.provenHabits(w))
 		if d.allowsTrial(w) {
 			r := d.observeRun(w)
 			d.planRoom(r)
@@ -217,7 +225,7 @@ func (d *decider) bake(runs []*run) {
 	}
 	switch {
 	case !allWork:
-		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.", d.release, d.advice.Timeout)
+		d.wait(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s", d.release, d.advice.Timeout, d.outageRemedy())
 	case d.triesStableAgain():
 		d.wait(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)

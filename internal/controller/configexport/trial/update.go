@@ -139,6 +139,9 @@ func (d *decider) addWorkload(u *update, w *Workload) {
 			u.flapping++
 		}
 	}
+	if ready < w.minimum() && (working > 0 || d.hadTrial(w)) {
+		d.plan.Stuck = append(d.plan.Stuck, d.podsInTheWay(w)...)
+	}
 	if d.isUntriedRescue(w) {
 		u.failsOnBoth = cmp.Or(u.failsOnBoth, forgiveUnproven(pods))
 	}
@@ -157,6 +160,28 @@ func (d *decider) blocksUpdate(w *Workload, p *Pod) bool {
 	state, _ := p.state(d.standardFor(w))
 	return w.keeps(p) && (d.memory.FailsOnStable || state == fails)
 }
+
+// podsInTheWay names the outdated pods of a Deployment that have stopped working on the stable content, and
+// hold the room that its update needs. Kubernetes would replace them one by one. Their successors read the candidate.
+func (d *decider) podsInTheWay(w *Workload) (names []string) {
+	shared := d.memory.SharedTime
+	if w.Kind != "Deployment" || shared == nil || !w.shortage().exists() {
+		return nil
+	}
+	for i := range w.Pods {
+		p := &w.Pods[i]
+		runsStable := !p.Current && p.Ended == "" && p.Started.Before(shared.Time)
+		state, _ := p.state(d.standardFor(w))
+		isDown := state == fails || state == starting && p.WasReady && d.now.Sub(p.Since) >= holdTime
+		if runsStable && isDown && !p.Ready {
+			names = append(names, p.Name)
+		}
+	}
+	return names
+}
+
+// hadTrial reports whether a workload got the candidate after a trial.
+func (d *decider) hadTrial(w *Workload) bool { return d.allowsTrial(w) && d.shortageIndex(w) < 0 }
 
 // addFailures records the pods' histories. The tolerance covers the pods with the most failures.
 func (d *decider) addFailures(u *update, w *Workload, pods []tracked) {
@@ -182,9 +207,8 @@ func (d *decider) addFailures(u *update, w *Workload, pods []tracked) {
 
 // isUntriedRescue reports whether a workload has got the candidate without a trial, while all failed on the stable content.
 func (d *decider) isUntriedRescue(w *Workload) bool {
-	untried := !d.allowsTrial(w) || d.shortageIndex(w) >= 0
 	allFailed := d.memory.FailsOnStable && d.memory.FailingTime != nil
-	return untried && allFailed && d.memory.Phase == v1.ExportUpdating
+	return !d.hadTrial(w) && allFailed && d.memory.Phase == v1.ExportUpdating
 }
 
 // forgiveUnproven drops the failures of pods that haven't worked yet, and so are no worse than before.

@@ -132,6 +132,8 @@ func (w *world) mayStayStopped() bool {
 	switch {
 	case last.mishap == person:
 		return true // Limit 3.
+	case last.withdrawn && w.keysBreakAnotherReader():
+		return true // Limit 1.
 	case last.mishap == noMishap, w.anyApp((*app).needsChange):
 		return false
 	case last.looksLikeEvidence && w.channel.Attempt.Cause == config.CauseEvidence:
@@ -170,9 +172,45 @@ func (w *world) serviceIsDown() bool {
 	return !w.serves() || w.now < w.operatorDownUntil || w.now < w.prometheusDownUntil
 }
 
-// awaitsRestart reports whether limit 6 applies to a pod: it is down whatever the content is,
-// and a restart at a lucky moment would have replaced it.
+// putsRetryOff reports whether limit 4 holds back good keys that were withdrawn: a retry needs replicas and room.
+// The run then goes on with both, and the keys must arrive.
+func (a *app) putsRetryOff() bool {
+	w := a.w
+	awaitsRetry := w.attempt().withdrawn || w.attempt().retry && w.running()
+	if a.kind != export || w.isBad(w.keys) || !awaitsRetry {
+		return false
+	}
+	return a.replicas == 0 || a.failedTrial && a.real.lacksRoom(a.real.trials)
+}
+
+func (w *world) allowRetry() {
+	for _, a := range w.apps {
+		if a.putsRetryOff() {
+			a.scale(max(a.replicas, 1))
+			a.room = a.replicas + 1
+		}
+	}
+}
+
+// awaitsRestart reports whether limit 6 applies to a pod: the twin's content wouldn't cure it,
+// and only a restart at another moment would have kept it up now.
 func (p *pod) awaitsRestart() bool {
 	backsOffAfterOutage := !p.main.up && p.lastCause == outage
-	return !p.isTrial() && !p.works() && (p.sick || p.set.image == brokenImage || backsOffAfterOutage)
+	twinsVersion := p.app.twin.shared
+	hasTwinsFault := p.failing && p.version == twinsVersion && p.workload.shared == twinsVersion && p.faultOn(twinsVersion).symptom != healthy
+	return !p.isTrial() && !p.works() && (p.sick || p.set.image == brokenImage || backsOffAfterOutage || hasTwinsFault)
+}
+
+// missedItsDependency reports whether limit 2 applies now: the last retry came too early, and
+// the workload as a whole still works on the stable content.
+func (a *app) missedItsDependency() bool {
+	last := a.w.attempt()
+	return last.withdrawn && last.mishap == missingDependency && a.w.retries() >= scheduledRetries && !a.real.fails()
+}
+
+// keysBreakAnotherReader reports whether working readers that are no export still need a renamed key's old name.
+func (w *world) keysBreakAnotherReader() bool {
+	a := w.apps[0]
+	needsOldName := func(p *pod) bool { return p.works() && p.set.image == plainImage }
+	return w.change == renamed && a.kind != export && a.real.count(needsOldName) > 0
 }

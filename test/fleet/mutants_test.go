@@ -23,32 +23,81 @@ func TestEachPlantedBugFitsTheSource(t *testing.T) {
 	plant(t, bugs)
 }
 
-// TestPlantedBugs plays seeds until the simulator has caught each bug.
+// TestPlantedBugs switches each bug on, and expects the simulator or a table test to catch it.
 func TestPlantedBugs(t *testing.T) {
 	tier.Release(t)
 	bugs, budget := plantedBugs(t)
 	overlay := plant(t, bugs)
-	binary := filepath.Join(t.TempDir(), "fleet.test")
-	if out, err := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary).CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	binaries := map[string]string{}
 	for _, bug := range bugs {
+		dir := catchingPackage(bug)
+		if binaries[dir] == "" {
+			binaries[dir] = buildTests(t, dir, overlay)
+		}
+		run := exec.CommandContext(t.Context(), binaries[dir])
+		run.Dir = dir
+		run.Env = append(os.Environ(), "PLANTED_BUG="+bug.Name, "CONCLAVE_TIER=short")
 		t.Run(bug.Name, func(t *testing.T) {
 			t.Parallel()
-			run := exec.CommandContext(t.Context(), binary, "-test.run", "^TestSeeds$", "-seeds", strconv.Itoa(budget), "-stop-at-first-failure")
-			run.Env = append(os.Environ(), "PLANTED_BUG="+bug.Name)
-			out, err := run.CombinedOutput()
-			catch := regexp.MustCompile(`FAILED seed=(\d+): .*`).FindSubmatch(out)
-			if catch == nil {
-				t.Fatalf("not caught within %d seeds: %v\n%s", budget, err, out)
-			}
-			t.Logf("%s: %s", bug.Name, catch[0])
-			seed, err := strconv.ParseUint(string(catch[1]), 10, 64)
-			must(t, err)
-			if fleet.Run(seed, nil).Failure != "" {
-				t.Errorf("seed %d fails without the bug too", seed)
+			if bug.Source == "seeds" {
+				catchBySeeds(t, run, budget)
+			} else {
+				catchByTables(t, run)
 			}
 		})
+	}
+}
+
+// catchingPackage returns the folder whose tests must catch a bug.
+func catchingPackage(bug mutants.Bug) string {
+	switch bug.Source {
+	case "seeds":
+		return "."
+	case "tables":
+		return filepath.Join("../..", filepath.Dir(bug.Files[0]))
+	}
+	return filepath.Join("../..", bug.Source)
+}
+
+// buildTests compiles a package's tests with all bugs, and checks that they pass while none is switched on.
+func buildTests(t *testing.T, dir, overlay string) (binary string) {
+	binary = filepath.Join(t.TempDir(), "planted.test")
+	for _, args := range [][]string{
+		{"go", "test", "-c", "-vet=off", "-ldflags=-s -w", "-overlay", overlay, "-o", binary},
+		{binary, "-test.short"},
+	} {
+		run := exec.CommandContext(t.Context(), args[0], args[1:]...)
+		run.Dir = dir
+		run.Env = append(os.Environ(), "CONCLAVE_TIER=short")
+		if out, err := run.CombinedOutput(); err != nil {
+			t.Fatalf("%v\n%s", err, out)
+		}
+	}
+	return binary
+}
+
+func catchByTables(t *testing.T, run *exec.Cmd) {
+	run.Args = append(run.Args, "-test.short", "-test.failfast")
+	out, err := run.CombinedOutput()
+	catches := regexp.MustCompile(`--- FAIL: (\S+)`).FindAllSubmatch(out, -1)
+	if len(catches) == 0 {
+		t.Fatalf("not caught: %v\n%s", err, out)
+	}
+	t.Logf("caught by %s", catches[len(catches)-1][1])
+}
+
+func catchBySeeds(t *testing.T, run *exec.Cmd, budget int) {
+	run.Args = append(run.Args, "-test.run", "^TestSeeds$", "-seeds", strconv.Itoa(budget), "-stop-at-first-failure")
+	out, err := run.CombinedOutput()
+	catch := regexp.MustCompile(`FAILED seed=(\d+): .*`).FindSubmatch(out)
+	if catch == nil {
+		t.Fatalf("not caught within %d seeds: %v\n%s", budget, err, out)
+	}
+	t.Logf("%s", catch[0])
+	seed, err := strconv.ParseUint(string(catch[1]), 10, 64)
+	must(t, err)
+	if fleet.Run(seed, nil).Failure != "" {
+		t.Errorf("seed %d fails without the bug too", seed)
 	}
 }
 

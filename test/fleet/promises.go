@@ -155,7 +155,13 @@ func (w *world) checkEndlessWait() {
 	case w.keysAreSettled():
 	case w.causeOfWait() == "":
 		w.fail("blame: the rollout never ends: %s", w.ready.Message)
-	case w.running() && !w.statusNamesWayOn():
+	default:
+		w.checkWayOn()
+	}
+}
+
+func (w *world) checkWayOn() {
+	if w.running() && !w.statusNamesWayOn() {
 		w.fail("truth: the rollout waits for a person, and no status names the way on: %s", w.ready.Message)
 	}
 }
@@ -177,6 +183,8 @@ func (w *world) causeOfWait() string {
 		return "no room"
 	case w.anyApp(func(a *app) bool { return a.failedTrial && a.real.lacksRoom(a.real.trials) }):
 		return "no room" // A retry needs a trial.
+	case w.anyApp((*app).putsRetryOff):
+		return "no replicas"
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadSickPod }):
 		return "a document's only reader is sick"
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.victim && w.isBad(w.keys) }):

@@ -48,7 +48,7 @@ func (a *app) checkFloor() {
 	if working < floor {
 		floor = min(floor, a.twin.count((*pod).works))
 	}
-	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() && !w.personHoldsChange()
+	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() && !w.personHoldsChange() && !a.missedItsDependency()
 	byContent := isBelow && working+a.real.count((*pod).awaitsRestart) < floor && !a.hasNoRoomToUpdate()
 	a.belowFloor = streak(a.belowFloor, isBelow)
 	a.belowByContent = streak(a.belowByContent, byContent)

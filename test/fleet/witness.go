@@ -175,9 +175,15 @@ func (a *app) watchWorkload() {
 	} else {
 		a.soundAt = a.w.now
 	}
-	if a.real.lacksRoom(a.real.sets) || a.real.lacksRoom(a.real.trials) {
+	if a.real.lacksRoom(a.real.sets) || a.real.lacksRoom(a.real.trials) || a.real.hasNoRoomForYieldedTrial() {
 		a.cramped++
 	}
+}
+
+// hasNoRoomForYieldedTrial reports whether a trial is scaled to zero, and real pods fill all room.
+func (l *workload) hasNoRoomForYieldedTrial() bool {
+	hasYielded := len(l.trials) > 0 && l.trials[0].wanted == 0
+	return hasYielded && l.app.scarce != plenty && len(l.pods) >= l.app.room
 }
 
 // fails reports whether the workload as a whole fails. One sick pod among working ones is not enough.

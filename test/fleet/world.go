@@ -51,13 +51,23 @@ type world struct {
 func Run(seed uint64, trace io.Writer) Report {
 	w := &world{random: rand.New(rand.NewPCG(seed, 7)), trace: trace, events: map[int][]func(){}}
 	w.setUp()
+	w.play()
+	outcome := w.outcome()
+	if w.anyApp((*app).putsRetryOff) {
+		w.checkWayOn()
+		w.at(w.now, "replicas and room return", w.allowRetry)
+		w.play()
+	}
+	w.checkArrival()
+	w.checkEndlessWait()
+	return Report{Failure: w.failure, Outcome: outcome, LuckyTwin: w.luckyTwin}
+}
+
+func (w *world) play() {
 	for !w.isOver() {
 		w.tick()
 		w.now++
 	}
-	w.checkArrival()
-	w.checkEndlessWait()
-	return Report{Failure: w.failure, Outcome: w.outcome(), LuckyTwin: w.luckyTwin}
 }
 
 // tick plays one second.

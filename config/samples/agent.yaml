@@ -25,6 +25,7 @@ spec:
   source: {prefix: app/}
   format: YAML
   fallback: true
+  retention: {whenDeleted: Retain} # The ConfigMap outlives the export.
 ---
 apiVersion: apps/v1
 kind: Deployment

@@ -25,6 +25,7 @@ metadata: {name: web} # also the ConfigMap's name
 spec:
   cluster: {name: cfg}
   source: {prefix: web/base/, overlays: [web/prod/], keys: [application.yaml], channel: web}
+  retention: {whenDeleted: Retain} # The ConfigMap outlives the export.
   # These two need the chart value rbac.restartWorkloads=true.
   restart: [{kind: Deployment, name: web}]
   rollout: {trialPods: 1}

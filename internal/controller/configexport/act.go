@@ -26,6 +26,9 @@ func (p *pass) act(ctx context.Context, g *group, next []decision) (reason strin
 			p.readers.leave(ctx, o.key())
 		}
 	}
+	if err := p.saveOldContents(ctx, g, next); err != nil {
+		return "", never, err
+	}
 	if err := p.writeObjects(ctx, g, next); err != nil {
 		return "", never, err
 	}
@@ -52,13 +55,32 @@ func (p *pass) act(ctx context.Context, g *group, next []decision) (reason strin
 		failures = errors.Join(failures, p.cleanUp(ctx, g, o, &next[i].rollout))
 	}
 	hurry, err := p.followPlan(ctx, g, next, outdated)
+	p.warnOfUnlistedUsers(ctx, g, next)
 	if hurry {
 		wait = min(wait, settleTime)
 	}
 	return reason, wait, errors.Join(failures, err)
 }
 
-// writeObjects writes each member's object. A refusal replaces that member's delivery.
+// saveOldContents secures each member's way back. After a refusal, no member's content changes.
+func (p *pass) saveOldContents(ctx context.Context, g *group, next []decision) error {
+	for i, o := range g.members {
+		err := p.savePrevious(ctx, o, &next[i].delivery)
+		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+			return err
+		}
+		if err == nil {
+			continue
+		}
+		why := configsync.Because(o.target().refused, "The operator can't keep the old content in %s %s: %v", o.target().kind, o.previousName(), err)
+		for j, member := range g.members {
+			next[j].delivery = keepObject(member, why)
+		}
+	}
+	return nil
+}
+
+// writeObjects writes each member's object, and then drops needless old content. A refusal replaces that member's delivery.
 func (p *pass) writeObjects(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		err := p.writeObject(ctx, o.object, next[i].delivery.object)
@@ -67,6 +89,11 @@ func (p *pass) writeObjects(ctx context.Context, g *group, next []decision) erro
 		}
 		if err != nil {
 			next[i].delivery = keepObject(o, configsync.Because(o.target().refused, "%v", err))
+		}
+	}
+	for i, o := range g.members {
+		if err := p.emptyPrevious(ctx, o, &next[i].delivery); err != nil {
+			return fmt.Errorf("empty %s: %w", o.previousName(), err)
 		}
 	}
 	return nil

@@ -133,7 +133,8 @@ func (p *pass) runTrial(ctx context.Context, g *group, plan *trial.Plan, name st
 		if !plan.Members[i].Changed {
 			continue
 		}
-		if err := p.ensureCopy(ctx, o, set, trial.CopyName(name, owner.export, o.export)); err != nil {
+		candidate := o.candidateOf(&plan.Members[i].Memory).content.files
+		if err := p.ensureCopy(ctx, o, set, trial.CopyName(name, owner.export, o.export), candidate); err != nil {
 			return err
 		}
 	}
@@ -175,7 +176,7 @@ func (p *pass) ensureSet(ctx context.Context, g *group, plan *trial.Plan, name s
 }
 
 // ensureCopy creates the ConfigMap or Secret that holds an export's candidate for a trial, unless it exists.
-func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string) error {
+func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaSet, name string, candidate files) error {
 	kind := o.target().kind
 	existing := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: string(kind)}}
 	err := p.driver.Live.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name}, existing)
@@ -190,6 +191,6 @@ func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaS
 	object.SetNamespace(set.Namespace)
 	object.SetLabels(set.Labels)
 	object.SetOwnerReferences(ownedBy(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")))
-	o.rollout.candidate.content.files.fill(object, true)
+	candidate.fill(object, true)
 	return p.driver.Client.Create(ctx, object)
 }

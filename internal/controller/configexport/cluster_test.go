@@ -40,6 +40,8 @@ type cluster struct {
 	full bool
 	// revoked is a mode with which no pod is ready any more.
 	revoked string
+	// denied is a kind of list that the operator may not read.
+	denied string
 	// admit sees each write of the operator before it happens. old is nil for a creation, and object for a deletion.
 	admit func(old, object client.Object) error
 }
@@ -88,7 +90,10 @@ func (c *cluster) Get(_ context.Context, key client.ObjectKey, into client.Objec
 }
 
 func (c *cluster) List(_ context.Context, list client.ObjectList, options ...client.ListOption) error {
-	selector := new(client.ListOptions).ApplyOptions(options).LabelSelector
+	if kindOf(list) == c.denied {
+		return apierrors.NewForbidden(schema.GroupResource{}, "", errors.New("no rule allows it"))
+	}
+	selector := (&client.ListOptions{LabelSelector: labels.Everything()}).ApplyOptions(options).LabelSelector
 	var items []runtime.Object
 	for _, object := range all[client.Object](c) {
 		if kindOf(object)+"List" == kindOf(list) && selector.Matches(labels.Set(object.GetLabels())) {

@@ -17,6 +17,9 @@ import (
 // rolloutLevel is the feature level at which the leader knows exports.
 const rolloutLevel = 6
 
+// grantRights is the remedy if the operator may not restart workloads or run trials.
+const grantRights = "Set the chart value rbac.restartWorkloads, or apply install-trials.yaml"
+
 // decision is everything that a pass does for one export.
 type decision struct {
 	delivery delivery
@@ -26,29 +29,47 @@ type decision struct {
 // decide chooses the content for each member's object, and how it reaches the workloads. It does no I/O.
 func decide(g *group) []decision {
 	var plan trial.Plan
-	cutOff := g.cutOff()
-	if cutOff == nil && len(g.active()) > 0 {
-		plan = trial.Decide(g.trialInput())
+	if g.cutOff() == nil && len(g.active()) > 0 {
+		plan = trial.Pursue(g.trialInput(), g.wanted())
 	}
 	var all []decision
 	for _, o := range g.members {
 		rollout := decideRollout(g, o, &plan)
-		chosen, restartGap := o.stable, o.period
-		switch {
-		case rollout.mode == frozen:
-			chosen = reading{failure: cmp.Or(o.readFailure(), cutOff.readFailure())}
-		case rollout.plan.Share && rollout.own.Changed:
-			chosen = o.rollout.candidate
-		}
-		if rollout.mode == on {
-			restartGap = 0 // The way back must not wait.
-		}
-		all = append(all, decision{delivery: decideDelivery(o, chosen, restartGap), rollout: rollout})
+		all = append(all, decision{delivery: decideDelivery(o, g.choose(o, &rollout)), rollout: rollout})
 	}
 	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == on && d.delivery.changed }) {
 		deferRestarts(g, all)
 	}
 	return all
+}
+
+// choice is the content for an export's object, and the terms of its delivery.
+type choice struct {
+	reading
+	hold holdKind
+	// noRestart is set if the pods must stay as they are. restartGap is the least time between restarts.
+	noRestart  bool
+	restartGap time.Duration
+}
+
+func (g *group) choose(o *observed, rollout *rolloutDecision) choice {
+	switch rollout.mode {
+	case off:
+		return choice{reading: o.stable, restartGap: o.period}
+	case frozen:
+		return choice{reading: reading{failure: cmp.Or(o.readFailure(), g.cutOff().readFailure())}}
+	}
+	// There is no gap, because the way back must not wait.
+	c := choice{reading: o.stable, hold: g.holdOf(o)}
+	if rollout.plan.Share && rollout.own.Changed {
+		c.reading = o.candidateOf(&rollout.own.Memory)
+		return c
+	}
+	if c.hold == holdContent {
+		c.reading = o.oldReading()
+	}
+	c.noRestart = o.leavesPodsAlone(c.hold)
+	return c
 }
 
 // deferRestarts keeps a group's restarts pending, so that one restart follows the changes of all its objects.
@@ -156,7 +177,7 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	case notWanted, sensitiveSource:
 		d = rolloutDecision{mode: off, leave: true}
 	case noRights:
-		d = rolloutDecision{mode: off, leave: true, noEffect: "the operator may not run trials. Set the chart value rbac.restartWorkloads."}
+		d = rolloutDecision{mode: off, leave: true, noEffect: "the operator may not run trials. " + grantRights + "."}
 	case storeDown:
 		d = rolloutDecision{mode: frozen}
 	case storeRefuses:

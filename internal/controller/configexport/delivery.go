@@ -7,10 +7,12 @@ import (
 	"strings"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
@@ -19,6 +21,8 @@ import (
 type delivery struct {
 	// object is nil if it stays unchanged.
 	object client.Object
+	// delivers is set unless an obstacle keeps the object's content as it is.
+	delivers bool
 	// changed is set if the status records new content.
 	changed bool
 	restart []v1.Workload
@@ -32,11 +36,12 @@ type delivery struct {
 
 // decideDelivery takes two passes for a change. The first writes the object, and records the
 // restarts as pending. The second restarts, at least restartGap after the last restart.
-func decideDelivery(o *observed, chosen reading, restartGap time.Duration) delivery {
-	if why := o.obstacle(chosen); why.Reason != "" {
+func decideDelivery(o *observed, chosen choice) delivery {
+	if why := o.obstacle(chosen.reading); why.Reason != "" {
 		return keepObject(o, why)
 	}
-	d := delivery{status: *o.export.Status.DeepCopy()}
+	d := delivery{delivers: true, status: *o.export.Status.DeepCopy()}
+	o.recordHold(&d, chosen.hold)
 	status, content := &d.status, chosen.content
 	digest := o.digest(content.files)
 	if !o.isCurrent(content.files, digest) {
@@ -47,8 +52,7 @@ func decideDelivery(o *observed, chosen reading, restartGap time.Duration) deliv
 	if o.toSecret() || o.oldTargetRemains {
 		status.SecretName = o.export.Name
 	}
-	status.FilledOverlays, _ = o.overlays(content)
-	status.Sources = content.sources
+	o.recordSources(status, chosen.reading, digest)
 	if o.podsMayRunCandidate() && o.objectDiffers(content.files) {
 		// The operator may have died after it wrote a candidate that is now withdrawn.
 		// Pods may have started with it, so leaving it counts as a change.
@@ -60,42 +64,73 @@ func decideDelivery(o *observed, chosen reading, restartGap time.Duration) deliv
 	}
 
 	needs := o.workloadNeeds(status)
-	d.label = needs.label
+	if chosen.noRestart {
+		needs.restart = nil
+	}
+	if chosen.hold != holdRestarts { // A label would claim that the pods run the object's content.
+		d.label = needs.label
+	}
 	if status.RestartedTime != nil {
-		d.wait = status.RestartedTime.Add(restartGap).Sub(o.now)
+		d.wait = status.RestartedTime.Add(chosen.restartGap).Sub(o.now)
 	}
 	switch {
 	case len(o.export.Spec.Restart) > 0 && !o.mayRestart:
 		status.PendingRestarts = needs.restart
-		d.why = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. "+
-			"Set the chart value rbac.restartWorkloads, or remove spec.restart.", o.target().kind)
+		d.why = configsync.Because(v1.ReasonRestartFailed, "The %s is current, but restarts are off. %s. Otherwise remove spec.restart.", o.target().kind, grantRights)
 	case len(needs.restart) > 0 && (d.changed || d.wait > 0):
 		status.PendingRestarts = needs.restart
 		d.why = o.restartPending()
 	default:
 		status.PendingRestarts = nil
 		d.restart = needs.restart
-		d.why = cmp.Or(needs.trouble, o.oldTargetTrouble(), o.synced(content))
+		d.why = cmp.Or(needs.trouble, o.oldTargetTrouble(), o.sourceState(chosen.reading))
 	}
 	return d
 }
 
-// keepObject is the delivery that writes nothing but the status.
+// recordSources notes the overlays and files that the source must not lose. Those of old content are unknown.
+func (o *observed) recordSources(status *v1.ConfigExportStatus, r reading, digest string) {
+	switch {
+	case !r.old:
+		status.FilledOverlays, _ = o.overlays(r.content)
+		status.Sources = r.content.sources
+	case status.Digest != digest:
+		status.FilledOverlays = nil
+		status.Sources = nil
+	}
+}
+
+// sourceState describes the content that an object has got. For old content, it describes what should replace that.
+func (o *observed) sourceState(r reading) configsync.Why {
+	if !r.old {
+		return o.synced(r.content)
+	}
+	return cmp.Or(o.unusable(o.stable), configsync.Because(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
+}
+
+// keepObject is the delivery that changes no content. Retain still takes effect, as the way out needs no store.
 func keepObject(o *observed, why configsync.Why) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
-	case why.Reason == v1.ReasonSyncPaused && o.owns(o.object):
+	case why.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || o.mayWrite(o.object) && status.Digest != ""):
 		// Pods may start on manual changes, so undoing those must restart them.
 		status.Digest = o.digest(filesOf(o.object))
 	case why.Reason == v1.ReasonSensitiveKeys && o.object == nil:
 		// The digests could confirm a guess of the deleted ConfigMap's values.
 		status.Digest, status.PreviousDigest = "", ""
+		status.Untried = nil
+	case why.Reason == v1.ReasonSensitiveKeys && status.Untried != nil:
+		status.Untried.Digest = ""
 	}
 	status.SecretName = ""
 	if o.ownsSecret() {
 		status.SecretName = o.export.Name
 	}
-	return delivery{status: status, why: why}
+	d := delivery{status: status, why: why}
+	if o.mustRetain(o.object) {
+		d.object = o.retained(o.object)
+	}
+	return d
 }
 
 // recordChange moves a status on to new content.
@@ -123,7 +158,9 @@ func (o *observed) obstacle(chosen reading) configsync.Why {
 	case o.wouldExposeSecrets():
 		return o.sensitiveKeys()
 	case o.objectIsTaken():
-		return configsync.Because(o.target().taken, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", o.target().kind, o.export.Name)
+		return o.taken()
+	case chosen.old:
+		return configsync.Why{}
 	}
 	return o.unusable(chosen)
 }
@@ -182,7 +219,8 @@ func (o *observed) lostRestart(w workload) bool {
 	// kubectl rollout undo can bring back the stamp of a withdrawn candidate.
 	_, template := w.pods()
 	record := o.export.Status.Rollout
-	updates := record.Phase == v1.ExportUpdating && o.rollout.reply.Channel.Rollout == uint64(record.ID)
+	isRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
+	updates := record.Phase == v1.ExportUpdating && isRunning
 	onTheWayBack := record.Digest != o.export.Status.Digest && !updates
 	return onTheWayBack && template != nil && !stamp.IsCurrent(o.export, template)
 }
@@ -209,5 +247,8 @@ func (o *observed) restartPending() configsync.Why {
 }
 
 func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
+	if apierrors.IsForbidden(err) {
+		err = fmt.Errorf("%w. If it lacks rights: %s", err, grantRights)
+	}
 	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
 }

@@ -16,6 +16,10 @@
 // even if the operator crashes. A label on each workload records the content that it
 // runs, and outlives the ConfigExport.
 //
+// After an edit or a takeover, no pod may have run the stable content. untried.go then holds it
+// back for the group's own trial, and previous.go keeps the old content. ownership.go says
+// which objects an export may write.
+//
 // A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
 // Kubernetes removes them all. The export also owns the failed trial pod that it keeps.
 //

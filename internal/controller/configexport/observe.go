@@ -46,6 +46,9 @@ func (p *pass) observe(ctx context.Context, g *group) error {
 		if err := p.readObjects(ctx, o); err != nil {
 			return err
 		}
+		if err := p.readPrevious(ctx, o); err != nil {
+			return err
+		}
 		if !o.paused() && o.storeErr == nil && o.mayRestart {
 			o.workloads = readWorkloads(ctx, p.driver.Live, o.export)
 		}
@@ -98,7 +101,7 @@ func (p *pass) readObjects(ctx context.Context, o *observed) (err error) {
 		return nil // The export has no Secret, and may lack the right to read one.
 	}
 	other, err := p.readObject(ctx, o.key(), o.target().other)
-	o.oldTargetRemains = o.owns(other)
+	o.oldTargetRemains = o.hasWritten(other)
 	return err
 }
 

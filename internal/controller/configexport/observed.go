@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -18,6 +19,8 @@ type observed struct {
 	export *v1.ConfigExport
 	// object is the ConfigMap or Secret with the export's name, or nil.
 	object client.Object
+	// previous is the object that status.untried names for the old content, or nil.
+	previous client.Object
 	// oldTargetRemains is set if the export also owns an object of the other kind.
 	oldTargetRemains bool
 	// workloads has the entries of spec.restart, unless restarts are off.
@@ -47,6 +50,8 @@ type reading struct {
 	failure configsync.Why
 	// undone is set if the content is a channel's stable release after an undo.
 	undone bool
+	// old is set if the content is what the object had before an edit or a takeover. It has only files and a revision.
+	old bool
 }
 
 // observedRollout is what spec.rollout adds to a pass. An export with a hindrance may lack all but sets and kept.
@@ -72,6 +77,14 @@ type observedRollout struct {
 func (o *observed) paused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
+
+// candidateOf returns the content that a memory's trial and update are about.
+func (o *observed) candidateOf(memory *v1.ExportRolloutStatus) reading {
+	if trial.IsOwn(memory) {
+		return o.stable
+	}
+	return o.rollout.candidate
+}
 
 // podsMayRunCandidate reports whether the workloads got a candidate that has neither become stable nor left all pods.
 func (o *observed) podsMayRunCandidate() bool {

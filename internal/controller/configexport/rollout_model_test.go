@@ -44,6 +44,8 @@ type stage struct {
 	last, storeDown                 bool
 	verdict                         store.Verdict
 	heard, accepted                 time.Time
+	// untried is a mode that became stable without a rollout, and old the one that the pods ran before.
+	untried, old string
 	// second is the source of the export "web-login", if there is one.
 	second *secondSource
 
@@ -52,14 +54,14 @@ type stage struct {
 	downtime       time.Duration
 	downUntil      time.Time
 	// held is set once a trial pod has been ready with the candidate for a bake, or for a rescue.
-	held     bool
-	events   []string
-	restarts int
+	held          bool
+	events, notes []string
+	restarts      int
 }
 
 // newStage returns a stage at rest. The options edit it before the first pod starts.
 func newStage(t *testing.T, kind string, target v1.ExportTarget, options ...func(*stage)) *stage {
-	s := &stage{t: t, level: 7, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good"}
+	s := &stage{t: t, level: 7, controller: &controller{mayRestart: true}, workload: kind + "/web", stable: "good", old: "good"}
 	s.cluster = &cluster{now: time.Unix(1e9, 0), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: s.admit}
 	s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{
 		Target: target, Source: v1.ExportSource{Channel: "live"}, Restart: []v1.Workload{{Kind: kind, Name: "web"}}, Rollout: &v1.ExportRollout{},
@@ -129,7 +131,8 @@ func (s *stage) modes() (modes []string) {
 	return modes
 }
 
-func (s *stage) Eventf(_, _ runtime.Object, _, reason, _, _ string, _ ...any) {
+func (s *stage) Eventf(_, _ runtime.Object, _, reason, _, format string, args ...any) {
+	s.notes = append(s.notes, fmt.Sprintf(format, args...))
 	s.events = append(s.events, reason)
 }
 
@@ -146,7 +149,7 @@ func (s *stage) end(result string) {
 }
 
 func (s *stage) read(_ context.Context, release string) (content, error) {
-	if release == "invalid" {
+	if cmp.Or(release, s.stable) == "invalid" {
 		return content{files: files{"a/b": release}, keys: []int{1}}, nil
 	}
 	return content{files: files{"mode": cmp.Or(release, s.stable)}, keys: []int{1}}, nil
@@ -209,6 +212,22 @@ func (s *stage) write() error {
 	return nil
 }
 
+// isNew reports whether a mode needs a trial.
+func (s *stage) isNew(mode string) bool {
+	return mode != "" && (mode == s.candidate || mode == s.untried)
+}
+
+// mayShare reports whether the shared object may get a mode. A missing one gets the stable release at once.
+func (s *stage) mayShare(mode string, missing bool) bool {
+	switch {
+	case s.untried != "" && mode == s.old, missing && mode == s.stable:
+		return true
+	case s.isNew(mode):
+		return s.held || s.verdict.Facts.NoTrial
+	}
+	return mode == s.stable
+}
+
 // admit checks what the operator must never do.
 func (s *stage) admit(old, object client.Object) error {
 	if err := s.write(); err != nil {
@@ -223,12 +242,12 @@ func (s *stage) admit(old, object client.Object) error {
 		s.require(len(o.Labels) == 1 && metav1.IsControlledBy(o, s.export()) && o.Spec.ActiveDeadlineSeconds != nil, "a kept pod is the export's, in no Service, and will stop")
 	case *corev1.ConfigMap, *corev1.Secret:
 		mode := filesOf(o)["mode"]
-		isSecret := s.export().Spec.Target == v1.TargetSecret || strings.HasSuffix(o.GetName(), secondName)
+		isSecret := s.export().Spec.Target == v1.TargetSecret || strings.Contains(o.GetName(), secondName)
 		s.require((kindOf(o) == "Secret") == isSecret, "a Secret's content stays in Secrets")
-		s.require(onTrial(o) || mode == s.stable || mode == s.candidate && (s.held || s.verdict.Facts.NoTrial), "the shared object gets a candidate only after its trial")
+		s.require(onTrial(o) || strings.Contains(o.GetName(), "-previous-") || s.mayShare(mode, old == nil), "the shared object gets a candidate only after its trial")
 	case *appsv1.ReplicaSet:
 		s.require(o.Labels["git"]+o.Annotations["git"] == "", "a trial has none of the Deployment's own metadata")
-		s.require(*o.Spec.Replicas == 0 || s.modeOf(&o.Spec.Template.Spec.Containers[0]) == s.candidate, "all copies exist before the pod")
+		s.require(*o.Spec.Replicas == 0 || s.isNew(s.modeOf(&o.Spec.Template.Spec.Containers[0])), "all copies exist before the pod")
 		s.require(*o.Spec.Replicas == 0 || *s.deployment().Spec.Replicas > 0, "a workload without replicas gets no pod")
 		declared, encoded := s.deployment().Spec.Template.Spec, strings.NewReplacer(o.Name+"-", "", o.Name, "web").Replace(o.Spec.Template.Spec.String())
 		s.require(encoded == declared.String(), "a trial pod is one that the Deployment declares")
@@ -277,9 +296,9 @@ func (s *stage) run(d time.Duration) {
 		s.step()
 		s.lead()
 		for _, pod := range all[*corev1.Pod](s.cluster) {
-			if onTrial(pod) && isReady(pod) && s.runs[pod.UID] == s.candidate {
+			if onTrial(pod) && isReady(pod) && s.isNew(s.runs[pod.UID]) {
 				ready := s.now.Sub(pod.Status.Conditions[0].LastTransitionTime.Time)
-				rescues := ready >= 10*time.Second && pod.Spec.Containers[0].Image == "needy" || s.revoked == s.stable
+				rescues := ready >= 10*time.Second && pod.Spec.Containers[0].Image == "needy" || s.revoked == s.old
 				s.held = s.held || ready >= bake || rescues
 			}
 		}

@@ -13,6 +13,7 @@ import (
 func (s *stage) upgradeOperator() {
 	s.controller = &controller{mayRestart: true}
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
+		export.Status.SourceHash = ""
 		r := export.Status.Rollout
 		export.Status.Rollout = &v1.ExportRolloutStatus{
 			ID: r.ID, Release: r.Release, Digest: r.Digest, Phase: r.Phase, Failure: r.Failure, Reason: r.Reason,

@@ -35,14 +35,6 @@ func (o *observed) target() target { return targets[cmp.Or(o.export.Spec.Target,
 
 func (o *observed) toSecret() bool { return o.export.Spec.Target == v1.TargetSecret }
 
-// owns accepts nil.
-func (o *observed) owns(object client.Object) bool {
-	return object != nil && metav1.IsControlledBy(object, o.export)
-}
-
-// objectIsTaken reports whether an object with the export's name exists, but isn't the export's.
-func (o *observed) objectIsTaken() bool { return o.object != nil && !o.owns(o.object) }
-
 // wouldExposeSecrets reports whether the source has sensitive keys, and the object is a ConfigMap.
 func (o *observed) wouldExposeSecrets() bool { return len(o.sensitive) > 0 && !o.toSecret() }
 
@@ -81,7 +73,7 @@ func isDigest(text string) bool {
 
 // isCurrent reports whether the object has the content and the operator's metadata.
 func (o *observed) isCurrent(f files, digest string) bool {
-	if o.object == nil || o.objectDiffers(f) || o.object.GetLabels()[v1.LabelExport] != o.export.Name {
+	if o.object == nil || o.objectDiffers(f) || o.mustRetain(o.object) || o.object.GetLabels()[v1.LabelExport] != o.export.Name {
 		return false
 	}
 	return !o.toSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest
@@ -96,7 +88,7 @@ func (o *observed) objectDiffers(f files) bool {
 func (o *observed) desired(f files, digest string) client.Object {
 	object := o.target().empty()
 	if o.object != nil {
-		object, _ = o.object.DeepCopyObject().(client.Object)
+		object = copyOf(o.object)
 	} else {
 		object.SetName(o.export.Name)
 		object.SetNamespace(o.export.Namespace)
@@ -107,6 +99,9 @@ func (o *observed) desired(f files, digest string) client.Object {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}
 	f.fill(object, false)
+	if o.mustRetain(object) {
+		return o.retained(object)
+	}
 	return object
 }
 
@@ -124,7 +119,7 @@ func (o *observed) deleteCommand(kind v1.ExportTarget) string {
 // sensitiveKeys explains why no ConfigMap may get the content.
 func (o *observed) sensitiveKeys() configsync.Why {
 	old := ""
-	if o.owns(o.object) {
+	if o.hasWritten(o.object) {
 		old = " The ConfigMap keeps its old values, so then delete it: " + o.deleteCommand(v1.TargetConfigMap)
 	}
 	return configsync.Because(v1.ReasonSensitiveKeys, "The source overlaps the sensitive prefixes %s, which no ConfigMap may hold. "+
@@ -144,7 +139,7 @@ func (o *observed) oldTargetTrouble() configsync.Why {
 // ownsSecret reports whether the export has a Secret, as its object or as its old one.
 func (o *observed) ownsSecret() bool {
 	if o.toSecret() {
-		return o.owns(o.object)
+		return o.hasWritten(o.object)
 	}
 	return o.oldTargetRemains
 }

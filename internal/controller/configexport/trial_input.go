@@ -31,6 +31,7 @@ func (g *group) trialInput() *trial.Input {
 	offered := g.offeredRelease() != ""
 	for i, o := range g.active() {
 		o.describeContent(&in.Members[i], offered)
+		o.describeHold(&in.Members[i], g.holdOf(o))
 		for _, set := range o.rollout.sets {
 			in.Trials[set.Name] = trial.ObserveTrial(&set, g.pods)
 		}
@@ -44,13 +45,19 @@ func (g *group) trialInput() *trial.Input {
 	return in
 }
 
+// wanted returns each active member's content in the stable release.
+func (g *group) wanted() (all []trial.Wanted) {
+	for _, o := range g.active() {
+		all = append(all, trial.Wanted{Digest: o.wantedDigest(), Keys: slices.Collect(maps.Keys(o.stable.content.files))})
+	}
+	return all
+}
+
 // describeContent fills in what the store has answered.
 func (o *observed) describeContent(m *trial.Member, offered bool) {
 	m.Document = o.rollout.reply
 	m.Delivered = o.delivered()
-	if o.unusable(o.stable).Reason == "" {
-		m.Stable = o.digest(o.stable.content.files)
-	}
+	m.Stable = o.wantedDigest()
 	if keys := o.rollout.keys; keys != nil && keys.failure.Reason == "" {
 		m.KeysAreStable = maps.Equal(keys.content.files, o.stable.content.files)
 	}

@@ -12,6 +12,7 @@
 //	try.go      The trial is compared with that. room.go handles a trial without room.
 //	update.go   In the update, the first failure restarts the bake, and the second rejects.
 //	keep.go     The last failed trial pod stays, stopped, for its log.
+//	own.go      Pursue adds the group's own trial of stable content that no pod has run.
 //
 // The workloads get a candidate only after its trial has held, or if no trial is possible. Each
 // member's status records that step before a shared object changes, so an operator that dies at

@@ -1,0 +1,65 @@
+package configexport
+
+import (
+	"slices"
+	"strings"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// owns reports whether the export is an object's controller. It accepts nil.
+func (o *observed) owns(object client.Object) bool {
+	return object != nil && metav1.IsControlledBy(object, o.export)
+}
+
+// mayWrite reports whether an object with the export's name is the export's, or is offered to it. It accepts nil.
+func (o *observed) mayWrite(object client.Object) bool {
+	offered := object != nil && canBeOffered(object) && object.GetLabels()[v1.LabelAdopt] == o.export.Name
+	return offered || o.owns(object)
+}
+
+// canBeOffered excludes a RaftCluster's objects, which may lack a controller and get labels from its spec.
+func canBeOffered(object client.Object) bool {
+	return metav1.GetControllerOfNoCopy(object) == nil && object.GetLabels()[v1.LabelCluster] == ""
+}
+
+// hasWritten excludes an offered object that the export hasn't taken over. It accepts nil.
+func (o *observed) hasWritten(object client.Object) bool {
+	return o.owns(object) || o.mayWrite(object) && object.GetLabels()[v1.LabelExport] == o.export.Name
+}
+
+// objectIsTaken reports whether an object with the export's name exists, but isn't the export's.
+func (o *observed) objectIsTaken() bool { return o.object != nil && !o.mayWrite(o.object) }
+
+func (o *observed) taken() configsync.Why {
+	kind, name := o.target().kind, o.export.Name
+	why := configsync.Because(o.target().taken, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
+	if !canBeOffered(o.object) {
+		return why
+	}
+	return configsync.Because(why.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%[4]s",
+		why.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt)
+}
+
+// mustRetain reports whether an object would be deleted with the export, against its spec.
+func (o *observed) mustRetain(object client.Object) bool {
+	return o.export.Spec.Retention.WhenDeleted == v1.RetentionRetain && o.owns(object)
+}
+
+// retained returns an object with the label of consent in place of the export's owner reference.
+func (o *observed) retained(object client.Object) client.Object {
+	object = copyOf(object)
+	object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == o.export.UID }))
+	object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{v1.LabelAdopt: o.export.Name}))
+	return object
+}
+
+func copyOf(object client.Object) client.Object {
+	copied, _ := object.DeepCopyObject().(client.Object)
+	return copied
+}

@@ -1,0 +1,154 @@
+package configexport
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+func eachTarget(t *testing.T, name string, test func(*stage)) {
+	for _, target := range []v1.ExportTarget{v1.TargetConfigMap, v1.TargetSecret} {
+		t.Run(fmt.Sprint(name, "/", target), func(t *testing.T) { test(newStage(t, "Deployment", target)) })
+	}
+}
+
+func retain(s *stage) { s.export().Spec.Retention.WhenDeleted = v1.RetentionRetain }
+
+func TestAnExportWritesOnlyWhatIsOffered(t *testing.T) {
+	offer := map[string]string{v1.LabelAdopt: "web"}
+	for name, c := range map[string]struct {
+		labels     map[string]string
+		controller string
+		mayOffer   bool
+	}{
+		"no label":                     {nil, "", true},
+		"a copy of an export's object": {map[string]string{v1.LabelExport: "web"}, "", true},
+		"a copy of a retained object":  {map[string]string{v1.LabelExport: "shop", v1.LabelAdopt: "shop"}, "", true},
+		"a label that names no export": {map[string]string{v1.LabelAdopt: "true"}, "", true},
+		"another controller":           {offer, "SealedSecret", false},
+		"an earlier export":            {offer, v1.KindConfigExport, false},
+		"a RaftCluster's orphan":       {map[string]string{v1.LabelAdopt: "web", v1.LabelCluster: "cfg"}, "", false},
+	} {
+		eachTarget(t, name, func(s *stage) {
+			s.adopt("better")
+			retain(s)
+			object := s.objectOf(s.export())
+			object.SetLabels(c.labels)
+			if c.controller != "" {
+				object.SetOwnerReferences(ownedBy(s.deployment(), v1.GroupVersion.WithKind(c.controller)))
+			}
+			before, objects := clone(object), len(s.objects)
+			s.run(2 * bake)
+			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && s.restarts == 0, "the object and its pods stay as they are")
+			s.require(len(s.objects) == objects && s.export().Status.Digest == "", "the export takes neither a copy nor a digest")
+			s.require(strings.Contains(s.ready(), "Taken: "), "Ready says why")
+			s.require(strings.HasSuffix(s.ready(), " web conclave.dev/adopt=web") == c.mayOffer, "Ready advises the label only if that works")
+		})
+	}
+}
+
+func TestWhichObjectsOutliveTheirExport(t *testing.T) {
+	for name, c := range map[string]struct {
+		before func(*stage)
+		stays  bool
+	}{
+		"the default": {asItIs, false},
+		"Retain":      {retain, true},
+		"adopted":     {func(s *stage) { s.adopt("good") }, true},
+		"Retain while the store is down": {func(s *stage) {
+			s.storeDown = true
+			retain(s)
+		}, true},
+		"Delete after Retain": {func(s *stage) {
+			retain(s)
+			s.run(tick)
+			s.export().Spec.Retention.WhenDeleted = v1.RetentionDelete
+		}, true},
+	} {
+		eachTarget(t, name, func(s *stage) {
+			uid := s.objectOf(s.export()).GetUID()
+			c.before(s)
+			s.run(tick)
+			s.storeDown = false
+			s.recreate()
+			s.step()
+			s.arrive()
+			s.require((s.objectOf(s.export()).GetUID() == uid) == c.stays, fmt.Sprint("the object stays: ", c.stays))
+			s.require(s.restarts == 0, "the next export restarts nothing")
+		})
+	}
+}
+
+func TestRemovingTheLabelEndsTheConsent(t *testing.T) {
+	eachTarget(t, "in a trial", func(s *stage) {
+		retain(s)
+		trialIsReady(s)
+		delete(s.objectOf(s.export()).GetLabels(), v1.LabelAdopt)
+		before := clone(s.objectOf(s.export()))
+		for range 2 {
+			s.run(2 * bake)
+			s.require(equality.Semantic.DeepEqual(before, s.objectOf(s.export())) && len(s.trials()) == 0, "neither this export nor the next touches the object")
+			s.recreate()
+		}
+	})
+}
+
+func TestAnotherObjectIsNeverTheCopyOfTheOldContent(t *testing.T) {
+	eachTarget(t, "with every label", func(s *stage) {
+		o := &observed{export: s.export()}
+		other := o.target().empty()
+		other.SetName(o.previousName())
+		other.SetLabels(map[string]string{v1.LabelPrevious: "web", v1.LabelAdopt: "web"})
+		files{"mode": "private"}.fill(other, false)
+		s.add(other)
+		s.edit("better")
+		s.run(3 * bake)
+		s.require(s.shared() == "good" && filesOf(s.objects[keyOf(other)])["mode"] == "private", "neither object changes")
+		s.untilReady("can't keep the old content")
+		delete(s.objects, keyOf(other))
+		s.arrive()
+	})
+}
+
+func TestAnAdoptedSecretNeverReachesAConfigMap(t *testing.T) {
+	s := newStage(t, "Deployment", v1.TargetSecret)
+	s.adopt("crash")
+	s.untilReady("ContentRejected")
+	s.cluster.admit = func(_, object client.Object) error {
+		_, isConfigMap := object.(*corev1.ConfigMap)
+		s.require(!isConfigMap || filesOf(object)["mode"] != "good", "the Secret's old content stays in Secrets")
+		return nil
+	}
+	s.export().Spec.Target = v1.TargetConfigMap
+	s.untilReady("OldTargetRemains")
+	s.require(len(filesOf(s.objects["Secret/"+(&observed{export: s.export()}).previousName()])) == 0, "its copy is empty")
+}
+
+func TestARolloutNamesUnlistedUsers(t *testing.T) {
+	for denied, want := range map[string]string{
+		"":               `["Deployment/other" "CronJob/nightly"]`,
+		"DeploymentList": `["CronJob/nightly"]`,
+	} {
+		s := newStage(t, "Deployment", "")
+		s.denied = denied
+		other := s.deployment().DeepCopy()
+		other.Name, other.Spec.Replicas = "other", new(int32(0))
+		s.add(other)
+		job := &batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: "nightly"}}
+		job.Spec.JobTemplate.Spec.Template = other.Spec.Template
+		s.add(job)
+		s.add(&batchv1.CronJob{ObjectMeta: metav1.ObjectMeta{Name: "unrelated"}})
+		s.start("better")
+		s.settle()
+		s.require(s.result == "completed" && s.count("UnlistedUsers") == 1, "the rollout completes, with one warning")
+		s.require(strings.Contains(fmt.Sprint(s.notes), "The workloads "+want+" use ConfigMap web"), fmt.Sprint("the events say ", s.notes))
+	}
+}

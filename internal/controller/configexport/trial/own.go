@@ -1,0 +1,311 @@
+package trial
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"time"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// After an edit or a takeover, a channel's stable release can give an export content that no pod
+// has run. Member.Stable is then the old content, and the group runs its own trial. This file
+// stands in for the channel: it offers the content to Decide, times the last bake, and retries.
+
+// gatherTime is how long the update waits for a rollout of the keys that were committed with an edit.
+const gatherTime = 20 * time.Second
+
+// ownRetryPauses are those of a ConfigChannel with the default retries.
+var ownRetryPauses = []time.Duration{time.Minute, 3 * time.Minute, 9 * time.Minute}
+
+// Wanted is a member's content in the channel's stable release.
+type Wanted struct {
+	// Digest is empty if the content can't be exported. Keys are the names of its entries.
+	Digest string
+	Keys   []string
+}
+
+// IsOwn reports whether a memory's candidate is untried stable content, and not a rollout's.
+func IsOwn(m *v1.ExportRolloutStatus) bool { return m.OwnTrial != nil && m.OwnTrial.ID == m.ID }
+
+// IsShared reports whether the workloads are meant to have a memory's candidate.
+func IsShared(m *v1.ExportRolloutStatus) bool { return isShared(m.Phase) }
+
+// Pursue is Decide for members whose Stable may differ from what they want. wanted has an entry for each.
+func Pursue(in *Input, wanted []Wanted) Plan {
+	var digests []string
+	untried, exportable := false, true
+	for i := range in.Members {
+		digests = append(digests, wanted[i].Digest)
+		if wanted[i].Digest != in.Members[i].Stable {
+			untried = true
+			exportable = exportable && wanted[i].Digest != ""
+		}
+	}
+	stableHash := hash(digests)
+	in = withoutOutdatedResults(in, stableHash)
+
+	p := pursuit{in: in, wanted: wanted, memory: groupMemory(in.Members)}
+	var plan Plan
+	if untried && exportable {
+		plan = p.decide()
+	} else {
+		plan = Decide(in)
+	}
+	if untried {
+		p.explain(&plan)
+	}
+	for i := range plan.Members {
+		m := &plan.Members[i].Memory
+		m.OwnTrial = p.attempt.DeepCopy()
+		m.StableHash = ""
+		if m.OwnTrial != nil || m.Failure != "" {
+			m.StableHash = stableHash
+		}
+	}
+	return plan
+}
+
+// withoutOutdatedResults drops the attempts and rejections from before the stable content changed.
+func withoutOutdatedResults(in *Input, stableHash string) *Input {
+	next := in.clone()
+	for i := range next.Members {
+		member := &next.Members[i]
+		m := &member.Memory
+		if m.StableHash == "" || m.StableHash == stableHash {
+			continue
+		}
+		m.OwnTrial = nil
+		rolloutEnded := uint64(m.ID) != member.Document.Channel.Rollout
+		if m.Phase == v1.ExportRejected && rolloutEnded {
+			m.Phase = "" // Decide then forgets the rest.
+			m.FailedPod = ""
+		}
+	}
+	return next
+}
+
+// clone returns a copy whose members may be changed.
+func (in *Input) clone() *Input {
+	next := *in
+	next.Members = slices.Clone(in.Members)
+	return &next
+}
+
+// pursuit is one decision about untried content.
+type pursuit struct {
+	in     *Input
+	wanted []Wanted
+	// memory is the group's before the decision.
+	memory v1.ExportRolloutStatus
+	// attempt is nil until the first can begin.
+	attempt *v1.ExportOwnTrial
+}
+
+// decide lets a rollout go first, since its candidate includes the edit. Only an update that makes progress goes on.
+func (p *pursuit) decide() Plan {
+	for i := range p.in.Members {
+		p.attempt = cmp.Or(p.attempt, p.in.Members[i].Memory.OwnTrial.DeepCopy())
+	}
+	if p.attempt != nil && !p.memory.FailsOnStable {
+		p.attempt.TriedInOutage = false
+	}
+	updating := IsOwn(&p.memory) && isShared(p.memory.Phase)
+	if !p.canTry() || p.isInRollout() && !updating {
+		return p.followChannel()
+	}
+	p.beginDueAttempt()
+	if p.attempt.RejectedTime != nil {
+		return p.followChannel()
+	}
+	plan := Decide(p.offer())
+	isBlocked := plan.Reason == v1.ReasonCandidateBlocked || verdictIn(&plan).Facts.Update == store.UpdateBlocked
+	if isBlocked && p.isInRollout() {
+		return p.followChannel()
+	}
+	p.record(&plan)
+	for i := range plan.Members {
+		plan.Members[i].Verdict = stillApplying(plan.Members[i].Verdict)
+	}
+	return plan
+}
+
+func (p *pursuit) followChannel() Plan {
+	if p.attempt != nil {
+		p.attempt.AcceptedTime = nil
+	}
+	return Decide(p.in)
+}
+
+// reply returns an answer of the channel that has its policy, or the zero value.
+func (p *pursuit) reply() store.Document {
+	for i := range p.in.Members {
+		if reply := p.in.Members[i].Document; reply.Channel.Level > 0 {
+			return reply
+		}
+	}
+	return store.Document{}
+}
+
+// canTry reports whether the policy is known, and some pods can judge the content.
+func (p *pursuit) canTry() bool {
+	for i := range p.in.Members {
+		m := &p.in.Members[i]
+		judged := slices.ContainsFunc(p.in.Workloads, func(w Workload) bool { return w.Judges() && m.restarts(&w) })
+		if judged && m.Stable != p.wanted[i].Digest {
+			return p.reply().Channel.Level > 0
+		}
+	}
+	return false
+}
+
+// isInRollout reports whether the running rollout offers the group its candidate, or has done so.
+func (p *pursuit) isInRollout() bool {
+	id := p.reply().Channel.Rollout
+	offered := slices.ContainsFunc(p.in.Members, func(m Member) bool { return m.Document.Candidate })
+	return offered || id != 0 && id == uint64(p.memory.ID)
+}
+
+// setup identifies all that an attempt depends on, besides the content.
+func (p *pursuit) setup() string {
+	var parts []any
+	for i := range p.in.Members {
+		parts = append(parts, p.in.Members[i].TrialPods, p.in.Members[i].RequireTrial)
+	}
+	for i := range p.in.Workloads {
+		parts = append(parts, p.in.Workloads[i].Template)
+	}
+	return hash(parts...)
+}
+
+// beginDueAttempt begins the first attempt, or a retry.
+func (p *pursuit) beginDueAttempt() {
+	a, id := p.attempt, p.in.Now.UnixMilli()
+	switch {
+	case a != nil && a.RejectedTime == nil:
+		return
+	case a == nil || a.Setup != p.setup():
+		p.attempt = &v1.ExportOwnTrial{ID: id, Release: p.reply().Release}
+		return
+	case p.memory.FailsOnStable && !a.TriedInOutage && a.Cause != string(store.CausePerson): // The content may be the cure.
+	case p.retryIsDue():
+		a.Retries++
+	default:
+		return
+	}
+	a.ID = id
+	a.RejectedTime = nil
+}
+
+// retryTime returns when a rejected attempt gets its next scheduled retry, or the zero value.
+func (p *pursuit) retryTime() time.Time {
+	a := p.attempt
+	provesLittle := a.Cause == string(store.CauseNeverWorked) || a.Cause == string(store.CauseInconclusive)
+	if a.RejectedTime == nil || !provesLittle || int(a.Retries) >= len(ownRetryPauses) {
+		return time.Time{}
+	}
+	return a.RejectedTime.Add(ownRetryPauses[a.Retries])
+}
+
+func (p *pursuit) retryIsDue() bool {
+	due := p.retryTime()
+	recovered := !p.memory.FailsOnStable && p.memory.SharedTime == nil
+	mayRetry := recovered || p.attempt.Cause == string(store.CauseNeverWorked)
+	return mayRetry && !due.IsZero() && !p.in.Now.Before(due)
+}
+
+// mayUpdate is false while a rollout may still bring keys that belong with the edit.
+func (p *pursuit) mayUpdate() bool {
+	return p.reply().Channel.Rollout == 0 && p.in.Now.Sub(time.UnixMilli(p.attempt.ID)) >= gatherTime
+}
+
+// offer returns the input as if the channel offered the wanted content.
+func (p *pursuit) offer() *Input {
+	advice := p.reply().Channel
+	advice.Rollout = uint64(p.attempt.ID)
+	advice.Last = p.mayUpdate()
+	advice.Rescue = true
+	advice.Revert = false
+	advice.NeedsTrial = p.attempt.FailedInTrial
+	in := p.in.clone()
+	for i := range in.Members {
+		m := &in.Members[i]
+		m.Document = store.Document{ETag: m.Document.ETag, Release: p.attempt.Release, Candidate: true, Channel: advice}
+		m.Candidate = p.wanted[i].Digest
+		m.Keys = p.wanted[i].Keys
+		m.Invalid = ""
+	}
+	return in
+}
+
+// verdictIn returns the group's verdict. Members whose own workloads give none leave instead.
+func verdictIn(plan *Plan) store.Verdict {
+	for i := range plan.Members {
+		if v := plan.Members[i].Verdict; v.State != store.ReaderLeaving {
+			return v
+		}
+	}
+	return store.Verdict{}
+}
+
+// record notes the attempt's rejection, or the progress of its last bake.
+func (p *pursuit) record(plan *Plan) {
+	a, m, verdict, now := p.attempt, &plan.Members[0].Memory, verdictIn(plan), p.in.Now
+	a.Setup = p.setup()
+	a.TriedInOutage = m.FailsOnStable
+	switch {
+	case m.Phase == v1.ExportRejected:
+		a.RejectedTime = statusTime(now)
+		a.AcceptedTime = nil
+		a.Failure = m.Failure
+		a.Cause = m.Cause
+		a.FailedInTrial = m.FailedInTrial
+	case m.Phase == v1.ExportUpdated && verdict.State == store.ReaderAccepted:
+		a.AcceptedTime = cmp.Or(a.AcceptedTime, statusTime(now))
+		a.Passed = now.Sub(a.AcceptedTime.Time) >= p.reply().Channel.Bake
+		plan.Message = fmt.Sprintf("The workloads run release %s, which is in its last bake.", a.Release)
+	case verdict.Facts.Waiting != store.WaitPods:
+		a.AcceptedTime = nil
+	}
+	onlyWaits := m.NoTrial || verdict.State == store.ReaderAccepted && p.reply().Channel.Rollout != 0
+	if m.Phase == v1.ExportTrial && onlyWaits && !p.mayUpdate() {
+		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.", a.Release, gatherTime)
+	}
+}
+
+// stillApplying is the report during an attempt, whose verdict says nothing about a rollout's candidate.
+func stillApplying(v store.Verdict) store.Verdict {
+	if v.State == store.ReaderLeaving {
+		return v
+	}
+	return store.Verdict{ETag: v.ETag, State: store.ReaderApplying, Facts: store.ReaderFacts{
+		Kind: v.Facts.Kind, Group: v.Facts.Group, NoTrial: v.Facts.NoTrial, Stable: v.Facts.Stable, Waiting: store.WaitProgress,
+	}}
+}
+
+// explain keeps Ready false while content is untried. A rejection stays its reason until a retry has held.
+func (p *pursuit) explain(plan *Plan) {
+	a, m := p.attempt, &plan.Members[0].Memory
+	rejected := a != nil && a.Failure != "" && !isShared(m.Phase) && !p.isInRollout()
+	switch {
+	case rejected && a.RejectedTime == nil:
+		plan.Reason = v1.ReasonContentRejected
+		plan.Message = fmt.Sprintf("The export tries the new content again, after %s. %s", a.Failure, plan.Message)
+	case rejected && plan.Reason != v1.ReasonWorkloadFailing:
+		plan.Reason = v1.ReasonContentRejected
+		plan.Message = "The content after an edit or a takeover failed, so the pods stay on the old content. Correct the keys or the export."
+		if m.Failure == "" { // Otherwise a note names it.
+			plan.Message += fmt.Sprintf(" In the last attempt, %s.", a.Failure)
+		}
+		if due := p.retryTime(); !due.IsZero() {
+			plan.Message += fmt.Sprintf(" The next try is due at %s.", due.UTC().Format(time.RFC3339))
+		}
+	case plan.Reason == "":
+		plan.Reason = v1.ReasonProgressing
+		plan.Message = "The pods keep the old content until the new content can be tried."
+	case a != nil && a.ID == m.ID:
+		plan.Notes = slices.Insert(plan.Notes, 0, "An edit or a takeover brought this content, so the export tries it by itself.")
+	}
+}

@@ -1,0 +1,218 @@
+package configexport
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+)
+
+// holdKind says what an export does about stable content that no pod has run.
+type holdKind int
+
+const (
+	// noHold: the stable content may reach the pods at once.
+	noHold holdKind = iota
+	// holdContent: the object keeps its old content, which takes the place of the stable content.
+	holdContent
+	// holdRestarts: the object was missing, so only running pods still have the old content.
+	holdRestarts
+)
+
+// unknownDigest stands for the old content under holdRestarts.
+const unknownDigest = "unknown"
+
+// sourceHash identifies the fields of the spec that choose the content. It must be the same in every version.
+func (o *observed) sourceHash() string {
+	spec := &o.export.Spec
+	encoded, _ := json.Marshal([]any{spec.Cluster, spec.Source, o.target().kind, spec.Format, spec.FileName, spec.Names}) // They came from JSON.
+	return fmt.Sprintf("%.8x", sha256.Sum256(encoded))
+}
+
+// hasNewSource reports whether the export is new, or was edited since its last delivery.
+func (o *observed) hasNewSource() bool {
+	status := &o.export.Status
+	if status.SourceHash == "" {
+		return status.Digest == "" // 0.4.0 recorded no hash.
+	}
+	return status.SourceHash != o.sourceHash()
+}
+
+// wantedDigest returns the digest of the stable content, or "" if that can't be exported.
+func (o *observed) wantedDigest() string {
+	if o.unusable(o.stable).Reason != "" {
+		return ""
+	}
+	return o.digest(o.stable.content.files)
+}
+
+// holdOf says whether an active member holds its stable content back.
+func (g *group) holdOf(o *observed) holdKind {
+	record, isNew := o.export.Status.Untried, o.hasNewSource()
+	switch {
+	case record == nil && (!isNew || o.podsRunNewSource()):
+		return noHold
+	case isNew && !g.anyWorkloadOf(o, (*trial.Workload).Judges):
+		return noHold
+	case !isNew && g.holdHasEnded(o):
+		return noHold
+	}
+
+	old, known := o.oldFiles()
+	differs := known && o.digest(old) != o.wantedDigest()
+	heldRestarts := record != nil && record.PreviousKind == ""
+	updating := trial.IsShared(new(o.recordedRollout()))
+	switch {
+	case heldRestarts && updating && !isNew:
+		return holdRestarts
+	case g.podsPredateObject(o) && (!differs || heldRestarts && !updating):
+		return holdRestarts
+	case differs && (isNew || !heldRestarts):
+		return holdContent
+	}
+	return noHold
+}
+
+// podsRunNewSource reports whether the workloads already have what the channel gives the new source.
+func (o *observed) podsRunNewSource() bool {
+	if o.podsMayRunCandidate() {
+		return o.rollout.reply.Candidate && o.digest(o.rollout.candidate.content.files) == o.recordedRollout().Digest
+	}
+	return o.workloadsRun(o.wantedDigest())
+}
+
+// workloadsRun reports whether each existing workload's label records a digest.
+func (o *observed) workloadsRun(digest string) bool {
+	label := digestLabel(&v1.ConfigExportStatus{Digest: digest})
+	for _, w := range o.workloads {
+		if !w.missing && w.digest != label {
+			return false
+		}
+	}
+	return digest != ""
+}
+
+func (g *group) anyWorkloadOf(o *observed, match func(*trial.Workload) bool) bool {
+	return slices.ContainsFunc(g.workloads, func(w trial.Workload) bool {
+		_, linked := w.Links[o.export.Name]
+		return linked && match(&w)
+	})
+}
+
+// holdHasEnded reports whether recorded untried content has held, was replaced, or has no pods to harm.
+func (g *group) holdHasEnded(o *observed) bool {
+	attempt := o.recordedRollout().OwnTrial
+	wasRejected := attempt != nil && attempt.Failure != ""
+	hasReplicas := g.anyWorkloadOf(o, func(w *trial.Workload) bool { return w.Replicas > 0 })
+	isWritten := o.object != nil && !o.objectDiffers(o.stable.content.files)
+	return o.channelHasMoved() || !hasReplicas && !wasRejected || isWritten && g.updateHasPassed()
+}
+
+// channelHasMoved reports whether the same source gives other stable content now: after a
+// rollout, a promotion, an undo or a restore. Each of these acts at once.
+func (o *observed) channelHasMoved() bool {
+	before, now := o.export.Status.Untried.Digest, o.wantedDigest()
+	if !isDigest(before) || !isDigest(now) {
+		return false
+	}
+	sameKey := !o.toSecret() || before[:keyIDLength] == now[:keyIDLength]
+	return sameKey && before != now
+}
+
+// updateHasPassed reports whether the group's update has ended well, in its own trial or in a rollout.
+func (g *group) updateHasPassed() (passed bool) {
+	for _, o := range g.active() {
+		record := o.recordedRollout()
+		switch {
+		case !trial.IsShared(&record):
+		case record.Digest != o.wantedDigest():
+			return false
+		case trial.IsOwn(&record):
+			passed = passed || record.OwnTrial.Passed
+		default:
+			passed = passed || o.rollout.reply.Channel.Rollout != uint64(record.ID)
+		}
+	}
+	return passed
+}
+
+// oldFiles returns the content to keep: that of the export's copy of it, or else the object's.
+func (o *observed) oldFiles() (_ files, known bool) {
+	if o.keepsPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind {
+		return filesOf(o.previous), true
+	}
+	return filesOf(o.object), o.object != nil
+}
+
+// oldReading is the content of a member under holdContent.
+func (o *observed) oldReading() reading {
+	old, _ := o.oldFiles()
+	revision := o.export.Status.Revision
+	if record := o.export.Status.Untried; record != nil {
+		revision = record.PreviousRevision
+	}
+	return reading{content: content{files: old, revision: uint64(revision)}, old: true}
+}
+
+// podsPredateObject reports whether a container uses the object, started before it existed, and may run other content.
+func (g *group) podsPredateObject(o *observed) bool {
+	if o.workloadsRun(o.wantedDigest()) {
+		return false
+	}
+	startedBefore := func(c corev1.ContainerStatus) bool {
+		running := c.State.Running
+		return running != nil && (o.object == nil || running.StartedAt.Time.Before(o.object.GetCreationTimestamp().Time))
+	}
+	return slices.ContainsFunc(g.pods, func(pod corev1.Pod) bool {
+		stays := pod.DeletionTimestamp == nil && pod.Labels[v1.LabelTrial] == ""
+		return stays && trial.Uses(&pod.Spec, o.export) && slices.ContainsFunc(pod.Status.ContainerStatuses, startedBefore)
+	})
+}
+
+// leavesPodsAlone reports whether the pods of a member with a hold still run what they ran before
+// it. They need no restart then, whatever their workloads' labels say.
+func (o *observed) leavesPodsAlone(hold holdKind) bool {
+	status := &o.export.Status
+	switch hold {
+	case holdContent:
+		return !o.podsMayRunCandidate() && len(status.PendingRestarts) == 0
+	case holdRestarts:
+		return !o.podsMayRunCandidate() || status.RestartedTime == nil || status.RestartedTime.Before(status.Rollout.SharedTime)
+	}
+	return false
+}
+
+// describeHold makes the old content a member's stable content.
+func (o *observed) describeHold(m *trial.Member, hold holdKind) {
+	switch hold {
+	case noHold:
+		return
+	case holdContent:
+		m.Stable = o.digest(o.oldReading().content.files)
+	case holdRestarts:
+		m.Stable = unknownDigest
+	}
+	m.KeysAreStable = false
+	gotCandidate := o.podsMayRunCandidate() && m.Delivered != ""
+	if o.leavesPodsAlone(hold) && !gotCandidate {
+		m.Delivered = m.Stable
+	}
+}
+
+// recordHold adds a member's hold, or its end, to a delivery that reaches the object.
+func (o *observed) recordHold(d *delivery, hold holdKind) {
+	d.status.SourceHash = o.sourceHash()
+	d.status.Untried = nil
+	if hold != noHold {
+		d.status.Untried = &v1.ExportUntried{Digest: o.wantedDigest()}
+	}
+	if hold == holdContent {
+		d.status.Untried.PreviousKind = o.target().kind
+		d.status.Untried.PreviousRevision = int64(o.oldReading().content.revision)
+	}
+}

@@ -93,7 +93,9 @@ type ReaderFacts struct {
 	Group string
 	// NoReplicas means that the workloads are scaled to zero. It needs ReaderLeaving.
 	NoReplicas bool
-	Update     ReaderUpdate
+	// Deleted means that the export no longer exists. It needs ReaderLeaving.
+	Deleted bool
+	Update  ReaderUpdate
 }
 
 // AtLevel returns the facts that all members of a store at a feature level accept.
@@ -104,6 +106,7 @@ func (f ReaderFacts) AtLevel(level int) ReaderFacts {
 	f.Cause = ""
 	f.Group = ""
 	f.NoReplicas = false
+	f.Deleted = false
 	f.Update = ""
 	if f.Waiting == WaitPods {
 		f.Waiting = WaitProgress
@@ -136,6 +139,7 @@ func (f ReaderFacts) String() string {
 	add(f.Cause != "", "cause="+string(f.Cause))
 	add(f.Group != "", "group="+f.Group)
 	add(f.NoReplicas, "replicas=0")
+	add(f.Deleted, "export=deleted")
 	add(f.Update != "", "update="+string(f.Update))
 	return strings.Join(parts, "; ")
 }

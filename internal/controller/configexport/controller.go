@@ -128,7 +128,7 @@ func (c *controller) forget(ctx context.Context, d *configsync.Driver, key clien
 		return
 	}
 	defer c.claims.release(key.Namespace, names)
-	c.readers.leave(ctx, key)
+	c.readers.leaveForGood(ctx, key)
 }
 
 // handOverTime returns how soon a member needs its group's pass. Only an edit is urgent.

@@ -25,6 +25,8 @@ type reader struct {
 	// request identifies what the export reads. The leader keeps a row for each.
 	request string
 	source  source
+	// level is the store's feature level at the last report.
+	level int
 	// verdict may be repeated until it expires.
 	verdict store.Verdict
 	expires time.Time
@@ -62,6 +64,15 @@ func (all *readers) join(ctx context.Context, export client.ObjectKey, request s
 
 // leave tells the leader that an export has stopped reporting. If that fails, the export falls silent.
 func (all *readers) leave(ctx context.Context, export client.ObjectKey) {
+	all.sendLastReport(ctx, export, store.ReaderFacts{Kind: store.KindExport})
+}
+
+// leaveForGood is leave for a deleted export, whose return no rollout needs to wait for.
+func (all *readers) leaveForGood(ctx context.Context, export client.ObjectKey) {
+	all.sendLastReport(ctx, export, store.ReaderFacts{Kind: store.KindExport, Deleted: true})
+}
+
+func (all *readers) sendLastReport(ctx context.Context, export client.ObjectKey, facts store.ReaderFacts) {
 	stored, _ := all.byExport.LoadAndDelete(export)
 	r, known := stored.(*reader)
 	if !known {
@@ -69,7 +80,9 @@ func (all *readers) leave(ctx context.Context, export client.ObjectKey) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
-	_, _ = r.source.report(ctx, r.leaving())
+	verdict := r.leaving()
+	verdict.Facts = facts.AtLevel(r.level)
+	_, _ = r.source.report(ctx, verdict)
 }
 
 // askChannel learns what the channel gives the export. The only way to ask is a report, so it
@@ -79,6 +92,7 @@ func (p *pass) askChannel(ctx context.Context, o *observed, greeting store.Verdi
 	spec := &o.export.Spec
 	request := fmt.Sprint(spec.Cluster, spec.Source.Namespace, renderOptions(spec))
 	l.reader = p.readers.join(ctx, o.key(), request, l.source)
+	l.reader.level = int(o.level)
 	o.rollout.refusals = l.reader.refusals
 	if o.now.Before(l.reader.expires) {
 		o.rollout.sent = l.reader.verdict

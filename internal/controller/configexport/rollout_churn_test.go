@@ -205,3 +205,11 @@ func TestPausingAFailingUpdateDoesNotHideIt(t *testing.T) {
 	s.settle()
 	s.require(s.result == "rejected", "the change is withdrawn")
 }
+
+func TestADeletedExportSaysSoFromLevel7(t *testing.T) {
+	for level, deleted := range map[int]bool{6: false, 7: true} {
+		s := newStage(t, "Deployment", "", atLevel(level))
+		s.controller.forget(t.Context(), nil, client.ObjectKey{Name: "web"})
+		s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted == deleted, fmt.Sprint("the last report is ", s.verdict))
+	}
+}

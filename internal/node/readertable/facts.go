@@ -27,6 +27,7 @@ type Facts struct {
 	Group      string `json:",omitempty"`
 	Update     string `json:",omitempty"`
 	NoReplicas bool   `json:",omitempty"`
+	Deleted    bool   `json:",omitempty"`
 }
 
 // Kind is the kind of software that a reader is.
@@ -81,7 +82,7 @@ var (
 var factValues = map[string][]string{
 	"kind": kinds[1:], "stable": {"worked", "failed"}, "waiting": waits[1:],
 	"exit": {"0"}, "acceptance": {"unverified"}, "trial": {"none"}, "scope": {"trial"},
-	"cause": causes[1:], "update": updates[1:], "replicas": {"0"},
+	"cause": causes[1:], "update": updates[1:], "replicas": {"0"}, "export": {"deleted"},
 }
 
 // ParseFacts reads the header of a reader that reports a state.
@@ -104,7 +105,7 @@ func ParseFacts(header string, state State) (Facts, error) {
 				return Facts{}, fmt.Errorf("group must be the name of a reader, not %.80q", value)
 			}
 		case !known:
-			return Facts{}, fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas and update", key)
+			return Facts{}, fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas, export and update", key)
 		case !slices.Contains(values, value):
 			return Facts{}, fmt.Errorf("%s %.80q is unknown; use %s", key, value, strings.Join(values, " or "))
 		}
@@ -116,6 +117,7 @@ func ParseFacts(header string, state State) (Facts, error) {
 		Kind: given["kind"], Stable: given["stable"], Waiting: given["waiting"], Pods: strings.Clone(given["pods"]),
 		Exited: given["exit"] != "", Unverified: given["acceptance"] != "", NoTrial: given["trial"] != "", Trial: given["scope"] != "",
 		Cause: given["cause"], Group: strings.Clone(given["group"]), Update: given["update"], NoReplicas: given["replicas"] != "",
+		Deleted: given["export"] != "",
 	}
 	return f, f.check(state)
 }
@@ -135,6 +137,8 @@ func (f *Facts) check(state State) error {
 		return fmt.Errorf("cause, group, replicas and update need kind=export, not %s", f.Kind)
 	case f.Cause != "" && state != Rejected:
 		return fmt.Errorf("cause needs state=rejected, not %s", state)
+	case f.Deleted && (f.Kind != kinds[Export] || state != Leaving):
+		return fmt.Errorf("export needs kind=export and state=leaving, not %s and %s", f.Kind, state)
 	case f.NoReplicas && state != Leaving:
 		return fmt.Errorf("replicas needs state=leaving, not %s", state)
 	}
@@ -148,6 +152,8 @@ type Traits struct {
 	Update Update
 	// NoReplicas is set if an export leaves because its workloads are scaled to zero.
 	NoReplicas bool
+	// Deleted is set if an export leaves for good.
+	Deleted bool
 	// Exited is set if the reader leaves because its program ended by itself, with status 0.
 	Exited bool
 	// ExitStatus is that of a program that crashed, or 0.
@@ -167,7 +173,7 @@ func (f *Facts) Traits() Traits {
 	return Traits{
 		Kind: Kind(index(kinds, f.Kind)), Waits: Wait(index(waits, f.Waiting)), Update: Update(index(updates, f.Update)), NoReplicas: f.NoReplicas,
 		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
-		ExitStatus: f.ExitStatus,
+		ExitStatus: f.ExitStatus, Deleted: f.Deleted,
 	}
 }
 

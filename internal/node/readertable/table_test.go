@@ -47,6 +47,7 @@ func TestTheFactsOfLevel7(t *testing.T) {
 	}{
 		{readertable.Rejected, client.ReaderFacts{Cause: client.CauseNeverWorked, Group: "g"}, readertable.Facts{Cause: "never-worked", Group: "g"}, "kind=export"},
 		{readertable.Leaving, client.ReaderFacts{NoReplicas: true}, readertable.Facts{NoReplicas: true}, "kind=export"},
+		{readertable.Leaving, client.ReaderFacts{Deleted: true}, readertable.Facts{Deleted: true}, "kind=export"},
 		{readertable.Applying, client.ReaderFacts{Waiting: client.WaitPods, Update: client.UpdateBlocked},
 			readertable.Facts{Waiting: "pods", Update: "blocked"}, "kind=export; waiting=progress"},
 	} {
@@ -73,7 +74,8 @@ func TestParseFacts(t *testing.T) {
 		"kind=agent; exit=1": "exit", "kind=agent; exit=0": "exit", "kind=export; waiting=room": "waiting", "kind=agent; trial=none": "trial",
 		"kind=export; group=a b": "group", "kind=agent; group=a": "kind=export", "kind=export; cause=luck": "cause", "kind=export; update=soon": "update",
 		"kind=export; cause=evidence": "state=rejected", "kind=export; replicas=0": "state=leaving", "kind=export; replicas=1": "replicas",
-		"kind=export; pods=": "pods", "kind=export; pods=a b": "pods", "kind=export; pods=a" + strings.Repeat(",a", client.MaxReaderPods): "pods",
+		"kind=export; export=deleted": "state=leaving",
+		"kind=export; pods=":          "pods", "kind=export; pods=a b": "pods", "kind=export; pods=a" + strings.Repeat(",a", client.MaxReaderPods): "pods",
 	} {
 		if _, err := readertable.ParseFacts(header, readertable.Accepted); err == nil || !strings.Contains(err.Error(), field) {
 			t.Errorf("%q gave %v, want an error about %s", header, err, field)

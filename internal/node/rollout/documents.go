@@ -40,7 +40,7 @@ const (
 	due
 	// passed documents have that evidence.
 	passed
-	// dropped documents have had no working reader for dropAfter. The rollout goes on without them.
+	// dropped documents have had no working reader for dropAfter, or only deleted exports. The rollout goes on without them.
 	dropped
 	// scaledToZero documents have only exports without replicas. They hold no step.
 	scaledToZero
@@ -210,6 +210,8 @@ func (d *decider) updateDropped(doc *document, somePassed bool) {
 	case doc.working > 0:
 		doc.Dropped = false
 		d.timers.idleSince = d.timers.idleSince.without(doc.ID)
+	case somePassed && doc.isDeleted() && doc.mayBeDropped():
+		doc.Dropped = true
 	case idleSince == 0:
 		d.timers.idleSince = d.timers.idleSince.with(doc.ID, d.now)
 	case somePassed && d.now-idleSince >= dropAfter && doc.mayBeDropped():
@@ -223,6 +225,9 @@ func (doc *document) mayBeDropped() bool {
 	unheard := doc.isUnheard() || doc.silentExport != nil
 	return lacksEvidence && !doc.Ended && doc.suspects == 0 && !unheard
 }
+
+// isDeleted reports whether all readers of the document are exports that were deleted.
+func (doc *document) isDeleted() bool { return doc.deleted > 0 && doc.deleted == doc.readers }
 
 // isUnheard reports whether a reader owes a verdict, and the table has no reader of the document.
 func (doc *document) isUnheard() bool { return doc.Awaited && doc.readers == 0 }

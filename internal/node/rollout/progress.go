@@ -90,7 +90,10 @@ func (d *decider) reservations() (notes []string) {
 	if names := d.documentNames(func(doc *document) bool { return doc.phase(everyDocument) == scaledToZero }); names != "" {
 		notes = append(notes, "untried for lack of replicas: "+names)
 	}
-	if names := d.documentNames(func(doc *document) bool { return doc.Dropped }); names != "" {
+	if names := d.documentNames(func(doc *document) bool { return doc.Dropped && doc.isDeleted() }); names != "" {
+		notes = append(notes, "dropped with its deleted export: "+names)
+	}
+	if names := d.documentNames(func(doc *document) bool { return doc.Dropped && !doc.isDeleted() }); names != "" {
 		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, names))
 	}
 	if d.pooledRequests > 0 && !d.in.Comparing {

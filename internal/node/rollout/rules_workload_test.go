@@ -20,6 +20,12 @@ func scaleToZero(export *pod) {
 	onCandidate(drains, export)
 }
 
+func deleteExport(export *pod) {
+	export.facts.Deleted = true
+	onStable(drains, export)
+	onCandidate(drains, export)
+}
+
 // interrupt makes an export wait for a time, and then accept again.
 func (s *scene) interrupt(export *pod, wait string, d time.Duration) {
 	export.facts.Waiting = wait
@@ -62,6 +68,15 @@ var replicaRules = []rule{
 		scaleToZero(s.addExport("shop"))
 		s.finish()
 	}, shopRejected},
+	{"a deleted export holds no step once another document has passed", func(s *scene) {
+		s.add("web", 2)
+		deleteExport(s.addExport("shop"))
+		s.run(refill + 3*bake)
+	}, everyStepPassed + "; dropped with its deleted export: shop"},
+	{"but deleting the only reader completes nothing", func(s *scene) {
+		deleteExport(s.addExport("shop"))
+		s.run(refill + 3*bake)
+	}, "step 0: a reader whose document would change; shop-0 has left"},
 	{"starting pods delay the end of the bake", func(s *scene) {
 		export := s.addExport("shop")
 		s.untilBake(2)

@@ -44,6 +44,8 @@ type tally struct {
 	// withoutReplicas counts the exports that have recently said so, and updates all by their update.
 	withoutReplicas int
 	updates         [readertable.UpdateBlocked + 1]int
+	// deleted counts the exports that have left for good.
+	deleted int
 	// silentExport is an export that has stopped reporting, or nil.
 	silentExport *reader
 
@@ -113,6 +115,8 @@ func (d *decider) count(r *reader, t *tally) {
 func (d *decider) countExport(r *reader, t *tally) {
 	t.updates[r.update()]++
 	switch {
+	case r.row.History.Deleted:
+		t.deleted++
 	case d.isSilent(r) && r.presence != departed:
 		t.silentExport = r
 	case !d.isSilent(r) && r.hasNoReplicas():

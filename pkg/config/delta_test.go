@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // prose returns lines that compress, but repeat nothing long.
@@ -167,7 +168,11 @@ func TestARestoreNeverHoldsAllVersionsWhole(t *testing.T) {
 			t.Error(err)
 		}
 	})
-	if used > uint64(len(data)/4) {
+	limit := uint64(len(data) / 4)
+	if tier.HasRaceDetector() {
+		limit *= 2 // A sync.Pool then drops a quarter of its buffers on purpose.
+	}
+	if used > limit {
 		t.Errorf("a restore of %d bytes allocates %d", len(data), used)
 	}
 }

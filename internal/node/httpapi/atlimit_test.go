@@ -5,14 +5,13 @@ import (
 	"net/url"
 	"os"
 	"path/filepath"
-	"runtime/debug"
-	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // probe is a request at a limit and the same one beyond it.
@@ -346,8 +345,7 @@ func TestLimitsOfWhatIsThereAreMetExactly(t *testing.T) {
 // allowForRaceDetector extends the timeouts in a build with -race, which parses about 15 times slower.
 // Any other build must answer within the defaults.
 func allowForRaceDetector(_ *config.StoreOptions, o *httpapi.Options) {
-	build, ok := debug.ReadBuildInfo()
-	if ok && slices.Contains(build.Settings, debug.BuildSetting{Key: "-race", Value: "true"}) {
+	if tier.HasRaceDetector() {
 		o.ReadTimeout = time.Minute
 		o.WriteTimeout = time.Minute
 	}

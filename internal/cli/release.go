@@ -35,7 +35,7 @@ func releaseMakeCommand(env *command.Env) *cobra.Command {
 		Short:   "Create a release",
 		Long: `Create a release and print the new revision. The command fails if the name is taken or the
 prefix has no keys. A release holds up to 10,000 keys and 8 MiB, and counts towards the
-quota as a full copy. A namespace has up to 100 releases.`,
+quota as a full copy. A namespace has up to 1,500 releases, or 100 below feature level 7.`,
 		Example: "  conclave release create pay v42 --prefix app/\n  conclave release create pay v41 --prefix app/ --revision 473",
 		RunE:    command.RunE(env, runReleaseMake, &opts, &opts.namespace, &opts.name),
 	}

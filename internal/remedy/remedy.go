@@ -48,6 +48,6 @@ var ByCode = map[string]string{
 	"not_caught_up":          "Retry at another member, or read with consistency=local.",
 	"disk_full":              "Lower historyBytes in /v1/settings and delete keys, or enlarge the volumes.",
 	"memory_full":            "Lower historyBytes in /v1/settings and delete keys, or raise the members' memory limit.",
-	"too_many":               "DELETE unused ones under /v1/schemas, /v1/releases or /v1/settings.",
+	"too_many":               "DELETE unused ones under /v1/schemas, /v1/releases, /v1/channels or /v1/settings.",
 	"quota_exceeded":         "Delete keys or releases, or raise quotaBytes in /v1/settings or /v1/settings/{namespace}.",
 }

@@ -11,7 +11,7 @@ import (
 
 // Limits of channels. Apply depends on them.
 const (
-	// MaxChannels is the number of channels in one namespace.
+	// MaxChannels is the number of channels in one namespace below ManyChannelsLevel; see ChannelLimit.
 	MaxChannels = 32
 	// MaxChannelNameBytes also limits the name of a check.
 	MaxChannelNameBytes = 63
@@ -224,7 +224,7 @@ func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, erro
 	result, err := s.submit(ctx, guard{namespace: change.Namespace}, command, effect, nil)
 	switch result.Outcome {
 	case OutcomeTooMany:
-		err = tooManyChannelsError{}
+		err = &namespaceFullError{items: "channels", limit: ChannelLimit, level: s.Current().Settings.FeatureLevel}
 	case OutcomeNoRelease:
 		err = fmt.Errorf("%w that covers the prefix %q", err, change.Channel.Policy.Prefix)
 	default:
@@ -234,12 +234,3 @@ func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, erro
 	}
 	return result, nil
 }
-
-// tooManyChannelsError is an ErrTooMany with a text of its own.
-type tooManyChannelsError struct{}
-
-func (tooManyChannelsError) Error() string {
-	return fmt.Sprintf("the namespace has its limit of %d channels; delete one", MaxChannels)
-}
-
-func (tooManyChannelsError) Unwrap() error { return ErrTooMany }

@@ -161,7 +161,7 @@ func (r *frameReader) channels(c *contents, section sectionFields) error {
 		}
 		others := r.unclaimedChannels[f.Namespace]
 		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.Name > last.Name
-		if channel == nil || !ordered || f.IfRevision == 0 || f.IfRevision > c.revision || len(others) == MaxChannels ||
+		if channel == nil || !ordered || f.IfRevision == 0 || f.IfRevision > c.revision || len(others) == ChannelLimit(c.settings.FeatureLevel) ||
 			!channel.coveredBy(r.unclaimed[f.Namespace]) || c.settings.FeatureLevel < channel.level() {
 			return fmt.Errorf("%w: channel %s of %s, changed at revision %d of %d, is out of order, over the limits or without its releases",
 				ErrBadSnapshot, f.Name, f.Namespace, f.IfRevision, c.revision)

@@ -65,7 +65,7 @@ func (s *State) setChannel(f *channelFields) Result {
 	switch {
 	case f.IfRevision != result.Current:
 		result.Outcome = OutcomeConflict
-	case old == nil && len(sp.allChannels()) >= MaxChannels:
+	case old == nil && len(sp.allChannels()) >= ChannelLimit(s.settings.FeatureLevel):
 		result.Outcome = OutcomeTooMany
 	case next != nil && !next.coveredBy(sp.allReleases()):
 		result.Outcome = OutcomeNoRelease

@@ -9,7 +9,7 @@ import (
 // Limits of releases. One release holds at most MaxRevisionChanges keys and
 // MaxRevisionBytes, so that one revision can restore it.
 const (
-	// MaxReleases is the number of releases in one namespace.
+	// MaxReleases is the number of releases in one namespace below ManyChannelsLevel; see ReleaseLimit.
 	MaxReleases         = 100
 	MaxReleaseNameBytes = 128
 )
@@ -148,7 +148,7 @@ func (s *Store) MakeRelease(ctx context.Context, m MakeRelease) (Result, error) 
 	case OutcomeQuota, OutcomeNamespaceQuota:
 		err = fmt.Errorf("%w: each release counts as a full copy of its keys, so deleting an old one makes room", err)
 	case OutcomeTooMany:
-		err = tooManyReleasesError{}
+		err = &namespaceFullError{items: "releases", limit: ReleaseLimit, level: s.Current().Settings.FeatureLevel}
 	case OutcomeTooLarge:
 		err = fmt.Errorf("%w: a release holds at most %d keys and %d bytes, and scans at most %d keys and later changes; "+
 			"use a narrower prefix or a newer revision", ErrTooLarge, MaxRevisionChanges, MaxRevisionBytes, maxChangeSteps)
@@ -159,15 +159,6 @@ func (s *Store) MakeRelease(ctx context.Context, m MakeRelease) (Result, error) 
 	}
 	return result, nil
 }
-
-// tooManyReleasesError is an ErrTooMany with a text of its own.
-type tooManyReleasesError struct{}
-
-func (tooManyReleasesError) Error() string {
-	return fmt.Sprintf("the namespace has its limit of %d releases; delete one", MaxReleases)
-}
-
-func (tooManyReleasesError) Unwrap() error { return ErrTooMany }
 
 // DeleteRelease deletes a release, also when the quota, disk or memory is full.
 // Errors: ErrNoRelease, ErrReleaseInUse and those of Delete.

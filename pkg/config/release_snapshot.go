@@ -54,7 +54,7 @@ func (r *frameReader) releases(c *contents, section sectionFields) error {
 		others := r.unclaimed[f.Namespace]
 		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision
 		if !ordered || f.Revision >= f.CreateRevision || f.CreateRevision > c.revision || f.Keys == 0 ||
-			len(f.Author) > MaxAuthorBytes || len(others) == MaxReleases || findRelease(others, f.Name) != nil {
+			len(f.Author) > MaxAuthorBytes || len(others) == ReleaseLimit(c.settings.FeatureLevel) || findRelease(others, f.Name) != nil {
 			return fmt.Errorf("%w: release %s of %s, made at revision %d of %d, is out of order or over the limits",
 				ErrBadSnapshot, f.Name, f.Namespace, f.CreateRevision, c.revision)
 		}

@@ -83,7 +83,7 @@ func (s *State) makeRelease(f *makeReleaseFields) Result {
 	case findRelease(sp.allReleases(), f.Name) != nil:
 		return Result{Outcome: OutcomeReleaseExists, Revision: s.revision}
 	case result.Outcome != OutcomeApplied:
-	case len(sp.allReleases()) >= MaxReleases:
+	case len(sp.allReleases()) >= ReleaseLimit(s.settings.FeatureLevel):
 		result.Outcome = OutcomeTooMany
 	case sp != nil && !s.fill(r, sp):
 		result.Outcome = OutcomeTooLarge

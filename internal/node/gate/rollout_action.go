@@ -131,7 +131,8 @@ func (c *Call) releaseFor(ctx context.Context, view *config.View, within string,
 			return release.Ref(), nil
 		}
 	}
-	for _, old := range rollout.Surplus(channel, within, view.Releases(namespace), view.Channels(namespace)) {
+	limit := config.ReleaseLimit(view.Settings.FeatureLevel)
+	for _, old := range rollout.Surplus(channel, within, view.Releases(namespace), view.Channels(namespace), limit) {
 		_, err := c.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: old.Name, Within: old.Prefix})
 		if err != nil && !errors.Is(err, config.ErrNoRelease) && !errors.Is(err, config.ErrReleaseInUse) {
 			return none, err

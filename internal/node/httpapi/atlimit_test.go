@@ -192,8 +192,10 @@ func bodyProbes() (list []probe) {
 var shownElsewhere = map[string]string{
 	"operations or conditions per transaction": "TestTheTransactionLimitFollowsTheLevel",
 
-	"releases per namespace":                  "TestReleasesStopAtTheirLimits",
-	"channels per namespace":                  "TestChannelLimits",
+	"releases per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
+	"releases below feature level 7":          "TestReleasesStopAtTheirLimits",
+	"channels per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
+	"channels below feature level 7":          "TestChannelLimits",
 	"schemas per namespace":                   "TestLimitsOfWhatIsThereAreMetExactly",
 	"idempotency keys per namespace":          "TestANamespaceWithTooManyKeptResultsRefusesMore",
 	"keys per revision":                       "TestLimitsOfWhatIsThereAreMetExactly",

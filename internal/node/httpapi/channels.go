@@ -84,11 +84,6 @@ type rolloutBody struct {
 	Progress      *rollout.Progress `json:"progress,omitempty"`
 }
 
-type channelsBody struct {
-	Namespace string        `json:"namespace"`
-	Channels  []channelBody `json:"channels"`
-}
-
 func (b *policyBody) policy() (config.ChannelPolicy, error) {
 	p := config.DefaultChannelPolicy(b.Prefix)
 	p.Checks, p.Reporters, p.Approvers = b.Checks, b.Reporters, b.Approvers
@@ -167,13 +162,14 @@ func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target
 	if err != nil {
 		return fmt.Errorf("list the channels of %s: %w", to.namespace, err)
 	}
-	body := channelsBody{Namespace: to.namespace, Channels: []channelBody{}}
+	var list []*config.Channel
 	for _, c := range view.Channels(to.namespace) {
 		if strings.HasPrefix(c.Policy.Prefix, to.query.Get("prefix")) {
-			body.Channels = append(body.Channels, describeChannel(view, to.namespace, c))
+			list = append(list, c)
 		}
 	}
-	return writeJSON(w, standing, body)
+	writeList(w, standing, to.namespace, "channels", list, func(c *config.Channel) channelBody { return describeChannel(view, to.namespace, c) })
+	return nil
 }
 
 func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) error {

@@ -161,3 +161,12 @@ func (d *documentWriter) each(name string, n int, item func(i int)) {
 	}
 	d.text("]")
 }
+
+// writeList sends a namespace's items as the member name. It describes them one at a time, since they may take megabytes.
+func writeList[Item, Body any](w http.ResponseWriter, standing config.Standing, namespace, name string, items []Item, describe func(Item) Body) {
+	d := newDocument(w, standing, jsonMediaType)
+	d.open(map[string]string{"namespace": namespace})
+	d.each(name, len(items), func(i int) { d.value(describe(items[i])) })
+	d.text("}")
+	d.end()
+}

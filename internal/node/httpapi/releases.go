@@ -29,25 +29,24 @@ type releaseBody struct {
 	Bytes          int64  `json:"bytes"`
 }
 
-type releasesBody struct {
-	Namespace string        `json:"namespace"`
-	Releases  []releaseBody `json:"releases"`
+func describeRelease(r *config.Release) releaseBody {
+	return releaseBody{
+		Name: r.Name, Prefix: r.Prefix, Revision: r.Revision, CreateRevision: r.CreateRevision,
+		By: r.Author, Keys: r.Keys(), Bytes: r.Bytes(),
+		Time: time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
+	}
 }
 
 // visibleReleases returns the releases within the query's prefix, oldest first.
-func visibleReleases(r *http.Request, to target) ([]releaseBody, config.Standing, error) {
+func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Standing, error) {
 	view, standing, err := viewFor(r, to)
 	if err != nil {
 		return nil, standing, fmt.Errorf("read the releases of %s: %w", to.namespace, err)
 	}
-	list := []releaseBody{}
+	var list []*config.Release
 	for _, one := range view.Releases(to.namespace) {
 		if strings.HasPrefix(one.Prefix, to.query.Get("prefix")) {
-			list = append(list, releaseBody{
-				Name: one.Name, Prefix: one.Prefix, Revision: one.Revision, CreateRevision: one.CreateRevision,
-				By: one.Author, Keys: one.Keys(), Bytes: one.Bytes(),
-				Time: time.UnixMilli(int64(one.TimeMillis)).UTC().Format(time.RFC3339Nano),
-			})
+			list = append(list, one)
 		}
 	}
 	return list, standing, nil
@@ -58,7 +57,8 @@ func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, standing, releasesBody{to.namespace, list})
+	writeList(w, standing, to.namespace, "releases", list, describeRelease)
+	return nil
 }
 
 func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) error {
@@ -68,7 +68,7 @@ func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	for _, one := range list {
 		if one.Name == to.name {
-			return writeJSON(w, standing, one)
+			return writeJSON(w, standing, describeRelease(one))
 		}
 	}
 	return fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, to.name, to.namespace, to.query.Get("prefix"))

@@ -195,7 +195,7 @@ func TestEveryChannelCanKeepGeneratingReleases(t *testing.T) {
 		channels = append(channels, &config.Channel{Name: name, Policy: config.DefaultChannelPolicy(name + "/")})
 		for range 6 {
 			for _, c := range channels {
-				surplus := rollout.Surplus(c, "", releases, channels)
+				surplus := rollout.Surplus(c, "", releases, channels, config.MaxReleases)
 				releases = slices.DeleteFunc(releases, func(r *config.Release) bool { return slices.Contains(surplus, r) })
 				revision++
 				if len(releases) == config.MaxReleases {

@@ -20,9 +20,10 @@ func GeneratedName(channel string, revision uint64) string {
 // Surplus returns the generated releases that must go before c generates another. In a full
 // namespace, those include the releases of the other channels under the prefix within. It
 // spares every release that one of the namespace's channels serves or can return to.
-func Surplus(c *config.Channel, within string, releases []*config.Release, channels []*config.Channel) (surplus []*config.Release) {
-	kept := min(KeptReleases, config.MaxReleases/max(1, len(channels)))
-	full := len(releases) >= config.MaxReleases
+// limit is the number of releases that the namespace holds.
+func Surplus(c *config.Channel, within string, releases []*config.Release, channels []*config.Channel, limit int) (surplus []*config.Release) {
+	kept := min(KeptReleases, limit/max(1, len(channels)))
+	full := len(releases) >= limit
 	for _, owner := range channels {
 		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, within)) {
 			continue

@@ -204,7 +204,7 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 	before.many = manyKeys(tier.Size(10, 50), "old")
 	c.floodCall("PUT /v1/channels/many/live", `{"prefix":"0/"}`)
 	c.floodCall("POST /v1/rollouts/many/live", `{"action":"start"}`)
-	for i := range config.MaxChannels {
+	for i := range config.ChannelLimit(config.FeatureLevel) {
 		c.floodCall(fmt.Sprint("PUT /v1/channels/long/c", i), largePolicy)
 	}
 	manyKeys(config.MaxRevisionChanges/1000, "new")
@@ -216,8 +216,8 @@ func (c *cluster) fillForFloods() (before floodRevisions) {
 		c.floodCall("PUT /v1/kv/versions/k", numbered(i, 2000))
 		c.floodCall(fmt.Sprintf("PUT /v1/kv/%s/k", numbered(i, config.MaxNamespaceBytes)), "v")
 	}
-	for i := range tier.Size(20, config.MaxReleases) {
-		c.floodCall(fmt.Sprint("PUT /v1/releases/long/r", i), fmt.Sprintf(`{"prefix":%q}`, longKey(i)))
+	for i := range tier.Size(20, config.ReleaseLimit(config.FeatureLevel)) {
+		c.floodCall(fmt.Sprint("PUT /v1/releases/long/r", i), fmt.Sprintf(`{"prefix":%q}`, longKey(i%1000)))
 	}
 	for i := range tier.Size(20, config.MaxSchemas) {
 		c.floodCall("PUT /v1/schemas/checked/"+longKey(i), "{}")

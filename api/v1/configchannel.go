@@ -7,8 +7,11 @@ import (
 // KindConfigChannel is the kind of ConfigChannel.
 const KindConfigChannel = "ConfigChannel"
 
+// FinalizerChannel holds a ConfigChannel with whenDeleted: Delete while the operator deletes its channel.
+const FinalizerChannel = "conclave.dev/delete-channel"
+
 // ConfigChannel rolls out every change under a prefix in steps, through the store's
-// channel of the same name. It needs feature level 5. Deleting it keeps that channel.
+// channel of the same name. It needs feature level 5.
 //
 // +kubebuilder:object:root=true
 // +kubebuilder:resource:path=configchannels,singular=configchannel,categories=conclave
@@ -145,11 +148,25 @@ type ConfigChannelSpec struct {
 	// +kubebuilder:validation:Maximum=100
 	Retries *int32 `json:"retries,omitempty"`
 
+	// retention says whether the store's channel outlives the ConfigChannel. By default, it does.
+	// +optional
+	Retention ChannelRetention `json:"retention,omitzero"`
+
 	// reconcilePolicy Paused starts no rollout and leaves the policy alone. A running
 	// rollout continues, with its checks. A restore can still hold the channel.
 	// +optional
 	// +kubebuilder:default=Managed
 	ReconcilePolicy ReconcilePolicy `json:"reconcilePolicy,omitempty"`
+}
+
+// ChannelRetention keeps or deletes the channel of a deleted ConfigChannel.
+type ChannelRetention struct {
+	// whenDeleted Delete deletes the channel, and its generated releases that no other channel or export
+	// names. The deletion waits up to silence for readers and exports to leave, and for the store to answer.
+	// After that the channel stays, as it does if it has approvers or the ConfigChannel is paused.
+	// +optional
+	// +kubebuilder:default=Retain
+	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
 }
 
 // WhileRunning says what a change of the keys does to a running rollout.
@@ -208,6 +225,11 @@ type ConfigChannelStatus struct {
 	// readers is the number of readers that report. It is absent while the leader doesn't know it.
 	// +optional
 	Readers *int32 `json:"readers,omitempty"`
+
+	// awaited is set if the ConfigSets under the prefix name this ConfigChannel in waitFor.
+	// Argo CD's health script then leaves the verdict on a change to them.
+	// +optional
+	Awaited bool `json:"awaited,omitempty"`
 
 	// rollout is the running or last rollout. It outlives a restore of an earlier backup.
 	// +optional

@@ -56,7 +56,7 @@ spec:
       openAPIV3Schema:
         description: |-
           ConfigChannel rolls out every change under a prefix in steps, through the store's
-          channel of the same name. It needs feature level 5. Deleting it keeps that channel.
+          channel of the same name. It needs feature level 5.
         properties:
           apiVersion:
             description: |-
@@ -170,6 +170,21 @@ spec:
                 maxItems: 8
                 type: array
                 x-kubernetes-list-type: set
+              retention:
+                description: retention says whether the store's channel outlives the
+                  ConfigChannel. By default, it does.
+                properties:
+                  whenDeleted:
+                    default: Retain
+                    description: |-
+                      whenDeleted Delete deletes the channel, and its generated releases that no other channel or export
+                      names. The deletion waits up to silence for readers and exports to leave, and for the store to answer.
+                      After that the channel stays, as it does if it has approvers or the ConfigChannel is paused.
+                    enum:
+                    - Retain
+                    - Delete
+                    type: string
+                type: object
               retries:
                 default: 3
                 description: |-
@@ -247,6 +262,11 @@ spec:
               observedGeneration: -1
             description: status is the state that the operator last observed.
             properties:
+              awaited:
+                description: |-
+                  awaited is set if the ConfigSets under the prefix name this ConfigChannel in waitFor.
+                  Argo CD's health script then leaves the verdict on a change to them.
+                type: boolean
               caughtUpClusterID:
                 description: caughtUpClusterID is the last cluster whose channel had
                   nothing left to repair after a restore.

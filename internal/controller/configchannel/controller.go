@@ -73,7 +73,14 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	}
 	m := c.memoryOf(key, err != nil || resource.DeletionTimestamp != nil)
 	if m == nil {
-		return "", nil
+		return finalize(ctx, d, resource)
+	}
+	if err := setFinalizer(ctx, d.Client, resource, resource.Spec.Retention.WhenDeleted == v1.RetentionDelete); err != nil {
+		return "", err
+	}
+	var sets v1.ConfigSetList
+	if err := d.Cache.List(ctx, &sets, client.InNamespace(key.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+		return "", err
 	}
 	var all v1.ConfigChannelList
 	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
@@ -104,6 +111,7 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	d.Enqueue(key, next.Wait) // No watch reports a change of the channel.
 	after := resource.DeepCopy()
 	after.Status = next.Status
+	after.Status.Awaited = isAwaited(resource, sets.Items)
 	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, bounded(next.Why)); err == nil {
 		p.record(next)
 	}
@@ -142,13 +150,15 @@ func (p *pass) act(ctx context.Context, next decision.Next) (err error) {
 	case decision.SetPolicy:
 		if channel, err = s.SetChannel(ctx, s.Namespace, name, next.Policy, write); err == nil {
 			p.Status.ClusterID = p.ClusterID
+		} else if errors.Is(err, store.CodeTooMany) {
+			err = p.namespaceFull("channel", err)
 		} else if errors.Is(err, store.CodeForbidden) && len(next.Policy.Approvers) > 0 {
 			err = configsync.Because(v1.ReasonForbidden, "The channel has approvers, so only the right access changes its policy. No rollout starts until the spec and the channel agree: "+
 				"revert the spec, or make the same change with conclave channel set %s. The store says: %s", p.Arguments(), configsync.Explain(err).Message)
 		}
 	case decision.Start, decision.StartNow:
 		next.Warnings = append(next.Warnings, p.withdrawnWarnings(ctx)...)
-		channel, err = s.StartRollout(ctx, s.Namespace, name, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
+		channel, err = p.start(ctx, store.StartOptions{ChannelWriteOptions: write, Revision: p.Keys.Revision, Now: next.Action == decision.StartNow})
 		if err == nil {
 			p.Matches = true
 			next.Notices = append(next.Notices, decision.Why{Reason: "RolloutStarted", Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release)})

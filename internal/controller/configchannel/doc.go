@@ -9,6 +9,9 @@
 //	keys.go        reading the keys, and timing their quiet
 //	decision/      the decision, without clock or I/O
 //	withdrawn.go   the warning that a rollout brings withdrawn changes back
+//	deletion.go    the finalizer
+//	releases.go    deleting generated releases that nothing names
+//	neighbors.go   the ConfigSets and ConfigExports that concern a channel
 //	checks.go      running rounds of checks
 //	prometheus.go  one query; prometheus_secret.go has its credentials
 //	metrics.go     the status metric

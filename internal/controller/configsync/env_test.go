@@ -104,6 +104,8 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a channel with checks and exports", k.channelChecks)
 	t.Run("a channel through restarts and restores", k.channelMemory)
 	t.Run("a guarded channel", k.guardedChannel)
+	t.Run("deleted channels", k.deletedChannels)
+	t.Run("orphaned releases", k.orphanedReleases)
 	t.Run("a channel that retries", k.channelRetry)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
 	t.Run("verdicts for deploy tools", k.verdicts)

@@ -67,6 +67,7 @@ func (k *kube) verdicts(t *testing.T) {
 	s.equal("the first keys", s.judged(set), kstatus.CurrentStatus)
 	running := s.follow(t)
 	eventually(t, "1", func() string { return s.field(live, "status.readers") })
+	s.equal("the channel is awaited", s.field(live, "status.awaited"), true)
 	stable := "one"
 	for try := range 5 {
 		s.equal("a bad change", s.judged(commit("data: {a: bad}")), kstatus.FailedStatus)

@@ -23,6 +23,8 @@
 //	checks.go     running the checks of a rollout
 //	round.go      from Prometheus's answers to verdicts
 //	status.go     the printed columns, and what readers add to Ready
+//	deletion.go   whether a channel goes with its resource
+//	releases.go   which generated releases may be deleted
 //	messages.go   the reasons and messages of Ready
 //
 // Each rule has a row in a table of rules_*_test.go. Package configchannel observes for the

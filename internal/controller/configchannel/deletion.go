@@ -1,0 +1,133 @@
+package configchannel
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+const (
+	// deletionTimeout leaves a pass the time to remove the finalizer when the store doesn't answer.
+	deletionTimeout = 15 * time.Second
+	readersPerPage  = 1000
+)
+
+func setFinalizer(ctx context.Context, c client.Client, resource *v1.ConfigChannel, wanted bool) error {
+	if controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel) == wanted {
+		return nil
+	}
+	before := resource.DeepCopy()
+	if wanted {
+		controllerutil.AddFinalizer(resource, v1.FinalizerChannel)
+	} else {
+		controllerutil.RemoveFinalizer(resource, v1.FinalizerChannel)
+	}
+	return c.Patch(ctx, resource, configsync.Locked(before))
+}
+
+// finalize is the pass of a resource that is gone or being deleted.
+func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel) (string, error) {
+	if !controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel) {
+		return "", nil
+	}
+	p := &deletionPass{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
+	err := p.deleteIfDue(ctx)
+	p.Failure = decision.Why(configsync.Explain(err))
+	fate, why := p.Fate()
+	if fate == decision.Undecided {
+		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(p.Deadline())))
+		after := resource.DeepCopy()
+		return why.Reason, d.Report(ctx, resource, after, &after.Status.SyncStatus, bounded(why))
+	}
+	if fate == decision.Kept {
+		d.Record(resource, nil, corev1.EventTypeWarning, bounded(why))
+		log.FromContext(ctx).Info("Kept the channel", "cause", why.Message) // A namespace that is being deleted takes no events.
+	}
+	return "", client.IgnoreNotFound(setFinalizer(ctx, d.Client, resource, false))
+}
+
+type deletionPass struct {
+	decision.Deletion
+	driver *configsync.Driver
+	store  *configsync.Store
+}
+
+// deleteIfDue observes, and deletes the channel and its releases if that is their fate.
+func (p *deletionPass) deleteIfDue(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
+	defer cancel()
+	if err := p.observe(ctx); err != nil {
+		return err
+	}
+	if fate, _ := p.Fate(); fate != decision.Deleted {
+		return nil
+	}
+	s, prefix := p.store, p.Resource.Spec.Prefix
+	if p.Channel != nil {
+		unchanged := store.ChannelWriteOptions{Prefix: prefix, IfRevision: p.Channel.Revision}
+		if _, err := s.DeleteChannel(ctx, s.Namespace, p.Resource.Name, unchanged); err != nil {
+			return err
+		}
+	}
+	releases, err := readReleases(ctx, s, prefix, p.Exports)
+	if err != nil {
+		return err
+	}
+	return deleteReleases(ctx, s, releases.LeftBy(p.Resource))
+}
+
+func (p *deletionPass) observe(ctx context.Context) error {
+	s, err := p.driver.Open(ctx, p.Resource, p.Resource.Spec.Namespace)
+	if err != nil {
+		return err
+	}
+	p.store, p.ClusterID = s, s.ClusterID
+	var all v1.ConfigChannelList
+	if err := p.driver.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+		return err
+	}
+	p.Others = all.Items
+	if p.Exports, err = listExports(ctx, p.driver.Cache, p.Resource); err != nil {
+		return err
+	}
+	p.Channel, err = s.Channel(ctx, s.Namespace, p.Resource.Name, store.ChannelOptions{Prefix: p.Resource.Spec.Prefix})
+	if errors.Is(err, store.CodeNoChannel) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return p.findReader(ctx)
+}
+
+// findReader lists the channel's readers up to the first that still reports.
+func (p *deletionPass) findReader(ctx context.Context) error {
+	options := store.ReadersOptions{Prefix: p.Resource.Spec.Prefix, Channel: p.Resource.Name, Limit: readersPerPage}
+	for {
+		page, err := p.store.Readers(ctx, p.store.Namespace, options)
+		if err != nil {
+			return err
+		}
+		p.Incomplete = page.Incomplete
+		for _, reader := range page.Readers {
+			if p.Reports(&reader) {
+				p.Reader = reader.Name
+				return nil
+			}
+		}
+		if page.Next == "" {
+			return nil
+		}
+		options.Cursor = page.Next
+	}
+}

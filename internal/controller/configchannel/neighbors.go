@@ -1,0 +1,53 @@
+package configchannel
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"strings"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// place is a store namespace of one RaftCluster.
+type place struct {
+	cluster   client.ObjectKey
+	namespace string
+}
+
+func placeOf(resource client.Object, cluster v1.ClusterReference, namespace string) place {
+	return place{configsync.ClusterKey(resource, cluster), cmp.Or(namespace, resource.GetNamespace())}
+}
+
+// listExports returns the ConfigExports, of all Kubernetes namespaces, that read a channel's store namespace.
+func listExports(ctx context.Context, cache client.Reader, channel *v1.ConfigChannel) ([]v1.ConfigExport, error) {
+	var all v1.ConfigExportList
+	if err := cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	own := placeOf(channel, channel.Spec.Cluster, channel.Spec.Namespace)
+	return slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool {
+		return placeOf(&export, export.Spec.Cluster, export.Spec.Source.Namespace) != own
+	}), nil
+}
+
+// isAwaited reports whether some of a namespace's ConfigSets write a channel's keys, and all of those wait for it.
+func isAwaited(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
+	own := placeOf(channel, channel.Spec.Cluster, channel.Spec.Namespace)
+	awaited := false
+	for i := range sets {
+		set := &sets[i]
+		writesItsKeys := strings.HasPrefix(set.Spec.Prefix, channel.Spec.Prefix) && placeOf(set, set.Spec.Cluster, set.Spec.Namespace) == own
+		if !writesItsKeys {
+			continue
+		}
+		if set.Spec.WaitFor != channel.Name {
+			return false
+		}
+		awaited = true
+	}
+	return awaited
+}

@@ -1,0 +1,33 @@
+package configchannel
+
+import (
+	"testing"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+func TestAChannelIsAwaitedIfAllItsConfigSetsWait(t *testing.T) {
+	channel := &v1.ConfigChannel{Spec: v1.ConfigChannelSpec{Prefix: "app/"}}
+	channel.Name = "live"
+	type specs = []v1.ConfigSetSpec
+	waiting := v1.ConfigSetSpec{Prefix: "app/a/", WaitFor: "live"}
+	for name, c := range map[string]struct {
+		specs specs
+		want  bool
+	}{
+		"no ConfigSet":              {nil, false},
+		"one waits":                 {specs{waiting}, true},
+		"one of two waits":          {specs{waiting, {Prefix: "app/b/"}}, false},
+		"another prefix doesn't":    {specs{waiting, {Prefix: "other/"}}, true},
+		"one waits for another":     {specs{{Prefix: "app/", WaitFor: "canary"}}, false},
+		"one writes somewhere else": {specs{{Prefix: "app/", WaitFor: "live", Namespace: "shop"}}, false},
+	} {
+		var sets []v1.ConfigSet
+		for _, spec := range c.specs {
+			sets = append(sets, v1.ConfigSet{Spec: spec})
+		}
+		if got := isAwaited(channel, sets); got != c.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}

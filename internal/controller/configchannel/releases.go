@@ -1,0 +1,94 @@
+package configchannel
+
+import (
+	"context"
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// start starts a rollout of the keys. In a full namespace, it first makes room for their release.
+func (p *pass) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
+	s := p.store
+	channel, err := s.StartRollout(ctx, s.Namespace, p.Resource.Name, options)
+	if !errors.Is(err, store.CodeTooMany) {
+		return channel, err
+	}
+	if err := p.dropReleases(ctx); err != nil {
+		return nil, err
+	}
+	channel, err = s.StartRollout(ctx, s.Namespace, p.Resource.Name, options)
+	if errors.Is(err, store.CodeTooMany) {
+		return nil, p.namespaceFull("release", err)
+	}
+	return channel, err
+}
+
+// namespaceFull adds the remedy to the store's refusal of another "channel" or "release".
+func (p *pass) namespaceFull(item string, err error) configsync.Why {
+	return configsync.Because(v1.ReasonStoreRefused, "Delete an unused %[1]s with conclave %[1]s delete %[2]s NAME. The store says: %[3]s",
+		item, p.store.Namespace, configsync.Explain(err).Message)
+}
+
+// dropReleases has the resource's rights. If those don't cover the namespace, it stays within the resource's prefix.
+func (p *pass) dropReleases(ctx context.Context) error {
+	err := p.dropReleasesUnder(ctx, "")
+	if errors.Is(err, store.CodeForbidden) {
+		return p.dropReleasesUnder(ctx, p.Resource.Spec.Prefix)
+	}
+	return err
+}
+
+func (p *pass) dropReleasesUnder(ctx context.Context, prefix string) error {
+	exports, err := listExports(ctx, p.driver.Cache, p.Resource)
+	if err != nil {
+		return err
+	}
+	releases, err := readReleases(ctx, p.store, prefix, exports)
+	if err != nil {
+		return err
+	}
+	dropped := releases.Droppable()
+	if len(dropped) == 0 {
+		return nil
+	}
+	if err := deleteReleases(ctx, p.store, dropped); err != nil {
+		return err
+	}
+	var names []string
+	for _, release := range dropped {
+		names = append(names, release.Name)
+	}
+	p.driver.Record(p.Resource, nil, corev1.EventTypeNormal, configsync.Because("ReleasesDeleted",
+		"The store namespace had its limit of releases, so the operator deleted the unused %s.", configsync.NameSome(names)))
+	return nil
+}
+
+// readReleases lists the releases under a prefix. Only the channels under that prefix can serve them.
+func readReleases(ctx context.Context, s *configsync.Store, prefix string, exports []v1.ConfigExport) (*decision.Releases, error) {
+	all, err := s.Releases(ctx, s.Namespace, store.ReleaseOptions{Prefix: prefix})
+	if err != nil {
+		return nil, err
+	}
+	channels, err := s.Channels(ctx, s.Namespace, store.ChannelOptions{Prefix: prefix})
+	if err != nil {
+		return nil, err
+	}
+	return &decision.Releases{All: all, Channels: channels, Exports: exports}, nil
+}
+
+// deleteReleases skips a release that was deleted, or given to a channel, since it was listed.
+func deleteReleases(ctx context.Context, s *configsync.Store, releases []store.Release) error {
+	for _, release := range releases {
+		_, err := s.DeleteRelease(ctx, s.Namespace, release.Name, store.DeleteReleaseOptions{Prefix: release.Prefix})
+		if err != nil && !errors.Is(err, store.CodeNoRelease) && !errors.Is(err, store.CodeReleaseInUse) {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,106 @@
+package configsync_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	eventsv1 "k8s.io/api/events/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// syncedChannel applies a ConfigChannel of app/, and returns it with its stable release.
+func (s *site) syncedChannel(name, spec string) (*unstructured.Unstructured, string) {
+	s.t.Helper()
+	channel := s.await(s.apply(s.pay, s.manifest("ConfigChannel", name, "prefix: app/, "+spec)), "Synced")
+	return channel, s.field(channel, "status.stable")
+}
+
+func (s *site) hasRelease(name string) bool {
+	releases, err := s.store.Releases(s.t.Context(), s.pay, store.ReleaseOptions{})
+	must(s.t, err)
+	return slices.ContainsFunc(releases, func(r store.Release) bool { return r.Name == name })
+}
+
+func (s *site) awaitEventText(text string) {
+	s.t.Helper()
+	eventually(s.t, text, func() string {
+		var events eventsv1.EventList
+		must(s.t, s.api.List(s.t.Context(), &events, client.InNamespace(s.pay)))
+		return events.String()
+	})
+}
+
+func (k *kube) deletedChannels(t *testing.T) {
+	const deletes = "retention: {whenDeleted: Delete}, "
+	s := k.newSite(t, 1)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
+	s.operate(quick, false)
+	s.put(s.pay, "app/a", "one")
+
+	stranded, _ := s.syncedChannel("stranded", deletes+"silence: 10s")
+	s.killNodes()
+	s.remove(stranded)
+	s.awaitEventText("channel delete " + s.pay + " stranded")
+	s.startNodes()
+
+	retained, _ := s.syncedChannel("retained", "")
+	s.equal("finalizers by default", retained.GetFinalizers(), "[]")
+	s.remove(retained)
+
+	live, _ := s.syncedChannel("live", deletes+"silence: 20s")
+	s.follow(t)
+	eventually(t, "1", func() string { return s.field(live, "status.readers") })
+	s.remove(live)
+	s.awaitEventText(`Reader "pod.1" still reports`)
+
+	exported, unused := s.syncedChannel("exported", deletes)
+	export := s.await(s.export(s.pay, "follows", "source: {prefix: app/, channel: exported}"), "Synced")
+	must(t, s.api.Delete(t.Context(), exported))
+	eventually(t, "/follows names it", func() string { return s.field(exported, "status.conditions") })
+	s.remove(export)
+	s.remove(exported)
+	s.equal("an unused release remains", s.hasRelease(unused), false)
+
+	pinned, named := s.syncedChannel("pinned", deletes)
+	s.await(s.export(s.pay, "pins", "source: {prefix: app/, release: "+named+"}"), "Synced")
+	s.remove(pinned)
+	s.equal("an export's release remains", s.hasRelease(named), true)
+
+	channels, err := s.store.Channels(t.Context(), s.pay, store.ChannelOptions{})
+	must(t, err)
+	var names []string
+	for _, channel := range channels {
+		names = append(names, channel.Name)
+	}
+	s.equal("the remaining channels", names, "[live retained stranded]")
+}
+
+func (k *kube) orphanedReleases(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
+	s.operate(quick, false)
+	s.put(s.pay, "app/a", "one")
+	s.put(s.pay, "other/a", "one")
+	orphan := func(name string) string {
+		resource, release := s.syncedChannel(name, "")
+		s.remove(resource)
+		_, err := s.store.DeleteChannel(t.Context(), s.pay, name, store.ChannelWriteOptions{})
+		must(t, err)
+		return release
+	}
+	named, unused := orphan("first"), orphan("second")
+	s.await(s.export(s.pay, "pins", "source: {prefix: app/, release: "+named+"}"), "Synced")
+	for i := range 1498 {
+		_, err := s.store.MakeRelease(t.Context(), s.pay, fmt.Sprint("v", i), store.MakeReleaseOptions{Prefix: "app/"})
+		must(t, err)
+	}
+	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "third", "prefix: other/")), "Synced")
+	s.awaitEventText("ReleasesDeleted")
+	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "fourth", "prefix: other/")), "StoreRefused", "limit of 1500 releases", "conclave release delete")
+	s.equal("an unused release remains", s.hasRelease(unused), false)
+	s.equal("an export's release remains", s.hasRelease(named), true)
+}

@@ -11,7 +11,7 @@ data:
       Replacing = true, RecoveringQuorum = true, PodMissing = true, MemberNotReady = true,
       SettingsPending = true, CertificatesMissing = true, Syncing = true, ClusterMissing = true,
       StoreUnavailable = true, SourceEmpty = true, WorkloadMissing = true, Progressing = true, NoKeys = true, ConfigMapMissing = true,
-      SecretMissing = true,
+      SecretMissing = true, CandidateBlocked = true,
     }
 
     local status, conditions = obj.status or {}, {}
@@ -29,7 +29,9 @@ data:
 
     -- With spec.waitFor, a ConfigSet's health is the verdict on its keys.
     if obj.kind == "ConfigSet" and ready.reason ~= "SyncPaused" then
-      for kind, health in pairs({Stalled = "Degraded", Reconciling = "Progressing"}) do
+      -- After a source changed in place, failed keys stay Reconciling. A sync has no timeout, and would block their revert.
+      local failedInPlace = reason("Reconciling") == "KeysWithdrawn" or reason("Reconciling") == "KeysRefused"
+      for kind, health in pairs({Stalled = "Degraded", Reconciling = failedInPlace and "Degraded" or "Progressing"}) do
         local verdict = conditions[kind] or {}
         if verdict.status == "True" then
           return {status = health, message = verdict.reason .. ": " .. (verdict.message or "")}
@@ -45,6 +47,10 @@ data:
       health = "Suspended"
     elseif ready.status == "True" or ready.reason == "Replaced" then
       health = "Healthy" -- A replaced ConfigSet must not block its own pruning.
+    elseif status.awaited and (ready.reason == "Withdrawn" or ready.reason == "Undone") then
+      -- The ConfigSet gives the verdict. A commit doesn't change the channel's generation, so Degraded
+      -- would fail the revert. Progressing would keep the failed sync from ending.
+      health = "Healthy"
     elseif ready.status == "Unknown" or progressing[ready.reason] and not rolloutTimedOut then
       health = "Progressing"
     end

@@ -80,6 +80,7 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 			"False " + v1.ReasonSyncing: "Progressing", "False " + v1.ReasonRollingOut: "Progressing", "Unknown " + v1.ReasonMembersUnreachable: "Progressing",
 			"False " + v1.ReasonProgressing: "Progressing", "False " + v1.ReasonWithdrawn: "Degraded", "False " + v1.ReasonUndone: "Degraded",
 			"False " + v1.ReasonAwaitingApproval: "Suspended", "False " + v1.ReasonSecretMissing: "Progressing", "False " + v1.ReasonSensitiveKeys: "Degraded",
+			"False " + v1.ReasonCandidateBlocked: "Progressing", "False " + v1.ReasonWorkloadFailing: "Degraded",
 			"False " + v1.ReasonKeysInTheWay: "Degraded", "False " + v1.ReasonQuorumLost: "Degraded", "False FutureReason": "Degraded",
 		} {
 			status, reason, _ := strings.Cut(ready, " ")
@@ -114,6 +115,33 @@ func TestArgoCDHealthFollowsAConfigSetsVerdict(t *testing.T) {
 		}
 		if got := argoHealth(t, v1.KindConfigSet, set); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestArgoCDHealthOfKeysThatChangedInPlace(t *testing.T) {
+	for reason, want := range map[string]string{v1.ReasonDelivering: "Progressing", v1.ReasonKeysWithdrawn: "Degraded", v1.ReasonKeysRefused: "Degraded"} {
+		set := v1.ConfigSet{TypeMeta: metav1.TypeMeta{Kind: v1.KindConfigSet}, ObjectMeta: metav1.ObjectMeta{Generation: 1}}
+		set.Status.ObservedGeneration = 1
+		set.Status.Conditions = []metav1.Condition{
+			{Type: v1.ConditionReady, Status: metav1.ConditionTrue, Reason: v1.ReasonSynced},
+			{Type: v1.ConditionReconciling, Status: metav1.ConditionTrue, Reason: reason},
+		}
+		if got := argoHealth(t, v1.KindConfigSet, set); got != want {
+			t.Errorf("%s: got %s, want %s", reason, got, want)
+		}
+	}
+}
+
+func TestArgoCDHealthOfAnAwaitedChannel(t *testing.T) {
+	for reason, want := range map[string]string{
+		v1.ReasonWithdrawn: "Healthy", v1.ReasonUndone: "Healthy", v1.ReasonProgressing: "Progressing", v1.ReasonReadersFailing: "Degraded",
+	} {
+		channel := v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Generation: 1}, Status: v1.ConfigChannelStatus{Awaited: true}}
+		channel.Status.ObservedGeneration = 1
+		channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: reason}}
+		if got := argoHealth(t, v1.KindConfigChannel, channel); got != want {
+			t.Errorf("%s: got %s, want %s", reason, got, want)
 		}
 	}
 }

@@ -80,7 +80,7 @@ func TestArgoCDHealthOfEveryKind(t *testing.T) {
 			"False " + v1.ReasonSyncing: "Progressing", "False " + v1.ReasonRollingOut: "Progressing", "Unknown " + v1.ReasonMembersUnreachable: "Progressing",
 			"False " + v1.ReasonProgressing: "Progressing", "False " + v1.ReasonWithdrawn: "Degraded", "False " + v1.ReasonUndone: "Degraded",
 			"False " + v1.ReasonAwaitingApproval: "Suspended", "False " + v1.ReasonSecretMissing: "Progressing", "False " + v1.ReasonSensitiveKeys: "Degraded",
-			"False " + v1.ReasonCandidateBlocked: "Progressing", "False " + v1.ReasonWorkloadFailing: "Degraded",
+			"False " + v1.ReasonCandidateBlocked: "Progressing", "False " + v1.ReasonWorkloadFailing: "Degraded", "False " + v1.ReasonContentRejected: "Degraded",
 			"False " + v1.ReasonKeysInTheWay: "Degraded", "False " + v1.ReasonQuorumLost: "Degraded", "False FutureReason": "Degraded",
 		} {
 			status, reason, _ := strings.Cut(ready, " ")

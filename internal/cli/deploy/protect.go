@@ -149,7 +149,8 @@ Then add the patch, and keep it in every later deployment:
 The ConfigMaps change in place, so your deploy tool gets no verdict. After each change, run:
   kubectl conclave wait configset/{name}{namespace} --timeout 30m
 To move out, deploy without the patch, wait for the new pods, and run:
-  kubectl delete -f {resources}
+  kubectl delete -f {resources} --wait=false
+  kubectl delete configmap {copies}{namespace}
 `
 
 func nextSteps(plan *protect.Plan, dir string) string {
@@ -160,8 +161,13 @@ func nextSteps(plan *protect.Plan, dir string) string {
 		}
 		return command.ShellWord(joined)
 	}
+	var copies []string
+	for _, export := range plan.Exports {
+		copies = append(copies, export.Name)
+	}
 	return strings.NewReplacer(
 		"{resources}", path(protect.ResourcesFile), "{script}", path(protect.ScriptFile), "{flux}", path(protect.FluxFile),
 		"{folder}", path(""), "{name}", plan.Settings.Name, "{namespace}", namespaceFlag(plan.Namespace),
+		"{copies}", strings.Join(copies, " "),
 	).Replace(steps)
 }

@@ -107,7 +107,7 @@ func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
 	if err := reconciler.SetupWithManager(mgr, controller.Options{Concurrency: o.concurrency, JWKSURL: o.jwksURL}); err != nil {
 		return nil, fmt.Errorf("set up the controller: %w", err)
 	}
-	shared := configsync.Options{Namespaces: o.namespaces}
+	shared := configsync.Options{Namespaces: o.namespaces, Controllers: new(configsync.Controllers)}
 	checks := configchannel.PrometheusOptions{URL: o.prometheusURL, SecretDir: o.prometheusDir}
 	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts), configchannel.Setup(mgr, shared, checks)); err != nil {
 		return nil, fmt.Errorf("set up the configuration controllers: %w", err)

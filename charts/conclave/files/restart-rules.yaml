@@ -2,6 +2,10 @@
 - apiGroups: [apps]
   resources: [deployments, statefulsets, daemonsets]
   verbs: [get, list, watch, patch]
+# A rollout warns of CronJobs that use an export's object.
+- apiGroups: [batch]
+  resources: [cronjobs]
+  verbs: [list]
 - apiGroups: [argoproj.io]
   resources: [rollouts]
   verbs: [get, patch]

@@ -29,7 +29,7 @@ func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOpt
 	}
 	c := &controller{prometheus: newPrometheus(server), memories: map[client.ObjectKey]*memory{}}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Pass: c.pass, Level: channelLevel, Measure: measure,
+		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Pass: c.pass, Level: channelLevel, Measure: measure, Followed: followed,
 		NewList: func() client.ObjectList { return new(v1.ConfigChannelList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigChannel).Spec.Cluster },
 	})
@@ -51,6 +51,8 @@ type memory struct {
 	readers   store.ReaderPage
 	readersAt time.Time
 	readersOf uint64
+	// These are the last revisions, of the channel and of the keys, for which others were woken.
+	wokeExportsFor, wokeSetsFor uint64
 }
 
 // memoryOf returns a resource's memory, and forgets it if the resource is gone.
@@ -82,15 +84,10 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	if err := d.Cache.List(ctx, &sets, client.InNamespace(key.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return "", err
 	}
-	var all v1.ConfigChannelList
-	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+	p, err := c.observe(ctx, d, resource, m)
+	if err != nil {
 		return "", err
 	}
-	p := &pass{driver: d, Observed: decision.Observed{Resource: resource, Status: resource.Status, Others: all.Items, Quiet: d.Period, HasPrometheus: c.prometheus != nil}}
-	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
-		err = p.read(ctx, m)
-	}
-	p.Failure = decision.Why(configsync.Explain(err))
 	next := decision.Decide(&p.Observed)
 	for i := 0; i < decision.MaxActions && next.Action != decision.None; i++ {
 		p.Status = next.Status
@@ -108,14 +105,29 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	if len(next.Passed)+len(next.Pending) > 0 && p.postChecks(ctx, next) == nil {
 		m.checks.markPosted(p.Round)
 	}
-	d.Enqueue(key, next.Wait) // No watch reports a change of the channel.
+	p.wakeOthers(ctx, m)
 	after := resource.DeepCopy()
 	after.Status = next.Status
 	after.Status.Awaited = isAwaited(resource, sets.Items)
 	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, bounded(next.Why)); err == nil {
 		p.record(next)
 	}
+	c.schedule(p, m, after, next)
 	return next.Why.Reason, err
+}
+
+// observe reads the cache and the store. An error of the store is part of the observation.
+func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel, m *memory) (p *pass, err error) {
+	var all v1.ConfigChannelList
+	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	p = &pass{driver: d, Observed: decision.Observed{Resource: resource, Status: resource.Status, Others: all.Items, Quiet: d.Period, HasPrometheus: c.prometheus != nil}}
+	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
+		err = p.read(ctx, m)
+	}
+	p.Failure = decision.Why(configsync.Explain(err))
+	return p, nil
 }
 
 // pass is one reconciliation of a resource.
@@ -213,7 +225,7 @@ func (p *pass) read(ctx context.Context, m *memory) (err error) {
 	if err != nil && !errors.Is(err, store.CodeNoChannel) {
 		return err
 	}
-	if m.keys, err = readKeys(ctx, s, prefix, m.keys); err != nil {
+	if m.keys, err = readKeys(ctx, s, prefix, m.keys, p.Quiet); err != nil {
 		return err
 	}
 	p.Keys, p.Now = m.keys.Keys, time.Now()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
@@ -17,10 +18,25 @@ type keys struct {
 	decision.Keys
 	// writes is a hash of the keys' revisions.
 	writes string
+	// clusterID is that of their store.
+	clusterID string
+	// newestByOthers is the last write of an existing key that no ConfigSet made.
+	newestByOthers uint64
+}
+
+// configSetAuthor starts the author of a ConfigSet's write.
+const configSetAuthor = "configset:"
+
+// areCommitAfter reports whether only ConfigSets have written since the keys were last quiet.
+// A mere deletion shows no author. After a restore or the operator's start, ConfigSets catch up one by one.
+func (k *keys) areCommitAfter(known *keys, quiet time.Duration) bool {
+	onlySetsWrote := k.Newest > known.Revision && k.newestByOthers <= known.Revision
+	wereWhole := known.Committed || k.Changed.Sub(known.Changed) >= quiet
+	return k.clusterID == known.clusterID && onlySetsWrote && wereWhole
 }
 
 // readKeys reads the values only if a key was written or deleted since known.
-func readKeys(ctx context.Context, s *configsync.Store, prefix string, known keys) (keys, error) {
+func readKeys(ctx context.Context, s *configsync.Store, prefix string, known keys, quiet time.Duration) (keys, error) {
 	now, err := scan(ctx, s, prefix, false)
 	if err != nil {
 		return known, err
@@ -33,6 +49,7 @@ func readKeys(ctx context.Context, s *configsync.Store, prefix string, known key
 		return known, err
 	}
 	now.Changed = time.Now()
+	now.Committed = now.areCommitAfter(&known, quiet)
 	return now, nil
 }
 
@@ -45,6 +62,9 @@ func scan(ctx context.Context, s *configsync.Store, prefix string, values bool) 
 			return k, err
 		}
 		k.Count, k.Newest = k.Count+1, max(k.Newest, entry.Revision)
+		if !strings.HasPrefix(entry.Author, configSetAuthor) {
+			k.newestByOthers = max(k.newestByOthers, entry.Revision)
+		}
 		sensitive := seen.Covers(s.Namespace, entry.Key)
 		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)
 		if sensitive {
@@ -54,6 +74,7 @@ func scan(ctx context.Context, s *configsync.Store, prefix string, values bool) 
 		}
 	}
 	k.Revision, k.Digest = standing.Revision, fmt.Sprintf("%x", content.Sum(nil))
+	k.clusterID = s.ClusterID
 	k.writes = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
 	return k, nil
 }

@@ -99,6 +99,9 @@ func (p *pass) writeObjects(ctx context.Context, g *group, next []decision) erro
 	return nil
 }
 
+// watchedField is a member of a JSON object: the label by which the operator watches a workload.
+const watchedField = `"` + v1.LabelWatched + `":"true"`
+
 // labelField is a member of a JSON object: the label that records an export's content on a workload.
 func labelField(o *observed, d *delivery) string {
 	return fmt.Sprintf("%q:%q", v1.LabelDigestPrefix+o.export.Name, digestLabel(&d.status))
@@ -108,7 +111,7 @@ func (p *pass) labelWorkloads(ctx context.Context, g *group, next []decision) {
 	for i, o := range g.members {
 		d := &next[i].delivery
 		for _, name := range d.label {
-			if err := o.workloads[name].patch(ctx, p.driver.Client, `{"metadata":{"labels":{`+labelField(o, d)+`}}}`); err != nil {
+			if err := o.workloads[name].patch(ctx, p.driver.Client, `{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
 				d.why = o.restartFailed(name, err)
 			}
 		}
@@ -139,7 +142,8 @@ func (p *pass) restartWorkloads(ctx context.Context, g *group, next []decision) 
 
 // restartPatch has the label and the stamp of each member that restarts a workload.
 func restartPatch(g *group, next []decision, name v1.Workload) string {
-	var labels, stamps []string
+	labels := []string{watchedField}
+	var stamps []string
 	for i, o := range g.members {
 		if d := &next[i].delivery; slices.Contains(d.restart, name) {
 			labels = append(labels, labelField(o, d))

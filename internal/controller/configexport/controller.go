@@ -2,6 +2,7 @@ package configexport
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -38,7 +39,7 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 		Plural: access.ConfigExports, Object: &v1.ConfigExport{}, Pass: (&controller{mayRestart: mayRestart}).pass, Delay: settleTime,
 		NewList: func() client.ObjectList { return new(v1.ConfigExportList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigExport).Spec.Cluster },
-		Cached:  cached, NameLabel: v1.LabelTrial, Measure: measure,
+		Cached:  cached, NameLabel: v1.LabelTrial, Measure: measure, Followed: followed,
 	})
 }
 
@@ -46,6 +47,8 @@ type controller struct {
 	mayRestart bool
 	readers    readers
 	claims     claims
+	// lagging maps the key of each export whose last edit the cache lacks to its namespace.
+	lagging sync.Map
 }
 
 // pass has the means of one reconciliation of a group of exports. What it learns is in a group.
@@ -54,6 +57,8 @@ type pass struct {
 	readers *readers
 	// links has each member's link, by its name.
 	links map[string]*link
+	// calm is set if the pass has left nothing to wait for.
+	calm bool
 }
 
 // link connects one export to its store.
@@ -78,11 +83,12 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	if client.IgnoreNotFound(err) != nil {
 		return "", err
 	}
+	c.noteLag(ctx, d.Cache, key, export)
 	if err != nil || export.DeletionTimestamp != nil {
 		c.forget(ctx, d, key)
 		return "", nil
 	}
-	names, err := groupNames(ctx, d.Cache, export)
+	names, err := groupNames(ctx, c.neighbors(d, key.Namespace), export)
 	if err != nil {
 		return "", err
 	}
@@ -92,6 +98,7 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	}
 	if names[0] != key.Name {
 		d.Enqueue(client.ObjectKey{Namespace: key.Namespace, Name: names[0]}, handOverTime(export, d.Period))
+		c.restAsMember(d, export, names)
 		return recordedReason(export), nil
 	}
 	claimed := c.claims.take(key.Namespace, names)
@@ -113,7 +120,12 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 		g.members = append(g.members, o)
 	}
 	reason, wait, err := p.sync(ctx, g)
-	if wait != never {
+	switch {
+	case p.calm && d.WroteStatus(): // The next decision starts from that status, and may differ.
+		d.Enqueue(key, d.Period/10)
+	case p.calm:
+		c.rest(p, g, wait)
+	case wait != never:
 		d.Enqueue(key, wait)
 	}
 	return reason, err
@@ -151,5 +163,9 @@ func (p *pass) sync(ctx context.Context, g *group) (reason string, wait time.Dur
 	if err := p.observe(ctx, g); err != nil {
 		return "", never, err
 	}
-	return p.act(ctx, g, decide(g))
+	next := decide(g)
+	reason, wait, err := p.act(ctx, g, next)
+	hurries := wait <= settleTime && wait < g.members[0].period
+	p.calm = err == nil && reason == v1.ReasonSynced && !hurries && isCalm(g, next)
+	return reason, wait, err
 }

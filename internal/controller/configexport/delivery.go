@@ -26,7 +26,7 @@ type delivery struct {
 	// changed is set if the status records new content.
 	changed bool
 	restart []v1.Workload
-	// label lists the workloads that get their first digest label, without a restart.
+	// label lists the workloads that get their labels, without a restart.
 	label  []v1.Workload
 	status v1.ConfigExportStatus
 	why    configsync.Why
@@ -191,7 +191,7 @@ func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadN
 			needs.restart = append(needs.restart, name)
 		case w.err != nil:
 			needs.trouble = o.restartFailed(name, w.err)
-		case known && w.digest == "":
+		case known && (w.digest == "" || w.unwatched):
 			needs.label = append(needs.label, name)
 		}
 	}

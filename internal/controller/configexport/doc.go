@@ -11,6 +11,8 @@
 //	act      act.go writes the object and the workloads, and then the status that report.go
 //	         words. Only then does act_rollout.go send the verdict and change the trials.
 //
+// A group whose pods all work on the stable content rests: rest.go only repeats its report.
+//
 // A failed or empty read leaves the object unchanged, and so does another owner. The status
 // records a due restart first, and the restart is idempotent, so it happens once
 // even if the operator crashes. A label on each workload records the content that it

@@ -46,7 +46,7 @@ func (o *observed) deliveryWait(done *delivery) time.Duration {
 	if done.why.Reason == v1.ReasonSyncing {
 		return done.wait
 	}
-	// No watch reports a change of a channel, a Secret or a workload.
+	// No watch reports a change of a channel or a Secret, or the end of startTime.
 	followsChannel := !o.paused() && o.export.Spec.Source.Channel != ""
 	awaitsWorkload := o.justRestarted(&done.status) || o.unavailableWarning(&done.status) != ""
 	if followsChannel || o.toSecret() || awaitsWorkload {

@@ -24,6 +24,8 @@ type workload struct {
 	// record is a label, because a Deployment copies annotations to its ReplicaSets.
 	digest  string
 	missing bool
+	// unwatched is set if it lacks v1.LabelWatched.
+	unwatched bool
 	// err is why the operator can't restart the workload. unread is set if that is a failed read.
 	err    error
 	unread bool
@@ -92,6 +94,7 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 			w.err = errors.New("its pod template is in the Deployment of spec.workloadRef; name that in spec.restart")
 		default:
 			w.digest = w.object.GetLabels()[v1.LabelDigestPrefix+export.Name]
+			w.unwatched = w.object.GetLabels()[v1.LabelWatched] == ""
 		}
 		all[name] = w
 	}

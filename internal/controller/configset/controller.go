@@ -23,10 +23,11 @@ import (
 func Setup(mgr manager.Manager, options configsync.Options) error {
 	return configsync.Setup(mgr, options, configsync.Kind{
 		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Pass: new(controller).pass,
-		NewList: func() client.ObjectList { return new(v1.ConfigSetList) },
-		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
-		Awaited: &v1.ConfigChannel{},
-		Awaits:  func(o client.Object) string { return o.(*v1.ConfigSet).Spec.WaitFor },
+		NewList:  func() client.ObjectList { return new(v1.ConfigSetList) },
+		Cluster:  func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
+		Followed: followed,
+		Awaited:  &v1.ConfigChannel{},
+		Awaits:   func(o client.Object) string { return o.(*v1.ConfigSet).Spec.WaitFor },
 	})
 }
 
@@ -74,10 +75,11 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 			d.Enqueue(client.ObjectKey{Namespace: set.Namespace, Name: set.Spec.Replaces}, 0)
 		}
 	}
-	if reason == v1.ReasonSyncing {
+	switch reason {
+	case v1.ReasonSyncing:
 		d.Enqueue(key, 0)
-	} else if hasSources(set) {
-		d.Enqueue(key, d.Period) // No watch reports a changed ConfigMap or Secret.
+	case v1.ReasonSynced:
+		rest(d, o)
 	}
 	return reason, err
 }
@@ -142,9 +144,8 @@ func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKe
 	return err
 }
 
-// read lists the prefix at one revision. It first checks the right to write, or a
-// reader could own a prefix by declaring its current values.
-func (o *observed) read(ctx context.Context, s *configsync.Store) error {
+// checkAccess checks the right to write, or a reader could own a prefix by declaring its current values.
+func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	prefix := o.set.Spec.Prefix
 	permission, err := s.CanI(ctx, access.Need{Right: access.Write, Namespace: s.Namespace, Name: prefix, Prefix: true}, store.CanIOptions{})
 	if err != nil {
@@ -154,7 +155,13 @@ func (o *observed) read(ctx context.Context, s *configsync.Store) error {
 		return configsync.Because(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
 			permission.Who, prefix, s.Namespace)
 	}
-	if err := o.checkSensitive(ctx, s); err != nil {
+	return o.checkSensitive(ctx, s)
+}
+
+// read lists the prefix at one revision.
+func (o *observed) read(ctx context.Context, s *configsync.Store) error {
+	prefix := o.set.Spec.Prefix
+	if err := o.checkAccess(ctx, s); err != nil {
 		return err
 	}
 	var standing store.Standing

@@ -41,7 +41,7 @@ type connection struct {
 
 func (d *Driver) connect(cluster *v1.RaftCluster) *connection {
 	key, fresh := client.ObjectKeyFromObject(cluster), &connection{driver: d, cluster: cluster}
-	fresh.transport = &http.Transport{DialContext: fresh.dial, DialTLSContext: fresh.dialTLS, MaxIdleConnsPerHost: workers, IdleConnTimeout: 30 * time.Second}
+	fresh.transport = &http.Transport{DialContext: fresh.dial, DialTLSContext: fresh.dialTLS, MaxIdleConnsPerHost: 2 * workers, IdleConnTimeout: 30 * time.Second}
 	known, _ := d.connections.LoadOrStore(key, fresh)
 	if c, ok := known.(*connection); ok && c.cluster.UID == cluster.UID {
 		return c

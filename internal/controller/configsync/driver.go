@@ -27,12 +27,10 @@ import (
 )
 
 const (
-	// workers bounds the resources of one kind whose values are in memory.
-	workers     = 4
-	passTimeout = 30 * time.Second
-	// resyncPeriods is the time between passes of a synced resource, in units of Options.Period.
-	resyncPeriods = 6
-	fieldManager  = "conclave-config"
+	// workers bounds the resources of one kind whose values are in memory for a pass. As many may be checked at rest.
+	workers      = 4
+	passTimeout  = 30 * time.Second
+	fieldManager = "conclave-config"
 )
 
 // Options configure a controller. The zero value works.
@@ -43,6 +41,16 @@ type Options struct {
 	Period time.Duration
 	// Dial connects to a RaftCluster's client Service; default net.Dialer.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+	// Controllers is shared by those of one operator. Without it, each waits for its next check.
+	Controllers *Controllers
+}
+
+// scopes returns the namespaces to list and watch.
+func (o Options) scopes() []string {
+	if len(o.Namespaces) == 0 {
+		return []string{cache.AllNamespaces}
+	}
+	return o.Namespaces
 }
 
 // Kind describes one controller.
@@ -61,6 +69,8 @@ type Kind struct {
 	// resources of its namespace for which Awaits returns its name.
 	Awaited client.Object
 	Awaits  func(client.Object) string
+	// Followed lists the objects that a resting resource needn't poll.
+	Followed []Followed
 	// Delay is the time from a change in the store to the pass.
 	Delay time.Duration
 	// Level is the feature level that the kind needs, if that is above 4.
@@ -71,7 +81,7 @@ type Kind struct {
 	Pass func(context.Context, *Driver, client.ObjectKey) (reason string, err error)
 }
 
-// Driver gives a pass its clients.
+// Driver gives a pass its clients. Each pass has its own.
 type Driver struct {
 	Options
 	// Client writes. Live reads from the API server. Cache holds the kind's resources without their values.
@@ -79,9 +89,22 @@ type Driver struct {
 	Live, Cache client.Reader
 	Events      events.EventRecorder
 
+	*shared
+	// trace is Live during a pass. rest is nil unless the pass has called Rest.
+	trace       *trace
+	rest        *Rest
+	wroteStatus bool
+}
+
+// shared is what all passes of a controller have in common.
+type shared struct {
 	kind    Kind
 	queue   workqueue.TypedRateLimitingInterface[reconcile.Request]
 	watches *watches
+	inputs  *inputs
+	rests   rests
+	// passTimes maps a resource's key to the time.Duration of its last pass.
+	passTimes sync.Map
 	// connections maps a RaftCluster's key to its *connection.
 	connections sync.Map
 }
@@ -89,6 +112,7 @@ type Driver struct {
 // Setup runs a controller while the manager leads. It retries until the CRD and the rights exist.
 func Setup(mgr manager.Manager, o Options, kind Kind) error {
 	o.Period = cmp.Or(o.Period, 10*time.Second)
+	o.Controllers = cmp.Or(o.Controllers, new(Controllers))
 	if o.Dial == nil {
 		o.Dial = new(net.Dialer).DialContext
 	}
@@ -100,7 +124,7 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
 			d := &Driver{
 				Options: o, Client: client.WithFieldOwner(mgr.GetClient(), fieldManager), Live: mgr.GetAPIReader(),
-				Events: mgr.GetEventRecorder("conclave-operator"), kind: kind,
+				Events: mgr.GetEventRecorder("conclave-operator"), shared: &shared{kind: kind, rests: rests{turns: make(chan struct{}, workers)}},
 			}
 			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != logged {
 				logged = err.Error()
@@ -116,13 +140,9 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 func (d *Driver) newCache(ctx context.Context, mgr manager.Manager) (cache.Cache, error) {
 	options := cache.Options{
 		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
-		ByObject: d.kind.Cached, DefaultTransform: dropValues, DefaultNamespaces: map[string]cache.Config{},
+		ByObject: d.kind.Cached, DefaultTransform: withoutValues, DefaultNamespaces: map[string]cache.Config{},
 	}
-	namespaces := d.Namespaces
-	if len(namespaces) == 0 {
-		namespaces = []string{cache.AllNamespaces}
-	}
-	for _, namespace := range namespaces {
+	for _, namespace := range d.scopes() {
 		if err := d.Live.List(ctx, d.kind.NewList(), client.InNamespace(namespace), client.Limit(1)); err != nil {
 			return nil, err
 		}
@@ -131,16 +151,21 @@ func (d *Driver) newCache(ctx context.Context, mgr manager.Manager) (cache.Cache
 	return cache.New(mgr.GetConfig(), options)
 }
 
-// dropValues also drops annotations, where kubectl apply keeps a copy of the values.
-func dropValues(cached any) (any, error) {
+func withoutValues(cached any) (any, error) {
 	if object, ok := cached.(client.Object); ok {
-		object.SetManagedFields(nil)
-		object.SetAnnotations(nil)
-	}
-	if set, ok := cached.(*v1.ConfigSet); ok {
-		set.Spec.Data, set.Spec.BinaryData, set.Spec.MediaTypes = nil, nil, nil
+		DropValues(object)
 	}
 	return cached, nil
+}
+
+// DropValues prepares a resource for a long stay in memory. It also drops the annotations,
+// where kubectl apply keeps a copy of the values.
+func DropValues(object client.Object) {
+	object.SetManagedFields(nil)
+	object.SetAnnotations(nil)
+	if set, ok := object.(*v1.ConfigSet); ok {
+		set.Spec.Data, set.Spec.BinaryData, set.Spec.MediaTypes = nil, nil, nil
+	}
 }
 
 func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
@@ -148,8 +173,13 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	if err != nil {
 		return err
 	}
+	api, err := client.NewWithWatch(mgr.GetConfig(), client.Options{HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper()})
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	d.inputs = newInputs(ctx, api, d.Options, d.kind.Followed, d.inputChanged)
 	d.Cache, d.watches = own, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
 	defer d.close()
 	c, err := controller.NewUnmanaged(d.kind.singular(), controller.Options{
@@ -163,6 +193,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	sources := []source.Source{
 		source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
 			d.queue = queue
+			d.Controllers.byPlural.Store(d.kind.Plural, d)
 			return nil
 		}),
 		source.Kind(own, d.kind.Object, &handler.EnqueueRequestForObject{}, predicate.GenerationChangedPredicate{}),
@@ -194,6 +225,10 @@ func (d *Driver) triggered(_ context.Context, object client.Object) []reconcile.
 }
 
 func (d *Driver) close() {
+	d.Controllers.byPlural.Delete(d.kind.Plural)
+	for key := range d.rests.enders.Range {
+		d.rests.end(key)
+	}
 	d.watches.close()
 	for key := range d.connections.Range {
 		d.disconnect(key)
@@ -231,10 +266,18 @@ func (d *Driver) Enqueue(key client.ObjectKey, after time.Duration) {
 	d.queue.AddAfter(reconcile.Request{NamespacedName: key}, after)
 }
 
-// reconcile polls a failing resource, because no watch reports a new rule, schema or release.
+// reconcile polls a resource that doesn't rest, because no watch reports a new rule, schema or release.
 func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
-	reason, err := d.kind.Pass(ctx, d, request.NamespacedName)
-	d.kind.measure(request.NamespacedName, reason, err)
+	key := request.NamespacedName
+	d.rests.end(key)
+	own := *d
+	own.trace = d.inputs.trace(key)
+	own.Live = own.trace
+	began := time.Now()
+	reason, err := d.kind.Pass(ctx, &own, key)
+	d.passTimes.Store(key, time.Since(began))
+	d.kind.measure(key, reason, err)
+
 	period := d.Period
 	switch {
 	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
@@ -242,10 +285,13 @@ func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reco
 	case err != nil:
 		return reconcile.Result{}, err
 	case reason == "":
-		d.watches.follow(request.NamespacedName, nil, nil)
+		d.watches.follow(key, nil, nil)
+		d.inputs.forget(key)
+		d.passTimes.Delete(key)
 		return reconcile.Result{}, nil
-	case reason == v1.ReasonSynced && d.watches.covers(request.NamespacedName):
-		period *= resyncPeriods
+	case own.rest != nil:
+		d.rests.begin(ctx, key, func(ctx context.Context) { own.restUntilChange(ctx, key) })
+		return reconcile.Result{}, nil
 	}
 	return reconcile.Result{RequeueAfter: wait.Jitter(period, 0.2)}, nil
 }

@@ -54,9 +54,8 @@ type kube struct {
 	log string
 }
 
-// TestWithAnAPIServerAndNodes runs its rows on one API server. The first installs the CRDs.
-func TestWithAnAPIServerAndNodes(t *testing.T) {
-	tier.Long(t)
+// startKube installs only the CRD of RaftCluster.
+func startKube(t testing.TB) *kube {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
 		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
 	}
@@ -70,13 +69,23 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 		CRDDirectoryPaths:        []string{root + "config/crd/conclave.dev_raftclusters.yaml"},
 		ControlPlaneStartTimeout: 2 * time.Minute, ControlPlaneStopTimeout: time.Minute,
 	}}
-	harness.Program(t, "conclave")
+	// These two let a test restart the API server under its clients.
+	k.env.ControlPlane.GetAPIServer().CertDir = t.TempDir()
+	k.env.ControlPlane.GetAPIServer().Configure().Set("shutdown-watch-termination-grace-period", "1s")
 	must(t, v1.AddToScheme(scheme.Scheme))
 	admin, err := k.env.Start()
 	must(t, err)
 	t.Cleanup(func() { must(t, k.env.Stop()) })
 	k.api, err = client.New(admin, client.Options{})
 	must(t, err)
+	return k
+}
+
+// TestWithAnAPIServerAndNodes runs its rows on one API server. The first installs the CRDs.
+func TestWithAnAPIServerAndNodes(t *testing.T) {
+	tier.Long(t)
+	k := startKube(t)
+	harness.Program(t, "conclave")
 	t.Run("without CRDs or rights", k.withoutCRDsOrRights)
 	k.installCRDs(t)
 	t.Run("validation", k.validation)
@@ -108,6 +117,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("orphaned releases", k.orphanedReleases)
 	t.Run("a channel that retries", k.channelRetry)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
+	t.Run("ConfigMaps and workloads without polling", k.wokenByInputs)
 	t.Run("verdicts for deploy tools", k.verdicts)
 	t.Run("verdicts without polling", k.wokenByChannel)
 	t.Run("a protected chart", k.protectedChart)
@@ -118,19 +128,19 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("many resources", k.many)
 }
 
-func (k *kube) installCRDs(t *testing.T) {
+func (k *kube) installCRDs(t testing.TB) {
 	_, err := envtest.InstallCRDs(k.env.Config, envtest.CRDInstallOptions{Paths: []string{root + "charts/conclave/files/config-crds.yaml"}})
 	must(t, err)
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
 	}
 }
 
-func output(t *testing.T, program string, args ...string) string {
+func output(t testing.TB, program string, args ...string) string {
 	t.Helper()
 	out, err := exec.CommandContext(t.Context(), program, args...).CombinedOutput()
 	if err != nil {
@@ -139,14 +149,14 @@ func output(t *testing.T, program string, args ...string) string {
 	return string(out)
 }
 
-func eventually(t *testing.T, want string, got func() string) {
+func eventually(t testing.TB, want string, got func() string) {
 	t.Helper()
 	began := time.Now()
 	for last := got(); !strings.Contains(last, want); last = got() {
 		if time.Since(began) > time.Minute {
 			t.Fatalf("got %.600q, want %.600q", last, want)
 		}
-		time.Sleep(10*time.Millisecond + time.Since(began)/10)
+		time.Sleep(10*time.Millisecond + min(time.Since(began)/10, time.Second))
 	}
 }
 
@@ -187,26 +197,42 @@ func (s *site) grant(files ...string) {
 // operate starts the operator for the site's namespaces.
 func (s *site) operate(period time.Duration, mayRestart bool) ctrl.Manager {
 	account := rest.CopyConfig(s.env.Config)
+	if s.proxy != nil {
+		account = &rest.Config{Host: s.proxy.url}
+	}
 	account.Impersonate.UserName, account.QPS = s.home, -1
 	account.Wrap(func(next http.RoundTripper) http.RoundTripper {
 		s.next = next
 		return &s.operator
 	})
 	options := configsync.Options{Namespaces: []string{s.home, s.pay, s.shop}, Period: period}
+	mgr, err := newOperator(account, s.address, options, mayRestart, configchannel.PrometheusOptions{URL: s.prometheusURL})
+	must(s.t, err)
+	s.run(mgr)
+	return mgr
+}
+
+// run runs a manager until the test ends.
+func (s *site) run(mgr ctrl.Manager) {
+	stopped := make(chan error)
+	go func() { stopped <- mgr.Start(s.t.Context()) }()
+	s.t.Cleanup(func() { must(s.t, <-stopped) })
+}
+
+// newOperator returns the three controllers, which find every store at one address.
+func newOperator(account *rest.Config, address string, options configsync.Options, mayRestart bool, checks configchannel.PrometheusOptions) (ctrl.Manager, error) {
+	options.Controllers = new(configsync.Controllers)
 	options.Dial = func(ctx context.Context, network, _ string) (net.Conn, error) {
-		return new(net.Dialer).DialContext(ctx, network, s.address)
+		return new(net.Dialer).DialContext(ctx, network, address)
 	}
 	mgr, err := ctrl.NewManager(account, ctrl.Options{
 		Cache: controller.CacheOptions(options.Namespaces), Client: controller.ClientOptions(), Metrics: server.Options{BindAddress: "0"},
 		Controller: config.Controller{SkipNameValidation: new(true)},
 	})
-	must(s.t, err)
-	must(s.t, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart),
-		configchannel.Setup(mgr, options, configchannel.PrometheusOptions{URL: s.prometheusURL})))
-	stopped := make(chan error)
-	go func() { stopped <- mgr.Start(s.t.Context()) }()
-	s.t.Cleanup(func() { must(s.t, <-stopped) })
-	return mgr
+	if err != nil {
+		return nil, err
+	}
+	return mgr, errors.Join(configset.Setup(mgr, options), configexport.Setup(mgr, options, mayRestart), configchannel.Setup(mgr, options, checks))
 }
 
 // awaitMetric waits until the operator exports exactly these series for a namespace.

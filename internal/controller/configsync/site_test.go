@@ -25,9 +25,11 @@ import (
 type site struct {
 	*kube
 	operator
-	t               *testing.T
+	t               testing.TB
 	home, pay, shop string
 	prometheusURL   string
+	// proxy is nil if the operator reaches the API server directly.
+	proxy *proxy
 
 	cluster   *unstructured.Unstructured
 	address   string
@@ -36,7 +38,7 @@ type site struct {
 	store     *store.Client
 }
 
-func (k *kube) emptySite(t *testing.T) *site {
+func (k *kube) emptySite(t testing.TB) *site {
 	s := &site{kube: k, t: t}
 	for _, name := range []*string{&s.home, &s.pay, &s.shop} {
 		namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{GenerateName: "team-"}}
@@ -47,7 +49,7 @@ func (k *kube) emptySite(t *testing.T) *site {
 }
 
 // newSite stands in for the RaftCluster controller, since envtest runs no pods.
-func (k *kube) newSite(t *testing.T, members int) *site {
+func (k *kube) newSite(t testing.TB, members int) *site {
 	s, dir := k.emptySite(t), t.TempDir()
 	s.grant("rules.yaml", "config-rules.yaml")
 	for _, role := range []string{"admin", "operator"} {
@@ -81,7 +83,7 @@ func (k *kube) newSite(t *testing.T, members int) *site {
 
 // freeAddresses returns ports below the ephemeral range and above those of other
 // test packages, so they stay free while a node is down.
-func freeAddresses(t *testing.T, count int) (addresses []string) {
+func freeAddresses(t testing.TB, count int) (addresses []string) {
 	for _, offset := range rand.Perm(700) {
 		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint("127.0.0.1:", 32_000+offset))
 		if err != nil {

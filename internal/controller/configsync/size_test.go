@@ -22,16 +22,19 @@ func manyKeys(stem string, count int, value string) string {
 	return "data: {" + strings.Join(pairs, ", ") + "}"
 }
 
-// awaitRest waits for a whole pass of each resource, and fails if the operator writes meanwhile.
+// awaitRest waits for a whole pass of each resource, or for two listings of its version, and fails if the operator writes meanwhile.
 func (s *site) awaitRest(resources ...*unstructured.Unstructured) {
 	s.t.Helper()
 	writes, passes, deadline := s.writes.Load(), map[string]int64{}, time.Now().Add(3*time.Minute)
+	looks := func(path string) int64 {
+		return s.reads(path).Load() + s.reads(path[:strings.LastIndex(path, "/")]).Load()
+	}
 	for _, r := range resources {
 		path := fmt.Sprintf("/apis/conclave.dev/v1/namespaces/%s/%ss/%s", r.GetNamespace(), strings.ToLower(r.GetKind()), r.GetName())
-		passes[path] = s.reads(path).Load()
+		passes[path] = looks(path)
 	}
 	for path, before := range passes {
-		for s.reads(path).Load() < before+2 {
+		for looks(path) < before+2 {
 			if time.Sleep(20 * time.Millisecond); time.Now().After(deadline) {
 				s.t.Fatalf("%s gets no pass", path)
 			}

@@ -103,6 +103,10 @@ func (d *Driver) Report(ctx context.Context, before, after client.Object, status
 	if err := d.Client.Status().Patch(ctx, after, Locked(before)); err != nil {
 		return fmt.Errorf("write the status: %w", err)
 	}
+	d.wroteStatus = true
+	if d.trace != nil {
+		d.trace.wrote(after)
+	}
 	switch why.Reason {
 	case old.Reason, v1.ReasonSynced, v1.ReasonSyncing, v1.ReasonProgressing:
 	case v1.ReasonAwaitingApproval:

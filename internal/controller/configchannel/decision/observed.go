@@ -46,6 +46,8 @@ type Keys struct {
 	Digest string
 	// Changed is when the operator first saw these writes.
 	Changed time.Time
+	// Committed is set if they all came from ConfigSets.
+	Committed bool
 }
 
 func (o *Observed) paused() bool {
@@ -74,9 +76,19 @@ func (o *Observed) guarded() bool {
 	return len(o.Channel.Policy.Approvers) > 0
 }
 
+// quietTime is short after a ConfigSet's revision, which is a whole commit. A first release and
+// the end of a hold have no steps that would stop a part of one.
+func (o *Observed) quietTime() time.Duration {
+	hasSteps := o.Channel.Stable != "" && o.Channel.Held == ""
+	if o.Keys.Committed && hasSteps {
+		return o.Quiet / 5
+	}
+	return o.Quiet
+}
+
 // untilQuiet returns how much longer the keys must stay unchanged. It is 0 or less once they are quiet.
 func (o *Observed) untilQuiet() time.Duration {
-	return o.Keys.Changed.Add(o.Quiet).Sub(o.Now)
+	return o.Keys.Changed.Add(o.quietTime()).Sub(o.Now)
 }
 
 // failingDocuments names the documents that have a reader that fails on the stable release, and none that works.

@@ -33,7 +33,7 @@ func (o *Observed) startWhenReady(n *Next) {
 		n.Why = o.describeRunning(o.runningRollout())
 		n.Why.Message += " The keys have changed since, and wait for its end."
 	case o.untilQuiet() > 0:
-		n.Why = progressing("The keys changed. A rollout starts when they have been quiet for %v.", o.Quiet)
+		n.Why = progressing("The keys changed. A rollout starts when they have been quiet for %v.", o.quietTime())
 		n.Wait = o.untilQuiet()
 	case o.needsPreflight():
 		o.startAfterPreflight(n)

@@ -1,0 +1,53 @@
+package configset
+
+import (
+	"context"
+	"maps"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// followed lacks Secrets, which the operator may not watch.
+var followed = []configsync.Followed{
+	{Kind: v1.GroupVersion.WithKind(v1.KindConfigSet), Cached: true},
+	{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true},
+	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap")},
+}
+
+// rest lets a synced ConfigSet rest while it owns its prefix, may write there, and nobody has.
+func rest(d *configsync.Driver, synced *observed) {
+	set, clusterID, revisions := synced.set, synced.clusterID, synced.revisions
+	configsync.DropValues(set)
+	d.Rest(configsync.Rest{Unchanged: func(ctx context.Context) bool {
+		s, err := d.Open(ctx, set, set.Spec.Namespace, set.Spec.Prefix)
+		if err != nil || s.ClusterID != clusterID {
+			return false
+		}
+		o := &observed{set: set, clusterID: clusterID}
+		err = o.listOthers(ctx, d.Cache)
+		if err != nil || len(o.successorsOf(set)) > 0 || o.otherOwner() != nil {
+			return false
+		}
+		err = o.checkAccess(ctx, s)
+		if err != nil || o.dataFailure.Reason != "" {
+			return false
+		}
+		return hasRevisions(ctx, s, set.Spec.Prefix, revisions)
+	}})
+}
+
+// hasRevisions reports whether a prefix is known to have exactly these keys, at these revisions.
+func hasRevisions(ctx context.Context, s *configsync.Store, prefix string, revisions map[string]uint64) bool {
+	found := map[string]uint64{}
+	for entry, err := range s.Entries(ctx, s.Namespace, store.ListOptions{Prefix: prefix}) {
+		if err != nil || len(found) > len(revisions) {
+			return false
+		}
+		found[entry.Key] = entry.Revision
+	}
+	return maps.Equal(found, revisions)
+}

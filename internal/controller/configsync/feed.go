@@ -1,0 +1,163 @@
+package configsync
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/util/wait"
+	kubewatch "k8s.io/apimachinery/pkg/watch"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+)
+
+const (
+	// watchTime is how long one watch lasts, so also how long one can hang.
+	watchTime = 5 * time.Minute
+	// confirmTimeout bounds a request for versions.
+	confirmTimeout = 5 * time.Second
+	// pageSize is small, because kubectl apply keeps a copy of the values in the metadata.
+	pageSize = 100
+)
+
+// Followed describes objects whose changes wake the resources that have read them.
+type Followed struct {
+	Kind schema.GroupVersionKind
+	// Label, if set, limits that to the objects that have it.
+	Label string
+	// Cached is set if the controller's cache watches the objects already.
+	Cached bool
+}
+
+// feed follows the objects of one kind in one namespace, or in all. It keeps no object.
+type feed struct {
+	Followed
+	namespace string
+	api       client.WithWatch
+	// open is set while a watch runs.
+	open atomic.Bool
+
+	mu   sync.Mutex
+	last listing
+}
+
+// listing has the versions of a feed's objects, as they were at a time or later.
+type listing struct {
+	versions map[client.ObjectKey]string
+	at       time.Time
+	err      error
+}
+
+func (f *feed) isWatching() bool { return f.Cached || f.open.Load() }
+
+// isListable is false if most objects of the feed have nothing to do with Conclave.
+func (f *feed) isListable() bool { return f.Cached || f.Label != "" }
+
+func (f *feed) selects(object client.Object) bool {
+	_, labeled := object.GetLabels()[f.Label]
+	return labeled || f.Label == ""
+}
+
+func (f *feed) emptyList() *metav1.PartialObjectMetadataList {
+	list := new(metav1.PartialObjectMetadataList)
+	list.SetGroupVersionKind(f.Kind.GroupVersion().WithKind(f.Kind.Kind + "List"))
+	return list
+}
+
+func (f *feed) readPage(ctx context.Context, limit int64, from string) (*metav1.PartialObjectMetadataList, error) {
+	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	page := f.emptyList()
+	options := &client.ListOptions{Namespace: f.namespace, Limit: limit, Continue: from, Raw: &metav1.ListOptions{LabelSelector: f.Label}}
+	return page, f.api.List(ctx, page, options)
+}
+
+// list returns a listing that is younger than maxAge. All resources share it, and also its failure.
+func (f *feed) list(ctx context.Context, maxAge time.Duration) listing {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if time.Since(f.last.at) < maxAge {
+		return f.last
+	}
+	f.last.at = time.Now()
+	f.last.versions, f.last.err = f.readVersions(context.WithoutCancel(ctx))
+	if f.last.err != nil {
+		f.last.at = time.Now() // Otherwise each waiting resource could run into the same timeout.
+	}
+	return f.last
+}
+
+func (f *feed) readVersions(ctx context.Context) (map[client.ObjectKey]string, error) {
+	versions := map[client.ObjectKey]string{}
+	from := ""
+	for {
+		page, err := f.readPage(ctx, pageSize, from)
+		if err != nil {
+			return nil, err
+		}
+		for i := range page.Items {
+			versions[client.ObjectKeyFromObject(&page.Items[i])] = page.Items[i].ResourceVersion
+		}
+		from = page.Continue
+		if from == "" {
+			return versions, nil
+		}
+	}
+}
+
+// run watches until ctx ends. It calls opened after each gap, in which it may have missed changes.
+func (f *feed) run(ctx context.Context, retry time.Duration, opened func(), changed func(client.ObjectKey)) {
+	version, logged := "", false
+	wait.NonSlidingUntilWithContext(ctx, func(ctx context.Context) {
+		var err error
+		version, err = f.stream(ctx, version, opened, changed)
+		if err == nil || ctx.Err() != nil {
+			return
+		}
+		wasOpen := f.open.Swap(false)
+		if wasOpen || !logged {
+			log.FromContext(ctx).Info("Polling until a watch works", "kind", f.Kind.Kind, "namespace", f.namespace, "cause", err.Error())
+		}
+		logged = true
+	}, retry)
+}
+
+// stream runs one watch from a version, or for "" from now. It returns the version for the next.
+func (f *feed) stream(ctx context.Context, version string, opened func(), changed func(client.ObjectKey)) (string, error) {
+	if version == "" {
+		page, err := f.readPage(ctx, 1, "")
+		if err != nil {
+			return "", err
+		}
+		version = page.ResourceVersion
+	}
+	ctx, cancel := context.WithTimeout(ctx, watchTime+confirmTimeout)
+	defer cancel()
+	changes, err := f.api.Watch(ctx, f.emptyList(), &client.ListOptions{Namespace: f.namespace, Raw: &metav1.ListOptions{
+		LabelSelector: f.Label, ResourceVersion: version, AllowWatchBookmarks: true, TimeoutSeconds: new(int64(watchTime / time.Second)),
+	}})
+	if err != nil {
+		return "", err
+	}
+	defer changes.Stop()
+	wasOpen := f.open.Swap(true)
+	if !wasOpen {
+		opened()
+	}
+	for event := range changes.ResultChan() {
+		object, ok := event.Object.(*metav1.PartialObjectMetadata)
+		if !ok {
+			return "", fmt.Errorf("the watch ended: %w", apierrors.FromObject(event.Object))
+		}
+		version = object.ResourceVersion
+		if event.Type != kubewatch.Bookmark {
+			changed(client.ObjectKeyFromObject(object))
+		}
+	}
+	return version, nil
+}

@@ -1,0 +1,44 @@
+package configsync
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/cache"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+)
+
+const (
+	// minWakeDelay lets one pass see a burst of changes.
+	minWakeDelay = 250 * time.Millisecond
+	// wakeDelayFactor keeps a large workload whose status changes all the time from occupying a worker.
+	wakeDelayFactor = 10
+)
+
+// Controllers lets the controllers of one operator wake each other. The zero value is empty.
+type Controllers struct {
+	// byPlural maps a Kind.Plural to the *Driver that runs it.
+	byPlural sync.Map
+}
+
+// Wake schedules a pass for the resources of another kind that match. They have no values.
+func (d *Driver) Wake(ctx context.Context, plural string, matches func(client.Object) bool) {
+	stored, _ := d.Controllers.byPlural.Load(plural)
+	other, runs := stored.(*Driver)
+	if !runs {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, minWakeDelay) // Its cache may still be starting.
+	defer cancel()
+	for _, request := range other.requestsFor(ctx, cache.AllNamespaces, matches) {
+		other.Enqueue(request.NamespacedName, 0)
+	}
+}
+
+// inputChanged schedules a pass. The longer the resource's last pass took, the later it comes.
+func (d *Driver) inputChanged(key client.ObjectKey) {
+	stored, _ := d.passTimes.Load(key)
+	took, _ := stored.(time.Duration)
+	d.Enqueue(key, min(max(wakeDelayFactor*took, minWakeDelay), d.Period))
+}

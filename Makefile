@@ -106,7 +106,7 @@ bin/consul-tools:
 
 # BENCH holds extra flags for test/bench, such as --only=R1,W2.
 BENCH ?=
-.PHONY: bench soak bench-quick bench-go profile
+.PHONY: bench soak bench-quick bench-go bench-operator profile
 bin/bench: FORCE
 	cd test/bench && go build -o ../../$@ .
 bench: bin/node bin/conclave bin/bench $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 25 minutes); BENCH='--only=R1,W2' prints a part
@@ -119,6 +119,8 @@ bench-quick:
 	$(MAKE) bench BENCH=--quick
 bench-go:
 	go test -run '^$$' -bench . ./pkg/... ./internal/node/httpapi ./internal/node/rollout/...
+bench-operator: bin/kube ## measure the operator with 500 protected Deployments on a real API server (idle Linux, 4 minutes)
+	$(with-assets) go test ./internal/controller/configsync -run '^$$' -bench Operator -benchtime 1x $(BENCH)
 PROFILE ?= W2,R1
 comma := ,
 profile: bin/node bin/bench ## write CPU, allocation and blocking profiles into bin/profiles; PROFILE=W2,R1

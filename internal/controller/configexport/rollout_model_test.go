@@ -32,6 +32,9 @@ const (
 // stage runs the real pass against the model of Kubernetes, and a channel with the steps 1
 // and 100% which judges by the export "web". A release is named after its mode.
 type stage struct {
+	// calm is set if the last pass would let the exports rest.
+	calm bool
+
 	*cluster
 	t          *testing.T
 	controller *controller
@@ -262,9 +265,10 @@ func (s *stage) admit(old, object client.Object) error {
 				delete(workload.GetLabels(), v1.LabelDigestPrefix+export.Name)
 				delete(templateOf(workload).Annotations, v1.AnnotationExportPrefix+export.Name)
 			}
+			delete(workload.GetLabels(), v1.LabelWatched)
 			workload.SetGeneration(0)
 		}
-		s.require(equality.Semantic.DeepEqual(before, after), "a workload gets only the annotation and the label")
+		s.require(equality.Semantic.DeepEqual(before, after), "a workload gets only the annotation and the labels")
 	}
 	if s.export().Spec.Target == v1.TargetSecret && s.candidate != "" && object != nil {
 		s.require(!strings.Contains(fmt.Sprint(object, s.export().Status.Rollout), files{"mode": s.candidate}.digest()[8:16]), "nothing holds a plain digest of a Secret")
@@ -282,6 +286,7 @@ func (s *stage) pass() time.Duration {
 		g.members = append(g.members, o)
 	}
 	_, wait, err := p.sync(s.t.Context(), g)
+	s.calm = p.calm
 	s.require(err == nil || s.now.Before(s.downUntil), fmt.Sprint("a pass failed: ", err))
 	return wait
 }

@@ -12,6 +12,7 @@ import (
 // upgradeOperator starts a new operator on statuses with only the fields that 0.4.0 wrote.
 func (s *stage) upgradeOperator() {
 	s.controller = &controller{mayRestart: true}
+	delete(s.objects[s.workload].GetLabels(), v1.LabelWatched)
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		export.Status.SourceHash = ""
 		r := export.Status.Rollout
@@ -54,6 +55,7 @@ func TestAnUpgradeAtRestRestartsNothing(t *testing.T) {
 	s.level = 7
 	s.run(5 * time.Minute)
 	s.require(s.restarts == 0 && len(s.trials()) == 0, "no pod starts")
+	s.require(s.deployment().Labels[v1.LabelWatched] == "true", "the operator can watch the Deployment")
 }
 
 // The name is that of test/compat/testdata/exports/0.4.0.zip. Another would replace each running trial.

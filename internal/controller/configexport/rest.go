@@ -46,7 +46,7 @@ func (o *observed) isCalm(d *decision) bool {
 			return false
 		}
 	}
-	hasTrial := len(o.rollout.sets)+len(o.rollout.kept) > 0
+	hasTrial := len(o.rollout.sets)+len(o.rollout.kept) > 0 || o.export.Status.Untried != nil
 	if d.delivery.why.Reason != v1.ReasonSynced || hasTrial {
 		return false
 	}

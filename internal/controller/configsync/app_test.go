@@ -66,7 +66,7 @@ func (a *app) crash(labels client.MatchingLabels) {
 	must(s.t, s.api.List(s.t.Context(), &pods, client.InNamespace(a.key.Namespace), labels))
 	s.equal("some pod crashes", len(pods.Items) > 0, true)
 	for i := range pods.Items {
-		must(s.t, kubelet{s.api}.showPod(s.t.Context(), &pods.Items[i], false))
+		must(s.t, kubelet{api: s.api}.showPod(s.t.Context(), &pods.Items[i], false))
 	}
 }
 
@@ -76,7 +76,7 @@ func (a *app) crashPods() {
 	a.crash(client.MatchingLabels{"app": a.key.Name})
 	s, d := a.site, new(appsv1.Deployment)
 	must(s.t, s.api.Get(s.t.Context(), a.key, d))
-	must(s.t, kubelet{s.api}.showReady(s.t.Context(), d, 0))
+	must(s.t, kubelet{api: s.api}.showReady(s.t.Context(), d, 0))
 }
 
 // rollout asks the store, which answers without the API server.

@@ -25,22 +25,29 @@ const labelSet = "set"
 
 // kubelet stands in for the controllers and nodes that envtest lacks. A pod starts at once.
 // It is ready, unless its ConfigMap says MODE: crash.
-type kubelet struct{ api client.Client }
+type kubelet struct {
+	api client.Client
+	// cache is needed only by Reconcile.
+	cache client.Reader
+}
 
 func (s *site) runKubelet() {
 	mgr, err := ctrl.NewManager(s.env.Config, ctrl.Options{
 		Metrics: server.Options{BindAddress: "0"}, Controller: config.Controller{SkipNameValidation: new(true), MaxConcurrentReconciles: 4},
 	})
 	must(s.t, err)
-	k, edits := kubelet{s.api}, predicate.GenerationChangedPredicate{}
+	k, edits := kubelet{s.api, mgr.GetCache()}, predicate.GenerationChangedPredicate{}
 	trials := predicate.NewPredicateFuncs(func(o client.Object) bool { return o.GetLabels()[v1.LabelTrial] != "" })
 	must(s.t, ctrl.NewControllerManagedBy(mgr).For(&appsv1.Deployment{}).WithEventFilter(edits).Complete(reconcile.AsReconciler(mgr.GetClient(), k)))
 	must(s.t, ctrl.NewControllerManagedBy(mgr).For(&appsv1.ReplicaSet{}).WithEventFilter(trials).Complete(reconcile.Func(k.runTrial)))
 	s.run(mgr)
 }
 
-// Reconcile replaces all pods of a Deployment.
+// Reconcile replaces all pods of a Deployment, once its ConfigMap exists.
 func (k kubelet) Reconcile(ctx context.Context, d *appsv1.Deployment) (reconcile.Result, error) {
+	if err := k.cache.Get(ctx, client.ObjectKeyFromObject(d), new(corev1.ConfigMap)); err != nil {
+		return reconcile.Result{RequeueAfter: time.Second}, client.IgnoreNotFound(err)
+	}
 	set := &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{Namespace: d.Namespace, Name: fmt.Sprint(d.Name, "-", d.Generation), Labels: d.Spec.Template.Labels},
 		Spec:       appsv1.ReplicaSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},

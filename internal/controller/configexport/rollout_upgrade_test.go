@@ -65,3 +65,10 @@ func TestATrialKeepsTheNameThatAnEarlierVersionGaveIt(t *testing.T) {
 	s.start("crash")
 	s.untilReady("Trial pod web-trial-dd62f6cd-")
 }
+
+// With another hash, an upgrade would look like an edit of every export.
+func TestTheSourceHashStaysTheSame(t *testing.T) {
+	s := newStage(t, "Deployment", "")
+	got := s.export().Status.SourceHash
+	s.require(got == "1404145b3156c8c4", "the hash is "+got)
+}

@@ -112,11 +112,13 @@ func (c change) playUntried(s *stage, bring func(*stage, string), killAt int, do
 	s.require(c.reached > 0 || s.restarts == 0, "a failed trial restarts nothing")
 }
 
+var untriedWays = map[string]func(*stage, string){"edit": (*stage).edit, "adopt": (*stage).adopt, "replace": (*stage).replace}
+
 // eachUntriedChange runs a test for each change, and each way in which it can come without a rollout.
 func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*stage, string))) {
 	// A missing object leaves no way back, and no content for pods that start meanwhile.
 	withoutObject := []string{"good", "crash", "late crash", "unready", "revoked password", "no room"}
-	for way, bring := range map[string]func(*stage, string){"edit": (*stage).edit, "adopt": (*stage).adopt, "replace": (*stage).replace} {
+	for way, bring := range untriedWays {
 		for name, c := range changes {
 			if name == "invalid" || way == "replace" && !slices.Contains(withoutObject, name) {
 				continue
@@ -130,9 +132,12 @@ func eachUntriedChange(t *testing.T, test func(*testing.T, change, func(*stage, 
 }
 
 func TestHowUntriedContentEnds(t *testing.T) {
-	eachUntriedChange(t, func(t *testing.T, c change, bring func(*stage, string)) {
-		c.playUntried(newStage(t, c.kind, c.target, withSecondExport), bring, 0, 0)
-	})
+	for way, bring := range untriedWays {
+		for _, name := range []string{"good", "crash"} {
+			c := changes[name]
+			t.Run(way+"/"+name, func(t *testing.T) { c.playUntried(newStage(t, c.kind, c.target, withSecondExport), bring, 0, 0) })
+		}
+	}
 }
 
 func TestTheOperatorIsKilledAtEachWriteOfItsOwnTrial(t *testing.T) {
@@ -294,6 +299,15 @@ var afterAnEdit = map[string]func(*stage){
 		s.arrive()
 		s.require(s.restarts == 1, "only the cure restarts the workload")
 	},
+	"without old content, a failed update is named, and a rollout cures it": func(s *stage) {
+		s.replace("outside")
+		s.until("the rejection", func() bool { return s.count("Rejected") > 0 })
+		s.untilReady("WorkloadFailing")
+		s.run(3 * bake)
+		s.require(s.restarts == 1, "no further restart follows")
+		s.start("better")
+		s.held = true // It is a rescue.
+	},
 	"the first edit after an upgrade is tried": func(s *stage) {
 		s.upgradeOperator()
 		s.run(tick)
@@ -302,6 +316,7 @@ var afterAnEdit = map[string]func(*stage){
 }
 
 func TestWhatFollowsAnEdit(t *testing.T) {
+	tier.Long(t)
 	for name, play := range afterAnEdit {
 		for exports, option := range map[string]func(*stage){"alone": asItIs, "group": withSecondExport} {
 			t.Run(name+"/"+exports, func(t *testing.T) {

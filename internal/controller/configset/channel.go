@@ -29,6 +29,9 @@ func (o *observed) readDelivery(ctx context.Context, live client.Reader, s *conf
 		return d
 	}
 	d.inCandidate, d.err = o.isIn(ctx, s, status.Rollout.Release)
+	if d.inCandidate && withdrawnForGood(status) {
+		d.rejection = readRejection(ctx, live, channel)
+	}
 	return d
 }
 

@@ -2,6 +2,7 @@ package configset
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -30,6 +31,8 @@ type delivery struct {
 	seen bool
 	// inStable and inCandidate say whether the stable release, and that of the last rollout, have the keys' content.
 	inStable, inCandidate bool
+	// rejection names the pod that failed on withdrawn keys, if an export knows it.
+	rejection string
 }
 
 // judge returns the reason and message of Reconciling and Stalled, or the zero value if the
@@ -56,7 +59,8 @@ func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 	case d.inStable && !d.otherKeysAreRollingOut():
 		return configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name)
 	case d.inCandidate && withdrawnForGood(&d.channel.Status):
-		return configsync.Because(v1.ReasonKeysWithdrawn, "ConfigChannel %s: %s", name, readyMessage(d.channel))
+		message := fmt.Sprintf("%s ConfigChannel %s: %s", d.rejection, name, readyMessage(d.channel))
+		return configsync.Because(v1.ReasonKeysWithdrawn, "%s", strings.TrimSpace(message))
 	}
 	return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
 }

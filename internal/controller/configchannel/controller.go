@@ -80,10 +80,6 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	if err := setFinalizer(ctx, d.Client, resource, resource.Spec.Retention.WhenDeleted == v1.RetentionDelete); err != nil {
 		return "", err
 	}
-	var sets v1.ConfigSetList
-	if err := d.Cache.List(ctx, &sets, client.InNamespace(key.Namespace), client.UnsafeDisableDeepCopy); err != nil {
-		return "", err
-	}
 	p, err := c.observe(ctx, d, resource, m)
 	if err != nil {
 		return "", err
@@ -108,7 +104,6 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	p.wakeOthers(ctx, m)
 	after := resource.DeepCopy()
 	after.Status = next.Status
-	after.Status.Awaited = isAwaited(resource, sets.Items)
 	if err = d.Report(ctx, resource, after, &after.Status.SyncStatus, bounded(next.Why)); err == nil {
 		p.record(next)
 	}
@@ -122,7 +117,12 @@ func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource
 	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
+	var sets v1.ConfigSetList
+	if err := d.Cache.List(ctx, &sets, client.InNamespace(resource.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
 	p = &pass{driver: d, Observed: decision.Observed{Resource: resource, Status: resource.Status, Others: all.Items, Quiet: d.Period, HasPrometheus: c.prometheus != nil}}
+	p.Status.Awaited = isAwaited(resource, sets.Items)
 	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
 		err = p.read(ctx, m)
 	}

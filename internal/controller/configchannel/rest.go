@@ -1,7 +1,6 @@
 package configchannel
 
 import (
-	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -84,6 +83,5 @@ func (p *pass) isWrittenBy(object client.Object) bool {
 
 // sharesStore reports whether another resource names the channel's cluster and store namespace.
 func (p *pass) sharesStore(other client.Object, cluster v1.ClusterReference, namespace string) bool {
-	sameCluster := configsync.ClusterKey(other, cluster) == configsync.ClusterKey(p.Resource, p.Resource.Spec.Cluster)
-	return sameCluster && cmp.Or(namespace, other.GetNamespace()) == p.store.Namespace
+	return placeOf(other, cluster, namespace) == placeOf(p.Resource, p.Resource.Spec.Cluster, p.Resource.Spec.Namespace)
 }

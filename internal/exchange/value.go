@@ -13,6 +13,7 @@ import (
 
 // CheckKey returns the mistakes in the value of a key. Unless the media type is JSON or YAML,
 // the key's name decides the format. What matters only in a conversion is left to the render.
+// No warning names a field: the check runs before a node has said whether the key is sensitive.
 func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.Warning) {
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
 	if !document.AllowsComments(file) {
@@ -32,7 +33,7 @@ func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.W
 	if HasSyntax(key, "") {
 		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))
 	}
-	return append(warnings, textfile.Warning{Line: max(1, mistake.Line), Message: effect + ": " + mistake.Reason})
+	return append(warnings, textfile.Warning{Line: max(1, mistake.Line), Message: effect + ": " + mistake.WithoutNames().Reason})
 }
 
 // HasSyntax reports whether CheckKey checks a key's value.

@@ -62,3 +62,23 @@ func TestAKeysNameIsEnoughToWarnOfAnOctalNumber(t *testing.T) {
 		}
 	}
 }
+
+func TestWarningsOfAValueQuoteNothingOfIt(t *testing.T) {
+	for _, c := range []struct{ key, mediaType, value string }{
+		{"a.json", "", `{"hush": 1, "hush": 2}`},
+		{"a", jsonType, `{"hush": 1, "hush": 2}`},
+		{"a", jsonType, `{"a": hush}`},
+		{"a.yaml", "", "hush: 1\nhush: 2\n"},
+		{"a", yamlType, "hush: 1\nhush: 2\n"},
+		{"a", yamlType, "a: *hush\n"},
+		{"a.toml", "", "hush = 1\nhush = 2\n"},
+		{"a.toml", "", "a = hush\n"},
+		{".env", "", "hush it\n"},
+		{"a.properties", "", "hush=\\u12\n"},
+	} {
+		got := CheckKey(c.key, []byte(c.value), c.mediaType)
+		if len(got) != 1 || strings.Contains(got[0].Message, "hush") {
+			t.Errorf("%s %q: got %v", c.key, c.value, got)
+		}
+	}
+}

@@ -31,7 +31,11 @@ func conclude(g *group, o *observed, done *delivery, rollout *rolloutDecision) r
 	r.status.Rollout = o.rolloutStatus(rollout, done.why)
 	why := g.readyWithRollout(rollout, done.why)
 
-	sentences := append([]string{why.Message}, rolloutNotes(rollout, r.status.Rollout, why)...)
+	sentences := []string{why.Message}
+	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" && why.Reason == v1.ReasonContentRejected {
+		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.", o.target().kind))
+	}
+	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, why)...)
 	if warning := o.unavailableWarning(&done.status); warning != "" && why.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)
 	}

@@ -107,6 +107,7 @@ func (c change) playUntried(s *stage, bring func(*stage, string), killAt int, do
 		return
 	}
 	s.require(strings.HasPrefix(s.ready(), "ContentRejected") && strings.Contains(s.ready(), c.message), "Ready says "+c.message)
+	s.require(strings.Contains(s.ready(), "it has the failed content") != hadObject, "Ready warns if there was no old content to keep")
 	s.until("the old content", func() bool { return s.runsOnly("good") })
 	s.require(!hadObject || s.shared() == "good", "the object has what it had")
 	s.require(c.reached > 0 || s.restarts == 0, "a failed trial restarts nothing")

@@ -197,7 +197,7 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	}
 	// Once the channel has moved on, unapproved content can take the release's name.
 	if now, err := releaseOf(ctx, s, source); err != nil || now != release {
-		return content{}, cmp.Or(err, fmt.Errorf("channel %s moved during the read; the operator reads it again", source.Channel))
+		return content{}, cmp.Or[error](err, configsync.Because(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.", source.Channel))
 	}
 	c, layers := content{files: files{}, revision: batch.Revision, keys: make([]int, len(items))}, make([]document.Layer, len(items))
 	for i, result := range batch.Results {

@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"log/slog"
 	"os"
 	"os/exec"
 	"slices"
@@ -61,7 +62,8 @@ func runOperator(input string) error {
 	if err := v1.AddToScheme(scheme.Scheme); err != nil {
 		return err
 	}
-	ctrl.SetLogger(klog.Background().V(1))
+	klog.SetSlogLogger(slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError})))
+	ctrl.SetLogger(klog.Background())
 	account := &rest.Config{Host: in.API, Impersonate: rest.ImpersonationConfig{UserName: in.User}, QPS: -1}
 	mgr, err := newOperator(account, in.Store, configsync.Options{}, true, configchannel.PrometheusOptions{})
 	if err != nil {

@@ -118,6 +118,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a channel that retries", k.channelRetry)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
 	t.Run("ConfigMaps and workloads without polling", k.wokenByInputs)
+	t.Run("a resting channel that a ConfigSet awaits", k.awaitedAtRest)
 	t.Run("verdicts for deploy tools", k.verdicts)
 	t.Run("verdicts without polling", k.wokenByChannel)
 	t.Run("a protected chart", k.protectedChart)

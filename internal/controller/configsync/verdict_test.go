@@ -108,3 +108,16 @@ func (k *kube) wokenByChannel(t *testing.T) {
 	s.remove(live)
 	s.await(set, "ChannelMissing")
 }
+
+// awaitedAtRest edits waitFor, which changes neither the keys nor the ConfigChannel.
+func (k *kube) awaitedAtRest(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
+	s.operate(5*quick, false)
+	s.set(s.pay, "app", "prefix: app/, data: {a: b}")
+	live := s.await(s.channel(s.pay, ""), "Synced")
+	s.set(s.pay, "app", "prefix: app/, data: {a: b}, waitFor: live")
+	eventually(t, "true", func() string { return s.field(live, "status.awaited") })
+	s.set(s.pay, "app", "prefix: app/, data: {a: b}")
+	eventually(t, "<nil>", func() string { return s.field(live, "status.awaited") })
+}

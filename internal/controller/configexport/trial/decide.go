@@ -150,17 +150,23 @@ func (d *decider) rest() {
 		d.verdict.State = store.ReaderAccepted
 	}
 	if d.plan.Reason == "" {
-		d.warnOfBackOff()
+		d.warnOfNoReadyPod()
 	}
 }
 
-// warnOfBackOff keeps a workload without a ready pod from being Synced while a habit of crashing holds it down.
-// That is no verdict on the stable content.
-func (d *decider) warnOfBackOff() {
+// warnOfNoReadyPod keeps a workload from being Synced while an obstacle, or a habit of crashing, leaves it
+// without a ready pod. That is no verdict on the stable content.
+func (d *decider) warnOfNoReadyPod() {
 	for _, w := range d.judges {
+		if w.hasReadyPod() {
+			continue
+		}
+		if obstacle := w.obstacle(d.now); obstacle.exists() {
+			d.say(v1.ReasonProgressing, "%s has no ready pod: %s. Remove that cause.", w, obstacle.Text)
+			return
+		}
 		for _, p := range d.stablePods(w) {
-			crash := p.lastingCrash(d.now)
-			if crash != nil && !w.hasReadyPod() {
+			if crash := p.lastingCrash(d.now); crash != nil {
 				d.say(v1.ReasonWorkloadFailing, "%s has no ready pod, and %s. See why with kubectl logs.", w, p.exitFault(crash).text)
 				return
 			}

@@ -95,6 +95,7 @@ func TestRulesOfTheStableContent(t *testing.T) {
 		{"a known crash is no outage, but Ready shows it", steps{allOwn(readyFrom(-50).stumblesAt(-30, -10).diesAt(10)), until(60)}, "stable=worked & WorkloadFailing"},
 		{"a first start is no failure", steps{allOwn(neverReady), until(90)}, "!stable="},
 		{"nor is a lack of nodes", steps{allOwn(lacking(Node)), until(300)}, "!stable="},
+		{"but that isn't Synced", steps{allOwn(lacking(Node)), until(0)}, "Progressing & has no ready pod"},
 		{"an outage outlasts its pods", steps{allOwn(lapsed), until(10), allOwn(neverReady), until(20)}, "stable=failed & WorkloadFailing"},
 		{"and ends when pods work", steps{allOwn(lapsed), until(10), allOwn(healthy), until(11)}, "stable=worked & state=accepted"},
 	})

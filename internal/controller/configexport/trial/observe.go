@@ -92,6 +92,9 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, around 
 		w.MaxUnavailable = max(w.MaxUnavailable, 1)
 	case !slices.ContainsFunc(exports, isUsed):
 		w.NoTrial = fmt.Sprintf("its pods don't refer to %s %s", targetOf(exports[0]), exports[0].Name)
+		if len(exports) > 1 {
+			w.NoTrial += ", or to another object of its group"
+		}
 	default:
 		w.NoTrial = exclusiveClaim(&o.Spec.Template.Spec, w.Replicas, around.Claims)
 	}

@@ -29,9 +29,10 @@ data:
 
     -- With spec.waitFor, a ConfigSet's health is the verdict on its keys.
     if obj.kind == "ConfigSet" and ready.reason ~= "SyncPaused" then
-      -- After a source changed in place, failed keys stay Reconciling. A sync has no timeout, and would block their revert.
-      local failedInPlace = reason("Reconciling") == "KeysWithdrawn" or reason("Reconciling") == "KeysRefused"
-      for kind, health in pairs({Stalled = "Degraded", Reconciling = failedInPlace and "Degraded" or "Progressing"}) do
+      -- Failed keys stay Reconciling if their revert may not change the ConfigSet. A sync has no timeout, and would block their revert.
+      local why = reason("Reconciling")
+      local failed = why == "KeysWithdrawn" or why == "KeysRefused" or why == "ContentRejected"
+      for kind, health in pairs({Stalled = "Degraded", Reconciling = failed and "Degraded" or "Progressing"}) do
         local verdict = conditions[kind] or {}
         if verdict.status == "True" then
           return {status = health, message = verdict.reason .. ": " .. (verdict.message or "")}

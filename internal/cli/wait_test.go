@@ -35,6 +35,7 @@ func TestWaitJudgesTheKeysOfItsStart(t *testing.T) {
 		says    string
 	}{
 		{[]string{stale, stale, set(2, 2, "x", "KeysWithdrawn")}, exitWithdrawn, "KeysWithdrawn"},
+		{[]string{stale, stale, set(2, 2, "x", "ContentRejected")}, exitWithdrawn, "ContentRejected"},
 		{[]string{stale, set(3, 3, "reverted", "Delivered")}, exitWithdrawn, "Newer keys"},
 		{[]string{stale, set(3, 3, "x", "Delivered")}, exitOK, "Delivered"},
 		{[]string{stale, "cut off", set(2, 2, "x", "Delivered")}, exitOK, "will keep trying"},

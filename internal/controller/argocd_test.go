@@ -120,7 +120,9 @@ func TestArgoCDHealthFollowsAConfigSetsVerdict(t *testing.T) {
 }
 
 func TestArgoCDHealthOfKeysThatChangedInPlace(t *testing.T) {
-	for reason, want := range map[string]string{v1.ReasonDelivering: "Progressing", v1.ReasonKeysWithdrawn: "Degraded", v1.ReasonKeysRefused: "Degraded"} {
+	for reason, want := range map[string]string{
+		v1.ReasonDelivering: "Progressing", v1.ReasonKeysWithdrawn: "Degraded", v1.ReasonKeysRefused: "Degraded", v1.ReasonContentRejected: "Degraded",
+	} {
 		set := v1.ConfigSet{TypeMeta: metav1.TypeMeta{Kind: v1.KindConfigSet}, ObjectMeta: metav1.ObjectMeta{Generation: 1}}
 		set.Status.ObservedGeneration = 1
 		set.Status.Conditions = []metav1.Condition{

@@ -27,6 +27,7 @@ const (
 const (
 	reasonDelivered       = "Delivered"
 	reasonKeysWithdrawn   = "KeysWithdrawn"
+	reasonContentRejected = "ContentRejected"
 	reasonKeysRefused     = "KeysRefused"
 	reasonChannelMismatch = "ChannelMismatch"
 	reasonReplaced        = "Replaced"
@@ -106,7 +107,7 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 		switch v.Reason {
 		case reasonDelivered:
 			return env.ShowLine(v, v.Message)
-		case reasonKeysWithdrawn, reasonReplaced:
+		case reasonKeysWithdrawn, reasonContentRejected, reasonReplaced:
 			return errors.Join(env.ShowLine(v, v.Message), rollouts.ErrWithdrawn)
 		case reasonKeysRefused, reasonChannelMismatch:
 			return errors.New(v.Message)

@@ -12,7 +12,7 @@ import (
 )
 
 // readDelivery observes the ConfigChannel of spec.waitFor. The store must have the declared keys at o.revision.
-func (o *observed) readDelivery(ctx context.Context, live client.Reader, s *configsync.Store) delivery {
+func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, s *configsync.Store) delivery {
 	channel := new(v1.ConfigChannel)
 	if err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, channel); err != nil {
 		return delivery{err: client.IgnoreNotFound(err)}
@@ -23,15 +23,16 @@ func (o *observed) readDelivery(ctx context.Context, live client.Reader, s *conf
 	if !d.seen || !covers(channel, o.set) || status.Rollout == nil {
 		return d
 	}
+	d.exports, d.err = o.listExports(ctx, cache)
+	if d.err != nil {
+		return d
+	}
 	d.inStable, d.err = o.isIn(ctx, s, status.Stable)
 	if d.err != nil || status.Rollout.Release == status.Stable {
 		d.inCandidate = d.inStable
 		return d
 	}
 	d.inCandidate, d.err = o.isIn(ctx, s, status.Rollout.Release)
-	if d.inCandidate && withdrawnForGood(status) {
-		d.rejection = readRejection(ctx, live, channel)
-	}
 	return d
 }
 

@@ -26,8 +26,11 @@ func Setup(mgr manager.Manager, options configsync.Options) error {
 		NewList:  func() client.ObjectList { return new(v1.ConfigSetList) },
 		Cluster:  func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
 		Followed: followed,
-		Awaited:  &v1.ConfigChannel{},
-		Awaits:   func(o client.Object) string { return o.(*v1.ConfigSet).Spec.WaitFor },
+		Awaited: map[client.Object]func(client.Object) string{
+			&v1.ConfigChannel{}: client.Object.GetName,
+			&v1.ConfigExport{}:  func(o client.Object) string { return o.(*v1.ConfigExport).Spec.Source.Channel },
+		},
+		Awaits: func(o client.Object) string { return o.(*v1.ConfigSet).Spec.WaitFor },
 	})
 }
 
@@ -211,7 +214,7 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 	}
 	var delivered delivery
 	if set.Spec.WaitFor != "" && next.why.Reason == v1.ReasonSynced {
-		delivered = o.readDelivery(ctx, d.Live, s)
+		delivered = o.readDelivery(ctx, d.Live, d.Cache, s)
 	}
 	if delivered.err != nil {
 		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)

@@ -13,7 +13,7 @@
 //
 // channel.go observes the ConfigChannel of spec.waitFor, and verdict.go turns that into
 // the conditions Reconciling and Stalled.
-// rejection.go finds the pod that failed on withdrawn keys.
+// exports.go adds what only the channel's exports know: untried content, and the failed pod.
 //
 // cmd/operator calls Setup.
 package configset

@@ -8,6 +8,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
@@ -31,8 +32,8 @@ type delivery struct {
 	seen bool
 	// inStable and inCandidate say whether the stable release, and that of the last rollout, have the keys' content.
 	inStable, inCandidate bool
-	// rejection names the pod that failed on withdrawn keys, if an export knows it.
-	rejection string
+	// exports are those of the channel that try the keys on pods.
+	exports []v1.ConfigExport
 }
 
 // judge returns the reason and message of Reconciling and Stalled, or the zero value if the
@@ -57,9 +58,9 @@ func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 	case !d.seen:
 		return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.", name)
 	case d.inStable && !d.otherKeysAreRollingOut():
-		return configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name)
+		return cmp.Or(d.heldByExport(), configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
 	case d.inCandidate && withdrawnForGood(&d.channel.Status):
-		message := fmt.Sprintf("%s ConfigChannel %s: %s", d.rejection, name, readyMessage(d.channel))
+		message := fmt.Sprintf("%s ConfigChannel %s: %s", d.failedPod(), name, readyMessage(d.channel))
 		return configsync.Because(v1.ReasonKeysWithdrawn, "%s", strings.TrimSpace(message))
 	}
 	return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
@@ -92,9 +93,13 @@ func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
 
 // covers reports whether a channel rolls out all keys of a ConfigSet.
 func covers(channel *v1.ConfigChannel, set *v1.ConfigSet) bool {
-	sameCluster := configsync.ClusterKey(channel, channel.Spec.Cluster) == configsync.ClusterKey(set, set.Spec.Cluster)
-	sameNamespace := cmp.Or(channel.Spec.Namespace, channel.Namespace) == storeNamespace(set)
-	return sameCluster && sameNamespace && strings.HasPrefix(set.Spec.Prefix, channel.Spec.Prefix)
+	return sharesStore(set, channel, channel.Spec.Cluster, channel.Spec.Namespace) && strings.HasPrefix(set.Spec.Prefix, channel.Spec.Prefix)
+}
+
+// sharesStore reports whether another resource names a ConfigSet's cluster and store namespace.
+func sharesStore(set *v1.ConfigSet, other client.Object, cluster v1.ClusterReference, namespace string) bool {
+	sameCluster := configsync.ClusterKey(other, cluster) == configsync.ClusterKey(set, set.Spec.Cluster)
+	return sameCluster && cmp.Or(namespace, other.GetNamespace()) == storeNamespace(set)
 }
 
 func readyMessage(channel *v1.ConfigChannel) string {
@@ -121,7 +126,8 @@ func showVerdict(set *v1.ConfigSet, verdict configsync.Why, digest string) {
 	}
 
 	// Sources that change in place raise no generation. A deploy tool would apply their revert,
-	// read Stalled before the operator has noticed, and fail the revert.
+	// read Stalled before the operator has noticed, and fail the revert. ContentRejected never stalls
+	// for the same reason: its revert may change only the export.
 	changedInPlace := digest != status.FirstDigest
 	keysFailed := verdict.Reason == v1.ReasonKeysWithdrawn || verdict.Reason == v1.ReasonKeysRefused
 	stalled := keysFailed && !changedInPlace || verdict.Reason == v1.ReasonChannelMismatch

@@ -72,6 +72,7 @@ func TestOnlyAGenerationsFirstContentStalls(t *testing.T) {
 		{3, "d", "KeysRefused", "Stalled"},
 		{3, "e", "ChannelMismatch", "Stalled"},
 		{4, "e", "", ""},
+		{5, "e", "ContentRejected", "Reconciling"},
 	} {
 		set.Generation = pass.generation
 		showVerdict(set, configsync.Why{Reason: pass.reason}, pass.digest)
@@ -88,16 +89,14 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
 	channel.Status.Rollout = &v1.ChannelRollout{State: "withdrawn", Release: "v2"}
-	for _, c := range []struct{ channel, release, failure, want string }{
-		{"live", "v2", "pod web-1 failed", "ConfigExport web: pod web-1 failed. "},
-		{"live", "v2", "", ""},
-		{"live", "v1", "pod web-1 failed", ""},
-		{"other", "v2", "pod web-1 failed", ""},
+	for _, c := range []struct{ release, failure, want string }{
+		{"v2", "pod web-1 failed", "ConfigExport web: pod web-1 failed. "},
+		{"v2", "", ""},
+		{"v1", "pod web-1 failed", ""},
 	} {
 		export := v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
-		export.Spec.Source.Channel = c.channel
 		export.Status.Rollout = &v1.ExportRolloutStatus{Release: c.release, Failure: c.failure}
-		d := delivery{channel: channel, seen: true, inCandidate: true, rejection: findRejection([]v1.ConfigExport{{}, export}, channel)}
+		d := delivery{channel: channel, seen: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
 		got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d).Message
 		if got != c.want+"ConfigChannel live: It has no status yet." {
 			t.Errorf("%+v: got %q", c, got)

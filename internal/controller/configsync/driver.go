@@ -65,9 +65,9 @@ type Kind struct {
 	// or the one that its label NameLabel names.
 	Cached    map[client.Object]cache.ByObject
 	NameLabel string
-	// Awaited, if set, is another kind to watch. A change of such an object triggers the
-	// resources of its namespace for which Awaits returns its name.
-	Awaited client.Object
+	// Awaited has other kinds to watch, each with a function that returns a name, or "". A change of
+	// such an object triggers the resources of its namespace for which Awaits returns that name.
+	Awaited map[client.Object]func(client.Object) string
 	Awaits  func(client.Object) string
 	// Followed lists the objects that a resting resource needn't poll.
 	Followed []Followed
@@ -202,9 +202,9 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	for object := range d.kind.Cached {
 		sources = append(sources, source.Kind(own, object, handler.EnqueueRequestsFromMapFunc(d.triggered)))
 	}
-	if d.kind.Awaited != nil {
+	for object, nameOf := range d.kind.Awaited {
 		// As a Func, the source doesn't hold up the controller while its CRD is missing.
-		awaited := source.Kind(own, d.kind.Awaited, handler.EnqueueRequestsFromMapFunc(d.awaitedChanged))
+		awaited := source.Kind(own, object, handler.EnqueueRequestsFromMapFunc(d.awaiting(nameOf)))
 		sources = append(sources, source.Func(awaited.Start))
 	}
 	for _, s := range sources {
@@ -242,8 +242,14 @@ func (d *Driver) clusterChanged(ctx context.Context, cluster *v1.RaftCluster) []
 	return d.requestsFor(ctx, cache.AllNamespaces, func(resource client.Object) bool { return ClusterKey(resource, d.kind.Cluster(resource)) == key })
 }
 
-func (d *Driver) awaitedChanged(ctx context.Context, awaited client.Object) []reconcile.Request {
-	return d.requestsFor(ctx, awaited.GetNamespace(), func(resource client.Object) bool { return d.kind.Awaits(resource) == awaited.GetName() })
+func (d *Driver) awaiting(nameOf func(client.Object) string) handler.MapFunc {
+	return func(ctx context.Context, awaited client.Object) []reconcile.Request {
+		name := nameOf(awaited)
+		if name == "" {
+			return nil
+		}
+		return d.requestsFor(ctx, awaited.GetNamespace(), func(resource client.Object) bool { return d.kind.Awaits(resource) == name })
+	}
 }
 
 // requestsFor returns a request for each resource of a namespace that matches.

@@ -91,6 +91,12 @@ func (k *kube) verdicts(t *testing.T) {
 	edit("a: three")
 	s.wait("app", 0, "has the keys")
 
+	// The keys are stable, but an export can't give them to its pods.
+	taken := s.export(s.pay, "files", "source: {prefix: app/web/files/, channel: live}, restart: [{kind: Deployment, name: web}], rollout: {}")
+	s.await(set, "Delivering", "ConfigExport files: ")
+	s.remove(taken)
+	s.await(set, "Delivered")
+
 	// A verdict on a Secret shows that the command and the operator compute the same digest.
 	s.apply(s.pay, `{apiVersion: v1, kind: Secret, metadata: {name: db, labels: {conclave.dev/import: "true"}}, stringData: {a: b}}`)
 	set = commit("dataFrom: [{configMapName: files}], secretData: {one: {name: db, key: a}, two: {name: db, key: a}}")

@@ -1,0 +1,89 @@
+package configset
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// unreadReasons are those of an export that hasn't read its channel's stable release.
+var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
+
+// listExports returns the namespace's exports that try the ConfigSet's keys on pods, sorted by name. They are read-only.
+func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.ConfigExport, error) {
+	var all v1.ConfigExportList
+	if err := cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool { return !o.isTriedBy(&export) })
+	slices.SortFunc(exports, func(a, b v1.ConfigExport) int { return strings.Compare(a.Name, b.Name) })
+	return exports, nil
+}
+
+func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
+	spec := &export.Spec
+	isActive := spec.Rollout != nil && spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
+	if !isActive || spec.Source.Channel != o.set.Spec.WaitFor || !sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace) {
+		return false
+	}
+	for key := range o.declared {
+		hasKey := func(layer string) bool { return strings.HasPrefix(key, layer) }
+		if hasKey(spec.Source.Prefix) || slices.ContainsFunc(spec.Source.Overlays, hasKey) {
+			return true
+		}
+	}
+	return false
+}
+
+// heldByExport says why stable keys haven't reached an export's pods, or returns the zero value.
+// A channel's first release is stable untried, and so is what an edited export reads.
+func (d delivery) heldByExport() configsync.Why {
+	var held configsync.Why
+	for i := range d.exports {
+		export := &d.exports[i]
+		status := &export.Status
+		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
+		switch {
+		case ready == nil || status.ObservedGeneration != export.Generation:
+			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
+		case ready.Reason == v1.ReasonContentRejected && rejectedForGood(status.Rollout, d.channel.Status.Stable):
+			return configsync.Because(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
+		case status.Untried != nil || status.Digest == "" || slices.Contains(unreadReasons, ready.Reason):
+			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
+		}
+	}
+	return held
+}
+
+// rejectedForGood is withdrawnForGood for an export's own trial of a release.
+func rejectedForGood(r *v1.ExportRolloutStatus, release string) bool {
+	if r == nil || r.OwnTrial == nil || r.OwnTrial.Release != release {
+		return false
+	}
+	attempt := r.OwnTrial
+	if attempt.RejectedTime == nil {
+		return attempt.Retries > 1
+	}
+	isRetried := attempt.Cause == string(store.CauseNeverWorked) || attempt.Cause == string(store.CauseInconclusive)
+	return attempt.Retries > 0 || !isRetried
+}
+
+// failedPod returns a sentence that names the pod for which an export rejected the channel's
+// last release, or "". The channel knows only the export's name.
+func (d delivery) failedPod() string {
+	for i := range d.exports {
+		r := d.exports[i].Status.Rollout
+		if r != nil && r.Failure != "" && r.Release == d.channel.Status.Rollout.Release {
+			return fmt.Sprintf("ConfigExport %s: %s.", d.exports[i].Name, r.Failure)
+		}
+	}
+	return ""
+}

@@ -1,0 +1,67 @@
+package configset
+
+import (
+	"testing"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+func TestTheVerdictOnStableKeysWaitsForExports(t *testing.T) {
+	type status = v1.ConfigExportStatus
+	ended := new(metav1.Time)
+	tried := func(release, cause string, retries int32, rejected *metav1.Time) status {
+		attempt := &v1.ExportOwnTrial{Release: release, Cause: cause, Retries: retries, RejectedTime: rejected}
+		return status{Digest: "old", Untried: new(v1.ExportUntried), Rollout: &v1.ExportRolloutStatus{OwnTrial: attempt}}
+	}
+	for _, c := range []struct {
+		name, ready, want string
+		status            status
+	}{
+		{"synced", "Synced", "Delivered", status{Digest: "new"}},
+		{"its workload comes later", "WorkloadMissing", "Delivered", status{Digest: "new"}},
+		{"just edited", "Synced", "Delivering", status{Digest: "old", SyncStatus: v1.SyncStatus{ObservedGeneration: -1}}},
+		{"before a takeover", "ConfigMapTaken", "Delivering", status{}},
+		{"a renamed channel", "SourceEmpty", "Delivering", status{Digest: "old"}},
+		{"in its trial", "Progressing", "Delivering", tried("v2", "", 0, nil)},
+		{"before the first retry", "ContentRejected", "Delivering", tried("v2", "never-worked", 0, ended)},
+		{"in the first retry", "ContentRejected", "Delivering", tried("v2", "never-worked", 1, nil)},
+		{"after the first retry", "ContentRejected", "ContentRejected", tried("v2", "never-worked", 1, ended)},
+		{"in the second retry", "ContentRejected", "ContentRejected", tried("v2", "never-worked", 2, nil)},
+		{"without a retry", "ContentRejected", "ContentRejected", tried("v2", "evidence", 0, ended)},
+		{"just after a fix", "ContentRejected", "Delivering", tried("v1", "evidence", 0, ended)},
+	} {
+		c.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: c.ready}}
+		channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Stable: "v2"}}
+		d := delivery{channel: channel, seen: true, inStable: true, exports: []v1.ConfigExport{{Status: c.status}}}
+		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+		if got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
+		}
+	}
+}
+
+func TestWhichExportsCountForTheVerdict(t *testing.T) {
+	type spec = v1.ConfigExportSpec
+	o := newObserved(&v1.ConfigSet{Spec: v1.ConfigSetSpec{Prefix: "app/", WaitFor: "live", Data: map[string]string{"web/a": "1"}}})
+	for name, c := range map[string]struct {
+		change func(*spec)
+		counts bool
+	}{
+		"its prefix has a key": {func(*spec) {}, true},
+		"an overlay has one":   {func(s *spec) { s.Source.Prefix, s.Source.Overlays = "base/", []string{"app/"} }, true},
+		"other keys":           {func(s *spec) { s.Source.Prefix = "app/old/" }, false},
+		"another channel":      {func(s *spec) { s.Source.Channel = "other" }, false},
+		"another cluster":      {func(s *spec) { s.Cluster.Name = "other" }, false},
+		"no rollout":           {func(s *spec) { s.Rollout = nil }, false},
+		"paused":               {func(s *spec) { s.ReconcilePolicy = v1.ReconcilePaused }, false},
+	} {
+		export := &v1.ConfigExport{Spec: spec{Source: v1.ExportSource{Prefix: "app/web/", Channel: "live"}, Rollout: new(v1.ExportRollout)}}
+		c.change(&export.Spec)
+		if o.isTriedBy(export) != c.counts {
+			t.Errorf("%s: want %t", name, c.counts)
+		}
+	}
+}

@@ -76,13 +76,15 @@ func rejectedForGood(r *v1.ExportRolloutStatus, release string) bool {
 	return attempt.Retries > 0 || !isRetried
 }
 
-// failedPod returns a sentence that names the pod for which an export rejected the channel's
-// last release, or "". The channel knows only the export's name.
+// failedPod returns the message of an export that rejected the channel's last release, or "".
+// It names the pod, and the command for its log. The channel knows only the export's name.
 func (d delivery) failedPod() string {
 	for i := range d.exports {
 		r := d.exports[i].Status.Rollout
-		if r != nil && r.Failure != "" && r.Release == d.channel.Status.Rollout.Release {
-			return fmt.Sprintf("ConfigExport %s: %s.", d.exports[i].Name, r.Failure)
+		ready := meta.FindStatusCondition(d.exports[i].Status.Conditions, v1.ConditionReady)
+		hasRejected := ready != nil && r != nil && r.Failure != ""
+		if hasRejected && r.Release == d.channel.Status.Rollout.Release {
+			return fmt.Sprintf("ConfigExport %s: %s", d.exports[i].Name, ready.Message)
 		}
 	}
 	return ""

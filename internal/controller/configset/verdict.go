@@ -60,10 +60,16 @@ func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 	case d.inStable && !d.otherKeysAreRollingOut():
 		return cmp.Or(d.heldByExport(), configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
 	case d.inCandidate && withdrawnForGood(&d.channel.Status):
-		message := fmt.Sprintf("%s ConfigChannel %s: %s", d.failedPod(), name, readyMessage(d.channel))
-		return configsync.Because(v1.ReasonKeysWithdrawn, "%s", strings.TrimSpace(message))
+		return configsync.Because(v1.ReasonKeysWithdrawn, "%s", d.withdrawal())
+	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
+		return configsync.Because(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawal())
 	}
 	return configsync.Because(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
+}
+
+// withdrawal describes the channel's withdrawal, beginning with the failed pod.
+func (d delivery) withdrawal() string {
+	return strings.TrimSpace(fmt.Sprintf("%s ConfigChannel %s: %s", d.failedPod(), d.channel.Name, readyMessage(d.channel)))
 }
 
 // otherKeysAreRollingOut reports whether readers still get other content, as just after a revert.
@@ -89,6 +95,11 @@ func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
 	default:
 		return false
 	}
+}
+
+func awaitsFirstRetry(status *v1.ConfigChannelStatus) bool {
+	r := status.Rollout
+	return r != nil && r.Digest == status.Digest && r.Retry == 0 && r.NextRetryTime != nil
 }
 
 // covers reports whether a channel rolls out all keys of a ConfigSet.

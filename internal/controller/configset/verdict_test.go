@@ -96,10 +96,14 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 	} {
 		export := v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 		export.Status.Rollout = &v1.ExportRolloutStatus{Release: c.release, Failure: c.failure}
+		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: c.failure + "."}}
 		d := delivery{channel: channel, seen: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
-		got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d).Message
-		if got != c.want+"ConfigChannel live: It has no status yet." {
-			t.Errorf("%+v: got %q", c, got)
+		for opening, nextRetry := range map[string]*metav1.Time{"": nil, "The verdict waits for the first retry. ": {}} {
+			channel.Status.Rollout.NextRetryTime = nextRetry
+			got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d).Message
+			if got != opening+c.want+"ConfigChannel live: It has no status yet." {
+				t.Errorf("%+v: got %q", c, got)
+			}
 		}
 	}
 }

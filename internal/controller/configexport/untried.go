@@ -55,7 +55,7 @@ func (o *observed) wantedDigest() string {
 func (g *group) holdOf(o *observed) holdKind {
 	record, isNew := o.export.Status.Untried, o.hasNewSource()
 	switch {
-	case record == nil && (!isNew || o.podsRunNewSource()):
+	case record == nil && (!isNew || o.podsRunNewSource() || o.inheritsCandidate()):
 		return noHold
 	case isNew && !g.anyWorkloadOf(o, (*trial.Workload).Judges):
 		return noHold
@@ -84,6 +84,14 @@ func (o *observed) podsRunNewSource() bool {
 		return o.rollout.reply.Candidate && o.digest(o.rollout.candidate.content.files) == o.recordedRollout().Digest
 	}
 	return o.workloadsRun(o.wantedDigest())
+}
+
+// inheritsCandidate reports whether a re-created export finds the running rollout's candidate in the
+// object that its predecessor retained. The way back is then the stable content, and not the object's.
+func (o *observed) inheritsCandidate() bool {
+	isRecreated := o.export.Status.Digest == "" && o.hasWritten(o.object)
+	hasCandidate := o.rollout.reply.Candidate && o.rollout.candidate.failure.Reason == ""
+	return isRecreated && hasCandidate && !o.objectDiffers(o.rollout.candidate.content.files)
 }
 
 // workloadsRun reports whether each existing workload's label records a digest.

@@ -358,6 +358,17 @@ func TestContentThatThePodsRunNeedsNeitherTrialNorRestart(t *testing.T) {
 	}
 }
 
+func TestAnExportThatIsRecreatedInAnUpdateKeepsItsWayBack(t *testing.T) {
+	s := newStage(t, "Deployment", "")
+	s.export().Spec.Retention.WhenDeleted = v1.RetentionRetain
+	s.start("outside")
+	s.untilReady("0 of 3 new pods")
+	s.recreate()
+	s.run(tick)
+	s.require(s.shared() == "good", "the object has the stable content at once")
+	s.until("the way back", func() bool { return s.result == "rejected" && s.shared() == "good" && s.runsOnly("good") })
+}
+
 func TestANewStableReleaseClearsARejection(t *testing.T) {
 	s := newStage(t, "Deployment", "", withSecondExport)
 	s.start("crash")

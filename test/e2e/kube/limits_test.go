@@ -26,11 +26,11 @@ import (
 var limitRows = []row{
 	{
 		name: "rewrite one large key", tier: tier.Release, needs: anOperator | cables, tell: (*story).rewriteLargeKey,
-		must: "the sample, with 512 MiB and 1 GiB enforced, acknowledges every write of 500 KB; no pod restarts",
+		must: "Every write of 500 KB succeeds within the sample's memory and disk. No pod restarts.",
 	},
 	{
 		name: "run under an arbitrary UID", tier: tier.Long, needs: anOperator | cables, tell: (*story).runUnderArbitraryUID,
-		must: "with IDs like those that OpenShift assigns, the operator works, and members read their Secrets and write their volumes",
+		must: "The operator and members work with IDs like OpenShift's.",
 	},
 }
 

@@ -7,94 +7,94 @@ import "github.com/conclave-dev/conclave/test/tier"
 var failureRows = []row{
 	{
 		name: "delete the leader's pod", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).deleteLeaderPod,
-		must: "the same member comes back with its volume; the membership stays",
+		must: "The same member returns with its volume.",
 	},
 	{
 		name: "kill the leader", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).killLeader,
-		must: "SIGKILL: the others elect a leader; it comes back in the same pod",
+		must: "The others elect a leader. The member restarts in its pod.",
 	},
 	{
 		name: "kill all members at once", tier: tier.CI, needs: aCluster | aWriter | cables, tell: (*story).killAll,
-		must: "they come back in their pods with what they acknowledged",
+		must: "They restart with every acknowledged write.",
 	},
 	{
 		name: "delete all pods at once", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).deleteAllPods,
-		must: "the same members come back with their volumes; no new cluster is formed",
+		must: "The same members return with their volumes.",
 	},
 	{
 		name: "let a member crash again and again", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).crashLoop,
-		must: "the status names it and tells that the quorum is at risk; no member is replaced",
+		must: "The status names it and reports `QuorumAtRisk`. No member is replaced.",
 	},
 	{
 		name: "cut off the leader's node", tier: tier.CI, needs: aCluster | aWriter | cables, tell: (*story).cutLeaderNode,
-		must: "the others elect a leader and write on; the member catches up without an election",
+		must: "The others elect a leader. The member later catches up without an election.",
 	},
 	{
 		name: "cut off a follower's node", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).cutFollowerNode,
-		must: "the leader and its term stay, also when the follower is back",
+		must: "The leader and term don't change, even when it returns.",
 	},
 	{
 		name: "let a follower hear nothing of the leader", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).muteLeaderToOne,
-		must: "one direction of one link is cut: the leader and its term stay",
+		must: "The leader and term don't change.",
 	},
 	{
 		name: "let nobody hear the leader", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).muteLeader,
-		must: "the leader hears the others and they don't hear it: it gives way to one that is heard",
+		must: "The others elect a new leader.",
 	},
 	{
 		name: "lose a node for good", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).loseNode,
-		must: "nothing is touched until the node has the out-of-service taint; then the member comes up on another node with its volume",
+		must: "The member moves with its volume, but only after the node gets the out-of-service taint.",
 	},
 	{
 		name: "lose the quorum and get it back", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).loseQuorum,
-		must: "Available is Unknown, since the two that are off might lead elsewhere; nothing is deleted or replaced; all is as before when they come back",
+		must: "`Available` is Unknown meanwhile. The operator deletes and replaces nothing.",
 	},
 	{
 		name: "take the DNS away while a cluster starts", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).startWithoutDNS,
-		must: "its nodes wait without a restart and form the cluster when names resolve; the running cluster isn't disturbed",
+		must: "It forms without a restart once names resolve. A running cluster keeps serving.",
 	},
 	{
 		name: "form a cluster while the DNS caches for 30 seconds", tier: tier.Release, needs: anOperator | cables, tell: (*story).formWithCachingDNS,
-		must: "it forms without a restart, at the latest when the cached negative answers expire",
+		must: "It forms without a restart.",
 	},
 	{
 		name: "evict members while the DNS caches for 30 seconds", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).evictWithCachingDNS,
-		must: "each member in turn, as fast as the budget allows: the quorum is never lost; no write fails",
+		must: "The disruption budget preserves the quorum. No write fails.",
 	},
 	{
 		name: "copy volumes and Secrets to another namespace", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).copyCluster,
-		must: "the original keeps its connections; the copy names the cause, and a recovery makes it a cluster of its own",
+		must: "The original is undisturbed. The copy reports the cause, and a recovery makes it a separate cluster.",
 	},
 	{
 		name: "take the API server away in the middle of a scale-out", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).stopAPIServer,
-		must: "clients notice only that a leader is killed; the operator goes on from its journal afterwards",
+		must: "The cluster survives a killed leader meanwhile. The scale-out then resumes.",
 	},
 	{
 		name: "run without the operator", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).runWithoutOperator,
-		must: "the cluster serves, and a pod that is deleted comes back as the member that it was",
+		must: "The cluster serves. A deleted pod returns as the same member.",
 	},
 	{
 		name: "delete one of two operators while scaling", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).deleteOneOfTwoOperators,
-		must: "the other one goes on; no voter is lost or changed twice",
+		must: "The other finishes. No voter is lost or changed twice.",
 	},
 	{
 		name: "scale the StatefulSet by hand", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).scaleByHand,
-		must: "up and down: the operator sets it back; the membership and the volumes stay",
+		must: "The operator restores the size, with the same members and volumes.",
 	},
 	{
 		name: "change the size again and again", tier: tier.Long, needs: aCluster | aWriter, tell: (*story).scaleQuickly,
-		must: "3, 5, 1 and 3 without waiting: the operator ends its step and follows the latest",
+		must: "The operator finishes its step, then scales to the latest size.",
 	},
 	{
 		name: "scale in the leader", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).scaleInLeader,
-		must: "it hands over before it is removed",
+		must: "It transfers leadership before its removal.",
 	},
 	{
 		name: "make a cluster of the same name in another namespace", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).sameName,
-		must: "they are two clusters: other cluster ID, other data",
+		must: "Each has its own cluster ID and data.",
 	},
 	{
 		name: "delete a namespace while no operator runs", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).deleteNamespace,
-		must: "it goes, with the cluster in it; the cluster of the other namespace stays",
+		must: "The deletion completes. A cluster in another namespace keeps serving.",
 	},
 }

@@ -21,11 +21,11 @@ import (
 var recoveryRows = []row{
 	{
 		name: "delete all volume claims", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).loseAllClaims,
-		must: "no pod is stopped; people delete one after the other, which are replaced by new members, and the last follows by itself",
+		must: "The operator waits until you delete two pods in turn. It replaces those members, then the third.",
 	},
 	{
 		name: "lose two volumes of three and recover from the third", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).recoverFromSurvivor,
-		must: "nothing happens until a survivor is named; it goes on under a new cluster ID with all that it held, and two new members join",
+		must: "Once you name the survivor, it keeps its data under a new cluster ID. Two new members join.",
 	},
 }
 

@@ -24,19 +24,19 @@ const nextVersion = "99.0.0"
 var rolloutRows = []row{
 	{
 		name: "restart the pods one by one", tier: tier.CI, needs: aCluster | aWriter, tell: (*story).restartPods,
-		must: "the leader's pod goes last, after another one leads; no write fails",
+		must: "The leader transfers leadership and restarts last. No write fails.",
 	},
 	{
 		name: "upgrade to another version and back", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).upgrade,
-		must: "two versions run beside one another meanwhile; no write fails",
+		must: "Both versions work together. No write fails.",
 	},
 	{
 		name: "roll out a bad image and take it back", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).rollOutBadImage,
-		must: "one pod is replaced, named, and replaced again when the change is taken back; no write fails",
+		must: "Only one pod gets it, and the status names that pod. No write fails.",
 	},
 	{
 		name: "drain the leader's node", tier: tier.Release, needs: aCluster | aWriter | cables, tell: (*story).drainNode,
-		must: "the leader hands over, the pod starts elsewhere with its volume; the membership stays; no write fails",
+		must: "The member transfers leadership and moves with its volume. No write fails.",
 	},
 }
 

@@ -15,7 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// row is one thing that is done to a cluster, and what has to come of it: a
+// row is a scenario and its expected behaviour: a
 // subtest of TestKube. It leaves the sample cluster Ready with three members, or
 // says by its needs that the next row makes it anew.
 type row struct {
@@ -25,8 +25,8 @@ type row struct {
 	tier  func(testing.TB)
 	needs needs
 	tell  func(*story, *testing.T)
-	// must is the behaviour that is asked for, in a line of docs/contribute/testing.md. It is
-	// empty in rows that put nothing to the test.
+	// must is the expected behaviour, for the table in docs/contribute/testing.md.
+	// A row without it has no line there.
 	must string
 }
 
@@ -59,7 +59,7 @@ var rows = slices.Concat(
 		{name: "restart the operator", tier: tier.Long, needs: aCluster, tell: (*story).restartOperator},
 		{
 			name: "renew the certificates", tier: tier.CI, needs: aCluster | aWriter, tell: (*story).renewCertificates,
-			must: "all members read new ones while they run; no write fails",
+			must: "All members load them without a restart. No write fails.",
 		},
 	},
 	pluginRows,
@@ -69,7 +69,7 @@ var rows = slices.Concat(
 	[]row{
 		{
 			name: "scale to five, three, one and three", tier: tier.Release, needs: aCluster | aWriter, tell: (*story).scaleCluster,
-			must: "also when the operator is replaced on the way; no write fails",
+			must: "Scaling survives a restart of the operator. No write fails.",
 		},
 		{name: "refuse an invalid resource", tier: tier.Long, needs: aCluster, tell: (*story).refuseInvalid},
 		{name: "name an image that doesn't exist", tier: tier.Release, needs: anOperator, tell: (*story).nameMissingImage},

@@ -17,7 +17,7 @@ var failuresFile = flag.String("failures", "", "on Kubernetes: write what came o
 const (
 	tableBegins = "<!-- rows: written by the test -->"
 	tableEnds   = "<!-- end of rows -->"
-	tableHead   = "| what happens | what has to come of it | result | writes pause | Ready again | writes checked |\n|---|---|---|---|---|---|\n"
+	tableHead   = "| scenario | expected behaviour | result | writes pause | Ready again | writes checked |\n|---|---|---|---|---|---|\n"
 )
 
 // outcome is what a row found, beyond that it failed or didn't.

@@ -21,10 +21,10 @@ import (
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
 var upgradeRows = []row{{
 	name: "upgrade from 0.2.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom020,
-	must: "no application restarts through the upgrade and level 5; old agents and exports follow the next change; a rollout completes; no write fails",
+	must: "No application restarts, also at level 5. Old agents and exports get the next change. A rollout completes. No write fails.",
 }, {
 	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom030,
-	must: "no application restarts through the upgrade and level 6; a running rollout completes with old and new agents and an export; no write fails",
+	must: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No write fails.",
 }, {
 	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom040,
 }}

@@ -109,7 +109,7 @@ func TestChartPassesLint(t *testing.T) {
 // A number in a file of values comes as one with a fraction.
 func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 	tier.CI(t)
-	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.4.0", "null": "conclave:0.4.0"} {
+	for tag, want := range map[string]string{"20240101": "conclave:20240101", "0": "conclave:0", `"007"`: "conclave:007", `""`: "conclave:0.5.0", "null": "conclave:0.5.0"} {
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(values, []byte("image:\n  tag: "+tag+"\n"), 0o600); err != nil {
 			t.Fatal(err)
@@ -304,7 +304,7 @@ func TestChartGivesNodesTheOperatorsImage(t *testing.T) {
 	tier.CI(t)
 	const digest = "sha256:0123456789012345678901234567890123456789012345678901234567890123"
 	for want, values := range map[string][]string{
-		"conclave:0.4.0":          {},
+		"conclave:0.5.0":          {},
 		"r.test:5000/c:12345678":  {"--set", "image.repository=r.test:5000/c,image.tag=12345678"},
 		"conclave@" + digest:      {"--set", "image.tag=2,image.digest=" + digest},
 		"mirror.test/conclave:v9": {"--set", "image.repository=mirror.test/conclave,image.tag=v9"},

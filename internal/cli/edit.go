@@ -38,7 +38,7 @@ the error names a file with your edits.
 An empty file creates no key. If the value had no final newline, one added by the editor
 is removed. --timeout applies to the read and the write, not to the editor.
 
-edit warns about JSON and YAML as put does. It also warns if the editor changed the
+edit warns about the same mistakes as put. It also warns if the editor changed the
 encoding or the line ends. --strict refuses such a value and keeps your file.`,
 		Example:           "  EDITOR=nano conclave edit pay app.json",
 		ValidArgsFunction: env.CompleteKey,

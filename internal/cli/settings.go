@@ -17,18 +17,7 @@ func settingsCommand(env *command.Env) *cobra.Command {
 	cmd := command.Group(&cobra.Command{
 		Use:   "settings",
 		Short: "Change settings of the store or of a namespace",
-		Long: `Change settings of the store, or the quota of a namespace, and print the new revision.
-Settings without a flag keep their values. The command fails if the settings change
-concurrently. Sizes are in bytes, KiB, MiB or GiB.
-
-History covers --history-age or --history-revisions, whichever reaches further back, up
-to --history-size. History beyond these limits is deleted permanently.
-
-The feature level can only be raised. Every member must respond and support the new level.
-
-If the default sizes don't fit the members' memory or disks, a new store gets smaller
-ones. These are shown as "fitted" and grow with the members. A size that you set never
-changes by itself. If it doesn't fit, it is accepted with a warning.`,
+		Long: `Manage the store's quota, history and feature level, and the quotas of namespaces.`,
 		Example: `  conclave settings get
   conclave settings set pay --quota 16MiB`,
 	}, settingsGetCommand(env), settingsSetCommand(env), settingsResetCommand(env))
@@ -152,19 +141,18 @@ func settingsSetCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "set [NAMESPACE]",
 		Short: "Change settings of the store or of a namespace",
-		Long: `Change those settings of the store that flags name, or the quota of a namespace, and
-print the revision that this made; the others stay. It is refused when somebody else
-changes them meanwhile. A size is in bytes, or in KiB, MiB or GiB.
+		Long: `Change settings of the store, or the quota of a namespace, and print the new revision.
+Settings without a flag keep their values. The command fails if the settings change
+concurrently. Sizes are in bytes, KiB, MiB or GiB.
 
-History is kept as far back as --history-age or --history-revisions says, whichever
-reaches further, within --history-size. What it is no longer to keep is forgotten for
-good.
-The feature level can only be raised. That is refused while a member is older or
-doesn't answer.
+History covers --history-age or --history-revisions, whichever reaches further back, up
+to --history-size. History beyond these limits is deleted permanently.
 
-Where the default sizes don't fit the members, a new store gets smaller ones, which grow
-with the members. A size that you set never changes by itself. If it doesn't fit, it is
-accepted with a warning.`,
+The feature level can only be raised. Every member must respond and support the new level.
+
+If the default sizes don't fit the members' memory or disks, a new store gets smaller
+ones. These are shown as "fitted" and grow with the members. A size that you set never
+changes by itself. If it doesn't fit, it is accepted with a warning.`,
 		Example: `  conclave settings set --history-age 720h --history-size 1GiB
   conclave settings set pay --quota 16MiB`,
 		RunE: command.RunE(env, runSettingsSet, &opts, &opts.namespace),

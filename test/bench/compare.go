@@ -56,7 +56,7 @@ func (s comparison) run(ctx context.Context, programs []string) error {
 		for _, program := range programs {
 			builds = append(builds, contender{conclave{program: program, under: s.dir, label: program, shape: t.shape}, t.ours})
 		}
-		r, failure := p.measure(ctx, t.id, t.title, builds)
+		r, failure := p.measure(ctx, t, builds)
 		if err = errors.Join(err, failure); ctx.Err() != nil {
 			break
 		}

@@ -20,6 +20,7 @@ const fullRounds, fullSeconds = 3, 5
 // settings are the flags.
 type settings struct {
 	rounds        int
+	maxRounds     int
 	seconds       float64
 	quick         bool
 	only          []string
@@ -48,6 +49,7 @@ func command() *cobra.Command {
 	}
 	flags := c.Flags()
 	flags.IntVar(&s.rounds, "rounds", fullRounds, "rounds of each workload")
+	flags.IntVar(&s.maxRounds, "max-rounds", 3*fullRounds, "the most rounds of a workload whose rounds disagree")
 	flags.Float64Var(&s.seconds, "seconds", fullSeconds, "length of a round of W2 and W3; the others take three fifths")
 	flags.BoolVar(&s.quick, "quick", false, "run one round of one second")
 	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; failover and large run only if named")
@@ -71,7 +73,7 @@ func command() *cobra.Command {
 // run measures what the flags ask for.
 func (s settings) run(ctx context.Context) error {
 	if s.quick {
-		s.rounds, s.seconds = 1, 1
+		s.rounds, s.maxRounds, s.seconds = 1, 1, 1
 	}
 	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 {
 		return errors.New("--rounds, --seconds and --keys must be above 0")

@@ -23,7 +23,7 @@ func (s settings) measure(ctx context.Context) (report, error) {
 		return report{}, err
 	}
 	long := asDuration(s.seconds)
-	p := plan{rounds: s.rounds, warm: long / 4, long: long, readers: s.readers, under: s.dir, cli: s.cli, log: os.Stderr}
+	p := plan{rounds: s.rounds, maxRounds: s.maxRounds, warm: long / 4, long: long, readers: s.readers, under: s.dir, cli: s.cli, log: os.Stderr}
 	ours := conclave{program: s.node, under: s.dir, label: "Conclave"}
 	peer := etcd{program: s.etcd, under: s.dir, label: "etcd", share: 1}
 	rep := report{machine: describeMachine(s.dir), plan: p, versions: []string{"Conclave " + ours.version(), "etcd " + peer.version()}}
@@ -34,7 +34,7 @@ func (s settings) measure(ctx context.Context) (report, error) {
 			rep.rows = append(rep.rows, skipped)
 			continue
 		}
-		r, failure := t.timed(p).measure(ctx, t.id, t.title, t.contenders(ours, peer, s.consul))
+		r, failure := t.timed(p).measure(ctx, t, t.contenders(ours, peer, s.consul))
 		if ctx.Err() != nil {
 			return rep, errors.Join(err, ctx.Err())
 		}

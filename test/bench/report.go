@@ -50,8 +50,12 @@ func (s *series) spread() (least, most float64) {
 }
 
 func (r report) heading() string {
-	return fmt.Sprintf("%s on %s.\nRounds: %d. Values are medians, with the lowest and highest round in parentheses.\n",
-		strings.Join(r.versions, " and "), r.machine, r.plan.rounds)
+	rounds := fmt.Sprint(r.plan.rounds)
+	if r.plan.maxRounds > r.plan.rounds {
+		rounds += fmt.Sprintf(", and up to %d where they disagree", r.plan.maxRounds)
+	}
+	return fmt.Sprintf("%s on %s.\nRounds: %s. Values are medians, with the lowest and highest round in parentheses.\n",
+		strings.Join(r.versions, " and "), r.machine, rounds)
 }
 
 // String is the results in Markdown.

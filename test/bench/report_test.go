@@ -36,10 +36,10 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 			t.Errorf("the table lacks %q:\n%s", text, got)
 		}
 	}
-	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× | ≥ 1× | yes |")
-	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1.3× | **no** |")
+	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× ± 101 % | ≥ 1.1× | yes |")
+	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1× | **no** |")
 	r.Series[0].Rounds[1].Failed = 2
-	want("| 3.00× | ≥ 1× | **no**, 2 failed in Conclave |")
+	want("| 3.00× ± 101 % | ≥ 1.1× | **no**, 2 failed in Conclave |")
 }
 
 func TestACountMustBeExact(t *testing.T) {

@@ -10,8 +10,9 @@ import (
 
 // plan is how much is measured.
 type plan struct {
-	rounds     int
-	warm, long time.Duration
+	// A workload gets rounds, and up to maxRounds while they disagree.
+	rounds, maxRounds int
+	warm, long        time.Duration
 	// readers, if above 0, limits the size of a fleet.
 	readers int
 	// under is the directory of all data.
@@ -65,12 +66,13 @@ type contender struct {
 
 // measure lets contenders bear their loads in turn, each on a cluster of its own.
 // The order turns with each round, so that none always comes first.
-func (p plan) measure(ctx context.Context, id, title string, all []contender) (result, error) {
-	r := result{ID: id, Title: title}
+func (p plan) measure(ctx context.Context, t trial, all []contender) (result, error) {
+	r := result{ID: t.id, Title: t.title}
 	for _, c := range all {
 		r.Series = append(r.Series, series{System: c.name()})
 	}
-	for round := range p.rounds {
+	began := time.Now()
+	for round := 0; p.wantsRound(t, r, time.Since(began)); round++ {
 		for turn := range all {
 			at := (round + turn) % len(all)
 			ctx, cancel := context.WithTimeout(ctx, p.warm+p.long+roundGrace)
@@ -78,11 +80,11 @@ func (p plan) measure(ctx context.Context, id, title string, all []contender) (r
 			err = cmp.Or(err, ctx.Err())
 			cancel()
 			if err != nil {
-				return result{}, fmt.Errorf("%s, %s, round %d: %w", id, all[at].name(), round+1, err)
+				return result{}, fmt.Errorf("%s, %s, round %d: %w", t.id, all[at].name(), round+1, err)
 			}
 			r.Series[at].Rounds = append(r.Series[at].Rounds, m)
 			fmt.Fprintf(p.log, "%-12s %-20s round %d: %8.0f /s  p50 %6d us  p99 %7d us  CPU %6.3f s/1,000  failed %d\n",
-				id, all[at].name(), round+1, m.throughput(), m.P50, m.P99, m.cpuPerThousand(), m.Failed)
+				t.id, all[at].name(), round+1, m.throughput(), m.P50, m.P99, m.cpuPerThousand(), m.Failed)
 			if m.failure != nil {
 				fmt.Fprintf(p.log, "             for example: %v\n", m.failure)
 			}

@@ -61,6 +61,8 @@ type row struct {
 	ours, theirs string
 	// value is the ratio, median or count, or NaN if it wasn't measured.
 	value float64
+	// margin is how far a ratio may be off, as a share of it.
+	margin float64
 	// failures names the systems with failed operations.
 	failures []string
 	// skipped is set if the baseline's program is missing.
@@ -106,6 +108,7 @@ func (r *row) fill(all []series) {
 	}
 	r.theirs = best.System + ": " + withSpread(best.values(of), r.unit)
 	r.value = median(ours) / middle(&best, of)
+	r.margin = marginOf(ours, best.values(of))
 }
 
 func (r row) unbounded() bool { return r.bound == 0 && !r.count }
@@ -127,6 +130,9 @@ func (r row) texts() (value, goal string) {
 		value, goal = grouped(r.value)+r.unit, sign+grouped(r.bound)+r.unit
 	default:
 		value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("%s%g×", sign, r.bound)
+	}
+	if r.margin > tolerance {
+		value += fmt.Sprintf(" ± %.0f %%", 100*r.margin)
 	}
 	if r.unbounded() {
 		goal = "none"

@@ -82,10 +82,10 @@ var trials = []trial{
 		targets: []target{{figure: cpuPerRead, bound: 1.25}},
 	},
 	{id: "B1", title: "import 20,000 keys", burst: true, ours: importKeys, baseline: putKeys, baselineName: "single puts", targets: rateOf(10)},
-	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, at: leader, do: put}.run, targets: rateOf(0.96)},
+	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, at: leader, do: put}.run, targets: rateOf(1.1)},
 	{
 		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run, share: sharedWorkers, long: true,
-		targets: append(rateOf(1), target{id: "M1", title: "resident memory under W2", figure: memory, bound: 1.3}),
+		targets: append(rateOf(1.1), target{id: "M1", title: "resident memory under W2", figure: memory, bound: 1}),
 	},
 	{
 		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true, ours: edits{files: 50, size: 50_000, versions: 100}.run,
@@ -96,14 +96,14 @@ var trials = []trial{
 		},
 	},
 	largeValues("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5),
-	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.75),
+	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.9),
 	{
 		id: "W4", title: "linearizable get, 256 clients", share: sharedWorkers,
-		ours: workload{clients: 256, size: 256, at: leader, do: get(true)}.run, targets: rateOf(1),
+		ours: workload{clients: 256, size: 256, at: leader, do: get(true)}.run, targets: rateOf(1.1),
 	},
 	{
 		id: "W5", title: "local get, 256 clients", share: sharedWorkers,
-		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: rateOf(1),
+		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: rateOf(1.1),
 	},
 	{
 		id: "W7", title: "delivery p99, 5,000 watchers", share: sharedWatchers,

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// tolerance is the margin up to which a ratio needs no further rounds.
+	tolerance = 0.1
+	// roundsPatience is the time after which a workload gets no further rounds.
+	roundsPatience = 2 * time.Minute
+)
+
+// wantsRound reports whether a workload gets another round, after those in r.
+func (p plan) wantsRound(t trial, r result, took time.Duration) bool {
+	done := len(r.Series[0].Rounds)
+	switch {
+	case done < p.rounds:
+		return true
+	case done >= p.maxRounds:
+		return false
+	case done > p.rounds && done%2 == 0: // A median needs an odd number.
+		return true
+	case took > roundsPatience:
+		return false
+	}
+	for _, one := range t.rows(r) {
+		if one.margin > tolerance {
+			return true
+		}
+	}
+	return false
+}
+
+// marginOf returns two standard errors of the ratio of two series, as a share of that ratio.
+func marginOf(ours, theirs []float64) float64 {
+	return 2 * math.Hypot(relativeError(ours), relativeError(theirs))
+}
+
+// relativeError returns the standard error of the values' mean, as a share of it. It is 0 for one value.
+func relativeError(values []float64) float64 {
+	if len(values) < 2 {
+		return 0
+	}
+	count := float64(len(values))
+	var mean, variance float64
+	for _, value := range values {
+		mean += value / count
+	}
+	for _, value := range values {
+		variance += (value - mean) * (value - mean) / (count - 1)
+	}
+	return math.Sqrt(variance/count) / mean
+}

@@ -236,11 +236,14 @@ type ConfigChannelStatus struct {
 	Rollout *ChannelRollout `json:"rollout,omitempty"`
 
 	// outages names the documents that have failed on the stable release since before that rollout.
-	// They cause no further retry.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
 	Outages []string `json:"outages,omitempty"`
+
+	// outageRetries counts the retries that those outages have caused.
+	// +optional
+	OutageRetries int32 `json:"outageRetries,omitempty"`
 }
 
 // ChannelRollout records a rollout, and the keys that it settled.

@@ -73,6 +73,15 @@ type ExportRolloutStatus struct {
 	// +optional
 	RescueFailed bool `json:"rescueFailed,omitempty"`
 
+	// setAside is set if the rollout has gone on without the export since its rejection, as in a halt.
+	// +optional
+	SetAside bool `json:"setAside,omitempty"`
+
+	// startSeconds is how long the slowest pod of a workload without a trial took to get ready
+	// on the stable content. It is 0 if that is unknown.
+	// +optional
+	StartSeconds int64 `json:"startSeconds,omitempty"`
+
 	// excused lists the trials that failed while no pod of their template worked on the stable content.
 	// +optional
 	// +listType=atomic

@@ -61,6 +61,7 @@ const (
 )
 
 func (doc *document) phase(s scope) phase {
+	mayHaveSeveral := doc.Several || doc.Exits > 0 // Those that exited may be in a back-off.
 	switch {
 	case doc.Passed:
 		return passed
@@ -70,7 +71,7 @@ func (doc *document) phase(s scope) phase {
 		return pooled
 	case doc.isScaledToZero():
 		return scaledToZero
-	case s == everyDocument, s == sharedDocuments && doc.Several && !doc.nobodyAllowsTrial():
+	case s == everyDocument, s == sharedDocuments && mayHaveSeveral && !doc.nobodyAllowsTrial():
 		return due
 	}
 	return deferred

@@ -79,11 +79,12 @@ func (d *decider) stableIsNeeded() bool {
 	return d.all.needStable > 0
 }
 
-// causeMayHavePassed reports whether an inconclusive halt deserves another try. After an outage,
+// causeMayHavePassed reports whether a halt without evidence deserves another try. After an outage,
 // the readers that came back on the candidate only seem to need it, and no reader will leave.
 func (d *decider) causeMayHavePassed() bool {
 	allWork := d.now-d.timers.troubleAt >= haltPause
-	return d.attempt.Cause == config.CauseInconclusive && allWork && d.timers.haltRetries < maxHaltRetries
+	mayPass := d.attempt.Cause == config.CauseInconclusive || d.attempt.Cause == config.CauseNeverWorked
+	return mayPass && allWork && d.timers.haltRetries < maxHaltRetries
 }
 
 // checkWithoutRecentPass returns a check that keeps a halt from ending, or "".

@@ -273,6 +273,19 @@ var leavingRules = []rule{
 		s.run(silence + 3*time.Second)
 		s.expectHolders("web-0 api-1")
 	}, "step 1: the bake to end"},
+	{"the step takes no second reader from a document whose own may return", func(s *scene) {
+		first := s.addOne("web")
+		s.untilBake(1)
+		trier := s.add("api", 2)[0]
+		s.untilEachDocument()
+		s.leave(first)
+		s.run(20 * time.Second)
+		s.leave(trier)
+		s.run(silence - 5*time.Second)
+		s.expectHolders("nobody")
+		s.run(10 * time.Second)
+		s.expectHolders("api-1")
+	}, "step 1: the bake to end"},
 	{"a reader isn't replaced while its step has another", func(s *scene) {
 		s.steps(50, 100)
 		pods := s.add("web", 4)

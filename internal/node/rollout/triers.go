@@ -103,6 +103,9 @@ func (d *decider) bestTrier(doc *document, named map[string]bool) *reader {
 		if doc != nil && r.document != doc {
 			return false
 		}
+		if r.document.Trier != 0 {
+			return false // Its document's trier has left, and may return with the candidate.
+		}
 		// Without rescues, this is a failing reader's only way to the candidate.
 		standsIn := !d.can.rescue && r.isFailing() && !r.selected
 		return r.isAvailable() || standsIn
@@ -112,8 +115,8 @@ func (d *decider) bestTrier(doc *document, named map[string]bool) *reader {
 		return cmp.Or(
 			prefer(named[a.selectedAs()], named[b.selectedAs()]), // It gets the candidate anyway.
 			prefer(a.stable != fails, b.stable != fails),
-			prefer(worksNow(a), worksNow(b)),
 			prefer(a.document.ID == d.attempt.Failed.ID, b.document.ID == d.attempt.Failed.ID),
+			prefer(worksNow(a), worksNow(b)),
 			prefer(a.document.ID != otherDocuments, b.document.ID != otherDocuments),
 			prefer(!a.isExport(), !b.isExport()),
 			cmp.Compare(a.seen, b.seen),

@@ -14,12 +14,14 @@ import (
 
 // While the keys hold a withdrawn change, the operator has two occasions to try it again:
 //
-//	an outage   at once, and once for each, unless a person withdrew the change
+//	an outage   at once, unless a person withdrew the change
 //	a schedule  if the trial pod never worked, or the evidence was inconclusive
 
 const (
 	// defaultRetries is the default of spec.retries.
 	defaultRetries = 3
+	// maxOutageRetries limits the retries that one outage causes.
+	maxOutageRetries = 2
 	// maxRecoveryWait limits how long a document puts a retry off. Its readers may never work again.
 	maxRecoveryWait = 10 * time.Minute
 )
@@ -53,13 +55,32 @@ func (o *Observed) settle(n *Next) {
 	}
 	isNew := func(document string) bool { return !slices.Contains(n.Status.Outages, document) }
 	switch {
-	case slices.ContainsFunc(o.outages(), isNew):
+	case slices.ContainsFunc(o.outages(), isNew), o.lostItsCure(&n.Status):
 		o.retry(n, store.RetryOutage)
 	case mayPassLater(record) && !o.guarded() && record.ScheduledRetries < o.maxRetries():
 		o.retryOnSchedule(n)
 	default:
 		n.Why = o.describeWithdrawn(record, "The operator tries it again only if readers begin to fail on the stable release.")
 	}
+}
+
+// lostItsCure reports whether the withdrawal of a rescue has put an export back into its outage.
+// The export then knows that the stable content is worse, and judges the next try by that.
+func (o *Observed) lostItsCure(status *v1.ConfigChannelStatus) bool {
+	exportFails := slices.ContainsFunc(o.Readers.Documents, func(d store.DocumentReaders) bool { return d.FailingExports > 0 })
+	return causeOf(status.Rollout) == store.CauseInconclusive && exportFails && status.OutageRetries < maxOutageRetries
+}
+
+// outageRetriesWith counts the retries that the current outages have caused, up to the store's last rollout.
+func (o *Observed) outageRetriesWith(r *store.Rollout) int32 {
+	before := o.Status.OutageRetries
+	if len(o.Status.Outages) == 0 || r.Retry == "" {
+		before = 0
+	}
+	if r.Retry == store.RetryOutage && !o.isRecorded(r) {
+		return before + 1
+	}
+	return before
 }
 
 func (o *Observed) maxRetries() int32 { return ptr.Deref(o.Resource.Spec.Retries, defaultRetries) }

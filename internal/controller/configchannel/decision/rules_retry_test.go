@@ -105,7 +105,10 @@ func TestRulesOfScheduledRetries(t *testing.T) {
 
 func TestRulesOfRetriesInAnOutage(t *testing.T) {
 	triedOnce := all(evidence, noReaderWorks, retried(store.RetryOutage), pass, ends(store.CauseEvidence))
+	rescueFails := all(oneExportFails, retried(store.RetryOutage), pass, ends(store.CauseInconclusive))
 	checkRules(t, []rule{
+		{"a withdrawn rescue of an export is tried again", given{evidence, rescueFails}, retriesAtOnce},
+		{"but only once", given{evidence, rescueFails, pass, rescueFails}, want{ready: "Withdrawn", says: "Retry 1 of 3 comes at"}},
 		{"when a document begins to fail, the change may be the cure", given{evidence, noReaderWorks}, retriesAtOnce},
 		{"one export's workload is enough", given{evidence, oneExportFails}, retriesAtOnce},
 		{"one sick reader is not", given{evidence, oneIsSick}, awaitsOutage},

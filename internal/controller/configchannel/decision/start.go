@@ -14,6 +14,7 @@ func (o *Observed) follow(n *Next) {
 	if r := o.lastRollout(); r != nil {
 		n.Status.Rollout = o.recordOf(r)
 		n.Status.Outages = o.outagesTriedBy(r)
+		n.Status.OutageRetries = o.outageRetriesWith(r)
 		o.announce(n, n.Status.Rollout)
 	}
 	if o.settlesKeys(n.Status.Rollout) {

@@ -66,6 +66,9 @@ func (o *Observed) showFailingReaders(n *Next) {
 		n.Why = o.readersFailing(failing)
 	case len(failing) > 0:
 		n.Why.Message = fmt.Sprintf("No reader of %s works with the stable release. %s", some(failing), n.Why.Message)
+		if n.Why.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
+			n.Why.Message += " If it doesn't cure those readers, correct the keys or their workload."
+		}
 	case synced && o.readersMayStillFail():
 		n.Why = o.lastReady()
 	}

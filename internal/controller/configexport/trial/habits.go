@@ -116,7 +116,7 @@ func (h habits) include(container string) bool {
 }
 
 // refreshHabits records the habits at rest, because an outage overwrites the exits that show them.
-// A workload whose pods are all steady keeps only the habits that those show.
+// A workload whose pods are all steady keeps only the habits that those show, or may still show.
 func (d *decider) refreshHabits() {
 	if d.stable == nil {
 		return
@@ -125,14 +125,22 @@ func (d *decider) refreshHabits() {
 	for _, w := range d.judges {
 		pods := d.stablePods(w)
 		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
-		if len(steady) < max(len(pods), w.minimum()) {
-			all = all.with(habits(d.memory.Habits).of(w))
+		known := habits(d.memory.Habits).of(w)
+		if len(steady) >= max(len(pods), w.minimum()) {
+			known = slices.DeleteFunc(known, func(habit v1.ExportHabit) bool { return !mayStillShow(&habit, steady, d.now) })
 		}
+		all = all.with(known)
 		for _, p := range steady {
 			all = all.with(habitsShownBy(w, p, d.now, 0))
 		}
 	}
 	d.memory.Habits = all
+}
+
+// mayStillShow reports whether all pods are too young to rule out a habit that recurs.
+func mayStillShow(habit *v1.ExportHabit, pods []*Pod, now time.Time) bool {
+	longestRun := 2 * time.Duration(habit.RunSeconds) * time.Second
+	return habit.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
 }
 
 // learnInRescue takes habits from a pod on the candidate, while no pod can show them on the stable content.

@@ -62,6 +62,9 @@ func (t *tracked) trackBake(s standard) {
 		h.Lapses++
 	}
 
+	if t.exitedUnwatched(s.now) {
+		h.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
+	}
 	backFromHabit := last != nil && s.habits.cover(t.Pod, last) && last.runTime() >= holdTime
 	switch {
 	case h.WorkingTime != nil && t.state != blocked && s.habits.interrupt(t.Pod):
@@ -72,6 +75,14 @@ func (t *tracked) trackBake(s standard) {
 	case h.WorkingTime == nil || !backFromHabit:
 		h.WorkingTime = statusTime(t.readySince())
 	}
+}
+
+// exitedUnwatched reports whether a run has ended while no pass looked at the pod.
+func (t *tracked) exitedUnwatched(now time.Time) bool {
+	return slices.ContainsFunc(t.Exits, func(e Exit) bool {
+		unseen := e.Count - t.history.Exits[e.Container]
+		return unseen > 1 || unseen == 1 && now.Sub(e.Finished) > holdTime
+	})
 }
 
 // trackDeadline fails a pod that doesn't hold for a bake within the timeout plus a bake, as when it flaps.

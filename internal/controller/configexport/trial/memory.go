@@ -4,6 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // Each member's status holds the group's memory, with the member's own digest. The statuses
@@ -48,7 +49,12 @@ func (d *decider) refreshMemory() {
 	switch {
 	case id != 0 && id != m.ID, contentChanged:
 		d.forgetRollout()
+	case d.getsAnotherTry():
+		retries := m.Retries
+		d.forgetRollout()
+		m.Retries = retries + 1
 	case m.Phase == v1.ExportRejected: // Ready names the failure until the next rollout.
+		m.SetAside = id != 0 && d.release == ""
 	case id == 0:
 		d.forgetRollout()
 	case len(d.affected) == 0, isShared(m.Phase) && !mayShare:
@@ -60,6 +66,20 @@ func (d *decider) refreshMemory() {
 		m.ID = id
 		m.Release = d.release
 	}
+}
+
+// getsAnotherTry reports whether a rollout offers a rejected candidate again, for a reason that would
+// also retry a withdrawal: the cause may have passed, or the workloads now fail on the stable content.
+func (d *decider) getsAnotherTry() bool {
+	m := &d.memory
+	if !m.SetAside || d.release == "" {
+		return false
+	}
+	return mayPassLater(m.Cause) || m.FailsOnStable && m.Cause == string(store.CauseEvidence)
+}
+
+func mayPassLater(cause string) bool {
+	return cause == string(store.CauseNeverWorked) || cause == string(store.CauseInconclusive)
 }
 
 // sharedTime returns when the first member shared a candidate that hasn't become stable, or nil.
@@ -80,7 +100,7 @@ func (d *decider) forgetRollout() {
 	old := d.memory
 	d.memory = v1.ExportRolloutStatus{
 		SharedTime: old.SharedTime, FailingTime: old.FailingTime, FailsOnStable: old.FailsOnStable, RescueFailed: old.RescueFailed,
-		FailedPod: old.FailedPod, Habits: old.Habits,
+		FailedPod: old.FailedPod, Habits: old.Habits, StartSeconds: old.StartSeconds,
 	}
 	if old.FailedPod != "" {
 		d.memory.Release = old.Release // A retry has the same release, and keeps the pod.

@@ -88,6 +88,10 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	}
 	if c.State.Running != nil && !c.Ready && !p.Ready {
 		p.Unready = append(p.Unready, c.Name)
+		started := c.State.Running.StartedAt.Time
+		if p.UnreadyStarted.IsZero() || started.Before(p.UnreadyStarted) {
+			p.UnreadyStarted = started
+		}
 	}
 	waiting := c.State.Waiting
 	if waiting != nil && waiting.Reason == "CreateContainerConfigError" && strings.HasPrefix(waiting.Message, "couldn't find key") {
@@ -106,6 +110,9 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	exit := Exit{
 		Container: c.Name, Code: end.ExitCode, Reason: cmp.Or(end.Reason, "no reason"),
 		Started: end.StartedAt.Time, Finished: end.FinishedAt.Time, Count: c.RestartCount, Down: c.State.Running == nil && !completed,
+	}
+	if c.State.Running != nil {
+		exit.Restarted = c.State.Running.StartedAt.Time
 	}
 	if exit.Down {
 		exit.Count++ // The kubelet counts a restart when the next run begins.

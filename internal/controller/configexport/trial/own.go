@@ -202,7 +202,7 @@ func (p *pursuit) beginDueAttempt() {
 // retryTime returns when a rejected attempt gets its next scheduled retry, or the zero value.
 func (p *pursuit) retryTime() time.Time {
 	a := p.attempt
-	provesLittle := a.Cause == string(store.CauseNeverWorked) || a.Cause == string(store.CauseInconclusive)
+	provesLittle := mayPassLater(a.Cause)
 	if a.RejectedTime == nil || !provesLittle || int(a.Retries) >= len(ownRetryPauses) {
 		return time.Time{}
 	}

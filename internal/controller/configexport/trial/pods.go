@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"cmp"
 	"fmt"
 	"time"
 
@@ -35,6 +36,8 @@ type Pod struct {
 	Exits []Exit
 	// Unready names the containers that run, but aren't ready.
 	Unready []string
+	// UnreadyStarted is when the first of them started.
+	UnreadyStarted time.Time
 	// LacksKey describes a container that can't start without a key.
 	LacksKey string
 	// Ended says why the pod has stopped for good, such as its own storage limit.
@@ -52,6 +55,8 @@ type Exit struct {
 	Count int32
 	// Down is set until it runs again.
 	Down bool
+	// Restarted is when it began to run again.
+	Restarted time.Time
 }
 
 // Obstacle says why Kubernetes can't run a pod with any content. The zero value is none.
@@ -111,7 +116,7 @@ func (p *Pod) state(s standard) (state, fault) {
 		return fails, p.fault(store.ReasonCrash, p.Ended)
 	case crash != nil && crash.Down:
 		return fails, p.exitFault(crash)
-	case p.Ready && crash != nil && s.now.Sub(latest(crash.Finished, p.Started)) < holdTime:
+	case p.Ready && crash != nil && s.now.Sub(latest(crash.Finished, crash.Restarted)) < holdTime:
 		return starting, p.exitFault(crash) // Without a probe, a crash loop is ready after each back-off.
 	case p.Ready && !p.hasJustStumbled(s.now):
 		return works, fault{}
@@ -145,10 +150,13 @@ func (p *Pod) isDown() bool {
 }
 
 // lastingCrash returns an exit with an error after which a container has been down for recoveryTime, or nil.
+// A restart after such a back-off ends it only once the pod is ready.
 func (p *Pod) lastingCrash(now time.Time) *Exit {
 	for i := range p.Exits {
 		e := &p.Exits[i]
-		if e.Down && e.Code != 0 && now.Sub(e.Finished) >= recoveryTime {
+		downFor := cmp.Or(e.Restarted, now).Sub(e.Finished)
+		recovered := !e.Down && (p.Ready || p.WasReady)
+		if !recovered && e.Code != 0 && downFor >= recoveryTime {
 			return e
 		}
 	}

@@ -20,6 +20,7 @@ func TestAPodsState(t *testing.T) {
 		"ready just after an exit":     {healthy.stumblesAt(0), 10, starting},
 		"ready for 10 s after an exit": {healthy.stumblesAt(0), 11, works},
 		"ready after a long back-off":  {neverReady.exits(1, 1, 40, true), 42, starting},
+		"beside a sidecar's restart":   {healthy.stumblesAt(0).withSidecarFrom(40), 41, works},
 		"down":                         {healthy.diesAt(0), 0, fails},
 		"not ready yet":                {neverReady, 99, starting},
 		"not ready in time":            {neverReady, 100, fails},
@@ -67,6 +68,8 @@ func TestRulesOfHabits(t *testing.T) {
 		{"habits outlive the stable pods", steps{worker, noTrial, updated(shifts, shifts, shifts), until(140)}, "phase=Updated & state=accepted"},
 		{"and an outage", steps{atRest, stumbled, until(0), allOwn(neverReady), until(1), commit, noTrial, updated(stumbler, stumbler, stumbler), until(30)}, "state=accepted"},
 		{"but not steady pods without them", steps{atRest, stumbled, until(0), allOwn(healthy), until(1), commit, tried(stumbler), until(5)}, "phase=Rejected"},
+		{"unless those are too young to show them", steps{atRest, worker, until(10), allOwn(readyFrom(-20)), until(11), commit, tried(shifts), until(45)}, "phase=Trial"},
+		{"an exit that no pass saw restarts the bake", steps{worker, tried(shifts), until(5), operatorDown, until(70)}, "phase=Trial"},
 		{"a rescue learns a stumble from its trial", steps{down, tried(stumbler), updated(stumbler, stumbler, stumbler), until(40)}, "phase=Updated & state=accepted"},
 		{"and an exit with 0", steps{down, tried(shifts), updated(shifts, shifts, shifts), until(100)}, "phase=Updated & state=accepted"},
 		{"but no late crash", steps{down, tried(crasher), until(45)}, "phase=Rejected"},
@@ -93,6 +96,7 @@ func TestRulesOfTheStableContent(t *testing.T) {
 		{"a crash after a good run may pass", steps{allOwn(healthy.diesAt(0)), until(14)}, "stable=worked & !WorkloadFailing"},
 		{"but not if the pods stay down", steps{allOwn(healthy.diesAt(0)), until(25)}, "stable=failed"},
 		{"a known crash is no outage, but Ready shows it", steps{allOwn(readyFrom(-50).stumblesAt(-30, -10).diesAt(10)), until(60)}, "stable=worked & WorkloadFailing"},
+		{"until a pod is ready again", steps{allOwn(readyFrom(-50).stumblesAt(-30, -10).exits(10, 1, 40, false)), until(52)}, "WorkloadFailing"},
 		{"a first start is no failure", steps{allOwn(neverReady), until(90)}, "!stable="},
 		{"nor is a lack of nodes", steps{allOwn(lacking(Node)), until(300)}, "!stable="},
 		{"but that isn't Synced", steps{allOwn(lacking(Node)), until(0)}, "Progressing & has no ready pod"},
@@ -110,6 +114,7 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"then update", steps{until(65)}, "phase=Updating & update=shared & trialPods=0"},
 		{"but only in the last step", steps{firstStep, until(300)}, "phase=Trial & state=accepted"},
 		{"a trial that never worked", steps{tried(readyFrom(2).diesAt(11)), until(20)}, "state=rejected & cause=never & scope=trial & trialPods=0"},
+		{"also if it recovered unseen", steps{tried(neverReady.stumblesAt(3)), until(2), operatorDown, until(65)}, "cause=never"},
 		{"one that worked is evidence", steps{tried(readyFrom(2).diesAt(12)), until(20)}, "cause=evidence"},
 		{"unless a stable pod fails too", steps{own(dead, healthy, healthy), tried(readyFrom(2).diesAt(30)), until(30)}, "cause=inconclusive"},
 		{"level 6 has no causes", steps{level6, tried(dead), until(5)}, "state=rejected & !cause= & From feature level 7 on"},
@@ -143,7 +148,6 @@ func TestRulesOfTheUpdate(t *testing.T) {
 	good, dead := readyFrom(2), neverReady.diesAt(0)
 	one := func(l life) step { return updated(l, good, good) }
 	tolerant := func(s *scene) { s.advice().TolerancePercent = 34 }
-	operatorDown := func(s *scene) { s.now += 60 }
 	rolledBack := func(s *scene) { s.workload().Links["web"] = Link{Unstamped: true} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
 	failsOnBoth := func(s *scene) {
@@ -177,6 +181,7 @@ func TestRulesOfTheUpdate(t *testing.T) {
 		{"a short wait for room is progress", steps{one(lacking(Node)), until(40)}, "update=shared & Progressing"},
 		{"a long one lets new keys through", steps{one(lacking(Node)), until(50)}, "update=blocked & CandidateBlocked"},
 		{"so does an outage", steps{updated(neverReady), until(50)}, "update=blocked"},
+		{"but not a pod that has just started", steps{updated(), until(44), updated(hangsFrom(45)), until(50)}, "update=shared"},
 		{"a rollback is a person's withdrawal", steps{rolledBack, one(healthy), until(5)}, "cause=person"},
 		{"failing on both contents is no evidence", steps{failsOnBoth, until(130)}, "phase=Updating & update=blocked & stable=failed"},
 		{"the stable content returns after 2 minutes", steps{failsOnBoth, until(140)}, "phase=Trial & in turn"},

@@ -64,6 +64,7 @@ func (l life) exits(second int, code int32, backOff int, recovers bool) life {
 		}
 		if !exit.Down {
 			p.Started, p.WasReady = at(second+backOff), false
+			p.Exits[0].Restarted = p.Started
 		}
 		if !exit.Down && recovers {
 			p.Ready, p.Since = true, p.Started
@@ -86,6 +87,22 @@ func (l life) loopsAt(seconds ...int) life {
 		l = l.exits(second, 1, 3, false)
 	}
 	return l
+}
+
+// withSidecarFrom adds a second container, which last started at a second.
+func (l life) withSidecarFrom(second int) life {
+	return l.then(second, func(now int) Pod {
+		p := l(now)
+		p.Started = at(second)
+		return p
+	})
+}
+
+// hangsFrom starts its container at a second, and never gets ready.
+func hangsFrom(second int) life {
+	return func(int) Pod {
+		return Pod{Started: at(second), Since: at(second), Unready: []string{"app"}, UnreadyStarted: at(second)}
+	}
 }
 
 // flapping is unready for 12 of every 24 seconds.
@@ -186,6 +203,7 @@ func oneDown(s *scene)      { s.workload().MaxUnavailable = 1 }
 func firstStep(s *scene)    { s.advice().Last = false }
 func lastStep(s *scene)     { s.advice().Last = true }
 func revert(s *scene)       { s.advice().Revert = true }
+func operatorDown(s *scene) { s.now += 60 }
 func level6(s *scene)       { s.in.Level = 6 }
 
 func atRest(s *scene) {

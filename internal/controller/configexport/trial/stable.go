@@ -95,6 +95,7 @@ func (d *decider) judgeStable() {
 		if m.RescueFailed {
 			m.Habits = slices.DeleteFunc(m.Habits, isLateCrash) // They may be the candidate's.
 		}
+		m.StartSeconds = d.slowestStart()
 		d.forgetStableFailure()
 		d.verdict.Facts.Stable = store.StableWorked
 	default:
@@ -174,36 +175,6 @@ func (b *baseline) addWorking(p *Pod) {
 	if p.Since.Before(b.workingSince) {
 		b.workingSince = p.Since
 	}
-}
-
-// outrunByTrial finds a pod of the current template that has had unreadyLimit more than a trial
-// pod needed to get ready. A new image that lacks its key then doesn't wait for the timeout.
-func (d *decider) outrunByTrial(w *Workload) fault {
-	for _, tried := range d.in.Trials[d.trialName(w)].Pods {
-		needed := tried.Since.Sub(tried.Started)
-		for _, p := range d.stablePods(w) {
-			isLate := p.Current && !p.Ready && !p.Blocked.exists() && d.now.Sub(latest(p.Since, p.Started)) >= needed+unreadyLimit
-			if isLate && tried.isSteady(d.now) {
-				return p.fault(store.ReasonProbe, "doesn't get ready, unlike the trial pod")
-			}
-		}
-	}
-	return fault{}
-}
-
-// downAfterReturn finds a workload that stays down after a rejection or an outage has replaced its ready pods.
-// It may only be slow to start, so the rule needs a trial, which makes a retry harmless.
-func (d *decider) downAfterReturn(w *Workload) fault {
-	returned := d.memory.FailsOnStable || d.memory.Failure != ""
-	if !returned || !d.allowsTrial(w) || w.hasReadyPod() {
-		return fault{}
-	}
-	for _, p := range d.stablePods(w) {
-		if p.Current && !p.Blocked.exists() && d.now.Sub(p.Started) >= unreadyLimit {
-			return p.fault(store.ReasonProbe, fmt.Sprintf("isn't ready after %v, and no other pod is", unreadyLimit))
-		}
-	}
-	return fault{}
 }
 
 // planReturn follows the workloads back from a candidate. It clears SharedTime once no pod may run that.

@@ -95,9 +95,11 @@ func (d *decider) outageRemedy() string {
 }
 
 // readyForTrial reports whether the workloads are back from an earlier candidate, or can't get back.
+// In an outage, a trial doesn't wait for that.
 func (d *decider) readyForTrial() bool {
 	cannotReturn := d.stableFailure(d.judges).exists() || d.returnObstacle() != ""
-	return !d.anyMember((*Member).lacksStableContent) && (d.memory.SharedTime == nil || cannotReturn)
+	mayBeTheCure := d.memory.FailsOnStable && !slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.allowsTrial(w) })
+	return !d.anyMember((*Member).lacksStableContent) && (d.memory.SharedTime == nil || cannotReturn || mayBeTheCure)
 }
 
 // planRuns plans a trial for each affected Deployment that allows one, and forgets all other trials.
@@ -192,7 +194,7 @@ func (d *decider) rejectTrial(r *run) {
 	failed := d.failedPods(r.name)[0]
 	cause := store.CauseEvidence
 	switch {
-	case !failed.Worked:
+	case !failed.Worked, r.onlyStumbled(failed.Name):
 		cause = store.CauseNeverWorked
 	case d.stable[r.workload].sick > 0 || d.memory.FailsOnStable:
 		cause = store.CauseInconclusive
@@ -289,6 +291,14 @@ func (r *run) working() (names []string) {
 		}
 	}
 	return names
+}
+
+// onlyStumbled reports whether a pod's one failure ended its first run early. It may have worked since, while the operator was down.
+func (r *run) onlyStumbled(name string) bool {
+	return slices.ContainsFunc(r.pods, func(t tracked) bool {
+		exitedOnce := len(t.Exits) == 1 && t.Exits[0].Count == 1
+		return t.Name == name && t.state == works && exitedOnce && t.Exits[0].runTime() < holdTime
+	})
 }
 
 func (r *run) isInLongBackOff(now time.Time) bool {

@@ -25,6 +25,8 @@ type update struct {
 	working  []string
 	wanted   int
 	starting int
+	// young counts the pods that have only just begun their first start.
+	young int
 	// recovering counts the pods that have failed beyond the tolerance, and don't work yet.
 	recovering int
 	// flapping counts the pods that have lost their readiness repeatedly, and haven't held for a bake since.
@@ -134,6 +136,9 @@ func (d *decider) addWorkload(u *update, w *Workload) {
 			u.working = append(u.working, pods[i].Name)
 		case starting:
 			u.starting++
+		}
+		if pods[i].state == starting && len(pods[i].Exits) == 0 && d.now.Sub(pods[i].Started) < holdTime {
+			u.young++
 		}
 		if pods[i].history.Lapses > 1 && pods[i].history.Failures == 0 {
 			u.flapping++
@@ -291,7 +296,7 @@ func (d *decider) awaitUpdate(u *update) {
 	default:
 		d.wait(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.", d.release, d.memory.Progress.Ready, u.wanted)
 	}
-	if u.down && len(u.working) == 0 && stalledFor >= stallTime {
+	if u.down && len(u.working) == 0 && u.young == 0 && stalledFor >= stallTime {
 		d.verdict.Facts.Update = store.UpdateBlocked // No working pod would lose the candidate, and the next keys may be the fix.
 	}
 }

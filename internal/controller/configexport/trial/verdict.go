@@ -98,8 +98,7 @@ func (d *decider) notes() (notes []string) {
 	if p := d.failedPod(); p != nil {
 		add("To see why its trial failed, run `%s`.", d.logCommand(p))
 	}
-	wouldRetry := m.Cause == string(store.CauseNeverWorked) || m.Cause == string(store.CauseInconclusive)
-	if wouldRetry && d.in.Level < store.RetryLevel {
+	if mayPassLater(m.Cause) && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
 	if len(d.judges) > 0 && m.SharedTime == nil {

@@ -65,6 +65,14 @@ func TestRareSeeds(t *testing.T) {
 		16615: "an outage strikes a reader on both releases",
 		17161: "an export without a trial waits for a sick reader",
 		18333: "an outage ends during its retry, and another follows",
+		6703:  "a worker flaps while the operator is down",
+		10260: "a workload without a trial returns to a revoked password",
+		11358: "a document's readers have exited, and are in a back-off",
+		20465: "a trial that never worked halts a rollout",
+		22424: "a retry begins while the failed document has no ready pod",
+		24541: "a sidecar withdraws a rescue",
+		32194: "the only reader hangs on both releases",
+		39670: "a retry begins during the way back",
 	} {
 		if failure := fleet.Run(seed, nil).Failure; failure != "" {
 			t.Errorf("seed %d, in which %s: %s", seed, story, failure)

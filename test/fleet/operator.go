@@ -28,6 +28,9 @@ type operator struct {
 	written   uint64
 	changedAt time.Time
 	nextPass  int
+	// The last pass saw the channel's revision wokeExportsFor. watchesRollout is set if a rollout ran then.
+	wokeExportsFor uint64
+	watchesRollout bool
 	// readers was listed at readersAt, when the channel had the revision readersOf.
 	readers   client.ReaderPage
 	readersAt int
@@ -70,7 +73,7 @@ func (w *world) observe() *decision.Observed {
 	c, r := w.channel, &w.channel.Rollout
 	o := &decision.Observed{
 		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
-		Keys:    decision.Keys{Revision: w.revision, Newest: w.written, Count: 1, Digest: w.keys.String(), Changed: w.changedAt},
+		Keys:    decision.Keys{Revision: w.revision, Newest: w.written, Count: 1, Digest: w.keys.String(), Changed: w.changedAt, Committed: true},
 		Matches: r.Release.Name == w.keys.String(), MatchesStable: c.Stable.Name == w.keys.String(), Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
 	o.Channel = &client.Channel{Name: c.Name, Stable: c.Stable.Name, Previous: c.Previous.Name, Held: c.Held, Policy: client.ChannelPolicy{
@@ -113,9 +116,11 @@ func (w *world) runOperator() {
 		w.changedAt = w.time()
 		return
 	}
-	if w.now < w.nextPass || w.now < w.downUntil {
+	sawStep := w.watchesRollout && w.channel.Revision != w.wokeExportsFor
+	if w.now < w.nextPass && !sawStep || w.now < w.downUntil {
 		return
 	}
+	defer w.wakeExports()
 	w.listReaders()
 	for range decision.MaxActions {
 		n := decision.Decide(w.observe())
@@ -134,6 +139,21 @@ func (w *world) runOperator() {
 		}
 		w.log("operator: action %d %s", n.Action, n.Reason)
 		w.act(&n)
+	}
+}
+
+// wakeExports tells the exports of a change of their channel. They learn of their pods only by
+// their own passes, as without the right to watch workloads.
+func (w *world) wakeExports() {
+	w.watchesRollout = w.running()
+	if w.wokeExportsFor == w.channel.Revision {
+		return
+	}
+	w.wokeExportsFor = w.channel.Revision
+	for _, a := range w.apps {
+		if a.kind == export {
+			a.exports.nextPass = w.now
+		}
 	}
 }
 

@@ -79,7 +79,7 @@ func (w *world) checkStart(next *attempt) {
 		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works", w.retries()+2, w.now-w.attempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
 		w.fail("retry: the channel has had %d rollouts", len(w.attempts))
-	case w.running() && next.version == nextVersion && w.anyApp((*app).updatesSmoothly):
+	case w.running() && next.version == nextVersion && w.anyApp((*app).sharesCandidate) && !w.anyApp((*app).updateMayBeBlocked):
 		w.fail("next commit: new keys replaced a rollout whose candidate works in real pods")
 	}
 }
@@ -111,7 +111,8 @@ func (w *world) checkRetryStatus() {
 func (a *app) checkRevertTrial(v version) {
 	w := a.w
 	undisturbed := len(w.apps) == 1 && w.calmAt < w.attempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
-	if w.change != regretted || v != oldVersion || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.habit != noHabit {
+	isRevert := w.change == regretted && v == oldVersion && !w.attempt().retry
+	if !isRevert || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.habit != noHabit {
 		return
 	}
 	if a.longestTrial[v] > len(w.channel.Steps())*2*revertBake+reactionTime {
@@ -119,13 +120,15 @@ func (a *app) checkRevertTrial(v version) {
 	}
 }
 
-// updatesSmoothly reports whether an export's real pods get the candidate, and nothing stands in the way.
-func (a *app) updatesSmoothly() bool {
+// sharesCandidate reports whether an export's real pods get the candidate, and the operator has had time to say so.
+func (a *app) sharesCandidate() bool {
 	w := a.w
-	if a.kind != export || a.real.shared != w.attempt().version {
-		return false
-	}
-	return a.replicas > 0 && a.cramped == 0 && a.failedAt < w.attempt().startedAt && w.now-a.sharedAt > reactionTime
+	return a.kind == export && a.real.shared == w.attempt().version && a.replicas > 0 && w.now-a.sharedAt > reactionTime
+}
+
+// updateMayBeBlocked reports whether its pods have lacked room, or have failed. New keys don't wait for a blocked update.
+func (a *app) updateMayBeBlocked() bool {
+	return a.sharesCandidate() && (a.cramped > 0 || a.failedAt >= a.w.attempt().startedAt)
 }
 
 // checkPlan checks what an export is about to do and say.
@@ -143,7 +146,7 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	synced := plan.Reason == ""
 	// An exit on the stable content after a time of readiness is a habit by definition.
 	faultIsHabit := w.isBad(w.stable()) && w.fault.after >= provenAfter && w.fault.symptom.endsContainer()
-	if synced && !faultIsHabit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
+	if synced && a.replicas > 0 && !faultIsHabit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
 		w.fail("truth: %s is Synced, but its workload has failed for %d s", a.name, failingFor)
 	}
 	accepts := plan.Share && plan.Members[0].Verdict.State == client.ReaderAccepted

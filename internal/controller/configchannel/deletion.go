@@ -66,11 +66,14 @@ type deletionPass struct {
 func (p *deletionPass) deleteIfDue(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, deletionTimeout)
 	defer cancel()
-	if err := p.observe(ctx); err != nil {
-		return err
-	}
-	if fate, _ := p.Fate(); fate != decision.Deleted {
-		return nil
+	// The cache is enough to wait, but not to delete.
+	for _, list := range []configsync.Lister{p.driver.ListCached, p.driver.ListLive} {
+		if err := p.observe(ctx, list); err != nil {
+			return err
+		}
+		if fate, _ := p.Fate(); fate != decision.Deleted {
+			return nil
+		}
 	}
 	s, prefix := p.store, p.Resource.Spec.Prefix
 	if p.Channel != nil {
@@ -86,18 +89,18 @@ func (p *deletionPass) deleteIfDue(ctx context.Context) error {
 	return deleteReleases(ctx, s, releases.LeftBy(p.Resource))
 }
 
-func (p *deletionPass) observe(ctx context.Context) error {
+func (p *deletionPass) observe(ctx context.Context, list configsync.Lister) error {
 	s, err := p.driver.Open(ctx, p.Resource, p.Resource.Spec.Namespace)
 	if err != nil {
 		return err
 	}
 	p.store, p.ClusterID = s, s.ClusterID
 	var all v1.ConfigChannelList
-	if err := p.driver.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+	if err := list(ctx, &all); err != nil {
 		return err
 	}
 	p.Others = all.Items
-	if p.Exports, err = listExports(ctx, p.driver.Cache, p.Resource); err != nil {
+	if p.Exports, err = listExports(ctx, list, p.Resource); err != nil {
 		return err
 	}
 	p.Channel, err = s.Channel(ctx, s.Namespace, p.Resource.Name, store.ChannelOptions{Prefix: p.Resource.Spec.Prefix})

@@ -23,9 +23,9 @@ func placeOf(resource client.Object, cluster v1.ClusterReference, namespace stri
 }
 
 // listExports returns the ConfigExports, of all Kubernetes namespaces, that read a channel's store namespace.
-func listExports(ctx context.Context, cache client.Reader, channel *v1.ConfigChannel) ([]v1.ConfigExport, error) {
+func listExports(ctx context.Context, list configsync.Lister, channel *v1.ConfigChannel) ([]v1.ConfigExport, error) {
 	var all v1.ConfigExportList
-	if err := cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+	if err := list(ctx, &all); err != nil {
 		return nil, err
 	}
 	own := placeOf(channel, channel.Spec.Cluster, channel.Spec.Namespace)

@@ -45,12 +45,18 @@ func (p *pass) dropReleases(ctx context.Context) error {
 }
 
 func (p *pass) dropReleasesUnder(ctx context.Context, prefix string) error {
-	exports, err := listExports(ctx, p.driver.Cache, p.Resource)
+	exports, err := listExports(ctx, p.driver.ListCached, p.Resource)
 	if err != nil {
 		return err
 	}
 	releases, err := readReleases(ctx, p.store, prefix, exports)
 	if err != nil {
+		return err
+	}
+	if len(releases.Droppable()) == 0 {
+		return nil
+	}
+	if releases.Exports, err = listExports(ctx, p.driver.ListLive, p.Resource); err != nil {
 		return err
 	}
 	dropped := releases.Droppable()

@@ -96,6 +96,20 @@ func TestWatchesThatHang(t *testing.T) {
 	s.withinAMinute("edits of a ConfigSet, its ConfigMap, an export and its object take effect", began)
 }
 
+func TestAChannelStaysForAnExportThatNoWatchReported(t *testing.T) {
+	tier.Long(t)
+	s := siteWithPods(t)
+	s.operate(5*quick, true)
+	s.await(s.set(s.pay, "app", "prefix: app/, data: {a: b}"), "Synced")
+	channel := s.apply(s.pay, s.manifest("ConfigChannel", "live", "prefix: app/, retention: {whenDeleted: Delete}"))
+	s.await(channel, "Synced")
+
+	s.proxy.hangsWatches.Store(true)
+	s.export(s.pay, "late", "source: {prefix: app/, channel: live}")
+	must(t, s.api.Delete(t.Context(), channel))
+	s.await(channel, "Progressing", "/late names it")
+}
+
 func TestAnAPIServerThatHangs(t *testing.T) {
 	tier.Long(t)
 	s := siteWithPods(t)

@@ -46,7 +46,7 @@ const (
 	// have the current CA bundle. It exists only if there are any, and has no effect on Ready.
 	ConditionCABundlesCurrent = "CABundlesCurrent"
 	// ConditionEncryptionCurrent is True while the Secret's first key encrypts all files of
-	// every member. It exists only with spec.encryption and has no effect on Ready.
+	// every member. It exists only with spec.encryption. Only an unusable Secret or a missing key affects Ready.
 	ConditionEncryptionCurrent = "EncryptionCurrent"
 	// ConditionReconciling is True while the operator makes a change or waits for its
 	// result.

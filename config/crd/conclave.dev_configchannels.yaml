@@ -349,10 +349,14 @@ spec:
                   describe.
                 format: int64
                 type: integer
+              outageRetries:
+                description: outageRetries counts the retries that those outages have
+                  caused.
+                format: int32
+                type: integer
               outages:
-                description: |-
-                  outages names the documents that have failed on the stable release since before that rollout.
-                  They cause no further retry.
+                description: outages names the documents that have failed on the stable
+                  release since before that rollout.
                 items:
                   type: string
                 maxItems: 64

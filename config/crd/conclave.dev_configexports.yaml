@@ -695,6 +695,10 @@ spec:
                       to the stable content, after they failed on both.
                     format: date-time
                     type: string
+                  setAside:
+                    description: setAside is set if the rollout has gone on without
+                      the export since its rejection, as in a halt.
+                    type: boolean
                   sharedTime:
                     description: |-
                       sharedTime is when the workloads were given a candidate. It stays until that is
@@ -724,6 +728,12 @@ spec:
                     description: stableHash identifies the stable content of the export's
                       group. It is set with failure or ownTrial.
                     type: string
+                  startSeconds:
+                    description: |-
+                      startSeconds is how long the slowest pod of a workload without a trial took to get ready
+                      on the stable content. It is 0 if that is unknown.
+                    format: int64
+                    type: integer
                 type: object
               secretName:
                 description: secretName names the Secret that the export has written,

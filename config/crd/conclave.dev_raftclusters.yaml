@@ -2285,13 +2285,8 @@ spec:
                     description: |-
                       featureLevel raises the store to this level once every member supports it.
                       The level never falls: a lower value has no effect. After a raise, releases
-                      that lack the level can no longer run the store. Level 2 adds JSON Schema
-                      drafts 4, 6, 7 and 2019-09. Level 3 adds access rules and authors. Level 4 adds
-                      releases, transactions of 1,000 operations, ConfigSets and ConfigExports.
-                      Level 5 adds channels, reasons, revert, sensitive prefixes, people in rules,
-                      shares of history and purges. Level 6 adds rollouts that try each document and
-                      rescue failing readers, trial pods for ConfigExports, and the hold of a channel
-                      after a restore.
+                      that lack the level can no longer run the store. The manual's page on upgrades
+                      lists what each level adds.
                     format: int64
                     maximum: 65535
                     minimum: 1

@@ -226,6 +226,22 @@ test("Environments and Effective show a render's warnings", async (t) => {
   }
 });
 
+test('an environment that inherits a file or adds one gets no warning, but a layer without keys does', async (t) => {
+  await commit(cluster, 'inherits', { 'base/app.yaml': 'pool: 8\n', 'prod/app.yaml': 'pool: 32\n', 'staging/debug.yaml': 'trace: true\n' });
+  const page = await visit(t, '#/environments/inherits/');
+  await row(page, 'pool');
+  await row(page, 'trace');
+  assert.doesNotMatch(await page.getByRole('main').textContent(), /Warning/);
+  for (const [layer, file, line] of [['base', 'app.yaml', 'pool: 8'], ['staging', 'debug.yaml', 'trace: true']]) {
+    await go(page, `#/effective/inherits/staging/?key=${file}`);
+    assert.equal(await sourceOf(page, line), `${layer}/${file}`);
+    assert.doesNotMatch(await page.getByRole('main').textContent(), /Warning/);
+  }
+  await go(page, '#/effective/inherits/?env=base/,staging/,prdo/&key=app.yaml');
+  await see(page, 'overlay "prdo/" has none of the requested files');
+  assert.equal(await page.locator('.notice p').count(), 1);
+});
+
 test('long layers are read by the page, and no key seems absent', async (t) => {
   await putMany(cluster, 'many', 250, (i) => `staging/k${String(i).padStart(3, '0')}`);
   await commit(cluster, 'many', { 'prod/k000': 'x', 'prod/k249': 'x' });

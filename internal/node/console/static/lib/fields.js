@@ -59,7 +59,10 @@ export function whyUnrenderable(error) {
 
 /** Returns what the node warns of when it merges a file's layers in their own format. @param {string} namespace @param {Stack[]} stacks @param {Row} row */
 export async function mergeWarnings(namespace, stacks, { name, entries }) {
-  const merged = stacks.filter((stack) => stack.length > 1 && stack.some((layer) => entries[layer]));
+  // The node warns of each layer that lacks the file, but an environment may inherit a file or add one.
+  const merged = stacks.filter((stack) => stack.length > 1)
+    .map((stack) => stack.filter((layer) => entries[layer]))
+    .filter((layers) => layers.length > 0);
   const lists = await Promise.all(merged.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, whyUnrenderable)));
   return [...new Set(lists.flat())];
 }

@@ -24,6 +24,18 @@ export async function readDocument(recipe) {
   };
 }
 
+/**
+ * Returns a document's warnings, without those of layers that only have other files. An environment may inherit a file or add one.
+ * @param {Recipe} recipe @param {{warnings: string[], keyCounts: string}} rendered
+ * @param {string[]} emptyLayers have no key at all. They may be misspelled, so they keep their warnings.
+ */
+export async function relevantWarnings(recipe, { warnings, keyCounts }, emptyLayers) {
+  const counts = keyCounts.split(',');
+  const layers = recipe.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
+  const someLackTheFiles = recipe.keys.length > 0 && layers.length > 0 && layers.length < recipe.layers.length;
+  return someLackTheFiles ? (await readDocument({ ...recipe, layers })).warnings : warnings;
+}
+
 /** @param {Recipe} recipe @param {number} revision the document's @returns {Promise<Source[]>} */
 export async function readSources(recipe, revision) {
   return (await request(pathOf(recipe), { query: { explain: 'true', revision: (!recipe.release && revision) || undefined } })).body.fields;

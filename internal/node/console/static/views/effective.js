@@ -8,7 +8,7 @@ import { count, size } from '../lib/format.js';
 import { Problem, get } from '../lib/http.js';
 import { discover, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { syntaxOf } from '../lib/outline.js';
-import { commandsFor, readDocument, readSources } from '../lib/render.js';
+import { commandsFor, readDocument, readSources, relevantWarnings } from '../lib/render.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix } from '../lib/route.js';
 import { isSensitive, touchesSensitive } from '../lib/sensitive.js';
@@ -47,16 +47,20 @@ export function effectiveView(context) {
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
     const names = await Promise.all(layers.map(async (prefix) =>
       /** @type {Entry[]} */ ((await get(`keys/${namespace}`, { prefix })).entries).map(({ key }) => key.slice(prefix.length))));
-    return { stacks, layers, names: [...new Set(names.flat())].sort() };
+    const emptyLayers = layers.filter((_, i) => names[i].length === 0);
+    return { stacks, layers, emptyLayers, names: [...new Set(names.flat())].sort() };
   }
-  return live(opening.signal, load, ({ stacks, layers, names }) => {
+  return live(opening.signal, load, ({ stacks, layers, ...contents }) => {
     opening.abort();
-    return page(context, root, stacks, layers, names);
+    return page(context, root, stacks, layers, contents);
   });
 }
 
-/** @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers @param {string[]} names the layers' first keys */
-function page(context, root, stacks, layers, names) {
+/**
+ * @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers
+ * @param {{names: string[], emptyLayers: string[]}} contents the layers' first keys, and the layers without any
+ */
+function page(context, root, stacks, layers, { names, emptyLayers }) {
   const { namespace, query, signal, actions } = context;
   const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
   // A folder of files is read file by file, and any other as a whole.
@@ -90,7 +94,7 @@ function page(context, root, stacks, layers, names) {
   const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
   const channels = async () => (await visibleChannels({ ...context, path: layers[0] })).filter(({ policy }) => layers.every((layer) => layer.startsWith(policy.prefix)));
   const documents = () => h('div', { class: 'stack' },
-    runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, file, here: address({}) }, secret));
+    runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, secret));
   follow(signal); // The workspace's watch reports only key changes.
   return [
     h('div', { class: 'row fields recipe' },
@@ -140,7 +144,7 @@ function runningDocuments(recipe, signal, channels, revealed) {
   return element;
 }
 
-/** @param {Recipe} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], file: string, here: string}} place @param {boolean} revealed */
+/** @param {Recipe} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
 function documentCard(recipe, signal, place, revealed) {
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
@@ -153,9 +157,10 @@ function documentCard(recipe, signal, place, revealed) {
       const sources = rendered.bytes.length > MAX_EXPLAINED_BYTES
         ? `The document exceeds ${size(MAX_EXPLAINED_BYTES)}. Choose a file or a narrower folder, or add --explain to the first command below.`
         : await readSources(recipe, revision).catch((error) => refused(error).message);
+      const warnings = await relevantWarnings(recipe, rendered, place.emptyLayers);
       ({ bytes } = rendered);
       const text = fits ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes) : undefined;
-      return { ...rendered, bytes: undefined, text, sources };
+      return { ...rendered, bytes: undefined, text, sources, warnings };
     } catch (error) {
       return (refusal = refused(error)).message;
     }

@@ -19,7 +19,7 @@
 // With -record, each test first records a new fixture. For a new feature level, add its
 // writes to writeStory and record the work tree:
 //
-//	go test ./test/compat -short -record level7
+//	go test ./test/compat -short -record level7 -run 'Stores|Backups|Copies'
 //
 // Right after a release, add it to release.All and record it with its own programs:
 //

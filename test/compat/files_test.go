@@ -63,7 +63,8 @@ func mustRun(t *testing.T, line ...string) {
 func TestReleasedBackupsRestoreWhole(t *testing.T) {
 	eachFixture(t, "backups", func(t *testing.T, dir string) {
 		n := startNode(t, t.TempDir())
-		reads := slices.DeleteFunc(n.writeStory("saved"), func(r request) bool {
+		probes := slices.Concat(n.writeLongLevel7Story(), n.writeStory("saved"))
+		reads := slices.DeleteFunc(probes, func(r request) bool {
 			return r.Method != "GET" || strings.HasPrefix(r.Path, "/v1/usage") // Usage counts the restore's revision.
 		})
 		token := filepath.Join(t.TempDir(), "token")

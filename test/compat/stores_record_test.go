@@ -85,7 +85,7 @@ func pack(t *testing.T, dir, fixture string) {
 
 // beginStore starts a node on a new store, and makes the writes that precede the stories.
 func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
-	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":340,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
+	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":430,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
 	if shape.raised {
 		n = startNodeWith(t, recorded.levelBefore(t).Program(t, "node"), filepath.Join(dir, "data"), alone)
 	} else {
@@ -95,7 +95,7 @@ func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + "}"})
 	}
 	n.expect(201, request{"PUT", "/v1/kv/filler/count", nil, "0"})
-	n.countTo(hashIndex - 330) // The hash must cover both stories, and history must keep them.
+	n.countTo(hashIndex - 590) // The hash must cover all stories, and history must keep the early and the late one.
 	if shape.raised {
 		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`}) // Below level 5, this revision has no namespace.
 		n.stop(syscall.SIGTERM)
@@ -126,6 +126,7 @@ func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
 			probes = append(probes, n.overflowHistory(namespace+"-noisy")...)
 		}
 	}
+	probes = n.writeLongLevel7Story()
 	if shape.snapshot {
 		tell("early")
 		n.awaitRewrite("early-purged")
@@ -195,6 +196,7 @@ func (n *node) writeStory(namespace string) (probes []request) {
 
 	probes = append(probes, n.writeLevel5Story(namespace)...)
 	probes = append(probes, n.writeLevel6Story(namespace)...)
+	probes = append(probes, n.writeLevel7Story(namespace)...)
 
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))
 	write(201, "PUT", at("settings", "-large"), nil, `{"quotaBytes":1048576}`)

@@ -114,7 +114,7 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"then update", steps{until(65)}, "phase=Updating & update=shared & trialPods=0"},
 		{"but only in the last step", steps{firstStep, until(300)}, "phase=Trial & state=accepted"},
 		{"a trial that never worked", steps{tried(readyFrom(2).diesAt(11)), until(20)}, "state=rejected & cause=never & scope=trial & trialPods=0"},
-		{"also if it recovered unseen", steps{tried(neverReady.stumblesAt(3)), until(2), operatorDown, until(65)}, "cause=never"},
+		{"also if it recovered unseen", steps{tried(neverReady.stumblesAt(3, 6)), until(2), operatorDown, until(65)}, "cause=never"},
 		{"one that worked is evidence", steps{tried(readyFrom(2).diesAt(12)), until(20)}, "cause=evidence"},
 		{"unless a stable pod fails too", steps{own(dead, healthy, healthy), tried(readyFrom(2).diesAt(30)), until(30)}, "cause=inconclusive"},
 		{"level 6 has no causes", steps{level6, tried(dead), until(5)}, "state=rejected & !cause= & From feature level 7 on"},

@@ -293,11 +293,11 @@ func (r *run) working() (names []string) {
 	return names
 }
 
-// onlyStumbled reports whether a pod's one failure ended its first run early. It may have worked since, while the operator was down.
+// onlyStumbled reports whether a pod failed at its start, and has recovered while the operator was down.
 func (r *run) onlyStumbled(name string) bool {
 	return slices.ContainsFunc(r.pods, func(t tracked) bool {
-		exitedOnce := len(t.Exits) == 1 && t.Exits[0].Count == 1
-		return t.Name == name && t.state == works && exitedOnce && t.Exits[0].runTime() < holdTime
+		endedEarly := func(e Exit) bool { return e.runTime() < holdTime }
+		return t.Name == name && t.state == works && slices.ContainsFunc(t.Exits, endedEarly)
 	})
 }
 

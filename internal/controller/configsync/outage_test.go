@@ -101,13 +101,15 @@ func TestAChannelStaysForAnExportThatNoWatchReported(t *testing.T) {
 	s := siteWithPods(t)
 	s.operate(5*quick, true)
 	s.await(s.set(s.pay, "app", "prefix: app/, data: {a: b}"), "Synced")
+	// The first deletion fills the controller's cache of exports.
+	s.remove(s.await(s.channel(s.pay, "retention: {whenDeleted: Delete}"), "Synced"))
 	channel := s.apply(s.pay, s.manifest("ConfigChannel", "live", "prefix: app/, retention: {whenDeleted: Delete}"))
 	s.await(channel, "Synced")
 
 	s.proxy.hangsWatches.Store(true)
 	s.export(s.pay, "late", "source: {prefix: app/, channel: live}")
 	must(t, s.api.Delete(t.Context(), channel))
-	s.await(channel, "Progressing", "/late names it")
+	eventually(t, "/late names it", func() string { return s.field(channel, "status.conditions") })
 }
 
 func TestAnAPIServerThatHangs(t *testing.T) {

@@ -24,7 +24,10 @@ releases='
 0.2.0=cb7a05bbc0bc41c40de417f6b8c7036bd7e7cf02
 0.3.0=fd9ea61124434ec2904e151ffae693b01514b107
 0.4.0=fb3cae3eecf8629933ddcabde47317816a344e02'
-release_cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}/releases
+cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}
+release_cache=$cache/releases
+# The row "compare with Reloader" runs this version.
+reloader=github.com/stakater/Reloader@v1.4.22
 
 work=$(mktemp -d)
 own_cluster=''
@@ -96,12 +99,13 @@ prepare_release_rows() {
 	export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
 	# The S3 server's first build needs the network, which the test lacks.
 	go -C test/s3/server mod download
+	if is_selected "compare with Reloader"; then load_reloader; fi
 
 	export CONCLAVE_RELEASED_CHARTS="$work/released"
 	mkdir "$CONCLAVE_RELEASED_CHARTS"
 	for release in $releases; do
 		version=${release%=*} commit=${release#*=}
-		echo "upgrade from $version" | grep -Eqx "${rows:-.*}" || continue
+		is_selected "upgrade from $version" || continue
 		git cat-file -e "$commit" 2>/dev/null || continue # The row reports that a shallow clone lacks the commit.
 		built=$release_cache/$version-$(go env GOARCH)
 		[ -d "$built" ] || build_release "$version" "$commit" "$built"
@@ -109,6 +113,24 @@ prepare_release_rows() {
 		bin/kube load "conclave:$version" "$built"/*.tar
 		bin/kube image "conclave-shell:$version" "$built/conclave=/conclave" $shell
 	done
+}
+
+is_selected() {
+	echo "$1" | grep -Eqx "${rows:-.*}"
+}
+
+# load_reloader builds Reloader once, in its own module: `go install` refuses its replace directives.
+load_reloader() {
+	go -C "$work" mod download "$reloader"
+	source=$(go -C "$work" list -m -f '{{.Dir}}' "$reloader")
+	built=$cache/reloader-${reloader#*@}-$(go env GOARCH)
+	if [ ! -f "$built" ]; then
+		CGO_ENABLED=0 go -C "$source" build -trimpath -buildvcs=false -ldflags '-s -w' -o "$work/reloader" .
+		mv "$work/reloader" "$built.$$" # This may copy to another file system.
+		mv "$built.$$" "$built"
+	fi
+	bin/kube image reloader:e2e "$built=/manager"
+	export CONCLAVE_RELOADER_MANIFEST="$source/deployments/kubernetes/reloader.yaml"
 }
 
 # build_release VERSION COMMIT FOLDER builds a release's chart, image and command line with its own scripts.

@@ -13,3 +13,12 @@ func (s *story) loadApp(t *testing.T) {
 		s.run(t, "kube", "image", "conclave-app:"+tag, app+"=/app")
 	}
 }
+
+// loadWeb gives the nodes testdata/web, in the images conclave-web:v1 and conclave-web:v2.
+func (s *story) loadWeb(t *testing.T) {
+	web := filepath.Join(t.TempDir(), "web")
+	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", web, "./testdata/web")
+	for _, tag := range []string{"v1", "v2"} {
+		s.run(t, "kube", "image", "conclave-web:"+tag, web+"=/web")
+	}
+}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"maps"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -27,6 +29,7 @@ import (
 const (
 	exportBake    = time.Minute
 	exportTimeout = 8 * time.Minute
+	errorsCheck   = `checks: [{name: errors, query: 'sum by (pod) (rate(errors_total{pod=~"$readers"}[3m])) < bool 0.1'}]`
 	webSecurity   = `securityContext: {allowPrivilegeEscalation: false, runAsNonRoot: true, runAsUser: 65532, capabilities: {drop: [ALL]}, seccompProfile: {type: RuntimeDefault}}`
 )
 
@@ -37,6 +40,8 @@ type webSite struct {
 	store, member string
 	// targets is Prometheus's file of targets, or "".
 	targets string
+	// patience is how long the client waits for an answer.
+	patience time.Duration
 
 	mu sync.Mutex
 	// seen has the last state of each pod that the program has had. crashed is its first crash,
@@ -86,20 +91,55 @@ func (w *webSite) export(kind, name, spec string) string {
 	return w.resource("ConfigExport", name, fmt.Sprintf("format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: %s, name: %[1]s}], rollout: {}, %[3]s", name, kind, spec))
 }
 
-// deploy applies the first keys and the documents, waits for the pods, and starts the client.
+// helperPod runs testdata/web in the role of that name.
+func helperPod(role, argument string) string {
+	return fmt.Sprintf(`apiVersion: v1
+kind: Pod
+metadata: {name: %s}
+spec:
+  terminationGracePeriodSeconds: 1
+  containers: [{name: %[1]s, image: 'conclave-web:v1', args: [%[1]s, %[2]q], %[3]s}]`, role, argument, webSecurity)
+}
+
+// deploy serves the first keys with the documents, which include the export web.
 func (w *webSite) deploy(pods int, documents ...string) {
 	w.t.Helper()
+	w.serve("good", pods, append([]string{w.keys("web/mode: good")}, documents...)...)
+	w.awaitExport("web", v1.ReasonSynced)
+	w.remember()
+}
+
+// serve applies the Service and the documents, waits for the pods, and starts the client.
+func (w *webSite) serve(mode string, pods int, documents ...string) {
+	w.t.Helper()
+	const service = "apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {selector: {app: web}, ports: [{port: 8080}]}"
 	w.watchPods()
-	w.create(append([]string{w.keys("web/mode: good"),
-		"apiVersion: v1\nkind: Service\nmetadata: {name: web}\nspec: {selector: {app: web}, ports: [{port: 8080}]}"}, documents...)...)
-	w.awaitModes("good", pods)
-	w.create("apiVersion: v1\nkind: Pod\nmetadata: {name: load}\nspec: {terminationGracePeriodSeconds: 1, containers: [{name: load, image: 'conclave-web:v1', args: [load], " + webSecurity + "}]}")
+	w.create(append([]string{service}, documents...)...)
+	w.awaitModes(mode, pods)
+	w.create(helperPod("load", w.patience.String()))
 	w.until("the client's first answers", func() (bool, any) {
 		w.counted = w.results()
 		return len(w.counted) >= min(pods, 8), w.counted
 	})
-	w.awaitExport("web", v1.ReasonSynced)
-	w.remember()
+}
+
+// listTargets keeps Prometheus's targets equal to the pods, until the test ends.
+func (w *webSite) listTargets() {
+	file := filepath.Join(w.targets, w.namespace+".yml")
+	var listing sync.WaitGroup
+	w.t.Cleanup(listing.Wait)
+	listing.Go(func() {
+		for w.t.Context().Err() == nil {
+			var list []byte
+			for _, pod := range w.pods(func(pod *corev1.Pod, live bool) bool { return live && pod.Status.PodIP != "" }) {
+				list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {pod: %s}}\n", pod.Status.PodIP, pod.Name)
+			}
+			if err := os.WriteFile(file+".new", list, 0o600); err == nil {
+				_ = os.Rename(file+".new", file)
+			}
+			time.Sleep(time.Second)
+		}
+	})
 }
 
 func (w *webSite) remember() {
@@ -328,21 +368,23 @@ func (w *webSite) note(format string, args ...any) {
 	w.measured(w.t.Name()[strings.LastIndex(w.t.Name(), "/")+1:], fmt.Sprintf(format, args...))
 }
 
-// playBeside runs the scenes in their own namespaces, a few at a time.
-func (w *webSite) playBeside(t *testing.T, scenes []webScene) {
+// playBeside runs the scenes in their own namespaces, so many at a time.
+func (w *webSite) playBeside(t *testing.T, atOnce int, scenes []webScene) {
 	var playing sync.WaitGroup
-	room := make(chan struct{}, *exportScenes)
+	room := make(chan struct{}, atOnce)
+	name := strings.TrimPrefix(w.namespace, storyNamespace+"-")
 	for i, scene := range scenes {
 		room <- struct{}{}
 		playing.Go(func() {
 			defer func() { <-room }()
 			t.Run(scene.name, func(t *testing.T) {
-				own := &webSite{site: w.newSite(t, fmt.Sprint("web", i)), store: w.store, member: w.member, targets: w.targets}
+				own := &webSite{site: w.newSite(t, fmt.Sprint(name, i)), store: w.store, member: w.member, targets: w.targets, patience: w.patience}
 				scene.play(own)
 				total, failed, _ := own.requests()
 				own.note("%d of %d requests failed", failed, total)
 			})
 		})
+		time.Sleep(5 * time.Second) // Pods that all start at once would slow each other.
 	}
 	playing.Wait()
 }

@@ -5,9 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -33,11 +31,8 @@ type webScene struct {
 // protectWorkloads plays the longest scenes first.
 func (s *story) protectWorkloads(t *testing.T) {
 	s.allowRestarts(t)
-	web := filepath.Join(t.TempDir(), "web")
-	s.run(t, "env", "CGO_ENABLED=0", "go", "build", "-trimpath", "-ldflags=-s -w", "-o", web, "./testdata/web")
-	s.run(t, "kube", "image", "conclave-web:v1", web+"=/web")
-	s.run(t, "kube", "image", "conclave-web:v2", web+"=/web")
-	w := &webSite{site: s.newSite(t, "exports")}
+	s.loadWeb(t)
+	w := &webSite{site: s.newSite(t, "exports"), patience: 10 * time.Second}
 	if _, err := exec.LookPath("prometheus"); err == nil {
 		w.targets = w.startPrometheus()
 	}
@@ -58,10 +53,7 @@ func (s *story) protectWorkloads(t *testing.T) {
 		{"StatefulSet crash", func(w *webSite) { w.repairStatefulSet("crash", "exited with code 3") }},
 		{"a Secret, a quota, a pause and a deletion", (*webSite).endTrials},
 	}
-	for _, mode := range []string{"crash", "unready", "late", "errors", "better"} {
-		scenes = append(scenes, webScene{"plain " + mode, func(w *webSite) { w.observePlain(mode) }})
-	}
-	w.playBeside(t, scenes)
+	w.playBeside(t, *exportScenes, scenes)
 }
 
 func (w *webSite) deployProtected(channel string) {
@@ -113,20 +105,8 @@ func (w *webSite) stopErrors() {
 	if w.targets == "" {
 		tier.Missing(w.t, "needs prometheus in the PATH (Debian: prometheus)")
 	}
-	var listing sync.WaitGroup
-	w.t.Cleanup(listing.Wait)
-	w.deployProtected(`checks: [{name: errors, query: 'sum by (pod) (rate(errors_total{pod=~"$readers"}[3m])) < bool 0.1'}]`)
-	listing.Go(func() {
-		for ; w.t.Context().Err() == nil; time.Sleep(time.Second) {
-			var list []byte
-			for _, pod := range w.pods(func(pod *corev1.Pod, live bool) bool { return live && pod.Status.PodIP != "" }) {
-				list = fmt.Appendf(list, "- {targets: ['%s:8080'], labels: {pod: %s}}\n", pod.Status.PodIP, pod.Name)
-			}
-			if file := filepath.Join(w.targets, "web.yml"); os.WriteFile(file+".new", list, 0o600) == nil {
-				_ = os.Rename(file+".new", file)
-			}
-		}
-	})
+	w.deployProtected(errorsCheck)
+	w.listTargets()
 	w.commit("web/mode: errors")(conclave.RolloutWithdrawn, "check errors failed 2 times in a row: the query returned 0")
 	w.expectStopped(0)
 	_, failed, failures := w.requests()
@@ -290,28 +270,4 @@ func (w *webSite) endTrials() {
 	if r := w.rollout(); r.State != conclave.RolloutRunning {
 		w.t.Errorf("the rollout is %s, because %s", r.State, r.Reason)
 	}
-}
-
-// observePlain measures what a change does without a rollout, for the manual's comparison.
-func (w *webSite) observePlain(mode string) {
-	w.deploy(8, w.edit(w.export("Deployment", "web", ""), ", channel: live", "", "rollout: {}, ", ""), webWorkload("Deployment", "web", 8, ""))
-	w.create(w.keys("web/mode: " + mode))
-	switch mode {
-	case "crash", "unready":
-		w.awaitExport("web", v1.ReasonSynced, "Deployment web is not fully available after its restart")
-		w.note("the pods' modes: %v", w.modes())
-		w.deletePods(4)
-		time.Sleep(15 * time.Second)
-		w.note("after four were deleted: %v", w.modes())
-	case "late":
-		time.Sleep(2 * time.Minute)
-		crashed := w.pods(func(pod *corev1.Pod, live bool) bool {
-			return live && len(pod.Status.ContainerStatuses) > 0 && pod.Status.ContainerStatuses[0].RestartCount > 0
-		})
-		w.note("after 2 minutes, %d pods have crashed", len(crashed))
-	default:
-		w.awaitModes(mode, 8)
-		w.note("all eight pods got it")
-	}
-	w.awaitField("configmap/web", ".data.MODE", mode)
 }

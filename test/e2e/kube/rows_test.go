@@ -80,6 +80,7 @@ var rows = slices.Concat(
 	configRows,
 	channelRows,
 	exportRows,
+	comparisonRows,
 	limitRows,
 	[]row{
 		{name: "uninstall the chart and keep the type", tier: tier.Long, needs: anOperator, tell: (*story).uninstallChart},

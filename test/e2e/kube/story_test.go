@@ -34,6 +34,8 @@ const (
 	// variableReleasedCharts names a folder with VERSION/conclave-VERSION.tgz for releases. The
 	// nodes then have their images, and conclave-shell:VERSION with their agent and a shell.
 	variableReleasedCharts = "CONCLAVE_RELEASED_CHARTS"
+	// variableReloader names Reloader's own manifest. The nodes then have its program as reloader:e2e.
+	variableReloader = "CONCLAVE_RELOADER_MANIFEST"
 	// variableKube is set by `kube exec` of test/kube. It means that the command
 	// kube is in the PATH and can cut nodes off.
 	variableKube = "CONCLAVE_KUBE_NAME"

@@ -27,6 +27,7 @@ var upgradeRows = []row{{
 	must: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No write fails.",
 }, {
 	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom040,
+	must: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.

@@ -3,11 +3,16 @@
 //	crash    exits at its start
 //	unready  never gets ready
 //	late     exits after 30 s
+//	latent   exits after 4 minutes
 //	errors   is ready, and answers 500
 //	outside  exits at its start, except in a trial pod
+//	login    answers 500 unless the server at DATABASE accepts PASSWORD
+//	probed   does the same, and then also fails its readiness probe
 //
-// It also exits if NEEDS names an empty variable. "web load" is its client instead: it sends ten
-// requests a second to the Service web for up to 30 minutes, and serves the counts of their results.
+// It also exits if NEEDS names an empty variable. With arguments, it has another role:
+//
+//	load TIMEOUT       sends ten requests a second to the Service web for 30 minutes, and serves the counts of their results
+//	database PASSWORD  accepts that password, until /rotate/NEW replaces it
 package main
 
 import (
@@ -26,10 +31,17 @@ import (
 )
 
 func main() {
-	if len(os.Args) > 1 {
-		go load()
-	} else {
+	switch {
+	case len(os.Args) == 1:
 		serve()
+	case os.Args[1] == "database":
+		serveDatabase(os.Args[2])
+	default:
+		timeout, err := time.ParseDuration(os.Args[2])
+		if err != nil {
+			log.Fatal(err)
+		}
+		go load(timeout)
 	}
 	log.Fatal(http.ListenAndServe(":8080", nil))
 }
@@ -43,6 +55,10 @@ func serve() {
 	if mode == "late" {
 		time.AfterFunc(30*time.Second, func() { os.Exit(4) })
 	}
+	if mode == "latent" {
+		time.AfterFunc(4*time.Minute, func() { os.Exit(4) })
+	}
+	usesDatabase := mode == "login" || mode == "probed"
 	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
 	go func() {
@@ -52,14 +68,14 @@ func serve() {
 	}()
 	var failed atomic.Int64
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
-		if mode == "errors" {
+		if mode == "errors" || usesDatabase && !canLogIn() {
 			failed.Add(1)
 			w.WriteHeader(http.StatusInternalServerError)
 		}
 		fmt.Fprint(w, mode, " ", host)
 	})
 	http.HandleFunc("/healthz", func(w http.ResponseWriter, _ *http.Request) {
-		if mode == "unready" {
+		if mode == "unready" || mode == "probed" && !canLogIn() {
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 	})
@@ -69,8 +85,33 @@ func serve() {
 	})
 }
 
+func canLogIn() bool {
+	client := http.Client{Timeout: 5 * time.Second}
+	reply, err := client.Get("http://" + os.Getenv("DATABASE") + ":8080/login/" + os.Getenv("PASSWORD"))
+	if err != nil {
+		return false
+	}
+	_ = reply.Body.Close()
+	return reply.StatusCode == http.StatusOK
+}
+
+func serveDatabase(first string) {
+	var password atomic.Value
+	password.Store(first)
+	http.HandleFunc("/login/{password}", func(w http.ResponseWriter, r *http.Request) {
+		if r.PathValue("password") != password.Load() {
+			w.WriteHeader(http.StatusForbidden)
+		}
+	})
+	http.HandleFunc("/rotate/{password}", func(w http.ResponseWriter, r *http.Request) {
+		password.Store(r.PathValue("password"))
+		fmt.Fprint(w, "rotated")
+	})
+}
+
 // load opens a connection for each request, so that the Service spreads them.
-func load() {
+// No request waits for another, or an outage would count as only a few failures.
+func load(timeout time.Duration) {
 	var mu sync.Mutex
 	counts := map[string]int{}
 	http.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) {
@@ -78,17 +119,25 @@ func load() {
 		defer mu.Unlock()
 		_ = json.NewEncoder(w).Encode(counts)
 	})
-	client := http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true}}
+	client := &http.Client{Timeout: timeout, Transport: &http.Transport{DisableKeepAlives: true}}
+	ticks := time.Tick(100 * time.Millisecond)
 	for range 18_000 {
-		time.Sleep(100 * time.Millisecond)
-		result := "no answer"
-		if reply, err := client.Get("http://" + os.Getenv("WEB_SERVICE_HOST") + ":8080/"); err == nil {
-			body, _ := io.ReadAll(reply.Body)
-			_ = reply.Body.Close()
-			result = fmt.Sprint(reply.StatusCode, " ", string(body))
-		}
-		mu.Lock()
-		counts[result]++
-		mu.Unlock()
+		<-ticks
+		go func() {
+			result := request(client)
+			mu.Lock()
+			defer mu.Unlock()
+			counts[result]++
+		}()
 	}
+}
+
+func request(client *http.Client) string {
+	reply, err := client.Get("http://" + os.Getenv("WEB_SERVICE_HOST") + ":8080/")
+	if err != nil {
+		return "no answer"
+	}
+	body, _ := io.ReadAll(reply.Body)
+	_ = reply.Body.Close()
+	return fmt.Sprint(reply.StatusCode, " ", string(body))
 }

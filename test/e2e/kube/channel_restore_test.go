@@ -49,8 +49,8 @@ spec:
 }
 
 // stagedExport is the sample export and its Deployment under the name exported, as a plain reader of the channel live.
-func (p *site) stagedExport() string {
-	return p.configSample("configexport.yaml", "{prefix: app/}", "{prefix: app/, channel: live}", "name: app", "name: exported", "- name: exported", "- name: app")
+func (p *site) stagedExport(tree string) string {
+	return p.sampleFrom(tree, "configexport.yaml", "{prefix: app/}", "{prefix: app/, channel: live}", "name: app", "name: exported", "- name: exported", "- name: app")
 }
 
 func (p *site) awaitStarts(want ...string) {
@@ -90,7 +90,7 @@ func (s *story) restoreWithoutStable(t *testing.T) {
 	p.connect()
 	p.put("/v1/access/"+p.namespace, `{"rules": [{"who": ["serviceaccount:`+p.namespace+`/reader"], "may": ["read"], "keys": ["app/"]}]}`)
 	p.awaitChannel(v1.ReasonSynced, "1")
-	p.create(p.stagedPods("staged", "e2e", 4), p.stagedExport())
+	p.create(p.stagedPods("staged", "e2e", 4), p.stagedExport("../../.."))
 	p.awaitStarts("v1", "v1", "v1", "v1")
 	p.awaitPods("exported", `true v1 {"size": 8}`)
 	p.backUpNow("at-v1")

@@ -91,7 +91,7 @@ func (s *story) upgradeDuringRollout(t *testing.T, from releases.Release) {
 	channel, _, _ := strings.Cut(u.sampleFrom(u.source, "configchannel.yaml", `"1", "10%", "50%"`, `"75%"`, "bake: 5m", "bake: 1h"), "\n  checks:")
 	u.applyAll(channel)
 	u.awaitChannel(v1.ReasonSynced, "2")
-	u.applyAll(u.stagedPods("old", from.Version, 2), u.stagedPods("new", "e2e", 2), u.stagedExport())
+	u.applyAll(u.stagedPods("old", from.Version, 2), u.stagedPods("new", "e2e", 2), u.stagedExport(u.source))
 	u.awaitStarts("welcome", "welcome", "welcome", "welcome")
 	u.awaitPods("exported", `true welcome {"size": 8}`)
 	u.awaitReaders(4)

@@ -109,7 +109,7 @@ BENCH ?=
 .PHONY: bench soak bench-quick bench-go bench-operator profile
 bin/bench: FORCE
 	cd test/bench && go build -o ../../$@ .
-bench: bin/node bin/conclave bin/bench $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 25 minutes); BENCH='--only=R1,W2' prints a part
+bench: bin/node bin/conclave bin/bench $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 40 minutes); BENCH='--only=R1,W2' prints a part
 	cd test/bench && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go test .
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
 		--conclave bin/conclave --write docs/understand/performance.md $(BENCH)

@@ -17,7 +17,7 @@ func settingsCommand(env *command.Env) *cobra.Command {
 	cmd := command.Group(&cobra.Command{
 		Use:   "settings",
 		Short: "Change settings of the store or of a namespace",
-		Long: `Manage the store's quota, history and feature level, and the quotas of namespaces.`,
+		Long:  `Manage the store's quota, history and feature level, and the quotas of namespaces.`,
 		Example: `  conclave settings get
   conclave settings set pay --quota 16MiB`,
 	}, settingsGetCommand(env), settingsSetCommand(env), settingsResetCommand(env))

@@ -60,7 +60,7 @@ func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 	case d.inStable && !d.otherKeysAreRollingOut():
 		return cmp.Or(d.heldByExport(), configsync.Because(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
 	case d.inCandidate && withdrawnForGood(&d.channel.Status):
-		return configsync.Because(v1.ReasonKeysWithdrawn, "%s", d.withdrawal())
+		return configsync.Because(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawal())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
 		return configsync.Because(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawal())
 	}

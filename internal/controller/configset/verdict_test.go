@@ -98,7 +98,7 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 		export.Status.Rollout = &v1.ExportRolloutStatus{Release: c.release, Failure: c.failure}
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: c.failure + "."}}
 		d := delivery{channel: channel, seen: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
-		for opening, nextRetry := range map[string]*metav1.Time{"": nil, "The verdict waits for the first retry. ": {}} {
+		for opening, nextRetry := range map[string]*metav1.Time{"The change was withdrawn. ": nil, "The verdict waits for the first retry. ": {}} {
 			channel.Status.Rollout.NextRetryTime = nextRetry
 			got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d).Message
 			if got != opening+c.want+"ConfigChannel live: It has no status yet." {

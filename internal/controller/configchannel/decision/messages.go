@@ -73,7 +73,8 @@ func (o *Observed) describeHold() Why {
 // describe returns the state of the keys that a rollout has settled.
 func (o *Observed) describe(record *v1.ChannelRollout) Why {
 	if record.Overrides {
-		return because(v1.ReasonOverridden, "Somebody started release %s, which differs from the keys. %s", record.Release, o.remedy())
+		return because(v1.ReasonOverridden, "Somebody started release %s, which differs from the keys. %s "+
+			"Change the keys, or roll them out with: conclave rollout start %s", record.Release, o.served(), o.Arguments())
 	}
 	switch stateOf(record) {
 	case store.RolloutCompleted:
@@ -111,13 +112,17 @@ func (o *Observed) describeTry(record *v1.ChannelRollout, r *store.Rollout) Why 
 		r.Release, cmp.Or(record.EarlierReason, "see conclave log"), why.Message, o.Arguments())
 }
 
-// remedy says what to do about keys that the readers don't get.
+// remedy says what to do about keys that were withdrawn or undone.
 func (o *Observed) remedy() string {
-	served := "Readers get release " + o.Channel.Stable + "."
+	return o.served() + " Revert or correct the change. If it was right, try it again with: conclave rollout start " + o.Arguments()
+}
+
+// served says what the readers get instead of the keys.
+func (o *Observed) served() string {
 	if o.Channel.Stable == "" {
-		served = "The channel has no release for its readers."
+		return "The channel has no release for its readers."
 	}
-	return served + " Change the keys, or roll them out with: conclave rollout start " + o.Arguments()
+	return "Readers get release " + o.Channel.Stable + "."
 }
 
 func (o *Observed) describeRunning(r *store.Rollout) Why {

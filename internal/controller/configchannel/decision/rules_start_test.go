@@ -114,7 +114,7 @@ func TestRulesOfSettledKeys(t *testing.T) {
 	checkRules(t, []rule{
 		{"keys that were withdrawn without a cause are never retried", given{level7, bWithdrawn},
 			want{ready: "Withdrawn", says: "Release b was withdrawn: its reason. The keys still hold its values. Readers get release a. " +
-				"Change the keys, or roll them out with: conclave rollout start pay live"}},
+				"Revert or correct the change. If it was right, try it again with: conclave rollout start pay live"}},
 		{"not when they are written again", given{bWithdrawn, writtenAgain}, want{ready: "Withdrawn"}},
 		{"not when the status is lost", given{bWithdrawn, noRecord}, want{ready: "Withdrawn", record: `b withdrawn, stable a, settles "b"`}},
 		{"not when the release is deleted", given{bWithdrawn, releaseDeleted, writtenAgain}, want{ready: "Withdrawn"}},

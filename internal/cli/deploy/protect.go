@@ -34,7 +34,7 @@ Here, -n is the application's Kubernetes namespace; the default is that of the m
 
 --check writes nothing. If the manifests need other resources or another patch than the folder
 was generated with, it prints the difference and exits with status 1.`,
-		Example: `  helm template web ./chart -n shop | conclave protect --raftcluster cfg --name web --out conclave/
+		Example: `  helm template web ./chart -n shop | conclave protect --raftcluster default/cfg --name web --out conclave/
   helm template web ./chart -n shop | conclave protect --check conclave/`,
 		RunE: command.RunE(env, runProtect, o, &o.file),
 	}
@@ -86,7 +86,7 @@ func runProtect(_ context.Context, env *command.Env, o *protectOptions) error {
 		for _, finding := range plan.Findings {
 			fmt.Fprintln(env.Stdout, finding)
 		}
-		_, err := fmt.Fprint(env.Stdout, nextSteps(plan, o.out))
+		_, err := fmt.Fprint(env.Stdout, nextSteps(plan, o.out, env.ProgramName()))
 		return err
 	})
 }
@@ -138,22 +138,25 @@ func namespaceFlag(namespace string) string {
 }
 
 const steps = `
+{cluster}
 To move in, while the application runs:
   kubectl apply -f {resources}
   kubectl wait --for=condition=Ready -f {resources} --timeout=3m
+If that times out, this shows why:
+  kubectl get -f {resources} -o wide
 Then add the patch, and keep it in every later deployment:
   Helm 3              helm upgrade ... --post-renderer {script}
   Helm 4              helm plugin install {folder} && helm upgrade ... --post-renderer conclave-{name}
   kustomize, Argo CD  list {folder} under components
   Flux's HelmRelease  copy {flux} into its spec
 The ConfigMaps change in place, so your deploy tool gets no verdict. After each change, run:
-  kubectl conclave wait configset/{name}{namespace} --timeout 30m
+  {program} wait configset/{name}{namespace} --timeout 30m
 To move out, deploy without the patch, wait for the new pods, and run:
   kubectl delete -f {resources} --wait=false
   kubectl delete configmap {copies}{namespace}
 `
 
-func nextSteps(plan *protect.Plan, dir string) string {
+func nextSteps(plan *protect.Plan, dir, program string) string {
 	path := func(file string) string {
 		joined := filepath.Join(dir, file)
 		if filepath.IsLocal(joined) {
@@ -168,6 +171,15 @@ func nextSteps(plan *protect.Plan, dir string) string {
 	return strings.NewReplacer(
 		"{resources}", path(protect.ResourcesFile), "{script}", path(protect.ScriptFile), "{flux}", path(protect.FluxFile),
 		"{folder}", path(""), "{name}", plan.Settings.Name, "{namespace}", namespaceFlag(plan.Namespace),
-		"{copies}", strings.Join(copies, " "),
+		"{copies}", strings.Join(copies, " "), "{program}", program, "{cluster}", clusterNote(plan),
 	).Replace(steps)
+}
+
+// clusterNote says what the resources expect of the RaftCluster, which the command can't check.
+func clusterNote(plan *protect.Plan) string {
+	cluster := plan.Settings.Cluster()
+	if cluster.Namespace == "" || cluster.Namespace == plan.Namespace {
+		return fmt.Sprintf("RaftCluster %[1]s must be in the application's namespace. If it isn't, pass --raftcluster NAMESPACE/%[1]s.", cluster.Name)
+	}
+	return fmt.Sprintf("RaftCluster %s must allow the application's namespace in spec.configFrom.namespaces.", plan.Settings.RaftCluster)
 }

@@ -54,7 +54,7 @@ limit unless you pass --timeout. If it ends early, the rollout continues.
 
 It runs kubectl, and needs get on the ConfigSet and on its ConfigMaps and Secrets. Here, -n
 is the ConfigSet's Kubernetes namespace.`,
-		Example: "  kubectl conclave wait configset/web -n shop --timeout 30m",
+		Example: "  conclave wait configset/web -n shop --timeout 30m",
 		RunE:    command.RunE(env, runWait, o, &o.object),
 	}
 }

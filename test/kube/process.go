@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"strconv"
 	"strings"
 	"syscall"
 
@@ -70,6 +71,9 @@ func (l launch) become() error {
 	if len(l.argv) == 0 {
 		return errors.New("no command")
 	}
+	if err := closeInheritedFilesOnExec(); err != nil {
+		return err
+	}
 	if err := joinGroup(l.group); err != nil {
 		return err
 	}
@@ -83,6 +87,25 @@ func (l launch) become() error {
 		}
 	}
 	return execute(l.argv)
+}
+
+// closeInheritedFilesOnExec lets the next program inherit only the three standard streams.
+// A daemon that kept a pipe of the tool's caller would make that pipe's reader wait forever.
+func closeInheritedFilesOnExec() error {
+	entries, err := os.ReadDir("/proc/self/fd")
+	if err != nil {
+		return err
+	}
+	for _, entry := range entries {
+		fd, err := strconv.Atoi(entry.Name())
+		if err != nil {
+			return err
+		}
+		if fd > syscall.Stderr {
+			syscall.CloseOnExec(fd)
+		}
+	}
+	return nil
 }
 
 // bindFolders gives the calling thread mounts of its own and puts folders at other paths in them. All

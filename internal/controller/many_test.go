@@ -112,7 +112,12 @@ func await(t *testing.T, within time.Duration, check func() string) time.Duratio
 // populate makes n RaftClusters, and all that isn't the operator's work.
 func (e *environment) populate(t *testing.T, namespace string, n int) {
 	t.Helper()
-	names := make(chan string)
+	// A worker that fails ends, so no send may wait for one.
+	names := make(chan string, n)
+	for i := range n {
+		names <- fmt.Sprintf("m-%d", i) // short, since fake member IDs are made of names
+	}
+	close(names)
 	var workers sync.WaitGroup
 	for range 8 {
 		workers.Go(func() {
@@ -121,10 +126,6 @@ func (e *environment) populate(t *testing.T, namespace string, n int) {
 			}
 		})
 	}
-	for i := range n {
-		names <- fmt.Sprintf("m-%d", i) // short, since fake member IDs are made of names
-	}
-	close(names)
 	workers.Wait()
 	if t.Failed() {
 		t.FailNow()
@@ -163,8 +164,8 @@ func (p *process) rested(t *testing.T, passes int) time.Duration {
 	})
 }
 
-// TestManyClustersCostAnOperatorLittle prints what it has measured; with -clusters
-// 1000 those are the figures of docs/contribute/testing.md.
+// TestManyClustersCostAnOperatorLittle prints what it has measured; in the release
+// tier those are the figures of docs/contribute/testing.md.
 func TestManyClustersCostAnOperatorLittle(t *testing.T) {
 	tier.Long(t)
 	e := ownAPIServer(t)

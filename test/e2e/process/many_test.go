@@ -46,19 +46,22 @@ func TestANodeOfManyKeysServesAndRestarts(t *testing.T) {
 	m.note("quiet: %s", m.traffic(func() { time.Sleep(3 * time.Second) }))
 	m.restart("its log alone")
 
+	// Writing and verifying a snapshot get a minute, as they do from the command line.
+	ops := m.node.admin()
+	ops.HTTPClient = &http.Client{Timeout: patience, Transport: observer.Transport}
 	var took time.Duration
 	m.note("while snapshots are written: %s", m.traffic(func() {
 		for began := time.Now(); time.Since(began) < 3*time.Second; {
 			m.write(0) // A snapshot is taken of what is new.
 			started := time.Now()
-			if _, err := m.node.admin().Snapshot(context.Background()); err != nil {
+			if _, err := ops.Snapshot(context.Background()); err != nil {
 				t.Error(err)
 				return
 			}
 			took = time.Since(started)
 		}
 	}))
-	verified, err := m.node.admin().Verify(context.Background())
+	verified, err := ops.Verify(context.Background())
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -42,17 +42,6 @@ const (
 
 type operatorInput struct{ API, User, Store string }
 
-func TestMain(m *testing.M) {
-	input := os.Getenv(operatorVariable)
-	if input == "" {
-		os.Exit(m.Run())
-	}
-	if err := runOperator(input); err != nil {
-		fmt.Fprintln(os.Stderr, "operator:", err)
-		os.Exit(1)
-	}
-}
-
 // runOperator serves all namespaces until its standard input ends.
 func runOperator(input string) error {
 	var in operatorInput

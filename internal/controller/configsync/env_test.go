@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"net"
 	"net/http"
 	"os"
@@ -20,7 +19,6 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
-	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
@@ -50,8 +48,6 @@ type kube struct {
 	env *envtest.Environment
 	api client.Client
 	bin string
-	// log is the file with the operators' debug log.
-	log string
 }
 
 // startKube installs only the CRD of RaftCluster.
@@ -59,13 +55,7 @@ func startKube(t testing.TB) *kube {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
 		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
 	}
-	log, err := os.Create(filepath.Join(t.TempDir(), "operator.log"))
-	must(t, err)
-	t.Cleanup(func() { _ = log.Close() })
-	klog.SetSlogLogger(slog.New(slog.NewMultiHandler(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelError}),
-		slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug}))))
-	ctrl.SetLogger(klog.Background())
-	k := &kube{bin: filepath.Dir(harness.Program(t, "node")), log: log.Name(), env: &envtest.Environment{
+	k := &kube{bin: filepath.Dir(harness.Program(t, "node")), env: &envtest.Environment{
 		CRDDirectoryPaths:        []string{root + "config/crd/conclave.dev_raftclusters.yaml"},
 		ControlPlaneStartTimeout: 2 * time.Minute, ControlPlaneStopTimeout: time.Minute,
 	}}

@@ -39,7 +39,7 @@ func (s *site) awaitSecret(name, want string) {
 
 // public returns the operator's log, and all in pay that is no Secret's data.
 func (s *site) public() string {
-	all, err := os.ReadFile(s.log)
+	all, err := os.ReadFile(operatorLog)
 	must(s.t, err)
 	for _, kind := range []string{"v1 ConfigMap", "v1 Secret", "v1 Event", "apps/v1 Deployment",
 		"conclave.dev/v1 ConfigSet", "conclave.dev/v1 ConfigExport", "conclave.dev/v1 ConfigChannel"} {

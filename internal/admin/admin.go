@@ -57,6 +57,13 @@ type Status struct {
 	// Ready repeats /readyz, with the reason when not.
 	Ready          bool   `json:"ready"`
 	NotReadyReason string `json:"notReadyReason,omitempty"`
+	// StalenessMillis is the time since the node last passed a read barrier. It is nil before the
+	// first barrier, and in the status of 0.5.0 and older.
+	StalenessMillis *int64 `json:"stalenessMillis,omitempty"`
+	// Stale is set while the staleness exceeds two maximum election timeouts, and at least 2 s.
+	Stale bool `json:"stale,omitempty"`
+	// StaleCause names the likely cause while Stale is set, such as "its disk is full".
+	StaleCause string `json:"staleCause,omitempty"`
 	// HoldsReaders is set while the node refuses readers because of --hold-readers.
 	HoldsReaders bool `json:"holdsReaders,omitempty"`
 	// Members is the membership that this node's log holds, MembershipIndex the

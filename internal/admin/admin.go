@@ -49,6 +49,13 @@ type Status struct {
 	// which nothing could be used. They are kept for people to look at, and may be
 	// removed.
 	LogsSetAside []string `json:"logsSetAside,omitempty"`
+	// Forked is set while the node's committed log contradicts the leader's, as after a restore of
+	// volume snapshots from different moments. The node serves nothing, and repairs itself from the
+	// leader's snapshot. It must not be replaced: it holds the only copy of some writes.
+	Forked bool `json:"forked,omitempty"`
+	// ForkBackups lists the paths of the backup files in which the node saved a forked state, oldest
+	// first. They stay listed after the repair, until they are removed.
+	ForkBackups []string `json:"forkBackups,omitempty"`
 	// Encryption is nil on a node without a key file.
 	Encryption *Encryption `json:"encryption,omitempty"`
 	// ElectionTimeoutMaxMillis is the longest election timeout that the node runs

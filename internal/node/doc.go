@@ -18,6 +18,7 @@
 //	rollouts.go           moves the channels while this member leads
 //	memory.go             the memory budget, with limits.go, raftmemory.go and hugepages_*.go
 //	readiness.go          decides /readyz; removal.go detects this member's removal
+//	staleness.go          connects the staleness monitor; forwarding.go connects forwarded reads
 //	serve.go              builds the handlers of the client and operations ports
 //	operations.go         status and health, with hashes.go
 //	steward.go            membership changes, snapshots and verification

@@ -83,6 +83,8 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	liveSample.Emit(ch, float64(view.LiveBytes))
 	m.node.memory.collect(ch, view, m.node.store.MemoryRefusals())
 	m.node.ports.Collect(ch)
+	m.node.collectStaleness(ch)
+	collectForwarding(ch, m.node.forwarder.Counts())
 	m.node.encryption.collect(ch)
 	m.node.floor.collect(ch, view.Access())
 	collectRollouts(ch, view, time.Now())

@@ -15,7 +15,9 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/forward"
 	"github.com/conclave-dev/conclave/internal/node/peers"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
@@ -54,6 +56,8 @@ type node struct {
 	rollouts   *rollouts
 	memory     *memoryBudget
 	metrics    *metrics
+	staleness  *staleness.Monitor
+	forwarder  *forward.Client
 
 	// ready decides whether clients should be sent here.
 	ready readiness
@@ -124,7 +128,10 @@ func (n *node) prepare() (err error) {
 	n.replicator = &replicator{self: &n.self}
 	n.memory = &memoryBudget{options: o, state: n.state, ports: n.ports}
 	n.network = &peers.Network{Self: &n.self, Replica: &n.replicator.replica, DataDir: o.DataDir, MemoryLimit: o.MemoryLimit, Logger: o.Logger}
-	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network}
+	n.network.Health = n.health
+	n.staleness = staleness.NewMonitor(monitoredMember{n}, staleness.Threshold(o.ElectionTimeoutMax), o.Logger)
+	n.forwarder = n.newForwarder()
+	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.staleness}
 	n.purges = &purges{state: n.state, logger: o.Logger, surveyor: n.surveyor, turn: make(chan struct{}, 1)}
 	n.surveyor.purges = n.purges
 	n.leader = newLeaderCalls(n.replicator, n.network)
@@ -155,6 +162,7 @@ func (n *node) run(ctx context.Context) error {
 		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
 		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),
 		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.surveyor.answer, Exchange: n.leader.answer,
+		Forward: n.newForwardHandler(),
 	}
 	n.ports.SecurePeers(&options)
 	if err := n.network.Listen(ctx, options); err != nil {

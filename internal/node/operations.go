@@ -30,6 +30,7 @@ func (o operations) Status() admin.Status {
 		ElectionTimeoutMaxMillis: n.options.ElectionTimeoutMax.Milliseconds(),
 	}
 	s.Ready, s.NotReadyReason = o.Ready()
+	n.describeStaleness(&s)
 	s.Capacity, s.Store, s.Access = n.memory.status(), n.settings.status(), n.floor.status()
 	s.HoldsReaders = n.readersHeld() != nil
 	s.LogsSetAside, s.Encryption = n.log.SetAside(), n.encryption.report.Load()

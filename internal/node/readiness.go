@@ -47,7 +47,7 @@ const (
 // awaited returns what keeps a running member from being ready, or "".
 func (n *node) awaited() string {
 	if n.ready.inTouch.Load() {
-		return ""
+		return n.stalenessReason()
 	}
 	if err := n.network.CheckNoCopy(); err != nil {
 		return err.Error()
@@ -131,26 +131,4 @@ func outOfTouch(self raft.MemberID, m *raft.Membership, answers map[raft.MemberI
 		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire", strings.Join(unknown, ", "), dnsPatience)
 	}
 	return ""
-}
-
-// freshInterval is how often a node makes sure that it holds what the others do.
-const freshInterval = time.Second
-
-// keepFresh passes a read barrier now and then, so that what local reads say of
-// their age is the age of what they read, not the time since anybody asked for a
-// linear read. It ends with ctx.
-func (n *node) keepFresh(ctx context.Context) {
-	beat := time.NewTicker(freshInterval)
-	defer beat.Stop()
-	for {
-		select {
-		case <-beat.C:
-			attempt, cancel := context.WithTimeout(ctx, freshInterval)
-			// Without a leader the age grows, and that is what it should do.
-			_ = n.store.Refresh(attempt)
-			cancel()
-		case <-ctx.Done():
-			return
-		}
-	}
 }

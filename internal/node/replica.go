@@ -61,7 +61,7 @@ func (n *node) runReplica(ctx context.Context) error {
 			_ = n.settings.awaitSetup(ctx) // A new cluster's first clients read its final settings.
 		}
 		n.becomeReady(ctx, running)
-		n.keepFresh(ctx)
+		n.staleness.Run(ctx)
 		return nil
 	})
 	g.Go(func() error { n.network.CheckAddress(ctx, running); return nil })

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/node/peers"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -42,12 +43,15 @@ type report struct {
 	memoryUsedBytes, volumeUsedBytes int64
 	purgedRevision                   uint64
 	purgeDetail                      string
+	staleCause                       string
+	stalenessMillis                  uint64
 }
 
 func reportOf(b *wire.Bootstrap) report {
 	return report{
 		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, legacy: b.MaxFeatureLevel == 0,
 		version: b.Version, appliedIndex: b.AppliedIndex, purgedRevision: b.PurgedRevision, purgeDetail: b.PurgeDetail,
+		staleCause: b.StaleCause, stalenessMillis: b.StalenessMillis,
 		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)), volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
 		limits: sizing.Limits{
 			MemoryBytes: int64(min(b.MemoryBytes, math.MaxInt64)), VolumeBytes: int64(min(b.VolumeBytes, math.MaxInt64)),
@@ -65,6 +69,7 @@ type surveyor struct {
 	replicator *replicator
 	network    *peers.Network
 	purges     *purges
+	staleness  *staleness.Monitor
 	// bootstrap is set before the transport starts.
 	bootstrap *bootstrap
 	reports   reports
@@ -171,6 +176,9 @@ func (s *surveyor) describeUsage(b *wire.Bootstrap) {
 	if running := s.replicator.replica.Load(); running != nil {
 		b.AppliedIndex = uint64(running.Applied())
 		b.PurgedRevision, b.PurgeDetail = s.purges.report()
+		status := s.staleness.Status()
+		b.StaleCause = status.Cause
+		b.StalenessMillis = uint64(status.Age.Milliseconds())
 	}
 }
 
@@ -190,6 +198,9 @@ func (s *surveyor) describeMembers(members []httpapi.ClusterMember) {
 		m.Reachable, m.Version, m.AppliedIndex = reachable, r.version, r.appliedIndex
 		m.MemoryBytes, m.MemoryLimitBytes = r.memoryUsedBytes, r.limits.MemoryBytes
 		m.DiskBytes, m.DiskLimitBytes = r.volumeUsedBytes, r.limits.VolumeBytes
+		m.Stale = r.staleCause != ""
+		m.StaleCause = r.staleCause
+		m.StalenessMillis = r.stalenessMillis
 	}
 }
 

@@ -58,6 +58,16 @@ type ReadOptions struct {
 	// ReleaseNamespace is the namespace of Release and At. Only Store.View needs it. Without
 	// it, every namespace must be readable at At.
 	ReleaseNamespace string
+	// Hedge is optional. It applies only to a linear read that shares its barrier; see Timeout.
+	Hedge Hedge
+}
+
+// Hedge lets a server look for another answer while a read barrier is slow. A read whose barrier
+// passes within 10 ms never calls it, and so needs no timer.
+type Hedge interface {
+	// Await returns nil after barrierDone is closed. It may return an error at any time, and must do
+	// so when ctx ends. The read then fails with that error.
+	Await(ctx context.Context, barrierDone <-chan struct{}) error
 }
 
 // limit gives a read no more time than its Timeout.

@@ -148,7 +148,7 @@ func (s *Store) newest(ctx context.Context, o ReadOptions) (*View, Standing, err
 	}
 	switch o.Level {
 	case Linear:
-		err = s.joinBarrier(ctx, o.Timeout)
+		err = s.joinBarrier(ctx, o.Timeout, o.Hedge)
 	case Session:
 		err = s.awaitRevision(ctx, o.MinRevision)
 		if err == nil {
@@ -201,12 +201,12 @@ func (s *Store) Refresh(ctx context.Context) error { return s.barrier(ctx) }
 
 // joinBarrier passes a read barrier, together with others that have the same timeout. A
 // timer for each would cost as much as the rest.
-func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration) error {
+func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration, hedge Hedge) error {
 	if timeout == 0 {
 		return s.barrier(ctx)
 	}
 	if p := s.linearReads.join(timeout); p != nil {
-		return lateRead(p.await(ctx))
+		return lateRead(p.await(ctx, hedge))
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

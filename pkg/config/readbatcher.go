@@ -43,12 +43,17 @@ type readBatch struct {
 
 // await waits for the barrier or the end of ctx. It first waits on one channel, which
 // is cheaper than a select and usually enough.
-func (b *readBatch) await(ctx context.Context) error {
+func (b *readBatch) await(ctx context.Context, hedge Hedge) error {
 	<-b.soon
 	select {
 	case <-b.over:
 		return b.err
 	default:
+	}
+	if hedge != nil {
+		if err := hedge.Await(ctx, b.over); err != nil {
+			return err
+		}
 	}
 	select {
 	case <-b.over:

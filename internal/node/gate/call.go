@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // Request describes a client's request to Begin.
@@ -46,6 +47,8 @@ type Call struct {
 	caughtUp     bool
 	// writing is set once WriteTimeout applies in place of ReadTimeout.
 	writing bool
+	// hedge is nil unless the call's linearizable reads have an alternative to a slow barrier.
+	hedge config.Hedge
 
 	decision, recorded decision
 	requestID          string

@@ -27,6 +27,7 @@
 //	sensitive.go sensitive prefixes in headers and errors
 //	audit.go     decision counts, request IDs and audit lines
 //	read.go      View, Get, List and Render
+//	forward.go   what a call needs when a peer serves its read
 //	readers.go   Report and Readers
 //	write.go     Put, Delete, Txn and the other writes
 //	inspect.go   the findings of a dry run

@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -54,6 +55,10 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 	view, standing, err := c.View(ctx, o.Fresh)
 	if err == nil && o.Resumes && o.From > view.Revision {
 		// Either this member lags, or the cursor belongs to another store.
+		if c.gate.options.Staleness.Phase() == staleness.Stale {
+			return nil, nil, standing, problem.TooStale.Because(
+				"this member is stale, and lacks revision %d; resume at another member", o.From)
+		}
 		view, standing, err = c.View(ctx, config.ReadOptions{})
 	}
 	if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/audit"
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -22,7 +23,7 @@ import (
 type Store interface{ LeaderKnown() bool }
 
 // Options configure a Gate. httpapi.Options describes the fields and sets their defaults.
-// Identity, Audit, InitialAccessMode, Hold, Readers and PutSettings are optional.
+// Identity, Audit, InitialAccessMode, Hold, Readers, Staleness and PutSettings are optional.
 type Options struct {
 	Store             Store
 	Identity          *identity.Authenticator
@@ -31,6 +32,7 @@ type Options struct {
 	Hold              func() error
 	Readers           Readers
 	Rollouts          Rollouts
+	Staleness         *staleness.Signal
 	// PutSettings replaces the store's method of that name.
 	PutSettings func(context.Context, config.PutSettings) (config.Result, error)
 
@@ -70,6 +72,9 @@ func New(o Options) (*Gate, error) {
 	}
 	if o.PutSettings == nil {
 		o.PutSettings = store.PutSettings
+	}
+	if o.Staleness == nil {
+		o.Staleness = staleness.NewSignal()
 	}
 	parsers := semaphore.NewWeighted(int64(o.MaxDocuments))
 	renders := rendercache.New(store.Workspace(), parsers, o.MaxRenderedBytes)

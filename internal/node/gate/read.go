@@ -11,11 +11,22 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// listGrace lets a listing's barrier time out before the whole listing does, because the barrier's
+// error names the cause.
+const listGrace = 250 * time.Millisecond
+
+// withLimits adds the call's timeout and hedge to a read's options.
+func (c *Call) withLimits(o config.ReadOptions) config.ReadOptions {
+	o.Timeout = c.gate.options.ReadTimeout
+	o.Hedge = c.hedge
+	return o
+}
+
 // View returns a view that is as fresh as asked, if its own rules admit the call.
 // The caller may use only the keys that the needs cover.
 func (c *Call) View(ctx context.Context, fresh config.ReadOptions) (*config.View, config.Standing, error) {
 	if !c.writing {
-		fresh.Timeout = c.gate.options.ReadTimeout
+		fresh = c.withLimits(fresh)
 	}
 	view, standing, err := c.gate.store.View(ctx, fresh)
 	if err != nil {
@@ -29,8 +40,7 @@ func (c *Call) View(ctx context.Context, fresh config.ReadOptions) (*config.View
 
 // Get returns a key's entry, or nil if the key is absent.
 func (c *Call) Get(ctx context.Context, namespace, key string, fresh config.ReadOptions) (*config.Entry, config.Standing, error) {
-	fresh.Timeout = c.gate.options.ReadTimeout
-	entry, standing, err := c.gate.store.Get(ctx, namespace, key, fresh)
+	entry, standing, err := c.gate.store.Get(ctx, namespace, key, c.withLimits(fresh))
 	if err := c.confirm(err); err != nil {
 		return nil, standing, err
 	}
@@ -39,7 +49,8 @@ func (c *Call) Get(ctx context.Context, namespace, key string, fresh config.Read
 
 // List returns a page of keys. Unless search is empty, the page has only its matches.
 func (c *Call) List(ctx context.Context, namespace, search string, list config.ListOptions, fresh config.ReadOptions) (page config.Page, standing config.Standing, err error) {
-	ctx, cancel := context.WithTimeout(ctx, c.gate.options.ReadTimeout)
+	fresh = c.withLimits(fresh)
+	ctx, cancel := context.WithTimeout(ctx, fresh.Timeout+listGrace)
 	defer cancel()
 	if search == "" {
 		page, standing, err = c.gate.store.List(ctx, namespace, list, fresh)

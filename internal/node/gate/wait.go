@@ -5,7 +5,17 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+const (
+	// minWait is the least time that a wait lasts if staleness ends it. It keeps clients from polling
+	// in a tight loop.
+	minWait = time.Second
+	// staleWakeSpread is the time over which a stale member ends its waits.
+	staleWakeSpread = time.Second
 )
 
 // WaitOptions say what a read waits for.
@@ -24,7 +34,8 @@ type WaitOptions struct {
 // After a change, Look reads the local state, even for a linear read. That is correct: the
 // first read passed a barrier, so every later local state was current at some moment of the
 // request. A bounded read promises an age, so it keeps its options. The read after a timeout
-// uses Fresh again, so a member that was cut off doesn't answer "unchanged".
+// uses Fresh again, so a member that was cut off doesn't answer "unchanged". A stale member
+// brings that timeout forward.
 type Wait struct {
 	call    *Call
 	place   *config.Place
@@ -33,8 +44,9 @@ type Wait struct {
 	watch   *config.Watch
 	timeout *time.Timer
 	// draining is nil once it has shortened the wait.
-	draining <-chan struct{}
-	over     bool
+	draining  <-chan struct{}
+	over      bool
+	startedAt time.Time
 }
 
 // Wait starts a wait. Its time is also up when another namespace needs its config.Place.
@@ -44,7 +56,8 @@ func (c *Call) Wait(o WaitOptions) (*Wait, error) {
 		return nil, err
 	}
 	c.request.Credentials.Trim()
-	return &Wait{call: c, place: place, options: o, timeout: time.NewTimer(o.Longest - rand.N(o.Longest/10+1)), draining: c.gate.draining}, nil
+	timeout := time.NewTimer(o.Longest - rand.N(o.Longest/10+1))
+	return &Wait{call: c, place: place, options: o, timeout: timeout, draining: c.gate.draining, startedAt: time.Now()}, nil
 }
 
 // Look calls read, which must use the call with the options that it gets. The wait is done
@@ -72,7 +85,12 @@ func (w *Wait) Sleep(ctx context.Context) {
 	w.call.gate.Leave()
 	defer w.call.gate.Rejoin()
 	for {
+		phase, phaseChanged := w.call.gate.options.Staleness.Watch()
 		select {
+		case <-phaseChanged:
+			continue
+		case <-w.staleTimeout(phase):
+			w.over = true
 		case <-w.watch.Changed(): // A change of the rules fires it too.
 		case <-w.call.TrustChanged():
 		case <-w.call.Expiry():
@@ -89,6 +107,29 @@ func (w *Wait) Sleep(ctx context.Context) {
 		}
 		return
 	}
+}
+
+// staleTimeout returns a channel that fires when the member's staleness ends the wait, or nil.
+// A local or session wait promises no freshness, so staleness never ends it.
+func (w *Wait) staleTimeout(phase staleness.Phase) <-chan time.Time {
+	level := w.options.Fresh.Level
+	if phase != staleness.Stale || level == config.Local || level == config.Session {
+		return nil
+	}
+	return time.After(w.untilMinimum() + rand.N(staleWakeSpread))
+}
+
+// untilMinimum returns the time left until the wait has lasted minWait, or Longest if that is less.
+func (w *Wait) untilMinimum() time.Duration {
+	return max(min(minWait, w.options.Longest)-time.Since(w.startedAt), 0)
+}
+
+// SleepMinimum returns when the wait has lasted a second. Call it before relaying a peer's "unchanged",
+// because the peer doesn't wait.
+func (w *Wait) SleepMinimum(ctx context.Context) {
+	w.call.gate.Leave()
+	defer w.call.gate.Rejoin()
+	bounded.Sleep(ctx, w.untilMinimum())
 }
 
 // Close releases the wait's place. Call it exactly once.

@@ -61,7 +61,7 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
-	wait, err := readWait(r, to.query, to.query.Has("wait"))
+	wait, err := readWait(r, to, to.query.Has("wait"))
 	if err != nil {
 		return err
 	}
@@ -78,7 +78,7 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 			scopes = append(scopes, config.WatchChannels(o.Namespace))
 		}
 	}
-	return h.poll(w, r, to.call, gate.WaitOptions{Scopes: scopes, Longest: wait.longest, Fresh: fresh}, read)
+	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: wait.longest, Fresh: fresh}, read)
 }
 
 func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (found bool, err error) {

@@ -48,6 +48,10 @@ type ClusterMember struct {
 	MemoryLimitBytes int64  `json:"memoryLimitBytes,omitempty"`
 	DiskBytes        int64  `json:"diskBytes,omitempty"`
 	DiskLimitBytes   int64  `json:"diskLimitBytes,omitempty"`
+	// StalenessMillis and StaleCause are set only together with Stale.
+	Stale           bool   `json:"stale,omitempty"`
+	StalenessMillis uint64 `json:"stalenessMillis,omitempty"`
+	StaleCause      string `json:"staleCause,omitempty"`
 }
 
 // getCluster serves /v1/cluster.

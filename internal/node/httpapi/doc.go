@@ -30,6 +30,9 @@
 //	gzip.go, stream.go      compressed and streamed listings
 //	errors.go, remedies.go  error replies
 //	watch.go, events.go     watches and their events
+//	watch_stale.go          how a stale or starting member ends a watch
+//	hedge.go, forwarded.go  a slow read's race with a peer; the peer's side
+//	stale_if_error.go       the Cache-Control header
 //	encodings.go            the cache of encoded events
 //	parked.go               polls and watches that wait outside the server
 //

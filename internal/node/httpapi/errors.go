@@ -12,6 +12,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -104,7 +105,8 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if k.Status == http.StatusServiceUnavailable || k.Status == http.StatusTooManyRequests {
 		header.Set("Retry-After", strconv.Itoa(retryAfterSeconds()))
 	}
-	if k.Elsewhere {
+	timedOutWhileStale := k.Status == http.StatusGatewayTimeout && h.Staleness.Phase() != staleness.Current
+	if k.Elsewhere || timedOutWhileStale {
 		// Behind a Service or a balancer the next attempt would come back here otherwise.
 		header["Connection"] = closeConnection
 	}

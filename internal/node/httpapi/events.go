@@ -260,12 +260,16 @@ func (e *eventWriter) endChanges() {
 
 // progress is the event "sync" or "bookmark": everything up to a revision was
 // sent, and the client can resume from there.
-func (e *eventWriter) progress(event string, revision uint64) {
+func (e *eventWriter) progress(event string, revision uint64, staleness time.Duration) {
 	number := strconv.FormatUint(revision, 10)
+	extra := ""
+	if staleness != config.NeverFresh {
+		extra = `,"stalenessMillis":` + stalenessMillis(staleness)
+	}
 	if e.lines {
-		e.text(`{"event":"`, event, `","revision":`, number, "}\n")
+		e.text(`{"event":"`, event, `","revision":`, number, extra, "}\n")
 	} else {
-		e.text("id: ", number, "\nevent: ", event, "\ndata: {\"revision\":", number, "}\n\n")
+		e.text("id: ", number, "\nevent: ", event, "\ndata: {\"revision\":", number, extra, "}\n\n")
 	}
 }
 

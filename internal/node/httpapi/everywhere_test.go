@@ -4,7 +4,9 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/node/forward"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -185,6 +187,13 @@ func writeFaults() (list []documented) {
 	refuse(config.ErrMemoryFull, 507, "memory_full")
 	return append(list, documented{
 		name: "of a parked member", status: 503, code: "parked", outcome: "rejected", retry: true, fault: park,
+	}, documented{
+		name: "of a stale member", status: 503, code: "too_stale", outcome: "rejected", retry: true,
+		options: func(_ *config.StoreOptions, o *httpapi.Options) {
+			o.Forwarder = &forward.Client{Monitor: new(onePeer)}
+			o.Staleness = staleness.NewSignal()
+			o.Staleness.Set(staleness.Stale)
+		},
 	}, documented{
 		name: "whose answer is lost", status: 504, code: "outcome_unknown", outcome: "unknown",
 		fault: func(f *fakeReplicator) { f.loss = config.ErrOutcomeUnknown },

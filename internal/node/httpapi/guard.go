@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -9,9 +10,13 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
+
+var errStaleWrite = problem.TooStale.Because(
+	"this member is stale, and didn't propose the write; retry on a new connection, or at another member")
 
 // guard serves a request as a call of the gate, under its row's needs.
 func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to target) error {
@@ -37,14 +42,28 @@ func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to t
 		request.Method = gate.ActionPurge
 	}
 	to.call = h.gate.Begin(r.Context(), request)
-	err := row.needs.admit(r.Context(), to)
-	if err == nil {
-		err = h.serveRow(row, w, r, to)
+	isWrite := request.Changes && row.path != "/v1/batch" && row.path != "/v1/can-i"
+	var err error
+	switch {
+	case row.hedged && isLinearizable(to.query):
+		err = h.serveHedged(row, w, r, to)
+	case isWrite && h.isBehindPeer():
+		// The write might commit, but this member wouldn't learn that in time.
+		err = cmp.Or(h.gate.Ready(r.Context()), errStaleWrite)
+	default:
+		err = h.admitAndServe(row, w, r, to)
 	}
 	if errors.Is(err, errParked) {
 		return err
 	}
 	return to.call.End(err)
+}
+
+func (h *Handler) admitAndServe(row *route, w http.ResponseWriter, r *http.Request, to target) error {
+	if err := row.needs.admit(r.Context(), to); err != nil {
+		return err
+	}
+	return h.serveRow(row, w, r, to)
 }
 
 func (h *Handler) serveRow(row *route, w http.ResponseWriter, r *http.Request, to target) error {

@@ -11,6 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -94,12 +95,23 @@ func (h *Handler) isDraining() bool {
 	}
 }
 
+// closesConnections reports whether each response must close its connection. Behind a Service, only
+// a new connection can reach another member.
+func (h *Handler) closesConnections() bool {
+	return h.isDraining() || h.Staleness.Phase() == staleness.Stale
+}
+
+// isBehindPeer reports whether this member is stale while a peer is current.
+func (h *Handler) isBehindPeer() bool {
+	return h.Staleness.Phase() == staleness.Stale && h.Forwarder != nil && h.Forwarder.HasCurrentPeer()
+}
+
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	setAlways(w.Header())
 	// net/http passes over a length beside chunks. What comes after such a request may
 	// be a part of it for whoever passed it on (RFC 9112, section 6.1).
-	if r.ProtoMajor == 1 && (h.isDraining() || len(r.TransferEncoding) > 0) {
+	if r.ProtoMajor == 1 && (h.closesConnections() || len(r.TransferEncoding) > 0) {
 		w.Header()["Connection"] = closeConnection
 	}
 	if err := h.serve(w, r); err != nil && !errors.Is(err, errParked) {
@@ -122,5 +134,13 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if h.serveConsole(w, r) {
 		return nil
 	}
-	return h.route(w, r)
+	row, to, err := findRoute(r)
+	if err != nil {
+		return err
+	}
+	err = h.guard(row, w, r, to)
+	if err != nil && row.path == watchPath {
+		return h.refuseWatch(w, r, to, err)
+	}
+	return err
 }

@@ -37,7 +37,7 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 	}
 	if read.wait.longest > 0 {
 		scopes := []config.Scope{config.WatchKey(to.namespace, to.name)}
-		return h.poll(w, r, to.call, gate.WaitOptions{Scopes: scopes, Longest: read.wait.longest, Fresh: read.fresh}, read)
+		return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: read.wait.longest, Fresh: read.fresh}, read)
 	}
 	if read.entry, read.standing, err = to.call.Get(r.Context(), to.namespace, to.name, read.fresh); err != nil {
 		return err
@@ -67,7 +67,7 @@ func readKeyRead(r *http.Request, to target) (*keyRead, error) {
 	if fixed, err := readAsOf(to, &read.fresh); fixed || err != nil {
 		return read, err
 	}
-	read.wait, err = readWait(r, to.query, read.known != nil)
+	read.wait, err = readWait(r, to, read.known != nil)
 	return read, err
 }
 

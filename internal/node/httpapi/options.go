@@ -12,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/audit"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -40,6 +41,10 @@ type Options struct {
 	Readers gate.Readers
 	// Rollouts takes the passes of checks, and reports progress. By default passes are dropped.
 	Rollouts gate.Rollouts
+	// Staleness says whether this member is stale. By default it never is.
+	Staleness *staleness.Signal
+	// Forwarder sends slow linearizable reads to peers. By default no read is forwarded.
+	Forwarder Forwarder
 	// Disks asks every member whether its disk is rewritten for the purge of a revision. By
 	// default no member is known.
 	Disks func(ctx context.Context, revision uint64) ([]PurgedDisk, error)
@@ -148,6 +153,9 @@ func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
 	}
+	if o.Staleness == nil {
+		o.Staleness = staleness.NewSignal()
+	}
 	for _, d := range []struct {
 		value    *time.Duration
 		standard time.Duration
@@ -188,7 +196,7 @@ func (o Options) withDefaults() Options {
 func (o *Options) forGate() gate.Options {
 	g := gate.Options{
 		Store: o.Store, Identity: o.Identity, Audit: o.Audit, InitialAccessMode: o.InitialAccessMode, Hold: o.Hold, Readers: o.Readers,
-		Rollouts:    o.Rollouts,
+		Rollouts: o.Rollouts, Staleness: o.Staleness,
 		ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout,
 		MaxRequests: o.MaxRequests, MaxStreams: o.MaxStreams, MaxDocuments: o.MaxDocuments,
 		MaxBodyBytes: o.MaxBodyBytes, MaxReplyBytes: o.MaxReplyBytes, MaxRenderedBytes: o.MaxRenderedBytes,

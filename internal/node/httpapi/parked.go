@@ -56,12 +56,15 @@ type poller interface {
 }
 
 // poll serves a read when its result is new to the client, or when the wait is over.
-func (h *Handler) poll(w http.ResponseWriter, r *http.Request, call *gate.Call, o gate.WaitOptions, read poller) error {
-	wait, err := call.Wait(o)
+func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate.WaitOptions, read poller) error {
+	wait, err := to.call.Wait(o)
 	if err != nil {
 		return err
 	}
-	p := &longPoll{call: call, wait: wait, read: read, method: r.Method, path: r.URL.Path}
+	p := &longPoll{call: to.call, hedge: to.hedge, wait: wait, read: read, method: r.Method, path: r.URL.Path}
+	if p.hedge != nil {
+		p.hedge.detach()
+	}
 	h.allowWait(w, o.Longest)
 	defer func() {
 		if wait != nil {
@@ -83,6 +86,7 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, call *gate.Call, 
 			return errParked
 		}
 		if err != nil {
+			p.delayUnchanged(r.Context(), err)
 			return err
 		} else if done {
 			wait.Close()
@@ -100,10 +104,23 @@ type longPoll struct {
 	wait         *gate.Wait
 	read         poller
 	method, path string
+	// hedge is nil unless the read is linearizable.
+	hedge *hedge
 }
 
 func (p *longPoll) look(ctx context.Context) (done bool, err error) {
-	return p.wait.Look(func(fresh config.ReadOptions) (bool, error) { return p.read.look(ctx, p.call, fresh) })
+	done, err = p.wait.Look(func(fresh config.ReadOptions) (bool, error) { return p.read.look(ctx, p.call, fresh) })
+	if p.hedge != nil {
+		p.hedge.reported = true
+	}
+	return done, err
+}
+
+// delayUnchanged delays a peer's 304, so that the client doesn't poll in a tight loop. err is the read's error.
+func (p *longPoll) delayUnchanged(ctx context.Context, err error) {
+	if errors.Is(err, gate.ErrForwarded) && p.hedge.response.Status == http.StatusNotModified {
+		p.wait.SleepMinimum(ctx)
+	}
 }
 
 // sleep needs a goroutine of its own, because a goroutine keeps the stack that a read has grown.
@@ -134,13 +151,16 @@ func (p *longPoll) proceed(look func(context.Context) (done bool, err error)) {
 	if again {
 		return
 	}
+	p.delayUnchanged(p.Context(), err)
 	closeWait()
 	_ = p.SetWriteDeadline(time.Now().Add(replyGrace))
-	if p.handler.isDraining() {
+	if p.handler.closesConnections() {
 		p.Header()["Connection"] = closeConnection
 	}
 	if err == nil {
 		err = p.read.reply(p.Parked)
+	} else if errors.Is(err, gate.ErrForwarded) {
+		err = p.hedge.relay(p.Parked)
 	}
 	if err = p.call.End(err); err != nil {
 		p.handler.refuse(p.Parked, &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}, err)

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"net/http"
-	"net/url"
 	"strconv"
 	"strings"
 	"time"
@@ -28,7 +27,11 @@ type wait struct {
 // readWait reads the parameter wait, which is an order, and the header Prefer,
 // which is a wish. conditional tells whether the client said what it knows;
 // without that there is nothing to wait for.
-func readWait(r *http.Request, query url.Values, conditional bool) (wait, error) {
+func readWait(r *http.Request, to target, conditional bool) (wait, error) {
+	if to.forwarded != nil {
+		return wait{}, nil // A forwarded read must free its connection at once.
+	}
+	query := to.query
 	if query.Has("wait") {
 		longest, err := time.ParseDuration(query.Get("wait"))
 		switch {

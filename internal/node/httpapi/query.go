@@ -102,11 +102,16 @@ func readAsOf(to target, o *config.ReadOptions) (fixed bool, err error) {
 // readParameters are the query parameters that readOptions understands.
 var readParameters = []string{"consistency", "min-revision", "max-staleness"}
 
+// isLinearizable reports whether a read asks for the default consistency.
+func isLinearizable(query url.Values) bool {
+	return !query.Has("consistency") || query.Get("consistency") == "linear"
+}
+
 // readOptions reads how fresh an answer must be.
 func readOptions(query url.Values) (config.ReadOptions, error) {
 	var o config.ReadOptions
 	switch name := query.Get("consistency"); {
-	case !query.Has("consistency") || name == "linear":
+	case isLinearizable(query):
 		o.Level = config.Linear
 	case name == "session":
 		o.Level = config.Session

@@ -48,7 +48,7 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 		return err
 	}
 	if read.wait.longest > 0 {
-		return h.poll(w, r, to.call, read.waitOptions(to.call), read)
+		return h.poll(w, r, to, read.waitOptions(to.call), read)
 	}
 	if _, err := read.look(r.Context(), to.call, read.fresh); err != nil {
 		return err
@@ -75,6 +75,7 @@ func (q *renderRead) reply(w http.ResponseWriter) error {
 func readRender(r *http.Request, to target) (*renderRead, error) {
 	query := to.query
 	read := &renderRead{gzip: acceptsGzip(r)}
+	read.reported = to.forwarded != nil && to.forwarded.Reported
 	read.Key = renderKey(to)
 	if read.Files == "" {
 		read.Format = document.JSON
@@ -108,7 +109,7 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	if fixed, err := readAsOf(to, &read.fresh); fixed || err != nil {
 		return read, err
 	}
-	read.wait, err = readWait(r, query, read.known != nil)
+	read.wait, err = readWait(r, to, read.known != nil)
 	return read, err
 }
 

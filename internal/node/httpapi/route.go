@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/node/forward"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -27,6 +28,8 @@ type route struct {
 	body    bodyKind
 	needs   needs
 	serve   func(*Handler, http.ResponseWriter, *http.Request, target) error
+	// hedged is set if a linearizable read may be forwarded, and honors stale-if-error.
+	hedged bool
 }
 
 // bodyKind is what a request's body is.
@@ -50,6 +53,10 @@ type target struct {
 	query url.Values
 	// call is the way to the store's data. It is nil on a public route.
 	call *gate.Call
+	// hedge is nil unless this member may forward the read.
+	hedge *hedge
+	// forwarded is nil unless a peer has forwarded the read to this member.
+	forwarded *forward.Request
 }
 
 // reading are the methods of a read.
@@ -66,7 +73,7 @@ var (
 var routes = []route{
 	{
 		methods: reading, path: "/v1/kv/{namespace}/{key}", query: keyParameters, headers: conditions,
-		needs: on(pathKey, access.Read), serve: (*Handler).getKey,
+		needs: on(pathKey, access.Read), serve: (*Handler).getKey, hedged: true,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"}, headers: keyed, body: valueBody,
@@ -82,20 +89,23 @@ var routes = []route{
 		methods: []string{http.MethodDelete}, path: "/v1/kv/{namespace}/{key}", headers: keyed,
 		needs: on(pathKey, access.Write), serve: (*Handler).deleteKey,
 	},
-	{methods: reading, path: "/v1/keys/{namespace}", query: listParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).listKeys},
+	{
+		methods: reading, path: "/v1/keys/{namespace}", query: listParameters,
+		needs: on(queryPrefix, access.Read), serve: (*Handler).listKeys, hedged: true,
+	},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/batch", query: batchParameters, body: jsonBody,
 		needs: on(inBody, access.Read), serve: (*Handler).readBatch,
 	},
 	{
 		methods: reading, path: "/v1/render/{namespace}", query: renderParameters, headers: conditions,
-		needs: on(queryLayers, access.Read), serve: (*Handler).getRender,
+		needs: on(queryLayers, access.Read), serve: (*Handler).getRender, hedged: true,
 	},
 	{
 		methods: reading, path: "/v1/readers/{namespace}", query: readersParameters,
 		needs: on(queryPrefix, access.Read), serve: (*Handler).listReaders,
 	},
-	{methods: reading, path: "/v1/watch/{namespace}", query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
+	{methods: reading, path: watchPath, query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
 	{
 		methods: reading, path: "/v1/history/{namespace}/{key}", query: historyParameters,
 		needs: on(pathKey, access.Read), serve: (*Handler).getHistory,
@@ -312,28 +322,27 @@ func (o *resource) match(path string) (to target, ok bool, err error) {
 	return to, true, config.CheckPrefix(to.name)
 }
 
-// route finds the row of a request and serves it, or says what is wrong. The
+// findRoute returns the row and the target of a request, or says what is wrong. The
 // path was percent-decoded once; it is cut up as it is.
-func (h *Handler) route(w http.ResponseWriter, r *http.Request) error {
+func findRoute(r *http.Request) (*route, target, error) {
 	for _, one := range resources {
 		to, ok, err := one.match(r.URL.Path)
 		if err != nil {
-			return err
+			return nil, to, err
 		}
 		if !ok {
 			continue
 		}
 		for _, row := range one.routes {
 			if slices.Contains(row.methods, r.Method) {
-				if to.query, err = row.check(r); err != nil {
-					return err
-				}
-				return h.guard(row, w, r, to)
+				to.query, err = row.check(r)
+				return row, to, err
 			}
 		}
-		return methodNotAllowed(r, one.methods...)
+		return nil, to, methodNotAllowed(r, one.methods...)
 	}
-	return problem.NoEndpoint.Because("no endpoint at %.200q; keys are at /v1/kv/{namespace}/{key}", r.URL.Path)
+	return nil, target{}, problem.NoEndpoint.Because(
+		"no endpoint at %.200q; keys are at /v1/kv/{namespace}/{key}", r.URL.Path)
 }
 
 // meaningful are the headers that change what a request means, so that to

@@ -10,10 +10,12 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 const (
+	watchPath = "/v1/watch/{namespace}"
 	// watchBurst is how many revisions are sent before a watch looks up for
 	// anything else.
 	watchBurst = 64
@@ -245,6 +247,8 @@ func (s *watchStream) follow(ctx context.Context) error {
 	var over <-chan time.Time
 	var expiry <-chan time.Time
 	var expires time.Time
+	stale := staleTimer{signal: s.handler.Staleness, openedAt: time.Now()}
+	stale.update()
 	for {
 		if ended, err := s.sendRevisions(); ended || err != nil {
 			return err
@@ -267,6 +271,10 @@ func (s *watchStream) follow(ctx context.Context) error {
 			spread := time.NewTimer(rand.N(gate.DrainSpread))
 			defer spread.Stop()
 			over = spread.C
+		case <-stale.phaseChanged:
+			stale.update()
+		case <-stale.expired:
+			return s.endStale(ctx)
 		case <-s.follower.Displaced():
 			return s.bye(problem.Overloaded.Code)
 		case <-over:
@@ -345,7 +353,22 @@ func (s *watchStream) bookmark(ctx context.Context) (ended bool, err error) {
 // progress sends the event sync or bookmark.
 func (s *watchStream) progress(event string, revision uint64) {
 	s.sendTime(s.follower.TimeMillisAt(revision))
-	s.out.progress(event, revision)
+	s.out.progress(event, revision, s.stalenessAt(event, revision))
+}
+
+// stalenessAt returns the staleness that an event states, or config.NeverFresh if it states none.
+// Released schemas forbid new fields. So a current member states it only to the Go client, which ignores
+// unknown fields.
+func (s *watchStream) stalenessAt(event string, revision uint64) time.Duration {
+	wanted := s.request.timed || s.handler.Staleness.Phase() != staleness.Current
+	if event != "bookmark" || !wanted {
+		return config.NeverFresh
+	}
+	local := s.handler.gate.Standing()
+	if revision < local.Revision {
+		return config.NeverFresh // The watch lags behind the member, by an unknown time.
+	}
+	return local.Staleness
 }
 
 // sendTime starts an event with the time of its revision, if the client asked for that.

@@ -23,6 +23,7 @@ type event struct {
 	Revision, OldestRevision uint64
 	Reason                   string
 	ReconnectAfterMs         int
+	StalenessMillis          *int
 	Changes                  []changed
 	// emptyIDs: the id was there and empty.
 	emptyIDs bool

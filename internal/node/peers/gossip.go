@@ -50,8 +50,10 @@ func (w *Network) shareGossip(o *transport.Options) {
 	o.ReceiveGossip = func(g wire.Gossip) { locations.merge(g.Locations) }
 	o.Gossip = func() wire.Gossip {
 		running := w.Replica.Load()
+		current, ready := w.Health()
 		return wire.Gossip{
 			Process: w.gossip.process, HasLeader: running != nil && running.Leader() != raft.NoMember, Locations: locations.all(),
+			Current: current, Ready: ready,
 		}
 	}
 }
@@ -68,10 +70,20 @@ func (w *Network) saveLocations(ctx context.Context) {
 
 // Probe probes the other members in parallel and returns the answers.
 func (w *Network) Probe(ctx context.Context, members []raft.Member) map[raft.MemberID]wire.Gossip {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
 	answers := make(map[raft.MemberID]wire.Gossip)
 	var mu sync.Mutex
+	w.ProbeEach(ctx, members, func(m raft.Member, answer wire.Gossip) {
+		mu.Lock()
+		defer mu.Unlock()
+		answers[m.ID] = answer
+	})
+	return answers
+}
+
+// ProbeEach probes the other members in parallel, and calls record concurrently as the answers arrive.
+func (w *Network) ProbeEach(ctx context.Context, members []raft.Member, record func(raft.Member, wire.Gossip)) {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
 	var probes sync.WaitGroup
 	for _, m := range members {
 		if m.ID == w.Self.ID {
@@ -79,14 +91,11 @@ func (w *Network) Probe(ctx context.Context, members []raft.Member) map[raft.Mem
 		}
 		probes.Go(func() {
 			if answer, err := w.Transport.Probe(ctx, m); err == nil {
-				mu.Lock()
-				defer mu.Unlock()
-				answers[m.ID] = answer
+				record(m, answer)
 			}
 		})
 	}
 	probes.Wait()
-	return answers
 }
 
 // MayHaveMoved reports whether an address has a host name, for which DNS may hold a stale record.

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
 )
 
-// Network is a node's side of the peer connections. Set the first five fields, then call Listen.
+// Network is a node's side of the peer connections. Set the fields above Transport, then call Listen.
 type Network struct {
 	Self *raft.Member
 	// Replica holds nil until the node has a log.
@@ -20,6 +20,8 @@ type Network struct {
 	// MemoryLimit is the node's limit in bytes, or 0.
 	MemoryLimit int64
 	Logger      *slog.Logger
+	// Health returns wire.Gossip.Current and Ready. It must return at once.
+	Health func() (current, ready bool)
 
 	// Transport is set by Listen. The caller closes it.
 	Transport *transport.Transport

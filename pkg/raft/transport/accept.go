@@ -88,7 +88,9 @@ func (t *Transport) serve(conn net.Conn) {
 	case wire.PurposeBootstrap:
 		err = t.answerBootstrap(s, p, hello.Name)
 	case wire.PurposeExchange:
-		err = t.answerExchanges(s, p)
+		err = t.answerExchanges(s, p, t.options.Exchange)
+	case wire.PurposeForward:
+		err = t.answerExchanges(s, p, t.options.Forward)
 	default:
 		err = t.receiveMessages(s, p)
 	}
@@ -192,6 +194,10 @@ func (t *Transport) judge(h *wire.Hello) wire.Refusal {
 		if t.options.Exchange != nil {
 			return wire.NotRefused
 		}
+	case wire.PurposeForward:
+		if t.options.Forward != nil {
+			return wire.NotRefused
+		}
 	}
 	return wire.RefusedPurpose
 }
@@ -203,7 +209,9 @@ func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 	t.mu.Lock()
 	p := t.peerLocked(h.From)
 	var old *session
-	if p != nil {
+	if p != nil && h.Purpose == wire.PurposeForward {
+		old = p.forwards.accept(s)
+	} else if p != nil {
 		old = p.accepted[h.Purpose]
 		p.accepted[h.Purpose] = s
 	}
@@ -229,6 +237,7 @@ func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 func (t *Transport) unregister(s *session, p *peer, purpose wire.Purpose) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	p.forwards.remove(s)
 	if p.accepted[purpose] == s {
 		delete(p.accepted, purpose)
 	}

@@ -26,6 +26,7 @@
 // looking for its cluster and knows only addresses. Probe ends after the handshake.
 //
 // Exchange sends opaque bytes to a member and returns its reply, on one more connection.
+// Forward does the same for slower requests, on up to four connections.
 //
 // # Guarantees
 //

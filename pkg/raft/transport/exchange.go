@@ -13,9 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// exchangeConn is the connection for exchanges with one peer.
+// exchangeConn is a connection for exchanges with one peer.
 type exchangeConn struct {
-	// turn holds a token while a call uses session and used.
+	// turn holds a token while a call uses session and used. It is nil in a forwardPool.
 	turn    chan struct{}
 	session *session
 	used    time.Time
@@ -47,7 +47,7 @@ func (t *Transport) Exchange(ctx context.Context, to raft.MemberID, request []by
 	case <-ctx.Done():
 		return nil, fmt.Errorf("exchange with %v: %w", to, context.Cause(ctx))
 	}
-	reply, err := t.exchange(ctx, p, request)
+	reply, err := t.exchange(ctx, p, &p.exchange, wire.PurposeExchange, request)
 	if err != nil {
 		p.exchange.close()
 		return nil, fmt.Errorf("exchange with %v: %w", to, explain(ctx, err))
@@ -55,8 +55,9 @@ func (t *Transport) Exchange(ctx context.Context, to raft.MemberID, request []by
 	return reply, nil
 }
 
-func (t *Transport) exchange(ctx context.Context, p *peer, request []byte) ([]byte, error) {
-	c := &p.exchange
+func (t *Transport) exchange(
+	ctx context.Context, p *peer, c *exchangeConn, purpose wire.Purpose, request []byte,
+) ([]byte, error) {
 	// The deadline starts before the dial, so a request that was held up is never sent.
 	deadline := time.Now().Add(t.options.HandshakeTimeout)
 	if c.session == nil || time.Since(c.used) > t.options.IdleTimeout {
@@ -65,7 +66,7 @@ func (t *Transport) exchange(ctx context.Context, p *peer, request []byte) ([]by
 		if err != nil {
 			return nil, err
 		}
-		if c.session, _, err = t.dial(ctx, to, wire.PurposeExchange); err != nil {
+		if c.session, _, err = t.dial(ctx, to, purpose); err != nil {
 			return nil, err
 		}
 		c.open.Store(true)
@@ -94,8 +95,11 @@ func (t *Transport) exchange(ctx context.Context, p *peer, request []byte) ([]by
 	return f.Exchange()
 }
 
+// exchangeHandler is Options.Exchange or Options.Forward.
+type exchangeHandler func(ctx context.Context, from raft.MemberID, request []byte) []byte
+
 // answerExchanges serves a peer's requests until the peer closes the connection or is idle.
-func (t *Transport) answerExchanges(s *session, p *peer) error {
+func (t *Transport) answerExchanges(s *session, p *peer, handle exchangeHandler) error {
 	s.reader.SetLimit(wire.MaxExchangeBytes)
 	for {
 		f, err := s.reader.Next()
@@ -109,7 +113,7 @@ func (t *Transport) answerExchanges(s *session, p *peer) error {
 			return err
 		}
 		ctx, cancel := context.WithTimeout(t.ctx, t.options.HandshakeTimeout)
-		reply := t.options.Exchange(ctx, p.id, request)
+		reply := handle(ctx, p.id, request)
 		cancel()
 		if err := s.send(func(w *wire.Writer) error { return w.WriteExchange(reply) }); err != nil {
 			return err

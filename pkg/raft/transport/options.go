@@ -81,6 +81,9 @@ type Options struct {
 	// Exchange answers a peer's call of Transport.Exchange. It should return quickly, because
 	// the peer's next request waits. If it is nil, exchanges are refused.
 	Exchange func(ctx context.Context, from raft.MemberID, request []byte) (reply []byte)
+	// Forward answers a peer's call of Transport.Forward. Calls run concurrently. If it is nil,
+	// such calls are refused.
+	Forward func(ctx context.Context, from raft.MemberID, request []byte) (reply []byte)
 
 	// QueueMessages and QueueBytes bound what waits for one connection beside
 	// the batch being written. Default 4,096 messages and 16 MiB.

@@ -15,6 +15,7 @@ type peer struct {
 	log      *link
 	traffic  traffic
 	exchange exchangeConn
+	forwards *forwardPool
 
 	// introduced is how the member introduced itself when it last connected.
 	introduced atomic.Pointer[raft.Member]
@@ -33,7 +34,7 @@ type peer struct {
 }
 
 func newPeer(t *Transport, id raft.MemberID) *peer {
-	p := &peer{id: id, accepted: make(map[wire.Purpose]*session)}
+	p := &peer{id: id, accepted: make(map[wire.Purpose]*session), forwards: newForwardPool()}
 	p.exchange.turn = make(chan struct{}, 1)
 	p.control = newLink(t, p, wire.PurposeControl, dropOldest)
 	p.log = newLink(t, p, wire.PurposeLog, dropNewest)
@@ -54,7 +55,8 @@ func (p *peer) link(k raft.MessageKind) *link {
 // unused tells whether nothing would be lost by forgetting the peer but its
 // counters.
 func (p *peer) unused() bool {
-	return len(p.accepted) == 0 && !p.sending.Load() && !p.exchange.open.Load() && p.control.unused() && p.log.unused()
+	return len(p.accepted) == 0 && !p.sending.Load() && !p.exchange.open.Load() &&
+		p.control.unused() && p.log.unused() && p.forwards.unused()
 }
 
 // destination finds the member's address: the membership's if there is one,

@@ -37,6 +37,10 @@ type Bootstrap struct {
 	// PurgeDetail is why its rewrite fails or, with a revision, which other files may hold them.
 	PurgedRevision uint64
 	PurgeDetail    string
+	// StaleCause is the likely reason why the node is stale, or empty if it isn't.
+	StaleCause string
+	// StalenessMillis is the age of a stale node's last successful read barrier.
+	StalenessMillis uint64
 }
 
 // bootstrap mirrors Bootstrap. Fields are only ever added, and only at the end.
@@ -61,6 +65,9 @@ type bootstrap struct {
 
 	PurgedRevision uint64
 	PurgeDetail    string
+
+	StaleCause      string
+	StalenessMillis uint64
 }
 
 // WriteBootstrap writes b.
@@ -77,6 +84,7 @@ func (w *Writer) WriteBootstrap(b *Bootstrap) error {
 		MemoryBytes: b.MemoryBytes, VolumeBytes: b.VolumeBytes,
 		Version: b.Version, AppliedIndex: b.AppliedIndex, MemoryUsedBytes: b.MemoryUsedBytes, VolumeUsedBytes: b.VolumeUsedBytes,
 		PurgedRevision: b.PurgedRevision, PurgeDetail: b.PurgeDetail,
+		StaleCause: b.StaleCause, StalenessMillis: b.StalenessMillis,
 	}
 	if b.FirstMembership != nil {
 		m := newMembership(b.FirstMembership)
@@ -103,6 +111,7 @@ func (f *Frame) Bootstrap() (Bootstrap, error) {
 		MemoryBytes: v.MemoryBytes, VolumeBytes: v.VolumeBytes,
 		Version: v.Version, AppliedIndex: v.AppliedIndex, MemoryUsedBytes: v.MemoryUsedBytes, VolumeUsedBytes: v.VolumeUsedBytes,
 		PurgedRevision: v.PurgedRevision, PurgeDetail: v.PurgeDetail,
+		StaleCause: v.StaleCause, StalenessMillis: v.StalenessMillis,
 	}
 	if v.FirstMembership != nil {
 		m := v.FirstMembership.raft()

@@ -11,6 +11,10 @@ type Gossip struct {
 	// Locations lists the most important first. The writer omits those that don't
 	// fit in MaxHelloBytes.
 	Locations []Location
+	// Current is set if the sender has recently passed a read barrier, and serves forwarded reads.
+	Current bool
+	// Ready is set if the sender is current and also reports itself ready for clients.
+	Ready bool
 }
 
 // Location is the IP address of a host, as the node on that host announced it.

@@ -27,6 +27,8 @@ const (
 	PurposeProbe Purpose = 5
 	// PurposeExchange carries requests and their replies, one at a time.
 	PurposeExchange Purpose = 6
+	// PurposeForward is like PurposeExchange, but a member may open several such connections.
+	PurposeForward Purpose = 7
 )
 
 // String returns the purpose as people read it.
@@ -44,6 +46,8 @@ func (p Purpose) String() string {
 		return "probe"
 	case PurposeExchange:
 		return "exchange"
+	case PurposeForward:
+		return "forward"
 	}
 	return "unknown"
 }

@@ -1,0 +1,56 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclave-dev/conclave/internal/node/forward"
+	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
+
+// This fails to compile unless a forwarded response fits one frame.
+const _ uint = wire.MaxExchangeBytes - forward.MaxResponseBytes
+
+// newForwarder returns the client that forwards this member's reads over the peer port.
+func (n *node) newForwarder() *forward.Client {
+	send := func(ctx context.Context, to uint64, request []byte) ([]byte, error) {
+		return n.network.Transport.Forward(ctx, raft.MemberID(to), request)
+	}
+	return &forward.Client{Monitor: n.staleness, Send: send, PeerTLS: n.options.PeerTLS != ""}
+}
+
+// newForwardHandler returns transport.Options.Forward, which serves the reads of peers.
+func (n *node) newForwardHandler() func(context.Context, raft.MemberID, []byte) []byte {
+	server := &forward.Server{
+		Handle:      n.ports.API.ServeForwarded,
+		CheckSender: n.checkForwardingMember,
+		PeerTLS:     n.options.PeerTLS != "",
+		Logger:      n.options.Logger,
+	}
+	return func(ctx context.Context, from raft.MemberID, request []byte) []byte {
+		return server.Serve(ctx, uint64(from), request)
+	}
+}
+
+// checkForwardingMember implements forward.Server.CheckSender. The transport also admits removed members.
+func (n *node) checkForwardingMember(id uint64) error {
+	if !lists(n.replicator.members(), raft.MemberID(id)) {
+		return errors.New("the sender is not a member")
+	}
+	if !n.isCurrent() {
+		return errors.New("this member is not current")
+	}
+	return nil
+}
+
+var forwardedSample = metric.Counter("conclave_forwarded_reads_total", "Attempts to forward a read to a peer.", "result")
+
+func collectForwarding(ch chan<- prometheus.Metric, counts forward.Counts) {
+	forwardedSample.Emit(ch, float64(counts.Served), "served")
+	forwardedSample.Emit(ch, float64(counts.Failed), "failed")
+	forwardedSample.Emit(ch, float64(counts.Limited), "limited")
+}

@@ -1,0 +1,22 @@
+package gate
+
+import (
+	"errors"
+
+	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// ErrForwarded is the error with which a hedge ends a read after a peer has served it.
+var ErrForwarded = errors.New("a peer served the read")
+
+// SetHedge sets config.ReadOptions.Hedge for the call's reads.
+func (c *Call) SetHedge(hedge config.Hedge) { c.hedge = hedge }
+
+// ForwardedCredentials returns the request's credentials for a peer to verify.
+func (c *Call) ForwardedCredentials() identity.ForwardedCredentials {
+	return c.gate.options.Identity.Forwarded(c.request.Credentials)
+}
+
+// SkipAudit makes End neither count nor audit the call, because the peer that served it has.
+func (c *Call) SkipAudit() { c.recorded = c.decision }

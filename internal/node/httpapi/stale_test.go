@@ -1,0 +1,114 @@
+package httpapi_test
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+func TestStaleMemberWakesLongPolls(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		changed := p.member.poll("/v1/kv/pay/a?wait=50s", `If-None-Match: "1"`)
+		unchanged := p.member.poll("/v1/kv/pay/b", `If-None-Match: "0"`, "Prefer: wait=50")
+		bounded := p.member.poll("/v1/kv/pay/a?wait=50s&consistency=bounded&max-staleness=1ms", `If-None-Match: "1"`)
+		local := p.member.poll("/v1/kv/pay/a?wait=50s&consistency=local", `If-None-Match: "1"`)
+		session := p.member.poll("/v1/kv/pay/a?wait=50s&consistency=session&min-revision=1", `If-None-Match: "1"`)
+		p.peer.put("a", "2")
+		p.cutOff(staleness.Stale)
+		time.Sleep(999 * time.Millisecond)
+		if !changed.waiting() || !unchanged.waiting() {
+			t.Error("a poll ended within its first second")
+		}
+		(<-changed.answer).want(t, 200, "2")
+		(<-unchanged.answer).want(t, 304, "")
+		(<-bounded.answer).wantProblem(t, 503, "too_stale")
+		if took := time.Since(changed.began); took > 7*time.Second {
+			t.Errorf("the polls took %v, want at most 7s", took)
+		}
+		if !local.waiting() || !session.waiting() {
+			t.Error("staleness ended a local or session wait")
+		}
+		p.timed(t, getOf("/v1/kv/pay/a?wait=50s", `If-None-Match: "2"`), time.Second).want(t, 304, "")
+		p.timed(t, getOf("/v1/kv/pay/a?wait=50s", `If-None-Match: "1"`), 0).want(t, 200, "2")
+	})
+}
+
+func TestStaleMemberRelaysToParkedPoll(t *testing.T) {
+	p := newPair(t)
+	p.member.reconfigure(func(o *httpapi.Options) { o.ReadTimeout = time.Second })
+	p.peer.put("a", "2")
+	p.cutOff(staleness.Stale)
+	got := send(t, p.member.serve(), getOf("/v1/kv/pay/a?wait=50s", `If-None-Match: "1"`))
+	got.want(t, 200, "2")
+	got.wantHeader(t, map[string]string{"Conclave-Served-By": "node-2"})
+	// This read isn't forwarded, so it outlasts the abandoned barrier.
+	p.member.do(getOf("/v1/history/pay/a")).wantProblem(t, 504, "not_caught_up")
+}
+
+func TestStaleMemberEndsWatches(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		w := p.member.watch(t, getOf("/v1/watch/pay?from=1"))
+		p.cutOff(staleness.Stale)
+		p.member.put("a", "2")
+		time.Sleep(2 * time.Second)
+		w.want("change 2: a=2", "bookmark 2", "bye too_stale")
+		p.member.watch(t, getOf("/v1/watch/pay?from=9")).want("bye too_stale")
+	})
+}
+
+func TestRecoveredMemberKeepsWatches(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.cutOff(staleness.Stale)
+		w := p.member.watch(t, getOf("/v1/watch/pay?from=1"))
+		p.member.handler.Staleness.Set(staleness.Current)
+		time.Sleep(time.Hour)
+		if w.over() {
+			t.Error("the watch ended after the member recovered")
+		}
+	})
+}
+
+func TestLostQuorumKeepsWatchesOpen(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.cutOff(staleness.QuorumLost)
+		w := p.member.watch(t, getOf("/v1/watch/pay?from=1"))
+		time.Sleep(29 * time.Second)
+		events := w.events()
+		last := events[len(events)-1]
+		if w.over() || last.StalenessMillis == nil || *last.StalenessMillis < 19_000 {
+			t.Errorf("last event after 29s = %s, want a bookmark with a staleness of at least 19s", last.data)
+		}
+		time.Sleep(31 * time.Second)
+		events = w.events()
+		if got := events[len(events)-1].String(); got != "bye too_stale" {
+			t.Errorf("last event after 60s = %s, want bye too_stale", got)
+		}
+	})
+}
+
+func TestStartingMemberKeepsEventSourceAlive(t *testing.T) {
+	a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) { o.Ready = func() error { return config.ErrNotReady } })
+	base := a.serve()
+	got := send(t, base, getOf("/v1/watch/pay", "Last-Event-ID: 0"))
+	if got.status != 200 || !strings.Contains(got.body, "event: bye\ndata: {\"reason\":\"not_ready\"") {
+		t.Errorf("got %d %q, want 200 and bye with not_ready", got.status, got.body)
+	}
+	send(t, base, getOf("/v1/watch/pay?from=0", "Conclave-Cursor-Time: 0")).wantProblem(t, 503, "not_ready")
+}
+
+func TestStaleMemberRefusesWritesOnlyWithCurrentPeer(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		put := request{method: "PUT", target: "/v1/kv/pay/a", body: "2"}
+		p.member.handler.Staleness.Set(staleness.Stale)
+		p.member.do(put).wantProblem(t, 503, "too_stale")
+		if got := p.member.store.Revision(); got != 1 {
+			t.Errorf("revision = %d, want 1", got)
+		}
+		p.monitor.gone.Store(true)
+		p.member.do(put).want(t, 200, "")
+	})
+}

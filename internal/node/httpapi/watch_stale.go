@@ -1,0 +1,97 @@
+package httpapi
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
+)
+
+const (
+	// staleByeSpread is the time over which a stale member ends its watches.
+	staleByeSpread = 2 * time.Second
+	// minWatchLifetime keeps a client that finds only stale members from reconnecting in a tight loop.
+	minWatchLifetime = time.Second
+	// quorumLostWatchLifetime is the least time that a watch stays open without a quorum. The most is twice that.
+	quorumLostWatchLifetime = 30 * time.Second
+	// staleReconnectDelay is short, because the ends of the watches are already spread.
+	staleReconnectDelay = 50 * time.Millisecond
+)
+
+// staleTimer tells a watch when to end because its member is stale.
+type staleTimer struct {
+	signal   *staleness.Signal
+	openedAt time.Time
+	// phaseChanged is closed when update must be called again.
+	phaseChanged <-chan struct{}
+	// expired is nil while the member is current.
+	expired <-chan time.Time
+}
+
+// update sets the timer for the member's phase.
+func (t *staleTimer) update() {
+	phase, changed := t.signal.Watch()
+	t.phaseChanged = changed
+	switch phase {
+	case staleness.Current:
+		t.expired = nil
+	case staleness.Stale:
+		earliest := max(minWatchLifetime-time.Since(t.openedAt), 0)
+		t.expired = time.After(earliest + rand.N(staleByeSpread-earliest))
+	case staleness.QuorumLost:
+		if t.expired == nil {
+			t.expired = time.After(quorumLostWatchLifetime + rand.N(quorumLostWatchLifetime))
+		}
+	}
+}
+
+// endStale sends the revisions that the member has and a bookmark with its staleness, and then bye.
+func (s *watchStream) endStale(ctx context.Context) error {
+	for {
+		cursor := s.follower.Cursor()
+		ended, err := s.sendRevisions()
+		if ended || err != nil {
+			return err
+		}
+		// A member on a slow link still applies revisions, so stop after an incomplete burst.
+		if s.follower.Cursor()-cursor < watchBurst {
+			break
+		}
+	}
+	ended, err := s.bookmark(ctx)
+	if ended || err != nil {
+		return err
+	}
+	s.out.bye(problem.TooStale.Code, staleReconnectDelay)
+	return s.out.flush()
+}
+
+// refuseWatch handles the error of a watch that didn't start. A standard EventSource never reconnects
+// after an error status. So if a resumed watch may succeed at another member, refuseWatch responds with
+// 200 and bye. Otherwise it returns the error. The Go client fails over sooner on an error status.
+func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target, refusal error) error {
+	q, err := readWatch(r, to)
+	resumed := q.Resumes || r.Header.Get("Last-Event-Id") == restartID
+	mayBeEventSource := r.Method == http.MethodGet && !q.lines && !q.timed
+	kind := problem.KindOf(refusal)
+	tryElsewhere := kind.Elsewhere || kind == problem.NotCaughtUp
+	if err != nil || !resumed || !mayBeEventSource || !tryElsewhere {
+		return refusal
+	}
+	reason := problem.TooStale.Code
+	if kind == problem.NotReady || kind == problem.Parked {
+		reason = kind.Code
+	}
+	setStanding(w.Header(), h.gate.Standing())
+	setStream(w.Header(), false)
+	w.Header()["Connection"] = closeConnection
+	w.WriteHeader(http.StatusOK)
+	out := newEventWriter(replySink{w, http.NewResponseController(w)}, false, h.WatchWriteTimeout)
+	out.bye(reason, reconnectLeast+rand.N(reconnectSpread))
+	_ = out.flush() // A write error means that the client has disconnected.
+	out.end()
+	return nil
+}

@@ -1,0 +1,50 @@
+package identity
+
+import (
+	"crypto/x509"
+	"fmt"
+)
+
+// ForwardedCredentials are a client's unverified credentials on their way to a peer, which
+// verifies them. They travel as JSON, so the field names are part of the format.
+type ForwardedCredentials struct {
+	// Authorization has bytes, because JSON would alter a string that isn't UTF-8.
+	Authorization []byte
+	Assertion     []string
+	// Secure is set if the client used TLS, or sent a token that counts only because it came over loopback.
+	Secure bool
+	// Certificates is the client's chain in DER. The sender has checked only that the client has the key.
+	Certificates [][]byte
+}
+
+// NeedTLS reports whether the credentials may travel only over peer TLS. The peer must then take
+// the sender's word about the client's connection.
+func (f *ForwardedCredentials) NeedTLS() bool { return f.Secure || len(f.Certificates) > 0 }
+
+// Forwarded returns credentials in the form for a peer. The authenticator may be nil.
+func (a *Authenticator) Forwarded(c Credentials) ForwardedCredentials {
+	refusesPlaintext := a != nil && a.refusesPlaintext(a.trust.Load())
+	needsLoopback := c.authorization != "" && refusesPlaintext && c.fromLoopback()
+	forwarded := ForwardedCredentials{
+		Authorization: []byte(c.authorization),
+		Assertion:     c.assertion,
+		Secure:        c.tls || needsLoopback,
+	}
+	for _, certificate := range c.certificates {
+		forwarded.Certificates = append(forwarded.Certificates, certificate.Raw)
+	}
+	return forwarded
+}
+
+// Parse returns the credentials for Identify.
+func (f *ForwardedCredentials) Parse() (Credentials, error) {
+	c := Credentials{authorization: string(f.Authorization), assertion: f.Assertion, tls: f.Secure}
+	for _, der := range f.Certificates {
+		certificate, err := x509.ParseCertificate(der)
+		if err != nil {
+			return Credentials{}, fmt.Errorf("parse a forwarded certificate: %w", err)
+		}
+		c.certificates = append(c.certificates, certificate)
+	}
+	return c, nil
+}

@@ -1,0 +1,121 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
+
+const (
+	// diagnosisTimeout limits the wait for the replica's status, which delays the monitor's next decision.
+	diagnosisTimeout = 200 * time.Millisecond
+	// slowWrite is the age of a pending log write from which the disk is the likely cause of staleness.
+	slowWrite = 500 * time.Millisecond
+)
+
+// monitoredMember implements staleness.Member.
+type monitoredMember struct{ *node }
+
+// Barrier implements staleness.Member.
+func (m monitoredMember) Barrier(ctx context.Context) error { return m.store.Refresh(ctx) }
+
+// Staleness implements staleness.Member. A removed member has none, because it has no cluster to lag behind.
+func (m monitoredMember) Staleness() (age time.Duration, known bool) {
+	age = m.store.Standing().Staleness
+	return age, age != config.NeverFresh && m.stage() != admin.StateRemoved
+}
+
+// ProbePeers implements staleness.Member.
+func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.Peer)) {
+	m.network.ProbeEach(ctx, m.replicator.members(), func(peer raft.Member, reply wire.Gossip) {
+		record(staleness.Peer{ID: uint64(peer.ID), Name: peer.Name, Current: reply.Current, Ready: reply.Ready})
+	})
+}
+
+// Diagnose implements staleness.Member.
+func (m monitoredMember) Diagnose(ctx context.Context, peerCurrent bool) string {
+	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
+	defer cancel()
+	status, err := m.replicator.replica.Load().Status(ctx)
+	if err != nil {
+		return "its Raft loop is blocked or starved of CPU"
+	}
+	return staleCause(&status, peerCurrent)
+}
+
+// staleCause returns the likely reason why a member with this status is stale.
+func staleCause(s *raft.Status, peerCurrent bool) string {
+	switch {
+	case s.Parked != raft.ParkNone:
+		return "it is parked"
+	case s.Space == raft.SpaceFull:
+		return "its disk is full"
+	case s.Stalled || time.Duration(s.WriteTicks)*tick >= slowWrite:
+		return "its disk is slow or hung"
+	case s.Leader == raft.NoMember && peerCurrent:
+		return "it is cut off from the leader"
+	case s.Leader == raft.NoMember:
+		return "it is cut off from its peers, or the quorum is lost"
+	case s.Applied < s.Committed:
+		return "it applies the log too slowly, for lack of CPU or memory"
+	case s.Role == raft.Leader:
+		return "its followers respond too slowly"
+	}
+	return "its link to the leader is slow or broken"
+}
+
+// isCurrent reports whether peers may rely on this member: step aside for it, and forward reads to it.
+func (n *node) isCurrent() bool {
+	parked := n.state.Fault() != nil || n.replicator.checkParked() != nil
+	return n.stage() == admin.StateRunning && !parked && n.staleness.IsCurrent()
+}
+
+// health returns what the member states in its reply to a probe.
+func (n *node) health() (current, ready bool) {
+	current = n.isCurrent()
+	return current, current && n.ready.inTouch.Load() && !n.staleness.Status().Unready
+}
+
+// stalenessReason explains why the member steps aside, or returns "" if it doesn't.
+func (n *node) stalenessReason() string {
+	status := n.staleness.Status()
+	switch {
+	case !status.Unready:
+		return ""
+	case status.Stale:
+		return "stale while a peer is current: " + status.Cause
+	}
+	return "was stale; turns ready within a minute if it stays current"
+}
+
+// describeStaleness adds the member's staleness to its status.
+func (n *node) describeStaleness(s *admin.Status) {
+	age, known := monitoredMember{n}.Staleness()
+	if known {
+		s.StalenessMillis = new(age.Milliseconds())
+	}
+	status := n.staleness.Status()
+	s.Stale = status.Stale
+	s.StaleCause = status.Cause
+}
+
+var (
+	stalenessSample = metric.Gauge("conclave_staleness_seconds", "Age of the node's last successful read barrier.")
+	staleSample     = metric.Gauge("conclave_stale", "1 while the node is stale.")
+)
+
+func (n *node) collectStaleness(ch chan<- prometheus.Metric) {
+	age, known := monitoredMember{n}.Staleness()
+	if known {
+		stalenessSample.Emit(ch, age.Seconds())
+	}
+	staleSample.Emit(ch, metric.Bool(n.staleness.Status().Stale))
+}

@@ -1,0 +1,67 @@
+package staleness
+
+import (
+	"testing"
+	"time"
+)
+
+func TestDecide(t *testing.T) {
+	var (
+		staleAlone         = observation{stale: true}
+		staleWithPeer      = observation{stale: true, peerCurrent: true, peerServing: true}
+		healthy            = observation{peerCurrent: true, peerServing: true}
+		healthyPeerUnready = observation{peerCurrent: true}
+	)
+	const ready, unready = false, true
+	type step struct {
+		second   int64
+		observed observation
+		phase    Phase
+		unready  bool
+	}
+	for name, steps := range map[string][]step{
+		"lost quorum": {
+			{0, staleAlone, Stale, ready}, {9, staleAlone, Stale, ready}, {10, staleAlone, QuorumLost, ready},
+			{11, healthy, Current, ready}, {12, staleAlone, Stale, ready},
+		},
+		"late proof": {{0, staleAlone, Stale, ready}, {10, staleAlone, QuorumLost, ready}, {11, staleWithPeer, Stale, unready}},
+		"proof expires": {
+			{0, staleWithPeer, Stale, unready}, {60, staleWithPeer, Stale, unready},
+			{61, staleAlone, Stale, ready}, {70, staleAlone, QuorumLost, ready},
+		},
+		"relapse doubles the delay": {
+			{0, staleWithPeer, Stale, unready}, {1, staleWithPeer, Stale, unready},
+			{2, healthy, Current, unready}, {6, healthy, Current, unready}, {7, healthy, Current, ready},
+			{8, staleWithPeer, Stale, unready},
+			{9, healthy, Current, unready}, {18, healthy, Current, unready}, {19, healthy, Current, ready},
+		},
+		"delay starts over": {
+			{0, staleWithPeer, Stale, unready}, {1, healthy, Current, unready}, {301, healthy, Current, ready},
+			{302, staleWithPeer, Stale, unready}, {303, healthy, Current, unready}, {308, healthy, Current, ready},
+		},
+		"no peer serves": {
+			{0, staleWithPeer, Stale, unready}, {1, healthyPeerUnready, Current, ready}, {2, healthy, Current, ready},
+		},
+	} {
+		var s state
+		for _, want := range steps {
+			want.observed.now = time.Unix(want.second, 0)
+			s = decide(s, want.observed)
+			if s.phase != want.phase || s.unready != want.unready {
+				t.Errorf("%s, second %d: phase %d, unready %t; want %d, %t",
+					name, want.second, s.phase, s.unready, want.phase, want.unready)
+			}
+		}
+	}
+}
+
+func TestDecideLimitsDelay(t *testing.T) {
+	var s state
+	for range 100 {
+		s = decide(s, observation{stale: true, peerCurrent: true})
+		s = decide(s, observation{})
+	}
+	if s.readyDelay != time.Minute {
+		t.Errorf("delay after 100 relapses = %v, want 1m", s.readyDelay)
+	}
+}

@@ -1,0 +1,209 @@
+package staleness
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+)
+
+const (
+	// barrierInterval is the time between the starts of two read barriers.
+	barrierInterval = 500 * time.Millisecond
+	// barrierTimeout equals the timeout of a client's read.
+	barrierTimeout = 5 * time.Second
+	// decisionInterval is the time between two decisions.
+	decisionInterval = 250 * time.Millisecond
+	// pauseThreshold is the gap between two decisions that shows a pause of the process.
+	pauseThreshold = time.Second
+	// probeInterval is the least time between two rounds of probes.
+	probeInterval = 500 * time.Millisecond
+	// quorumLostProbeInterval replaces probeInterval in the phase QuorumLost, which may last for days.
+	quorumLostProbeInterval = 2 * time.Second
+)
+
+// Member is the node that a Monitor observes. Its methods are called concurrently.
+type Member interface {
+	// Barrier passes a read barrier.
+	Barrier(context.Context) error
+	// Staleness returns the age of the last successful barrier, if the member has one.
+	Staleness() (age time.Duration, known bool)
+	// ProbePeers probes all peers within a timeout, and calls record as each reply arrives.
+	ProbePeers(ctx context.Context, record func(Peer))
+	// Diagnose returns the likely cause of the member's staleness.
+	Diagnose(ctx context.Context, peerCurrent bool) string
+}
+
+// Status is a Monitor's latest decision.
+type Status struct {
+	Stale bool
+	// Cause is the result of Member.Diagnose while Stale is set.
+	Cause string
+	// Age is the member's staleness while Stale is set.
+	Age time.Duration
+	// Unready is set while the member steps aside for a current peer, and for a delay after its recovery.
+	Unready bool
+}
+
+// Monitor measures a member's staleness and publishes the decision. It is safe for concurrent use.
+type Monitor struct {
+	member    Member
+	threshold time.Duration
+	logger    *slog.Logger
+
+	signal *Signal
+	status atomic.Pointer[Status]
+	peers  peerTable
+	// probeRequests holds a token if a round of probes is wanted. A healthy member probes nobody.
+	probeRequests chan struct{}
+}
+
+// NewMonitor returns a Monitor that reports a current member until Run decides otherwise.
+func NewMonitor(member Member, threshold time.Duration, logger *slog.Logger) *Monitor {
+	m := &Monitor{
+		member: member, threshold: threshold, logger: logger,
+		signal: NewSignal(), probeRequests: make(chan struct{}, 1),
+	}
+	m.status.Store(new(Status))
+	return m
+}
+
+// Signal returns the signal on which the monitor publishes the phase.
+func (m *Monitor) Signal() *Signal { return m.signal }
+
+// Status returns the latest decision.
+func (m *Monitor) Status() Status { return *m.status.Load() }
+
+// IsCurrent reports whether the member has passed a barrier within the threshold. Unlike Status,
+// it measures now, so it is also right immediately after a pause of the process.
+func (m *Monitor) IsCurrent() bool {
+	age, known := m.member.Staleness()
+	return known && age <= m.threshold
+}
+
+// CurrentPeers returns the peers that have recently proved that they are current.
+func (m *Monitor) CurrentPeers() []Peer { return m.peers.current(time.Now()) }
+
+// RequestProbe schedules a round of probes, which updates CurrentPeers. It returns at once.
+func (m *Monitor) RequestProbe() {
+	select {
+	case m.probeRequests <- struct{}{}:
+	default:
+	}
+}
+
+// Run monitors the member until ctx ends. Call it after the member's first barrier.
+func (m *Monitor) Run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { m.runBarriers(ctx) })
+	loops.Go(func() { m.runProbes(ctx) })
+	m.runDecisions(ctx)
+	loops.Wait()
+}
+
+// runBarriers keeps the staleness low on a member without readers. Slow barriers overlap.
+func (m *Monitor) runBarriers(ctx context.Context) {
+	var barriers sync.WaitGroup
+	for bounded.Sleep(ctx, barrierInterval) {
+		barriers.Go(func() { m.tryBarrier(ctx) })
+	}
+	barriers.Wait()
+}
+
+func (m *Monitor) tryBarrier(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, barrierTimeout)
+	defer cancel()
+	_ = m.member.Barrier(ctx) // A failure shows as growing staleness.
+}
+
+// runProbes serves RequestProbe. Rounds overlap, so that an unreachable peer delays no other proof.
+func (m *Monitor) runProbes(ctx context.Context) {
+	var rounds sync.WaitGroup
+	defer rounds.Wait()
+	record := func(peer Peer) { m.peers.record(peer, time.Now()) }
+	for {
+		select {
+		case <-m.probeRequests:
+		case <-ctx.Done():
+			return
+		}
+		rounds.Go(func() { m.member.ProbePeers(ctx, record) })
+		interval := probeInterval
+		if m.signal.Phase() == QuorumLost {
+			interval = quorumLostProbeInterval
+		}
+		if !bounded.Sleep(ctx, interval) {
+			return
+		}
+	}
+}
+
+func (m *Monitor) runDecisions(ctx context.Context) {
+	var current state
+	decidedAt := time.Now()
+	for bounded.Sleep(ctx, decisionInterval) {
+		observed := m.observe()
+		wasPaused := observed.now.Sub(decidedAt) > pauseThreshold
+		if wasPaused && observed.stale && current.phase == Current {
+			// A stopped or starved process ran no barriers, so its staleness proves no fault yet.
+			m.tryBarrier(ctx)
+			observed = m.observe()
+		}
+		next := decide(current, observed)
+		m.publish(ctx, next, observed)
+		m.logChange(current, next)
+		current = next
+		decidedAt = observed.now
+		if next.unready || m.isFallingBehind() {
+			m.RequestProbe()
+		}
+	}
+}
+
+// isFallingBehind reports whether the staleness has reached half the threshold. Probes start then,
+// so that a member has its proof by the time that it is stale.
+func (m *Monitor) isFallingBehind() bool {
+	age, known := m.member.Staleness()
+	return known && age > m.threshold/2
+}
+
+func (m *Monitor) observe() observation {
+	age, known := m.member.Staleness()
+	peers := m.CurrentPeers()
+	return observation{
+		now:         time.Now(),
+		stale:       known && age > m.threshold,
+		peerCurrent: len(peers) > 0,
+		peerServing: slices.ContainsFunc(peers, func(p Peer) bool { return p.Ready }),
+	}
+}
+
+func (m *Monitor) publish(ctx context.Context, s state, o observation) {
+	m.signal.Set(s.phase)
+	status := Status{Stale: o.stale, Unready: s.unready}
+	if status.Stale {
+		status.Age, _ = m.member.Staleness()
+		status.Cause = m.member.Diagnose(ctx, o.peerCurrent)
+	}
+	m.status.Store(&status)
+}
+
+func (m *Monitor) logChange(before, after state) {
+	if before.phase == after.phase && before.unready == after.unready {
+		return
+	}
+	switch {
+	case after.phase == Stale:
+		m.logger.Warn("this member is stale", "cause", m.Status().Cause, "ready", !after.unready)
+	case after.phase == QuorumLost:
+		m.logger.Warn("no peer is current; assuming a lost quorum", "cause", m.Status().Cause)
+	case after.unready:
+		m.logger.Info("this member is current again", "readyAfter", after.readyDelay)
+	default:
+		m.logger.Info("this member is current and ready again")
+	}
+}

@@ -1,0 +1,111 @@
+package staleness
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type fakeMember struct {
+	passedAt    atomic.Pointer[time.Time]
+	cutOff      atomic.Bool
+	peerReply   atomic.Pointer[Peer]
+	probes      atomic.Int64
+	diagnoses   atomic.Int64
+	pausedUntil atomic.Pointer[time.Time]
+}
+
+func (f *fakeMember) sleepWhilePaused() {
+	if until := f.pausedUntil.Load(); until != nil {
+		time.Sleep(time.Until(*until))
+	}
+}
+
+func (f *fakeMember) Barrier(ctx context.Context) error {
+	if f.cutOff.Load() {
+		<-ctx.Done()
+		return ctx.Err()
+	}
+	began := time.Now()
+	f.sleepWhilePaused()
+	time.Sleep(time.Millisecond)
+	if time.Since(began) == time.Millisecond { // A pause makes a barrier time out.
+		f.passedAt.Store(&began)
+	}
+	return nil
+}
+
+func (f *fakeMember) Staleness() (time.Duration, bool) {
+	f.sleepWhilePaused()
+	return time.Since(*f.passedAt.Load()), true
+}
+
+func (f *fakeMember) ProbePeers(_ context.Context, record func(Peer)) {
+	f.probes.Add(1)
+	if peer := f.peerReply.Load(); peer != nil {
+		record(*peer)
+	}
+}
+
+func (f *fakeMember) Diagnose(context.Context, bool) string {
+	f.diagnoses.Add(1)
+	return "a test"
+}
+
+func startMonitor(t *testing.T) (*Monitor, *fakeMember) {
+	member := new(fakeMember)
+	member.passedAt.Store(new(time.Now()))
+	member.peerReply.Store(&Peer{ID: 2, Current: true, Ready: true})
+	m := NewMonitor(member, Threshold(300*time.Millisecond), slog.New(slog.DiscardHandler))
+	stopped := make(chan struct{})
+	go func() {
+		defer close(stopped)
+		m.Run(t.Context())
+	}()
+	t.Cleanup(func() { <-stopped })
+	return m, member
+}
+
+func TestMonitorStepsAsideOnlyWithProof(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, member := startMonitor(t)
+		after := func(wait time.Duration, phase Phase, unready bool) {
+			t.Helper()
+			time.Sleep(wait)
+			synctest.Wait()
+			if m.Signal().Phase() != phase || m.Status().Unready != unready {
+				t.Errorf("phase %d, %+v; want phase %d, unready %t", m.Signal().Phase(), m.Status(), phase, unready)
+			}
+		}
+		after(time.Minute, Current, false)
+		if got := member.probes.Load(); got != 0 {
+			t.Errorf("a healthy member sent %d probes, want none", got)
+		}
+		member.cutOff.Store(true)
+		after(2*time.Second, Current, false)
+		after(250*time.Millisecond, Stale, true)
+		member.peerReply.Store(nil)
+		after(4*time.Second, Stale, false)
+		member.peerReply.Store(&Peer{ID: 2}) // An older release states nothing.
+		after(10*time.Second, QuorumLost, false)
+		member.peerReply.Store(&Peer{ID: 2, Current: true, Ready: true})
+		after(3*time.Second, Stale, true)
+		member.cutOff.Store(false)
+		after(4*time.Second, Current, true)
+		after(2*time.Second, Current, false)
+	})
+}
+
+func TestMonitorRetriesBarrierAfterPause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, member := startMonitor(t)
+		member.pausedUntil.Store(new(time.Now().Add(10100 * time.Millisecond)))
+		time.Sleep(time.Minute)
+		if got := member.diagnoses.Load(); got != 0 {
+			t.Errorf("the member was stale in %d decisions, want none", got)
+		}
+	})
+}

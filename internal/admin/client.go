@@ -52,6 +52,8 @@ type request struct {
 	body any
 	// ifMatch, unless 0, is the index of the membership that the request is for.
 	ifMatch uint64
+	// onRead, unless nil, is called after each read of the response's body.
+	onRead func()
 }
 
 // send asks the node and decodes the answer.
@@ -87,6 +89,9 @@ func (c *Client) send(ctx context.Context, r request, answer any) error {
 		return err
 	}
 	defer response.Body.Close()
+	if r.onRead != nil {
+		response.Body = notifyingBody{response.Body, r.onRead}
+	}
 	return decode(response, answer)
 }
 

@@ -10,6 +10,7 @@
 // The admin API answers 200 with the JSON types of internal/admin:
 //
 //	GET    status                the node's status -> Status
+//	GET    contacts              whom the leader hears from; ?after=VERSION waits for a change -> Contacts
 //	POST   members               add a learner: NewMember -> Membership
 //	POST   members/{id}/promote  make a learner a voter -> Membership
 //	DELETE members/{id}          remove a member -> Membership

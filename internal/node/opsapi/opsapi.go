@@ -30,6 +30,9 @@ const (
 type Node interface {
 	// Status returns the node's view of itself and of its cluster.
 	Status() admin.Status
+	// Contacts returns which members the node hears from, if it leads. It must be cheap, and must
+	// fail once the node is stopping.
+	Contacts(ctx context.Context) (admin.Contacts, error)
 	// Alive returns why the node should be restarted: its loop has not turned
 	// for longer than any load explains. A lost quorum, a missing leader and a
 	// full disk are no such reasons.
@@ -118,7 +121,9 @@ type api struct {
 	verbTimeout  time.Duration
 	// verbs holds a token for each verb under way.
 	verbs chan struct{}
-	log   *slog.Logger
+	// contactPolls is the semaphore of the requests for contacts.
+	contactPolls chan struct{}
+	log          *slog.Logger
 }
 
 // New returns the handler of the operations port. The server that it is put into
@@ -133,6 +138,7 @@ func New(o Options) (http.Handler, error) {
 	a := &api{
 		node: o.Node, steward: o.Steward, credentials: o.credentials(), clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
 		backups:      o.Backups,
+		contactPolls: make(chan struct{}, contactPollsMax),
 		browsers:     http.NewCrossOriginProtection(),
 		probeTimeout: o.ProbeTimeout, verbTimeout: o.VerbTimeout, verbs: make(chan struct{}, verbsMax), log: o.Log,
 	}
@@ -148,6 +154,7 @@ func New(o Options) (http.Handler, error) {
 	mux.HandleFunc("/quorumz", only(readMethods, a.quorumz))
 	mux.HandleFunc("/metrics", only(readMethods, metrics.ServeHTTP))
 	mux.HandleFunc("/admin/v1/status", a.authorized(only(readMethods, a.status)))
+	mux.HandleFunc(admin.ContactsPath, a.authorized(only([]string{http.MethodGet}, a.contacts)))
 	a.registerVerbs(mux)
 	if a.backups != nil {
 		a.registerBackups(mux)

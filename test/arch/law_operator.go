@@ -53,11 +53,15 @@ var controlPlane = Law{
 	},
 	"internal/controller": {
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
-			"./internal/controller/plan", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
+			"./internal/controller/plan", "./internal/controller/silence", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, ownConfig), remoteOnly},
 			{badger, remoteOnly},
 		},
+	},
+	"internal/controller/silence": {
+		May:   []string{"std", "./internal/admin"},
+		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
 	},
 	"internal/controller/configsync": configKind,
 	"internal/controller/configset":  configKind,

@@ -11,8 +11,8 @@ import (
 )
 
 // Cache holds the keys under a prefix in memory, and a watch keeps them current. Reads need
-// no network, so they work during an outage; Age says how old the data is. It is safe for
-// concurrent use.
+// no network, so they work during an outage; Staleness says how old the data may be. It is safe
+// for concurrent use.
 //
 // Reads from a Cache are not linearizable: another program may have seen a newer revision.
 // The cache never moves to an older revision of the same store. If the cluster is restored
@@ -29,6 +29,8 @@ type Cache struct {
 	revision         uint64
 	// confirmedAt is when a node last confirmed that entries are complete up to revision.
 	confirmedAt time.Time
+	// currentAt is a time up to which entries have every acknowledged write, or zero.
+	currentAt time.Time
 	// changed is closed at the next change of entries, and ready when they are first loaded.
 	changed, ready chan struct{}
 	becomeReady    sync.Once
@@ -47,20 +49,21 @@ func (c *Client) NewCache(namespace, prefix string) *Cache {
 // Run keeps the cache current until ctx ends or the watch fails permanently, and returns the
 // cause. The cache keeps its entries afterwards. Call Run only once.
 func (k *Cache) Run(ctx context.Context) error {
-	for event, err := range k.client.Watch(ctx, k.namespace, k.options) {
+	watch := k.client.newWatch(k.namespace, k.options)
+	for event, err := range watch.events(ctx) {
 		if err != nil {
 			if errors.Is(err, CodeForbidden) || errors.Is(err, CodeUnauthenticated) {
 				k.becomeReady.Do(func() { k.refusal = err; close(k.ready) })
 			}
 			return err
 		}
-		k.apply(event)
+		k.apply(event, watch.currentAt)
 	}
 	return nil
 }
 
-// apply updates the cache with an event of its watch.
-func (k *Cache) apply(event *Event) {
+// apply updates the cache with an event of its watch, whose member was current at currentAt.
+func (k *Cache) apply(event *Event, currentAt time.Time) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	switch event.Kind {
@@ -71,7 +74,11 @@ func (k *Cache) apply(event *Event) {
 		if k.restored {
 			return
 		}
+		if k.loading == nil && currentAt.After(k.currentAt) {
+			k.currentAt = currentAt
+		}
 	case EventSync:
+		k.currentAt = currentAt
 		k.revision, k.restored = 0, false // A re-created store has lower revisions.
 		if k.loading != nil {
 			k.entries, k.loading = k.loading, nil
@@ -143,7 +150,7 @@ func (k *Cache) Revision() uint64 {
 // Age returns the time since a node last confirmed that the cache is complete up to
 // Revision, or Unproven if none has. It stays below about ten seconds while a node is
 // reachable, and grows during a resync. Age is a lower bound, because that node may itself
-// lag behind the cluster.
+// lag behind the cluster; Staleness includes that lag.
 func (k *Cache) Age() time.Duration {
 	k.mu.RLock()
 	defer k.mu.RUnlock()
@@ -151,6 +158,21 @@ func (k *Cache) Age() time.Duration {
 		return Unproven
 	}
 	return time.Since(k.confirmedAt)
+}
+
+// Staleness returns how old the entries may be: they have every write that the cluster
+// acknowledged longer ago, apart from a bookmark's time in transit. It stays below about
+// 12 s while the cache follows a current member. Unlike Age, it grows without a quorum.
+//
+// It is Unproven until the store has sent the keys, also after Restore. Nodes up to 0.5.0
+// report their staleness only when a watch connects, so with them it grows from then on.
+func (k *Cache) Staleness() time.Duration {
+	k.mu.RLock()
+	defer k.mu.RUnlock()
+	if k.currentAt.IsZero() {
+		return Unproven
+	}
+	return time.Since(k.currentAt)
 }
 
 // Changed returns a channel that is closed at the next change. To miss no change, call it

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"mime"
-	"net"
 	"net/http"
 	"net/http/httptrace"
 	"net/url"
@@ -36,7 +35,7 @@ type Options struct {
 	// https://example.com/conclave. The client tries first the one that answered last.
 	Endpoints []string
 	// HTTPClient sends the requests. The default has the settings of http.DefaultTransport,
-	// a dial timeout of 5 s and up to 256 idle connections. Deadlines come from each call's
+	// the dialer of NewDialer and up to 256 idle connections. Deadlines come from each call's
 	// context. The client sends pings (see the package comment) only if Transport is nil or
 	// an *http.Transport.
 	HTTPClient *http.Client
@@ -51,7 +50,7 @@ type Options struct {
 	PauseMax time.Duration
 	// AttemptTimeout limits one attempt of a read, or of a write with an idempotency key.
 	// The default, 15 s, exceeds the nodes' own timeouts. Other writes get 2 min. The client
-	// may try the next endpoint sooner; see the package comment.
+	// may try the next endpoint sooner; see the package comment. ReadOptions.StaleIfError adds 1 s.
 	AttemptTimeout time.Duration
 	// OnRetry, if not nil, is called before each retry with the failure and the pause. It
 	// must not block.
@@ -146,7 +145,7 @@ func New(o Options) (*Client, error) {
 		c.http = *o.HTTPClient
 	} else {
 		transport := http.DefaultTransport.(*http.Transport).Clone()
-		transport.DialContext = (&net.Dialer{Timeout: 5 * time.Second}).DialContext
+		transport.DialContext = NewDialer().DialContext
 		transport.MaxIdleConns, transport.MaxIdleConnsPerHost = idleConnectionsMax, idleConnectionsMax
 		if err := o.TLS.Secure(transport); err != nil {
 			return nil, fmt.Errorf("client: TLS: %w", err)
@@ -176,6 +175,8 @@ type call struct {
 	reads bool
 	// waits is how long the node may hold the request.
 	waits time.Duration
+	// staleIfError is ReadOptions.StaleIfError, for the reads to which it applies.
+	staleIfError time.Duration
 	// mustExist is set if the call names a revision that the store must already have. A retry
 	// could otherwise find a later write under that number.
 	mustExist bool
@@ -204,9 +205,10 @@ func (c call) describe() string { return c.method + " " + c.path }
 
 // A reply is a successful answer with its body.
 type reply struct {
-	status int
-	header http.Header
-	body   []byte
+	status   int
+	header   http.Header
+	body     []byte
+	endpoint string
 }
 
 // writeTimeout is how long an endpoint may take to answer a write that can't be sent again. It
@@ -217,17 +219,28 @@ const writeTimeout = 2 * time.Minute
 // *Error.
 func (c *Client) do(ctx context.Context, call call) (*reply, error) {
 	call.explain(ctx)
-	patience := writeTimeout
-	if call.repeatable() {
-		patience = c.options.AttemptTimeout + call.waits
-	}
 	f := &failover[*reply]{client: c, call: call}
 	f.send = func(ctx context.Context, endpoint string) (*reply, error) {
-		ctx, cancel := context.WithTimeout(ctx, patience)
+		ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout(call))
 		defer cancel()
 		return c.ask(ctx, endpoint, call, &f.receiving)
 	}
-	return f.run(ctx)
+	result, err := f.run(ctx)
+	if err == nil && wasForwarded(result.header) {
+		c.avoid(result.endpoint) // The success has made it the preferred endpoint again.
+	}
+	return result, err
+}
+
+// attemptTimeout returns how long one endpoint may take to answer a call.
+func (c *Client) attemptTimeout(call call) time.Duration {
+	switch {
+	case !call.repeatable():
+		return writeTimeout
+	case call.staleIfError > 0:
+		return c.options.AttemptTimeout + fallbackWait
+	}
+	return c.options.AttemptTimeout + call.waits
 }
 
 // progressReader sets a flag whenever a read returns.
@@ -265,7 +278,7 @@ func (c *Client) ask(ctx context.Context, endpoint string, call call, receiving 
 		return nil, &Error{Op: call.describe(), Endpoint: endpoint, Status: response.StatusCode, Outcome: outcome,
 			Retryable: outcome == Rejected, Err: err}
 	}
-	return &reply{response.StatusCode, response.Header, body}, nil
+	return &reply{response.StatusCode, response.Header, body, endpoint}, nil
 }
 
 // send makes one HTTP request. open calls it again after a new token.
@@ -288,6 +301,9 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	for name, values := range call.header {
 		request.Header[name] = values
 	}
+	if call.staleIfError > 0 {
+		request.Header.Set("Cache-Control", fmt.Sprintf("stale-if-error=%d", call.staleIfError/time.Second))
+	}
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
@@ -300,6 +316,9 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 		return nil, failure
 	}
 	noteSensitive(ctx, response.Header)
+	if wasForwarded(response.Header) {
+		c.avoid(endpoint)
+	}
 	if response.StatusCode >= 200 && response.StatusCode <= 299 || response.StatusCode == http.StatusNotModified && call.unchangedOK {
 		c.reportWarnings(call, response.Header)
 		return response, nil
@@ -312,6 +331,9 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	failure.Status, failure.Outcome, failure.Err = response.StatusCode, outcomeUnread(call), err
 	if err == nil {
 		failure.read(response.Header, body)
+	}
+	if call.staleIfError > 0 && failure.Err == nil && readConsistency(response.Header) == Local {
+		failure.Err = errLocalState
 	}
 	if call.rendersFiles && failure.lacksFiles() {
 		failure.Retryable, failure.Err = true, errNoFiles

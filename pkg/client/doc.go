@@ -34,6 +34,10 @@
 // opens a new connection, which a Service may route to another member. The first reply
 // wins, and later calls start at the endpoint that sent it.
 //
+// The client leaves a member that reports itself stale, and notices a vanished host by TCP
+// keep-alive ([NewDialer]). If every attempt fails, the call returns the last error that a node
+// sent, in preference to a later timeout or connection failure.
+//
 // Before a write the client pings the endpoint with OPTIONS *, so that a frozen member
 // doesn't receive the write. The client sends up to 10 pings a second, in bursts of 16,
 // and further writes go without a ping. If a write without an idempotency key does reach

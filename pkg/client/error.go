@@ -37,7 +37,7 @@ const (
 type Error struct {
 	// Op is the request's method and path.
 	Op string
-	// Endpoint is the last endpoint that was tried.
+	// Endpoint is the endpoint that gave this error.
 	Endpoint string
 	// Status is the HTTP status, 0 when no answer came.
 	Status int
@@ -62,7 +62,8 @@ type Error struct {
 	Violations []Violation
 	// RequestID identifies the request in the node's log.
 	RequestID string
-	// Err is the reason why no reply could be read, such as the context's error.
+	// Err is the reason why no reply could be read, such as the context's error. With a Code, it
+	// adds to the node's error, for example that the context ended during a later attempt.
 	Err error
 	// Cause says why a node refused the credentials, such as "missing", "expired" or "revoked".
 	// With CodePruned, it is CauseSessionLost or empty.

@@ -46,6 +46,8 @@ type failover[T any] struct {
 	delay time.Duration
 	// failure is what the call returns unless an attempt succeeds.
 	failure *Error
+	// lastResponse is the last error that a node sent, or nil.
+	lastResponse *Error
 	// unknown is set if an attempt may have been applied. final is set once no further attempt may
 	// start.
 	unknown, final bool
@@ -69,6 +71,9 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	}
 	f.permits, f.results = make(chan struct{}, copies), make(chan attempt[T], 1)
 	f.next, f.delay = int(f.client.preferred.Load()), hedgeDelay(ctx, len(f.call.body))
+	if f.call.staleIfError > 0 {
+		f.delay = min(f.delay, fallbackHedgeDelay)
+	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 
@@ -98,6 +103,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 // finish runs the race, then cancels the remaining attempts and collects their results.
 func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time.Duration) (T, error) {
 	value, won := f.race(ctx, firstCheck)
+	ended := ctx.Err()
 	cancel()
 	for range f.running {
 		switch late := <-f.results; {
@@ -111,6 +117,10 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 	}
 	if won {
 		return value, nil
+	}
+	// A node's rejection says nothing about the one copy of a write that may have been applied.
+	if f.failure.mayRetry(f.call) || (ended != nil && !f.unknown) {
+		f.failure = preferResponse(f.lastResponse, f.failure, ended)
 	}
 	if f.unknown {
 		f.failure.markUnknown()
@@ -233,12 +243,15 @@ func (f *failover[T]) record(result attempt[T]) bool {
 	if failure == nil || failure.Code != "" && failure.Outcome == Rejected && !failure.Retryable {
 		f.client.preferred.Store(int64(result.endpoint))
 	} else if !errors.Is(failure, context.Canceled) {
-		f.client.avoid(failure.Endpoint)
+		f.client.leaveAfter(failure)
 	}
 	if failure == nil {
 		return true
 	}
 	f.unknown = f.unknown || failure.Outcome == Unknown
+	if failure.Code != "" && failure.Code != CodeStopping { // A stopped member's last response is outdated.
+		f.lastResponse = failure
+	}
 	if !f.final || failure.Code != "" && !failure.Retryable {
 		f.failure = failure
 	}

@@ -15,6 +15,7 @@ func (c *Client) Get(ctx context.Context, namespace, key string, o ReadOptions) 
 	}
 	get := call{method: http.MethodGet, path: path, query: url.Values{}, header: http.Header{"Accept": {entryType}}}
 	o.set(get.query)
+	get.staleIfError = o.StaleIfError
 	reply, err := c.do(ctx, get)
 	if err != nil {
 		return nil, err

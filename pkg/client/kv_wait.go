@@ -13,7 +13,7 @@ import (
 // for an absent key. Unlike Watch, it needs the right to read only that key. Set
 // o.MinRevision to the revision of your read, so that a lagging node reports no change.
 //
-// WaitKey asks one endpoint, until ctx ends. After a retryable error, the next call
+// WaitKey asks one endpoint at a time, until ctx ends. After a retryable error, the next call
 // starts at another.
 func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision uint64, o ReadOptions) error {
 	path, err := entryPath(namespace, key)
@@ -23,8 +23,8 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 	poll := call{method: http.MethodGet, path: path, query: url.Values{"wait": {renderWait.String()}},
 		header: http.Header{"If-None-Match": {writeETag(revision)}}}
 	o.set(poll.query)
-	endpoint := c.options.Endpoints[c.preferred.Load()]
 	for {
+		endpoint := c.options.Endpoints[c.preferred.Load()]
 		next := time.Now().Add(time.Second) // in case a proxy answers without waiting
 		attempt, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
 		_, err := c.ask(attempt, endpoint, poll, new(atomic.Bool))
@@ -37,7 +37,7 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 			return nil
 		case failure.Code != CodeNotFound && failure.Status != http.StatusNotModified:
 			if failure.Retryable && ctx.Err() == nil {
-				c.avoid(endpoint)
+				c.leaveAfter(failure)
 			}
 			return err
 		case !sleep(ctx, time.Until(next)):

@@ -57,6 +57,7 @@ func (o ListOptions) call(namespace string) (call, error) {
 		list.query.Set("values", "1")
 	}
 	o.set(list.query)
+	list.staleIfError = o.StaleIfError
 	return list, nil
 }
 
@@ -114,7 +115,7 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 			return
 		}
 		list.header = http.Header{"Accept": {streamType}}
-		lines, err := c.follow(ctx, list, c.options.AttemptTimeout)
+		lines, err := c.follow(ctx, list, c.attemptTimeout(list))
 		if err != nil {
 			yield(nil, err)
 			return

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"fmt"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -43,6 +42,14 @@ type ReadOptions struct {
 	Release string
 	// Standing, if not nil, receives the revision, consistency and staleness of the result.
 	Standing *Standing
+	// StaleIfError, if positive, lets a Linear read of a key, a listing or a render return the
+	// node's own state if that is at most so old, in whole seconds. The node first tries for 1 s,
+	// so give the call a longer deadline. Standing.Consistency is Local for such a result.
+	// Access rules, and a channel's hold or withdrawal, are as old as the result.
+	//
+	// Follow, Poll and WaitRender use it only for the first document. Other reads ignore it, as do
+	// nodes up to 0.5.0.
+	StaleIfError time.Duration
 }
 
 // Standing is a read's revision, consistency level and staleness.
@@ -58,7 +65,8 @@ type Standing struct {
 	Staleness time.Duration
 }
 
-// Unproven is the value of Standing.Staleness and Cache.Age when the age of the data is unknown.
+// Unproven is the value of Standing.Staleness, Cache.Age and Cache.Staleness when the age of the
+// data is unknown.
 const Unproven time.Duration = 1<<63 - 1
 
 // set adds the options to a query.
@@ -96,24 +104,15 @@ func (o ReadOptions) readStanding(header http.Header) error {
 	if err != nil {
 		return err
 	}
-	*o.Standing = Standing{
-		Revision: revision, Consistency: Consistency(header.Get("Conclave-Consistency")),
-		LeaderKnown: header.Get("Conclave-Leader") == "known",
+	staleness, err := readStaleness(header)
+	if err != nil {
+		return err
 	}
-	switch age := header.Get("Conclave-Staleness-Ms"); age {
-	case "":
-	case "unknown":
-		o.Standing.Staleness = Unproven
-	default:
-		millis, err := strconv.ParseUint(age, 10, 53)
-		if err != nil {
-			return fmt.Errorf("header Conclave-Staleness-Ms: %w", err)
-		}
-		// An age that overflows a Duration counts as unproven.
-		o.Standing.Staleness = Unproven
-		if millis < uint64(Unproven/time.Millisecond) {
-			o.Standing.Staleness = time.Duration(millis) * time.Millisecond
-		}
+	*o.Standing = Standing{
+		Revision:    revision,
+		Consistency: readConsistency(header),
+		LeaderKnown: header.Get("Conclave-Leader") == "known",
+		Staleness:   staleness,
 	}
 	return nil
 }

@@ -205,7 +205,7 @@ func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReader
 			accepted, last = status.Accepted, status
 		case ctx.Err() == nil && (!ok || !failure.Retryable):
 			return accepted, err
-		case ctx.Err() == nil || last == nil:
+		case ctx.Err() == nil, last == nil, ok && failure.Code != "":
 			last = err
 		}
 		if !sleep(ctx, readersInterval) {

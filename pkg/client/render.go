@@ -203,6 +203,7 @@ func (o RenderOptions) call(namespace string) (call, error) {
 		render.header = http.Header{readerHeader: {o.Reader}}
 	}
 	o.set(render.query)
+	render.staleIfError = o.StaleIfError
 	return render, nil
 }
 

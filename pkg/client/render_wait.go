@@ -22,6 +22,9 @@ const ETagAbsent = `"0"`
 // It reads a release again every 30 s, because its name can be deleted and reused.
 // Behind a proxy that removes every ETag, it polls once per Options.PauseMax.
 func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptions, etag string) (*Document, error) {
+	if etag != "" {
+		o.StaleIfError = 0 // An old document would look like a change.
+	}
 	poll, err := o.call(namespace)
 	if err != nil || etag == "" {
 		return c.Render(ctx, namespace, o)
@@ -45,8 +48,10 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 		if errors.Is(err, errNotModified) || err == nil {
 			failures = 0
 		} else {
-			if document, err = c.Render(ctx, namespace, o); err != nil && (etag != ETagAbsent || !errors.Is(err, CodeNotFound)) {
-				return nil, err
+			pollErr := err
+			document, err = c.Render(ctx, namespace, o)
+			if err != nil && (etag != ETagAbsent || !errors.Is(err, CodeNotFound)) {
+				return nil, explainReread(ctx, pollErr, err)
 			}
 			next = time.Now().Add(c.pause(failures, 0))
 			failures++
@@ -58,6 +63,17 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 			return nil, &Error{Op: poll.describe(), Outcome: Rejected, Err: ctx.Err()}
 		}
 	}
+}
+
+// explainReread returns the error of the read that followed a failed long poll. If ctx ended
+// before a node answered that read, it returns the node's response to the poll.
+func explainReread(ctx context.Context, pollErr, readErr error) error {
+	pollFailure, _ := errors.AsType[*Error](pollErr)
+	readFailure, ok := errors.AsType[*Error](readErr)
+	if !ok || ctx.Err() == nil {
+		return readErr
+	}
+	return preferResponse(pollFailure, readFailure, ctx.Err())
 }
 
 var errNotModified = errors.New("not modified")
@@ -72,7 +88,7 @@ func (c *Client) pollRender(ctx context.Context, poll call, o RenderOptions) (*D
 	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusNotModified {
 		return nil, errNotModified
 	} else if ok && failure.Retryable && !errors.Is(err, context.Canceled) {
-		c.avoid(endpoint)
+		c.leaveAfter(failure)
 	}
 	if err != nil {
 		return nil, err

@@ -66,6 +66,9 @@ func (c *Client) Report(ctx context.Context, namespace string, o RenderOptions, 
 // Poll is like Report, but waits up to 30 s for the document to change. A reader must poll
 // without pause, or it is listed as silent. With an empty o.Reader, Poll reports nothing.
 func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v Verdict) (*Document, error) {
+	if v.ETag != "" {
+		o.StaleIfError = 0 // An old document would look like a change.
+	}
 	poll, err := v.call(namespace, o)
 	if err != nil || v.ETag == "" {
 		return c.Report(ctx, namespace, o, v)
@@ -79,10 +82,10 @@ func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v 
 		}
 	}
 	next := time.Now().Add(interval)
-	document, err := c.pollRender(ctx, poll, o)
-	if err != nil {
+	document, pollErr := c.pollRender(ctx, poll, o)
+	if pollErr != nil {
 		if document, err = c.Report(ctx, namespace, o, v); err != nil {
-			return nil, err
+			return nil, explainReread(ctx, pollErr, err)
 		}
 	}
 	if document.ETag == documentETag(v.ETag) && !sleep(ctx, time.Until(next)) {

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -33,6 +34,18 @@ func (e *Error) markUnknown() {
 	if !e.coversEarlierAttempts() {
 		e.Outcome, e.Retryable = Unknown, false
 	}
+}
+
+// preferResponse returns the last failure of a call, unless that got no response and an earlier
+// one is a node's. Without a quorum, no_leader says more than a timeout or a refused connection.
+// earlier may be nil. ended is the context's error, which the result keeps for errors.Is.
+func preferResponse(earlier, last *Error, ended error) *Error {
+	if earlier == nil || earlier.Code == "" || last.Status != 0 {
+		return last
+	}
+	response := *earlier // Options.OnRetry may have kept the original.
+	response.Err = cmp.Or(ended, response.Err)
+	return &response
 }
 
 // refusedByProxy reports a redirect or a permanent client error that is not from a

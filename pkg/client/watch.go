@@ -60,7 +60,7 @@ type Event struct {
 
 // Watch yields the changes under a prefix in order. Each revision arrives once and whole. If
 // the connection is lost, the watch resumes after its last revision, on any node;
-// Options.Attempts doesn't limit that.
+// Options.Attempts doesn't limit that. It also leaves a member that reports itself stale.
 //
 // The watch ends when the caller stops the loop, or with one error: the context's, a
 // permanent refusal, or CodePruned if history no longer holds the next revision and Initial
@@ -74,10 +74,21 @@ type Event struct {
 // more likely.
 func (c *Client) Watch(ctx context.Context, namespace string, o WatchOptions) iter.Seq2[*Event, error] {
 	return func(yield func(*Event, error) bool) {
-		w := &watch{client: c, namespace: namespace, options: o, cursor: o.From, resumes: o.From != 0, yield: yield}
-		if o.Patience <= 0 {
-			w.options.Patience = 30 * time.Second
-		}
+		c.newWatch(namespace, o).events(ctx)(yield)
+	}
+}
+
+func (c *Client) newWatch(namespace string, o WatchOptions) *watch {
+	if o.Patience <= 0 {
+		o.Patience = 30 * time.Second
+	}
+	return &watch{client: c, namespace: namespace, options: o, cursor: o.From, resumes: o.From != 0}
+}
+
+// events runs the watch. Iterate over the result only once.
+func (w *watch) events(ctx context.Context) iter.Seq2[*Event, error] {
+	return func(yield func(*Event, error) bool) {
+		w.yield = yield
 		err := w.check()
 		for err == nil {
 			err = w.run(ctx)
@@ -93,6 +104,10 @@ var errStop = errors.New("the caller wants no more")
 
 // defaultReconnect is the pause before a reconnection, unless the node asked for another.
 const defaultReconnect = time.Second
+
+// promptReconnects is how often in a row a watch leaves a stale member without the pause that the
+// member asks for. More stale members than that suggest a lost quorum.
+const promptReconnects = 2
 
 // watch is the state of a running Watch.
 type watch struct {
@@ -113,6 +128,11 @@ type watch struct {
 	reconnect time.Duration
 	// connected: a node has accepted the watch at least once.
 	connected bool
+	// currentAt is the last time at which the connection's member is known to have been current.
+	// It is zero if unknown. At a sync or a bookmark, it holds for the delivered events too.
+	currentAt time.Time
+	// staleByes counts the connections that stale members have ended since a member was current.
+	staleByes int
 }
 
 func (w *watch) check() error {
@@ -136,9 +156,11 @@ func (w *watch) run(ctx context.Context) error {
 		}
 	}
 	watch := w.call()
+	began := time.Now()
 	lines, err := w.client.follow(ctx, watch, w.options.Patience)
 	if err == nil {
 		w.reconnect, w.connected = defaultReconnect, true
+		w.noteStaleness(began, provenStaleness(lines.response.Header))
 		err = w.read(lines)
 		lines.close()
 	}
@@ -152,6 +174,8 @@ func (w *watch) run(ctx context.Context) error {
 		return err
 	case lines == nil: // all endpoints have been asked in vain
 		w.reconnect = w.client.options.PauseMax
+	case err != nil, w.staleByes > 0:
+		w.client.leaveMember(lines.endpoint)
 	default:
 		w.client.avoid(lines.endpoint)
 	}
@@ -160,6 +184,17 @@ func (w *watch) run(ctx context.Context) error {
 	}
 	sleep(ctx, min(w.reconnect, w.client.options.PauseMax))
 	return nil
+}
+
+// noteStaleness records the staleness that the member had at a time.
+func (w *watch) noteStaleness(at time.Time, staleness time.Duration) {
+	w.currentAt = time.Time{}
+	if staleness != Unproven {
+		w.currentAt = at.Add(-staleness)
+	}
+	if staleness < staleAfter {
+		w.staleByes = 0
+	}
 }
 
 // call makes the request of the next connection.
@@ -208,6 +243,7 @@ func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error)
 		Revision, OldestRevision uint64
 		ReconnectAfterMs         int64
 		Reason                   string
+		StalenessMillis          *uint64
 	}
 	changes := []Change{}
 	into := any(&body)
@@ -227,6 +263,9 @@ func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error)
 		if w.partial && event.kind == string(EventBookmark) {
 			return false, nil // which can't be resumed from
 		}
+		if body.StalenessMillis != nil {
+			w.noteStaleness(time.Now(), stalenessOf(*body.StalenessMillis))
+		}
 		if body.Revision > w.cursor || body.Revision == w.cursor && event.time != "" {
 			w.cursorTime = event.time
 		}
@@ -244,17 +283,28 @@ func (w *watch) handle(event *serverEvent, lines *stream) (over bool, err error)
 		w.resumes, w.cursor, w.cursorTime, w.partial = false, 0, "", true
 		return true, nil
 	case "bye":
-		switch body.Reason {
-		case "forbidden":
-			return true, &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Status: http.StatusForbidden, Code: CodeForbidden,
-				Outcome: Rejected, Title: "The right to watch was withdrawn"}
-		case "expired":
-			w.client.tokens.expire()
-		}
-		w.reconnect = max(time.Duration(body.ReconnectAfterMs)*time.Millisecond, time.Millisecond)
-		return true, nil
+		return true, w.handleBye(body.Reason, time.Duration(body.ReconnectAfterMs)*time.Millisecond, lines)
 	}
 	return false, nil // of a later version
+}
+
+// handleBye sets the pause before the next connection, or returns the error that ends the watch.
+func (w *watch) handleBye(reason string, asked time.Duration, lines *stream) error {
+	w.reconnect = max(asked, time.Millisecond)
+	switch reason {
+	case string(CodeForbidden):
+		return &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Status: http.StatusForbidden,
+			Code: CodeForbidden, Outcome: Rejected, Title: "The right to watch was withdrawn"}
+	case "expired":
+		w.client.tokens.expire()
+	case string(CodeTooStale):
+		if w.staleByes < promptReconnects {
+			asked = 0 // The member has already spread its byes over time.
+		}
+		w.reconnect = w.client.pause(w.staleByes, asked)
+		w.staleByes++
+	}
+	return nil
 }
 
 // change delivers the changes of one revision, or a part of the initial keys.

@@ -1,0 +1,21 @@
+package client
+
+import "syscall"
+
+const (
+	// tcpUserTimeout is the socket option TCP_USER_TIMEOUT, which package syscall lacks on amd64.
+	tcpUserTimeout = 0x12
+
+	// deadPeerTimeout is how long a host may acknowledge nothing. A request that is sent on an idle
+	// connection just before keep-alive gives up starts the time again, so the worst case is twice this.
+	deadPeerTimeout = keepAliveIdle + keepAliveCount*keepAliveInterval
+)
+
+// setUserTimeout limits how long sent data may stay unacknowledged (RFC 5482). TCP sends no
+// keep-alive probes meanwhile, and would retransmit for a quarter of an hour.
+func setUserTimeout(_, _ string, conn syscall.RawConn) error {
+	return conn.Control(func(fd uintptr) {
+		// A sandbox may lack the option. The request's own timeout then ends the wait.
+		_ = syscall.SetsockoptInt(int(fd), syscall.IPPROTO_TCP, tcpUserTimeout, int(deadPeerTimeout.Milliseconds()))
+	})
+}

@@ -105,13 +105,20 @@ func (a *Adapter) readChannel(ctx context.Context, q *request, prefix string, fr
 
 // awaitStable returns nil when the channel has another stable release, or is gone.
 func (a *Adapter) awaitStable(ctx context.Context, q *request, known *client.Channel) error {
+	return q.poll(ctx, known.Revision, func(ctx context.Context, o client.ReadOptions) error {
+		return a.pollStable(ctx, q, known, o)
+	})
+}
+
+// pollStable is awaitStable at one consistency.
+func (a *Adapter) pollStable(ctx context.Context, q *request, known *client.Channel, o client.ReadOptions) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(channelPoll):
 		}
-		channel, err := a.readChannel(ctx, q, known.Policy.Prefix, q.pollOptions(known.Revision))
+		channel, err := a.readChannel(ctx, q, known.Policy.Prefix, o)
 		if err != nil || channel == nil || channel.StableSince != known.StableSince {
 			return err
 		}

@@ -45,6 +45,8 @@ type request struct {
 	unread bool
 	// stableIndex replaces the entries' indexes in a read of a channel.
 	stableIndex uint64
+	// failedPolls counts the linearizable polls that have failed; see poll.
+	failedPolls int
 }
 
 // parse reads the parameters. A switch counts by its presence, and unknown names are ignored.

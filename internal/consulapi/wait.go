@@ -20,6 +20,8 @@ const (
 	retryPause = 250 * time.Millisecond
 	// watchMax is how long a watch lasts before the prefix is read again.
 	watchMax = 30 * time.Second
+	// failedPollsMax is the number of failed polls after which a stale request assumes a lost quorum.
+	failedPollsMax = 2
 )
 
 var (
@@ -164,11 +166,13 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 		}
 	}
 	// A watch would need the right to read a whole prefix.
-	return a.store.WaitKey(ctx, q.namespace, q.key, found.newest, q.pollOptions(found.standing.Revision))
+	return q.poll(ctx, found.standing.Revision, func(ctx context.Context, o client.ReadOptions) error {
+		return a.store.WaitKey(ctx, q.namespace, q.key, found.newest, o)
+	})
 }
 
-// awaitPrefix watches for at most watchMax, because a member that is cut off from the leader
-// keeps sending bookmarks. The caller's next read then moves to another member.
+// awaitPrefix watches for at most watchMax, because a member up to 0.5.0 that is cut off from the
+// leader keeps sending bookmarks. The caller's next read then moves to another member.
 func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, watchMax)
 	defer cancel()
@@ -187,11 +191,26 @@ func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) err
 	return errWatchEnded
 }
 
-// pollOptions make a poll linearizable, so that a member that is cut off can't report
-// "unchanged". A stale request needs no quorum, only a member that has the revision.
-func (q *request) pollOptions(revision uint64) client.ReadOptions {
-	if q.stale {
-		return client.ReadOptions{Consistency: client.Session, MinRevision: revision}
+// poll runs await with linearizable reads, because a member that is cut off would never end a
+// weaker wait. A stale request needs no quorum: it survives a failed poll by a local read. After
+// repeated failures it waits for watchMax at any member that has the revision, which costs a
+// cluster without a quorum less.
+func (q *request) poll(
+	ctx context.Context, revision uint64, await func(context.Context, client.ReadOptions) error,
+) error {
+	if !q.stale || q.failedPolls < failedPollsMax {
+		err := await(ctx, client.ReadOptions{})
+		if err != nil {
+			q.failedPolls++
+		}
+		return err
 	}
-	return client.ReadOptions{}
+	q.failedPolls = 0
+	ctx, cancel := context.WithTimeout(ctx, watchMax)
+	defer cancel()
+	err := await(ctx, client.ReadOptions{Consistency: client.Session, MinRevision: revision})
+	if err != nil && ctx.Err() != nil {
+		return errWatchEnded
+	}
+	return err
 }

@@ -40,6 +40,9 @@ type Agent struct {
 		texts map[string]bool
 	}
 
+	// lastResponse is the last error of a node after which the client tried again.
+	lastResponse atomic.Pointer[client.Error]
+
 	processes processes
 	terminal  terminal
 	program   atomic.Pointer[process]
@@ -89,7 +92,7 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 			return nil, fmt.Errorf("--template: %w", err)
 		}
 	}
-	a.request = request{o.Namespace, o.Render, a.template != nil && a.template.readsFiles}
+	a.request = request{o.Namespace, o.Render, a.template != nil && a.template.readsFiles, o.FirstRead}
 	a.copies = newCopies(o, a.request.source(), log)
 	if a.destination, err = newDestination(o); err != nil {
 		return nil, err
@@ -218,12 +221,17 @@ func (a *Agent) receive(ctx context.Context, r reading) error {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
 		a.status.report("copy", a.copies.deny(r.err))
 	}
+	origin := fromStore
+	if r.local {
+		origin = fromLocal
+		r.err = a.checkLocal(r.document)
+	}
 	a.status.report("store", r.err)
 	if r.err != nil {
 		return r.err
 	}
 	a.copies.allow()
-	document := version{r.document, fromStore, r.etag, r.candidate}
+	document := version{r.document, origin, r.etag, r.candidate}
 	if !a.judge.Offer(document.judged()) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
 		a.publish()
@@ -250,7 +258,8 @@ func (a *Agent) applyPending(ctx context.Context) error {
 		a.status.report("copy", saveErr)
 	})
 	a.status.report("document", err)
-	if err != nil && ctx.Err() == nil && a.pending.origin == fromStore {
+	fromMember := a.pending.origin == fromStore || a.pending.origin == fromLocal
+	if err != nil && ctx.Err() == nil && fromMember {
 		a.judge.Refuse(a.pending.etag)
 		a.publish()
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A version is a document and where it came from: the store, the copy or the fallback.
+// A version is a document and where it came from: the store, a local read, the copy or the fallback.
 type version struct {
 	*client.Copy
 	origin string

@@ -33,6 +33,7 @@ type request struct {
 	namespace string
 	render    client.RenderOptions
 	withFiles bool
+	firstRead client.ReadOptions
 }
 
 func (q request) source() client.CopySource {
@@ -86,6 +87,7 @@ func (q request) withDocument(ctx context.Context, c *client.Client, files *clie
 		q.render.Revision = files.Revision
 	}
 	q.render.Reader, q.render.Channel = "", ""
+	q.render.Standing = nil // The read of the files decides how old the result is.
 	document, err := c.Render(ctx, q.namespace, q.render)
 	if err != nil {
 		return nil, err
@@ -108,22 +110,34 @@ type reading struct {
 	document  *client.Copy
 	etag      string
 	candidate bool
-	err       error
+	// local is set if no quorum confirmed the document.
+	local bool
+	err   error
 }
 
 // follow sends each new document and each failure until ctx ends. It repeats a document
-// after a failure, which clears the problem, and when it stops being a candidate.
+// after a failure, which clears the problem, when a quorum confirms a local read, and when the
+// document stops being a candidate.
 func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts, readings chan<- reading) {
 	var held client.Document
 	var pause time.Duration
 	var interrupted bool
+	var unconfirmed bool // held comes from a local read
 	defer func() { q.leave(ctx, c, verdicts.get(nil), held.ETag, pause > 0) }()
 	for ctx.Err() == nil {
 		poll, interrupt := context.WithCancel(ctx)
 		// A node may record an interrupted poll after the next one. So that one returns at
 		// once, and the poll after it repeats the new verdict.
 		judge := verdicts.get(interrupt)
-		got, err := q.poll(poll, c, judge.On(held.ETag), pause == 0 && !interrupted)
+		var got *client.Document
+		var meta client.Standing
+		var err error
+		if held.ETag == "" {
+			got, meta, err = q.readFirst(poll, c, judge.On(""))
+		} else {
+			wait := pause == 0 && !interrupted && !unconfirmed
+			got, err = q.poll(poll, c, judge.On(held.ETag), wait)
+		}
 		if err == nil && held.ETag == "" {
 			got = q.awaitRescue(poll, c, judge, got)
 		}
@@ -140,13 +154,15 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *verdicts
 			held = *got
 		case got.Release != "" && got.Candidate != held.Candidate:
 			held.Candidate, held.Revision = got.Candidate, got.Revision
-		case pause > 0:
+		case pause > 0, unconfirmed:
 			held.Revision = cmp.Or(got.Revision, held.Revision)
 		default:
 			continue
 		}
 		if err == nil {
-			r, pause = reading{client.NewCopy(q.source(), clusterID(ctx, c), &held), held.ETag, held.Candidate, nil}, 0
+			r = q.newReading(clusterID(ctx, c), &held, meta)
+			unconfirmed = r.local
+			pause = 0
 		}
 		select {
 		case readings <- r:

@@ -30,7 +30,7 @@ func (s *status) metrics(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
 	describe(w, "conclave_build_info", "Always 1. The labels name the version of the program and of Go.")
 	fmt.Fprintf(w, "conclave_build_info{goversion=%q,version=%q} 1\n", runtime.Version(), s.version)
-	describe(w, "conclave_agent_stale_seconds", "Seconds for which the running agent could not read the store or deliver its document; 0 while it is current.")
+	describe(w, "conclave_agent_stale_seconds", "Seconds for which the running agent could not read the store or deliver its document, plus the staleness of a local read; 0 while it is current.")
 	fmt.Fprintf(w, "conclave_agent_stale_seconds %.3f\n", stale.Seconds())
 	describe(w, "conclave_agent_revision", "Store revision of the applied document.")
 	fmt.Fprintf(w, "conclave_agent_revision %d\n", revision)

@@ -30,6 +30,8 @@ type Options struct {
 	// GraceGiven makes Grace apply also after a stop signal from outside.
 	GraceGiven bool
 	Program    []string
+	// FirstRead has the Consistency and StaleIfError of the first read. Later reads are linearizable.
+	FirstRead client.ReadOptions
 	// Version is the agent's, for its metrics.
 	Version string
 }
@@ -56,7 +58,7 @@ func (o *Options) destination() string { return cmp.Or(o.To, o.ToDir) }
 
 // complete sets the default format and rejects contradictory options.
 func (o *Options) complete() error {
-	if err := cmp.Or(o.checkDestination(), o.completeFormat()); err != nil {
+	if err := cmp.Or(o.checkDestination(), o.checkFirstRead(), o.completeFormat()); err != nil {
 		return err
 	}
 	if err := cmp.Or(o.checkRender(), o.checkTiming(), o.checkProbe(), o.completeReader()); err != nil || len(o.Program) == 0 {
@@ -158,6 +160,14 @@ func (o *Options) completeReader() error {
 		return fmt.Errorf("the host name %q can't name a reader; pass --reader", host)
 	}
 	return nil
+}
+
+func (o *Options) checkFirstRead() error {
+	switch o.FirstRead.Consistency {
+	case "", client.Linear, client.Local:
+		return nil
+	}
+	return fmt.Errorf("--consistency %q: expected linear or local", o.FirstRead.Consistency)
 }
 
 func (o *Options) checkTiming() error {

@@ -1,10 +1,13 @@
 package agent
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 // awaitFirst applies the first document: the store's, or a copy after Options.Wait.
@@ -14,16 +17,18 @@ func (a *Agent) awaitFirst(ctx context.Context, readings <-chan reading) error {
 		a.had = layersOf(saved[0].Copy)
 	}
 	deadline := time.After(a.options.Wait)
-	failure := fmt.Errorf("%w: no answer within %v; check --endpoint, or raise --wait", ErrUnavailable, a.options.Wait)
+	var failure error
 	for a.current == nil {
 		select {
 		case <-ctx.Done():
 			return nil
 		case r := <-readings:
 			failure = a.receive(ctx, r)
-			if isOutage(r.err) {
+			if isOutage(r.err) || errors.Is(failure, errBehindCopy) {
 				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
-			} else if errors.Is(failure, errCrashed) && a.applyCopy(ctx) {
+			}
+			prefersCopy := errors.Is(failure, errCrashed) || errors.Is(failure, errBehindCopy)
+			if prefersCopy && a.applyCopy(ctx) {
 				return nil
 			}
 		case <-a.nextApply.due:
@@ -33,11 +38,26 @@ func (a *Agent) awaitFirst(ctx context.Context, readings <-chan reading) error {
 				return a.copies.denial
 			}
 			if !a.applyCopy(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
-				return failure
+				return cmp.Or(failure, a.timeoutError())
 			}
 		}
 	}
 	return nil
+}
+
+// NoteRetry is the client's OnRetry. It keeps a node's error, in case Options.Wait ends before the read does.
+func (a *Agent) NoteRetry(failure *client.Error, _ time.Duration) {
+	if failure.Code != "" {
+		a.lastResponse.Store(new(*failure))
+	}
+}
+
+// timeoutError returns the error for a first read that is still running after Options.Wait.
+func (a *Agent) timeoutError() error {
+	if response := a.lastResponse.Load(); response != nil {
+		return fmt.Errorf("%w: %w", ErrUnavailable, response)
+	}
+	return fmt.Errorf("%w: no answer within %v; check --endpoint, or raise --wait", ErrUnavailable, a.options.Wait)
 }
 
 // finishOnce completes --once, whose success means that the destination is written and --on-change is done.

@@ -14,7 +14,7 @@ import (
 
 const (
 	statusConnectionsMax = 32
-	// fromStore is the origin of a document that is no copy.
+	// fromStore is the origin of a document from a linearizable read.
 	fromStore = "store"
 )
 
@@ -70,6 +70,8 @@ func (s *status) trackStaleness() {
 	switch {
 	case s.From == fromStore && !failing:
 		s.StaleSince = time.Time{}
+	case s.From == fromLocal && s.ReadAt.Before(s.StaleSince):
+		s.StaleSince = s.ReadAt
 	case s.StaleSince.IsZero():
 		s.StaleSince = time.Now()
 	}

@@ -81,12 +81,18 @@ func agentCommand(env *command.Env) *cobra.Command {
 	flags.StringVar(&opts.Copy, "copy", "", "`directory` for the last good copy, and for the memory of what failed")
 	flags.StringVar(&opts.Fallback, "fallback", "", "`file` with a read-only copy, such as a ConfigExport's fallback")
 	flags.StringVar(&opts.Status, "status", "", "serve /readyz, /status and /metrics at this `address`, such as :8403")
+	flags.DurationVar(&opts.FirstRead.StaleIfError, "stale-if-error", 0,
+		"if no quorum answers the first read within 1s, accept the node's own state up to this age, such as 24h")
+	flags.StringVar((*string)(&opts.FirstRead.Consistency), "consistency", "",
+		"of the first read: linear (default) or local (needs no quorum, and accepts any age)")
+	command.CompleteFlag(cmd, "consistency",
+		cobra.FixedCompletions([]string{"linear", "local"}, cobra.ShellCompDirectiveNoFileComp))
 	collect = documentFlags(env, cmd, &opts.Render)
 	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "profile", "release", "format", "names", "separator", "template")
 	command.GroupFlags(cmd, "Destination", "to", "to-dir", "mode", "once")
 	command.GroupFlags(cmd, "Change", "check", "on-change", "pid-file", "show-output", "settle", "spread", "grace")
 	command.GroupFlags(cmd, "Rollout", "channel", "reader", "probe", "probe-interval", "probe-grace", "status")
-	command.GroupFlags(cmd, "Outage", "wait", "copy", "fallback")
+	command.GroupFlags(cmd, "Outage", "wait", "copy", "fallback", "stale-if-error", "consistency")
 	return cmd
 }
 
@@ -105,6 +111,9 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	for _, text := range []*string{&opts.Status, &opts.Render.Channel, &opts.Render.Reader, &opts.Probe} {
 		*text = command.Trim(*text)
 	}
+	if err := checkStaleIfError(opts.FirstRead, "--wait", opts.Wait); err != nil {
+		return err
+	}
 	if opts.Probe == "" {
 		env.WarnIgnored("it needs --probe", "probe-interval", "probe-grace")
 	}
@@ -117,7 +126,7 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	if err != nil {
 		return err
 	}
-	c, err := command.OpenForAgent(env, opts.Copy != "" || opts.Fallback != "", a.Warn)
+	c, err := command.OpenForAgent(env, opts.Copy != "" || opts.Fallback != "", a)
 	if err != nil {
 		return err
 	}

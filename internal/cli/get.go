@@ -27,10 +27,14 @@ including its revision.`,
 	}
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
 	command.ReadFlags(cmd, &opts.ReadOptions)
+	staleIfErrorFlag(cmd, &opts.ReadOptions)
 	return cmd
 }
 
 func runGet(ctx context.Context, env *command.Env, opts *getOptions) error {
+	if err := prepareStaleRead(env, &opts.ReadOptions); err != nil {
+		return err
+	}
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
@@ -41,6 +45,7 @@ func runGet(ctx context.Context, env *command.Env, opts *getOptions) error {
 	if err != nil {
 		return err
 	}
+	warnIfStale(env, opts.ReadOptions)
 	return env.Show(entry, func() error {
 		_, err := env.Stdout.Write(entry.Value)
 		return err

@@ -78,6 +78,7 @@ func renderCommand(env *command.Env) *cobra.Command {
 	cmd.MarkFlagsMutuallyExclusive("channel", "revision")
 	cmd.MarkFlagsMutuallyExclusive("channel", "at")
 	command.ReadFlags(cmd, &opts.ReadOptions)
+	staleIfErrorFlag(cmd, &opts.ReadOptions)
 	return command.WithHints(cmd, command.Hints{client.CodeMemoryFull: "Render fewer keys with --prefix, or raise the members' memory limit."})
 }
 
@@ -102,6 +103,9 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 	if env.Output == command.OutputYAML && !env.Changed("format") && !opts.explain && len(keys) == 0 {
 		env.Warnf("--output yaml wraps a JSON document in YAML; for a YAML document, use --format yaml instead")
 	}
+	if err := prepareStaleRead(env, &opts.ReadOptions); err != nil {
+		return err
+	}
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
@@ -124,6 +128,7 @@ func printDocument(ctx context.Context, env *command.Env, c *client.Client, name
 	if err != nil {
 		return err
 	}
+	warnIfStale(env, o.ReadOptions)
 	warnUnusedSources(env, o, document)
 	// A node of 0.2.0 doesn't warn of the variable, and no node looks into a stored file.
 	if name := agent.LoaderVariable(o.Format, document.Bytes); name != "" && !strings.Contains(strings.Join(document.Warnings, ""), name) {
@@ -148,6 +153,7 @@ func explainDocument(ctx context.Context, env *command.Env, c *client.Client, na
 	if err != nil {
 		return err
 	}
+	warnIfStale(env, o.ReadOptions)
 	return env.Show(map[string]any{"fields": fields}, func() error {
 		table := command.NewTable(env.Stdout)
 		_, _ = fmt.Fprintln(table, "FIELD\tKEY\tREVISION\tBY") // Flush reports the error.

@@ -28,8 +28,10 @@ func checkRender(ctx context.Context, env *command.Env, c *client.Client, opts *
 	if err != nil {
 		return err
 	}
+	warnIfStale(env, opts.ReadOptions)
+	opts.Standing = nil // The second read is as old as this one, and needs no warning of its own.
 	if opts.Release == "" {
-		opts.ReadOptions = client.ReadOptions{Revision: rendered.Revision}
+		opts.Revision = rendered.Revision
 	}
 	err = schema.Validate(rendered.Bytes, "application/json")
 	failure, ok := errors.AsType[*document.SchemaError](err)

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
 	"strings"
@@ -81,7 +80,9 @@ func (env *Env) open() (*client.Client, error) {
 // Transport returns an HTTP transport with the TLS flags and the kubectl tunnel applied.
 func (env *Env) Transport() (*http.Transport, error) {
 	transport := http.DefaultTransport.(*http.Transport).Clone()
-	transport.DialContext = (&net.Dialer{Timeout: dialTime}).DialContext
+	dialer := client.NewDialer()
+	dialer.Timeout = dialTime
+	transport.DialContext = dialer.DialContext
 	if env.Kube.Tunnel != nil {
 		transport.Proxy, transport.DialContext = nil, env.Kube.Tunnel.DialContext
 	}
@@ -123,7 +124,7 @@ func (env *Env) Write(ctx context.Context, write func(Conn) (revision uint64, er
 
 // OpenForAgent returns a client that gives up after two rounds. The agent reports the failure and retries.
 // An agent that has copies may start before its CA file exists.
-func OpenForAgent(env *Env, hasCopies bool, onWarning func(string)) (*client.Client, error) {
+func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, error) {
 	if err := env.ReachCluster("endpoint", "CONCLAVE_ENDPOINT", env.Endpoints); err != nil {
 		return nil, err
 	}
@@ -141,7 +142,7 @@ func OpenForAgent(env *Env, hasCopies bool, onWarning func(string)) (*client.Cli
 	transport := agent.NewTransport(env.Transport)
 	return env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: 2 * len(env.Endpoints), PauseMax: pauseMax,
-		OnWarning: onWarning,
+		OnWarning: a.Warn, OnRetry: a.NoteRetry,
 	})
 }
 
@@ -153,7 +154,11 @@ func (env *Env) EachEntry(ctx context.Context, c *client.Client, namespace strin
 	timer := time.AfterFunc(env.Timeout, cancel)
 	defer timer.Stop()
 	for entry, err := range c.Entries(ctx, namespace, o) {
-		if !timer.Stop() {
+		timedOut := !timer.Stop()
+		if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code != "" {
+			return err
+		}
+		if timedOut {
 			return fmt.Errorf("no listing from %s within %v; wait longer with --timeout, or choose another node with --endpoint", endpointList(env), env.Timeout)
 		}
 		if err == nil {

@@ -2,6 +2,7 @@ package command
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"net/url"
@@ -20,7 +21,9 @@ func Message(err error) string {
 		return message
 	}
 	text := fmt.Sprintf("%s (%s)", escapeLine(cause(failure)), failure.Code)
-	if failure.Err != nil {
+	// The end of --timeout or an interrupt adds nothing to a node's error.
+	ended := errors.Is(failure.Err, context.DeadlineExceeded) || errors.Is(failure.Err, context.Canceled)
+	if failure.Err != nil && !ended {
 		text += ": " + failure.Err.Error()
 	}
 	if failure.Outcome == client.Unknown {

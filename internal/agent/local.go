@@ -1,0 +1,61 @@
+package agent
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// fromLocal is the origin of a document that a member served without a quorum's confirmation.
+const fromLocal = "local"
+
+// errBehindCopy is the problem of an agent that ignores a local read in favor of its copy.
+var errBehindCopy = errors.New("the member's local state is older than the agent's copy")
+
+// readFirst reads the first document, which alone may come from a member's local state.
+func (q request) readFirst(
+	ctx context.Context, c *client.Client, v client.Verdict,
+) (*client.Document, client.Standing, error) {
+	var meta client.Standing
+	q.render.Consistency = q.firstRead.Consistency
+	q.render.StaleIfError = q.firstRead.StaleIfError
+	q.render.Standing = &meta
+	document, err := q.poll(ctx, c, v, false)
+	return document, meta, err
+}
+
+// newReading returns the reading of a document. It dates a local one back by its staleness, if
+// that is known, so that neither the metric nor the order of copies takes it for current.
+func (q request) newReading(clusterID string, document *client.Document, meta client.Standing) reading {
+	r := reading{
+		document:  client.NewCopy(q.source(), clusterID, document),
+		etag:      document.ETag,
+		candidate: document.Candidate,
+		local:     meta.Consistency == client.Local,
+	}
+	if r.local && meta.Staleness != client.Unproven {
+		r.document.Time = r.document.Time.Add(-meta.Staleness)
+	}
+	return r
+}
+
+// checkLocal returns an error if the document of a local read must not be used.
+func (a *Agent) checkLocal(document *client.Copy) error {
+	if a.copies.denial != nil { // The member's access rules may predate the denial.
+		return a.copies.denial
+	}
+	saved, _ := a.copies.load() // applyCopy logs the unusable ones.
+	if a.accepted.Copy != nil {
+		saved = append(saved, loadedCopy{version: a.accepted})
+	}
+	for _, one := range saved {
+		otherCluster := one.ClusterID != "" && document.ClusterID != "" && one.ClusterID != document.ClusterID
+		if !otherCluster && document.Revision < one.Revision {
+			return fmt.Errorf("%w: revision %d is below %d; the agent waits for a quorum",
+				errBehindCopy, document.Revision, one.Revision)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,81 @@
+//go:build unix
+
+package agent
+
+import (
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// localReading returns a local read that is an hour old.
+func localReading(a *Agent, clusterID string, revision uint64) reading {
+	document := &client.Document{Revision: revision, ETag: `"local"`, Bytes: []byte("local")}
+	return a.request.newReading(clusterID, document, client.Standing{Consistency: client.Local, Staleness: time.Hour})
+}
+
+func TestLocalReadKeepsNewerCopy(t *testing.T) {
+	for _, c := range []struct {
+		clusterID string
+		revision  uint64
+		want      string
+	}{
+		{"same", 4, "copy"},
+		{"", 4, "copy"},
+		{"same", 5, "local"},
+		{"same", 6, "local"},
+		{"other", 4, "local"},
+	} {
+		dir := t.TempDir()
+		a, err := build(Options{To: dir + "/out", Copy: dir})
+		must(t, err)
+		document := &client.Document{Revision: 5, Bytes: []byte("copy")}
+		must(t, a.copies.save(client.NewCopy(a.copies.source, "same", document)))
+		readings := make(chan reading, 1)
+		readings <- localReading(a, c.clusterID, c.revision)
+		must(t, a.awaitFirst(t.Context(), readings))
+		saved, err := client.ReadCopy(a.copies.own)
+		must(t, err)
+		if a.status.From != c.want || string(saved.Document) != c.want {
+			t.Errorf("%+v: started from %q and saved %q, want %q", c, a.status.From, saved.Document, c.want)
+		}
+	}
+}
+
+func TestLocalReadCountsAsStale(t *testing.T) {
+	a, err := build(Options{To: t.TempDir() + "/out"})
+	must(t, err)
+	must(t, a.receive(t.Context(), localReading(a, "", 1)))
+	if got := time.Since(a.status.StaleSince).Truncate(time.Hour); got != time.Hour {
+		t.Errorf("stale for %v, want 1h", got)
+	}
+	must(t, offer(t, a, "local"))
+	if !a.status.StaleSince.IsZero() {
+		t.Errorf("after a linearizable read: StaleSince = %v, want zero", a.status.StaleSince)
+	}
+}
+
+func TestLocalReadKeepsDenial(t *testing.T) {
+	dir := t.TempDir()
+	a, err := build(Options{To: dir + "/out", Copy: dir})
+	must(t, err)
+	must(t, a.copies.deny(&client.Error{Code: client.CodeForbidden}))
+	err = a.receive(t.Context(), localReading(a, "", 1))
+	if !errors.Is(err, client.CodeForbidden) || !exists(a.copies.own+deniedSuffix) {
+		t.Errorf("receive = %v, want the denial, and its marker still on disk", err)
+	}
+}
+
+func TestFirstReadTimeoutKeepsLastResponse(t *testing.T) {
+	a, err := build(Options{To: t.TempDir() + "/out"})
+	must(t, err)
+	a.options.Wait = time.Millisecond
+	a.NoteRetry(&client.Error{Code: client.CodeNoLeader}, 0)
+	a.NoteRetry(&client.Error{Err: errors.New("connection refused")}, 0)
+	err = a.awaitFirst(t.Context(), nil)
+	if !errors.Is(err, ErrUnavailable) || !errors.Is(err, client.CodeNoLeader) {
+		t.Errorf("awaitFirst = %v, want ErrUnavailable with no_leader", err)
+	}
+}

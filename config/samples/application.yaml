@@ -28,15 +28,16 @@ spec:
     - sh
     - -c
     - |
-      tag='""'
+      # Without a quorum, the first read accepts a value that is up to a day old.
+      set -- --max-time 6 --retry 3 -H 'Cache-Control: stale-if-error=86400' "$URL"
       while true; do
         # 200 carries a new value. 304 means no change for a minute.
         # After any other result, pause and retry.
-        code=$(curl -sS --cacert /etc/conclave/ca.crt -D /tmp/head -o /tmp/body -w '%{http_code}' \
-          -H "If-None-Match: $tag" "$URL?wait=60s") || code=000
+        code=$(curl -sS --cacert /etc/conclave/ca.crt -D /tmp/head -o /tmp/body -w '%{http_code}' "$@") || code=000
         case $code in
         200)
           tag=$(sed -n 's/^[Ee][Tt]ag: *\(.*\)\r$/\1/p' /tmp/head)
+          set -- --max-time 70 -H "If-None-Match: $tag" "$URL?wait=60s"
           cat /tmp/body; echo
           ;;
         304) ;;

@@ -88,7 +88,9 @@ spec:
       D=/var/run/secrets/conclave
       while sleep 2; do
         # The kubelet renews the token, so read the file for each request.
-        curl -sS -m 5 -w '\n' --cacert $D/ca.crt -H "Authorization: Bearer $(cat $D/token)" https://cfg.shop.svc:8443/v1/kv/pay/db/url
+        # Without a quorum, stale-if-error accepts a value that is up to a day old.
+        curl -sS --max-time 6 --retry 3 -H 'Cache-Control: stale-if-error=86400' -w '\n' \
+          --cacert $D/ca.crt -H "Authorization: Bearer $(cat $D/token)" https://cfg.shop.svc:8443/v1/kv/pay/db/url
       done
     resources:
       requests:

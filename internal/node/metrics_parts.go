@@ -18,7 +18,7 @@ var (
 	snapshotTimeSample  = metric.Gauge("conclave_snapshot_last_seconds", "Duration of the last snapshot.")
 	snapshotSizeSample  = metric.Gauge("conclave_snapshot_last_bytes", "Size of the last snapshot.")
 
-	connectedSample     = metric.Gauge("conclave_peer_connected", "1 while the connection to the peer is open.", "peer", "member")
+	connectedSample     = metric.Gauge("conclave_peer_connected", "1 while the control and log connections to the peer are both open.", "peer", "member")
 	roundTripSample     = metric.Gauge("conclave_peer_round_trip_seconds", "Round-trip time of the last ping to the peer.", "peer", "member")
 	connectsSample      = metric.Counter("conclave_peer_connects_total", "Connections made to the peer.", "peer", "member")
 	sentSample          = metric.Counter("conclave_peer_sent_total", "Messages sent to the peer.", "peer", "member")

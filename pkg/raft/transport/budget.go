@@ -1,6 +1,10 @@
 package transport
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
 
 // budget divides Options.SendBytes equally among the log connections in use, so
 // that a stalled peer can't take the room of the others.
@@ -13,6 +17,26 @@ type budget struct {
 // allows reports whether one connection may hold that many bytes.
 func (b *budget) allows(bytes int) bool {
 	return b.bytes == 0 || bytes <= b.bytes/int(max(b.users.Load(), 1))
+}
+
+// joinBudget gives a log connection its share when it gets a message. A connection that is only
+// kept open has no share, so a follower can spend its whole budget on the leader.
+func (l *link) joinBudget() {
+	if l.purpose != wire.PurposeLog {
+		return
+	}
+	hadShare := l.budgeted.Swap(true)
+	if !hadShare {
+		l.transport.budget.users.Add(1)
+	}
+}
+
+// leaveBudget returns the share of an idle connection.
+func (l *link) leaveBudget() {
+	hadShare := l.budgeted.Swap(false)
+	if hadShare {
+		l.transport.budget.users.Add(-1)
+	}
 }
 
 // bulkBytes is the item's weight in the budget. Only messages with entries or

@@ -25,6 +25,9 @@ type link struct {
 	up        atomic.Bool
 	roundTrip atomic.Int64
 
+	// budgeted is set while the link has a share of the send budget.
+	budgeted atomic.Bool
+
 	// nudged holds a token when the peer was heard from otherwise, so that
 	// there is no point in waiting any longer before dialling it.
 	nudged chan struct{}
@@ -68,6 +71,7 @@ func newLink(t *Transport, p *peer, purpose wire.Purpose, o overflow) *link {
 
 // push queues a message and sees to it that somebody carries it.
 func (l *link) push(item queued) {
+	l.joinBudget()
 	dropped, start := l.queue.push(item)
 	l.droppedFull.Add(uint64(dropped))
 	if start && !l.transport.start(l.run) {
@@ -90,12 +94,14 @@ func (l *link) unused() bool { return !l.queue.isOwned() }
 // is new.
 func (l *link) run() {
 	ctx := l.transport.ctx
-	if l.purpose == wire.PurposeLog {
-		l.transport.budget.users.Add(1)
-		defer l.transport.budget.users.Add(-1)
-	}
+	lastMessage := time.Now()
 	for {
 		batch := l.queue.take(ctx, l.transport.options.IdleTimeout)
+		if countMessages(batch) > 0 {
+			lastMessage = time.Now()
+		} else if time.Since(lastMessage) >= l.transport.options.IdleTimeout {
+			l.leaveBudget()
+		}
 		if len(batch) == 0 {
 			l.disconnect(nil)
 			if ctx.Err() != nil {

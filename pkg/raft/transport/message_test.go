@@ -166,8 +166,8 @@ func TestKeepOpenConnectsWithoutAMessageAndAgainAfterAMove(t *testing.T) {
 	}
 	eventually(t, "the connection stands", func() bool { return keep().Connected })
 	eventually(t, "the ping is answered", func() bool { return keep().RoundTrip > 0 })
-	if s := keep(); s.Connects != 1 || s.Sent != 0 || s.QueuedMessages != 0 {
-		t.Errorf("one connection and no message are counted as %+v", s)
+	if s := keep(); s.Connects != 2 || s.Sent != 0 || s.QueuedMessages != 0 {
+		t.Errorf("two connections and no message are counted as %+v", s)
 	}
 	b.Close()
 	eventually(t, "the end is noticed", func() bool { return !keep().Connected })

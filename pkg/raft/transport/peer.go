@@ -59,6 +59,11 @@ func (p *peer) unused() bool {
 		p.control.unused() && p.log.unused() && p.forwards.unused()
 }
 
+// connected reports whether the control connection is open, and the log connection too if it is wanted.
+func (p *peer) connected() bool {
+	return p.control.up.Load() && (p.log.up.Load() || p.log.unused())
+}
+
 // destination finds the member's address: the membership's if there is one,
 // else what the member said of itself.
 func (t *Transport) destination(p *peer) (destination, error) {
@@ -79,7 +84,8 @@ type PeerStats struct {
 	Member raft.MemberID
 	// Name is the node's name, empty if unknown.
 	Name string
-	// Connected is set while the control connection to the peer is open.
+	// Connected is set while the control and log connections to the peer are both open.
+	// Without KeepOpen, a log connection that is closed as idle doesn't count.
 	Connected bool
 	// RoundTrip is the time that the last answered ping took, 0 before that.
 	RoundTrip time.Duration
@@ -101,7 +107,7 @@ type PeerStats struct {
 func (t *Transport) peerStats(p *peer) PeerStats {
 	s := PeerStats{
 		Member:            p.id,
-		Connected:         p.control.up.Load(),
+		Connected:         p.connected(),
 		Received:          p.received.Load(),
 		BytesIn:           p.traffic.in.Load(),
 		BytesOut:          p.traffic.out.Load(),

@@ -121,14 +121,15 @@ func (t *Transport) Send(messages []raft.Message) {
 	}
 }
 
-// KeepOpen opens missing control connections to members, and keeps existing ones from
-// closing as idle. Followers otherwise exchange nothing until an election. Connecting only
-// then is risky, because the failure that took the leader may have taken DNS too. KeepOpen
-// returns at once. Call it several times per IdleTimeout.
+// KeepOpen opens missing control and log connections to members, and keeps existing ones
+// from closing as idle. They would otherwise be dialed only for an election or a rare write.
+// That dial may fail: DNS may have gone with the leader, or a certificate may have expired.
+// KeepOpen returns at once. Call it several times per IdleTimeout.
 func (t *Transport) KeepOpen(members []raft.MemberID) {
 	for _, id := range members {
 		if p := t.peer(id); p != nil {
 			p.control.keepOpen()
+			p.log.keepOpen()
 		}
 	}
 }

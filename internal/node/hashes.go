@@ -1,59 +1,129 @@
 package node
 
 import (
+	"cmp"
+	"context"
 	"encoding/hex"
 	"sync"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// Members can compare their states only at equal indexes. They pick the same ones without
+// a message or a log entry:
+//
+//   - the first entry of each period, by the time that the leader stamped on the entries;
+//   - the last entry, once the log has been idle for a period.
+//
+// The chained hash is free, and has a short period. The checksum reads the whole state
+// (checksum.go), and has a long one.
+
 const (
-	// hashInterval is the distance of the indexes at which every member keeps
-	// the hash of its state and tells it to the others. At these the hash takes in
-	// a part of the contents, too.
+	// hashInterval is the most entries between two compared hashes. At its multiples, the hash
+	// also covers a slice of the contents. Members of 0.5.0 and older compare only there.
 	hashInterval = config.ScrubInterval
-	// hashesKept is how many of them are kept.
+	// hashPeriod is the period of the chained hash. A change is compared within three periods.
+	hashPeriod = 10 * time.Second
+	// hashesKept is how many hashes the status shows, and how many may wait for the replica.
 	hashesKept = 16
 )
 
-// hashes are the state's hashes at the last indexes that members compare.
+// hashes collects the state hashes that members compare. Callers of methods that take the state or
+// its view must hold backups.applying, so that a restore can't replace that state meanwhile.
 type hashes struct {
-	mu   sync.Mutex
+	hashPeriod     time.Duration
+	checksumPeriod time.Duration
+	// checksumDue receives a token when checksumOf is set.
+	checksumDue chan struct{}
+
+	mu sync.Mutex
+	// last holds the latest chained hashes, oldest first.
 	last []admin.StateHash
-	// fresh are those that the replica has not heard of. It belongs to the goroutine
-	// that applies.
-	fresh []raft.StateHash
+	// unreported holds the chained hashes that the replica hasn't taken yet.
+	unreported []raft.StateHash
+	// checksumOf is the frozen state whose checksum is due or being computed, or nil.
+	checksumOf *config.Snapshot
+	// checksum is a result that the replica hasn't taken yet, or nil.
+	checksum *raft.StateHash
 }
 
-// add keeps the hash of a view, if it says anything.
+func (h *hashes) init(o *Options) {
+	h.hashPeriod = cmp.Or(o.hashPeriod, hashPeriod)
+	h.checksumPeriod = cmp.Or(o.checksumPeriod, checksumPeriod)
+	h.checksumDue = make(chan struct{}, 1)
+}
+
+// isComparable reports whether other members must have the same state at the view's index.
+func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 0 }
+
+// add records the hash of a view, once for each index.
 func (h *hashes) add(v *config.View) {
-	if v.HashVersion == 0 {
-		return
-	}
-	h.fresh = append(h.fresh, raft.StateHash{Index: raft.Index(v.Index), Version: v.HashVersion, Sum: v.Hash})
 	h.mu.Lock()
 	defer h.mu.Unlock()
+	recorded := len(h.last) > 0 && h.last[len(h.last)-1].Index == v.Index
+	if recorded || !isComparable(v) {
+		return
+	}
 	if len(h.last) == hashesKept {
 		h.last = h.last[1:]
 	}
 	h.last = append(h.last, hashOf(v))
+	if len(h.unreported) == hashesKept {
+		h.unreported = h.unreported[1:]
+	}
+	h.unreported = append(h.unreported, raft.StateHash{Index: raft.Index(v.Index), Version: v.HashVersion, Sum: v.Hash})
 }
 
 // news returns the hashes that were added since the last call.
 func (h *hashes) news() []raft.StateHash {
-	fresh := h.fresh
-	h.fresh = nil
-	return fresh
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	added := h.unreported
+	if h.checksum != nil {
+		added = append(added, *h.checksum)
+	}
+	h.unreported = nil
+	h.checksum = nil
+	return added
 }
 
-// forget drops the hashes of a state that another one replaces.
+// forget drops the hashes of a state that a snapshot replaces, and cancels its checksum.
 func (h *hashes) forget() {
-	h.fresh = nil
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last = nil
+	h.unreported = nil
+	h.checksumOf = nil
+	h.checksum = nil
+}
+
+// runIdleHashes has the state compared while no entries arrive. It returns nil when ctx ends.
+func (n *node) runIdleHashes(ctx context.Context) error {
+	var previousIndex uint64
+	var nextChecksum time.Time
+	for bounded.Sleep(ctx, n.hashes.hashPeriod) {
+		n.backups.applying.Lock()
+		view := n.state.View()
+		if view.Index != previousIndex {
+			previousIndex = view.Index
+			nextChecksum = time.Now().Add(n.hashes.checksumPeriod)
+		} else if n.state.Fault() == nil {
+			n.hashes.add(view)
+			if time.Now().After(nextChecksum) {
+				n.hashes.requestChecksum(n.state)
+				nextChecksum = time.Now().Add(n.hashes.checksumPeriod)
+			}
+		}
+		n.backups.applying.Unlock()
+		if running := n.replicator.replica.Load(); running != nil {
+			running.ReportHashes(ctx, n.hashes.news)
+		}
+	}
+	return nil
 }
 
 func hashOf(v *config.View) admin.StateHash {

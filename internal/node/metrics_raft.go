@@ -43,7 +43,7 @@ var coreSamples = []struct {
 		func(s *raft.Status) float64 { return metric.Bool(s.Parked != raft.ParkNone) }},
 	{metric.Counter("conclave_raft_parked_total", "Times that this node was parked."),
 		func(s *raft.Status) float64 { return float64(s.Counts.Parked) }},
-	{metric.Gauge("conclave_raft_disagreement_index", "Last index at which members' state hashes differed; 0 once all voters agree at a later index."),
+	{metric.Gauge("conclave_raft_disagreement_index", "Last index at which members' state hashes differed; 0 once all voters agree again."),
 		func(s *raft.Status) float64 { return float64(s.Disagreement) }},
 	{metric.Gauge("conclave_raft_disk_low", "1 while disk space is so low that the node refuses writes that add data."),
 		func(s *raft.Status) float64 { return metric.Bool(s.Space >= raft.SpaceLow) }},

@@ -124,6 +124,10 @@ func (n *node) prepare() (err error) {
 	if n.ports, err = clientport.New(o.portOptions()); err != nil {
 		return err
 	}
+	n.hashes.init(o)
+	if o.onState != nil {
+		o.onState(n.state)
+	}
 	n.metrics = newMetrics(n)
 	n.replicator = &replicator{self: &n.self}
 	n.memory = &memoryBudget{options: o, state: n.state, ports: n.ports}
@@ -187,6 +191,8 @@ func (n *node) run(ctx context.Context) error {
 	g.Go(func() error { return n.runReplica(alive) })
 	g.Go(func() error { n.network.Run(alive); return nil })
 	g.Go(func() error { n.options.MemoryGuard.Run(alive, n.memory); return nil })
+	g.Go(func() error { return n.runIdleHashes(alive) })
+	g.Go(func() error { return n.runChecksums(alive) })
 	g.Go(func() error { n.encryption.watch(alive); return nil })
 	g.Go(func() error { n.ports.Reload(alive); return nil })
 	g.Go(func() error { n.notifyReady(serving); return nil })

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/discovery"
 	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
@@ -151,6 +152,11 @@ type Options struct {
 	// that name. Only tests set them.
 	maxFeatureLevel uint64
 	surveyInterval  time.Duration
+	// hashPeriod and checksumPeriod replace the defaults of those names. Only tests set them.
+	hashPeriod     time.Duration
+	checksumPeriod time.Duration
+	// onState receives the node's state at the start. Only tests set it, to corrupt memory.
+	onState func(*config.State)
 
 	// Logger takes what an operator should know. Default slog.Default().
 	Logger *slog.Logger

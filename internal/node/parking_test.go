@@ -71,6 +71,9 @@ func TestANodeWhoseStateDiffersServesNothingUntilItIsHealed(t *testing.T) {
 			c := newTrio(t)
 			var tampers [3]atomic.Bool
 			c.alter = func(i int, o *Options) {
+				// Only the count of entries triggers a comparison, so the wrong value is visible first.
+				o.hashPeriod = never
+				o.checksumPeriod = never
 				o.commandOf = func(e *raft.Entry) []byte {
 					command := commandOf(e)
 					if tampers[i].Load() {

@@ -18,7 +18,8 @@ import (
 //
 // A hash names the version of the function that made it. Those of two versions say nothing
 // of each other: while a cluster is upgraded node by node, members compare with those that
-// run the same version.
+// run the same version. A member may also use several functions, such as a frequent cheap hash
+// and a rare checksum of everything. Each version is kept, repeated and compared separately.
 //
 // A member whose state was replaced, or that has restarted, takes back what it said of
 // its state before: each hash tells its start and how often its state was replaced since.
@@ -45,31 +46,48 @@ func (s StateHash) contradicts(other StateHash) bool {
 	return s.Index == other.Index && s.Version == other.Version && s.Sum != other.Sum
 }
 
-// hashesKept is how many hashes of each member are kept.
-const hashesKept = 16
+// hashKey identifies the hashes that can be compared with each other.
+type hashKey struct {
+	version uint32
+	index   Index
+}
+
+func (s StateHash) key() hashKey { return hashKey{version: s.Version, index: s.Index} }
+
+const (
+	// hashesKept is how many hashes of each member and version are kept.
+	hashesKept = 16
+	// maxHashes limits a member's hashes of all versions together.
+	maxHashes = 4 * hashesKept
+)
 
 // hashRepeatTimeouts is how many of the longest election timeouts lie between two times
 // that a member tells its newest hash.
 const hashRepeatTimeouts = 4
 
-// hashes are a member's last ones, by index.
+// hashes holds a member's latest hashes, sorted by version and then by index.
 type hashes []StateHash
 
-// add keeps a hash, in the place of an earlier one of the same index.
+// add stores a hash, and replaces an earlier hash of the same version and index.
 func (h *hashes) add(s StateHash) {
-	i, found := h.find(s.Index)
+	i, found := h.find(s.key())
 	if found {
 		(*h)[i] = s
 		return
 	}
 	*h = slices.Insert(*h, i, s)
-	if len(*h) > hashesKept {
-		*h = slices.Delete(*h, 0, 1)
+	oldest, _ := h.find(hashKey{version: s.Version})
+	surplus := oldest + hashesKept
+	versionFull := surplus < len(*h) && (*h)[surplus].Version == s.Version
+	if versionFull || len(*h) > maxHashes {
+		*h = slices.Delete(*h, oldest, oldest+1)
 	}
 }
 
-func (h *hashes) find(i Index) (int, bool) {
-	return slices.BinarySearchFunc(*h, i, func(s StateHash, i Index) int { return cmp.Compare(s.Index, i) })
+func (h *hashes) find(key hashKey) (int, bool) {
+	return slices.BinarySearchFunc(*h, key, func(s StateHash, key hashKey) int {
+		return cmp.Or(cmp.Compare(s.Version, key.version), cmp.Compare(s.Index, key.index))
+	})
 }
 
 // agreement is what a member knows of its own state and those of the others.
@@ -80,11 +98,12 @@ type agreement struct {
 	// tells that the last time it had been found to be wrong, and no hash was told since.
 	replaced  uint64
 	takesBack bool
-	// repeatTicks counts since the own newest hash was told.
+	// repeatTicks counts the ticks since the newest hashes were resent.
 	repeatTicks int
-	// disagreement is the last index at which two members' hashes differed, 0 once all
-	// voters' are equal at a later one.
-	disagreement Index
+	// disagreement is the last index at which two members' hashes differed, or 0 once all
+	// voters agree again. disagreementVersion is the version of those hashes.
+	disagreement        Index
+	disagreementVersion uint32
 }
 
 type memberHashes struct {
@@ -110,7 +129,7 @@ func (o *memberHashes) update(m *Message) bool {
 }
 
 // StateHashed records the hash of the state machine at an index. The driver calls it before
-// it reports that index with Applied.
+// it reports that index with Applied, or later if no snapshot has replaced the state since.
 func (r *Raft) StateHashed(s StateHash) {
 	if r.park.held() {
 		// Of a state that is known to be wrong.
@@ -119,13 +138,12 @@ func (r *Raft) StateHashed(s StateHash) {
 	r.agreement.own.add(s)
 	r.agreement.takesBack = false
 	r.tellHash(s)
-	r.compareAt(s.Index)
+	r.compareAt(s.key())
 }
 
 // tellHash sends a hash to all other members. The zero one only takes back those of an
 // earlier state.
 func (r *Raft) tellHash(s StateHash) {
-	r.agreement.repeatTicks = 0
 	for _, member := range r.membership().Members {
 		if member.ID != r.id {
 			r.send(Message{Kind: KindStateHash, To: member.ID, State: s, Boot: r.config.Boot, Replaced: r.agreement.replaced})
@@ -133,15 +151,21 @@ func (r *Raft) tellHash(s StateHash) {
 	}
 }
 
-// tickAgreement tells the newest hash again: the others may have been away.
+// tickAgreement resends the newest hash of each version: the others may have been away.
 func (r *Raft) tickAgreement() {
 	r.agreement.repeatTicks++
 	if r.park.held() || r.agreement.repeatTicks < hashRepeatTimeouts*r.config.ElectionTicksMax {
 		return
 	}
-	if own := r.agreement.own; len(own) > 0 {
-		r.tellHash(own[len(own)-1])
-	} else if r.agreement.takesBack {
+	r.agreement.repeatTicks = 0
+	own := r.agreement.own
+	for i, s := range own {
+		newestOfVersion := i == len(own)-1 || own[i+1].Version != s.Version
+		if newestOfVersion {
+			r.tellHash(s)
+		}
+	}
+	if r.agreement.takesBack {
 		r.tellHash(StateHash{})
 	}
 }
@@ -166,20 +190,36 @@ func (r *Raft) handleStateHash(m *Message) {
 		return
 	}
 	a.others[i].hashes.add(m.State)
-	r.compareAt(m.State.Index)
+	r.compareAt(m.State.key())
 }
 
-// hashAt returns what a member has said of its state at an index.
-func (r *Raft) hashAt(id MemberID, i Index) (StateHash, bool) {
-	known := r.agreement.own
-	if id != r.id {
-		n := slices.IndexFunc(r.agreement.others, func(o memberHashes) bool { return o.member == id })
-		if n < 0 {
-			return StateHash{}, false
-		}
-		known = r.agreement.others[n].hashes
+// hashesOf returns the hashes that a member has reported.
+func (r *Raft) hashesOf(id MemberID) hashes {
+	if id == r.id {
+		return r.agreement.own
 	}
-	n, found := known.find(i)
+	for _, other := range r.agreement.others {
+		if other.member == id {
+			return other.hashes
+		}
+	}
+	return nil
+}
+
+// hashAt returns a member's hash of the lowest version at an index.
+func (r *Raft) hashAt(id MemberID, i Index) (StateHash, bool) {
+	for _, s := range r.hashesOf(id) {
+		if s.Index == i {
+			return s, true
+		}
+	}
+	return StateHash{}, false
+}
+
+// reportedHash returns a member's hash of one version at an index.
+func (r *Raft) reportedHash(id MemberID, key hashKey) (StateHash, bool) {
+	known := r.hashesOf(id)
+	n, found := known.find(key)
 	if !found {
 		return StateHash{}, false
 	}
@@ -187,37 +227,37 @@ func (r *Raft) hashAt(id MemberID, i Index) (StateHash, bool) {
 }
 
 // compareAt looks at what is known of an index, and parks this member if it must.
-func (r *Raft) compareAt(i Index) {
+func (r *Raft) compareAt(key hashKey) {
 	membership := r.membership()
 	if _, member := membership.Member(r.id); !member {
 		return
 	}
-	r.noteDisagreement(i)
-	right, found := r.majorityAt(i)
+	r.noteDisagreement(key)
+	right, found := r.majorityAt(key)
 	if !found {
 		return
 	}
-	if own, known := r.hashAt(r.id, i); known && own.contradicts(right) && !r.park.held() {
+	if own, known := r.reportedHash(r.id, key); known && own.contradicts(right) && !r.park.held() {
 		r.parkDiffering(right)
 	}
-	if r.park.differs && i > r.park.proof.Index {
+	if r.park.differs && key.index > r.park.proof.Index {
 		r.park.proof = right
 		if r.park.least == 0 {
-			r.park.least = i
+			r.park.least = key.index
 		}
 	}
 }
 
 // majorityAt returns the hash that a majority of the voters has at an index.
-func (r *Raft) majorityAt(i Index) (StateHash, bool) {
+func (r *Raft) majorityAt(key hashKey) (StateHash, bool) {
 	membership := r.membership()
 	for _, member := range membership.Members {
-		candidate, known := r.hashAt(member.ID, i)
+		candidate, known := r.reportedHash(member.ID, key)
 		if !known {
 			continue
 		}
 		won := tally(membership, func(id MemberID) ballot {
-			if s, known := r.hashAt(id, i); known && s == candidate {
+			if s, known := r.reportedHash(id, key); known && s == candidate {
 				return ballotGranted
 			}
 			return ballotRefused
@@ -229,32 +269,43 @@ func (r *Raft) majorityAt(i Index) (StateHash, bool) {
 	return StateHash{}, false
 }
 
-// noteDisagreement raises the alarm where hashes differ, and ends it where all voters'
-// are known and equal.
-func (r *Raft) noteDisagreement(i Index) {
-	var all []StateHash
-	differ, equal := false, true
+// compareMembers reports whether any two members' hashes differ, and whether all voters have reported one.
+func (r *Raft) compareMembers(key hashKey) (differ, complete bool) {
+	var previous StateHash
+	complete = true
 	for _, member := range r.membership().Members {
-		s, told := r.hashAt(member.ID, i)
-		if !told {
-			equal = equal && !r.membership().IsVoter(member.ID)
-			continue
+		s, known := r.reportedHash(member.ID, key)
+		if known {
+			differ = differ || s.contradicts(previous)
+			previous = s
+		} else if r.membership().IsVoter(member.ID) {
+			complete = false
 		}
-		for _, other := range all {
-			differ = differ || s.contradicts(other)
-			equal = equal && s == other
-		}
-		all = append(all, s)
 	}
-	switch {
-	case differ && i > r.agreement.disagreement:
-		r.agreement.disagreement = i
+	return differ, complete
+}
+
+// noteDisagreement raises the alarm if hashes differ, and clears it if all voters agree. They may
+// agree at the alarm's own index, because an idle log doesn't grow after a repair.
+func (r *Raft) noteDisagreement(key hashKey) {
+	a := &r.agreement
+	differ, complete := r.compareMembers(key)
+	if differ && key.index > a.disagreement {
+		a.disagreement = key.index
+		a.disagreementVersion = key.version
 		r.counts.Disagreements++
-	case len(all) > 0 && equal && i > r.agreement.disagreement:
-		r.agreement.disagreement = 0
+	}
+	if differ || !complete || key.index < a.disagreement {
+		return
+	}
+	// Another hash function may miss the difference. Its result counts only after the member
+	// that differed has replaced its state.
+	stillDiffer, _ := r.compareMembers(hashKey{version: a.disagreementVersion, index: a.disagreement})
+	if key.version == a.disagreementVersion || !stillDiffer {
+		a.disagreement = 0
 	}
 }
 
 // Disagreement returns the last index at which two members' states differed. It returns 0
-// once all voters agree at a later index.
+// once all voters agree again.
 func (r *Raft) Disagreement() Index { return r.agreement.disagreement }

@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -39,6 +41,9 @@ func runStatus(ctx context.Context, env *command.Env) error {
 		cluster = surveyed
 	}
 	warnOfLostVoters(env, cluster.Members)
+	for _, m := range cluster.Members {
+		warnOfMember(env, cluster.Name, m)
+	}
 	return env.Show(cluster, func() error { return showCluster(env, cluster) })
 }
 
@@ -59,6 +64,34 @@ func warnOfLostVoters(env *command.Env, members []client.Member) {
 	case lost > 0 && spare == 0:
 		env.Warnf("%d of %d voters are unreachable, and one more failure loses the quorum; start or reconnect them", lost, voters)
 	}
+}
+
+// warnOfMember says what is wrong with a member, as the responding node sees it.
+func warnOfMember(env *command.Env, responder string, m client.Member) {
+	switch memberState(m) {
+	case stateUnreachable:
+		env.Warnf("%s doesn't answer %s, so it is down or they are cut off from each other; check its process, the network and the peer certificates",
+			m.Name, responder)
+	case stateForked:
+		env.Warnf("%s has another history than the leader, and serves nothing; keep it running while it saves a backup and repairs itself",
+			m.Name)
+	case stateStale:
+		cause := cmp.Or(m.StaleCause, "check its disk and network")
+		env.Warnf("%s is stale%s: %s", m.Name, describeStaleness(m.StalenessMillis), cause)
+	}
+	if len(m.ForkBackups) > 0 {
+		env.Warnf("%s saved writes that the cluster may lack in %s; recover what you need, then delete the files",
+			m.Name, strings.Join(m.ForkBackups, ", "))
+	}
+}
+
+// describeStaleness returns a remark such as " (last current 12s ago)", or "" for nil.
+func describeStaleness(millis *int64) string {
+	if millis == nil {
+		return ""
+	}
+	staleness := time.Duration(*millis) * time.Millisecond
+	return fmt.Sprintf(" (last current %v ago)", staleness.Round(time.Second))
 }
 
 // showCluster prints the cluster, then its members.
@@ -108,12 +141,26 @@ func showCluster(env *command.Env, c *client.Cluster) error {
 	return table.Flush()
 }
 
+// The values of the column STATE.
+const (
+	stateUnknown     = "-"
+	stateUnreachable = "unreachable"
+	stateForked      = "forked"
+	stateStale       = "stale"
+	stateReachable   = "reachable"
+)
+
+// memberState returns a member's worst state. It ignores the outdated report of an unreachable member.
 func memberState(m client.Member) string {
 	switch {
 	case m.Reachable == nil:
-		return "-"
-	case *m.Reachable:
-		return "reachable"
+		return stateUnknown
+	case !*m.Reachable:
+		return stateUnreachable
+	case m.Forked:
+		return stateForked
+	case m.Stale:
+		return stateStale
 	}
-	return "unreachable"
+	return stateReachable
 }

@@ -51,6 +51,19 @@ type Member struct {
 	// last reported. They are zero if the node doesn't know.
 	Reachable *bool  `json:"reachable,omitempty"`
 	Version   string `json:"version,omitempty"`
+
+	// The remaining fields are the member's own report. Members of 0.5.0 and older leave them zero.
+
+	// Stale is set while the member can't confirm that its data is current.
+	Stale bool `json:"stale,omitempty"`
+	// StalenessMillis is the time since the member last confirmed that, or nil if unknown.
+	StalenessMillis *int64 `json:"stalenessMillis,omitempty"`
+	// StaleCause names the likely cause while Stale is set, such as "its disk is full".
+	StaleCause string `json:"staleCause,omitempty"`
+	// Forked is set while the member's committed log contradicts the leader's.
+	Forked bool `json:"forked,omitempty"`
+	// ForkBackups lists the backup files, on the member's volume, in which it saved a forked state.
+	ForkBackups []string `json:"forkBackups,omitempty"`
 }
 
 // Cluster returns one node's view of the cluster.

@@ -85,6 +85,17 @@ test('the diagnosis names members near a limit', () => {
   assert.deepEqual(diagnose({ ready: true, leader: 'a', members }).map(({ title }) => title), ['a is short of memory', 'b is short of disk space']);
 });
 
+test('the diagnosis names a stale member and the cause', () => {
+  const member = { name: 'b', reachable: true, stale: true, staleCause: 'its disk is full' };
+  const cluster = (report) => ({ name: 'a', ready: true, leader: 'a', members: [{}, { ...member, ...report }] });
+  const titles = (report) => diagnose(cluster(report)).map(({ title }) => title);
+  assert.deepEqual(titles({}), ['b is stale']);
+  assert.match(diagnose(cluster({}))[0].advice, /Likely cause: its disk is full\./);
+  assert.equal(summarize(cluster({}), { hasLeader: true }).label, '1 of 2 stale');
+  assert.deepEqual(titles({ reachable: false }), ['b is unreachable']);
+  assert.deepEqual(titles({ forked: true }), ['b has another history than the leader']);
+});
+
 test('the summary says "Healthy" only if every member has reported', () => {
   const label = (reachable, connection) => summarize({ ready: true, leader: 'a', members: reachable.map((value) => ({ role: 'Voter', reachable: value })) },
     { hasLeader: true, ...connection }).label;

@@ -2,6 +2,7 @@
 
 /**
  * @typedef {{name: string, role: string, reachable?: boolean, version?: string, appliedIndex?: number,
+ *   stale?: boolean, staleCause?: string, forked?: boolean,
  *   memoryBytes?: number, memoryLimitBytes?: number, diskBytes?: number, diskLimitBytes?: number}} Member
  * @typedef {{clusterID: string, name: string, version: string, ready: boolean, notReadyReason?: string, leader: string, term: number,
  *   revision: number, commitIndex: number, featureLevel: number, members: Member[]}} Cluster
@@ -23,7 +24,11 @@ export function diagnose({ name, ready, notReadyReason, leader, members }) {
   } else if (!ready) findings.push({ tone: 'warn', title: `${name} is not ready`, advice: notReadyReason ?? 'Check its log.', command: 'conclave status' });
   for (const member of members) {
     if (member.reachable === false) {
-      findings.push({ tone: 'warn', title: `${member.name} is unreachable`, advice: `${quorum} Check this member's process and network.`, command: 'conclave status' });
+      findings.push({ tone: 'warn', title: `${member.name} is unreachable`, advice: `It is down, or cut off from ${name}. ${quorum} Check its process and network.`, command: 'conclave status' });
+    } else if (member.forked) {
+      findings.push(forkFinding(member));
+    } else if (member.stale) {
+      findings.push(staleFinding(member));
     }
     if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) findings.push(shortage(member, 'memory', 'Raise its memory limit'));
     if (nearlyFull(member.diskBytes, member.diskLimitBytes)) findings.push(shortage(member, 'disk space', 'Enlarge its volume'));
@@ -48,6 +53,10 @@ export function summarize(cluster, { offline, hasLeader, stale }) {
   if (tone === 'danger') return { tone, label: title };
   const down = cluster.members.filter(({ reachable }) => reachable === false).length;
   if (down > 0) return { tone: 'warn', label: `${down} of ${cluster.members.length} down` };
+  const staleMembers = cluster.members.filter((member) => member.stale).length;
+  if (!stale && staleMembers > 0) {
+    return { tone: 'warn', label: `${staleMembers} of ${cluster.members.length} stale` };
+  }
   if (stale || tone === 'warn') return { tone: 'warn', label: stale ? 'Stale' : 'Needs attention' };
   return cluster.members.every(({ reachable }) => reachable) ? { tone: 'ok', label: 'Healthy' } : { tone: '', label: 'Has a leader' };
 }
@@ -67,4 +76,17 @@ const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL *
 /** @param {Member} member @param {string} resource @param {string} remedy @returns {Finding} */
 function shortage({ name }, resource, remedy) {
   return { tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`, command: 'conclave settings set --help' };
+}
+
+/** @param {Member} member @returns {Finding} */
+function staleFinding({ name, staleCause }) {
+  const cause = staleCause ? `Likely cause: ${staleCause}.` : 'Check its disk and network.';
+  const advice = `It can't confirm that its data is current. ${cause}`;
+  return { tone: 'warn', title: `${name} is stale`, advice, command: 'conclave status' };
+}
+
+/** @param {Member} member @returns {Finding} */
+function forkFinding({ name }) {
+  const advice = 'It serves nothing. Keep it running while it saves a backup and repairs itself.';
+  return { tone: 'warn', title: `${name} has another history than the leader`, advice, command: 'conclave status' };
 }

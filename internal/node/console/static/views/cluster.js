@@ -72,10 +72,20 @@ function chapterOf({ leader, members }) {
   return members.some(({ reachable }) => reachable === false) ? CHAPTERS.partition : CHAPTERS.healthy;
 }
 
+/** Returns the label and tone of a member's badge. @param {Member} member @param {string} leader */
+function memberState(member, leader) {
+  if (member.reachable === false) return ['Unreachable', 'danger'];
+  if (member.forked) return ['Forked', 'warn'];
+  if (member.stale) return ['Stale', 'warn'];
+  if (member.name === leader) return ['Leader', 'accent'];
+  if (!leader) return [member.role, ''];
+  const label = member.role === 'Voter' ? 'Follower' : member.role;
+  return [label, member.reachable ? 'ok' : ''];
+}
+
 /** @param {Member} member @param {Cluster} cluster */
 function memberCard(member, { leader }) {
-  const [state, tone] = (member.reachable === false && ['Unreachable', 'danger']) || (member.name === leader && ['Leader', 'accent']) ||
-    [member.role === 'Voter' && leader ? 'Follower' : member.role, member.reachable && leader ? 'ok' : ''];
+  const [state, tone] = memberState(member, leader);
   return h('section', { 'class': `card padded stack member ${tone}`, 'aria-label': member.name },
     h('div', { class: 'row spread' }, h('div', { class: 'named' }, h('span', { class: 'seat' }), h('h3', {}, isolated(member.name))), badge(state, tone)),
     facts([['Role', member.role], ['Applied index', member.appliedIndex], ['Version', member.version]]),

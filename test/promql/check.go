@@ -24,6 +24,7 @@ var (
 
 	matcher  = regexp.MustCompile(`(\w+) *(?:=|!=|=~|!~) *"([^"]*)"`)
 	grouping = regexp.MustCompile(`\bby *\(([^)]*)\)`)
+	ignoring = regexp.MustCompile(`\bignoring *\(([^)]*)\) *group_left`)
 	// noMetric matches ranges, function calls and operators.
 	noMetric = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
 	selector = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
@@ -58,12 +59,23 @@ func (m metrics) check(q query) error {
 		}
 		used = append(used, label[1])
 	}
-	selectors := selector.FindAllStringSubmatch(noMetric.ReplaceAllString(grouping.ReplaceAllString(q.Expr, ""), " "), -1)
+	// In a many-to-one match, only the left side has the ignored labels.
+	var leftOnly []string
+	if match := ignoring.FindStringSubmatch(q.Expr); match != nil {
+		leftOnly = strings.Fields(strings.ReplaceAll(match[1], ",", " "))
+	}
+	expr := grouping.ReplaceAllString(q.Expr, "")
+	expr = ignoring.ReplaceAllString(expr, "")
+	selectors := selector.FindAllStringSubmatch(noMetric.ReplaceAllString(expr, " "), -1)
 	if len(selectors) == 0 {
 		return errors.New("found no metric")
 	}
-	for _, s := range selectors {
-		if err := m.checkSelector(s[1], s[2], slices.Concat(grouped, used)); err != nil {
+	for i, s := range selectors {
+		labels := slices.Concat(grouped, used, leftOnly)
+		if i > 0 {
+			labels = slices.DeleteFunc(labels, func(label string) bool { return slices.Contains(leftOnly, label) })
+		}
+		if err := m.checkSelector(s[1], s[2], labels); err != nil {
 			return err
 		}
 	}

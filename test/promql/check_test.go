@@ -16,6 +16,9 @@ func TestCheckFindsEachKindOfMistake(t *testing.T) {
 		{`ready`, "{{ $labels.peer }}"}:     "ready has no label peer",
 		{`sum by (peer) (sent)`, "{{pod}}"}: "the aggregation drops label pod",
 		{`time()`, ""}:                      "found no metric",
+
+		{`sent > ignoring (peer) group_left () ready`, "{{peer}}"}: "<nil>",
+		{`ready > ignoring (peer) group_left () sent`, ""}:         "ready has no label peer",
 	} {
 		if got := fmt.Sprint(exported.check(q)); got != want {
 			t.Errorf("%v: got %s, want %s", q, got, want)

@@ -161,11 +161,11 @@ spec:
         summary: "The disk of {{ $labels.pod }} is stalled"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_disk_stalled
     - alert: ConclaveDiskSlow
-      expr: 'histogram_quantile(0.99, rate(conclave_log_sync_seconds_bucket[5m])) > 0.1'
+      expr: 'histogram_quantile(0.99, rate(conclave_log_sync_seconds_bucket[5m])) > 0.1 or (histogram_quantile(0.5, rate(conclave_log_sync_seconds_bucket[6h])) > 0.1 and increase(conclave_log_sync_seconds_count[6h]) > 3)'
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "The p99 disk sync latency of {{ $labels.pod }} is above 100 ms"
+        summary: "Disk syncs of {{ $labels.pod }} take more than 100 ms"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_log_sync_seconds
     - alert: ConclaveRequestsSlow
       expr: 'histogram_quantile(0.99, sum by (namespace, job, le) (rate(conclave_http_request_seconds_bucket{route!~".*_wait|watch"}[5m]))) > 0.5'
@@ -174,12 +174,33 @@ spec:
       annotations:
         summary: "The p99 request latency of {{ $labels.job }} is above 500 ms"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_http_request_seconds
-    - alert: ConclaveMemberLags
-      expr: 'conclave_raft_follower_lag_entries > 10000'
+    - alert: ConclaveRequestsFailing
+      expr: 'sum by (namespace, job) (rate(conclave_http_request_seconds_count{status=~"5.."}[5m])) / sum by (namespace, job) (rate(conclave_http_request_seconds_count[5m])) > 0.05'
+      for: 5m
+      labels: {severity: critical}
+      annotations:
+        summary: "More than 5% of the requests to {{ $labels.job }} fail"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#requests-fail
+    - alert: ConclaveMemberStale
+      expr: 'conclave_stale == 1'
+      for: 1m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.pod }} can't confirm that its data is current; conclave status names the likely cause"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_stale
+    - alert: ConclavePeerDisconnected
+      expr: 'conclave_peer_connected == 0'
       for: 10m
       labels: {severity: warning}
       annotations:
-        summary: "{{ $labels.peer }} is more than 10,000 entries behind the leader"
+        summary: "{{ $labels.pod }} can't connect to {{ $labels.peer }}"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_peer_connected
+    - alert: ConclaveMemberLags
+      expr: 'conclave_raft_follower_lag_entries > ignoring (peer, member) group_left () delta(conclave_raft_last_index[5m])'
+      for: 5m
+      labels: {severity: warning}
+      annotations:
+        summary: "{{ $labels.peer }} is more than 5 minutes behind the leader"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_raft_follower_lag_entries
     - alert: ConclaveCertificateExpires
       expr: 'conclave_certificate_expiry_seconds - time() < 7 * 86400'

@@ -85,12 +85,12 @@ func warnOfMember(env *command.Env, responder string, m client.Member) {
 	}
 }
 
-// describeStaleness returns a remark such as " (last current 12s ago)", or "" for nil.
-func describeStaleness(millis *int64) string {
-	if millis == nil {
+// describeStaleness returns a remark such as " (last current 12s ago)", or "" for 0.
+func describeStaleness(millis int64) string {
+	if millis == 0 {
 		return ""
 	}
-	staleness := time.Duration(*millis) * time.Millisecond
+	staleness := time.Duration(millis) * time.Millisecond
 	return fmt.Sprintf(" (last current %v ago)", staleness.Round(time.Second))
 }
 

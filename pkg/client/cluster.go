@@ -56,8 +56,8 @@ type Member struct {
 
 	// Stale is set while the member can't confirm that its data is current.
 	Stale bool `json:"stale,omitempty"`
-	// StalenessMillis is the time since the member last confirmed that, or nil if unknown.
-	StalenessMillis *int64 `json:"stalenessMillis,omitempty"`
+	// StalenessMillis is the time since the member last confirmed that, while Stale is set.
+	StalenessMillis int64 `json:"stalenessMillis,omitempty"`
 	// StaleCause names the likely cause while Stale is set, such as "its disk is full".
 	StaleCause string `json:"staleCause,omitempty"`
 	// Forked is set while the member's committed log contradicts the leader's.

@@ -144,6 +144,11 @@ func (r *Raft) StateHashed(s StateHash) {
 // tellHash sends a hash to all other members. The zero one only takes back those of an
 // earlier state.
 func (r *Raft) tellHash(s StateHash) {
+	// A frequent hash must not postpone the resending of a rare one.
+	hasOtherVersion := slices.ContainsFunc(r.agreement.own, func(own StateHash) bool { return own.Version != s.Version })
+	if !hasOtherVersion {
+		r.agreement.repeatTicks = 0
+	}
 	for _, member := range r.membership().Members {
 		if member.ID != r.id {
 			r.send(Message{Kind: KindStateHash, To: member.ID, State: s, Boot: r.config.Boot, Replaced: r.agreement.replaced})

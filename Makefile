@@ -109,8 +109,10 @@ BENCH ?=
 .PHONY: bench soak bench-quick bench-go bench-operator profile
 bin/bench: FORCE
 	cd test/bench && go build -o ../../$@ .
-bench: bin/node bin/conclave bin/bench $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 40 minutes); BENCH='--only=R1,W2' prints a part
-	cd test/bench && go build -o ../../bin/etcd go.etcd.io/etcd/server/v3 && go test .
+bin/etcd: FORCE
+	cd test/bench && go build -o ../../$@ go.etcd.io/etcd/server/v3
+bench: bin/node bin/conclave bin/bench bin/etcd $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 40 minutes); BENCH='--only=R1,W2' prints a part
+	cd test/bench && go test .
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
 		--conclave bin/conclave --write docs/understand/performance.md $(BENCH)
 soak: bin/node bin/bench ## run a 45-minute soak test at 70 % load into bin/soak.md (idle Linux, 70 minutes in all)
@@ -125,6 +127,17 @@ PROFILE ?= W2,R1
 comma := ,
 profile: bin/node bin/bench ## write CPU, allocation and blocking profiles into bin/profiles; PROFILE=W2,R1
 	bin/bench profile --node bin/node --dir bin/bench-data --into bin/profiles $(subst $(comma), ,$(PROFILE))
+
+# GRAY holds the flags and faults for test/gray. `bin/gray -help` lists them.
+GRAY ?= all
+.PHONY: bench-gray bench-gray-load
+bin/gray: FORCE
+	go build -o $@ ./test/gray
+bench-gray: bin/node bin/conclave bin/gray bin/etcd $(CONSUL_TOOLS) ## measure reads while a member is broken (idle Linux, root, 40 minutes); GRAY='-runs 3 cut' repeats a fault
+	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/gray -write docs/understand/performance.md $(GRAY)
+bench-gray-load: bin/node bin/conclave bin/gray ## compare two builds' reads beside 40 busy loops (Linux, root); BASELINE=DIR has the other node and conclave
+	$(if $(BASELINE),,$(error set BASELINE to a directory with the node and conclave of another build))
+	bin/gray -systems conclave,baseline -baseline '$(BASELINE)/node' -load 40 -for 2m -runs 2 -results bin/gray-load none
 
 # test/kube needs Linux. `bin/kube doctor` lists its other requirements.
 ifeq ($(shell uname -s),Linux)

@@ -39,7 +39,7 @@ test: bin/runner ## check the source, and run the short tests; needs only Go
 ci: bin/runner ## also test races, the console, faults and Kubernetes (Linux, root, Debian packages)
 	@$(PHASES) test console-lint ci-race ci-packages ci-process ci-console ci-kube
 
-AREAS := raft store node client operator race process consul console kube demos
+AREAS := raft store node client operator race process gray consul console kube demos
 AREA  ?= $(AREAS)
 areas:
 	@printf '%s\n' $(AREAS)
@@ -152,7 +152,7 @@ STORE_PACKAGES    := ./pkg/config/... ./pkg/access/... ./test/readers/... ./test
 NODE_PACKAGES     := ./cmd/node/... ./internal/node/... ./internal/httpserver/... ./internal/pki/... ./test/fleet/...
 OPERATOR_PACKAGES := ./cmd/operator/... ./internal/controller/...
 # The client's area takes every package that no other area has.
-CLIENT_PACKAGES    = $(call packages-except,$(RAFT_PACKAGES) $(STORE_PACKAGES) $(NODE_PACKAGES) $(OPERATOR_PACKAGES) $(PROCESS_PACKAGES) ./test/e2e/kube)
+CLIENT_PACKAGES    = $(call packages-except,$(RAFT_PACKAGES) $(STORE_PACKAGES) $(NODE_PACKAGES) $(OPERATOR_PACKAGES) $(PROCESS_PACKAGES) ./test/gray ./test/e2e/kube)
 
 $(call in-both,raft): bin/runner
 	@$(GOTEST) -timeout $(TIMEOUT) -- $(RAFT_PACKAGES)
@@ -186,6 +186,8 @@ long-process: bin/runner
 	@$(call processes,-timeout $(TIMEOUT) -parallel 4,./test/e2e/process)
 release-process: bin/runner
 	@$(call processes,-timeout $(TIMEOUT) -parallel 1,./test/e2e/process)
+$(call in-both,gray): bin/runner
+	@$(call processes,-timeout $(TIMEOUT) -parallel 4,./test/gray)
 release-consul: $(CONSUL_TOOLS)
 $(call in-both,consul): bin/runner
 	@export PATH="$(CURDIR)/bin/consul-tools/bin:$$PATH"; $(call processes,-timeout $(TIMEOUT) -parallel 4,./test/e2e/consul)

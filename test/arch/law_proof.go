@@ -52,6 +52,11 @@ var proof = Law{
 		May:   []string{"std", "./pkg/client", "./test/e2e/history"},
 		Never: []Ban{{kubernetes, "the writer is an application like any other"}},
 	},
+	"test/gray": {
+		May: []string{"std", "./internal/admin", "./internal/controller/silence", "./pkg/client", "./test/e2e/history",
+			"golang.org/x/sys/unix"},
+		Never: []Ban{{slices.Concat(consensus, badger, nodeWing), "a benchmark sees what a user sees"}},
+	},
 	"test/readers": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only tests"}},

@@ -1,0 +1,96 @@
+//go:build linux
+
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+)
+
+// Each trial has this subnet on its own bridge, with no route to anywhere else.
+const (
+	// clientIP is where the readers and the operator run. It is also the Service's address.
+	clientIP = "10.77.0.1"
+	// kubeletIP is the source of the probes and of the reference writes. No fault drops its packets.
+	kubeletIP = "10.77.0.2"
+
+	clientPort  = "32000"
+	peerPort    = "32001"
+	opsPort     = "32002"
+	gossipPort  = "32003"
+	servicePort = "32100"
+	serviceURL  = "http://" + clientIP + ":" + servicePort
+)
+
+var memberNames = []string{"a", "b", "c"}
+
+func memberIP(index int) string {
+	return fmt.Sprintf("10.77.0.%d", 11+index)
+}
+
+func memberNamespace(clients, name string) string {
+	return clients + "-" + name
+}
+
+// bridgePort returns the name of the bridge's interface that leads to a member.
+func bridgePort(name string) string {
+	return "to-" + name
+}
+
+// makeNetwork creates the clients' namespace, which holds the bridge, and a namespace for each member.
+func makeNetwork(clients string) error {
+	err := addNamespace(clients,
+		"link add br0 address 02:00:00:00:00:01 type bridge",
+		"link set br0 up",
+		"address add "+clientIP+"/24 dev br0",
+		"address add "+kubeletIP+"/24 dev br0")
+	if err != nil {
+		return err
+	}
+	for i, name := range memberNames {
+		err := addNamespace(memberNamespace(clients, name),
+			"link add eth0 type veth peer name "+bridgePort(name)+" netns "+clients,
+			"link set eth0 up",
+			"address add "+memberIP(i)+"/24 dev eth0")
+		if err != nil {
+			return err
+		}
+		if err := runIP(clients, "link set "+bridgePort(name)+" master br0 up"); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func addNamespace(namespace string, setup ...string) error {
+	if err := execute("ip", "netns", "add", namespace); err != nil {
+		return err
+	}
+	return errors.Join(runIP(namespace, "link set lo up"), runIP(namespace, setup...))
+}
+
+// removeNetwork ignores errors, because a failed makeNetwork leaves only some of the namespaces.
+func removeNetwork(clients string) {
+	for _, name := range memberNames {
+		_ = execute("ip", "netns", "delete", memberNamespace(clients, name))
+	}
+	_ = execute("ip", "netns", "delete", clients)
+}
+
+func runIP(namespace string, commands ...string) error {
+	return executeScript(commands, "ip", "-n", namespace, "-batch", "-")
+}
+
+// setChain atomically replaces an nftables table with one that has a single chain.
+func setChain(namespace, table, hook string, rules ...string) error {
+	opening := []string{
+		"table ip " + table, // Deleting a missing table would fail.
+		"delete table ip " + table,
+		"table ip " + table + " {",
+		"chain rules {",
+		hook + ";",
+	}
+	script := slices.Concat(opening, rules, []string{"}", "}"})
+	return executeScript(script, "ip", "netns", "exec", namespace, "nft", "-f", "-")
+}

@@ -1,0 +1,81 @@
+//go:build linux
+
+package main
+
+import (
+	"context"
+	"crypto/rand"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/controller/silence"
+)
+
+// decisionPeriod is the longest time between two of the operator's decisions.
+const decisionPeriod = time.Second
+
+func (l *lab) operatorTokenFile() string {
+	return filepath.Join(l.dataDir, "operator-token")
+}
+
+func (l *lab) makeOperatorToken() error {
+	l.operatorToken = rand.Text() + rand.Text()
+	return os.WriteFile(l.operatorTokenFile(), []byte(l.operatorToken), 0o600)
+}
+
+// runOperator runs the operator's real watcher and decision until ctx ends. Only the pods are stand-ins.
+// It uses the readers' address, so a lost host or lost packets affect it too.
+func (l *lab) runOperator(ctx context.Context) {
+	httpClient := newKeepAliveClient(clientIP, 0)
+	poll := func(ctx context.Context, name, after string) (admin.Contacts, error) {
+		m := l.members[slices.Index(memberNames, name)]
+		client := admin.Client{BaseURL: m.url(opsPort), Token: l.operatorToken, HTTPClient: httpClient}
+		return client.AwaitContacts(ctx, after)
+	}
+	changed := make(chan struct{}, 1)
+	watcher := silence.NewWatcher(poll, func() {
+		select {
+		case changed <- struct{}{}:
+		default: // A decision is already due.
+		}
+	})
+	watcher.SetMembers(memberNames)
+	go watcher.Run(ctx)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-changed:
+		case <-time.After(decisionPeriod):
+		}
+		l.exclude(silence.Decide(watcher.Report(), l.pods()))
+	}
+}
+
+func (l *lab) pods() []silence.Pod {
+	var pods []silence.Pod
+	for _, m := range l.members {
+		pods = append(pods, silence.Pod{Name: m.name, Ready: m.ready.Load(), Excluded: m.silent.Load()})
+	}
+	return pods
+}
+
+// exclude takes the named members out of the Service, and puts all others back.
+func (l *lab) exclude(names []string) {
+	for _, m := range l.members {
+		silent := slices.Contains(names, m.name)
+		wasSilent := m.silent.Swap(silent)
+		if silent == wasSilent {
+			continue
+		}
+		if silent {
+			l.logEvent(m, "excluded")
+		} else {
+			l.logEvent(m, "put back")
+		}
+		l.service.podChanged(m)
+	}
+}

@@ -1,0 +1,246 @@
+//go:build linux
+
+package main
+
+import (
+	"fmt"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+)
+
+// writePage replaces the text between these markers.
+const (
+	beginMarker = "<!-- make bench-gray: begin -->"
+	endMarker   = "<!-- make bench-gray: end -->"
+)
+
+// notMeasured fills a cell that has no result.
+const notMeasured = "–"
+
+// A metric picks one figure from a reader's statistics.
+type metric func(readerStats) float64
+
+func failureCount(s readerStats) float64       { return float64(s.Failed) }
+func ageSeconds(s readerStats) float64         { return s.MaxAge.Seconds() }
+func unwarnedAgeSeconds(s readerStats) float64 { return s.MaxUnwarnedAge.Seconds() }
+
+// summary returns the results as Markdown.
+func (rs resultSet) summary() string {
+	parts := []string{rs.heading(), rs.failureTable(), rs.readerTable(), rs.totals()}
+	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
+	return strings.Join(parts, "\n")
+}
+
+// systems returns the names of the systems that have a result.
+func (rs resultSet) systems() []string {
+	return slices.DeleteFunc(slices.Clone(systemNames), func(name string) bool { return len(rs.ofSystem(name)) == 0 })
+}
+
+// heading names every version and duration among the results, so that a mix of runs shows.
+func (rs resultSet) heading() string {
+	var versions, durations []string
+	var loads, jitters []float64
+	for _, r := range rs {
+		versions = append(versions, systemTitles[r.System]+" "+r.Version)
+		durations = append(durations, fmt.Sprintf("%.0f s", r.Duration.Seconds()))
+		loads = append(loads, r.LoadAverage)
+		jitters = append(jitters, r.Jitter.Seconds())
+	}
+	return fmt.Sprintf("%s on %d cores, at a mean load of %.1f. Each fault lasts %s. The jitter is at most %.1f s.\n",
+		joinDistinct(versions, ", "), runtime.NumCPU(), mean(loads), joinDistinct(durations, " or "),
+		slices.Max(jitters))
+}
+
+// failureTable has a row for each scenario, and a column for each system.
+func (rs resultSet) failureTable() string {
+	columns := []string{"failed GETs on new connections"}
+	for _, system := range rs.systems() {
+		columns = append(columns, systemTitles[system])
+	}
+	columns = append(columns, "failed writes, %", "outside the Service, s")
+	table := tableHeader(columns)
+	for _, s := range allScenarios() {
+		if !slices.ContainsFunc(rs, func(r *result) bool { return r.scenario == s }) {
+			continue
+		}
+		title := "`" + s.label() + "`"
+		if s.Role == followerRole {
+			title += " " + s.fault().description
+		}
+		table += tableRow(title, append(rs.failureCells(s, plainReader), rs.sideEffectCells(s)...))
+		if s.Fault != noQuorum {
+			continue
+		}
+		for _, reader := range []string{localReader, staleIfErrorReader} {
+			table += tableRow("The same, "+reader, append(rs.failureCells(s, reader), "", ""))
+		}
+	}
+	return table
+}
+
+// failureCells returns each system's share of failed requests. Several runs give their mean and range.
+func (rs resultSet) failureCells(s scenario, reader string) []string {
+	var cells []string
+	for _, system := range rs.systems() {
+		shares := rs.of(system, s).values(reader, readerStats.failedPercent)
+		cell := formatMean("%.1f %%", shares)
+		if len(shares) > 1 {
+			cell += fmt.Sprintf(" (%d runs: %.1f–%.1f)", len(shares), slices.Min(shares), slices.Max(shares))
+		}
+		cells = append(cells, cell)
+	}
+	return cells
+}
+
+// sideEffectCells returns one cell with the systems' failed writes, and one with their times outside the Service.
+func (rs resultSet) sideEffectCells(s scenario) []string {
+	var writes, outside []string
+	for _, system := range rs.systems() {
+		runs := rs.of(system, s)
+		writes = append(writes, formatMean("%.0f", runs.values(writerName, readerStats.failedPercent)))
+		var seconds []float64
+		for _, r := range runs {
+			seconds = append(seconds, r.secondsOutside())
+		}
+		outside = append(outside, formatMean("%.0f", seconds))
+	}
+	return []string{strings.Join(writes, " / "), strings.Join(outside, " / ")}
+}
+
+// readerTable has a row for each reader that starts on the victim, and a column for each group of faults.
+func (rs resultSet) readerTable() string {
+	readers := []string{
+		watchReader, leaderWatchReader, goCacheReader, longPollReader, agentReader, adapterReader,
+		keepAliveReader, goGetReader,
+	}
+	var rows string
+	for _, system := range rs.systems() {
+		for _, reader := range readers {
+			var cells []string
+			for _, group := range faultGroups {
+				cells = append(cells, rs.readerCell(system, reader, group))
+			}
+			if slices.ContainsFunc(cells, func(cell string) bool { return cell != notMeasured }) {
+				rows += tableRow(systemTitles[system]+": "+reader, cells)
+			}
+		}
+	}
+	if rows == "" {
+		return ""
+	}
+	const title = "reader on the broken member: oldest value (without a warning)"
+	return tableHeader(append([]string{title}, faultGroups...)) + rows
+}
+
+// readerCell returns a reader's worst figures in a group of faults.
+func (rs resultSet) readerCell(system, reader, group string) string {
+	meansOf := func(pick metric) []float64 {
+		var means []float64
+		for _, s := range allScenarios() {
+			values := rs.of(system, s).values(reader, pick)
+			if s.fault().group == group && len(values) > 0 {
+				means = append(means, mean(values))
+			}
+		}
+		return means
+	}
+	ages := meansOf(ageSeconds)
+	if len(ages) == 0 {
+		return notMeasured
+	}
+	if reader == keepAliveReader || reader == goGetReader {
+		return fmt.Sprintf("%.0f s, %.0f failed", slices.Max(ages), slices.Max(meansOf(failureCount)))
+	}
+	return fmt.Sprintf("%.0f s (%.0f)", slices.Max(ages), slices.Max(meansOf(unwarnedAgeSeconds)))
+}
+
+// totals returns a list item for each system, on the return of its members and on its histories.
+func (rs resultSet) totals() string {
+	var text strings.Builder
+	for _, system := range rs.systems() {
+		runs := rs.ofSystem(system)
+		returned := 0
+		for _, r := range runs {
+			if len(r.NeverReturned) == 0 {
+				returned++
+			}
+		}
+		fmt.Fprintf(&text, "- %s: all members are back in the Service after %d of %d trials.%s\n",
+			systemTitles[system], returned, len(runs), runs.historyTotals())
+	}
+	return text.String()
+}
+
+// historyTotals returns a sentence on the histories of one system's runs, or "" if the system records none.
+func (rs resultSet) historyTotals() string {
+	var sum historyStats
+	linearizable := 0
+	for _, r := range rs {
+		if r.History == nil {
+			return ""
+		}
+		sum.Writes += r.History.Writes
+		sum.Reads += r.History.Reads
+		sum.Forwarded += r.History.Forwarded
+		if r.History.Violation == "" {
+			linearizable++
+		}
+	}
+	return fmt.Sprintf(" %d of %d histories are linearizable, with %d writes and %d reads, of which %d were forwarded.",
+		linearizable, len(rs), sum.Writes, sum.Reads, sum.Forwarded)
+}
+
+// values returns one figure of a reader from each result that has the reader.
+func (rs resultSet) values(reader string, pick metric) []float64 {
+	var values []float64
+	for _, r := range rs {
+		if stats, found := r.reader(reader); found {
+			values = append(values, pick(stats))
+		}
+	}
+	return values
+}
+
+func mean(values []float64) float64 {
+	sum := 0.0
+	for _, value := range values {
+		sum += value
+	}
+	return sum / float64(len(values))
+}
+
+func formatMean(format string, values []float64) string {
+	if len(values) == 0 {
+		return notMeasured
+	}
+	return fmt.Sprintf(format, mean(values))
+}
+
+func joinDistinct(items []string, separator string) string {
+	sorted := slices.Sorted(slices.Values(items))
+	return strings.Join(slices.Compact(sorted), separator)
+}
+
+func tableHeader(columns []string) string {
+	return tableRow(columns[0], columns[1:]) + "|---|" + strings.Repeat("---:|", len(columns)-1) + "\n"
+}
+
+func tableRow(title string, cells []string) string {
+	return "| " + title + " | " + strings.Join(cells, " | ") + " |\n"
+}
+
+// writePage puts the summary between the page's markers.
+func writePage(path, summary string) error {
+	page, err := os.ReadFile(path)
+	if err != nil {
+		return err
+	}
+	before, rest, _ := strings.Cut(string(page), beginMarker)
+	_, after, found := strings.Cut(rest, endMarker)
+	if !found {
+		return fmt.Errorf("%s has no place for the results; add the lines %s and %s", path, beginMarker, endMarker)
+	}
+	return os.WriteFile(path, []byte(before+beginMarker+"\n\n"+summary+"\n"+endMarker+after), 0o644)
+}

@@ -279,9 +279,10 @@ func (c *Cluster) finishWrites(n *node, count int) {
 	for _, w := range n.heldBack[:count] {
 		n.heldBack = n.heldBack[1:]
 		c.judge.saving(n, w)
+		before := n.disk.hardState
 		n.disk.save(w)
 		c.emit(Event{Kind: Saved, Node: n.name, Write: w})
-		if text := writeText(c, w); text != "" {
+		if text := writeText(c, w, before); text != "" {
 			c.say("%s saves %s", n.name, text)
 		}
 		if w.Snapshot != nil {

@@ -151,13 +151,16 @@ func membershipText(m *raft.Membership) string {
 	return text
 }
 
-// writeText tells what a Write changes on disk.
-func writeText(c *Cluster, w *raft.Write) string {
+// writeText tells what a Write changes on a disk that had the hard state before. It leaves out the
+// commit index, which every Write carries.
+func writeText(c *Cluster, w *raft.Write, before raft.HardState) string {
+	before.Commit = w.HardState.Commit
+	changed := w.HardStateChanged && w.HardState != before
 	var parts []string
-	if w.HardStateChanged {
+	if changed {
 		parts = append(parts, fmt.Sprintf("term %d with its vote for %s", w.HardState.Term, c.nameOf(w.HardState.Vote)))
 	}
-	if w.HardStateChanged && w.HardState.Parked {
+	if changed && w.HardState.Parked {
 		parts = append(parts, "that it is parked")
 	}
 	if w.TruncateFrom != 0 {

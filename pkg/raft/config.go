@@ -23,6 +23,9 @@ type Config struct {
 	Random Random
 	// Log reads entries that have left memory. Required.
 	Log LogReader
+	// Chain, unless nil, lets members detect a forked history (see ParkForked). The storage must then
+	// be able to install a snapshot at any index, also below its own snapshots.
+	Chain ChainReader
 
 	// ElectionTicksMin and ElectionTicksMax bound the random election timeout,
 	// both included, in ticks. Defaults 15 and 30: 150-300 ms at 10 ms a tick.

@@ -22,6 +22,8 @@
 //	disk.go         a disk that is full, or stalls
 //	agreement.go    comparison of state hashes
 //	parking.go      a member whose state differs
+//	history.go      the leader's check of a member's history
+//	fork.go         a member with another history
 //	quorum.go       the arithmetic of majorities
 //	log.go          the log: a tail in memory over the disk  figure 6
 //	progress.go     what a leader knows of each follower     figure 2
@@ -36,8 +38,8 @@
 //
 // Inputs are Tick, Step, Propose, ReadIndex, ChangeMembership,
 // TransferLeadership, Saved, StateHashed, StateStuck, Applied, SnapshotSaved,
-// SnapshotSent, SetTime and SetSpace. After one or many of them the driver calls Ready and does, in
-// this order:
+// SnapshotSent, ForkBackupSaved, SetTime and SetSpace. After one or many of them the driver calls
+// Ready and does, in this order:
 //
 //  1. send Messages;
 //  2. hand Write to the storage, which makes Writes durable one after the other;
@@ -79,6 +81,9 @@
 // A member whose state differs from the majority's is parked (Status.Parked) until another
 // member's snapshot replaces its state. It applies nothing and never campaigns. If it is the
 // leader, it steps down within an election timeout.
+//
+// If a majority's disks go back in time, committed entries may be lost. With Config.Chain, a member
+// that still has them acknowledges nothing and passes no read barrier until it has the leader's history.
 //
 // # Restrictions
 //

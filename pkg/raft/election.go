@@ -131,6 +131,8 @@ func (r *Raft) handlePreVote(m *Message) {
 		// The vote of the current term may be taken, and a real request would
 		// ask about a later term anyway.
 		reason = ReasonOldTerm
+	case r.park.forked():
+		reason = r.forkedVote(m.From)
 	default:
 		reason = r.judgeLog(m)
 	}
@@ -151,6 +153,8 @@ func (r *Raft) handleRequestVote(m *Message) {
 		reason = ReasonVoted
 	case r.vote == NoMember && r.leader != NoMember:
 		reason = ReasonLeaderAlive
+	case r.park.forked():
+		reason = r.forkedVote(m.From)
 	default:
 		reason = r.judgeLog(m)
 	}

@@ -94,6 +94,9 @@ type Message struct {
 	Replaced uint64
 	// Told marks a notification that needs no reply.
 	Told bool
+	// History belongs to the check for a forked history. A leader's message that has one names the
+	// receiver's start in Boot, and a reply gives its sender's commit index in Commit.
+	History History
 }
 
 // Proposal is a command on its way to the leader. ID identifies this attempt, and Origin

@@ -46,6 +46,8 @@ type parking struct {
 	// until, unless 0, is what must be applied after a restored snapshot before this
 	// member is as good as any again.
 	until Index
+	// fork is set while the log has another history than the leader's. See fork.go.
+	fork fork
 }
 
 // parkedAt returns what the disk holds of a parking.
@@ -60,7 +62,7 @@ func parkedAt(hard *HardState) parking {
 func (p *parking) held() bool { return p.differs || p.stuck }
 
 // parked tells whether nothing may be served.
-func (p *parking) parked() bool { return p.held() || p.until != 0 }
+func (p *parking) parked() bool { return p.held() || p.forked() || p.until != 0 }
 
 // ParkCause says why a member is parked.
 type ParkCause uint8
@@ -75,6 +77,9 @@ const (
 	// ParkRestoring: a snapshot has replaced the wrong state, and the member is applying the
 	// log after it.
 	ParkRestoring ParkCause = 3
+	// ParkForked: its log has another history than the leader's, as after a restore of disks from
+	// different moments. It acknowledges nothing until the leader's snapshot has replaced that log.
+	ParkForked ParkCause = 4
 )
 
 // String returns the cause in words that complete "parked: ...".
@@ -90,11 +95,14 @@ var parkCauseTexts = [...]string{
 	ParkDiffers:   "its state differs from that of the majority",
 	ParkStuck:     "its state can't follow the log any further",
 	ParkRestoring: "the log behind the snapshot of another member is being applied",
+	ParkForked:    "its history has forked from the leader's",
 }
 
 // Parked returns why this member is parked, or ParkNone. It is cheap.
 func (r *Raft) Parked() ParkCause {
 	switch {
+	case r.park.forked():
+		return ParkForked
 	case r.park.differs:
 		return ParkDiffers
 	case r.park.stuck:

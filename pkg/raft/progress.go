@@ -28,6 +28,8 @@ type progress struct {
 	boot    uint64
 	// leavingTicks counts down while a removed member may still learn of it.
 	leavingTicks int
+	// history is the check of the member's log in this session.
+	history historyCheck
 
 	state followerState
 	// match is the highest index known to be durable there and equal to ours,

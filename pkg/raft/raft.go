@@ -126,6 +126,7 @@ func New(config Config, state State) (*Raft, error) {
 func (r *Raft) Tick() {
 	r.ticks++
 	r.handOver.tick()
+	r.tickUnsavedCommit()
 	r.tickAgreement()
 	if r.role == Leader {
 		r.tickLeader()
@@ -150,6 +151,7 @@ func (r *Raft) Step(m Message) {
 	if m.To != r.id || m.From == r.id || m.From == NoMember || !m.wellFormed() {
 		return
 	}
+	r.detectFork(&m)
 	if isClientKind(m.Kind) {
 		r.stepClient(&m)
 		return
@@ -198,11 +200,12 @@ func (r *Raft) stepClient(m *Message) {
 	case KindReadIndex:
 		r.handleReadIndex(m)
 	case KindReadIndexReply:
-		for _, id := range m.Reads {
-			r.out.reads = append(r.out.reads, ReadResult{ID: id, Index: m.LogIndex, Reason: m.Reason})
-		}
+		r.handleReadIndexReply(m)
 	case KindStateHash:
-		r.handleStateHash(m)
+		// The hashes of another history say nothing about this member's state.
+		if !r.park.forked() && !r.isForkedFollower(m.From) {
+			r.handleStateHash(m)
+		}
 	}
 }
 
@@ -210,6 +213,9 @@ func (r *Raft) stepClient(m *Message) {
 // is (section 5.1). This also frees a candidate whose term ran ahead of a
 // leader that it can't depose: its answer makes that leader step down.
 func (r *Raft) answerOldTerm(m *Message) {
+	if r.hidesTerm() {
+		return
+	}
 	reply := Message{To: m.From, Reject: true, Reason: ReasonOldTerm, Session: m.Session, Boot: r.config.Boot}
 	switch m.Kind {
 	case KindPreVote:
@@ -222,6 +228,9 @@ func (r *Raft) answerOldTerm(m *Message) {
 		reply.Kind = KindHeartbeatReply
 	default:
 		return
+	}
+	if r.checksHistory() && m.History.State != HistoryNone && !r.park.forked() {
+		r.addHistoryOffer(&reply, r.log.committed)
 	}
 	r.sendWhenDurable(reply)
 }
@@ -248,6 +257,9 @@ func (r *Raft) meetNewerTerm(m *Message) bool {
 	case KindAppendEntries, KindHeartbeat, KindInstallSnapshot:
 		r.becomeFollower(m.Term, m.From)
 	default:
+		if r.stepSuspectedFork(m) {
+			return false
+		}
 		r.becomeFollower(m.Term, NoMember)
 	}
 	return true
@@ -261,6 +273,14 @@ func (r *Raft) stepFromLeader(m *Message) {
 		r.becomeFollower(m.Term, m.From)
 	}
 	r.electionTicks, r.outranks, r.vainTimeouts = 0, false, 0
+	if r.park.forked() {
+		r.stepForked(m)
+		return
+	}
+	if r.mustOfferHistory(m) {
+		r.offerHistory(m)
+		return
+	}
 	switch m.Kind {
 	case KindAppendEntries:
 		if !r.postpones(m.Entries) {
@@ -311,6 +331,11 @@ func (r *Raft) membershipAt(i Index) MembershipAt {
 
 // send queues a message that may go at once.
 func (r *Raft) send(m Message) {
+	if m.Kind == KindStateHash && r.park.forked() {
+		// The hashes of a forked majority would park the members that have the leader's history.
+		return
+	}
+	r.addHistoryResult(&m)
 	m.From = r.id
 	if m.Term == 0 {
 		m.Term = r.term

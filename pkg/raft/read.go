@@ -50,8 +50,21 @@ func (r *Raft) handleReadIndex(m *Message) {
 		r.answerReads(read, ReasonNotLeader)
 	case !r.isMember(m.From):
 		r.answerReads(read, ReasonNotMember) // it may never get as far as the index
+	case r.awaitsHistoryCheck(m):
+		r.answerReads(read, ReasonNotReady) // the index may name another entry in its log
 	default:
 		r.registerReads(m.Reads, m.From)
+	}
+}
+
+// handleReadIndexReply resolves this member's reads by its leader's reply.
+func (r *Raft) handleReadIndexReply(m *Message) {
+	reason := m.Reason
+	if r.park.forked() {
+		reason = ReasonParked
+	}
+	for _, id := range m.Reads {
+		r.out.reads = append(r.out.reads, ReadResult{ID: id, Index: m.LogIndex, Reason: reason})
 	}
 }
 
@@ -151,5 +164,5 @@ func (r *Raft) forwardReads() {
 		r.answerReads(pendingRead{ids: ids, from: r.id}, ReasonNoLeader)
 		return
 	}
-	r.send(Message{Kind: KindReadIndex, To: r.leader, Reads: ids})
+	r.send(Message{Kind: KindReadIndex, To: r.leader, Reads: ids, Boot: r.config.Boot})
 }

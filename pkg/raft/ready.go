@@ -47,6 +47,8 @@ type outbox struct {
 	// saved is the hard state as of the last Write that reached for the disk.
 	saved   HardState
 	writeID WriteID
+	// unsavedCommitTicks is how long the commit index has been ahead of saved.
+	unsavedCommitTicks int
 	// pending holds the Writes that are not known to be durable.
 	pending []pendingWrite
 	// applying holds the last index of each batch that was handed out to be
@@ -130,7 +132,22 @@ func (r *Raft) applyPaused() bool { return len(r.out.applying) >= maxApplyBatche
 
 func (r *Raft) hardStateChanged() bool {
 	return r.term != r.out.saved.Term || r.vote != r.out.saved.Vote || r.park.differs != r.out.saved.Parked ||
-		r.park.proof != r.out.saved.Proof
+		r.park.proof != r.out.saved.Proof || r.commitSaveDue()
+}
+
+// commitSaveTicks is how long the commit index waits for another Write to carry it: 1 s at 10 ms. A
+// member that restarts without a quorum applies its log only up to the saved commit index.
+const commitSaveTicks = 100
+
+func (r *Raft) tickUnsavedCommit() {
+	if min(r.log.committed, r.log.written) > r.out.saved.Commit {
+		r.out.unsavedCommitTicks++
+	}
+}
+
+// commitSaveDue reports whether the commit index needs a Write of its own.
+func (r *Raft) commitSaveDue() bool {
+	return r.out.unsavedCommitTicks >= commitSaveTicks && r.space != SpaceFull
 }
 
 // HardState returns the state that must survive a crash. Its Commit is the commit index,
@@ -177,6 +194,7 @@ func (r *Raft) nextWrite() *Write {
 	w.HardState = r.HardState(r.log.written)
 	if w.NeedsDisk() {
 		r.out.saved = w.HardState
+		r.out.unsavedCommitTicks = 0
 	}
 	r.out.pending = append(r.out.pending, pendingWrite{
 		id: w.ID, last: r.log.written, term: r.term, vote: r.vote, begun: r.ticks,

@@ -101,6 +101,7 @@ func (r *Raft) newSession(p *progress, boot uint64) {
 	p.session, p.boot = r.sessions, boot
 	p.match, p.ackedRound, p.toldCommit = 0, 0, 0
 	p.diskFull = false
+	p.history = historyCheck{sharedBefore: p.history.sharedBefore}
 	p.noteParked(&Message{})
 	p.probe()
 	p.next = r.log.last + 1
@@ -211,7 +212,7 @@ func (r *Raft) broadcastHeartbeat() {
 // handleAppendEntries is the receiver's side of AppendEntries (figure 2).
 func (r *Raft) handleAppendEntries(m *Message) {
 	if m.LogIndex < r.log.committed {
-		// What is committed here is what the leader has, so it matches.
+		// What is committed here is what the leader has: history.go has checked that.
 		r.acknowledge(m, r.log.committed)
 		return
 	}
@@ -311,6 +312,12 @@ func (r *Raft) handleInstallSnapshot(m *Message) {
 		r.acknowledge(m, meta.Index)
 		return
 	}
+	r.installSnapshot(m)
+}
+
+// installSnapshot replaces the log and the state by a received snapshot.
+func (r *Raft) installSnapshot(m *Message) {
+	meta := m.Snapshot
 	r.log.reset(meta.Index, meta.Term)
 	r.restoring(meta.Index)
 	r.snapshot = *meta
@@ -338,6 +345,9 @@ func (r *Raft) stepFromFollower(m *Message) {
 	}
 	p.boot = m.Boot
 	p.noteDelivery(m)
+	if r.stepHistoryCheck(p, m) {
+		return
+	}
 	switch {
 	case m.Kind == KindHeartbeatReply:
 		r.handleHeartbeatReply(p, m)

@@ -120,7 +120,7 @@ type HardState struct {
 	Term Term
 	Vote MemberID
 	// Commit is an index that is known to be committed, at most the last index of its batch.
-	// It is a hint that is saved with other writes, and never causes a write.
+	// It is a hint that is saved with other writes, or on its own after 100 ticks without one.
 	Commit Index
 	// Parked is set if the member's state differs from the other members'. Its snapshots may
 	// differ too. See parking.go.
@@ -175,7 +175,7 @@ type WriteID uint64
 type Write struct {
 	ID WriteID
 	// HardState is always complete. HardStateChanged is set if Term, Vote, Parked or Proof
-	// differ from the previous Write's.
+	// differ from the previous Write's, or if Commit is due to be saved.
 	HardState        HardState
 	HardStateChanged bool
 	// TruncateFrom, unless 0, removes all entries from that index on before

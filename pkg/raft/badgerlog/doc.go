@@ -11,6 +11,7 @@
 //	log/<n>/label       the key fingerprint and salt of an encrypted segment
 //	log/<n>.tmp/        one that is being removed
 //	log.damaged-<n>/    an unusable log; the last two are kept
+//	fork-*.fork         the state of a forked member; the last three are kept
 //	snapshots/          <term>-<index>.snap      an installed snapshot
 //	                    <term>-<index>.received  whole and verified, not installed
 //	                    *.tmp                    being written, or removed

@@ -20,7 +20,7 @@ const (
 
 // KeyUse says which keys the files in the data directory are sealed with.
 type KeyUse struct {
-	// Fingerprints are those of the log, the snapshots and the watermark, sorted.
+	// Fingerprints are those of the log, the snapshots, the fork backups and the watermark, sorted.
 	Fingerprints []string
 	// Leftovers names the set-aside directories that hold files which are not sealed
 	// with the first key. No rewrite changes them, and Open needs none of their keys.
@@ -40,6 +40,9 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	for range 5 {
 		own = survey{}
 		own.dataDirectory(l.dir)
+		for _, backup := range l.ForkBackups() {
+			own.snapshot(backup.Path)
+		}
 		if !errors.Is(own.err, os.ErrNotExist) {
 			break
 		}

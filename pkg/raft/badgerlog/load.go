@@ -122,7 +122,7 @@ func (l *Log) scan(last raft.Index) (sound raft.Index, err error) {
 	}
 	at := l.base.at
 	s := scanner{log: l, reader: entryReader{passing: true}, next: at.Index + 1, end: l.base.position()}
-	s.view = view{base: at.Index, last: at.Index, snapshots: l.base.snapshots,
+	s.view = view{base: at.Index, last: at.Index, snapshots: l.base.snapshots, chains: []uint64{at.ChainHash},
 		terms: []raft.TermRun{{Term: at.Term, First: at.Index}}}
 	l.state.Memberships = nil
 	if at.Index > 0 {
@@ -221,7 +221,7 @@ func (s *scanner) entry() error {
 		s.log.state.Memberships = append(s.log.state.Memberships, raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
 	}
 	s.end = position{index: e.Index, term: e.Term, chain: s.log.chain.extend(s.end.chain, &e, s.reader.data)}
-	s.view = *s.view.appended(s.view.last, []raft.Entry{e})
+	s.view = *s.view.appended(s.view.last, []raft.Entry{e}, []uint64{s.end.chain})
 	s.next++
 	return nil
 }

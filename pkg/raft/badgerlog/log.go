@@ -41,6 +41,9 @@ type Log struct {
 	background sync.WaitGroup
 	closeErr   error
 
+	// forkMu serializes changes to the fork backups.
+	forkMu sync.Mutex
+
 	// mu serializes what changes Badger; it guards the fields below.
 	mu sync.Mutex
 	// The newest segment, to which all is written.

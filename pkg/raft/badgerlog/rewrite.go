@@ -69,11 +69,11 @@ func (l *Log) Forgot(index raft.Index) error {
 }
 
 // Leftovers lists the directories that hold earlier logs: damaged ones, and those from
-// before a recovery. No rewrite changes them.
+// before a recovery. It also lists the fork backups. No rewrite removes their values.
 func (l *Log) Leftovers() (names []string, err error) {
 	var s survey
 	for _, name := range s.list(l.dir) {
-		if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, beforePrefix) {
+		if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, beforePrefix) || IsForkBackup(name) {
 			names = append(names, name)
 		}
 	}

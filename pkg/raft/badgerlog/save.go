@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/dgraph-io/badger/v4"
-
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
@@ -57,9 +55,7 @@ func (l *Log) append(w *raft.Write) error {
 		return err
 	}
 	keep.term = v.term(keep.index)
-	if keep.chain, err = l.chainAt(keep.index); err != nil {
-		return err
-	}
+	keep.chain = v.chain(keep.index)
 	if err := l.lowerWatermark(keep); err != nil {
 		return err
 	}
@@ -73,15 +69,16 @@ func (l *Log) append(w *raft.Write) error {
 		}
 		v.bury(keep.index+1, first-1)
 	}
-	report, end, err := l.addEntries(b, head{hard: w.HardState, end: keep}, w.Entries)
+	report, chains, err := l.addEntries(b, head{hard: w.HardState, end: keep}, w.Entries)
 	if err != nil {
 		return err
 	}
-	next := v.appended(keep.index, w.Entries)
+	next := v.appended(keep.index, w.Entries, chains)
 	if keep.index+1 < first {
 		next.pieces = speakingFrom(keep.index+1, v.pieces, v.base)
 	}
 	l.graves.bury(max(next.last+1, first), v.last)
+	end := position{index: next.last, term: next.term(next.last), chain: next.chain(next.last)}
 	l.head = head{hard: w.HardState, end: end}
 	if err := b.set(headKey, l.head.encode()); err != nil {
 		return err
@@ -135,21 +132,22 @@ func (v *view) accepts(keep raft.Index, entries []raft.Entry) error {
 	return nil
 }
 
-// addEntries puts the records of entries into the batch, and returns the end of the
-// log after the last. What the batch has no room for goes into another one: then the
+// addEntries puts the records of entries into the batch, and returns the chain hash
+// of each. What the batch has no room for goes into another one: then the
 // first becomes durable with the given head, moved to the last entry that is whole. The
 // rest of an entry that isn't is dead until its last record has come.
-func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveReport, end position, err error) {
+func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveReport, chains []uint64, err error) {
 	report.Entries = len(entries)
+	chains = make([]uint64, 0, len(entries))
 	var records []record
 	for i := range entries {
 		e := &entries[i]
 		data, err := entryData(e)
 		if err != nil {
-			return report, h.end, err
+			return report, nil, err
 		}
 		if len(data) > EntryBytesMax {
-			return report, h.end, fmt.Errorf("entry %d has %d bytes, the most is %d", e.Index, len(data), EntryBytesMax)
+			return report, nil, fmt.Errorf("entry %d has %d bytes, the most is %d", e.Index, len(data), EntryBytesMax)
 		}
 		records = appendRecords(records[:0], e, data, h.end.chain)
 		// What this entry replaces may have had more parts.
@@ -161,18 +159,19 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 			if !b.fits(2, len(r.key)+len(r.value)+headRecordMax) {
 				sync, err := l.turnOver(b, h)
 				if err != nil {
-					return report, h.end, err
+					return report, nil, err
 				}
 				report.Sync += sync
 			}
 			if err := b.put(r); err != nil {
-				return report, h.end, err
+				return report, nil, err
 			}
 			report.Bytes += len(r.key) + len(r.value)
 		}
 		h.end = position{index: e.Index, term: e.Term, chain: l.chain.extend(h.end.chain, e, data)}
+		chains = append(chains, h.end.chain)
 	}
-	return report, h.end, nil
+	return report, chains, nil
 }
 
 // turnOver makes a batch durable with a head, and begins another.
@@ -185,28 +184,4 @@ func (l *Log) turnOver(b *batch, h head) (sync time.Duration, err error) {
 		*b = *l.newBatch()
 	}
 	return sync, err
-}
-
-// chainAt returns the hash of the log up to an entry from base to last: each
-// entry's record holds the hash before it.
-func (l *Log) chainAt(i raft.Index) (uint64, error) {
-	switch i {
-	case l.head.end.index:
-		return l.head.end.chain, nil
-	case l.base.at.Index:
-		return l.base.at.ChainHash, nil
-	}
-	var chain uint64
-	p, _ := l.view.Load().piece(i + 1)
-	err := p.viewRecords(func(txn *badger.Txn) error {
-		value, err := p.sealer.readRecord(txn, entryKey(i+1, 0))
-		if err != nil {
-			return damaged("entry %d: %v", i+1, err)
-		}
-		var r entryReader
-		_, err = r.add(i+1, 0, value)
-		chain = r.chain
-		return err
-	})
-	return chain, err
 }

@@ -57,9 +57,8 @@ func (l *Log) verifyWatermark(mark position) error {
 	if mark.index < v.base || mark.index > v.last || v.term(mark.index) != mark.term {
 		return nil
 	}
-	chain, err := l.chainAt(mark.index)
-	if err != nil || chain == mark.chain {
-		return err
+	if v.chain(mark.index) == mark.chain {
+		return nil
 	}
 	return damaged("entry %d is not the one that was acknowledged: the chain hash differs", mark.index)
 }
@@ -113,7 +112,7 @@ func (l *Log) beginEmpty() error {
 	}
 	at := l.base.position()
 	l.head = head{hard: raft.HardState{Commit: at.index}, end: at}
-	l.publish(&view{base: at.index, last: at.index, snapshots: l.base.snapshots,
+	l.publish(&view{base: at.index, last: at.index, snapshots: l.base.snapshots, chains: []uint64{at.chain},
 		terms: []raft.TermRun{{Term: at.term, First: at.index}}, pieces: []piece{{first: 1, segment: l.segment}}})
 	return nil
 }

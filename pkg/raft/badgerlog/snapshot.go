@@ -79,8 +79,7 @@ func (l *Log) beginSnapshot(meta raft.SnapshotMeta) (chain, installs uint64, err
 	if term := v.term(meta.Index); term != meta.Term {
 		return 0, 0, fmt.Errorf("a snapshot at %d of term %d, where the log has term %d", meta.Index, meta.Term, term)
 	}
-	chain, err = l.chainAt(meta.Index)
-	return chain, l.installs, err
+	return v.chain(meta.Index), l.installs, nil
 }
 
 // writeSnapshot makes a whole and durable snapshot file.
@@ -153,6 +152,12 @@ func (l *Log) install(w *raft.Write) error {
 		return err
 	}
 	next := base{at: meta, snapshots: []raft.SnapshotMeta{meta}}
+	if meta.Index <= max(l.base.at.Index, l.head.hard.Commit) {
+		// Only a forked log loses committed entries. It may share none with the new log.
+		if err := l.lowerWatermark(position{}); err != nil {
+			return err
+		}
+	}
 	if !next.position().covers(l.head.end) {
 		// A crash must find the watermark in both logs, the old and the new.
 		if err := l.lowerWatermark(l.base.position()); err != nil {
@@ -178,11 +183,7 @@ func (l *Log) adopt(w *raft.Write) error {
 	if meta.Index < v.base || meta.Index > v.last || v.term(meta.Index) != meta.Term {
 		return fmt.Errorf("a snapshot at %d of term %d can't be adopted by a log from %d to %d", meta.Index, meta.Term, v.base, v.last)
 	}
-	chain, err := l.chainAt(meta.Index)
-	if err != nil {
-		return err
-	}
-	if chain != meta.ChainHash {
+	if v.chain(meta.Index) != meta.ChainHash {
 		return damaged("the snapshot at %d is of another log: the chain hash differs", meta.Index)
 	}
 	if err := l.moveReceived(meta); err != nil {

@@ -234,7 +234,7 @@ func expectWhole(t *testing.T, l *Log) {
 
 // chainOf returns the hash of the log before an entry.
 func (l *Log) chainOf(i raft.Index) uint64 {
-	chain, _ := l.chainAt(i - 1)
+	chain, _ := l.ChainHash(i - 1)
 	return chain
 }
 

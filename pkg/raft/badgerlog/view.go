@@ -14,6 +14,9 @@ type view struct {
 	last raft.Index
 	// terms covers base to last, both included; the first run begins at base.
 	terms []raft.TermRun
+	// chains holds the chain hash of each index from base to last. They are in memory because the
+	// Raft loop asks for them, and a read from Badger would wait for a sync that hangs.
+	chains []uint64
 	// snapshots are those that count, the oldest first.
 	snapshots []raft.SnapshotMeta
 	// pieces are the segments that have something to say of the log, the newest last.
@@ -40,10 +43,27 @@ func (v *view) term(i raft.Index) raft.Term {
 	return v.terms[n].Term
 }
 
+// chain returns the chain hash of the log up to an index from base to last.
+func (v *view) chain(i raft.Index) uint64 { return v.chains[i-v.base] }
+
+// ChainHash implements raft.ChainReader.
+func (l *Log) ChainHash(index raft.Index) (uint64, bool) {
+	v := l.view.Load()
+	if index < v.base || index > v.last {
+		return 0, false
+	}
+	return v.chain(index), true
+}
+
 // appended returns the view after a Write that keeps the log up to keep and
-// appends entries there.
-func (v *view) appended(keep raft.Index, entries []raft.Entry) *view {
+// appends entries there. chains holds their chain hashes.
+func (v *view) appended(keep raft.Index, entries []raft.Entry, chains []uint64) *view {
 	next := *v
+	if keep < v.last {
+		// Clipped, so that appending leaves the hashes of older views alone.
+		next.chains = slices.Clip(v.chains[:keep-v.base+1])
+	}
+	next.chains = append(next.chains, chains...)
 	next.last = keep
 	runs := len(v.terms)
 	for runs > 1 && v.terms[runs-1].First > keep {
@@ -69,11 +89,13 @@ func (v *view) rebased(b base, last raft.Index) *view {
 		base:      b.at.Index,
 		last:      last,
 		terms:     []raft.TermRun{{Term: b.at.Term, First: b.at.Index}},
+		chains:    []uint64{b.at.ChainHash},
 		snapshots: b.snapshots,
 	}
 	if last == b.at.Index {
 		return next
 	}
+	next.chains = append(next.chains, v.chains[b.at.Index-v.base+1:]...)
 	for _, r := range v.terms {
 		if r.First > b.at.Index {
 			next.terms = append(next.terms, r)

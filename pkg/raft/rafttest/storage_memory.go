@@ -344,6 +344,18 @@ func (s *memoryStorage) Entries(lo, hi raft.Index, maxBytes int) (entries []raft
 	return entries, nil
 }
 
+// ChainHash implements raft.ChainReader.
+func (s *memoryStorage) ChainHash(index raft.Index) (uint64, bool) {
+	s.disk.mu.Lock()
+	defer s.disk.mu.Unlock()
+	l := &s.disk.current
+	if index < l.base.Index || index > l.last() {
+		return 0, false
+	}
+	_, chain := l.at(index)
+	return chain, true
+}
+
 func (s *memoryStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (first raft.Index, err error) {
 	faults, err := s.begin()
 	if err != nil {

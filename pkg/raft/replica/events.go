@@ -110,6 +110,9 @@ type SnapshotSent struct {
 	Err error
 }
 
+// ForkSaved carries the result of Effects.SaveFork. After an error, the loop asks again later.
+type ForkSaved struct{ Err error }
+
 func (Tick) event()          {}
 func (TimeIs) event()        {}
 func (Received) event()      {}
@@ -130,6 +133,7 @@ func (SnapshotSent) event()  {}
 
 func (HeadroomMeasured) event() {}
 func (Trimmed) event()          {}
+func (ForkSaved) event()        {}
 
 // Effects is the work that follows from events. The driver does it in the order of the
 // fields.
@@ -144,6 +148,8 @@ type Effects struct {
 	// takes a frozen view and returns it in a Viewed event.
 	Apply        []ApplyWork
 	TakeSnapshot bool
+	// SaveFork asks the driver to save the state of a forked member. A ForkSaved event follows.
+	SaveFork bool
 	// SaveSnapshot, unless nil, goes to the storage, concurrently with Writes.
 	SaveSnapshot *SaveSnapshot
 	// Trim requests Trimmer.Trim, concurrently with Writes. A Trimmed event follows.

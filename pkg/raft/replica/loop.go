@@ -17,6 +17,7 @@ type Loop struct {
 	adminRequests adminRequests
 	snapshots     snapshots
 	reclaim       reclaim
+	forkBackup    forkBackup
 
 	// sequence is the number of the last request ID that newID made.
 	sequence uint64
@@ -72,6 +73,7 @@ func (l *Loop) Handle(event Event) {
 		l.tickProposals()
 		l.tickReads()
 		l.snapshots.tick()
+		l.forkBackup.tick()
 		l.reclaim.tick(l.snapshots.busy)
 	case TimeIs:
 		l.core.SetTime(e.WallMillis, e.MonotonicMillis)
@@ -107,6 +109,8 @@ func (l *Loop) Handle(event Event) {
 		l.snapshots.viewed = &e
 	case SnapshotSaved:
 		l.snapshotSaved(e)
+	case ForkSaved:
+		l.forkSaved(e)
 	case SnapshotSent:
 		l.core.SnapshotSent(e.To, e.Err == nil)
 	}
@@ -183,7 +187,9 @@ func (l *Loop) LastWord() *raft.Write {
 	hard := l.core.HardState(l.core.Durable())
 	installing := l.writing != nil && l.writing.Snapshot != nil || l.core.InstallPending()
 	parkedUnsaved := hard.Parked && (l.writing != nil || !l.core.SavedParked())
-	commitUnsaved := hard.Commit > l.core.SavedCommit() && l.core.Space() != raft.SpaceFull
+	// A shutdown may drop the pending Write, and with it the commit index that it carries.
+	commitPending := l.writing != nil && l.writing.HardState.Commit == hard.Commit
+	commitUnsaved := (hard.Commit > l.core.SavedCommit() || commitPending) && l.core.Space() != raft.SpaceFull
 	if installing || !parkedUnsaved && !commitUnsaved {
 		return nil
 	}

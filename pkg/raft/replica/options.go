@@ -42,6 +42,9 @@ type Options struct {
 	Storage      Storage
 	Sender       Sender
 	StateMachine StateMachine
+	// SaveFork, unless nil, saves the state of a forked member (see raft.ParkForked). The leader's
+	// snapshot replaces that state only after it has succeeded. The state machine's goroutine calls it.
+	SaveFork func() error
 	// TickInterval is the length of one tick. Default 10 ms.
 	TickInterval time.Duration
 	// Now is the clock that stamps a leader's entries. The default is time.Now, which includes a

@@ -15,6 +15,7 @@ import (
 type work struct {
 	apply    ApplyWork
 	snapshot bool
+	saveFork bool
 }
 
 // maxWorks is the capacity of Replica.works, large enough that the loop never blocks on it. The core
@@ -170,6 +171,9 @@ func (r *Replica) performEffects() {
 	if effects.TakeSnapshot {
 		r.works <- work{snapshot: true}
 	}
+	if effects.SaveFork {
+		r.works <- work{saveFork: true}
+	}
 	if effects.SaveSnapshot != nil {
 		r.saves <- *effects.SaveSnapshot
 	}
@@ -242,6 +246,8 @@ func (r *Replica) runStateMachine(ctx context.Context) error {
 		case next = <-r.works:
 		}
 		switch {
+		case next.saveFork:
+			r.report(ForkSaved{Err: r.saveFork()})
 		case next.snapshot:
 			r.report(Viewed{Index: applied, Write: r.options.StateMachine.Snapshot()})
 		case next.apply.Restore != nil:

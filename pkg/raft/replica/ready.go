@@ -39,6 +39,7 @@ func (l *Loop) Effects() (Effects, error) {
 	l.releaseWork()
 	l.releaseReads()
 	l.planSnapshot()
+	l.planForkBackup()
 	l.core.SetReclaiming(l.writesWait())
 	effects := l.effects
 	l.effects = Effects{}

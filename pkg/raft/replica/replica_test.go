@@ -308,7 +308,7 @@ func TestStopInGoodOrderKeepsTheCommitIndex(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		_, index, err := c.replicas[c.leader()].Propose(t.Context(), []byte("the last one for a while"))
 		must(t, err)
-		time.Sleep(time.Second) // Everyone has heard of the commit, and nothing is written any more.
+		time.Sleep(time.Second) // Everyone has heard of the commit, and its Write is just due.
 		c.close()
 		for i, disk := range c.disks {
 			must(t, disk.Crash())

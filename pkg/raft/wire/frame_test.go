@@ -59,7 +59,7 @@ func TestFrameFormatIsUnchanged(t *testing.T) {
 		},
 	}
 	got := written(t, func(w *wire.Writer) error { return w.WriteMessage(&m, nil) })
-	control, err := hex.DecodeString("dc001905010203040200" + "0409c200c21bc0c0c0c0" + "0000" + "00c0c2" + "0000c2")
+	control, err := hex.DecodeString("dc001a05010203040200" + "0409c200c21bc0c0c0c0" + "0000" + "00c0c2" + "0000c2c0")
 	if err != nil {
 		t.Fatal(err)
 	}

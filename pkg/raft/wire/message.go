@@ -40,6 +40,15 @@ type message struct {
 	StateVersion uint32
 	Replaced     uint64
 	Told         bool
+	// History is nil in a message that takes no part in a history check.
+	History *history
+}
+
+type history struct {
+	State raft.HistoryState
+	Index raft.Index
+	Term  raft.Term
+	Chain uint64
 }
 
 type requestID struct {
@@ -118,6 +127,9 @@ func newMessage(m *raft.Message) message {
 	if m.State.Sum != (raft.StateHash{}).Sum {
 		out.StateSum = m.State.Sum[:]
 	}
+	if h := m.History; h != (raft.History{}) {
+		out.History = &history{State: h.State, Index: h.Entry.Index, Term: h.Entry.Term, Chain: h.Chain}
+	}
 	if m.Snapshot != nil {
 		s := newSnapshotMeta(m.Snapshot)
 		out.Snapshot = &s
@@ -190,6 +202,9 @@ func (v *message) raft() raft.Message {
 		Parked:        v.Parked,
 		Replaced:      v.Replaced,
 		Told:          v.Told,
+	}
+	if h := v.History; h != nil {
+		m.History = raft.History{State: h.State, Entry: raft.LogPosition{Index: h.Index, Term: h.Term}, Chain: h.Chain}
 	}
 	if v.Snapshot != nil {
 		s := v.Snapshot.raft()

@@ -1,0 +1,161 @@
+package raft
+
+import "slices"
+
+// This file is the member's side of the history check in history.go.
+//
+// A forked member is parked: it serves nothing and never campaigns. Its log is wrong too, so it also
+// acknowledges nothing and takes no entries. It holds writes that the cluster has lost, so it:
+//
+//  1. applies the rest of its committed log;
+//  2. waits until the driver has saved that state (ForkBackupDue, ForkBackupSaved);
+//  3. asks for the leader's snapshot, which replaces its log and its state.
+//
+// It refuses its vote to all but the leader that is repairing it. Without that exception, a forked
+// majority could never elect anybody again after that leader restarts. The vote is safe, because the
+// member has acknowledged nothing since the histories parted.
+//
+// The fork is not recorded on disk. After a restart, the next check finds it again.
+
+// fork is the state of a forked member. The zero value means that no fork is known.
+type fork struct {
+	// leader is the last leader that the member has heard from.
+	leader MemberID
+	// foundAt is the tick at which the member learned of the fork.
+	foundAt uint64
+	// saved is set once the driver has saved the state.
+	saved bool
+}
+
+// forkQuietTimeouts is how many maximum election timeouts a forked member hides its later term from the
+// leader. Other forked members must learn of their forks before the election that the term causes.
+const forkQuietTimeouts = 4
+
+func (p *parking) forked() bool { return p.fork.leader != NoMember }
+
+// detectFork parks this member if a leader's message proves a fork.
+func (r *Raft) detectFork(m *Message) {
+	if !r.checksHistory() || r.park.forked() || !r.provesFork(m) {
+		return
+	}
+	r.park.fork = fork{leader: m.From, foundAt: r.ticks}
+	r.out.adopt = nil
+	r.out.messagesAfter = nil
+	r.counts.Parked++
+	if r.role != Follower {
+		r.withdraw()
+		r.becomeFollower(r.term, NoMember)
+	}
+}
+
+// provesFork reports whether a message shows that this member has another history than a leader.
+func (r *Raft) provesFork(m *Message) bool {
+	if isLeaderKind(m.Kind) && m.History.State == HistoryForked {
+		// A delayed result names an entry that the repair has removed.
+		entry := m.History.Entry
+		return entry.Index != 0 && r.hasEntry(entry) && r.chainHash(entry.Index) == m.History.Chain
+	}
+	if m.Term < r.term {
+		// A deposed leader may have entries that were never committed.
+		return false
+	}
+	// These cases cover a leader that makes no checks, or has compacted the entry to compare.
+	switch m.Kind {
+	case KindAppendEntries:
+		contradicts := func(e Entry) bool { return r.contradictsCommitted(e.Index, e.Term) }
+		return r.contradictsCommitted(m.LogIndex, m.LogTerm) || slices.ContainsFunc(m.Entries, contradicts)
+	case KindInstallSnapshot:
+		last := LogPosition{Index: m.Snapshot.Index, Term: m.Snapshot.Term}
+		return r.contradictsCommitted(last.Index, last.Term) || r.chainDiffers(last, m.Snapshot.ChainHash)
+	case KindReadIndexReply:
+		// The entry at a read index is always of the leader's term.
+		return !m.Reject && r.contradictsCommitted(m.LogIndex, m.Term)
+	default:
+		return false
+	}
+}
+
+// contradictsCommitted reports whether this member has committed an entry of another term at an index.
+func (r *Raft) contradictsCommitted(index Index, term Term) bool {
+	return index <= r.log.committed && r.termDiffers(LogPosition{Index: index, Term: term})
+}
+
+// mustOfferHistory reports whether a leader's message was sent before this member passed its check.
+func (r *Raft) mustOfferHistory(m *Message) bool {
+	if !r.checksHistory() || m.History.State == HistoryNone {
+		return false
+	}
+	return m.History.State != HistoryShared || m.Boot != r.config.Boot
+}
+
+// offerHistory replies with the last entry that the leader may share, or with the last committed one
+// if that comes later. The reply confirms no read round.
+func (r *Raft) offerHistory(m *Message) {
+	index := r.log.last
+	if limit := m.History.Entry; m.History.State == HistoryUnchecked && limit.Index != 0 {
+		index, _ = r.log.agreement(limit.Index, limit.Term)
+	}
+	reply := Message{Kind: KindHeartbeatReply, To: m.From, Session: m.Session, Boot: r.config.Boot}
+	r.addHistoryOffer(&reply, max(index, r.log.committed))
+	r.send(reply)
+}
+
+// addHistoryOffer adds the commit index and the entry at an index to a reply.
+func (r *Raft) addHistoryOffer(reply *Message, index Index) {
+	term, _ := r.log.term(index)
+	reply.Commit = r.log.committed
+	reply.History = History{
+		State: HistoryUnchecked,
+		Entry: LogPosition{Index: index, Term: term},
+		Chain: r.chainHash(index),
+	}
+}
+
+// hidesTerm reports whether this member ignores messages of earlier terms. See forkQuietTimeouts.
+func (r *Raft) hidesTerm() bool {
+	quietTicks := uint64(forkQuietTimeouts * r.config.ElectionTicksMax)
+	return r.park.forked() && r.ticks < r.park.fork.foundAt+quietTicks
+}
+
+// stepForked handles a message from the current leader on a forked member.
+func (r *Raft) stepForked(m *Message) {
+	r.park.fork.leader = m.From
+	if m.Kind == KindInstallSnapshot && r.park.fork.saved {
+		r.installSnapshot(m)
+		return
+	}
+	reply := Message{
+		Kind: KindHeartbeatReply, To: m.From, Session: m.Session, Boot: r.config.Boot,
+		Parked: true, History: History{State: HistoryForked},
+	}
+	if r.park.fork.saved {
+		// This member's indexes mean nothing in the leader's log, so it asks for any snapshot.
+		reply.LogIndex = 1
+	}
+	r.send(reply)
+}
+
+// forkedVote returns why a forked member refuses a candidate, or ReasonNone.
+func (r *Raft) forkedVote(candidate MemberID) Reason {
+	if candidate != r.park.fork.leader {
+		return ReasonParked
+	}
+	return ReasonNone
+}
+
+// ForkBackupDue reports whether this member is forked, has applied all that it can, and waits for the
+// driver to save its state.
+func (r *Raft) ForkBackupDue() bool {
+	if !r.park.forked() || r.park.fork.saved || r.out.install != nil {
+		return false
+	}
+	allHandedOut := r.log.applying == r.log.committed || r.park.held()
+	return allHandedOut && r.log.applied == r.log.applying
+}
+
+// ForkBackupSaved records that a forked member's state is saved, so a snapshot may replace it.
+func (r *Raft) ForkBackupSaved() {
+	if r.park.forked() {
+		r.park.fork.saved = true
+	}
+}

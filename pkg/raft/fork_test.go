@@ -1,0 +1,166 @@
+package raft_test
+
+import (
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/raft"
+)
+
+// forkCase describes two histories after a common start. Member 3 has the lost one.
+type forkCase struct {
+	lostElections int
+	lostWrites    int
+	// compacted compacts the lost log, and uncommitted hides its commit index from member 3.
+	compacted   bool
+	uncommitted bool
+	// newWrites follow one election in the restored cluster.
+	newWrites       int
+	uncheckedLeader bool
+	// dropAppends lets only heartbeats and read indexes reach member 3.
+	dropAppends bool
+}
+
+// restore returns a cluster that member 1 leads in term 2, and in which member 3 has just started.
+func (f forkCase) restore(t *testing.T) *forkCluster {
+	lost := newForkCluster(t)
+	lost.clockMillis = 1000
+	for range f.lostElections {
+		lost.restart(1, 2, 3)
+		lost.elect(1)
+	}
+	for range f.lostWrites {
+		lost.write(1, 1, "lost")
+		if f.compacted {
+			lost.snapshot(3)
+		}
+	}
+	lost.run(101)
+	if f.uncommitted {
+		lost.must(lost.members[3].storage.Save(&raft.Write{HardState: lost.core(3).HardState(2), HardStateChanged: true}))
+	}
+
+	c := newForkCluster(t)
+	c.clockMillis = 2000
+	c.members[1].unchecked = f.uncheckedLeader
+	c.members[3] = &forkMember{disk: lost.members[3].disk, boot: lost.members[3].boot}
+	c.restart(1, 2)
+	c.elect(1)
+	c.write(1, f.newWrites, "new")
+	c.restart(3)
+	c.sent = nil
+	c.drops = func(m raft.Message) bool { return f.dropAppends && m.To == 3 && m.Kind == raft.KindAppendEntries }
+	return c
+}
+
+func TestForkIsFoundAndRepaired(t *testing.T) {
+	for name, f := range map[string]forkCase{
+		"longer":                     {lostWrites: 5},
+		"shorter":                    {lostWrites: 1, newWrites: 5},
+		"no appends":                 {lostWrites: 5, dropAppends: true},
+		"compacted":                  {lostWrites: 5, compacted: true},
+		"equal terms":                {lostElections: 1, lostWrites: 3, newWrites: 3},
+		"equal terms, longer":        {lostElections: 1, lostWrites: 3},
+		"equal terms, compacted":     {lostElections: 1, lostWrites: 3, newWrites: 9, compacted: true},
+		"equal terms, uncommitted":   {lostElections: 1, lostWrites: 5, newWrites: 2, uncommitted: true},
+		"higher term":                {lostElections: 4, lostWrites: 1, newWrites: 9},
+		"higher term, compacted":     {lostElections: 4, lostWrites: 5, compacted: true},
+		"older leader":               {lostWrites: 5, uncheckedLeader: true},
+		"older leader, compacted":    {lostWrites: 5, uncheckedLeader: true, compacted: true},
+		"older leader, read indexes": {lostWrites: 5, uncheckedLeader: true, dropAppends: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := f.restore(t)
+			c.run(300)
+			if got := c.core(3).Parked(); got != raft.ParkForked || !c.core(3).ForkBackupDue() {
+				t.Fatalf("Parked() = %q, ForkBackupDue() = %t; want a fork with a backup due", got, c.core(3).ForkBackupDue())
+			}
+			if got := c.members[3].barriers; got != 0 {
+				t.Errorf("the forked member passed %d barriers, want 0", got)
+			}
+			for _, m := range c.sent {
+				grants := !m.Reject && (m.Kind == raft.KindAppendEntriesReply || m.Kind == raft.KindRequestVote)
+				if m.From == 3 && grants {
+					t.Fatalf("the forked member sent %+v, want no acknowledgement and no campaign", m)
+				}
+			}
+
+			delayed := c.sent
+			c.drops = nil
+			c.core(3).ForkBackupSaved()
+			c.run(20)
+			c.wantOneHistory()
+
+			c.queue = append(c.queue, delayed...)
+			c.write(3, 1, "after")
+			c.run(20)
+			c.wantOneHistory()
+		})
+	}
+}
+
+func TestForkRefusesVote(t *testing.T) {
+	c := forkCase{lostWrites: 5}.restore(t)
+	c.run(20)
+	c.members[1].core = nil
+	c.run(300)
+	if leader, _ := c.core(2).Leader(); leader != raft.NoMember {
+		t.Errorf("Leader() = %v, want none", leader)
+	}
+}
+
+func TestForkedMajorityOutlivesLeaderRestart(t *testing.T) {
+	c := forkCase{lostElections: 4, lostWrites: 1, newWrites: 3}.restore(t)
+	c.restart(1, 2)
+	c.elect(3)
+	c.run(20)
+	for _, id := range []raft.MemberID{1, 2} {
+		if got := c.core(id).Parked(); got != raft.ParkForked {
+			t.Fatalf("member %d: Parked() = %q, want a fork", id, got)
+		}
+		c.core(id).ForkBackupSaved()
+	}
+	c.restart(3)
+	c.run(300)
+	c.wantOneHistory()
+}
+
+func TestDeposedLeaderFindsNoFork(t *testing.T) {
+	c := newForkCluster(t)
+	c.drops = func(m raft.Message) bool { return m.From == 1 || m.To == 1 }
+	c.write(1, 2, "never committed")
+	c.restart(2, 3)
+	c.elect(2)
+	c.write(2, 5, "committed")
+	// Member 1 still leads term 1, and hears of entries that it lacks, but not from the new leader.
+	c.drops = func(m raft.Message) bool { return m.From == 2 && m.To == 1 }
+	c.run(100)
+	if _, leads := c.core(1).Leads(); leads {
+		t.Error("Leads() = true on the deposed leader, want false")
+	}
+	c.drops = nil
+	c.run(50)
+	c.wantOneHistory()
+}
+
+func TestIdleMemberSavesCommitIndexOnce(t *testing.T) {
+	c := newForkCluster(t)
+	c.write(1, 1, "last")
+	want := c.core(1).Status().Committed
+	for _, m := range c.members {
+		m.writes = 0
+	}
+	for _, step := range []struct{ ticks, writes int }{{99, 0}, {1, 1}, {300, 1}} {
+		c.run(step.ticks)
+		for id, m := range c.members {
+			if m.writes != step.writes {
+				t.Errorf("member %d: %d writes after %d more ticks, want %d", id, m.writes, step.ticks, step.writes)
+			}
+		}
+	}
+	for _, id := range forkMemberIDs {
+		c.restart(id)
+		if got := c.core(id).Status().Committed; got != want {
+			t.Errorf("member %d: commit index after a crash = %d, want %d", id, got, want)
+		}
+	}
+}

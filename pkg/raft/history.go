@@ -1,0 +1,251 @@
+package raft
+
+// Raft assumes that a majority never forgets. Disks that are restored from different moments break
+// that: the older ones may elect a leader and commit, while a newer one holds other committed entries
+// at the same indexes, even of the same terms. So a leader checks each member's history at the start
+// of every replication session:
+//
+//  1. The leader's messages say HistoryUnchecked. The member takes nothing from them. It replies with
+//     its commit index, and with its last entry that the leader may share.
+//  2. If the leader lacks that entry and it isn't committed, the leader asks for an earlier one.
+//  3. If the leader has it with the same chain hash, its messages say HistoryShared from then on.
+//  4. If it lacks a committed entry (against Leader Completeness), or has the same index and term with
+//     another chain hash (against Log Matching), they say HistoryForked. fork.go goes on from there.
+//
+// The leader decides, because only it knows its whole log. To a member, a delayed message looks like
+// a shorter log. The check costs one round trip, and finds the index that probes would look for.
+//
+// A member without Config.Chain ignores the check, and its leader trusts it.
+
+// ChainReader reads a log's chain hashes. The chain hash at an index covers all entries up to it, and
+// is computed in the same way on every member.
+type ChainReader interface {
+	// ChainHash returns the chain hash at a durable index, or false if that index lies before the
+	// log's base. It must not wait for the disk.
+	ChainHash(index Index) (uint64, bool)
+}
+
+// HistoryState says how a member's log relates to its leader's.
+type HistoryState uint8
+
+const (
+	// HistoryNone: the message takes no part in a history check.
+	HistoryNone HistoryState = 0
+	// HistoryUnchecked: the logs have not been compared yet.
+	HistoryUnchecked HistoryState = 1
+	// HistoryShared: the leader found no contradiction.
+	HistoryShared HistoryState = 2
+	// HistoryForked: the member has another history.
+	HistoryForked HistoryState = 3
+)
+
+// History is a message's part in a history check.
+type History struct {
+	State HistoryState
+	// Entry is, in a reply, the entry that the member offers for comparison. From a leader, it is the
+	// upper limit for that entry (HistoryUnchecked), or the entry that proves the fork (HistoryForked).
+	Entry LogPosition
+	// Chain is the member's chain hash at Entry, or 0 if the entry isn't durable.
+	Chain uint64
+}
+
+// historyCheck is a leader's check of one member.
+type historyCheck struct {
+	// result goes into the leader's messages.
+	result History
+	// sharedBefore is set once the member has passed a check in this term, in any session.
+	sharedBefore bool
+	// repairIndex is the lowest index of a snapshot for the member, once it is known to be forked.
+	repairIndex Index
+	// suspect is a committed entry that the member reported from a later term, and that this leader
+	// lacks. suspectRound is the first read round after that report.
+	suspect      History
+	suspectRound uint64
+}
+
+// checksHistory reports whether this member takes part in history checks.
+func (r *Raft) checksHistory() bool { return r.config.Chain != nil }
+
+// chainHash returns the chain hash at an index, or 0 if the storage doesn't hold that entry.
+func (r *Raft) chainHash(index Index) uint64 {
+	if index > r.log.durable {
+		return 0
+	}
+	chain, ok := r.config.Chain.ChainHash(index)
+	if !ok {
+		return 0
+	}
+	return chain
+}
+
+// termDiffers reports whether the log proves that it has another term at an entry's index.
+func (r *Raft) termDiffers(entry LogPosition) bool {
+	if entry.Index < r.log.base {
+		// The entry is compacted, but terms never decrease along a log.
+		baseTerm, _ := r.log.term(r.log.base)
+		return entry.Term > baseTerm
+	}
+	term, ok := r.log.term(entry.Index)
+	return ok && term != entry.Term
+}
+
+// hasEntry reports whether the log has an entry's term at its index.
+func (r *Raft) hasEntry(entry LogPosition) bool {
+	term, ok := r.log.term(entry.Index)
+	return ok && term == entry.Term
+}
+
+// chainDiffers reports whether the log has an entry's index and term, but another chain hash there.
+func (r *Raft) chainDiffers(entry LogPosition, chain uint64) bool {
+	if chain == 0 || !r.hasEntry(entry) {
+		return false
+	}
+	own := r.chainHash(entry.Index)
+	return own != 0 && own != chain
+}
+
+// contradictsOffer reports whether a member's reply is impossible under a current leader with this log.
+func (r *Raft) contradictsOffer(m *Message) bool {
+	entry := m.History.Entry
+	committed := entry.Index <= m.Commit
+	lacking := entry.Index > r.log.last || r.termDiffers(entry)
+	return (committed && lacking) || r.chainDiffers(entry, m.History.Chain)
+}
+
+// addHistoryResult adds the state of the receiver's check to a leader's message.
+func (r *Raft) addHistoryResult(m *Message) {
+	if !r.checksHistory() || !isLeaderKind(m.Kind) {
+		return
+	}
+	p := r.follower(m.To)
+	m.History = p.history.result
+	if m.History.State == HistoryNone {
+		m.History.State = HistoryUnchecked
+	}
+	// A result holds for one start of the member. The next start may be from another disk.
+	m.Boot = p.boot
+}
+
+// isLeaderKind reports whether messages of a kind replicate a leader's log.
+func isLeaderKind(kind MessageKind) bool {
+	return kind == KindAppendEntries || kind == KindHeartbeat || kind == KindInstallSnapshot
+}
+
+// awaitsHistoryCheck reports whether this member leads, and the sender has not passed its check.
+func (r *Raft) awaitsHistoryCheck(m *Message) bool {
+	p := r.follower(m.From)
+	if p == nil || !r.checksHistory() {
+		return false
+	}
+	restarted := m.Boot != 0 && m.Boot != p.boot
+	return restarted || p.history.result.State != HistoryShared
+}
+
+// isForkedFollower reports whether this member leads, and has found another member to be forked.
+func (r *Raft) isForkedFollower(id MemberID) bool {
+	p := r.follower(id)
+	return p != nil && p.history.result.State == HistoryForked
+}
+
+// stepHistoryCheck advances a member's check by one of its replies. It reports whether that used up
+// the reply.
+func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
+	switch {
+	case !r.checksHistory():
+		return false
+	case m.Reason == ReasonOldTerm:
+		// It answers a message of an earlier term, whose session had the same number.
+	case m.History.State == HistoryNone:
+		// The member has passed its check, has installed this leader's snapshot, or knows no checks.
+		p.history.pass()
+		return false
+	case m.History.State == HistoryForked:
+		r.repairFork(p, m)
+	case p.history.result.State != HistoryShared:
+		r.compareHistory(p, m)
+	}
+	return true
+}
+
+func (c *historyCheck) pass() {
+	*c = historyCheck{result: History{State: HistoryShared}, sharedBefore: true}
+}
+
+func (c *historyCheck) fail(proof History) {
+	c.result = proof
+	c.result.State = HistoryForked
+}
+
+// compareHistory compares the entry that a member offers with the leader's log.
+func (r *Raft) compareHistory(p *progress, m *Message) {
+	entry := m.History.Entry
+	switch {
+	case r.contradictsOffer(m):
+		p.history.fail(m.History)
+	case r.hasEntry(entry):
+		// Without its own chain hash, the leader waits for the next reply. A member that passed before
+		// got the entry from this leader, and must not wait for a disk that is full or hangs.
+		compared := m.History.Chain == 0 || r.chainHash(entry.Index) != 0
+		if compared || p.history.sharedBefore {
+			r.startReplication(p, entry.Index+1)
+		}
+	case entry.Index <= r.log.base:
+		// Nothing is left to compare. The snapshot replaces whatever the member has.
+		r.startReplication(p, r.log.base)
+	default:
+		index, term := r.log.agreement(entry.Index, entry.Term)
+		next := History{State: HistoryUnchecked, Entry: LogPosition{Index: index, Term: term}}
+		if next != p.history.result {
+			p.history.result = next
+			r.send(Message{Kind: KindHeartbeat, To: p.id, Session: p.session})
+		}
+	}
+}
+
+// startReplication ends a member's check, and sends it the log from an index on.
+func (r *Raft) startReplication(p *progress, next Index) {
+	p.history.pass()
+	if p.state == stateSnapshot {
+		return
+	}
+	p.probe()
+	p.next = max(p.next, next)
+	r.sendAppends(p)
+}
+
+// repairFork handles the reply of a member that knows of its fork. Once the member asks for a snapshot,
+// it gets one with everything that was committed at its first reply.
+func (r *Raft) repairFork(p *progress, m *Message) {
+	p.history.fail(m.History)
+	if p.history.repairIndex == 0 {
+		p.history.repairIndex = r.log.committed
+	}
+	p.noteParked(m)
+	if p.wants != 0 {
+		p.wants = max(p.wants, p.history.repairIndex)
+	}
+	r.heal(p)
+}
+
+// stepSuspectedFork handles a reply from a later term whose committed entry this leader lacks, and
+// reports whether m is one. If the leader stepped down now, a forked member could win the election.
+//
+// Either a later leader committed that entry, or the member is forked. A read round decides: after
+// such a commit, no quorum confirms this leader, and it steps down like any that has lost its quorum.
+func (r *Raft) stepSuspectedFork(m *Message) (consumed bool) {
+	p := r.follower(m.From)
+	if p == nil || !r.checksHistory() || m.History.State != HistoryUnchecked || !r.contradictsOffer(m) {
+		return false
+	}
+	check := &p.history
+	if check.suspect != m.History {
+		r.reads.round++
+		check.suspect = m.History
+		check.suspectRound = r.reads.round
+	}
+	committedInTerm := r.log.committed >= r.termStart
+	if committedInTerm && r.confirmed(&pendingRead{from: r.id, round: check.suspectRound}) {
+		check.fail(m.History)
+	}
+	return true
+}

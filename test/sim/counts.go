@@ -82,6 +82,7 @@ const (
 	Evictions
 	ResyncsAfterPurges
 	CompressedCommands
+	ForksSaved
 	counters
 )
 
@@ -98,7 +99,7 @@ var counterNames = [counters]string{
 	"disk stalls", "slow disks", "slow state machines", "tick bursts", "clock changes", "disks that forgot", "full disks", "members whole again",
 	"attempts to tamper", "states tampered with", "members parked", "adopted snapshots", "writes decided by replaced rules",
 	"reads of releases older than history", "reads of channels",
-	"purges", "floors raised by the size limit", "resyncs after purges", "compressed commands",
+	"purges", "floors raised by the size limit", "resyncs after purges", "compressed commands", "forks saved",
 }
 
 // String is the counter's name.

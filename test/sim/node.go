@@ -70,6 +70,10 @@ type node struct {
 	marked      bool
 	shown       raft.Index
 	parkedReign int
+	// forked is set while the disk has a history that a restore has lost, and forkedState while the
+	// state machine has it.
+	forked      *forkedDisk
+	forkedState bool
 	// pending are the requests that wait for an answer. It is only looked up.
 	pending map[raft.RequestID]func(replica.Answer)
 }
@@ -141,13 +145,19 @@ func (n *node) start() {
 	var err error
 	n.storage, err = n.disk.Open()
 	n.must(err)
-	w.oracle.opened(n, &n.storage.State)
+	n.forkedState = n.forked != nil
+	if n.forked == nil {
+		w.oracle.opened(n, &n.storage.State)
+	}
 	n.base = n.storage.State.Base
 	n.life++
 	w.boots++
 	n.boot = w.boots
 	core := w.options.core()
 	core.ID, core.Log = n.id, n.storage.Storage
+	if n.slot >= w.options.UncheckedNodes {
+		core.Chain = n.storage.Storage.(raft.ChainReader)
+	}
 	core.Random = rand.New(rand.NewPCG(w.random.Uint64(), 1))
 	n.loop, err = replica.NewLoop(replica.LoopOptions{
 		Core: core, State: n.storage.State, Boot: n.boot,
@@ -323,6 +333,9 @@ func (n *node) turn() {
 	}
 	if effects.SaveSnapshot != nil {
 		n.saveSnapshot(effects.SaveSnapshot)
+	}
+	if effects.SaveFork {
+		n.saveFork()
 	}
 	if effects.Trim {
 		n.trim()

@@ -73,6 +73,10 @@ type Options struct {
 	// ChangeEvery is the average time between two orders about the membership, 0
 	// for none.
 	ChangeEvery time.Duration
+	// UncheckedNodes is how many nodes, from the first on, know no history checks, as in 0.5.0.
+	UncheckedNodes int
+	// RestoreDisks adds the restore phase.
+	RestoreDisks bool
 
 	Clients int
 	Keys    int
@@ -123,6 +127,7 @@ func Draw(seed uint64) Options {
 		o.Releases = pick(r, 0, 0.03, 0.15)
 	}
 	o.drawFloors()
+	o.drawHistoryChecks()
 	if o.AccessChanges > 0 && o.Floors == 0 {
 		o.LargeValues = pick(r, 0.1, 0.3)
 	}
@@ -249,6 +254,7 @@ func (o *Options) String() string {
 	}
 	text += fmt.Sprintf("; states compared every %d; access changes %v; releases %v; floors %v; large values %v",
 		o.HashEvery, o.AccessChanges, o.Releases, o.Floors, o.LargeValues)
+	text += fmt.Sprintf("; %d nodes without history checks; restore %t", o.UncheckedNodes, o.RestoreDisks)
 	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, patience %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
 		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.Patience, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
 }

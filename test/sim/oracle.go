@@ -36,6 +36,7 @@ import (
 //   - the store does what its contract says: see model;
 //   - a member is parked if its state is wrong, and only then, and does nothing then
 //     that it must not (tamper.go);
+//   - a forked member is repaired, and no other counts as forked (restore.go);
 //   - what clients are told: see operation, and what watches are: see watcher.
 type oracle struct {
 	w     *world
@@ -192,6 +193,13 @@ func (o *oracle) membershipAt(i raft.Index) raft.MembershipAt {
 
 // acted judges what a node wants done, before any of it is.
 func (o *oracle) acted(n *node, effects *replica.Effects) {
+	if n.forked != nil {
+		o.forkedActed(n, effects)
+		return
+	}
+	if n.loop.Parked() == raft.ParkForked {
+		o.w.fail("%v is parked as forked, but has the cluster's history", n)
+	}
 	disk := o.disks[n.id]
 	if w := effects.Write; w != nil {
 		disk.writing = w

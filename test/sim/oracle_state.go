@@ -104,7 +104,7 @@ func (o *oracle) repeated(op *operation, e *raft.Entry, result config.Result) {
 // published compares the state with that of others at the same index.
 func (o *oracle) published(n *node) {
 	view := n.machine.View()
-	if n.tampered {
+	if n.tampered || n.forkedState {
 		o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
 		return
 	}

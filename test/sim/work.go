@@ -49,7 +49,12 @@ func (n *node) persist(w *raft.Write) {
 	if w.Snapshot != nil {
 		n.base = w.Snapshot.Index
 	}
-	n.w.oracle.saved(n, w)
+	if n.forked != nil && w.Snapshot != nil {
+		n.endFork()
+	}
+	if n.forked == nil {
+		n.w.oracle.saved(n, w)
+	}
 }
 
 func (n *node) reported(w *raft.Write) {
@@ -80,6 +85,7 @@ func (n *node) do(step work) {
 	case step.Restore != nil:
 		n.w.count(Restores)
 		n.w.trace.note(traceRestored, n, uint64(step.Restore.Index), 0, 0)
+		n.forkedState = false
 		n.restore(*step.Restore)
 		n.workOn()
 		n.handle(replica.Applied{Work: step.ApplyWork})
@@ -97,7 +103,7 @@ func (n *node) apply(entries []raft.Entry) []any {
 		e := &entries[i]
 		result := n.machine.Apply(uint64(e.Index), stamp(e), origin(e), n.commandOf(e))
 		results[i] = result
-		if !n.tampered {
+		if !n.tampered && !n.forkedState {
 			n.w.oracle.applied(n, e, result)
 		}
 		n.hash(e.Index)
@@ -121,7 +127,9 @@ func origin(e *raft.Entry) config.Origin {
 // saveSnapshot writes a snapshot beside everything else. It may be overtaken by
 // one that is installed, and fail for that.
 func (n *node) saveSnapshot(order *replica.SaveSnapshot) {
-	n.w.oracle.snapshot(n, &order.Meta)
+	if !n.forkedState {
+		n.w.oracle.snapshot(n, &order.Meta)
+	}
 	d := n.w.upTo(n.w.options.DiskDelay)*3 + n.diskSlow
 	n.after(max(d, n.stalledUntil-n.w.now), func() {
 		var size int64

@@ -29,22 +29,29 @@ type Report struct {
 // Run plays a seed. Unless trace is nil, it gets every event in readable form.
 func Run(seed uint64, trace io.Writer) (report Report) {
 	w := newWorld(Draw(seed), trace)
+	var recovery float64
 	defer func() {
-		report = Report{Seed: seed, Virtual: w.now, Hash: w.trace.hash, Counts: w.counts}
-		if w.healed {
-			report.Recovery = float64(w.now-w.options.Duration) / float64(w.options.Timeout())
-		}
+		report = Report{Seed: seed, Virtual: w.now, Recovery: recovery, Hash: w.trace.hash, Counts: w.counts}
 		if cause := recover(); cause != nil {
 			report.Failure = w.explain(cause)
 		}
 	}()
+	w.runSafetyAndLiveness()
+	recovery = float64(w.now-w.options.Duration) / float64(w.options.Timeout())
+	if w.options.RestoreDisks {
+		w.restoreDisks()
+	}
+	w.demandNothingMissed()
+	w.judgeHistory()
+	return report
+}
+
+// runSafetyAndLiveness runs the two phases that every seed has.
+func (w *world) runSafetyAndLiveness() {
 	w.start()
 	w.runUntil(w.options.Duration)
 	w.heal()
 	w.demandProgress()
-	w.demandNothingMissed()
-	w.judgeHistory()
-	return report
 }
 
 // violation is what an oracle found.

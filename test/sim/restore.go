@@ -1,0 +1,188 @@
+package sim
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/e2e/history"
+)
+
+// The restore phase restores all disks from copies of different moments. A second world replays the
+// seed, and runs on. A minority of the voters gets its disks from the end of that world, and the other
+// nodes keep their old ones. Those start first and commit, so the oracles still follow one history.
+//
+// A node with a newer disk is exempt from the ordinary oracles until it installs a snapshot. Until then
+// it must not acknowledge entries, campaign, or answer a client. Its whole state must be saved first.
+
+// forkedDisk describes a disk from the history that the restore has lost.
+type forkedDisk struct {
+	// last is the last index of that history.
+	last raft.Index
+	// saved is set once the node has saved its state.
+	saved bool
+}
+
+// idleTicks is how long a cluster idles before its disks are copied. The core saves its commit index
+// after 100 ticks.
+const idleTicks = 150
+
+// drawHistoryChecks draws which nodes check histories, and whether the run has a restore phase.
+func (o *Options) drawHistoryChecks() {
+	r := rand.New(rand.NewPCG(o.Seed, 0xf04c))
+	// The check finds the index at which logs agree, so probes are tested mostly by nodes without it.
+	o.UncheckedNodes = pick(r, 0, 0, 0, 1, 2, maxNodes, maxNodes)
+	o.RestoreDisks = o.UncheckedNodes == 0 && r.IntN(3) == 0
+}
+
+// restoreDisks runs the restore phase on a cluster that has settled.
+func (w *world) restoreDisks() {
+	voters := w.leader().loop.Membership().Membership.Voters
+	if len(voters) < 3 {
+		return
+	}
+	lost := w.lostHistory()
+	w.trace.tell(traceFault, nil, "all disks are restored")
+	w.crashAll()
+	w.boots = lost.boots
+	var newer []*node
+	count := 1 + w.random.IntN((len(voters)-1)/2)
+	for _, i := range w.random.Perm(len(voters))[:count] {
+		n := w.node(voters[i])
+		n.disk = lost.node(n.id).disk
+		n.forked = &forkedDisk{last: lost.oracle.commit()}
+		newer = append(newer, n)
+	}
+	for range pick(w.random, 1, 1, 2) {
+		w.restartAllExcept(newer)
+		w.writeAtLeader(pick(w.random, 0, 0, 1, 3, 20))
+	}
+	w.runUntil(w.now + 2*w.options.Timeout())
+	for _, n := range newer {
+		n.start()
+	}
+	w.awaitRepair(newer)
+	w.demandProgress()
+}
+
+// lostHistory returns a stopped world that has this world's history, and more.
+func (w *world) lostHistory() *world {
+	lost := newWorld(Draw(w.options.Seed), nil)
+	lost.runSafetyAndLiveness()
+	lost.random = rand.New(rand.NewPCG(w.random.Uint64(), 2))
+	// As many elections in both worlds give equal terms.
+	for range pick(w.random, 0, 1, 1, 3) {
+		lost.restartAllExcept(nil)
+	}
+	lost.writeAtLeader(pick(w.random, 1, 3, 20))
+	lost.await("equal logs", func() bool { return lost.leader() != nil && lost.settled(lost.leader()) })
+	lost.runUntil(lost.now + idleTicks*lost.options.Tick)
+	for _, member := range lost.leader().loop.Membership().Membership.Members {
+		if saved := lost.oracle.disks[member.ID].hard.Commit; saved != lost.oracle.commit() {
+			w.fail("the idle %v has saved commit index %d, want %d", lost.node(member.ID), saved, lost.oracle.commit())
+		}
+	}
+	lost.crashAll()
+	return lost
+}
+
+func (w *world) crashAll() {
+	for _, n := range w.nodes {
+		if n.loop != nil {
+			n.crash()
+		}
+	}
+	// No message or planned restart outlives the whole cluster.
+	w.queue.events = nil
+}
+
+// restartAllExcept crashes all nodes, starts some, and waits until they have committed an entry.
+func (w *world) restartAllExcept(absent []*node) {
+	w.crashAll()
+	before := w.oracle.commit()
+	for _, n := range w.nodes {
+		if !slices.Contains(absent, n) {
+			n.start()
+		}
+	}
+	w.await("a commit after the restart", func() bool { return w.oracle.commit() > before })
+}
+
+// writeAtLeader makes a number of writes, one after the other.
+func (w *world) writeAtLeader(writes int) {
+	c := newClient(w)
+	w.clients = append(w.clients, c)
+	for range writes {
+		w.await("a leader", func() bool { return w.leader() != nil })
+		w.sequence++
+		put := history.Operation{Worker: c.number, Kind: history.Put, Key: "k1", Value: fmt.Sprintf("r%d", w.sequence)}
+		c.do(w.leader(), &request{Operation: put})
+		w.await("the result of a write", func() bool { return c.now == nil })
+	}
+}
+
+// await runs the world until a condition holds.
+func (w *world) await(what string, done func() bool) {
+	deadline := w.now + 2*livenessTimeouts*w.options.Timeout() + w.catchUp()
+	for !done() {
+		if w.now >= deadline {
+			w.fail("the restore phase timed out waiting for %s:\n%s", what, w.standing(nil))
+		}
+		w.runUntil(w.now + w.options.Tick)
+	}
+}
+
+// awaitRepair waits until the nodes have the leader's history. Each has a read pending, and nobody writes.
+func (w *world) awaitRepair(nodes []*node) {
+	for _, n := range nodes {
+		c := newClient(w)
+		w.clients = append(w.clients, c)
+		c.do(n, &request{Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: "k1"}})
+	}
+	w.await("the repair of the forks", func() bool {
+		return !slices.ContainsFunc(nodes, func(n *node) bool { return n.forked != nil })
+	})
+}
+
+// forkedActed checks the effects of a node whose disk has the lost history.
+func (o *oracle) forkedActed(n *node, effects *replica.Effects) {
+	for _, m := range effects.Send {
+		switch {
+		case m.Kind == raft.KindAppendEntriesReply && !m.Reject:
+			o.w.fail("%v acknowledges index %d of a forked history", n, m.LogIndex)
+		case m.Kind == raft.KindRequestVote:
+			o.w.fail("%v campaigns with a forked history", n)
+		}
+	}
+	for _, a := range effects.Answers {
+		if a.Err == nil {
+			o.w.fail("%v answers a client at index %d of a forked history", n, a.Index)
+		}
+	}
+}
+
+// saveFork checks the state that a node saves, and reports the save a little later.
+func (n *node) saveFork() {
+	if index := raft.Index(n.machine.View().Index); index != n.forked.last {
+		n.w.fail("%v saves its forked state at index %d, want %d", n, index, n.forked.last)
+	}
+	n.after(n.w.upTo(n.w.options.Timeout()), func() {
+		n.w.count(ForksSaved)
+		n.forked.saved = true
+		n.handle(replica.ForkSaved{})
+	})
+}
+
+// endFork returns a node to the ordinary oracles, when it installs a snapshot.
+func (n *node) endFork() {
+	// A leader that has compacted the node's last index can't tell a fork from a lag.
+	compacted := slices.ContainsFunc(n.w.nodes, func(other *node) bool {
+		return other != n && other.base > n.forked.last
+	})
+	if !n.forked.saved && !compacted {
+		n.w.fail("%v replaces its forked state without saving it", n)
+	}
+	n.forked = nil
+}

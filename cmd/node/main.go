@@ -43,7 +43,7 @@ func main() {
 
 func command() *cobra.Command {
 	c := newRunCommand()
-	c.AddCommand(newDevCommand(), newRecoverCommand(), newRestoreCommand())
+	c.AddCommand(newDevCommand(), newForkBackupCommand(), newRecoverCommand(), newRestoreCommand())
 	c.CompletionOptions.DisableDefaultCmd = true
 	return c
 }

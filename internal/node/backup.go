@@ -107,13 +107,18 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 		}
 		aborted <- err
 	}()
-	err := backup.Write(&pacedWriter{to: w, valid: valid}, backup.Header{
-		ClusterID: o.identity.ClusterID, Time: time.Now().UTC().Truncate(time.Millisecond), Version: o.options.Version,
-		Revision: view.Revision, OldestRevision: view.Oldest(), FeatureLevel: view.Settings.FeatureLevel,
-		Keys: view.Keys, StateBytes: view.StateBytes(),
-	}, snapshot)
+	err := backup.Write(&pacedWriter{to: w, valid: valid}, o.backupHeader(view), snapshot)
 	stop()
 	return cmp.Or(<-aborted, err)
+}
+
+// backupHeader describes a backup of a view that is taken now.
+func (n *node) backupHeader(view *config.View) backup.Header {
+	return backup.Header{
+		ClusterID: n.identity.ClusterID, Time: time.Now().UTC().Truncate(time.Millisecond), Version: n.options.Version,
+		Revision: view.Revision, OldestRevision: view.Oldest(), FeatureLevel: view.Settings.FeatureLevel,
+		Keys: view.Keys, StateBytes: view.StateBytes(),
+	}
 }
 
 // awaitBackupPoint returns once the state is as fresh as a read of the same consistency needs.

@@ -33,6 +33,7 @@ func (o operations) Status() admin.Status {
 	n.describeStaleness(&s)
 	s.Capacity, s.Store, s.Access = n.memory.status(), n.settings.status(), n.floor.status()
 	s.HoldsReaders = n.readersHeld() != nil
+	s.ForkBackups = n.forkBackupPaths()
 	s.LogsSetAside, s.Encryption = n.log.SetAside(), n.encryption.report.Load()
 	running := n.replicator.replica.Load()
 	if running == nil {
@@ -59,6 +60,7 @@ func (o operations) Status() admin.Status {
 		s.MissingIndex = uint64(core.Watermark.Index)
 	}
 	s.DisagreementIndex = uint64(core.Disagreement)
+	s.Forked = core.Parked == raft.ParkForked
 	if core.Parked != raft.ParkNone {
 		s.Parked = core.Parked.String()
 	}

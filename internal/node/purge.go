@@ -37,6 +37,8 @@ type purges struct {
 	log      purgedLog
 	logger   *slog.Logger
 	surveyor *surveyor
+	// purgeForkBackups, unless nil, deletes the fork backups from before a purge.
+	purgeForkBackups func(purgeRevision uint64)
 	// turn admits one survey at a time.
 	turn chan struct{}
 	// checked is the last purge whose values the files were found to lack.
@@ -69,6 +71,9 @@ func (p *purges) stale() bool {
 func (p *purges) check(mark purgeMark) bool {
 	if mark.Index == 0 || p.log.Forgot(raft.Index(mark.Index)) != nil {
 		return false
+	}
+	if p.purgeForkBackups != nil {
+		p.purgeForkBackups(mark.Revision)
 	}
 	p.checked.Store(&mark)
 	return true

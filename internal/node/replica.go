@@ -38,6 +38,7 @@ func (n *node) runReplica(ctx context.Context) error {
 		LoopOptions: replica.LoopOptions{
 			Core: raft.Config{
 				ID: n.self.ID, Random: mathrand.New(mathrand.NewPCG(randomNumber(), randomNumber())), Log: n.log,
+				Chain:            n.log,
 				ElectionTicksMin: int(n.options.ElectionTimeoutMin / tick),
 				ElectionTicksMax: int(n.options.ElectionTimeoutMax / tick),
 				HeartbeatTicks:   int(n.options.HeartbeatInterval / tick),
@@ -45,7 +46,7 @@ func (n *node) runReplica(ctx context.Context) error {
 			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries, CommandBytes: config.PlainBytes,
 		},
 		Storage: n.log, Sender: n.network.Transport, StateMachine: sharedMachine{n.machine(), &n.backups},
-		TickInterval: tick, Logger: n.options.Logger,
+		SaveFork: n.saveFork, TickInterval: tick, Logger: n.options.Logger,
 	}))
 	if err != nil {
 		return err
@@ -53,6 +54,7 @@ func (n *node) runReplica(ctx context.Context) error {
 	for i := range state.Memberships {
 		n.sawMembership(&state.Memberships[i].Membership)
 	}
+	n.purges.purgeForkBackups = n.purgeForkBackups
 	n.replicator.replica.Store(running)
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return running.Run(ctx) })

@@ -41,7 +41,8 @@ func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed fun
 	}
 	var begun badgerlog.Rewrite
 	return retry(func() (err error) { begun, err = n.log.BeginRewrite(); return err }) &&
-		retry(func() error { return n.finishRewrite(ctx, running, begun) })
+		retry(func() error { return n.finishRewrite(ctx, running, begun) }) &&
+		retry(n.log.ResealForkBackups)
 }
 
 func (n *node) finishRewrite(ctx context.Context, running *replica.Replica, begun badgerlog.Rewrite) error {

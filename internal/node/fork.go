@@ -1,0 +1,92 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"os"
+
+	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
+)
+
+// forkTagFormat is the tag of a fork backup: the state's revision, the revision of its last purge, and
+// the first bytes of its hash.
+const forkTagFormat = "r%d-p%d-%x"
+
+// saveFork saves the state of this forked member as a backup on its volume.
+func (n *node) saveFork() error {
+	n.backups.applying.Lock()
+	snapshot := n.state.Snapshot()
+	n.backups.applying.Unlock()
+	view := snapshot.View()
+	tag := fmt.Sprintf(forkTagFormat, view.Revision, view.Purged.Revision, view.Hash[:4])
+	path, err := n.log.SaveForkBackup(tag, func(w io.Writer) error {
+		return backup.Write(w, n.backupHeader(view), snapshot)
+	})
+	if err != nil {
+		return err
+	}
+	n.options.Logger.Warn("the forked state is saved; to recover its writes, see node fork-backup --help",
+		"file", path, "revision", view.Revision)
+	return nil
+}
+
+// forkBackupPaths returns the paths of the fork backups, oldest first.
+func (n *node) forkBackupPaths() []string {
+	var paths []string
+	for _, file := range n.log.ForkBackups() {
+		paths = append(paths, file.Path)
+	}
+	return paths
+}
+
+// purgeForkBackups deletes the fork backups whose state lacks the store's last purge. The revisions of
+// two histories can't always show that, so a purge reports any file that stays as a leftover.
+func (n *node) purgeForkBackups(purgeRevision uint64) {
+	for _, file := range n.log.ForkBackups() {
+		var revision, savedPurgeRevision uint64
+		var hash []byte
+		_, err := fmt.Sscanf(file.Tag, forkTagFormat, &revision, &savedPurgeRevision, &hash)
+		if err != nil || savedPurgeRevision >= purgeRevision {
+			continue
+		}
+		if err := n.log.RemoveForkBackup(file); err != nil {
+			n.options.Logger.Error("a fork backup can't be deleted after a purge; delete it", "file", file.Path, "error", err)
+			continue
+		}
+		n.options.Logger.Warn("a fork backup was deleted after a purge", "file", file.Path)
+	}
+}
+
+// ExportForkBackup writes a fork backup to w as an ordinary, unencrypted backup. keyFile is empty for a
+// node without encryption.
+func ExportForkBackup(w io.Writer, path, keyFile string) error {
+	if err := checkForkBackupName(path); err != nil {
+		return err
+	}
+	keys, err := readKeys(keyFile)
+	if err != nil {
+		return err
+	}
+	err = badgerlog.CopyForkBackup(w, path, keys)
+	if errors.Is(err, badgerlog.ErrKeyMissing) {
+		return fmt.Errorf("%w; pass the node's key file as --encryption-key-file", err)
+	}
+	return err
+}
+
+// DeleteForkBackup deletes a fork backup, and refuses any other file.
+func DeleteForkBackup(path string) error {
+	if err := checkForkBackupName(path); err != nil {
+		return err
+	}
+	return os.Remove(path)
+}
+
+func checkForkBackupName(path string) error {
+	if !badgerlog.IsForkBackup(path) {
+		return fmt.Errorf("%s is not a fork backup; use a path that conclave status shows, which ends in .fork", path)
+	}
+	return nil
+}

@@ -1,0 +1,147 @@
+package node
+
+import (
+	"bytes"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/backup"
+	"github.com/conclave-dev/conclave/pkg/diskkey"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// restoreSkewed leaves the nodes stopped. Only node 2 has the last writes, which set test/key to a value.
+func (c *trio) restoreSkewed(value string) {
+	c.t.Helper()
+	must := func(err error) {
+		c.t.Helper()
+		if err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	c.formed()
+	c.put(0, "key", "first")
+	for i := range 3 {
+		c.stop(i)
+	}
+	for i := range 2 {
+		must(os.CopyFS(c.dir(i)+".copy", os.DirFS(c.dir(i))))
+	}
+	c.formed()
+	for range 5 {
+		c.put(2, "key", value)
+	}
+	// Node 2 is copied while it runs, so its copy relies on the commit index that an idle node saves.
+	c.stop(0)
+	c.stop(1)
+	time.Sleep(5 * time.Second)
+	must(os.CopyFS(c.dir(2)+".copy", os.DirFS(c.dir(2))))
+	c.stop(2)
+	for i := range 3 {
+		must(os.RemoveAll(c.dir(i)))
+		must(os.Rename(c.dir(i)+".copy", c.dir(i)))
+	}
+}
+
+// wantForkBackupValue exports a fork backup, and checks its value of test/key.
+func wantForkBackupValue(t *testing.T, path, keyFile, want string) {
+	t.Helper()
+	var exported bytes.Buffer
+	if err := ExportForkBackup(&exported, path, keyFile); err != nil {
+		t.Fatal(err)
+	}
+	reader, err := backup.Unpack(&exported, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	state, err := reader.Load(reader.Header.FeatureLevel)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := state.View().Get("test", "key"); got == nil || string(got.Value) != want {
+		t.Errorf("the backup has %+v, want the value %q", got, want)
+	}
+}
+
+func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
+	tier.Long(t)
+	const lost = "lost-hunter2"
+	c := newTrio(t)
+	oldKey, newKey := diskkey.Key{1}, diskkey.Key{2}
+	keyFile := filepath.Join(c.base, "keys")
+	writeKeys(t, keyFile, oldKey)
+	c.alter = func(_ int, o *Options) {
+		o.EncryptionKeyFile = keyFile
+		// Node 2 could win an election that a busy machine causes just as it starts.
+		o.ElectionTimeoutMin = time.Second
+		o.ElectionTimeoutMax = 2 * time.Second
+	}
+	c.restoreSkewed(lost)
+	c.start(0)
+	c.start(1)
+	c.await(0, 2, "/readyz", http.StatusOK, "")
+	c.put(0, "key", "after")
+	c.start(2)
+	for i := range 3 {
+		defer c.stop(i)
+	}
+
+	c.await(2, 2, "/healthz", http.StatusOK, "")
+	status := c.awaitStatus(2, "is repaired", func(s *admin.Status) bool {
+		code, body := ask(t, http.MethodGet, "http://"+c.at(2, 0)+"/v1/kv/test/key", "")
+		if code == http.StatusOK && body != "after" {
+			t.Errorf("GET = %q, want %q", body, "after")
+		}
+		return s.Ready && !s.Forked && len(s.ForkBackups) == 1
+	})
+	c.put(2, "other", "value")
+	c.sameStates()
+	path := status.ForkBackups[0]
+	wantForkBackupValue(t, path, keyFile, lost)
+	if err := ExportForkBackup(io.Discard, path, ""); err == nil || !strings.Contains(err.Error(), "--encryption-key-file") {
+		t.Errorf("ExportForkBackup without keys = %v, want an error that names the flag", err)
+	}
+
+	writeKeys(t, keyFile, newKey, oldKey)
+	c.awaitStatus(2, "uses only the new key", func(s *admin.Status) bool {
+		return s.Encryption.Current && s.Encryption.Key == newKey.Fingerprint()
+	})
+	writeKeys(t, keyFile+".new", newKey)
+	wantForkBackupValue(t, path, keyFile+".new", lost)
+
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+c.at(0, 0)+"/v1/purge/test", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Close = true
+	request.Header.Set("Authorization", "Bearer "+adminToken)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response.Body.Close()
+	if response.StatusCode >= 300 {
+		t.Fatalf("purge = %s, want success", response.Status)
+	}
+	c.awaitStatus(2, "has purged its fork backup", func(s *admin.Status) bool { return len(s.ForkBackups) == 0 })
+}
+
+func TestDeleteForkBackupChecksName(t *testing.T) {
+	for name, wantDeleted := range map[string]bool{"identity": false, "fork-20300102T030405.000Z-r5-p0-ab.fork": true} {
+		path := filepath.Join(t.TempDir(), name)
+		if err := os.WriteFile(path, nil, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		err := DeleteForkBackup(path)
+		_, statErr := os.Stat(path)
+		if deleted := statErr != nil; deleted != wantDeleted || (err == nil) != wantDeleted {
+			t.Errorf("DeleteForkBackup(%s) = %v, deleted: %t; want deleted: %t", name, err, deleted, wantDeleted)
+		}
+	}
+}

@@ -76,13 +76,13 @@ func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 	oldKey, newKey := diskkey.Key{1}, diskkey.Key{2}
 	keyFile := filepath.Join(c.base, "keys")
 	writeKeys(t, keyFile, oldKey)
-	c.alter = func(_ int, o *Options) {
-		o.EncryptionKeyFile = keyFile
+	c.alter = func(_ int, o *Options) { o.EncryptionKeyFile = keyFile }
+	c.restoreSkewed(lost)
+	c.alsoAlter(func(_ int, o *Options) {
 		// Node 2 could win an election that a busy machine causes just as it starts.
 		o.ElectionTimeoutMin = time.Second
 		o.ElectionTimeoutMax = 2 * time.Second
-	}
-	c.restoreSkewed(lost)
+	})
 	c.start(0)
 	c.start(1)
 	c.await(0, 2, "/readyz", http.StatusOK, "")
@@ -92,7 +92,7 @@ func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 		defer c.stop(i)
 	}
 
-	c.await(2, 2, "/healthz", http.StatusOK, "")
+	c.await(2, 2, "/livez", http.StatusOK, "")
 	status := c.awaitStatus(2, "is repaired", func(s *admin.Status) bool {
 		code, body := ask(t, http.MethodGet, "http://"+c.at(2, 0)+"/v1/kv/test/key", "")
 		if code == http.StatusOK && body != "after" {

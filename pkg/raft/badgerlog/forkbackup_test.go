@@ -37,10 +37,11 @@ func TestForkBackupsAreLimited(t *testing.T) {
 func TestForkBackupFollowsKeys(t *testing.T) {
 	dir := formatted(t)
 	l := openKeyed(t, dir, oldKey)
+	saveMarked(t, l, 1, true)
 	path, err := l.SaveForkBackup("tag", writing(string(marker)))
 	noError(t, err)
 	noError(t, l.SetKeys([]diskkey.Key{newKey, oldKey}))
-	rewriteAt(t, l, 1)
+	rewriteAt(t, l, 2)
 	wantKeyUse(t, l, newKey.Fingerprint(), oldKey.Fingerprint())
 	noError(t, l.ResealForkBackups())
 	wantKeyUse(t, l, newKey.Fingerprint())

@@ -304,11 +304,18 @@ func TestClosingAnswersEveryoneWhoWaits(t *testing.T) {
 }
 
 func TestStopInGoodOrderKeepsTheCommitIndex(t *testing.T) {
+	// After a second, the Write of the commit index is pending.
+	for _, idle := range []time.Duration{time.Second / 2, time.Second} {
+		t.Run(idle.String(), func(t *testing.T) { testStopKeepsCommitIndex(t, idle) })
+	}
+}
+
+func testStopKeepsCommitIndex(t *testing.T, idle time.Duration) {
 	synctest.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		_, index, err := c.replicas[c.leader()].Propose(t.Context(), []byte("the last one for a while"))
 		must(t, err)
-		time.Sleep(time.Second) // Everyone has heard of the commit, and its Write is just due.
+		time.Sleep(idle) // Everyone hears of the commit.
 		c.close()
 		for i, disk := range c.disks {
 			must(t, disk.Crash())

@@ -11,7 +11,8 @@ const (
 	// election timeout, so writes succeed. It is Unknown after the operator has been unable
 	// to reach the members for ten seconds.
 	ConditionAvailable = "Available"
-	// ConditionMembersReady is True while the pod of every replica is ready.
+	// ConditionMembersReady is True while the pod of every replica is ready, and no member is
+	// stale or forked.
 	ConditionMembersReady = "MembersReady"
 	// ConditionMembersUpdated is True once every pod matches the spec.
 	ConditionMembersUpdated = "MembersUpdated"
@@ -98,6 +99,9 @@ const (
 const (
 	// ReasonAllMembersReady: the pod of every replica is ready.
 	ReasonAllMembersReady = "AllMembersReady"
+	// ReasonMemberForked: a member's history differs from the leader's. The member saves
+	// a backup and repairs itself, and the operator doesn't replace it.
+	ReasonMemberForked = "MemberForked"
 	// ReasonImagePullFailed: the kubelet can't pull a pod's image.
 	ReasonImagePullFailed = "ImagePullFailed"
 	// ReasonPodRejected: the kubelet can't create or start a pod's container.
@@ -114,6 +118,9 @@ const (
 	ReasonPodMissing = "PodMissing"
 	// ReasonMemberNotReady: a pod runs or starts, and isn't ready.
 	ReasonMemberNotReady = "MemberNotReady"
+	// ReasonMemberStale: a member runs, but can't confirm that its state is current. The
+	// message names the likely cause.
+	ReasonMemberStale = "MemberStale"
 )
 
 // Reasons of MembersUpdated.

@@ -28,6 +28,9 @@ const (
 	// AnnotationLeftService is the time when the operator took a departing member's pod out
 	// of the client Service.
 	AnnotationLeftService = "conclave.dev/left-service"
+	// AnnotationSilentSince is the time when the operator took a pod out of the client Service because
+	// the leader didn't hear from its member. The operator removes it when it puts the pod back.
+	AnnotationSilentSince = "conclave.dev/silent-since"
 	// AnnotationTLS is the TLS mode, on the ConfigMap and the StatefulSet of a cluster with
 	// TLS. It overrides the spec, because members can't switch one by one.
 	AnnotationTLS = "conclave.dev/tls"

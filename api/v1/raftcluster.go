@@ -73,7 +73,7 @@ type RaftClusterSpec struct {
 	Image ImageSpec `json:"image,omitzero"`
 
 	// reconcilePolicy Paused stops the operator from changing anything except the
-	// status.
+	// status. It then neither takes a silent member out of the client Service nor puts one back.
 	// +optional
 	// +kubebuilder:default=Managed
 	ReconcilePolicy ReconcilePolicy `json:"reconcilePolicy,omitempty"`

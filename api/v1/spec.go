@@ -167,6 +167,7 @@ type MemberReplacementSpec struct {
 	// afterSeconds is how long a member must be unreachable, for both the leader
 	// and the operator, before it counts as lost. A pod never counts as lost while
 	// it is terminating, or while it lacks its image, configuration or memory.
+	// Neither does a forked member, or a stale one that the operator can reach.
 	// +optional
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=60
@@ -207,6 +208,8 @@ type RaftSpec struct {
 
 	// electionTimeoutMaxMilliseconds is the longest election timeout, and must
 	// exceed the minimum. Each member picks a random timeout between the two.
+	// A member leaves the client Service when the leader hasn't heard from it for three
+	// times this timeout, and at least 3 s.
 	// +optional
 	// +kubebuilder:default=1000
 	// +kubebuilder:validation:Minimum=60

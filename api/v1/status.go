@@ -138,6 +138,11 @@ type MemberStatus struct {
 	// +optional
 	Ready bool `json:"ready"`
 
+	// forked is true if the member last reported another history than the leader's. The
+	// operator doesn't replace it, because its volume holds the only copy of some writes.
+	// +optional
+	Forked bool `json:"forked,omitempty"`
+
 	// version is the version that the member reports. It is empty if the member
 	// doesn't respond.
 	// +optional

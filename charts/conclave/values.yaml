@@ -14,6 +14,9 @@ nameOverride: ""
 fullnameOverride: ""
 
 # Operator pods, 0 to 5. One is active and the others stand by.
+# The active one takes a cut-off or vanished member out of the client Service. If it is lost
+# with the same node, a second replica on another node takes over after the lease of 15 s.
+# With one replica, reads keep reaching that member until Kubernetes notices, after about 50 s.
 replicaCount: 1
 
 # Namespaces to manage, with a Role in each. An empty list means all namespaces,

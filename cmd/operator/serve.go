@@ -98,6 +98,7 @@ func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
 		Client:       mgr.GetClient(),
 		Live:         mgr.GetAPIReader(),
 		Members:      controller.NewHTTPMembers(),
+		Contacts:     controller.NewHTTPContacts(),
 		Events:       mgr.GetEventRecorder("conclave-operator"),
 		DefaultImage: o.nodeImage,
 		OwnNamespace: o.ownNamespace,

@@ -2093,6 +2093,8 @@ spec:
                     description: |-
                       electionTimeoutMaxMilliseconds is the longest election timeout, and must
                       exceed the minimum. Each member picks a random timeout between the two.
+                      A member leaves the client Service when the leader hasn't heard from it for three
+                      times this timeout, and at least 3 s.
                     format: int32
                     maximum: 120000
                     minimum: 60
@@ -2141,7 +2143,7 @@ spec:
                 default: Managed
                 description: |-
                   reconcilePolicy Paused stops the operator from changing anything except the
-                  status.
+                  status. It then neither takes a silent member out of the client Service nor puts one back.
                 enum:
                 - Managed
                 - Paused
@@ -2162,6 +2164,7 @@ spec:
                           afterSeconds is how long a member must be unreachable, for both the leader
                           and the operator, before it counts as lost. A pod never counts as lost while
                           it is terminating, or while it lacks its image, configuration or memory.
+                          Neither does a forked member, or a stale one that the operator can reach.
                         format: int32
                         maximum: 604800
                         minimum: 60
@@ -2550,6 +2553,11 @@ spec:
                 items:
                   description: MemberStatus describes one member.
                   properties:
+                    forked:
+                      description: |-
+                        forked is true if the member last reported another history than the leader's. The
+                        operator doesn't replace it, because its volume holds the only copy of some writes.
+                      type: boolean
                     memberID:
                       description: |-
                         memberID identifies the member with 16 hexadecimal digits. A pod that loses

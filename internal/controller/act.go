@@ -12,7 +12,6 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
 // FieldManager is the name under which the operator owns fields.
@@ -71,9 +70,9 @@ func (r *Reconciler) take(ctx context.Context, o *plan.Observed, next plan.Plan)
 	case plan.ChangeStore:
 		return r.changeStore(ctx, o, step)
 	case plan.LeaveService:
-		return r.setServiceLabel(ctx, o.Pods[step.Name], resources.ComponentLeaving, o.Now)
+		return r.setServiceAnnotation(ctx, o.Pods[step.Name], v1.AnnotationLeftService, o.Now)
 	case plan.RejoinService:
-		return r.setServiceLabel(ctx, o.Pods[step.Name], resources.ComponentNode, time.Time{})
+		return r.setServiceAnnotation(ctx, o.Pods[step.Name], v1.AnnotationLeftService, time.Time{})
 	case plan.RestartPod:
 		return r.deleteByUID(ctx, named(&corev1.Pod{}, o.Cluster, step.Name), types.UID(step.UID))
 	case plan.DeletePod:

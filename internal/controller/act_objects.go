@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"fmt"
-	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -182,19 +181,3 @@ type serviceRefusal struct {
 }
 
 func (e *serviceRefusal) Unwrap() error { return e.error }
-
-// setServiceLabel makes the Service for clients select a pod, or leave it out since a time.
-func (r *Reconciler) setServiceLabel(ctx context.Context, pod *corev1.Pod, component string, since time.Time) error {
-	marked := pod.DeepCopy()
-	metav1.SetMetaDataLabel(&marked.ObjectMeta, resources.LabelComponent, component)
-	if since.IsZero() {
-		delete(marked.Annotations, v1.AnnotationLeftService)
-	} else {
-		metav1.SetMetaDataAnnotation(&marked.ObjectMeta, v1.AnnotationLeftService, since.UTC().Format(time.RFC3339Nano))
-	}
-	patch := client.MergeFromWithOptions(pod, client.MergeFromWithOptimisticLock{})
-	if err := r.Client.Patch(ctx, marked, patch, client.FieldOwner(FieldManager)); err != nil {
-		return fmt.Errorf("label pod %s: %w", pod.Name, err)
-	}
-	return nil
-}

@@ -32,7 +32,7 @@ import (
 )
 
 // Reconciler makes RaftClusters what their spec asks. All fields are required but
-// those that tell where the operator is, Namespaces and Now.
+// those that tell where the operator is, Contacts, Namespaces and Now.
 type Reconciler struct {
 	// Client reads from the cache and writes.
 	Client client.Client
@@ -40,6 +40,9 @@ type Reconciler struct {
 	Live client.Reader
 	// Members asks members for their status.
 	Members MemberClient
+	// Contacts asks leaders which members they hear from. If it is nil, silent members stay in the
+	// client Service.
+	Contacts ContactPoller
 	// Events tells people what happened.
 	Events events.EventRecorder
 	// DefaultImage is the image of pods whose resource names none.
@@ -53,9 +56,10 @@ type Reconciler struct {
 	// Now tells the time by which certificates are renewed. Default time.Now.
 	Now func() time.Time
 
-	memory memory
-	keys   keySource
-	zones  zoneSource
+	memory   memory
+	keys     keySource
+	zones    zoneSource
+	watchers contactWatchers
 }
 
 // Options tune the controller. The zero value works.
@@ -79,7 +83,7 @@ const (
 )
 
 // SetupWithManager registers the controller. A RaftCluster is looked at when its
-// spec or anything of its own changes.
+// spec, anything of its own or its leader's contacts change.
 func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if options.Concurrency <= 0 {
 		options.Concurrency = defaultConcurrency
@@ -90,6 +94,9 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	}
 	r.keys.api, r.keys.jwksURL = api.RESTClient(), options.JWKSURL
 	r.keys.token, r.keys.tokenFile = mgr.GetConfig().BearerToken, mgr.GetConfig().BearerTokenFile
+	if err := r.setUpService(mgr, options); err != nil {
+		return fmt.Errorf("set up the controller of the client Service: %w", err)
+	}
 	byLabel := handler.EnqueueRequestsFromMapFunc(clusterOf)
 	return ctrl.NewControllerManagedBy(mgr).
 		For(&v1.RaftCluster{}, builder.WithPredicates(predicate.GenerationChangedPredicate{})).
@@ -101,12 +108,15 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 		Owns(&networkingv1.NetworkPolicy{}).
 		Watches(&corev1.Pod{}, byLabel).
 		Watches(&corev1.PersistentVolumeClaim{}, byLabel).
-		WithOptions(controller.Options{
-			MaxConcurrentReconciles: options.Concurrency,
-			RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](
-				retryAfterMin, retryAfterMax),
-		}).
+		WatchesRawSource(&r.watchers.clusterQueue).
+		WithOptions(options.controllerOptions()).
 		Complete(r)
+}
+
+// controllerOptions returns the options of one controller, with a rate limiter of its own.
+func (o Options) controllerOptions() controller.Options {
+	limiter := workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](retryAfterMin, retryAfterMax)
+	return controller.Options{MaxConcurrentReconciles: o.Concurrency, RateLimiter: limiter}
 }
 
 // clusterOf names the RaftCluster that a pod or claim belongs to.
@@ -183,12 +193,14 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	if observed == nil || observed.Cluster.DeletionTimestamp != nil {
 		// The garbage collector deletes what the resource owns.
 		r.memory.forget(request.NamespacedName)
+		r.watchers.forget(request.NamespacedName)
 		return ctrl.Result{}, nil
 	}
 	next := plan.Decide(observed, r.DefaultImage)
 	if next.HasLeader() {
 		r.memory.leaders.note(request.NamespacedName, observed.Now)
 	}
+	r.watchers.setFallback(request.NamespacedName, next.LeaderContacts())
 	guarded := r.guardEvictions(ctx, observed, next)
 	delivered := r.deliverKeys(ctx, observed, next)
 	scheduled := r.changeJob(ctx, observed, plan.BackupChange(observed, next), &observed.Backups)

@@ -15,6 +15,9 @@
 // budget, signing keys (issuer.go, keysource.go), Jobs (jobs.go) and the CA's copies
 // in other namespaces (bundles.go).
 //
+// A second controller (service.go) takes silent members out of the client Service. A long poll to
+// each leader (contacts.go) triggers both controllers, and package silence makes that decision.
+//
 // The controller never stops more pods than the quorum can spare, changes two
 // voters at once, or removes a voter that the quorum needs. It never deletes a
 // current member's volume, takes over another owner's object, or bootstraps a

@@ -229,6 +229,7 @@ func (e *environment) runOperator(ctx context.Context, operator *rest.Config, na
 		Client:       mgr.GetClient(),
 		Live:         mgr.GetAPIReader(),
 		Members:      e.members,
+		Contacts:     e.members,
 		Events:       mgr.GetEventRecorder(operatorAccount),
 		DefaultImage: fixture.Image,
 	}

@@ -21,7 +21,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-
+	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
@@ -37,6 +37,10 @@ const memoryBoundMiB = 200
 
 // ServeHTTP answers for the members by their host names.
 func (f *fakeMembers) ServeHTTP(reply http.ResponseWriter, request *http.Request) {
+	if request.URL.Path == admin.ContactsPath {
+		f.serveContacts(reply, request)
+		return
+	}
 	status, err := f.Status(request.Context(), "https://"+request.Host, Access{})
 	if err != nil {
 		http.Error(reply, err.Error(), http.StatusServiceUnavailable)

@@ -40,6 +40,38 @@ func NewHTTPMembers() *HTTPMembers {
 	}}
 }
 
+// HTTPContacts makes long polls over HTTP or HTTPS. It has its own connections, because a long poll
+// occupies one permanently.
+type HTTPContacts struct{ members HTTPMembers }
+
+// contactsBufferBytes is the size of a long poll's two buffers. Each cluster has a long poll.
+const contactsBufferBytes = 512
+
+// NewHTTPContacts returns a ContactPoller that verifies members as NewHTTPMembers does.
+func NewHTTPContacts() *HTTPContacts {
+	transport := &http.Transport{
+		MaxIdleConnsPerHost: 1,
+		IdleConnTimeout:     admin.ContactsIdleTimeout,
+		DialContext:         dialPlain,
+		DialTLSContext:      dialSecured,
+		ReadBufferSize:      contactsBufferBytes,
+		WriteBufferSize:     contactsBufferBytes,
+	}
+	return &HTTPContacts{members: HTTPMembers{client: &http.Client{Transport: transport}}}
+}
+
+// AwaitContacts implements ContactPoller.
+func (c *HTTPContacts) AwaitContacts(
+	ctx context.Context, baseURL string, access Access, after string,
+) (admin.Contacts, error) {
+	ctx, client := c.members.reach(ctx, baseURL, access)
+	return client.AwaitContacts(ctx, after)
+}
+
+// dialTimeout limits a dial with its TLS handshake. net/http continues a dial after its request has
+// ended, so dials to a vanished host would otherwise pile up for minutes.
+const dialTimeout = changeTimeout
+
 // dialTarget splits a URL's address into the member's name and the address to dial.
 func dialTarget(access Access, address string) (name, target string) {
 	member := url.URL{Host: address}
@@ -49,7 +81,8 @@ func dialTarget(access Access, address string) (name, target string) {
 func dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
 	access, _ := ctx.Value(accessKey{}).(Access)
 	_, target := dialTarget(access, address)
-	return new(net.Dialer).DialContext(ctx, network, target)
+	dialer := net.Dialer{Timeout: dialTimeout}
+	return dialer.DialContext(ctx, network, target)
 }
 
 // dialSecured connects to a member that encrypts.
@@ -60,7 +93,10 @@ func dialSecured(ctx context.Context, network, address string) (net.Conn, error)
 		return nil, fmt.Errorf("read the cluster's CAs: %w", err)
 	}
 	name, target := dialTarget(access, address)
-	dialer := tls.Dialer{Config: &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: name}}
+	dialer := tls.Dialer{
+		NetDialer: &net.Dialer{Timeout: dialTimeout},
+		Config:    &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: name},
+	}
 	return dialer.DialContext(ctx, network, target)
 }
 

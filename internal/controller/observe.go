@@ -131,6 +131,7 @@ func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedNam
 	r.observeWarnings(ctx, observed)
 	observed.Zones = r.zones.current(ctx, r.Live, observed)
 	r.memory.recall(observed)
+	r.watchers.update(observed, access)
 	observed.Reports = r.askMembers(ctx, observed, access)
 	r.observeConfigSets(ctx, observed)
 	if observed.UsesIdentity() {
@@ -158,8 +159,8 @@ func (r *Reconciler) read(ctx context.Context, reader client.Reader, object clie
 }
 
 // observeSecrets notes which Secrets exist and returns the operator's access. The
-// tokens are read live, since the operator has no right to list or watch Secrets,
-// and are kept nowhere.
+// tokens are read live, since the operator has no right to list or watch Secrets.
+// Only the cluster's contact watcher keeps the access, until the next reconcile replaces it.
 func (r *Reconciler) observeSecrets(ctx context.Context, reader client.Reader, observed *plan.Observed) (access Access, err error) {
 	name := observed.Cluster.Name
 	for _, secretName := range plan.TokenSecrets(name) {

@@ -96,7 +96,7 @@ func runProcess(ctx context.Context, in operatorInput) error {
 		return err
 	}
 	reconciler := &Reconciler{
-		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: NewHTTPMembers(),
+		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: NewHTTPMembers(), Contacts: NewHTTPContacts(),
 		Events: mgr.GetEventRecorder(operatorAccount), DefaultImage: fixture.Image,
 	}
 	if err := reconciler.SetupWithManager(mgr, Options{}); err != nil {
@@ -227,7 +227,9 @@ func (p *process) refused(t *testing.T) float64 {
 // passes counts the operator's passes.
 func (p *process) passes(t *testing.T) float64 {
 	t.Helper()
-	return p.sum(t, "controller_runtime_reconcile_total", nil)
+	return p.sum(t, "controller_runtime_reconcile_total", func(labels map[string]string) bool {
+		return labels["controller"] == "raftcluster"
+	})
 }
 
 // slowest is the time within which all but one pass in a hundred ended, as far as
@@ -235,6 +237,9 @@ func (p *process) passes(t *testing.T) float64 {
 func (p *process) slowest(t *testing.T) time.Duration {
 	t.Helper()
 	for _, metric := range p.families(t)["controller_runtime_reconcile_time_seconds"].GetMetric() {
+		if metric.GetLabel()[0].GetValue() != "raftcluster" {
+			continue
+		}
 		for _, bucket := range metric.GetHistogram().GetBucket() {
 			if float64(bucket.GetCumulativeCount()) >= 0.99*float64(metric.GetHistogram().GetSampleCount()) {
 				return time.Duration(bucket.GetUpperBound() * float64(time.Second))

@@ -26,8 +26,8 @@
 - apiGroups: [networking.k8s.io]
   resources: [networkpolicies]
   verbs: [get, list, watch, create, patch, delete]
-# Outdated pods are deleted, for their StatefulSet to make anew. One whose member is about
-# to be removed gets another label, by which the Service for clients leaves it out.
+# Outdated pods are deleted, for their StatefulSet to make anew. One whose member is silent or
+# about to be removed gets another label, by which the Service for clients leaves it out.
 # A ConfigExport patches its failed trial pod, to stop it and keep its log.
 - apiGroups: [""]
   resources: [pods]

@@ -60,6 +60,9 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 		return resources.EvictionGuard{} // there is no quorum to protect
 	case available(o, plan).Status == metav1.ConditionFalse:
 		return resources.EvictionGuard{Closed: true}
+	case slices.ContainsFunc(sortedNames(o.Reports), o.isStale):
+		// The operator may be on the minority's side of a partition, and can't tell whom the quorum needs.
+		return resources.EvictionGuard{Closed: true}
 	case o.LeaderSeenLately:
 		return resources.GuardOf(o.disruptionBudget())
 	default:

@@ -47,7 +47,7 @@ func (w *world) evictable() []string {
 	return slices.DeleteFunc(sortedNames(w.Pods), func(evicted string) bool {
 		left := 0
 		for name, pod := range w.Pods {
-			if name != evicted && selected(name) && podReady(pod) {
+			if name != evicted && selected(name) && PodReady(pod) {
 				left++
 			}
 		}

@@ -79,7 +79,7 @@ func nearlyFull(used, limit int64) bool {
 func oomAdvice(o *Observed) string {
 	var killed []string
 	for _, name := range sortedNames(o.Pods) {
-		if pod := o.Pods[name]; !podReady(pod) && pod.DeletionTimestamp == nil && wasOOMKilled(pod) {
+		if pod := o.Pods[name]; !PodReady(pod) && pod.DeletionTimestamp == nil && wasOOMKilled(pod) {
 			killed = append(killed, name)
 		}
 	}

@@ -26,6 +26,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	}
 	available := keep(available(o, plan))
 	ready := condition(v1.ConditionMembersReady, membersReady(o, plan.identity), v1.ReasonAllMembersReady)
+	ready.Message += describeForkBackups(o)
 	updated := condition(v1.ConditionMembersUpdated, plan.rollout.verdict, v1.ReasonAllMembersUpdated)
 	if updated.Reason == "" { // Decide returned before it checked the pods.
 		updated = condition(v1.ConditionMembersUpdated, notChecked(v1.ReasonNotObserved, "pods"), v1.ReasonAllMembersUpdated)
@@ -78,7 +79,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 		conditions = append(conditions, bundlesCurrent(o))
 	}
 	if summary := &conditions[0]; summary.Status == metav1.ConditionTrue {
-		summary.Message += remainingWarnings(conditions[1:])
+		summary.Message += remainingWarnings(conditions[1:]) + describeForkBackups(o)
 	}
 	for i := range conditions {
 		conditions[i].ObservedGeneration = o.Cluster.Generation
@@ -203,8 +204,8 @@ func describeRefusal(o *Observed) string {
 
 // troubleOrder lists the reasons of MembersReady, most important first.
 var troubleOrder = []string{
-	v1.ReasonImagePullFailed, v1.ReasonPodRejected, v1.ReasonCrashLooping, v1.ReasonUnschedulable,
-	v1.ReasonAwaitingAdd, v1.ReasonMemberRemoved, v1.ReasonPodMissing, v1.ReasonMemberNotReady,
+	v1.ReasonMemberForked, v1.ReasonImagePullFailed, v1.ReasonPodRejected, v1.ReasonCrashLooping, v1.ReasonUnschedulable,
+	v1.ReasonAwaitingAdd, v1.ReasonMemberRemoved, v1.ReasonPodMissing, v1.ReasonMemberNotReady, v1.ReasonMemberStale,
 }
 
 // membersReady returns the most important reason among the unready members, with all their messages.
@@ -235,10 +236,13 @@ func membersReady(o *Observed, id identity) verdict {
 func memberTrouble(o *Observed, name string) verdict {
 	pod := o.Pods[name]
 	status := o.Reports[name].Status
-	switch {
-	case pod == nil:
+	if pod == nil {
 		return verdictf(v1.ReasonPodMissing, "%s has no pod%s", name, warnings(o, []string{name}))
-	case podReady(pod):
+	}
+	if stale := staleTrouble(pod, status); stale.Reason != "" {
+		return stale
+	}
+	if PodReady(pod) {
 		return verdict{}
 	}
 	trouble := podTrouble(pod)

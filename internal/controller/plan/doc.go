@@ -7,7 +7,7 @@
 // observes, calls this package and takes the step.
 //
 //	plan.go                                              the order of all decisions
-//	observed.go, pod.go, view.go                         the input, and facts derived from it
+//	observed.go, pod.go, view.go, stale.go               the input, and facts derived from it
 //	steps.go                                             the output
 //	identity.go, adoption.go, copy.go                    which cluster the objects belong to
 //	desired.go, refusal.go, certificates.go, budget.go   owned objects

@@ -14,9 +14,11 @@ import (
 
 // Reasons of events that aren't a condition's reason.
 const (
-	eventLeaderChanged = "LeaderChanged"
-	eventRestarting    = "RestartingMember"
-	eventAdopted       = "Adopted"
+	eventLeaderChanged  = "LeaderChanged"
+	eventRestarting     = "RestartingMember"
+	eventAdopted        = "Adopted"
+	eventExcluded       = "ExcludedFromService"
+	eventExclusionEnded = "ExclusionEnded"
 )
 
 // Actions of events: what the operator was doing.
@@ -27,6 +29,7 @@ const (
 	actionChangeVolumes = "ChangeVolumes"
 	actionChangeStore   = "ChangeStore"
 	actionAdopt         = "Adopt"
+	actionChangeService = "ChangeService"
 )
 
 // goodStatus lists the conditions that cause events, each with its healthy status.
@@ -60,6 +63,8 @@ var alarming = map[string]bool{
 	v1.ReasonCrashLooping:             true,
 	v1.ReasonAwaitingAdd:              true,
 	v1.ReasonMemberRemoved:            true,
+	v1.ReasonMemberStale:              true,
+	v1.ReasonMemberForked:             true,
 	v1.ReasonVolumeLost:               true,
 	v1.ReasonStorageClassUnchangeable: true,
 	v1.ReasonVolumeExpansionRefused:   true,
@@ -121,6 +126,22 @@ func (p Plan) StepEvents(o *Observed) []Event {
 func AdoptionEvent(object Object) Event {
 	message := fmt.Sprintf("adopted %s, which had no owner", Describe(object))
 	return Event{Type: corev1.EventTypeNormal, Reason: eventAdopted, Action: actionAdopt, Message: message, Related: object}
+}
+
+// ExclusionEvent returns the event for a silent member's pod that was taken out of the client Service.
+func ExclusionEvent(pod *corev1.Pod) Event {
+	return Event{
+		Type: corev1.EventTypeWarning, Reason: eventExcluded, Action: actionChangeService, Related: pod,
+		Message: fmt.Sprintf("took %s out of the client Service, because the leader doesn't hear from it; check its node and network", pod.Name),
+	}
+}
+
+// ExclusionEndedEvent returns the event that follows an ExclusionEvent.
+func ExclusionEndedEvent(pod *corev1.Pod) Event {
+	return Event{
+		Type: corev1.EventTypeNormal, Reason: eventExclusionEnded, Action: actionChangeService, Related: pod,
+		Message: fmt.Sprintf("%s is no longer excluded from the client Service as a silent member", pod.Name),
+	}
 }
 
 // StatusEvents returns the events for a change of the status. The caller records

@@ -49,6 +49,9 @@ func (p membershipPlanner) overdue(name string) bool {
 	if op == nil || op.Target != name || pod == nil || pod.DeletionTimestamp != nil || isMissingOrDeleting(claim) {
 		return false
 	}
+	if status := p.reportOf(name); status != nil && status.Forked {
+		return false
+	}
 	if damaged(pod) {
 		return true
 	}

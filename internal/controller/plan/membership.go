@@ -257,9 +257,11 @@ func (p membershipPlanner) newcomer(name string) (*admin.Status, bool) {
 // A voter is lost if its pod runs another member, if it has been silent for too long, or if its data
 // is bad. A learner is lost if its pod runs another member. A learner that can't be promoted is also
 // lost if it is silent, has bad data or is overdue, as long as retries remain.
+//
+// A forked member is never lost, because its volume holds the only copy of some writes.
 func (p membershipPlanner) lost(name string) (admin.Member, bool) {
 	for _, member := range p.v.leader.Members {
-		if member.Name != name {
+		if member.Name != name || p.o.isForked(name, member.MemberID) {
 			continue
 		}
 		gone := p.podRunsOtherMember(member) || p.silent(member) || p.hasBadData(member)

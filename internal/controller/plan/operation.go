@@ -125,8 +125,8 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) move {
 		return p.begin() // The spec wants this member again.
 	}
 	// A replacement stops if its member is no longer lost. A learner that has timed out is still
-	// removed, unless it has caught up since.
-	wanted := leaving.Role == roleVoter || leaving.Promotable
+	// removed, unless it has caught up since or is forked.
+	wanted := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
 	if lost, ok := p.lost(op.Target); op.Type == v1.OperationReplace && wanted && (!ok || lost.MemberID != leaving.MemberID) {
 		return p.begin() // The member has recovered.
 	}

@@ -8,6 +8,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
@@ -275,6 +276,14 @@ func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 
 // HasLeader reports whether a leader with a quorum answered.
 func (p Plan) HasLeader() bool { return p.view.leader != nil }
+
+// LeaderContacts returns the contacts of the leader with a quorum, or the zero value if none responded.
+func (p Plan) LeaderContacts() admin.Contacts {
+	if p.view.leader == nil {
+		return admin.Contacts{}
+	}
+	return admin.ContactsOf(p.view.leader)
+}
 
 // Resized returns the StatefulSet that a Resize step applies.
 func (p Plan) Resized(step Resize) *appsv1.StatefulSet {

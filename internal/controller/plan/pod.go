@@ -12,8 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// podReady reports whether a pod is Ready and not terminating.
-func podReady(pod *corev1.Pod) bool {
+// PodReady reports whether a pod is Ready and not terminating.
+func PodReady(pod *corev1.Pod) bool {
 	if pod == nil || pod.DeletionTimestamp != nil {
 		return false
 	}

@@ -45,7 +45,8 @@ func (r rollout) restart() Step {
 //
 // The others restart one at a time: unhealthy members, then followers, and last the leader, after a
 // leadership transfer. A pod restarts only if every updated pod is Ready and healthy, and the other
-// voters have a quorum without it.
+// voters have a quorum without it. Slow voters count towards that quorum, and one of them may be
+// updated already, because the update may be their fix.
 func planRollout(o *Observed, id identity, v view) rollout {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
@@ -90,7 +91,7 @@ func planRollout(o *Observed, id identity, v view) rollout {
 		return rollout{verdict: progress}
 	}
 	for _, pod := range restartOrder(o, v, outdated) {
-		if v.countHealthyVoters(pod.Name) < resources.Quorum(int32(len(v.voters()))) {
+		if !keepsQuorumWithout(o, v, pod.Name) {
 			continue
 		}
 		if pod.Name == v.leader.Name && len(v.voters()) > 1 {
@@ -111,6 +112,17 @@ func planRollout(o *Observed, id identity, v view) rollout {
 	return rollout{verdict: progress}
 }
 
+// keepsQuorumWithout reports whether the healthy and the slow voters are a quorum without a member.
+func keepsQuorumWithout(o *Observed, v view, name string) bool {
+	remaining := v.countHealthyVoters(name)
+	for _, slow := range v.slowVoters(o) {
+		if slow != name {
+			remaining++
+		}
+	}
+	return remaining >= resources.Quorum(int32(len(v.voters())))
+}
+
 func rolling(next *corev1.Pod, outdated []*corev1.Pod) rollout {
 	return rollout{next: next, verdict: verdictf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name)}
 }
@@ -124,7 +136,7 @@ func isIdle(o *Observed, id identity, v view, pod *corev1.Pod) bool {
 	switch {
 	case !ContainerRuns(pod):
 		return true
-	case podReady(pod):
+	case PodReady(pod):
 		return false
 	case v.leader == nil:
 		return (v.followed == "" || v.followed == v.claimant) && !v.couldHaveLeader(id.members) && !o.LeaderSeenLately
@@ -226,6 +238,10 @@ func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) [
 		if pod == nil || pod.DeletionTimestamp != nil || awaited {
 			names = append(names, name)
 		}
+	}
+	// One slow voter's fix may need the other members' update too. Two suggest a bad template.
+	if len(names) == 1 && slices.Contains(v.slowVoters(o), names[0]) {
+		return nil
 	}
 	return names
 }

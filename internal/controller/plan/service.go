@@ -3,6 +3,8 @@ package plan
 import (
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
@@ -12,12 +14,19 @@ import (
 // same time.
 const serviceDrainTime = 5 * time.Second
 
+// IsExcluded reports whether a pod is out of the client Service because its member was silent. The
+// label counts too, so that the pod still returns if somebody has removed the annotation.
+func IsExcluded(pod *corev1.Pod) bool {
+	labelled := pod.Labels[resources.LabelComponent] == resources.ComponentSilent
+	return labelled || pod.Annotations[v1.AnnotationSilentSince] != ""
+}
+
 // leaveService takes a member out of the client Service before a scale-in removes it, because a
 // removed member refuses clients. It returns false once the traffic has drained, or if the pod isn't
 // Ready and so gets none.
 func (p membershipPlanner) leaveService(op v1.Operation) (next move, ok bool) {
 	pod := p.o.Pods[op.Target]
-	if op.Type != v1.OperationScaleIn || !podReady(pod) {
+	if op.Type != v1.OperationScaleIn || !PodReady(pod) {
 		return move{}, false
 	}
 	op.Step = v1.StepLeaveService

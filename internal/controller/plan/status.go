@@ -23,7 +23,7 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 		status.Replicas = set.Status.Replicas
 	}
 	for _, pod := range o.Pods {
-		if podReady(pod) {
+		if PodReady(pod) {
 			status.ReadyReplicas++
 		}
 	}

@@ -11,7 +11,8 @@ import (
 )
 
 // participationLagEntries is how far a healthy member's match index may lag behind the leader's
-// commit index. Some lag is normal on a busy leader.
+// commit index, if its staleness is unknown: it runs 0.5.0 or older, has just started, or doesn't
+// respond to the operator. Some lag is normal on a busy leader.
 const participationLagEntries = 1000
 
 // Values of fields in admin.Status.
@@ -69,7 +70,7 @@ func deriveView(o *Observed, clusterID string) view {
 	}
 	v.silent = max(0, v.silent-v.answers)
 	if v.leader != nil {
-		v.inTouch = inTouch(o, v.leader, contactLimit(o, v.leader))
+		v.inTouch = healthyMembers(o, v.leader)
 	}
 	return v
 }
@@ -127,19 +128,40 @@ func heardInTime(leader *admin.Status, member admin.Member, limitMillis int64) b
 	return member.SinceContactMillis != nil && *member.SinceContactMillis <= limitMillis
 }
 
-// healthyMembers returns the IDs of the members, the leader included, that the leader heard from in
-// time, that have caught up, that have disk space, and that aren't impaired.
-func inTouch(o *Observed, leader *admin.Status, limitMillis int64) map[string]bool {
+// healthyMembers returns the IDs of the members, the leader included, that can acknowledge entries
+// and have caught up.
+func healthyMembers(o *Observed, leader *admin.Status) map[string]bool {
 	ids := map[string]bool{}
 	for _, member := range leader.Members {
-		// A new leader has a match index of 0 for every follower, until that follower replies.
-		caughtUp := member.MemberID == leader.MemberID ||
-			member.MatchIndex > 0 && member.MatchIndex+participationLagEntries >= leader.CommitIndex
-		if caughtUp && heardInTime(leader, member, limitMillis) && !member.DiskFull && !impaired(o, member) {
+		if canAcknowledge(o, leader, member) && hasCaughtUp(o, leader, member) {
 			ids[member.MemberID] = true
 		}
 	}
 	return ids
+}
+
+// canAcknowledge reports whether the leader heard from a member in time, and the member has disk space
+// and isn't impaired.
+func canAcknowledge(o *Observed, leader *admin.Status, member admin.Member) bool {
+	return heardInTime(leader, member, contactLimit(o, leader)) && !member.DiskFull && !impaired(o, member)
+}
+
+// hasCaughtUp reports whether a member's lag is small. It measures time where it can, because a few
+// entries of a quiet store can span weeks.
+func hasCaughtUp(o *Observed, leader *admin.Status, member admin.Member) bool {
+	status := o.Reports[member.Name].Status
+	switch {
+	case o.isStale(member.Name):
+		return false
+	case member.MemberID == leader.MemberID:
+		return true
+	case member.MatchIndex == 0: // A new leader reports 0 for every follower, until that follower replies.
+		return false
+	case status != nil && status.StalenessMillis != nil:
+		return true
+	default:
+		return member.MatchIndex+participationLagEntries >= leader.CommitIndex
+	}
 }
 
 // impaired reports whether a member must not count as healthy, even if the leader hears from it.
@@ -148,14 +170,14 @@ func inTouch(o *Observed, leader *admin.Status, limitMillis int64) map[string]bo
 //   - has another member ID, or isn't running,
 //   - has lost entries that it acknowledged (faulty),
 //   - can't write (stalled, or its disk is full), or
-//   - is parked, and so never campaigns.
+//   - is parked or forked, and so never campaigns.
 //
 // For a member that doesn't answer the operator, only the leader's view counts.
 func impaired(o *Observed, member admin.Member) bool {
 	if pod := o.Pods[member.Name]; pod != nil && pod.DeletionTimestamp != nil {
 		return true // It still serves, but is about to stop.
 	}
-	if o.losesVolume(member.Name) {
+	if o.losesVolume(member.Name) || o.isForked(member.Name, member.MemberID) {
 		return true
 	}
 	status := o.Reports[member.Name].Status
@@ -219,7 +241,7 @@ func (v view) voters() []admin.Member {
 // isReadyAndHealthy reports whether a member is healthy and its pod is Ready, so that both the quorum and
 // clients can rely on it.
 func (v view) isReadyAndHealthy(o *Observed, name string) bool {
-	if v.leader == nil || !podReady(o.Pods[name]) {
+	if v.leader == nil || !PodReady(o.Pods[name]) {
 		return false
 	}
 	return slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
@@ -260,7 +282,8 @@ func (v view) members(o *Observed) []v1.MemberStatus {
 	}
 	for i := range members {
 		member := &members[i]
-		member.Ready = podReady(o.Pods[member.Name])
+		member.Ready = PodReady(o.Pods[member.Name])
+		member.Forked = o.isForked(member.Name, member.MemberID)
 		status := o.Reports[member.Name].Status
 		if status == nil {
 			member.Ready = member.Ready && v.mayServe(o, member.MemberID)

@@ -18,13 +18,13 @@ const (
 	ManagedBy      = "conclave-operator"
 )
 
-// LabelComponent tells a pod that clients are led to from one whose member is about to
-// be removed. Nobody else needs it: the StatefulSet and its pods are told apart from
-// others by LabelCluster alone.
+// LabelComponent is ComponentNode on the pods that the client Service selects. It has another value
+// while a member is about to be removed, or is silent. All other selectors use only LabelCluster.
 const (
 	LabelComponent   = "app.kubernetes.io/component"
 	ComponentNode    = "node"
 	ComponentLeaving = "leaving-node"
+	ComponentSilent  = "silent-node"
 )
 
 // labelInstance tells a cluster's objects from those of others.

@@ -30,7 +30,7 @@ func PeersService(in Input) *corev1.Service {
 }
 
 // ClientService is the Service for clients. It has ready members only, and none that is
-// about to be removed.
+// silent or about to be removed.
 func ClientService(in Input) *corev1.Service {
 	selector := SelectorLabels(in.Cluster.Name)
 	selector[LabelComponent] = ComponentNode

@@ -1,0 +1,80 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
+)
+
+// This file is about members that run, but don't have the cluster's current state: stale and forked ones.
+
+// isStale reports whether the named member says that it is stale.
+func (o *Observed) isStale(name string) bool {
+	status := o.Reports[name].Status
+	return status != nil && status.Stale
+}
+
+// isForked reports whether a member says that it is forked or, if it doesn't respond, last said so.
+func (o *Observed) isForked(name, memberID string) bool {
+	if status := o.Reports[name].Status; status != nil {
+		return status.MemberID == memberID && status.Forked
+	}
+	return slices.ContainsFunc(o.Cluster.Status.Members, func(member v1.MemberStatus) bool {
+		return member.MemberID == memberID && member.Forked
+	})
+}
+
+// slowVoters returns the names of the voters that are stale but still help to commit: the leader
+// hears from them, and they hold every committed entry.
+func (v view) slowVoters(o *Observed) []string {
+	var names []string
+	for _, voter := range v.voters() {
+		holdsLog := voter.MatchIndex >= v.leader.CommitIndex
+		if o.isStale(voter.Name) && holdsLog && canAcknowledge(o, v.leader, voter) {
+			names = append(names, voter.Name)
+		}
+	}
+	return names
+}
+
+// staleTrouble explains why a running member is forked or stale. It returns the zero verdict if it is
+// neither. It leaves out the staleness, because each change of the text would cause a status write.
+func staleTrouble(pod *corev1.Pod, status *admin.Status) verdict {
+	running := status != nil && status.State == admin.StateRunning
+	var trouble verdict
+	switch {
+	case pod.DeletionTimestamp != nil:
+		return verdict{}
+	case status != nil && status.Forked:
+		return verdictf(v1.ReasonMemberForked, "%s has another history than the leader, and serves nothing until it has saved a backup and repaired itself. Keep its volume, which holds the only copy of some writes", pod.Name)
+	case running && status.Stale:
+		cause := cmp.Or(status.StaleCause, "it can't confirm reads with a leader")
+		trouble = verdictf(v1.ReasonMemberStale, "%s is stale: %s", pod.Name, cause)
+	case IsExcluded(pod) && PodReady(pod):
+		trouble = verdictf(v1.ReasonMemberStale, "%s is stale: the leader doesn't hear from it", pod.Name)
+	default:
+		return verdict{}
+	}
+	if IsExcluded(pod) {
+		trouble.Message += " (the operator took it out of the client Service)"
+	}
+	return trouble
+}
+
+// describeForkBackups returns a message suffix that names each member's newest backup of a fork.
+func describeForkBackups(o *Observed) string {
+	var text strings.Builder
+	for _, name := range sortedNames(o.Reports) {
+		if status := o.Reports[name].Status; status != nil && len(status.ForkBackups) > 0 {
+			newest := status.ForkBackups[len(status.ForkBackups)-1]
+			fmt.Fprintf(&text, "; %s had another history, and saved it in %s", name, newest)
+		}
+	}
+	return text.String()
+}

@@ -131,8 +131,7 @@ func (o *memberHashes) update(m *Message) bool {
 // StateHashed records the hash of the state machine at an index. The driver calls it before
 // it reports that index with Applied, or later if no snapshot has replaced the state since.
 func (r *Raft) StateHashed(s StateHash) {
-	if r.park.held() {
-		// Of a state that is known to be wrong.
+	if r.knowsStateIsWrong() {
 		return
 	}
 	r.agreement.own.add(s)
@@ -140,6 +139,10 @@ func (r *Raft) StateHashed(s StateHash) {
 	r.tellHash(s)
 	r.compareAt(s.key())
 }
+
+// knowsStateIsWrong reports whether this member must stay out of comparisons. A forked member must
+// not park for its hash too: it would stop applying, and its backup would lack the newest writes.
+func (r *Raft) knowsStateIsWrong() bool { return r.park.held() || r.park.forked() }
 
 // tellHash sends a hash to all other members. The zero one only takes back those of an
 // earlier state.
@@ -159,7 +162,7 @@ func (r *Raft) tellHash(s StateHash) {
 // tickAgreement resends the newest hash of each version: the others may have been away.
 func (r *Raft) tickAgreement() {
 	r.agreement.repeatTicks++
-	if r.park.held() || r.agreement.repeatTicks < hashRepeatTimeouts*r.config.ElectionTicksMax {
+	if r.knowsStateIsWrong() || r.agreement.repeatTicks < hashRepeatTimeouts*r.config.ElectionTicksMax {
 		return
 	}
 	r.agreement.repeatTicks = 0
@@ -242,7 +245,7 @@ func (r *Raft) compareAt(key hashKey) {
 	if !found {
 		return
 	}
-	if own, known := r.reportedHash(r.id, key); known && own.contradicts(right) && !r.park.held() {
+	if own, known := r.reportedHash(r.id, key); known && own.contradicts(right) && !r.knowsStateIsWrong() {
 		r.parkDiffering(right)
 	}
 	if r.park.differs && key.index > r.park.proof.Index {

@@ -66,3 +66,14 @@ func TestHashesLimitAllVersions(t *testing.T) {
 		t.Errorf("got %d hashes, want %d", len(h), maxHashes)
 	}
 }
+
+func TestAgreementLetsForkedMemberApply(t *testing.T) {
+	r := memberOne(t, Membership{Voters: []MemberID{1, 2, 3}})
+	tell(r, says{1, 8, 9})
+	r.park.fork = fork{leader: 2}
+	tell(r, says{2, 8, 1})
+	tell(r, says{3, 8, 1})
+	if r.applyPaused() {
+		t.Error("applyPaused: got true, want false")
+	}
+}

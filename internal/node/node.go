@@ -138,6 +138,7 @@ func (n *node) prepare() (err error) {
 	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.staleness}
 	n.purges = &purges{state: n.state, logger: o.Logger, surveyor: n.surveyor, turn: make(chan struct{}, 1)}
 	n.surveyor.purges = n.purges
+	n.surveyor.forkBackups = n.forkBackupPaths
 	n.leader = newLeaderCalls(n.replicator, n.network)
 	n.readers = newReaders(o, n.leader)
 	n.settings = &storeSettings{options: o, state: n.state, replicator: n.replicator, surveyor: n.surveyor, setUp: make(chan struct{})}

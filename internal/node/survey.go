@@ -45,6 +45,8 @@ type report struct {
 	purgeDetail                      string
 	staleCause                       string
 	stalenessMillis                  uint64
+	forked                           bool
+	forkBackups                      []string
 }
 
 func reportOf(b *wire.Bootstrap) report {
@@ -52,6 +54,7 @@ func reportOf(b *wire.Bootstrap) report {
 		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, legacy: b.MaxFeatureLevel == 0,
 		version: b.Version, appliedIndex: b.AppliedIndex, purgedRevision: b.PurgedRevision, purgeDetail: b.PurgeDetail,
 		staleCause: b.StaleCause, stalenessMillis: b.StalenessMillis,
+		forked: b.Forked, forkBackups: b.ForkBackups,
 		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)), volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
 		limits: sizing.Limits{
 			MemoryBytes: int64(min(b.MemoryBytes, math.MaxInt64)), VolumeBytes: int64(min(b.VolumeBytes, math.MaxInt64)),
@@ -70,6 +73,8 @@ type surveyor struct {
 	network    *peers.Network
 	purges     *purges
 	staleness  *staleness.Monitor
+	// forkBackups returns the paths of this node's fork backups.
+	forkBackups func() []string
 	// bootstrap is set before the transport starts.
 	bootstrap *bootstrap
 	reports   reports
@@ -179,6 +184,8 @@ func (s *surveyor) describeUsage(b *wire.Bootstrap) {
 		status := s.staleness.Status()
 		b.StaleCause = status.Cause
 		b.StalenessMillis = uint64(status.Age.Milliseconds())
+		b.Forked = running.Parked() == raft.ParkForked
+		b.ForkBackups = s.forkBackups()
 	}
 }
 
@@ -201,6 +208,8 @@ func (s *surveyor) describeMembers(members []httpapi.ClusterMember) {
 		m.Stale = r.staleCause != ""
 		m.StaleCause = r.staleCause
 		m.StalenessMillis = r.stalenessMillis
+		m.Forked = r.forked
+		m.ForkBackups = r.forkBackups
 	}
 }
 

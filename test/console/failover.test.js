@@ -39,6 +39,9 @@ test('open pages outlive the leader, the quorum and their own node', async (t) =
 
   await third.kill();
   await Promise.all([see(reading, 'The cluster has no leader'), see(health, 'Start the stopped members')]);
+  await see(health, `${follower.name} is stale`);
+  await see(health, 'the quorum is lost');
+  await see(health.locator('.member'), 'Stale');
   await checkAccessible(health);
   await reading.reload();
   for (const [hash, text] of [['#/keys/app/key', 'stored'], ['#/history/app/', 'revision 1'], ['#/', 'missed'], ['#/keys/app/', 'stored']]) {

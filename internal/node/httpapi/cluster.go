@@ -52,6 +52,9 @@ type ClusterMember struct {
 	Stale           bool   `json:"stale,omitempty"`
 	StalenessMillis uint64 `json:"stalenessMillis,omitempty"`
 	StaleCause      string `json:"staleCause,omitempty"`
+	// Forked and ForkBackups repeat the fields of the member's admin status.
+	Forked      bool     `json:"forked,omitempty"`
+	ForkBackups []string `json:"forkBackups,omitempty"`
 }
 
 // getCluster serves /v1/cluster.

@@ -41,6 +41,10 @@ type Bootstrap struct {
 	StaleCause string
 	// StalenessMillis is the age of a stale node's last successful read barrier.
 	StalenessMillis uint64
+	// Forked is set while the node's committed log contradicts the leader's.
+	Forked bool
+	// ForkBackups lists the files in which the node saved a forked state.
+	ForkBackups []string
 }
 
 // bootstrap mirrors Bootstrap. Fields are only ever added, and only at the end.
@@ -68,6 +72,9 @@ type bootstrap struct {
 
 	StaleCause      string
 	StalenessMillis uint64
+
+	Forked      bool
+	ForkBackups []string
 }
 
 // WriteBootstrap writes b.
@@ -85,6 +92,7 @@ func (w *Writer) WriteBootstrap(b *Bootstrap) error {
 		Version: b.Version, AppliedIndex: b.AppliedIndex, MemoryUsedBytes: b.MemoryUsedBytes, VolumeUsedBytes: b.VolumeUsedBytes,
 		PurgedRevision: b.PurgedRevision, PurgeDetail: b.PurgeDetail,
 		StaleCause: b.StaleCause, StalenessMillis: b.StalenessMillis,
+		Forked: b.Forked, ForkBackups: b.ForkBackups,
 	}
 	if b.FirstMembership != nil {
 		m := newMembership(b.FirstMembership)
@@ -112,6 +120,7 @@ func (f *Frame) Bootstrap() (Bootstrap, error) {
 		Version: v.Version, AppliedIndex: v.AppliedIndex, MemoryUsedBytes: v.MemoryUsedBytes, VolumeUsedBytes: v.VolumeUsedBytes,
 		PurgedRevision: v.PurgedRevision, PurgeDetail: v.PurgeDetail,
 		StaleCause: v.StaleCause, StalenessMillis: v.StalenessMillis,
+		Forked: v.Forked, ForkBackups: v.ForkBackups,
 	}
 	if v.FirstMembership != nil {
 		m := v.FirstMembership.raft()

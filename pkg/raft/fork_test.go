@@ -98,6 +98,22 @@ func TestForkIsFoundAndRepaired(t *testing.T) {
 	}
 }
 
+func TestForkBackupIsCompleteOnParkedMember(t *testing.T) {
+	c := forkCase{lostWrites: 5}.restore(t)
+	// A comparison of state hashes has parked the member before its history is checked.
+	hard := c.members[3].storage.State.HardState
+	hard.Parked = true
+	c.must(c.members[3].storage.Save(&raft.Write{HardState: hard, HardStateChanged: true}))
+	c.restart(3)
+	c.run(20)
+	if got := c.core(3).Status().Applied; got != hard.Commit {
+		t.Errorf("applied index = %d, want %d", got, hard.Commit)
+	}
+	c.core(3).ForkBackupSaved()
+	c.run(20)
+	c.wantOneHistory()
+}
+
 func TestForkRefusesVote(t *testing.T) {
 	c := forkCase{lostWrites: 5}.restore(t)
 	c.run(20)

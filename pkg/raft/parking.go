@@ -58,8 +58,9 @@ func parkedAt(hard *HardState) parking {
 	return parking{differs: true, proof: hard.Proof, least: hard.Proof.Index}
 }
 
-// held tells whether nothing may be applied.
-func (p *parking) held() bool { return p.differs || p.stuck }
+// held tells whether nothing may be applied. A fork explains why the state differs, and its backup
+// needs the whole committed log.
+func (p *parking) held() bool { return (p.differs && !p.forked()) || p.stuck }
 
 // parked tells whether nothing may be served.
 func (p *parking) parked() bool { return p.held() || p.forked() || p.until != 0 }

@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	// minWait is the least time that a wait lasts if staleness ends it. It keeps clients from polling
+	// MinWait is the least time that a wait lasts if staleness ends it. It keeps clients from polling
 	// in a tight loop.
-	minWait = time.Second
+	MinWait = time.Second
 	// staleWakeSpread is the time over which a stale member ends its waits.
 	staleWakeSpread = time.Second
 )
@@ -119,9 +119,9 @@ func (w *Wait) staleTimeout(phase staleness.Phase) <-chan time.Time {
 	return time.After(w.untilMinimum() + rand.N(staleWakeSpread))
 }
 
-// untilMinimum returns the time left until the wait has lasted minWait, or Longest if that is less.
+// untilMinimum returns the time left until the wait has lasted MinWait, or Longest if that is less.
 func (w *Wait) untilMinimum() time.Duration {
-	return max(min(minWait, w.options.Longest)-time.Since(w.startedAt), 0)
+	return max(min(MinWait, w.options.Longest)-time.Since(w.startedAt), 0)
 }
 
 // SleepMinimum returns when the wait has lasted a second. Call it before relaying a peer's "unchanged",

@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node/forward"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
@@ -147,6 +148,10 @@ func (e *hedge) forwardDenied(ctx context.Context, denial error) error {
 	response, err := e.handler.Forwarder.Forward(ctx, e.forwardRequest())
 	if err != nil {
 		return denial
+	}
+	if response.Status == http.StatusNotModified {
+		// The read may be a long poll, whose client would otherwise poll in a tight loop.
+		bounded.Sleep(ctx, gate.MinWait)
 	}
 	e.response = response
 	return gate.ErrForwarded

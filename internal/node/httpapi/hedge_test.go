@@ -162,6 +162,8 @@ func TestForwardAppliesPeerRules(t *testing.T) {
 		if got := p.peer.handler.Decisions(); got.Allowed != 1 || got.Refused != 2 {
 			t.Errorf("the peer's decisions = %+v, want 1 allowed and 2 refused", got)
 		}
+		// The member tries to catch up for a second, and then delays the 304 for another.
+		p.timed(t, as(appToken, getOf("/v1/kv/pay/a?wait=1m", `If-None-Match: "1"`)), 2*time.Second).want(t, 304, "")
 	})
 }
 

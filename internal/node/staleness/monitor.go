@@ -24,6 +24,8 @@ const (
 	probeInterval = 500 * time.Millisecond
 	// quorumLostProbeInterval replaces probeInterval in the phase QuorumLost, which may last for days.
 	quorumLostProbeInterval = 2 * time.Second
+	// causeLogInterval is the least time before a log line that reports only another cause.
+	causeLogInterval = 10 * time.Second
 )
 
 // Member is the node that a Monitor observes. Its methods are called concurrently.
@@ -60,6 +62,9 @@ type Monitor struct {
 	peers  peerTable
 	// probeRequests holds a token if a round of probes is wanted. A healthy member probes nobody.
 	probeRequests chan struct{}
+	// loggedCause and loggedAt describe the last log line. Only runDecisions uses them.
+	loggedCause string
+	loggedAt    time.Time
 }
 
 // NewMonitor returns a Monitor that reports a current member until Run decides otherwise.
@@ -193,14 +198,19 @@ func (m *Monitor) publish(ctx context.Context, s state, o observation) {
 }
 
 func (m *Monitor) logChange(before, after state) {
-	if before.phase == after.phase && before.unready == after.unready {
+	cause := m.Status().Cause
+	stateChanged := before.phase != after.phase || before.unready != after.unready
+	causeChanged := cause != m.loggedCause && time.Since(m.loggedAt) >= causeLogInterval
+	if !stateChanged && !causeChanged {
 		return
 	}
+	m.loggedCause = cause
+	m.loggedAt = time.Now()
 	switch {
 	case after.phase == Stale:
-		m.logger.Warn("this member is stale", "cause", m.Status().Cause, "ready", !after.unready)
+		m.logger.Warn("this member is stale", "cause", cause, "ready", !after.unready)
 	case after.phase == QuorumLost:
-		m.logger.Warn("no peer is current; assuming a lost quorum", "cause", m.Status().Cause)
+		m.logger.Warn("no peer is current; assuming a lost quorum", "cause", cause)
 	case after.unready:
 		m.logger.Info("this member is current again", "readyAfter", after.readyDelay)
 	default:

@@ -281,6 +281,19 @@ func (c *Client) ask(ctx context.Context, endpoint string, call call, receiving 
 	return &reply{response.StatusCode, response.Header, body, endpoint}, nil
 }
 
+// setHeaders adds the call's headers and the token, if any, to a request.
+func (c call) setHeaders(request *http.Request, token string) {
+	for name, values := range c.header {
+		request.Header[name] = values
+	}
+	if c.staleIfError > 0 {
+		request.Header.Set("Cache-Control", fmt.Sprintf("stale-if-error=%d", c.staleIfError/time.Second))
+	}
+	if token != "" {
+		request.Header.Set("Authorization", "Bearer "+token)
+	}
+}
+
 // send makes one HTTP request. open calls it again after a new token.
 func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
 	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
@@ -298,15 +311,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 		failure.Err = err
 		return nil, failure
 	}
-	for name, values := range call.header {
-		request.Header[name] = values
-	}
-	if call.staleIfError > 0 {
-		request.Header.Set("Cache-Control", fmt.Sprintf("stale-if-error=%d", call.staleIfError/time.Second))
-	}
-	if token != "" {
-		request.Header.Set("Authorization", "Bearer "+token)
-	}
+	call.setHeaders(request, token)
 	response, err := c.http.Do(request)
 	if err != nil {
 		if trace.wanted.Load() == 0 || trace.got.Load() > 0 { // without a connection, nobody got the request

@@ -55,11 +55,13 @@ func TestIdleHashFindsWrongReplay(t *testing.T) {
 	}
 }
 
+// flipBit corrupts a running node's memory. Like faulty RAM, it takes no lock.
+//
+//go:norace
+func flipBit(value []byte) { value[0] ^= 1 }
+
 func TestChecksumFindsFlippedBitInIdleStore(t *testing.T) {
 	tier.Long(t)
-	if tier.HasRaceDetector() {
-		t.Skip("flipping a bit of a running node's memory is a data race")
-	}
 	c := newTrio(t)
 	var states [3]atomic.Pointer[config.State]
 	c.alter = func(i int, o *Options) {
@@ -75,7 +77,7 @@ func TestChecksumFindsFlippedBitInIdleStore(t *testing.T) {
 	for _, bad := range []int{follower, follower, leader} {
 		c.awaitRepair(bad)
 		before := c.status(bad)
-		states[bad].Load().View().Get("test", "key").Value[0] ^= 1
+		flipBit(states[bad].Load().View().Get("test", "key").Value)
 		c.awaitRepair(bad)
 		after := c.status(bad)
 		if after.Term == before.Term && after.LastIndex != before.LastIndex {

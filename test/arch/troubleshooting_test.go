@@ -181,13 +181,14 @@ func stringConstants(t *testing.T, group *ast.GenDecl) map[string]string {
 // which internal/node compares with the metrics that a node serves.
 func TestTroubleshootingNamesOnlyListedMetrics(t *testing.T) {
 	metric := regexp.MustCompile(`conclave_[a-z_]+`)
+	histogramSuffix := regexp.MustCompile(`_(bucket|count)$`)
 	listed := metric.FindAllString(readPage(t, "docs/reference/metrics.md"), -1)
 	named := metric.FindAllString(readPage(t, troubleshootingPage), -1)
 	if len(named) < 15 {
 		t.Fatalf("%s names only %d metrics", troubleshootingPage, len(named))
 	}
 	for _, name := range named {
-		if !slices.Contains(listed, strings.TrimSuffix(name, "_bucket")) {
+		if !slices.Contains(listed, histogramSuffix.ReplaceAllString(name, "")) {
 			t.Errorf("%s names %s, which docs/reference/metrics.md doesn't list", troubleshootingPage, name)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 )
@@ -120,16 +121,24 @@ func TestAFollowerResumesFromAReleasedState(t *testing.T) {
 		}
 	}
 	eachFixture(t, "followers", func(t *testing.T, dir string) {
-		n := startNode(t, t.TempDir())
+		// The state identifies its store, so the fixture includes the data directory.
+		n := startNode(t, filepath.Join(dir, "data"))
 		put(n, "old", "delivered")
 		state := filepath.Join(dir, "state")
 		f := startFollower(t, n, state)
 		awaitFile(t, state)
 		f.stop()
+		n.stop(syscall.SIGTERM)
 	}, func(t *testing.T, dir string) {
 		state := readFile(t, dir, "state")
-		n := startNode(t, t.TempDir())
-		put(n, "old", "delivered", "missed", "new")
+		data := filepath.Join(dir, "data")
+		_, err := os.Stat(data)
+		hasStore := err == nil
+		n := startNode(t, data)
+		if !hasStore { // The state of 0.4.0 names only the cluster's ID.
+			put(n, "old", "delivered")
+		}
+		put(n, "missed", "new")
 		f := startFollower(t, n, filepath.Join(dir, "state"))
 		f.expectNext(`"missed"`)
 		f.expectNext(`"new"`)

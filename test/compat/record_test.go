@@ -23,7 +23,8 @@ type subject struct {
 var recorded subject
 
 func init() {
-	flag.Func("record", "first record the fixtures of a release, such as 0.4.0, or of the work tree's level, such as level7", recorded.set)
+	const usage = "first record the fixtures of a release, such as 0.5.0, or of the work tree's level, such as level8"
+	flag.Func("record", usage, recorded.set)
 }
 
 func (s *subject) set(name string) error {

@@ -162,7 +162,7 @@ func startGoCache(ctx context.Context) (*reader, error) {
 // startAgent returns a reader of an agent's file. It counts as warned while the agent's metric isn't 0.
 func (s conclave) startAgent(ctx context.Context) (*reader, error) {
 	file := filepath.Join(s.lab.dataDir, "agent.json")
-	_, err := s.lab.start("agent", s.cli(), "agent", storeNamespace,
+	_, err := s.lab.start("agent", s.cli(), "agent", storeNamespace, "--wait", setupTimeout.String(),
 		"--prefix", referencePrefix, "--to", file, "--status", agentAddress, "--endpoint", serviceURL)
 	if err != nil {
 		return nil, err

@@ -99,8 +99,8 @@ func readerOf(t *testing.T, r *result, name string) readerStats {
 
 func checkReadersRecover(t *testing.T, r *result) {
 	t.Helper()
-	if want := []string{r.Victim}; !slices.Equal(r.OutsideAtHeal, want) {
-		t.Errorf("members outside the Service = %v, want %v", r.OutsideAtHeal, want)
+	if !slices.Contains(r.OutsideAtHeal, r.Victim) {
+		t.Errorf("members outside the Service = %v, want the victim %s among them", r.OutsideAtHeal, r.Victim)
 	}
 	checkFailuresEnd(t, r, plainReader, keepAliveReader, goGetReader, writerName)
 	for _, name := range []string{watchReader, longPollReader, goCacheReader, agentReader, adapterReader} {

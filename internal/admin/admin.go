@@ -42,7 +42,7 @@ type Status struct {
 	Stalled      bool   `json:"stalled,omitempty"`
 	// Parked tells, while the node is parked, why: it stores the log and votes, and
 	// neither serves nor leads. DisagreementIndex is the last index at which members'
-	// states were seen to differ, 0 once those of all voters are equal at a later one.
+	// states were seen to differ, 0 once those of all voters are equal again.
 	Parked            string `json:"parked,omitempty"`
 	DisagreementIndex uint64 `json:"disagreementIndex,omitempty"`
 	// LogsSetAside names the directories, in the node's data directory, of logs of
@@ -82,10 +82,9 @@ type Status struct {
 	// Managed is set on a cluster that an operator runs: it alone may change the
 	// membership.
 	Managed bool `json:"managed,omitempty"`
-	// StateHashes are the hashes of the node's state at the indexes divisible by
-	// 1,024 that it applied last, since its start or since a snapshot replaced its
-	// state, and at the last index applied, oldest first. Members that differ at an
-	// equal index and version hold different states.
+	// StateHashes are the latest hashes that the node has compared with its peers, and the hash at
+	// the last applied index, oldest first. Members that differ at an equal index and version hold
+	// different states.
 	StateHashes []StateHash `json:"stateHashes,omitempty"`
 	// Capacity, Store and Access are nil in the status of a release that lacks them.
 	Capacity *Capacity `json:"capacity,omitempty"`

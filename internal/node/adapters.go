@@ -64,10 +64,7 @@ func (m machine) Apply(entries []raft.Entry) []any {
 func (m machine) applyRun(results []any, entries []raft.Entry) []any {
 	for i := range entries {
 		results = append(results, m.state.Apply(uint64(entries[i].Index), stamp(&entries[i]), origin(&entries[i]), m.commandOf(&entries[i])))
-		if entries[i].Index%hashInterval == 0 {
-			m.state.Publish()
-			m.hashes.add(m.state.View())
-		}
+		m.hashes.afterEntry(m.state, &entries[i])
 		if entries[i].Membership != nil {
 			m.joined(entries[i].Membership)
 		}

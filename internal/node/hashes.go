@@ -39,6 +39,9 @@ type hashes struct {
 	checksumPeriod time.Duration
 	// checksumDue receives a token when checksumOf is set.
 	checksumDue chan struct{}
+	// lastEntryMillis is the time of the last applied entry, or 0 after a restore. Only the
+	// goroutine that applies entries uses it.
+	lastEntryMillis uint64
 
 	mu sync.Mutex
 	// last holds the latest chained hashes, oldest first.
@@ -59,6 +62,29 @@ func (h *hashes) init(o *Options) {
 
 // isComparable reports whether other members must have the same state at the view's index.
 func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 0 }
+
+// afterEntry records a hash or requests a checksum, if one is due at the entry that was just applied.
+func (h *hashes) afterEntry(state *config.State, e *raft.Entry) {
+	previousMillis := h.lastEntryMillis
+	if previousMillis == 0 {
+		// An estimate: the two fields come from different clocks.
+		previousMillis = e.TimeMillis - min(e.ElapsedMillis, e.TimeMillis)
+	}
+	h.lastEntryMillis = e.TimeMillis
+	if e.Index%hashInterval == 0 || !samePeriod(previousMillis, e.TimeMillis, h.hashPeriod) {
+		state.Publish()
+		h.add(state.View())
+	}
+	if !samePeriod(previousMillis, e.TimeMillis, h.checksumPeriod) {
+		h.requestChecksum(state)
+	}
+}
+
+// samePeriod reports whether two Unix times fall into the same period.
+func samePeriod(aMillis, bMillis uint64, period time.Duration) bool {
+	periodMillis := uint64(period.Milliseconds())
+	return aMillis/periodMillis == bMillis/periodMillis
+}
 
 // add records the hash of a view, once for each index.
 func (h *hashes) add(v *config.View) {
@@ -93,6 +119,7 @@ func (h *hashes) news() []raft.StateHash {
 
 // forget drops the hashes of a state that a snapshot replaces, and cancels its checksum.
 func (h *hashes) forget() {
+	h.lastEntryMillis = 0
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last = nil

@@ -1,9 +1,12 @@
 package node
 
 import (
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
 func TestAHashThatSeveralVersionsMadeIsToldToNobody(t *testing.T) {
@@ -15,5 +18,29 @@ func TestAHashThatSeveralVersionsMadeIsToldToNobody(t *testing.T) {
 	h.add(&config.View{Index: hashInterval, Hash: config.Hash{1}, HashVersion: config.HashVersion})
 	if fresh, all := h.news(), h.all(config.NewState().View()); len(fresh) != 1 || fresh[0].Version != config.HashVersion || len(all) != 1 {
 		t.Errorf("of one version, members hear %v and people %v", fresh, all)
+	}
+}
+
+func TestHashesPickFirstEntryOfPeriod(t *testing.T) {
+	var h hashes
+	h.init(&Options{})
+	state := config.NewState()
+	// One write every 4 s is never idle, and takes over an hour to reach hashInterval.
+	at := time.Date(2030, 1, 1, 11, 59, 45, 0, time.UTC)
+	for index := raft.Index(1); index <= 9; index++ {
+		e := &raft.Entry{Index: index, TimeMillis: uint64(at.UnixMilli()), ElapsedMillis: 4000}
+		state.Apply(uint64(index), stamp(e), config.Origin{}, nil)
+		h.afterEntry(state, e)
+		at = at.Add(4 * time.Second)
+	}
+	var got []raft.Index
+	for _, hash := range h.news() {
+		got = append(got, hash.Index)
+	}
+	if want := []raft.Index{3, 5, 8}; !slices.Equal(got, want) {
+		t.Errorf("hashed indexes: got %v, want %v", got, want)
+	}
+	if frozen := h.pendingChecksum(); frozen == nil || frozen.Index() != 5 {
+		t.Errorf("pendingChecksum: got %+v, want the state at index 5, the first after noon", frozen)
 	}
 }

@@ -153,4 +153,9 @@ func (o operations) Ready() (ready bool, reason string) {
 func (o operations) LeaderKnown() bool { return o.store.LeaderKnown() }
 
 // Probe implements opsapi.Node.
-func (o operations) Probe(ctx context.Context) error { return o.replicator.ReadBarrier(ctx) }
+func (o operations) Probe(ctx context.Context) error {
+	if err := o.replicator.ReadBarrier(ctx); err != nil {
+		return err
+	}
+	return o.awaitWritePath(ctx)
+}

@@ -214,16 +214,6 @@ func (r *Raft) hashesOf(id MemberID) hashes {
 	return nil
 }
 
-// hashAt returns a member's hash of the lowest version at an index.
-func (r *Raft) hashAt(id MemberID, i Index) (StateHash, bool) {
-	for _, s := range r.hashesOf(id) {
-		if s.Index == i {
-			return s, true
-		}
-	}
-	return StateHash{}, false
-}
-
 // reportedHash returns a member's hash of one version at an index.
 func (r *Raft) reportedHash(id MemberID, key hashKey) (StateHash, bool) {
 	known := r.hashesOf(id)

@@ -243,7 +243,7 @@ func (r *Raft) healable(p *progress) bool {
 	if p.wants == 0 || r.park.parked() || r.log.applied < max(p.wants, p.proof.Index) {
 		return false
 	}
-	own, known := r.hashAt(r.id, p.proof.Index)
+	own, known := r.reportedHash(r.id, p.proof.key())
 	return !known || !own.contradicts(p.proof)
 }
 

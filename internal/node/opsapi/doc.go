@@ -2,7 +2,7 @@
 //
 //	/livez             the process and its Raft loop run; needs no quorum
 //	/readyz            the node can serve clients
-//	/quorumz           a leader is known and a linearizable read succeeds
+//	/quorumz           a linearizable read succeeds, and the connections for writes are open
 //	/metrics           Prometheus
 //	/admin/v1/         the admin API; needs a bearer token or a client certificate
 //	/debug/pprof/      profiles, only for requests from this machine

@@ -1,0 +1,59 @@
+package node
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/pkg/raft"
+)
+
+// writePathPollInterval is how often a probe checks whether a missing connection has opened.
+const writePathPollInterval = 50 * time.Millisecond
+
+// awaitWritePath waits until the connections that a write needs are open. A read barrier doesn't
+// prove that, because it uses only control connections.
+func (n *node) awaitWritePath(ctx context.Context) error {
+	running, err := n.replicator.member()
+	if err != nil {
+		return err
+	}
+	for {
+		connected := map[raft.MemberID]bool{n.self.ID: true}
+		for _, peer := range n.network.Transport.Stats().Peers {
+			connected[peer.Member] = peer.Connected
+		}
+		at := running.Membership()
+		missing := missingForWrites(n.self.ID, running.Leader(), &at.Membership, connected)
+		if len(missing) == 0 {
+			return nil
+		}
+		if !bounded.Sleep(ctx, writePathPollInterval) {
+			return fmt.Errorf("reads work, but writes lack a connection to %s; check the peer certificates, DNS and the peer port",
+				strings.Join(missing, ", "))
+		}
+	}
+}
+
+// missingForWrites names the disconnected members that block this member's writes. A follower
+// needs its leader, and a leader needs a majority of the voters.
+func missingForWrites(self, leader raft.MemberID, m *raft.Membership, connected map[raft.MemberID]bool) []string {
+	groups := [][]raft.MemberID{{leader}}
+	if self == leader {
+		groups = [][]raft.MemberID{m.Voters, m.Outgoing}
+	}
+	for _, group := range groups {
+		var missing []string
+		for _, id := range group {
+			if member, known := m.Member(id); known && !connected[id] {
+				missing = append(missing, member.Name)
+			}
+		}
+		if 2*len(missing) >= len(group) {
+			return missing
+		}
+	}
+	return nil
+}

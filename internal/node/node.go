@@ -94,7 +94,7 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: n.identity.Name, Address: n.options.ownAddress()}
 	n.log, err = openWithKeys(n.options.DataDir, badgerlog.Options{
-		Logger: n.options.Logger, ClusterID: n.identity.ClusterID,
+		Logger: n.options.Logger, ClusterID: n.identity.ClusterID, StartTime: time.Now(),
 		OnFailure: n.logFailed, OnSave: n.metrics.saved, LowMemory: true, Keys: n.encryption.keys,
 	})
 	if err != nil {

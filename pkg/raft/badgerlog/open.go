@@ -67,7 +67,7 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	l.afterReads = time.AfterFunc(math.MaxInt64, l.tendSoon)
 	l.headroom.Store(math.MaxInt64)
 	l.keys.Store(new(keyring(slices.Clone(options.Keys))))
-	if l.boot, err = countStart(dir); err == nil {
+	if l.boot, err = countStart(dir, options.StartTime); err == nil {
 		err = l.removeRecovery()
 	}
 	if err == nil {

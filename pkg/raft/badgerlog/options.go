@@ -45,6 +45,9 @@ type Options struct {
 	freeBytes func(dir string) (int64, error)
 	// watermarkTicks, in tests, tell when the watermark is to be synced.
 	watermarkTicks <-chan time.Time
+	// StartTime, if set, raises the boot number to a floor that grows with time. A directory that is
+	// restored from an old copy then still gets a greater number than at any start since the copy.
+	StartTime time.Time
 }
 
 // SaveReport describes the cost of one Save.

@@ -6,6 +6,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
@@ -80,4 +81,25 @@ func appendTo(path, text string) error {
 		return err
 	}
 	return os.WriteFile(path, append(data, text...), 0o600)
+}
+
+func TestBootGrowsAfterRestore(t *testing.T) {
+	bootAt := func(dir string, year int) uint64 {
+		l, err := badgerlog.Open(dir, badgerlog.Options{Logger: quiet(), StartTime: time.Date(year, 1, 1, 0, 0, 0, 0, time.UTC)})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		return l.Boot()
+	}
+	original, oldCopy := formatted(t), formatted(t)
+	// The clock goes back, the copy is restored, and the clock is far ahead once.
+	boots := []uint64{
+		bootAt(original, 2030), bootAt(original, 1970), bootAt(oldCopy, 2031), bootAt(oldCopy, 9999), bootAt(oldCopy, 2031),
+	}
+	for i := 1; i < len(boots); i++ {
+		if boots[i]>>32 <= boots[i-1]>>32 {
+			t.Errorf("boot numbers = %x, want a growing upper half", boots)
+		}
+	}
 }

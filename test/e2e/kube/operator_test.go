@@ -56,7 +56,8 @@ func (s *story) operatorPasses(ctx context.Context, pod string) (float64, error)
 	var sum float64
 	for lines := bufio.NewScanner(bytes.NewReader(metrics)); lines.Scan(); {
 		line := lines.Text()
-		if !strings.HasPrefix(line, "controller_runtime_reconcile_total{") || strings.Contains(line, `result="error"`) {
+		ofClusters := strings.HasPrefix(line, `controller_runtime_reconcile_total{controller="raftcluster"`)
+		if !ofClusters || strings.Contains(line, `result="error"`) {
 			continue
 		}
 		value, err := strconv.ParseFloat(line[strings.LastIndex(line, " ")+1:], 64)

@@ -155,6 +155,17 @@ func (p *site) request(member int, token, line, body string) string {
 
 // send is request for the member at an address.
 func send(ctx context.Context, address, ca, token, line, body string) (string, error) {
+	reply, err := roundTrip(ctx, address, ca, token, line, body)
+	if err != nil {
+		return "", err
+	}
+	defer func() { _ = reply.Body.Close() }()
+	answer, err := io.ReadAll(reply.Body)
+	return fmt.Sprintf("%d %s", reply.StatusCode, answer), err
+}
+
+// roundTrip sends "METHOD PATH" to the member at an address, on a new TLS connection.
+func roundTrip(ctx context.Context, address, ca, token, line, body string) (*http.Response, error) {
 	method, path, _ := strings.Cut(line, " ")
 	port := "8443"
 	if strings.HasPrefix(path, "/admin/") {
@@ -162,7 +173,7 @@ func send(ctx context.Context, address, ca, token, line, body string) (string, e
 	}
 	request, err := http.NewRequestWithContext(ctx, method, "https://"+net.JoinHostPort(address, port)+path, strings.NewReader(body))
 	if err != nil {
-		return "", err
+		return nil, err
 	}
 	if token != "" {
 		request.Header.Set("Authorization", "Bearer "+token)
@@ -172,13 +183,7 @@ func send(ctx context.Context, address, ca, token, line, body string) (string, e
 	}
 	trust := &tls.Config{RootCAs: x509.NewCertPool(), ServerName: sampleCluster}
 	trust.RootCAs.AppendCertsFromPEM([]byte(ca))
-	reply, err := (&http.Transport{DisableKeepAlives: true, TLSClientConfig: trust}).RoundTrip(request)
-	if err != nil {
-		return "", err
-	}
-	defer func() { _ = reply.Body.Close() }()
-	answer, err := io.ReadAll(reply.Body)
-	return fmt.Sprintf("%d %s", reply.StatusCode, answer), err
+	return (&http.Transport{DisableKeepAlives: true, TLSClientConfig: trust}).RoundTrip(request)
 }
 
 // expect checks the start of a reply's status and parts of its body. It retries

@@ -64,6 +64,7 @@ var rows = slices.Concat(
 	},
 	pluginRows,
 	failureRows,
+	partitionRows,
 	recoveryRows,
 	rolloutRows,
 	[]row{

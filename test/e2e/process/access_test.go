@@ -28,8 +28,13 @@ type apiCall struct {
 }
 
 func (c *cluster) open(ctx context.Context, n *node, call apiCall) (*http.Response, error) {
+	return openAt(ctx, c.http, "http://"+n.http, call)
+}
+
+// openAt sends a request to a base URL. The caller closes the body.
+func openAt(ctx context.Context, client *http.Client, base string, call apiCall) (*http.Response, error) {
 	method, path, _ := strings.Cut(call.line, " ")
-	r, err := http.NewRequestWithContext(ctx, method, "http://"+n.http+path, strings.NewReader(call.body))
+	r, err := http.NewRequestWithContext(ctx, method, base+path, strings.NewReader(call.body))
 	if err != nil {
 		return nil, err
 	}
@@ -42,13 +47,18 @@ func (c *cluster) open(ctx context.Context, n *node, call apiCall) (*http.Respon
 	for name, value := range call.header {
 		r.Header.Set(name, value)
 	}
-	return c.http.Do(r)
+	return client.Do(r)
 }
 
 func (c *cluster) call(n *node, call apiCall) answer {
-	ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
+	return send(c.http, "http://"+n.http, requestTimeout, call)
+}
+
+// send sends a request to a base URL, and reads the whole response.
+func send(client *http.Client, base string, timeout time.Duration, call apiCall) answer {
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	reply, err := c.open(ctx, n, call)
+	reply, err := openAt(ctx, client, base, call)
 	if err != nil {
 		return answer{err: err}
 	}

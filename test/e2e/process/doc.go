@@ -7,7 +7,7 @@
 //	disk full    on a follower, on the leader, or on all
 //	disk stalled frozen file systems
 //	paused       for longer than an election takes; clocks an hour off
-//	cut off      by a network partition
+//	cut off      by a full or partial network partition; without a quorum
 //	changed      from one member to five and back
 //	upgraded     from each release and back
 //

@@ -40,6 +40,7 @@ type answer struct {
 	status int
 	err    error
 	value  string
+	header http.Header
 	// etag is the revision in the ETag, revision that in Conclave-Revision.
 	etag, revision uint64
 	leader         string
@@ -104,7 +105,7 @@ func (c *cluster) do(n *node, r request) answer {
 
 // readAnswer understands an answer that was received as a whole.
 func readAnswer(reply *http.Response, body []byte) answer {
-	a := answer{status: reply.StatusCode, leader: reply.Header.Get("Conclave-Leader")}
+	a := answer{status: reply.StatusCode, header: reply.Header, leader: reply.Header.Get("Conclave-Leader")}
 	a.revision, a.err = strconv.ParseUint(reply.Header.Get("Conclave-Revision"), 10, 64)
 	a.age = -1
 	if told := reply.Header.Get("Conclave-Staleness-Ms"); told != "" && told != "unknown" {

@@ -86,13 +86,20 @@ func (net *network) run(name string, args ...string) {
 	run(net.t, name, args...)
 }
 
-// startClusterIn starts one node on each host of the network.
-func startClusterIn(t *testing.T, net *network, flags ...string) *cluster {
+// newClusterIn lays out one node on each host of the network, and starts none.
+func newClusterIn(t *testing.T, net *network, flags ...string) *cluster {
 	t.Helper()
 	c := layOut(t, net.hosts, flags...)
 	for i, n := range c.nodes {
 		n.wrap = []string{"nsenter", "--net=/run/netns/" + hostName(i), "--"}
 	}
+	return c
+}
+
+// startClusterIn starts one node on each host of the network.
+func startClusterIn(t *testing.T, net *network, flags ...string) *cluster {
+	t.Helper()
+	c := newClusterIn(t, net, flags...)
 	c.start()
 	c.awaitReady()
 	return c

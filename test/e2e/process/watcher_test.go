@@ -208,6 +208,9 @@ type sentEvent struct {
 	Event    string
 	Revision uint64
 	Changes  []watchChange
+	// Reason and ReconnectAfterMs belong to bye.
+	Reason           string
+	ReconnectAfterMs int64
 }
 
 // readWatchEvent reads an event that has come as a whole: a line, or a block of

@@ -175,7 +175,7 @@ func (c *cluster) electionState() string {
 func (c *cluster) stepIdleClock(n *node, step time.Duration) {
 	c.t.Helper()
 	began := time.Now()
-	if a := c.do(n, request{method: http.MethodGet, key: "probe", timeout: patience}); a.value != "value" {
+	if a := c.retried(n, request{method: http.MethodGet, key: "probe"}); a.value != "value" {
 		c.t.Fatalf("a linear read at node %s: %v", n.name, a)
 	}
 	n.stepClock(step)

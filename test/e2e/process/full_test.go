@@ -243,24 +243,15 @@ func (f *filling) refused(n *node, o history.Operation) bool {
 	}
 }
 
-// read expects local reads to be served everywhere, and linear ones by the leader
-// and whoever else has all that is committed, which is a majority. Whoever was full
-// before it got the last of it can't serve them, and says so.
+// read expects every member to serve local and linearizable reads. A majority has all
+// committed entries. A member whose disk filled up before it got them forwards the read.
 func (f *filling) read() {
 	f.t.Helper()
-	served := 0
 	for _, n := range f.cluster.nodes {
-		a := f.cluster.do(n, request{method: http.MethodGet, key: "kept", timeout: patience})
-		switch {
-		case a.value == "value":
-			served++
-		case a.problem == nil || a.problem.Code != "not_caught_up":
-			f.t.Errorf("a linear read at node %s, whose disk is full: %v", n.name, a)
+		if got := f.cluster.read(n, "kept"); got.value != "value" {
+			f.t.Errorf("a read at node %s, whose disk is full: got %v, want the value; %s", n.name, got, f.standing())
 		}
 		f.lives(n)
-	}
-	if 2*served <= len(f.cluster.nodes) {
-		f.t.Errorf("linear reads were served by %d members of %d, whose disks are full; %s", served, len(f.cluster.nodes), f.standing())
 	}
 }
 
@@ -292,10 +283,5 @@ func (f *filling) lives(n *node) {
 // caughtUp waits until a member has what was written without it.
 func (f *filling) caughtUp(n *node) {
 	f.t.Helper()
-	await(f.t, "node "+n.name+" has caught up", func() error {
-		if a := f.cluster.do(n, request{method: http.MethodGet, key: "kept"}); a.value != "value" {
-			return errors.New(a.String())
-		}
-		return nil
-	})
+	f.cluster.awaitOwnRead(n, "kept", "value")
 }

@@ -55,10 +55,14 @@ func (c *cluster) rewriteWithoutRetry(count int) string {
 }
 
 // retried sends a request again after overload, a timeout or a closed connection.
+// It also repeats a forwarded read, which says nothing about the member's own data.
 func (c *cluster) retried(n *node, r request) (a answer) {
 	r.timeout = patience
 	for deadline := time.Now().Add(2 * patience); time.Now().Before(deadline); time.Sleep(time.Second) {
 		a = c.do(n, r)
+		if a.servedBy() != "" {
+			a = answer{err: fmt.Errorf("node %s forwarded the read to %s", n.name, a.servedBy())}
+		}
 		if a.undelivered || a.status != 0 && a.status != 503 && a.status != 504 && (a.problem == nil || a.problem.Code != "overloaded") {
 			break
 		}
@@ -150,9 +154,17 @@ func (f *dataset) check(n *node) {
 	if err != nil {
 		f.t.Fatal(err)
 	}
+	// A session read is never forwarded, so it lists the member's own keys.
+	newest := f.retried(n, request{method: http.MethodGet, key: "fill/0"})
+	if newest.status != http.StatusOK && newest.status != http.StatusNotFound {
+		f.t.Fatalf("a read at node %s: got %v, want 200 or 404", n.name, newest)
+	}
+	options := client.ListOptions{Prefix: "fill/", Values: true}
+	options.Consistency = client.Session
+	options.MinRevision = newest.revision
 	found := map[string]string{}
 	await(f.t, "list node "+n.name, func() error {
-		for entry, err := range reader.Entries(context.Background(), namespace, client.ListOptions{Prefix: "fill/", Values: true}) {
+		for entry, err := range reader.Entries(context.Background(), namespace, options) {
 			if err != nil {
 				return err
 			}

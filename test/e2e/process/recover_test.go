@@ -155,7 +155,7 @@ func growAgain(t *testing.T, c *cluster, survivor *node, id string) {
 	c.awaitReady()
 	c.awaitAgreement()
 	for _, n := range all {
-		if a := c.do(n, request{method: http.MethodGet, key: "kept"}); a.value != "by three again" {
+		if a := c.retried(n, request{method: http.MethodGet, key: "kept"}); a.value != "by three again" {
 			t.Errorf("node %s has %v", n.name, a)
 		}
 	}

@@ -149,7 +149,7 @@ func TestMemberOfAnotherClusterIsRefused(t *testing.T) {
 	stranger.kill()
 	own.start()
 	own.awaitReady()
-	if a := c.do(own, request{method: http.MethodGet, key: "kept"}); a.value != "value 4" {
+	if a := c.retried(own, request{method: http.MethodGet, key: "kept"}); a.value != "value 4" {
 		t.Errorf("the right member came back with %v", a)
 	}
 }

@@ -15,6 +15,11 @@ func TestContactsFollowStoppedLeader(t *testing.T) {
 	tier.Long(t)
 	c := newTrio(t)
 	c.formed()
+	defer func() {
+		for i := range 3 {
+			c.stop(i)
+		}
+	}()
 	stopped := c.leader()
 	name := c.status(stopped).Name
 	awaitContact := func(want admin.Contact) {

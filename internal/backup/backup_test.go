@@ -121,3 +121,10 @@ func FuzzUnpack(f *testing.F) {
 		}
 	})
 }
+
+func TestForkFileIsNotCalledDamaged(t *testing.T) {
+	_, err := load(strings.NewReader(snapshotMagic + "and the rest"))
+	if err == nil || errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "node fork-backup") {
+		t.Errorf("load = %v, want the advice to run node fork-backup", err)
+	}
+}

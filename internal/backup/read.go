@@ -42,11 +42,17 @@ type Reader struct {
 	err  error
 }
 
+// snapshotMagic starts the snapshots and fork files in a member's data directory.
+const snapshotMagic = "CNCLSNAP"
+
 // NewReader reads the header of an uncompressed backup.
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{from: from, sum: sha256.New(), head: make([]byte, preludeBytes)}
 	if err := r.fill(r.head); err != nil {
 		return nil, err
+	}
+	if bytes.HasPrefix(r.head, []byte(snapshotMagic)) {
+		return nil, errors.New("this is a member's own file, not a backup; export a .fork file with: node fork-backup FILE")
 	}
 	if !bytes.HasPrefix(r.head, []byte(magic)) {
 		return nil, Damaged("it is not a Conclave backup, which starts with %s", magic)

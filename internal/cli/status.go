@@ -60,7 +60,8 @@ func warnOfLostVoters(env *command.Env, members []client.Member) {
 	}
 	switch spare := voters - lost - (voters/2 + 1); {
 	case lost > 0 && spare < 0:
-		env.Warnf("%d of %d voters are unreachable, so this node sees no quorum; start or reconnect them", lost, voters)
+		env.Warnf("%d of %d voters are unreachable, so this node sees no quorum; start or reconnect them. "+
+			"If only this node is cut off, ask another with --endpoint", lost, voters)
 	case lost > 0 && spare == 0:
 		env.Warnf("%d of %d voters are unreachable, and one more failure loses the quorum; start or reconnect them", lost, voters)
 	}

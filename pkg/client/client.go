@@ -337,7 +337,8 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if err == nil {
 		failure.read(response.Header, body)
 	}
-	if call.staleIfError > 0 && failure.Err == nil && readConsistency(response.Header) == Local {
+	// Other errors always have the consistency local, whether or not stale-if-error applied.
+	if call.staleIfError > 0 && failure.Code == CodeNotFound && readConsistency(response.Header) == Local {
 		failure.Err = errLocalState
 	}
 	if call.rendersFiles && failure.lacksFiles() {

@@ -19,7 +19,7 @@ const (
 	staleAfter = 2 * time.Second
 )
 
-// errLocalState marks an error, such as a missing key, that a node found after stale-if-error applied.
+// errLocalState marks a key that a node found missing after stale-if-error applied.
 var errLocalState = errors.New("the member answered from its local state, which may be old")
 
 // readStaleness returns the staleness in a response's header: 0 if there is none, and Unproven

@@ -57,7 +57,8 @@ var remedies = map[client.Code]string{
 	client.CodeMemoryFull: "Reads and deletes still work. Lower {conclave} settings set --history-size and delete keys, " +
 		"or raise the members' memory limit.",
 
-	client.CodeNoLeader: "A majority of the voters must run; see {conclave} status. Reads with --consistency local need no leader.",
+	client.CodeNoLeader: "A majority of the voters must run; see {conclave} status. " +
+		"Reads with --consistency local need no leader, nor do get and render with --stale-if-error.",
 	client.CodeTooStale: "List other nodes in --endpoint; {conclave} status names stale members. For a bounded read, raise --max-staleness.",
 	client.CodeNotCaughtUp: "Check the members, and any --min-revision, with {conclave} status, or list other nodes in --endpoint. " +
 		"Reads with --consistency local need no quorum.",

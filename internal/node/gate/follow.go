@@ -56,8 +56,7 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 	if err == nil && o.Resumes && o.From > view.Revision {
 		// Either this member lags, or the cursor belongs to another store.
 		if c.gate.options.Staleness.Phase() == staleness.Stale {
-			return nil, nil, standing, problem.TooStale.Because(
-				"this member is stale, and lacks revision %d; resume at another member", o.From)
+			return nil, nil, standing, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)
 		}
 		view, standing, err = c.View(ctx, config.ReadOptions{})
 	}

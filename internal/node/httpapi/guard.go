@@ -15,8 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-var errStaleWrite = problem.TooStale.Because(
-	"this member is stale, and didn't propose the write; retry on a new connection, or at another member")
+var errStaleWrite = problem.TooStale.Because("this member is stale, and didn't propose the write")
 
 // guard serves a request as a call of the gate, under its row's needs.
 func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to target) error {

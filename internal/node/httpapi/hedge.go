@@ -3,6 +3,7 @@ package httpapi
 import (
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"time"
 
@@ -11,7 +12,6 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
-	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 const (
@@ -42,6 +42,8 @@ type hedge struct {
 	reported bool
 	// maxStaleness is the value of stale-if-error, or 0.
 	maxStaleness time.Duration
+	// noFallback is the reason why stale-if-error didn't apply when it was due.
+	noFallback error
 	// response is set when the read has ended with gate.ErrForwarded.
 	response *forward.Response
 }
@@ -66,6 +68,11 @@ func (h *Handler) serveHedged(row *route, w http.ResponseWriter, r *http.Request
 	}
 	if errors.Is(err, gate.ErrForwarded) {
 		return to.hedge.relay(w)
+	}
+	// After errParked, another goroutine owns the hedge.
+	failed := err != nil && !errors.Is(err, errParked)
+	if failed && to.hedge.noFallback != nil && isMemberFailure(err) {
+		return fmt.Errorf("%w; %w", err, to.hedge.noFallback)
 	}
 	return err
 }
@@ -103,7 +110,11 @@ func (e *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
 			e.response = response
 			return gate.ErrForwarded
 		case <-fallbackDue:
-			if e.acceptsLocal() {
+			if e.maxStaleness == 0 {
+				continue
+			}
+			e.noFallback = checkFallback(e.handler.gate.Standing().Staleness, e.maxStaleness)
+			if e.noFallback == nil {
 				return errUseLocal
 			}
 		}
@@ -115,12 +126,6 @@ func (e *hedge) forwardDelay() time.Duration {
 		return forwardAfter
 	}
 	return 0
-}
-
-// acceptsLocal reports whether the local state is recent enough for the request's stale-if-error.
-func (e *hedge) acceptsLocal() bool {
-	age := e.handler.gate.Standing().Staleness
-	return e.maxStaleness > 0 && age != config.NeverFresh && age <= e.maxStaleness
 }
 
 // startForward asks a peer in the background. It sends nothing on responses if that fails.

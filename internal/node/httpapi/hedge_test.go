@@ -191,7 +191,9 @@ func TestStaleIfErrorWithoutQuorum(t *testing.T) {
 		}
 		p.member.do(getOf("/v1/kv/pay/a?wait=1m", `If-None-Match: "1"`, header)).wantProblem(t, 504, "not_caught_up")
 		time.Sleep(time.Minute)
-		p.timed(t, getOf("/v1/kv/pay/a", header), 5*time.Second).wantProblem(t, 504, "not_caught_up")
+		tooOld := p.timed(t, getOf("/v1/kv/pay/a", header), 5*time.Second)
+		tooOld.wantProblem(t, 504, "not_caught_up")
+		tooOld.wantText(t, "stale-if-error allows 1m0s, but this member was last current 1m9")
 		p.member.do(getOf("/v1/kv/pay/a", "Cache-Control: stale-if-error=99999999999999999999")).want(t, 200, "1")
 		p.member.do(getOf("/v1/kv/pay/a", "Cache-Control: stale-if-error=1h")).wantProblem(t, 400, "malformed")
 	})

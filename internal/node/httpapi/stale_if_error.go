@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"net/url"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // readStaleIfError returns the staleness that a request's Cache-Control accepts (RFC 5861), or 0.
@@ -30,6 +32,18 @@ func readStaleIfError(header http.Header) (time.Duration, error) {
 		}
 	}
 	return 0, nil
+}
+
+// checkFallback returns an error unless a member's staleness is within the limit of stale-if-error.
+func checkFallback(staleness, limit time.Duration) error {
+	if staleness == config.NeverFresh {
+		return errors.New("stale-if-error doesn't apply, because this member has had no quorum since its start")
+	}
+	if staleness > limit {
+		return fmt.Errorf("stale-if-error allows %v, but this member was last current %v ago",
+			limit, staleness.Round(time.Millisecond))
+	}
+	return nil
 }
 
 // withLocalConsistency returns the target of the same read with consistency=local.

@@ -3,8 +3,10 @@ package transport
 import (
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
+	"os"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -124,6 +126,9 @@ func (t *Transport) greet(conn net.Conn) (*session, wire.Hello, error) {
 
 func (t *Transport) answerHello(s *session, secured *tls.Conn) (wire.Hello, error) {
 	f, err := s.reader.Next()
+	if isClosedByPeer(err) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return wire.Hello{}, fmt.Errorf("the handshake didn't finish: %w", err)
+	}
 	if err != nil {
 		if secured != nil {
 			err = explainTLS(err)

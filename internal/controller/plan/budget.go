@@ -75,12 +75,12 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 // new pod can turn Ready. An excluded pod can always be evicted, so the healthy voters must be a
 // quorum. Otherwise the guard blocks all evictions.
 func guardOfLeader(v view) resources.EvictionGuard {
-	away, inTouch := v.unhealthyVoters(), v.countHealthyVoters("")
-	if len(away) > 0 && v.whyUnclear() != "" || inTouch < resources.Quorum(int32(len(v.voters()))) {
+	away, healthy := v.unhealthyVoters(), v.countHealthyVoters("")
+	if len(away) > 0 && v.whyUnclear() != "" || healthy < resources.Quorum(int32(len(v.voters()))) {
 		return resources.EvictionGuard{Closed: true}
 	}
 	// During a replacement, the pod of a lost voter may already run its successor.
-	away = slices.DeleteFunc(away, func(name string) bool { return v.countHealthyVoters(name) < inTouch })
+	away = slices.DeleteFunc(away, func(name string) bool { return v.countHealthyVoters(name) < healthy })
 	slices.Sort(away)
 	return resources.EvictionGuard{Excluded: slices.Compact(away)}
 }

@@ -46,7 +46,7 @@ func handOver(o *Observed, v view, pod *corev1.Pod, progress verdict) rollout {
 // highest first, and then by name.
 func successors(o *Observed, v view) []admin.Member {
 	nextLeaders := slices.DeleteFunc(v.voters(), func(voter admin.Member) bool {
-		return voter.MemberID == v.leader.MemberID || !v.inTouch[voter.MemberID] || !PodReady(o.Pods[voter.Name])
+		return voter.MemberID == v.leader.MemberID || !v.healthy[voter.MemberID] || !PodReady(o.Pods[voter.Name])
 	})
 	slices.SortFunc(nextLeaders, func(a, b admin.Member) int {
 		return cmp.Or(cmp.Compare(b.MatchIndex, a.MatchIndex), cmp.Compare(a.Name, b.Name))

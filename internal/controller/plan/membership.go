@@ -366,7 +366,7 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 		return cmp.Or(cmp.Compare(stays(a), stays(b)), cmp.Compare(a.MatchIndex, b.MatchIndex), cmp.Compare(b.Name, a.Name)) > 0
 	}
 	for _, voter := range p.v.voters() {
-		if voter.MemberID != leaving && p.v.inTouch[voter.MemberID] && (!found || better(voter, best)) {
+		if voter.MemberID != leaving && p.v.healthy[voter.MemberID] && (!found || better(voter, best)) {
 			best, found = voter, true
 		}
 	}
@@ -378,7 +378,7 @@ func (p membershipPlanner) safeWithout(leaving string) bool {
 	voters := p.v.voters()
 	var healthy int32
 	for _, voter := range voters {
-		if voter.MemberID != leaving && p.v.inTouch[voter.MemberID] {
+		if voter.MemberID != leaving && p.v.healthy[voter.MemberID] {
 			healthy++
 		}
 	}

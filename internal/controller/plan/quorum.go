@@ -69,7 +69,7 @@ func domains(o *Observed, kind v1.SpreadDomain, voters []string) []domain {
 func (v view) voterNames(healthyOnly bool) []string {
 	var names []string
 	for _, voter := range v.voters() {
-		if !healthyOnly || v.inTouch[voter.MemberID] {
+		if !healthyOnly || v.healthy[voter.MemberID] {
 			names = append(names, voter.Name)
 		}
 	}

@@ -37,7 +37,7 @@ type view struct {
 	// pods.
 	answers, silent int
 	// healthy holds the IDs of the members that count towards a quorum. See healthyMembers.
-	inTouch map[string]bool
+	healthy map[string]bool
 }
 
 // deriveView combines the members' reports. It ignores a report from another cluster, or under
@@ -70,7 +70,7 @@ func deriveView(o *Observed, clusterID string) view {
 	}
 	v.silent = max(0, v.silent-v.answers)
 	if v.leader != nil {
-		v.inTouch = healthyMembers(o, v.leader)
+		v.healthy = healthyMembers(o, v.leader)
 	}
 	return v
 }
@@ -245,7 +245,7 @@ func (v view) isReadyAndHealthy(o *Observed, name string) bool {
 		return false
 	}
 	return slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
-		return member.Name == name && v.inTouch[member.MemberID]
+		return member.Name == name && v.healthy[member.MemberID]
 	})
 }
 
@@ -253,7 +253,7 @@ func (v view) isReadyAndHealthy(o *Observed, name string) bool {
 func (v view) countHealthyVoters(without string) int32 {
 	var count int32
 	for _, member := range v.voters() {
-		if member.Name != without && v.inTouch[member.MemberID] {
+		if member.Name != without && v.healthy[member.MemberID] {
 			count++
 		}
 	}
@@ -264,7 +264,7 @@ func (v view) countHealthyVoters(without string) int32 {
 func (v view) unhealthyVoters() []string {
 	var names []string
 	for _, member := range v.voters() {
-		if !v.inTouch[member.MemberID] {
+		if !v.healthy[member.MemberID] {
 			names = append(names, member.Name)
 		}
 	}

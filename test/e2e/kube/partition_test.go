@@ -159,13 +159,13 @@ func (s *story) excludeAndRestore(t *testing.T, role string, lost placed, others
 }
 
 // forwardAroundPartition cuts a follower of the production sample off from the leader only. The sample
-// has peer TLS, enforced access and a NetworkPolicy, which test/kube accepts but doesn't enforce.
+// has peer TLS, enforced access and a NetworkPolicy, which this row enforces.
 func (s *story) forwardAroundPartition(t *testing.T) {
 	shop := s.newSite(t, "forward")
 	shop.create(shop.sample("claimName: unused"))
 	status := shop.connect()
 	shop.grant()
-	shop.ctl("get", "networkpolicy", sampleCluster)
+	shop.enforceNetworkPolicy()
 	token := strings.TrimSpace(shop.ctl("create", "token", "checkout", "--audience=cfg."+shop.namespace+".svc"))
 
 	var members []placed
@@ -179,6 +179,7 @@ func (s *story) forwardAroundPartition(t *testing.T) {
 	shop.expect(leader, shop.adminToken, "PUT /v1/kv/pay/other", `"private"`, "20")
 	shop.awaitReason(v1.ConditionMembersReady, v1.ReasonMemberStale, members[lost].pod)
 	s.awaitEndpoints(t, shop.namespace, members[leader], members[peer])
+	shop.enforceNetworkPolicy() // The cut-off pod may have another label now.
 
 	for _, path := range []string{"/v1/kv/pay/db/url", "/v1/render/pay?prefix=db/"} {
 		shop.expectForwarded(lost, token, path, members[peer].pod, "postgres://new")

@@ -28,6 +28,9 @@ var upgradeRows = []row{{
 }, {
 	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom040,
 	must: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No write fails.",
+}, {
+	name: "upgrade from 0.5.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).upgradeFrom050,
+	must: "No application restarts. A running rollout completes with old and new agents and an export. No write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -82,6 +85,10 @@ func (s *story) upgradeFrom030(t *testing.T) {
 
 func (s *story) upgradeFrom040(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V040)
+}
+
+func (s *story) upgradeFrom050(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V050)
 }
 
 // upgradeDuringRollout upgrades during a step that selects three of four readers, so agents of both

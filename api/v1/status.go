@@ -143,6 +143,11 @@ type MemberStatus struct {
 	// +optional
 	Forked bool `json:"forked,omitempty"`
 
+	// staleBeforeUpdate is true if the member is stale or, once a rolling update has replaced its
+	// pod, was stale before. The update may continue although such a member is still stale.
+	// +optional
+	StaleBeforeUpdate bool `json:"staleBeforeUpdate,omitempty"`
+
 	// version is the version that the member reports. It is empty if the member
 	// doesn't respond.
 	// +optional

@@ -2578,6 +2578,11 @@ spec:
                       - Voter
                       - Learner
                       type: string
+                    staleBeforeUpdate:
+                      description: |-
+                        staleBeforeUpdate is true if the member is stale or, once a rolling update has replaced its
+                        pod, was stale before. The update may continue although such a member is still stale.
+                      type: boolean
                     version:
                       description: |-
                         version is the version that the member reports. It is empty if the member

@@ -214,7 +214,7 @@ func membersReady(o *Observed, id identity) verdict {
 	var messages []string
 	for ordinal := range id.members {
 		name := resources.PodName(o.Cluster.Name, ordinal)
-		trouble := memberTrouble(o, name)
+		trouble := withForkHold(o, name, memberTrouble(o, name))
 		if trouble.Reason == "" {
 			continue
 		}

@@ -46,7 +46,7 @@ func (r rollout) restart() Step {
 // The others restart one at a time: unhealthy members, then followers, and last the leader, after a
 // leadership transfer. A pod restarts only if every updated pod is Ready and healthy, and the other
 // voters have a quorum without it. Slow voters count towards that quorum, and one of them may be
-// updated already, because the update may be their fix.
+// updated already if it was stale before, because the update may be their fix.
 func planRollout(o *Observed, id identity, v view) rollout {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
@@ -239,8 +239,9 @@ func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) [
 			names = append(names, name)
 		}
 	}
-	// One slow voter's fix may need the other members' update too. Two suggest a bad template.
-	if len(names) == 1 && slices.Contains(v.slowVoters(o), names[0]) {
+	// One slow voter's fix may need the other members' update too. Two suggest a bad template, and so
+	// does one that was current before its update.
+	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(v.slowVoters(o), names[0]) {
 		return nil
 	}
 	return names

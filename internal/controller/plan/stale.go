@@ -43,6 +43,51 @@ func (v view) slowVoters(o *Observed) []string {
 	return names
 }
 
+// recordStaleBeforeUpdate sets each member's StaleBeforeUpdate. The value is frozen from the deletion of
+// the member's pod to the end of the rolling update.
+func recordStaleBeforeUpdate(o *Observed, id identity, members []v1.MemberStatus) {
+	set := o.StatefulSet()
+	if set == nil {
+		return
+	}
+	outdated := outdatedPods(o, id, set)
+	for i, member := range members {
+		pod := o.Pods[member.Name]
+		restarting := pod == nil || pod.DeletionTimestamp != nil
+		updated := len(outdated) > 0 && !slices.Contains(outdated, pod)
+		if restarting || updated {
+			continue
+		}
+		// A slow member is current now and then, but stays unready.
+		stillUnready := member.StaleBeforeUpdate && !PodReady(pod)
+		members[i].StaleBeforeUpdate = o.isStale(member.Name) || stillUnready
+	}
+}
+
+func (o *Observed) wasStaleBeforeUpdate(name string) bool {
+	return slices.ContainsFunc(o.Cluster.Status.Members, func(member v1.MemberStatus) bool {
+		return member.Name == name && member.StaleBeforeUpdate
+	})
+}
+
+// withForkHold extends the trouble of a forked member that doesn't respond. It says why the operator
+// doesn't replace the member, and how a person can. Any other member's trouble is returned unchanged.
+func withForkHold(o *Observed, name string, trouble verdict) verdict {
+	wasForked := slices.ContainsFunc(o.Cluster.Status.Members, func(member v1.MemberStatus) bool {
+		return member.Name == name && member.Forked
+	})
+	if !wasForked || o.Reports[name].Status != nil {
+		return trouble
+	}
+	hold := verdictf(v1.ReasonMemberForked, "%s last had another history than the leader, and doesn't respond. "+
+		"The operator won't replace it, because its volume holds the only copy of some writes. "+
+		"Bring it back, or delete its claim and pod to give up those writes", name)
+	if trouble.Message != "" {
+		hold.Message += "; " + trouble.Message
+	}
+	return hold
+}
+
 // staleTrouble explains why a running member is forked or stale. It returns the zero verdict if it is
 // neither. It leaves out the staleness, because each change of the text would cause a status write.
 func staleTrouble(pod *corev1.Pod, status *admin.Status) verdict {

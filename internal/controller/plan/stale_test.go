@@ -85,6 +85,10 @@ func TestRollingUpdateWithStaleMembers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledWorld(t, test.replicas)
+			for member, lag := range test.stale {
+				w.makeStale(member, lag)
+			}
+			w.pass()
 			w.outdate()
 			for _, member := range test.updated {
 				w.startPod(member)
@@ -96,6 +100,40 @@ func TestRollingUpdateWithStaleMembers(t *testing.T) {
 			var want Step
 			if test.wantRestart != "" {
 				want = w.restart(test.wantRestart)
+			}
+			if got := Decide(w.Observed, fixture.Image); got.Step != want {
+				t.Errorf("got step %v (%v), want %v", got.Step, got.Why, want)
+			}
+		})
+	}
+}
+
+func TestRollingUpdatePassesOnlyMemberThatWasStaleBefore(t *testing.T) {
+	for name, test := range map[string]struct{ stale, ready, wantNext bool }{
+		"still stale":          {stale: true, wantNext: true},
+		"current, but unready": {wantNext: true},
+		"recovered":            {ready: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := settledWorld(t, 3)
+			writeStatus := func() { w.Cluster.Status = Status(w.Observed, Decide(w.Observed, fixture.Image)) }
+			w.makeStale("cfg-2", 0)
+			writeStatus()
+			w.Reports["cfg-2"].Status.Stale = test.stale
+			if test.ready {
+				w.Pods["cfg-2"].Status.Conditions[0].Status = corev1.ConditionTrue
+			}
+			w.outdate()
+			writeStatus()
+
+			w.startPod("cfg-2")
+			w.elect()
+			writeStatus()
+			w.makeStale("cfg-2", 0)
+			writeStatus()
+			var want Step
+			if test.wantNext {
+				want = w.restart("cfg-1")
 			}
 			if got := Decide(w.Observed, fixture.Image); got.Step != want {
 				t.Errorf("got step %v (%v), want %v", got.Step, got.Why, want)
@@ -139,4 +177,24 @@ func TestForkedMemberIsNamedAndKept(t *testing.T) {
 	if got := w.Cluster.Status.Members[2]; got.Forked {
 		t.Errorf("after the repair: got %+v, want a member that isn't forked", got)
 	}
+}
+
+func TestDeadForkedMemberIsKeptUntilItsClaimIsDeleted(t *testing.T) {
+	w := settledWorld(t, 3)
+	w.Reports["cfg-2"].Status.Forked = true
+	w.run()
+	w.unready("cfg-2")
+	w.silence("cfg-2", time.Hour.Milliseconds())
+	w.run()
+	w.expectSteps()
+	w.expectCondition(v1.ConditionReady, metav1.ConditionFalse, v1.ReasonMemberForked)
+	w.expectReadyMessage("delete its claim and pod")
+	w.expectReadyMessage("pod cfg-2 isn't ready")
+
+	w.loseVolume("cfg-2")
+	w.run()
+	if got, want := w.memberSteps(), "remove cfg-2, add cfg-2, promote cfg-2"; got != want {
+		t.Errorf("got the steps %q, want %q", got, want)
+	}
+	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 }

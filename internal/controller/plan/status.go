@@ -35,6 +35,7 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 		status.Leader = cluster.Status.Leader
 	}
 	status.Members = plan.view.members(o)
+	recordStaleBeforeUpdate(o, plan.identity, status.Members)
 	status.CurrentVersion, status.TargetVersion = currentVersion(status.Members), targetVersion(o, plan.identity)
 	status.Store = storeStatus(o, plan)
 	status.Backup, status.Restore = backupStatus(o), restoreStatus(o, plan)

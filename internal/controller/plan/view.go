@@ -318,6 +318,7 @@ func membersOf(leader *admin.Status, previous []v1.MemberStatus) []v1.MemberStat
 		}
 		for _, before := range previous {
 			if before.MemberID == member.MemberID {
+				member.StaleBeforeUpdate = before.StaleBeforeUpdate
 				member.Version = before.Version
 			}
 		}

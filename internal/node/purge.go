@@ -43,6 +43,8 @@ type purges struct {
 	turn chan struct{}
 	// checked is the last purge whose values the files were found to lack.
 	checked atomic.Pointer[purgeMark]
+	// inherited is the last purge that the state had when its generation was first seen.
+	inherited atomic.Pointer[purgeMark]
 	// failure is the last error of the running rewrite, or nil.
 	failure atomic.Pointer[error]
 }
@@ -72,11 +74,25 @@ func (p *purges) check(mark purgeMark) bool {
 	if mark.Index == 0 || p.log.Forgot(raft.Index(mark.Index)) != nil {
 		return false
 	}
-	if p.purgeForkBackups != nil {
+	if p.purgeForkBackups != nil && p.witnessed(mark) {
 		p.purgeForkBackups(mark.Revision)
 	}
 	p.checked.Store(&mark)
 	return true
+}
+
+// noteGeneration records the first mark of each generation of the state.
+func (p *purges) noteGeneration(mark purgeMark) {
+	if inherited := p.inherited.Load(); inherited == nil || inherited.generation != mark.generation {
+		p.inherited.Store(&mark)
+	}
+}
+
+// witnessed reports whether this member saw a purge happen. One that came with a snapshot may be older
+// than a fork backup, which nobody could then have exported first.
+func (p *purges) witnessed(mark purgeMark) bool {
+	inherited := p.inherited.Load()
+	return inherited != nil && inherited.generation == mark.generation && inherited.Revision < mark.Revision
 }
 
 // keepPurged rewrites the disk whenever it may hold purged values, until ctx ends.
@@ -87,6 +103,7 @@ func (p *purges) keepPurged(ctx context.Context, rewrite func(needed func() bool
 	}
 	for delay := purgeInterval; bounded.Sleep(ctx, delay); {
 		mark, _ := p.current()
+		p.noteGeneration(mark)
 		if !p.stale() {
 			delay = purgeInterval
 			continue

@@ -34,7 +34,7 @@ import (
 type StateHash struct {
 	// Index is the last index applied to the state.
 	Index Index
-	// Version identifies the hash function that computed Sum.
+	// Version identifies the hash function that computed Sum. The highest value is reserved.
 	Version uint32
 	// Sum is the hash. Every member must use the same function. A shorter hash is padded
 	// with zeros.
@@ -199,6 +199,15 @@ func (r *Raft) handleStateHash(m *Message) {
 	}
 	a.others[i].hashes.add(m.State)
 	r.compareAt(m.State.key())
+}
+
+// dropHashesOf forgets the hashes that another member has reported.
+func (r *Raft) dropHashesOf(id MemberID) {
+	for i := range r.agreement.others {
+		if other := &r.agreement.others[i]; other.member == id {
+			other.hashes = nil
+		}
+	}
 }
 
 // hashesOf returns the hashes that a member has reported.

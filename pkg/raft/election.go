@@ -228,6 +228,7 @@ func (r *Raft) actOnBallots() {
 // becomeLeader takes over the term (section 5.3) and opens it with an entry of
 // its own, without which nothing earlier could be committed (section 8).
 func (r *Raft) becomeLeader() {
+	r.historyAccepted = true
 	r.counts.Won++
 	r.role = Leader
 	r.leader = r.id

@@ -1,6 +1,10 @@
 package raft
 
-import "slices"
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+)
 
 // This file is the member's side of the history check in history.go.
 //
@@ -15,13 +19,14 @@ import "slices"
 // majority could never elect anybody again after that leader restarts. The vote is safe, because the
 // member has acknowledged nothing since the histories parted.
 //
-// The fork is not recorded on disk. After a restart, the next check finds it again.
+// The fork and its leader are in the hard state until the Write that installs the snapshot. Otherwise
+// a restarted member could win an election, and undo the cluster's writes.
 
 // fork is the state of a forked member. The zero value means that no fork is known.
 type fork struct {
 	// leader is the last leader that the member has heard from.
 	leader MemberID
-	// foundAt is the tick at which the member learned of the fork.
+	// foundAt is the tick at which the member learned of the fork, or 0 after a restart.
 	foundAt uint64
 	// saved is set once the driver has saved the state.
 	saved bool
@@ -32,6 +37,22 @@ type fork struct {
 const forkQuietTimeouts = 4
 
 func (p *parking) forked() bool { return p.fork.leader != NoMember }
+
+// forkMarkVersion is the hash version of a HardState.Proof that records a fork. 0.5.0 would refuse a
+// new field, but reads this as a parked member's proof.
+const forkMarkVersion = math.MaxUint32
+
+// mark encodes the fork as a HardState.Proof. A storage may drop a proof whose index is 0.
+func (f *fork) mark() StateHash {
+	mark := StateHash{Index: 1, Version: forkMarkVersion}
+	binary.BigEndian.PutUint64(mark.Sum[:], uint64(f.leader))
+	return mark
+}
+
+// forkFromMark decodes the result of mark.
+func forkFromMark(mark StateHash) fork {
+	return fork{leader: MemberID(binary.BigEndian.Uint64(mark.Sum[:]))}
+}
 
 // detectFork parks this member if a leader's message proves a fork.
 func (r *Raft) detectFork(m *Message) {

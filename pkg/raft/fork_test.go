@@ -140,6 +140,80 @@ func TestForkedMajorityOutlivesLeaderRestart(t *testing.T) {
 	c.wantOneHistory()
 }
 
+func TestForkSurvivesRestartUntilRepair(t *testing.T) {
+	for name, f := range map[string]forkCase{
+		"would win":  {lostElections: 4, lostWrites: 1, newWrites: 3},
+		"would vote": {lostWrites: 5},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := f.restore(t)
+			c.run(20)
+			c.members[1].core = nil
+			c.restart(3)
+			if got := c.core(3).Parked(); got != raft.ParkForked {
+				t.Errorf("Parked() = %q after a restart, want a fork", got)
+			}
+			c.run(300)
+			if leader, _ := c.core(2).Leader(); leader != raft.NoMember {
+				t.Fatalf("Leader() = %v, want none", leader)
+			}
+			c.restart(1)
+			c.core(3).ForkBackupSaved()
+			c.run(300)
+			c.restart(3)
+			c.run(100)
+			c.wantOneHistory()
+		})
+	}
+}
+
+func TestForkedMajorityOutlivesRestartOfAll(t *testing.T) {
+	c := forkCase{lostElections: 4, lostWrites: 1, newWrites: 3}.restore(t)
+	c.restart(1, 2)
+	c.elect(3)
+	c.run(20)
+	c.restart(1, 2, 3)
+	c.settle()
+	for _, id := range []raft.MemberID{1, 2} {
+		if !c.core(id).ForkBackupDue() {
+			t.Fatalf("member %d: ForkBackupDue() = false, want true", id)
+		}
+		c.core(id).ForkBackupSaved()
+	}
+	c.run(300)
+	c.wantOneHistory()
+}
+
+// forkHash returns a state hash at an index that both histories have.
+func forkHash(sum byte) raft.StateHash {
+	return raft.StateHash{Index: 3, Version: 1, Sum: [32]byte{sum}}
+}
+
+func TestForkReplayRaisesNoAlarm(t *testing.T) {
+	c := forkCase{lostWrites: 5}.restore(t)
+	c.core(2).StateHashed(forkHash(1))
+	c.core(3).StateHashed(forkHash(2))
+	c.run(20)
+	if got := c.core(2).Disagreement(); got != 0 {
+		t.Errorf("Disagreement() = %d on a healthy member, want 0", got)
+	}
+}
+
+func TestLeaderIgnoresForkedHashes(t *testing.T) {
+	c := forkCase{lostElections: 4, lostWrites: 1, newWrites: 3}.restore(t)
+	c.restart(1)
+	c.members[2].core = nil
+	// One hash precedes its sender's verdict, and the other comes from an unchecked member.
+	c.deliver(raft.Message{Kind: raft.KindStateHash, From: 1, To: 3, State: forkHash(1)})
+	c.elect(3)
+	c.run(20)
+	c.deliver(raft.Message{Kind: raft.KindStateHash, From: 2, To: 3, State: forkHash(1)})
+	c.core(3).StateHashed(forkHash(2))
+	if got := c.core(3).Status(); got.Parked != raft.ParkNone || got.Disagreement != 0 {
+		t.Errorf("leader: %v, disagreement at %d; want not parked, and none", got.Parked, got.Disagreement)
+	}
+}
+
 func TestDeposedLeaderFindsNoFork(t *testing.T) {
 	c := newForkCluster(t)
 	c.drops = func(m raft.Message) bool { return m.From == 1 || m.To == 1 }

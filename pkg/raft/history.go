@@ -141,10 +141,9 @@ func (r *Raft) awaitsHistoryCheck(m *Message) bool {
 	return restarted || p.history.result.State != HistoryShared
 }
 
-// isForkedFollower reports whether this member leads, and has found another member to be forked.
-func (r *Raft) isForkedFollower(id MemberID) bool {
-	p := r.follower(id)
-	return p != nil && p.history.result.State == HistoryForked
+// mayBeForked reports whether this member is forked, or still awaits its first check.
+func (r *Raft) mayBeForked() bool {
+	return r.park.forked() || (r.checksHistory() && !r.historyAccepted)
 }
 
 // stepHistoryCheck advances a member's check by one of its replies. It reports whether that used up
@@ -171,9 +170,11 @@ func (c *historyCheck) pass() {
 	*c = historyCheck{result: History{State: HistoryShared}, sharedBefore: true}
 }
 
-func (c *historyCheck) fail(proof History) {
-	c.result = proof
-	c.result.State = HistoryForked
+// failHistoryCheck records that a member is forked. Its earlier hashes must not count against the leader.
+func (r *Raft) failHistoryCheck(p *progress, proof History) {
+	p.history.result = proof
+	p.history.result.State = HistoryForked
+	r.dropHashesOf(p.id)
 }
 
 // compareHistory compares the entry that a member offers with the leader's log.
@@ -181,7 +182,7 @@ func (r *Raft) compareHistory(p *progress, m *Message) {
 	entry := m.History.Entry
 	switch {
 	case r.contradictsOffer(m):
-		p.history.fail(m.History)
+		r.failHistoryCheck(p, m.History)
 	case r.hasEntry(entry):
 		// Without its own chain hash, the leader waits for the next reply. A member that passed before
 		// got the entry from this leader, and must not wait for a disk that is full or hangs.
@@ -216,7 +217,7 @@ func (r *Raft) startReplication(p *progress, next Index) {
 // repairFork handles the reply of a member that knows of its fork. Once the member asks for a snapshot,
 // it gets one with everything that was committed at its first reply.
 func (r *Raft) repairFork(p *progress, m *Message) {
-	p.history.fail(m.History)
+	r.failHistoryCheck(p, m.History)
 	if p.history.repairIndex == 0 {
 		p.history.repairIndex = r.log.committed
 	}
@@ -245,7 +246,7 @@ func (r *Raft) stepSuspectedFork(m *Message) (consumed bool) {
 	}
 	committedInTerm := r.log.committed >= r.termStart
 	if committedInTerm && r.confirmed(&pendingRead{from: r.id, round: check.suspectRound}) {
-		check.fail(m.History)
+		r.failHistoryCheck(p, m.History)
 	}
 	return true
 }

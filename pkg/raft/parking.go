@@ -55,7 +55,18 @@ func parkedAt(hard *HardState) parking {
 	if !hard.Parked {
 		return parking{}
 	}
+	if hard.Proof.Version == forkMarkVersion {
+		return parking{fork: forkFromMark(hard.Proof)}
+	}
 	return parking{differs: true, proof: hard.Proof, least: hard.Proof.Index}
+}
+
+// stored returns the values of HardState.Parked and HardState.Proof.
+func (p *parking) stored() (parked bool, proof StateHash) {
+	if p.forked() {
+		return true, p.fork.mark()
+	}
+	return p.differs, p.proof
 }
 
 // held tells whether nothing may be applied. A fork explains why the state differs, and its backup

@@ -43,6 +43,8 @@ type Raft struct {
 	// agreement and park: see agreement.go and parking.go.
 	agreement agreement
 	park      parking
+	// historyAccepted is set once this member has led, or passed a leader's check, since its start.
+	historyAccepted bool
 	// ticks counts ticks since the start.
 	ticks uint64
 	// abstainUntil is the tick before which no timeout starts an election. See delivery.go.
@@ -203,7 +205,7 @@ func (r *Raft) stepClient(m *Message) {
 		r.handleReadIndexReply(m)
 	case KindStateHash:
 		// The hashes of another history say nothing about this member's state.
-		if !r.park.forked() && !r.isForkedFollower(m.From) {
+		if !r.park.forked() && !r.awaitsHistoryCheck(m) {
 			r.handleStateHash(m)
 		}
 	}
@@ -281,6 +283,7 @@ func (r *Raft) stepFromLeader(m *Message) {
 		r.offerHistory(m)
 		return
 	}
+	r.historyAccepted = true
 	switch m.Kind {
 	case KindAppendEntries:
 		if !r.postpones(m.Entries) {
@@ -331,7 +334,7 @@ func (r *Raft) membershipAt(i Index) MembershipAt {
 
 // send queues a message that may go at once.
 func (r *Raft) send(m Message) {
-	if m.Kind == KindStateHash && r.park.forked() {
+	if m.Kind == KindStateHash && r.mayBeForked() {
 		// The hashes of a forked majority would park the members that have the leader's history.
 		return
 	}

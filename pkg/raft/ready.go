@@ -131,8 +131,9 @@ func (r *Raft) InstallPending() bool { return r.out.install != nil || r.adoptDue
 func (r *Raft) applyPaused() bool { return len(r.out.applying) >= maxApplyBatches || r.park.held() }
 
 func (r *Raft) hardStateChanged() bool {
-	return r.term != r.out.saved.Term || r.vote != r.out.saved.Vote || r.park.differs != r.out.saved.Parked ||
-		r.park.proof != r.out.saved.Proof || r.commitSaveDue()
+	parked, proof := r.park.stored()
+	return r.term != r.out.saved.Term || r.vote != r.out.saved.Vote || parked != r.out.saved.Parked ||
+		proof != r.out.saved.Proof || r.commitSaveDue()
 }
 
 // commitSaveTicks is how long the commit index waits for another Write to carry it: 1 s at 10 ms. A
@@ -153,7 +154,8 @@ func (r *Raft) commitSaveDue() bool {
 // HardState returns the state that must survive a crash. Its Commit is the commit index,
 // capped at the given index.
 func (r *Raft) HardState(last Index) HardState {
-	return HardState{Term: r.term, Vote: r.vote, Commit: min(r.log.committed, last), Parked: r.park.differs, Proof: r.park.proof}
+	parked, proof := r.park.stored()
+	return HardState{Term: r.term, Vote: r.vote, Commit: min(r.log.committed, last), Parked: parked, Proof: proof}
 }
 
 // nextWrite gathers what must become durable, nil when there is nothing. A

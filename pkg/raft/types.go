@@ -126,7 +126,7 @@ type HardState struct {
 	// differ too. See parking.go.
 	Parked bool
 	// Proof is, on a parked member, the latest state hash on which the majority is known to
-	// agree, or zero.
+	// agree, or zero. On a forked member it records the fork instead. See fork.go.
 	Proof StateHash
 }
 

@@ -80,9 +80,9 @@ func warnOfMember(env *command.Env, responder string, m client.Member) {
 		cause := cmp.Or(m.StaleCause, "check its disk and network")
 		env.Warnf("%s is stale%s: %s", m.Name, describeStaleness(m.StalenessMillis), cause)
 	}
-	if len(m.ForkBackups) > 0 {
-		env.Warnf("%s saved writes that the cluster may lack in %s; recover what you need, then delete the files",
-			m.Name, strings.Join(m.ForkBackups, ", "))
+	if m.ForkBackups != nil {
+		env.Warnf("%s saved writes that the cluster may lack in %s; export them with node fork-backup, then delete the files",
+			m.Name, strings.Join(*m.ForkBackups, ", "))
 	}
 }
 

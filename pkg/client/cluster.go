@@ -63,7 +63,8 @@ type Member struct {
 	// Forked is set while the member's committed log contradicts the leader's.
 	Forked bool `json:"forked,omitempty"`
 	// ForkBackups lists the backup files, on the member's volume, in which it saved a forked state.
-	ForkBackups []string `json:"forkBackups,omitempty"`
+	// It is nil without any. The pointer keeps Member comparable.
+	ForkBackups *[]string `json:"forkBackups,omitempty"`
 }
 
 // Cluster returns one node's view of the cluster.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -55,7 +56,22 @@ func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to t
 	if errors.Is(err, errParked) {
 		return err
 	}
+	if err != nil && slices.Contains(row.query, "consistency") && h.isBehindPeer() {
+		err = blameStaleness(err)
+	}
 	return to.call.End(err)
+}
+
+// blameStaleness corrects the error of a read at a stale member that has a current peer.
+func blameStaleness(err error) error {
+	if isAccessDenied(err) {
+		// Clients take a denial as final, but this member may only lack a new token or permission.
+		return problem.TooStale.Because("this member is stale, and its access rules, which may be old, deny the request")
+	}
+	if errors.Is(err, config.ErrNoLeader) || errors.Is(err, config.ErrNotCaughtUp) {
+		return fmt.Errorf("%w; this member is stale, but another one is current", err)
+	}
+	return err
 }
 
 func (h *Handler) admitAndServe(row *route, w http.ResponseWriter, r *http.Request, to target) error {

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 
+	"golang.org/x/sync/semaphore"
+
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/readertable"
@@ -22,6 +24,8 @@ type Handler struct {
 	hosts hosts
 	// encodings caches the events that watches share.
 	encodings *encodings
+	// forwardedPolls enforces maxForwardedPolls.
+	forwardedPolls *semaphore.Weighted
 	// browsers refuses writes from pages of other origins.
 	browsers http.CrossOriginProtection
 
@@ -42,7 +46,10 @@ func New(o Options) (*Handler, error) {
 		return nil, fmt.Errorf("http api options: %w", err)
 	}
 	ending, end := context.WithCancel(context.Background())
-	return &Handler{Options: o, gate: g, hosts: newHosts(o.Hosts), encodings: newEncodings(o.MaxEventBytes), ending: ending, end: end}, nil
+	return &Handler{
+		Options: o, gate: g, hosts: newHosts(o.Hosts), encodings: newEncodings(o.MaxEventBytes),
+		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls), ending: ending, end: end,
+	}, nil
 }
 
 // Load is the handler's current work.

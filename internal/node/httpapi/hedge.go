@@ -19,6 +19,9 @@ const (
 	forwardAfter = 250 * time.Millisecond
 	// staleFallbackAfter is how long a read with stale-if-error waits before it takes the local value.
 	staleFallbackAfter = time.Second
+	// maxForwardedPolls limits the long polls in the forwarding queue. A stale member wakes all its polls
+	// together, and plain reads must not wait behind thousands of them.
+	maxForwardedPolls = 32
 )
 
 // errUseLocal ends a linearizable read that must be repeated as a local read, for stale-if-error.
@@ -135,7 +138,14 @@ func (e *hedge) startForward(ctx context.Context, responses chan<- *forward.Resp
 		return
 	}
 	request := e.forwardRequest() // The goroutine may outlive the call, so it must not use it.
+	isPoll := e.request == nil
 	go func() {
+		if isPoll {
+			if err := h.forwardedPolls.Acquire(ctx, 1); err != nil {
+				return // The read has ended.
+			}
+			defer h.forwardedPolls.Release(1)
+		}
 		response, err := h.Forwarder.Forward(ctx, request)
 		if err != nil {
 			h.Logger.Debug("read not forwarded", "error", err)

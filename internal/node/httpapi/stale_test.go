@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -110,5 +111,30 @@ func TestStaleMemberRefusesWritesOnlyWithCurrentPeer(t *testing.T) {
 		}
 		p.monitor.gone.Store(true)
 		p.member.do(put).want(t, 200, "")
+	})
+}
+
+func TestStaleMemberDenialIsRetryable(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.member.protect(access.Enforced)
+		p.cutOff(staleness.Stale)
+		for _, target := range []string{"/v1/watch/pay", "/v1/history/pay/a", "/v1/kv/pay/a?consistency=local"} {
+			p.member.app(getOf(target)).wantProblem(t, 503, "too_stale")
+		}
+		p.monitor.gone.Store(true)
+		p.member.app(getOf("/v1/watch/pay")).wantProblem(t, 403, "forbidden")
+	})
+}
+
+func TestLongPollsLeaveRoomInForwardingQueue(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.monitor.gone.Store(true)
+		p.cutOff(staleness.Stale)
+		for range 1100 {
+			p.member.poll("/v1/kv/pay/a?wait=50s", `If-None-Match: "1"`)
+		}
+		time.Sleep(1050 * time.Millisecond) // Queued reads look for a peer every 100 ms.
+		p.monitor.gone.Store(false)
+		p.timed(t, getOf("/v1/kv/pay/a"), 0).want(t, 200, "1")
 	})
 }

@@ -23,7 +23,16 @@ func accessWriteFaults() []documented {
 		failure("whose read fails", func(f *fakeReplicator) { f.barrier = errBroken }, request{}, 500, "internal", "rejected", false),
 		failure("whose read is late", func(f *fakeReplicator) { f.barrier = config.ErrNotCaughtUp }, request{}, 504, "not_caught_up", "rejected", true))
 	for i, d := range list {
-		list[i].fault, list[i].prepare = nil, func(a *api) { withDocuments(a); a.fake.set(d.fault) }
+		list[i].fault = nil
+		list[i].prepare = func(a *api) {
+			withDocuments(a)
+			if d.fault != nil {
+				a.fake.set(d.fault)
+			}
+			if d.prepare != nil {
+				d.prepare(a)
+			}
+		}
 	}
 	return list
 }

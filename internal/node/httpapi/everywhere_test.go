@@ -192,8 +192,8 @@ func writeFaults() (list []documented) {
 		options: func(_ *config.StoreOptions, o *httpapi.Options) {
 			o.Forwarder = &forward.Client{Monitor: new(onePeer)}
 			o.Staleness = staleness.NewSignal()
-			o.Staleness.Set(staleness.Stale)
 		},
+		prepare: func(a *api) { a.handler.Staleness.Set(staleness.Stale) },
 	}, documented{
 		name: "whose answer is lost", status: 504, code: "outcome_unknown", outcome: "unknown",
 		fault: func(f *fakeReplicator) { f.loss = config.ErrOutcomeUnknown },

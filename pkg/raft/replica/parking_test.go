@@ -174,6 +174,7 @@ func TestAParkedMemberServesNothingUntilItIsHealed(t *testing.T) {
 		c.machines[bad].tamper()
 		c.write(leader)
 		c.await(bad, raft.ParkDiffers)
+		synctest.Wait() // The state machine finishes the entries that it received before the member parked.
 		member, before := c.replicas[bad], c.replicas[bad].Applied()
 		if _, _, err := member.Propose(t.Context(), []byte("x")); !errors.Is(err, replica.ErrParked) {
 			t.Errorf("Propose: %v", err)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -108,7 +109,7 @@ func cutTag(text string) (tag entityTag, rest string, err error) {
 	if end < 0 {
 		return tag, "", fmt.Errorf("%.80s lacks its closing quote", text)
 	}
-	tag = entityTag{opaque: opaque[:end+2], weak: weak}
+	tag = entityTag{opaque: trimProxySuffix(opaque[:end+2]), weak: weak}
 	rest = strings.TrimLeft(opaque[end+2:], " \t")
 	if rest == "" {
 		return tag, "", nil
@@ -117,6 +118,21 @@ func cutTag(text string) (tag entityTag, rest string, err error) {
 		return tag, "", fmt.Errorf("%.80q follows an entity tag without a comma", rest)
 	}
 	return tag, strings.TrimLeft(rest, listSeparators), nil
+}
+
+// proxySuffixes are what Apache and Caddy append to an ETag when they compress a response.
+var proxySuffixes = []string{`-gzip"`, `-br"`, `-zstd"`}
+
+// trimProxySuffix returns a quoted ETag as the node sent it: "7-gzip" becomes "7".
+func trimProxySuffix(tag string) string {
+	for _, suffix := range proxySuffixes {
+		stem, found := strings.CutSuffix(tag, suffix)
+		// The node's own ETag of a compressed render also ends in -gzip, and keeps that suffix.
+		if found && !rendercache.SameContent(tag, stem) {
+			return stem + `"`
+		}
+	}
+	return tag
 }
 
 // includes tells whether the list names the representation with this tag, of
@@ -130,7 +146,7 @@ func (l *tagList) includes(tag string, exists bool) bool {
 		return exists
 	}
 	for _, t := range l.tags {
-		if t.opaque == tag {
+		if rendercache.SameContent(t.opaque, tag) {
 			return true
 		}
 	}

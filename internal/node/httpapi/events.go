@@ -21,7 +21,8 @@ import (
 const eventPieceBytes = 12 << 10
 
 var (
-	eventsType  = []string{eventsMediaType}
+	// Without the charset, Python's requests decodes a text type as Latin-1.
+	eventsType  = []string{eventsMediaType + "; charset=utf-8"}
 	linesType   = []string{streamMediaType}
 	noBuffering = []string{"no"}
 )
@@ -45,9 +46,20 @@ func operation(e *config.Entry) string {
 	return "put"
 }
 
+// marshalLine returns JSON that no client splits into several lines. json.Marshal escapes all
+// Unicode line separators except U+0085.
+func marshalLine(value any) ([]byte, error) {
+	const nextLine = "\u0085"
+	line, err := json.Marshal(value)
+	if err != nil || !bytes.Contains(line, []byte(nextLine)) {
+		return line, err
+	}
+	return bytes.ReplaceAll(line, []byte(nextLine), []byte(`\u0085`)), nil
+}
+
 // writeChange encodes an entry as a change.
 func writeChange(w io.Writer, e *config.Entry) error {
-	head, err := json.Marshal(changeBody{
+	head, err := marshalLine(changeBody{
 		Op: operation(e), Key: e.Key, Revision: e.ModRevision,
 		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
 	})
@@ -82,7 +94,7 @@ func writeText(w io.Writer, value []byte) error {
 		for n < len(value) && !utf8.RuneStart(value[n]) {
 			n--
 		}
-		piece, err := json.Marshal(string(value[:n]))
+		piece, err := marshalLine(string(value[:n]))
 		if err != nil {
 			return err
 		}

@@ -2,7 +2,6 @@ package httpapi
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"iter"
@@ -120,7 +119,7 @@ func (l *lineWriter) entry(namespace string, e *config.Entry, withValue bool) er
 	if !withValue {
 		return l.write(newEntryBody(namespace, e))
 	}
-	head, err := json.Marshal(newEntryBody(namespace, e))
+	head, err := marshalLine(newEntryBody(namespace, e))
 	if err != nil {
 		return err
 	}
@@ -135,7 +134,7 @@ func (l *lineWriter) entry(namespace string, e *config.Entry, withValue bool) er
 
 // write adds a line.
 func (l *lineWriter) write(document any) error {
-	line, err := json.Marshal(document)
+	line, err := marshalLine(document)
 	if err != nil {
 		return err
 	}

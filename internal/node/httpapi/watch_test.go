@@ -16,7 +16,7 @@ import (
 )
 
 func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
-	for _, accept := range []string{"text/event-stream", "application/x-ndjson"} {
+	for _, accept := range []string{"text/event-stream; charset=utf-8", "application/x-ndjson"} {
 		t.Run(accept, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				a := newAPI(t, nil)
@@ -383,5 +383,5 @@ func TestHeadersOfAWatchWithoutTheWatch(t *testing.T) {
 	base := newAPI(t, nil).serve()
 	got := send(t, base, request{method: "HEAD", target: "/v1/watch/pay?initial=1"})
 	got.want(t, 200, "")
-	got.wantHeader(t, map[string]string{"Content-Type": "text/event-stream", "X-Accel-Buffering": "no", "Conclave-Revision": "0"})
+	got.wantHeader(t, map[string]string{"Content-Type": "text/event-stream; charset=utf-8", "X-Accel-Buffering": "no", "Conclave-Revision": "0"})
 }

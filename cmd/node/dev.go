@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node"
 	"github.com/conclave-dev/conclave/internal/pki"
 )
@@ -59,10 +60,13 @@ func (s *devSettings) run(c *cobra.Command) error {
 	if s.basePort < 1 || s.basePort > 65535-22 {
 		return fmt.Errorf("base-port: %d is outside 1 to %d", s.basePort, 65535-22)
 	}
-	logger, err := s.log.logger(c.ErrOrStderr())
+	stderr := bounded.NewLogQueue(c.ErrOrStderr())
+	defer stderr.Flush()
+	logger, err := s.log.logger(stderr)
 	if err != nil {
 		return err
 	}
+	stderr.ReportDropsTo(logger)
 	token, err := devToken(s.dir)
 	if err != nil {
 		return err
@@ -71,7 +75,7 @@ func (s *devSettings) run(c *cobra.Command) error {
 		return err
 	}
 	defer context.AfterFunc(c.Context(), func() {
-		fmt.Fprintln(c.ErrOrStderr(), "The nodes finish their requests and stop.")
+		fmt.Fprintln(stderr, "The nodes finish their requests and stop.")
 	})()
 	g, ctx := errgroup.WithContext(c.Context())
 	// The last requests of one node, such as waiting reads, need the votes of the others.

@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 	_ "golang.org/x/crypto/x509roots/fallback" // The image has no CA files, and a sign-in provider has a public certificate.
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/buildinfo"
 	"github.com/conclave-dev/conclave/internal/node"
 )
@@ -34,9 +35,11 @@ func main() {
 	context.AfterFunc(ctx, stop) // A second signal ends the process at once.
 	err := command().ExecuteContext(ctx)
 	if err != nil {
+		stderr := bounded.NewLogQueue(os.Stderr)       // A blocked output must not prevent the exit.
 		for line := range strings.Lines(err.Error()) { // One for each thing that is wrong.
-			fmt.Fprintln(os.Stderr, "node:", strings.TrimSuffix(line, "\n"))
+			fmt.Fprintln(stderr, "node:", strings.TrimSuffix(line, "\n"))
 		}
+		stderr.Flush()
 		os.Exit(node.ExitCode(err))
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node"
 	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/sizing"
@@ -134,16 +135,21 @@ func (s *settings) run(c *cobra.Command) error {
 		}
 		o.Name, _, _ = strings.Cut(host, ".")
 	}
-	logger, err := s.log.logger(c.ErrOrStderr())
+	stderr := bounded.NewLogQueue(c.ErrOrStderr())
+	defer stderr.Flush()
+	logger, err := s.log.logger(stderr)
 	if err != nil {
 		return err
 	}
+	stderr.ReportDropsTo(logger)
+	o.DroppedLogLines = stderr.Dropped
 	if o.MemoryLimit, err = memoryLimit(s.memoryLimit); err != nil {
 		return err
 	}
 	o.MemoryGuard = memory.NewGuard(sizing.BudgetsFor(o.MemoryLimit).RuntimeBytes)
 	o.Logger, o.Audit = logger.With("node", o.Name), c.OutOrStdout()
-	signal.Ignore(syscall.SIGPIPE) // A closed audit pipe must not stop the node.
+	// A closed log pipe must not stop the node, nor must a reload hook: the node rereads its files by itself.
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
 	for _, name := range leftOut {
 		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.config)
 	}

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"os"
 	"os/signal"
 	"runtime/debug"
@@ -120,7 +119,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	if os.Getenv("GOGC") == "" {
 		defer debug.SetGCPercent(debug.SetGCPercent(agentGCPercent))
 	}
-	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
+	log, flushLog := openDaemonLog(env)
+	defer flushLog()
 	opts.Version = env.Version
 	a, err := agent.New(opts, log)
 	if err != nil {

@@ -3,7 +3,6 @@ package cli
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"net/http"
 	"os/signal"
 	"strings"
@@ -58,7 +57,8 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 	opts.Timeout, opts.TLSCert, opts.TLSKey = env.Timeout, command.TidyPath(opts.TLSCert), command.TidyPath(opts.TLSKey)
 	opts.Listen, opts.Status = command.Trim(opts.Listen), command.Trim(opts.Status)
 	opts.Root, opts.Version = command.Trim(opts.Root), env.Version
-	log := slog.New(slog.NewTextHandler(env.Stderr, nil))
+	log, flushLog := openDaemonLog(env)
+	defer flushLog()
 	adapter, err := consulapi.New(*opts, log)
 	if err != nil {
 		return err
@@ -72,6 +72,7 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 	env.Connected = true
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
-	signal.Stop(env.Interrupts) // main would exit before running writes have finished.
+	signal.Ignore(syscall.SIGHUP) // Scripts for Consul send it to reload certificates.
+	signal.Stop(env.Interrupts)   // main would exit before running writes have finished.
 	return adapter.Run(ctx, c)
 }

@@ -6,6 +6,10 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclave-dev/conclave/internal/node/metric"
 )
 
 // repeatInterval is the least time between two lines with the same text.
@@ -62,4 +66,15 @@ func (h quietAfter) WithAttrs(attrs []slog.Attr) slog.Handler {
 // WithGroup implements slog.Handler.
 func (h quietAfter) WithGroup(name string) slog.Handler {
 	return quietAfter{h.Handler.WithGroup(name), h.end}
+}
+
+var droppedLinesSample = metric.Counter("conclave_stderr_dropped_total",
+	"Log lines dropped because standard error was blocked.")
+
+func (n *node) collectDroppedLines(ch chan<- prometheus.Metric) {
+	var dropped uint64
+	if n.options.DroppedLogLines != nil {
+		dropped = n.options.DroppedLogLines()
+	}
+	droppedLinesSample.Emit(ch, float64(dropped))
 }

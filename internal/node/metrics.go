@@ -84,6 +84,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.memory.collect(ch, view, m.node.store.MemoryRefusals())
 	m.node.ports.Collect(ch)
 	m.node.collectStaleness(ch)
+	m.node.collectDroppedLines(ch)
 	collectForwarding(ch, m.node.forwarder.Counts())
 	m.node.encryption.collect(ch)
 	m.node.floor.collect(ch, view.Access())

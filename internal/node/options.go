@@ -117,6 +117,8 @@ type Options struct {
 	InitialAccessMode access.Mode
 	// Audit receives the audit log. Nil discards it.
 	Audit io.Writer
+	// DroppedLogLines returns the number of lines that the output of Logger has dropped. It may be nil.
+	DroppedLogLines func() uint64
 	// NoConsole turns the web console off. Playground lets its tour run simulations.
 	NoConsole  bool
 	Playground bool

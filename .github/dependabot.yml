@@ -7,7 +7,9 @@ updates:
     schedule: {interval: weekly}
     groups:
       kubernetes: {patterns: ["k8s.io/*", "sigs.k8s.io/*"]}
-      others: {patterns: ["*"], exclude-patterns: ["k8s.io/*", "sigs.k8s.io/*"]}
+      # A new Badger needs a review: see TestBadgerVersionIsReviewed.
+      badger: {patterns: ["github.com/dgraph-io/badger/*"]}
+      others: {patterns: ["*"], exclude-patterns: ["k8s.io/*", "sigs.k8s.io/*", "github.com/dgraph-io/badger/*"]}
 
   # Only tests and tools use these modules. Most pin a program, which go.mod marks as indirect.
   - package-ecosystem: gomod

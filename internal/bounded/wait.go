@@ -15,6 +15,13 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
+// SleepAligned waits for the next multiple of period on the clock. It returns false if ctx ends
+// first. Background loops that use it wake together, and a wake-up costs more than their work.
+func SleepAligned(ctx context.Context, period time.Duration) bool {
+	next := time.Now().Truncate(period).Add(period)
+	return Sleep(ctx, min(time.Until(next), period))
+}
+
 // A Backoff gives the pauses between attempts. They double from Min to Max.
 type Backoff struct {
 	Min, Max time.Duration

@@ -146,6 +146,8 @@ type replicator struct {
 	replica atomic.Pointer[replica.Replica]
 	// self is set before the replica.
 	self *raft.Member
+	// dataDirDeleted is set by guardedLog.
+	dataDirDeleted atomic.Bool
 }
 
 // parked tells whether the replica is parked.
@@ -172,6 +174,9 @@ func (r *replicator) Propose(ctx context.Context, command []byte, freesSpace boo
 	running, err := r.member()
 	if err != nil {
 		return config.Result{}, err
+	}
+	if r.dataDirDeleted.Load() {
+		return config.Result{}, errDataDirDeleted
 	}
 	propose := running.Propose
 	if freesSpace {

@@ -135,7 +135,7 @@ func (n *node) prepare() (err error) {
 	n.network.Health = n.health
 	n.staleness = staleness.NewMonitor(monitoredMember{n}, staleness.Threshold(o.ElectionTimeoutMax), o.Logger)
 	n.forwarder = n.newForwarder()
-	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.staleness}
+	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.reportedStaleness}
 	n.purges = &purges{state: n.state, logger: o.Logger, surveyor: n.surveyor, turn: make(chan struct{}, 1)}
 	n.surveyor.purges = n.purges
 	n.surveyor.forkBackups = n.forkBackupPaths
@@ -200,6 +200,9 @@ func (n *node) run(ctx context.Context) error {
 	g.Go(func() error {
 		select {
 		case err := <-n.failure:
+			if n.log.CheckDirectory() != nil {
+				return nil // The node keeps running, because its memory may hold the last copy.
+			}
 			return err
 		case <-alive.Done():
 			return nil

@@ -34,6 +34,8 @@ func (n *node) runReplica(ctx context.Context) error {
 			return err
 		}
 	}
+	g, ctx := errgroup.WithContext(ctx)
+	storage := guardedLog{Log: n.log, logger: n.options.Logger, deleted: &n.replicator.dataDirDeleted, stopping: ctx.Done()}
 	running, err := replica.New(withRaftBudgets(n.options.MemoryLimit, replica.Options{
 		LoopOptions: replica.LoopOptions{
 			Core: raft.Config{
@@ -45,7 +47,7 @@ func (n *node) runReplica(ctx context.Context) error {
 			},
 			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries, CommandBytes: config.PlainBytes,
 		},
-		Storage: n.log, Sender: n.network.Transport, StateMachine: sharedMachine{n.machine(), &n.backups},
+		Storage: storage, Sender: n.network.Transport, StateMachine: sharedMachine{n.machine(), &n.backups},
 		SaveFork: n.saveFork, TickInterval: tick, Logger: n.options.Logger,
 	}))
 	if err != nil {
@@ -56,8 +58,14 @@ func (n *node) runReplica(ctx context.Context) error {
 	}
 	n.purges.purgeForkBackups = n.purgeForkBackups
 	n.replicator.replica.Store(running)
-	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return running.Run(ctx) })
+	g.Go(func() error { storage.watchDirectory(ctx); return nil })
+	n.startMemberTasks(ctx, g, running)
+	return g.Wait()
+}
+
+// startMemberTasks starts the background tasks that need a running replica.
+func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running *replica.Replica) {
 	g.Go(func() error {
 		if n.surveyor.bootstrap.present().FirstFeatureLevel != 0 {
 			_ = n.settings.awaitSetup(ctx) // A new cluster's first clients read its final settings.
@@ -81,7 +89,6 @@ func (n *node) runReplica(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error { cleanUp(ctx, n.state, n.replicator.leads, n.replicator.proposeOwn); return nil })
-	return g.Wait()
 }
 
 // newBootstrap returns the bootstrap state that fits the log.

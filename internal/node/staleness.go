@@ -42,6 +42,9 @@ func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.P
 
 // Diagnose implements staleness.Member.
 func (m monitoredMember) Diagnose(ctx context.Context, peerCurrent bool) string {
+	if m.replicator.dataDirDeleted.Load() {
+		return dataDirDeletedCause
+	}
 	ctx, cancel := context.WithTimeout(ctx, diagnosisTimeout)
 	defer cancel()
 	status, err := m.replicator.replica.Load().Status(ctx)
@@ -84,9 +87,20 @@ func (n *node) health() (current, ready bool) {
 	return current, current && n.ready.inTouch.Load() && !n.staleness.Status().Unready
 }
 
+// reportedStaleness returns the status that people and alerts see. A member without its data
+// directory falls behind only at the next write, which may be days away, so it is reported at once.
+func (n *node) reportedStaleness() staleness.Status {
+	status := n.staleness.Status()
+	if n.replicator.dataDirDeleted.Load() {
+		status.Stale = true
+		status.Cause = dataDirDeletedCause
+	}
+	return status
+}
+
 // stalenessReason explains why the member steps aside, or returns "" if it doesn't.
 func (n *node) stalenessReason() string {
-	status := n.staleness.Status()
+	status := n.reportedStaleness()
 	switch {
 	case !status.Unready:
 		return ""
@@ -102,7 +116,7 @@ func (n *node) describeStaleness(s *admin.Status) {
 	if known {
 		s.StalenessMillis = new(age.Milliseconds())
 	}
-	status := n.staleness.Status()
+	status := n.reportedStaleness()
 	s.Stale = status.Stale
 	s.StaleCause = status.Cause
 }
@@ -117,5 +131,5 @@ func (n *node) collectStaleness(ch chan<- prometheus.Metric) {
 	if known {
 		stalenessSample.Emit(ch, age.Seconds())
 	}
-	staleSample.Emit(ch, metric.Bool(n.staleness.Status().Stale))
+	staleSample.Emit(ch, metric.Bool(n.reportedStaleness().Stale))
 }

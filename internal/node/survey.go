@@ -72,7 +72,7 @@ type surveyor struct {
 	replicator *replicator
 	network    *peers.Network
 	purges     *purges
-	staleness  *staleness.Monitor
+	staleness  func() staleness.Status
 	// forkBackups returns the paths of this node's fork backups.
 	forkBackups func() []string
 	// bootstrap is set before the transport starts.
@@ -181,7 +181,7 @@ func (s *surveyor) describeUsage(b *wire.Bootstrap) {
 	if running := s.replicator.replica.Load(); running != nil {
 		b.AppliedIndex = uint64(running.Applied())
 		b.PurgedRevision, b.PurgeDetail = s.purges.report()
-		status := s.staleness.Status()
+		status := s.staleness()
 		b.StaleCause = status.Cause
 		b.StalenessMillis = uint64(status.Age.Milliseconds())
 		b.Forked = running.Parked() == raft.ParkForked

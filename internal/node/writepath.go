@@ -20,6 +20,9 @@ func (n *node) awaitWritePath(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if n.replicator.dataDirDeleted.Load() {
+		return errDataDirDeleted
+	}
 	for {
 		connected := map[raft.MemberID]bool{n.self.ID: true}
 		for _, peer := range n.network.Transport.Stats().Peers {

@@ -36,7 +36,9 @@ func (l *Log) Space() raft.Space {
 	free, err := l.options.freeBytes(l.dir)
 	if err != nil {
 		// The disk is there, since it was opened: what was true remains true.
-		l.options.Logger.Warn("can't read the free disk space", "directory", l.dir, "error", err)
+		if !isMissing(l.dir) { // CheckDirectory reports that.
+			l.options.Logger.Warn("can't read the free disk space", "directory", l.dir, "error", err)
+		}
 		return raft.Space(l.space.Load())
 	}
 	full := l.options.SpaceReserveBytes

@@ -29,6 +29,8 @@ type slots interface {
 // was synced. Its methods may be called at any time.
 type watermarkFile struct {
 	owner Identity
+	// opened identifies the open file, for os.SameFile.
+	opened os.FileInfo
 
 	mu    sync.Mutex
 	slots slots
@@ -67,7 +69,11 @@ func openWatermark(dir string, owner Identity, keys keyring) (w *watermarkFile, 
 	if err != nil {
 		return nil, nil, err
 	}
-	w = &watermarkFile{owner: owner, keys: keys, slots: dataFile{f}}
+	opened, err := f.Stat()
+	if err != nil {
+		return nil, nil, errors.Join(err, f.Close())
+	}
+	w = &watermarkFile{owner: owner, opened: opened, keys: keys, slots: dataFile{f}}
 	if warning, err = w.read(f); err == nil {
 		w.dirty = true
 		err = w.sync()

@@ -23,7 +23,7 @@ func cleanUp(ctx context.Context, state *config.State, leads func() bool, propos
 		}
 		return view.NeedsCleanup(time.Since(since))
 	}
-	for bounded.Sleep(ctx, cleanupInterval) {
+	for bounded.SleepAligned(ctx, cleanupInterval) {
 		for leads() && due() {
 			if _, err := propose(ctx, config.Cleanup{}); err != nil {
 				break // The next round retries.

@@ -19,10 +19,12 @@ import (
 type callKind byte
 
 const (
-	// callPing is the only call that a follower answers.
+	// A follower answers only callPing and callSurvey.
 	callPing    callKind = 1
 	callReports callKind = 2
 	callReaders callKind = 3
+	// The reply to callSurvey holds a wire.Bootstrap frame instead of JSON.
+	callSurvey callKind = 4
 )
 
 // The first byte of a reply. JSON or an error's text follows it.
@@ -71,7 +73,7 @@ func handleCall[Q, A any](c *leaderCalls, kind callKind, handle func(context.Con
 	}
 }
 
-// answer implements transport.Options.Exchange.
+// answer serves one call, and returns the encoded reply.
 func (c *leaderCalls) answer(ctx context.Context, _ raft.MemberID, request []byte) []byte {
 	var body []byte
 	result, err := c.dispatch(ctx, request)

@@ -166,7 +166,7 @@ func (n *node) run(ctx context.Context) error {
 	options := transport.Options{
 		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
 		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),
-		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.surveyor.answer, Exchange: n.leader.answer,
+		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.surveyor.answer, Exchange: n.answerExchange,
 		Forward: n.newForwardHandler(),
 	}
 	n.ports.SecurePeers(&options)

@@ -17,7 +17,7 @@ import (
 
 const (
 	// purgeInterval is how often a member looks for a new purge.
-	purgeInterval = 200 * time.Millisecond
+	purgeInterval = 250 * time.Millisecond
 	// restPerRewrite is the pause after a rewrite, as a multiple of its duration. So a series
 	// of purges leaves the disk to other work most of the time.
 	restPerRewrite = 3
@@ -101,7 +101,7 @@ func (p *purges) keepPurged(ctx context.Context, rewrite func(needed func() bool
 		p.logger.Warn("the disk can't be rewritten after a purge yet; retrying", "error", err)
 		p.failure.Store(&err)
 	}
-	for delay := purgeInterval; bounded.Sleep(ctx, delay); {
+	for delay := purgeInterval; bounded.SleepAligned(ctx, purgeInterval); {
 		mark, _ := p.current()
 		p.noteGeneration(mark)
 		if !p.stale() {
@@ -121,6 +121,9 @@ func (p *purges) keepPurged(ctx context.Context, rewrite func(needed func() bool
 			least = purgeInterval
 		}
 		delay = min(max(least, restPerRewrite*time.Since(began)), rewritePauseMax)
+		if !bounded.Sleep(ctx, delay) {
+			return
+		}
 	}
 }
 

@@ -100,11 +100,11 @@ func (r *readers) run(ctx context.Context) {
 	defer tasks.Wait()
 	tasks.Go(func() { r.pingMembers(ctx) })
 	tasks.Go(func() {
-		for bounded.Sleep(ctx, reportInterval) {
+		for bounded.SleepAligned(ctx, reportInterval) {
 			_ = r.withTable((*readertable.Table).Forget) // On a follower, this frees the table.
 		}
 	})
-	for delay := reportInterval; bounded.Sleep(ctx, delay); {
+	for delay := reportInterval; bounded.SleepAligned(ctx, delay); {
 		delay = reportInterval
 		if errors.Is(r.flush(ctx), transport.ErrNotServed) {
 			delay = pingInterval
@@ -136,7 +136,7 @@ func (r *readers) flush(ctx context.Context) error {
 // An unreachable member keeps its last result: the readers of a dead one move elsewhere.
 func (r *readers) pingMembers(ctx context.Context) {
 	replicator := r.calls.replicator
-	for old := map[raft.MemberID]bool{}; bounded.Sleep(ctx, pingInterval); {
+	for old := map[raft.MemberID]bool{}; bounded.SleepAligned(ctx, pingInterval); {
 		if !replicator.leads() {
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
@@ -53,9 +54,7 @@ func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
 			n.options.Logger.Warn("this member was removed from the cluster; it no longer serves clients", "member", n.self.ID.String())
 		}
 		before = stage
-		select {
-		case <-time.After(removalLook):
-		case <-ctx.Done():
+		if !bounded.SleepAligned(ctx, removalLook) {
 			return
 		}
 	}

@@ -78,6 +78,7 @@ type surveyor struct {
 	// bootstrap is set before the transport starts.
 	bootstrap *bootstrap
 	reports   reports
+	dials     dialTimes
 	// asked is the survey that clients are waiting for.
 	asked singleflight.Group
 }
@@ -143,7 +144,7 @@ func (s *surveyor) survey(parent context.Context, members []raft.Member) map[raf
 			continue
 		}
 		// An error leaves the answer empty, and the member counts as unheard.
-		asking.Go(func() { answers[i], _ = s.network.Transport.Announce(ctx, m.Name, m.Address, own) })
+		asking.Go(func() { answers[i], _ = s.requestReport(ctx, m, own) })
 	}
 	asking.Wait()
 	heard := map[raft.MemberID]report{}

@@ -9,12 +9,18 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
 const (
 	mib = 1 << 20
 	// sampleInterval is how often a Guard measures the heap.
 	sampleInterval = 20 * time.Millisecond
+	// Below idlePercent of the runtime's limit, a Guard measures only after each collection and
+	// every idleInterval. It misses nothing, because the live heap changes only at a collection.
+	idlePercent  = 25
+	idleInterval = time.Second
 	// Live memory above pressurePercent of the runtime's limit is pressure.
 	// Reservations may go up to reservePercent. The collector needs the rest.
 	pressurePercent = 80
@@ -77,15 +83,10 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 		return
 	}
 	defer g.pressure.Store(false)
-	tick := time.NewTicker(sampleInterval)
-	defer tick.Stop()
+	collected := make(chan struct{}, 1)
+	notifyCollections(ctx, collected)
 	relaxed, shedAt := time.Now(), uint64(0)
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return
-		}
+	for g.awaitSample(ctx, collected) {
 		g.setLimit(g.budget - min(load.KernelBytes()/kernelStep*kernelStep, g.budget/2))
 		now := measure()
 		pressure := now.live > g.share(pressurePercent)
@@ -101,6 +102,38 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 		// An idle process would not collect, and the pressure would never end.
 		g.collect()
 	}
+}
+
+// awaitSample waits until the next measurement is due. It returns false if ctx ends first.
+func (g *Guard) awaitSample(ctx context.Context, collected <-chan struct{}) bool {
+	isFarFromLimit := !g.Pressure() && measure().allocated < g.share(idlePercent)
+	if !isFarFromLimit {
+		return bounded.Sleep(ctx, sampleInterval)
+	}
+	select {
+	case <-collected:
+	case <-time.After(idleInterval):
+	case <-ctx.Done():
+		return false
+	}
+	return true
+}
+
+// notifyCollections puts a token into collected after each garbage collection, until ctx ends.
+func notifyCollections(ctx context.Context, collected chan<- struct{}) {
+	// The next collection frees the sentinel. It holds a pointer, because the runtime packs small
+	// objects without pointers together, and frees them together.
+	sentinel := new(*byte)
+	runtime.AddCleanup(sentinel, func(struct{}) {
+		if ctx.Err() != nil {
+			return
+		}
+		notifyCollections(ctx, collected)
+		select {
+		case collected <- struct{}{}:
+		default:
+		}
+	}, struct{}{})
 }
 
 func (g *Guard) share(percent int64) int64 { return g.limit.Load() / 100 * percent }

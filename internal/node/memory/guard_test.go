@@ -1,6 +1,7 @@
 package memory
 
 import (
+	"runtime"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
@@ -115,5 +116,18 @@ func TestALowerGOMEMLIMITStays(t *testing.T) {
 	NewGuard(256 * mib)
 	if limit := debug.SetMemoryLimit(-1); limit != 128*mib {
 		t.Errorf("the runtime's limit is %d MiB, want 128", limit/mib)
+	}
+}
+
+func TestNotifyCollectionsRepeats(t *testing.T) {
+	collected := make(chan struct{}, 1)
+	notifyCollections(t.Context(), collected)
+	for i := range 3 {
+		runtime.GC()
+		select {
+		case <-collected:
+		case <-time.After(time.Minute):
+			t.Fatalf("collection %d: got no token, want one", i)
+		}
 	}
 }

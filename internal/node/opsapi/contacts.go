@@ -69,7 +69,7 @@ func (a *api) awaitContacts(ctx context.Context, w http.ResponseWriter, known ad
 			_, _ = io.WriteString(w, "\n")
 			_ = http.NewResponseController(w).Flush()
 		}
-		if !bounded.Sleep(ctx, contactsInterval) {
+		if !bounded.SleepAligned(ctx, contactsInterval) {
 			return admin.Contacts{}
 		}
 		contacts, err := a.node.Contacts(ctx)

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
@@ -22,9 +23,11 @@ const (
 	// lookupTimeout bounds one question to the name servers. Asking anew is
 	// worth more than waiting: the next question may reach another server.
 	lookupTimeout = time.Second
-	// refreshInterval is how often the addresses of all members are looked up
-	// ahead of their need.
+	// refreshInterval is how often refresh looks for members whose addresses are missing or old.
 	refreshInterval = 10 * time.Second
+	// maxAddressAge is the age at which refresh looks a host up again. It exceeds the minute between
+	// two dials of a survey, so that those dials usually make the lookup unnecessary.
+	maxAddressAge = 90 * time.Second
 	// keepOpenInterval is how often it is seen to that all members are connected.
 	keepOpenInterval = time.Second
 )
@@ -44,14 +47,20 @@ type dialer struct {
 
 	mu sync.Mutex
 	// found holds the addresses of each host as last looked up.
-	found map[string][]string
+	found map[string]lookupResult
+}
+
+// lookupResult is a successful DNS lookup.
+type lookupResult struct {
+	addresses []string
+	at        time.Time
 }
 
 func newDialer() *dialer {
 	return &dialer{
 		lookup:  net.DefaultResolver.LookupHost,
 		connect: new(net.Dialer).DialContext,
-		found:   make(map[string][]string),
+		found:   make(map[string]lookupResult),
 	}
 }
 
@@ -123,7 +132,14 @@ func (d *dialer) connectWithin(ctx context.Context, network, address string, att
 func (d *dialer) remembered(host string) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.found[host]
+	return d.found[host].addresses
+}
+
+// needsRefresh reports whether a host's addresses are missing or older than maxAddressAge.
+func (d *dialer) needsRefresh(host string) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.found[host].at) >= maxAddressAge
 }
 
 // forget drops a host's addresses, since nobody is there.
@@ -146,7 +162,7 @@ func (d *dialer) ask(ctx context.Context, host string, patience time.Duration) (
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.found[host] = addresses
+	d.found[host] = lookupResult{addresses: addresses, at: time.Now()}
 	return addresses, nil
 }
 
@@ -172,6 +188,9 @@ func (d *dialer) refresh(ctx context.Context, peers func() []string) {
 			pause = lookupTimeout // the node doesn't take part yet
 		}
 		for _, host := range hosts {
+			if !d.needsRefresh(host) {
+				continue
+			}
 			// A failure matters to whoever dials, and is told there.
 			_, _ = d.ask(ctx, host, lookupTimeout)
 		}
@@ -202,8 +221,6 @@ func (d *dialer) forgetOthers(hosts []string) {
 // keepOpen keeps connections to all other members until ctx ends, so that those
 // who follow reach each other at once when they have to elect.
 func (w *Network) keepOpen(ctx context.Context) {
-	beat := time.NewTicker(keepOpenInterval)
-	defer beat.Stop()
 	for {
 		if running := w.Replica.Load(); running != nil {
 			var others []raft.MemberID
@@ -212,9 +229,7 @@ func (w *Network) keepOpen(ctx context.Context) {
 			}
 			w.Transport.KeepOpen(others)
 		}
-		select {
-		case <-beat.C:
-		case <-ctx.Done():
+		if !bounded.SleepAligned(ctx, keepOpenInterval) {
 			return
 		}
 	}

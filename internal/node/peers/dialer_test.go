@@ -161,3 +161,22 @@ func TestHostsThatAreNoPeersAnyMoreAreForgotten(t *testing.T) {
 		synctest.Wait()
 	})
 }
+
+func TestRefreshSkipsDialedHosts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:7"}}
+		d := f.dialer()
+		go d.refresh(t.Context(), func() []string { return []string{"b.svc"} })
+		const dials = 60
+		for range dials {
+			time.Sleep(time.Minute)
+			synctest.Wait()
+			if _, err := reach(t, d, "b.svc:7"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		if f.asked != dials+1 {
+			t.Errorf("lookups in an hour = %d, want %d", f.asked, dials+1)
+		}
+	})
+}

@@ -61,7 +61,7 @@ func (w *Network) shareGossip(o *transport.Options) {
 // saveLocations keeps locationsFile current until ctx ends.
 func (w *Network) saveLocations(ctx context.Context) {
 	for running := true; running; {
-		running = bounded.Sleep(ctx, locationsInterval)
+		running = bounded.SleepAligned(ctx, locationsInterval)
 		if err := w.gossip.locations.save(filepath.Join(w.DataDir, locationsFile)); err != nil {
 			w.Logger.Warn("can't cache the IP addresses of peers; the next start may have to wait for DNS", "error", err)
 		}

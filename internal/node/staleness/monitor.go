@@ -113,7 +113,7 @@ func (m *Monitor) Run(ctx context.Context) {
 // runBarriers keeps the staleness low on a member without readers. Slow barriers overlap.
 func (m *Monitor) runBarriers(ctx context.Context) {
 	var barriers sync.WaitGroup
-	for bounded.Sleep(ctx, barrierInterval) {
+	for bounded.SleepAligned(ctx, barrierInterval) {
 		barriers.Go(func() { m.tryBarrier(ctx) })
 	}
 	barriers.Wait()
@@ -150,7 +150,7 @@ func (m *Monitor) runProbes(ctx context.Context) {
 func (m *Monitor) runDecisions(ctx context.Context) {
 	var current state
 	decidedAt := time.Now()
-	for bounded.Sleep(ctx, decisionInterval) {
+	for bounded.SleepAligned(ctx, decisionInterval) {
 		observed := m.observe()
 		wasPaused := observed.now.Sub(decidedAt) > pauseThreshold
 		if wasPaused && observed.stale && current.phase == Current {

@@ -164,19 +164,24 @@ func (l *Log) raiseWatermark() error {
 
 // keepWatermark syncs the watermark until the log is closed or has failed.
 func (l *Log) keepWatermark() {
-	ticks := l.options.watermarkTicks
-	if ticks == nil {
-		ticker := time.NewTicker(watermarkSyncInterval)
-		defer ticker.Stop()
-		ticks = ticker.C
-	}
+	// syncDue is nil while nothing is written, so an idle log doesn't wake.
+	syncDue := l.options.watermarkTicks
+	written := l.mark.written
 	for {
 		select {
 		case <-l.closing:
 			return
 		case <-l.failure.done:
 			return
-		case <-ticks:
+		case <-written:
+			written = nil // The pending sync covers further writes.
+			if syncDue == nil {
+				syncDue = time.After(watermarkSyncInterval)
+			}
+			continue
+		case <-syncDue:
+			syncDue = l.options.watermarkTicks
+			written = l.mark.written
 		}
 		if err := l.mark.sync(); err != nil {
 			_ = l.failure.set(fmt.Errorf("save: %w", err))

@@ -31,6 +31,8 @@ type watermarkFile struct {
 	owner Identity
 	// opened identifies the open file, for os.SameFile.
 	opened os.FileInfo
+	// written holds a token after a write, which wakes the goroutine that syncs.
+	written chan struct{}
 
 	mu    sync.Mutex
 	slots slots
@@ -73,7 +75,7 @@ func openWatermark(dir string, owner Identity, keys keyring) (w *watermarkFile, 
 	if err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
-	w = &watermarkFile{owner: owner, opened: opened, keys: keys, slots: dataFile{f}}
+	w = &watermarkFile{owner: owner, opened: opened, written: make(chan struct{}, 1), keys: keys, slots: dataFile{f}}
 	if warning, err = w.read(f); err == nil {
 		w.dirty = true
 		err = w.sync()
@@ -149,6 +151,10 @@ func (f *watermarkFile) writeSlot(w watermark) (err error) {
 		return fmt.Errorf("write watermark: %w", err)
 	}
 	f.now, f.sequence, f.dirty = w, f.sequence+1, true
+	select {
+	case f.written <- struct{}{}:
+	default:
+	}
 	return nil
 }
 

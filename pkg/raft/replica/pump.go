@@ -204,9 +204,6 @@ func (r *Replica) report(e Event) {
 	}
 }
 
-// spaceInterval is how often the storage is asked how much room its disk has.
-const spaceInterval = 100 * time.Millisecond
-
 // runStorage saves Writes, one at a time. The first error stops the replica, because after a failed
 // sync the storage may have lost data that it seems to hold.
 func (r *Replica) runStorage(ctx context.Context) error {
@@ -219,6 +216,7 @@ func (r *Replica) runStorage(ctx context.Context) error {
 			return context.Cause(ctx)
 		case <-ticker.C:
 			r.measureSpace()
+			ticker.Reset(r.nextSpaceInterval())
 		case w := <-r.writes:
 			// The disk may have filled up since the core last heard that it had room. This Write is
 			// saved anyway, or the term and vote would be stuck behind it. The storage's reserve is

@@ -3,8 +3,17 @@ package replica
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+)
+
+const (
+	// spaceInterval is how often the free disk space is measured, in addition to after each write.
+	spaceInterval = 100 * time.Millisecond
+	// slowSpaceInterval replaces spaceInterval while the headroom is at least ampleHeadroomBytes.
+	slowSpaceInterval  = time.Second
+	ampleHeadroomBytes = 256 << 20
 )
 
 // reportedSpace is what the loop was last told about the disk.
@@ -41,6 +50,18 @@ func (r *Replica) measureSpace() {
 		r.options.Logger.Warn("the disk space level has changed", "space", space.String())
 		r.report(SpaceMeasured{Space: space})
 	}
+}
+
+// nextSpaceInterval returns the time until the next periodic measurement.
+func (r *Replica) nextSpaceInterval() time.Duration {
+	last := &r.reported
+	last.mu.Lock()
+	defer last.mu.Unlock()
+	isAmple := last.headroom != nil && !last.headroom.Tight && last.headroom.Bytes >= ampleHeadroomBytes
+	if isAmple && last.space == raft.SpacePlenty {
+		return slowSpaceInterval
+	}
+	return spaceInterval
 }
 
 // trim carries out Effects.Trim.

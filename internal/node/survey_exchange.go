@@ -1,0 +1,107 @@
+package node
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"maps"
+	"sync"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
+
+const (
+	// redialInterval is how often a survey dials a member anew. A standing connection outlives an
+	// expired certificate or a new firewall rule, so only a dial shows that the members could reconnect.
+	redialInterval = time.Minute
+	// standingTimeout limits a request on the standing connection, and leaves time for a dial.
+	standingTimeout = surveyTimeout / 2
+)
+
+// dialTimes records the last dial of each member, if that dial succeeded.
+type dialTimes struct {
+	mu        sync.Mutex
+	succeeded map[raft.MemberID]time.Time
+}
+
+func (d *dialTimes) isRecent(id raft.MemberID) bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return time.Since(d.succeeded[id]) < redialInterval
+}
+
+func (d *dialTimes) recordSuccess(id raft.MemberID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.succeeded == nil {
+		d.succeeded = map[raft.MemberID]time.Time{}
+	}
+	isFormerMember := func(_ raft.MemberID, at time.Time) bool { return time.Since(at) > 2*redialInterval }
+	maps.DeleteFunc(d.succeeded, isFormerMember)
+	d.succeeded[id] = time.Now()
+}
+
+// recordFailure records a failed dial, and returns true if the dial before it succeeded.
+func (d *dialTimes) recordFailure(id raft.MemberID) (isFirst bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	_, isFirst = d.succeeded[id]
+	delete(d.succeeded, id)
+	return isFirst
+}
+
+// requestReport returns a member's survey frame. It uses the standing connection between two
+// dials. After a failed dial it only dials, so the member counts as unreachable until one succeeds.
+func (s *surveyor) requestReport(ctx context.Context, m raft.Member, own wire.Bootstrap) (wire.Bootstrap, error) {
+	isDialDue := !s.dials.isRecent(m.ID)
+	if !isDialDue {
+		if frame, err := s.exchangeReport(ctx, m.ID); err == nil {
+			return frame, nil
+		}
+	}
+	frame, err := s.network.Transport.Announce(ctx, m.Name, m.Address, own)
+	if err == nil && frame.MemberID == m.ID {
+		s.dials.recordSuccess(m.ID)
+		return frame, nil
+	}
+	isFirstFailure := s.dials.recordFailure(m.ID)
+	if err != nil && isFirstFailure && isDialDue && !errors.Is(ctx.Err(), context.Canceled) {
+		s.options.Logger.Warn("can't open a new connection to a member; check the peer certificates, DNS and the peer port",
+			"name", m.Name, "error", err)
+	}
+	return frame, err
+}
+
+// exchangeReport requests a survey frame on the standing connection. Members up to 0.5.0 refuse.
+func (s *surveyor) exchangeReport(ctx context.Context, id raft.MemberID) (wire.Bootstrap, error) {
+	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
+	defer cancel()
+	reply, err := s.network.Transport.Exchange(ctx, id, []byte{byte(callSurvey)})
+	if err != nil {
+		return wire.Bootstrap{}, err
+	}
+	body, succeeded := bytes.CutPrefix(reply, []byte{replyOK})
+	if !succeeded {
+		return wire.Bootstrap{}, errors.New("the member refused the survey")
+	}
+	frame, err := wire.NewReader(bytes.NewReader(body), wire.MaxBootstrapBytes).Next()
+	if err != nil {
+		return wire.Bootstrap{}, err
+	}
+	return frame.Bootstrap()
+}
+
+// answerExchange implements transport.Options.Exchange.
+func (n *node) answerExchange(ctx context.Context, from raft.MemberID, request []byte) []byte {
+	if !bytes.HasPrefix(request, []byte{byte(callSurvey)}) {
+		return n.leader.answer(ctx, from, request)
+	}
+	frame := n.surveyor.presentation()
+	reply := bytes.NewBuffer([]byte{replyOK})
+	if err := wire.NewWriter(reply).WriteBootstrap(&frame); err != nil {
+		return append([]byte{replyFailed}, err.Error()...)
+	}
+	return reply.Bytes()
+}

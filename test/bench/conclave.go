@@ -32,6 +32,8 @@ type shape struct {
 	// secure adds HTTPS, and requires a token for reads.
 	secure      bool
 	memoryLimit string
+	// podTiming selects the timeouts of a RaftCluster, whose heartbeat equals etcd's default.
+	podTiming bool
 	// quota is what keys and values may take, in bytes, 0 for the default.
 	quota int64
 }
@@ -95,6 +97,9 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 		}
 		if s.memoryLimit != "" {
 			args = append(args, "--memory-limit", s.memoryLimit)
+		}
+		if s.podTiming {
+			args = append(args, "--election-timeout-min", "500ms", "--election-timeout-max", "1s", "--heartbeat-interval", "100ms")
 		}
 		c.add(name, s.program, append(args, s.flags...)...)
 	}

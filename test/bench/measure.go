@@ -59,7 +59,7 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, p
 	quick, wide := ours, ours
 	quick.label = "Conclave, 150-300 ms"
 	wide.label = "Conclave, 500-1000 ms"
-	wide.flags = []string{"--election-timeout-min", "500ms", "--election-timeout-max", "1s", "--heartbeat-interval", "100ms"}
+	wide.podTiming = true
 	peer.label = "etcd, 1000 ms"
 	systems := []system{quick, wide, peer}
 	all := make([]failoverResult, len(systems))

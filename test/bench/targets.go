@@ -33,6 +33,7 @@ var (
 	compressions = figure{of: func(m measurement) float64 { return m.Compressions }, count: true}
 	elections    = figure{of: func(m measurement) float64 { return m.Elections }, count: true}
 	cpuPerRead   = figure{of: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
+	idleCPU      = figure{of: measurement.millicoresPerMember, unit: " m"}
 	heldReaders  = figure{of: func(m measurement) float64 { return float64(m.Readers) }, absolute: true, higher: true}
 	readerMemory = figure{
 		of: func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) }, unit: " KiB", absolute: true,

@@ -81,6 +81,15 @@ var trials = []trial{
 		baseline: documentLoad{keys: 2000, conditional: true, bare: true}.run, baselineName: "bare net/http",
 		targets: []target{{figure: cpuPerRead, bound: 1.25}},
 	},
+	{id: "H1", title: "plain HTTP get at a follower, 64 connections", ours: plainReads, targets: []target{{figure: rate}}},
+	{
+		id: "H1-consul", title: "plain HTTP get at one member, 64 connections", ours: plainReads, consul: true,
+		shape: shape{members: 1}, targets: []target{{figure: rate}},
+	},
+	{
+		id: "I1", title: "CPU of an idle member", ours: idle, shape: shape{memoryLimit: "512MiB", podTiming: true},
+		targets: []target{{figure: idleCPU, bound: 1}},
+	},
 	{id: "B1", title: "import 20,000 keys", burst: true, ours: importKeys, baseline: putKeys, baselineName: "single puts", targets: rateOf(10)},
 	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, at: leader, do: put}.run, targets: rateOf(1.1)},
 	{

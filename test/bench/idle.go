@@ -1,0 +1,22 @@
+package main
+
+import (
+	"context"
+	"time"
+)
+
+// idleTime is how long an idle cluster is measured. CPU time is counted in steps of clockTick.
+const idleTime = 15 * time.Second
+
+// idle measures the CPU time of a cluster that has a few keys and gets no requests.
+func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
+	if err := fill(ctx, d, 0, fleetKeys, valueOf(256)); err != nil {
+		return measurement{}, err
+	}
+	return load{warm: p.warm, long: idleTime, begun: p.begun}.run(ctx, d)
+}
+
+// millicoresPerMember returns the mean CPU use of one member.
+func (m measurement) millicoresPerMember() float64 {
+	return 1000 * m.CPU.Seconds() / m.Took.Seconds() / nodes
+}

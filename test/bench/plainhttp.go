@@ -1,0 +1,104 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/base64"
+	"fmt"
+	"math/rand/v2"
+	"net"
+	"net/http"
+	"strings"
+	"time"
+)
+
+// plainConnections is the number of keep-alive connections in plainReads.
+const plainConnections = 64
+
+// plainRead is a linearizable read of one key over HTTP/1.1.
+type plainRead struct {
+	address string
+	request []byte
+	// want must occur in the response's body.
+	want []byte
+}
+
+func newPlainRead(d deployment, member int, key string, value []byte) plainRead {
+	const get = "GET /v1/kv/%s/%s%s HTTP/1.1\r\nHost: localhost\r\n\r\n"
+	const post = "POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s"
+	switch system := d.(type) {
+	case *etcdCluster:
+		body := fmt.Sprintf(`{"key":%q}`, base64.StdEncoding.EncodeToString([]byte(key)))
+		address := strings.TrimPrefix(system.endpoints[member], "http://")
+		return plainRead{address, fmt.Appendf(nil, post, len(body), body), base64.StdEncoding.AppendEncode(nil, value)}
+	case consulServer:
+		return plainRead{system.http[member], fmt.Appendf(nil, get, namespace, key, "?raw&consistent"), value}
+	}
+	return plainRead{d.processes().http[member], fmt.Appendf(nil, get, namespace, key, ""), value}
+}
+
+// lightClient sends a prepared request on one connection. It costs far less CPU than an
+// http.Client, so the server's cost decides the result.
+type lightClient struct {
+	conn      net.Conn
+	responses *bufio.Reader
+	body      bytes.Buffer
+}
+
+func (c *lightClient) do(read plainRead) error {
+	if _, err := c.conn.Write(read.request); err != nil {
+		return err
+	}
+	response, err := http.ReadResponse(c.responses, nil)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	c.body.Reset()
+	if _, err := c.body.ReadFrom(response.Body); err != nil {
+		return err
+	}
+	if response.StatusCode != http.StatusOK || !bytes.Contains(c.body.Bytes(), read.want) {
+		return fmt.Errorf("got %s %.80q, want the value", response.Status, c.body.Bytes())
+	}
+	return nil
+}
+
+// plainReads reads one key at a follower, or at the only member.
+func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) {
+	leader, err := d.leader(ctx)
+	if err != nil {
+		return measurement{}, err
+	}
+	writer, err := d.connect(leader)
+	if err != nil {
+		return measurement{}, err
+	}
+	defer writer.close()
+	key, value := keyName(0), valueOf(256)
+	if err := writer.put(ctx, key, value); err != nil {
+		return measurement{}, err
+	}
+	follower := (leader + 1) % len(d.processes().servers)
+	read := newPlainRead(d, follower, key, value)
+	pool := make(chan *lightClient, plainConnections)
+	for range plainConnections {
+		conn, err := new(net.Dialer).DialContext(ctx, "tcp", read.address)
+		if err != nil {
+			return measurement{}, err
+		}
+		defer conn.Close()
+		if err := conn.SetDeadline(time.Now().Add(p.warm + p.long + opLimit)); err != nil {
+			return measurement{}, err
+		}
+		pool <- &lightClient{conn: conn, responses: bufio.NewReader(conn)}
+	}
+	do := func(context.Context, client, *rand.Rand) error {
+		c := <-pool
+		defer func() { pool <- c }()
+		return c.do(read)
+	}
+	workers := make([]client, plainConnections) // They take their connections from the pool.
+	return load{clients: workers, do: do, warm: p.warm, long: p.long, begun: p.begun}.run(ctx, d)
+}

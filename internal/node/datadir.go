@@ -19,7 +19,8 @@ const (
 
 	dataDirDeletedCause  = "its data directory was deleted"
 	dataDirDeletedRemedy = "Don't restart this node yet: its memory may hold the last copy of the store. " +
-		"First run conclave backup --local. Then replace the member, or restore the backup if no quorum is left"
+		"First run conclave backup save FILE --consistency local. " +
+		"Then replace the member, or restore the backup if no quorum is left"
 )
 
 // errDataDirDeleted rejects a write. Clients retry it at another member.

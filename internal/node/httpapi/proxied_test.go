@@ -18,7 +18,7 @@ func TestETagWithProxySuffixMatches(t *testing.T) {
 		}
 		write := jsonPut("/v1/kv/pay/a", "[]")
 		write.header = append(write.header, `If-Match: "1`+suffix+`"`)
-		for _, want := range []int{http.StatusNoContent, http.StatusPreconditionFailed} {
+		for _, want := range []int{http.StatusOK, http.StatusPreconditionFailed} {
 			if got := a.do(write).status; got != want {
 				t.Errorf("PUT with suffix %s: got %d, want %d", suffix, got, want)
 			}

@@ -9,8 +9,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
 const (
@@ -107,12 +105,15 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 // awaitSample waits until the next measurement is due. It returns false if ctx ends first.
 func (g *Guard) awaitSample(ctx context.Context, collected <-chan struct{}) bool {
 	isFarFromLimit := !g.Pressure() && measure().allocated < g.share(idlePercent)
-	if !isFarFromLimit {
-		return bounded.Sleep(ctx, sampleInterval)
+	interval := sampleInterval
+	if isFarFromLimit {
+		interval = idleInterval
+	} else {
+		collected = nil // Otherwise each forced collection would shed load at once.
 	}
 	select {
 	case <-collected:
-	case <-time.After(idleInterval):
+	case <-time.After(interval):
 	case <-ctx.Done():
 		return false
 	}

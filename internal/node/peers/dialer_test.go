@@ -154,7 +154,7 @@ func TestHostsThatAreNoPeersAnyMoreAreForgotten(t *testing.T) {
 		peers.Store(&[]string{"c.svc"})
 		time.Sleep(refreshInterval)
 		synctest.Wait()
-		if len(d.found) != 1 || d.found["c.svc"] == nil {
+		if len(d.found) != 1 || d.remembered("c.svc") == nil {
 			t.Errorf("remembers %v", d.found)
 		}
 		stop()

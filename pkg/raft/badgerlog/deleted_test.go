@@ -9,7 +9,7 @@ import (
 
 func TestCheckDirectoryNamesDeletedFile(t *testing.T) {
 	for _, name := range []string{".", identityFile, watermarkName, logDirectory, snapshotDirectory} {
-		l := OPEN
+		l := openSmall(t, Options{})
 		if err := l.CheckDirectory(); err != nil {
 			t.Fatalf("CheckDirectory() = %v for an intact directory, want nil", err)
 		}

@@ -44,6 +44,7 @@ const (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Message",type=string,JSONPath=`.status.conditions[?(@.type=="Ready")].message`,priority=1
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 63",message="the name must have at most 63 characters: a label and an annotation contain it"
+// +kubebuilder:validation:XValidation:rule="!has(self.spec.copyOf) || self.spec.copyOf != self.metadata.name",message="spec.copyOf names the export's own copy; give the ConfigExport another name, such as NAME-live"
 type ConfigExport struct {
 	metav1.TypeMeta `json:",inline"`
 	// +optional
@@ -78,12 +79,22 @@ type ConfigExportList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.source.channel)",message="rollout needs a channel; create a ConfigChannel, and name it in source.channel"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || has(self.restart) && self.restart.exists(w, w.kind != 'Rollout')",message="rollout needs pods to judge a change; name a Deployment, StatefulSet or DaemonSet in restart"
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || !has(self.fallback) || !self.fallback",message="a fallback holds only the stable release; remove rollout, and give the agent --channel"
+// +kubebuilder:validation:XValidation:rule="!has(self.copyOf) || has(self.source.channel) && self.format == 'Files' && !has(self.source.keys) && !has(self.source.overlays)",message="copyOf needs the keys unchanged, from a channel; set source.channel, and remove format, source.keys and source.overlays"
+// +kubebuilder:validation:XValidation:rule="!has(self.retention) || !has(self.retention.ownedByWorkloads) || !self.retention.ownedByWorkloads || has(self.restart) && size(self.restart) > 0",message="retention.ownedByWorkloads needs a workload; name one in restart"
 type ConfigExportSpec struct {
 	// cluster is the RaftCluster to read from.
 	Cluster ClusterReference `json:"cluster"`
 
 	// source selects the keys.
 	Source ExportSource `json:"source"`
+
+	// copyOf names the original: the ConfigMap that a ConfigSet writes to source.prefix. The keys are
+	// then optional. A new copy is created from the live keys, without a rollout. If the original is
+	// emptied, a rollout empties the copy. If the original is deleted, the copy keeps its content.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
+	CopyOf string `json:"copyOf,omitempty"`
 
 	// target is the kind of the copy. The default is ConfigMap. Sensitive keys need Secret.
 	// After a change, delete the copy of the other kind.
@@ -142,9 +153,14 @@ type ConfigExportSpec struct {
 // ExportRetention controls whether a ConfigMap or Secret outlives its ConfigExport.
 type ExportRetention struct {
 	// whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
-	// reference. The default is Delete. A copy that was once retained or adopted is never deleted.
+	// reference. The default is Delete. A copy that was once retained or adopted outlives the ConfigExport.
 	// +optional
 	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
+
+	// ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
+	// ConfigExport, and Kubernetes deletes it with the last of them. Until one exists, whenDeleted applies.
+	// +optional
+	OwnedByWorkloads bool `json:"ownedByWorkloads,omitempty"`
 }
 
 // ExportRollout makes a ConfigExport a reader of its channel, whose pods judge each change.
@@ -306,6 +322,15 @@ type ConfigExportStatus struct {
 	// sourceHash identifies the cluster, source, format and target that the export last read.
 	// +optional
 	SourceHash string `json:"sourceHash,omitempty"`
+
+	// awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is
+	// older than the copy. The copy's own content then counts as stable.
+	// +optional
+	AwaitsRelease bool `json:"awaitsRelease,omitempty"`
+
+	// unused is set if the export has spec.rollout, and no pod template in spec.restart refers to the copy.
+	// +optional
+	Unused bool `json:"unused,omitempty"`
 
 	// untried is set while the export holds back stable content that no pod has run, as after an edit of its source.
 	// +optional

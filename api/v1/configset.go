@@ -65,6 +65,7 @@ type ConfigSetList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.data) || !has(self.binaryData) || self.binaryData.all(k, !(k in self.data))",message="a key is in both data and binaryData; remove one"
 // +kubebuilder:validation:XValidation:rule="!has(self.mediaTypes) || has(self.secretData) && size(self.secretData) > 0 || has(self.dataFrom) && size(self.dataFrom) > 0 || size(self.mediaTypes) <= (has(self.data) ? size(self.data.filter(k, k in self.mediaTypes)) : 0) + (has(self.binaryData) ? size(self.binaryData.filter(k, k in self.mediaTypes)) : 0)",message="mediaTypes names a key that is in neither data nor binaryData; correct or remove it"
 // +kubebuilder:validation:XValidation:rule="self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)",message="namespace and prefix are immutable; create another ConfigSet"
+// +kubebuilder:validation:XValidation:rule="!has(self.stallChannel) || !self.stallChannel || has(self.waitFor)",message="stallChannel needs a channel; name it in waitFor"
 type ConfigSetSpec struct {
 	// cluster is the RaftCluster to write to. It is immutable once the ConfigSet owns its prefix.
 	Cluster ClusterReference `json:"cluster"`
@@ -95,7 +96,7 @@ type ConfigSetSpec struct {
 	BinaryData map[string][]byte `json:"binaryData,omitempty"`
 
 	// dataFrom adds the text and binary keys of ConfigMaps in this Kubernetes namespace.
-	// While one is missing or empty, or a key is declared twice, no key changes.
+	// While a required one is missing or empty, or a key is declared twice, no key changes.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
@@ -137,6 +138,11 @@ type ConfigSetSpec struct {
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	WaitFor string `json:"waitFor,omitempty"`
 
+	// stallChannel makes the ConfigChannel of waitFor Stalled while this ConfigSet is. Helm 4 needs
+	// that to fail before its timeout if both are in one release.
+	// +optional
+	StallChannel bool `json:"stallChannel,omitempty"`
+
 	// retention controls whether the keys outlive the ConfigSet.
 	// +optional
 	// +kubebuilder:default={}
@@ -160,6 +166,10 @@ type DataSource struct {
 	// +kubebuilder:validation:MaxLength=511
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.endsWith('/') && !('/' + self).matches('/[.]{0,2}/|[[:cntrl:]]')",message="must end in / and have no control character and no empty, . or .. segment, such as conf.d/"
 	Prefix string `json:"prefix,omitempty"`
+
+	// optional lets the ConfigMap be missing or empty. The operator then deletes its keys from the store.
+	// +optional
+	Optional bool `json:"optional,omitempty"`
 }
 
 // SecretEntry names one value of a Secret.
@@ -218,6 +228,13 @@ type ConfigSetStatus struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	FirstDigest string `json:"firstDigest,omitempty"`
+
+	// unusedCopies names up to 32 ConfigExports that try the keys on pods, if all of them have
+	// status.unused. No rollout protects the pods then. It is set only with spec.waitFor.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=32
+	UnusedCopies []string `json:"unusedCopies,omitempty"`
 }
 
 // Reasons of Verdict, for the conditions Reconciling and Stalled of a ConfigSet with spec.waitFor.

@@ -86,6 +86,14 @@ spec:
                 required:
                 - name
                 type: object
+              copyOf:
+                description: |-
+                  copyOf names the original: the ConfigMap that a ConfigSet writes to source.prefix. The keys are
+                  then optional. A new copy is created from the live keys, without a rollout. If the original is
+                  emptied, a rollout empties the copy. If the original is deleted, the copy keeps its content.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
               fallback:
                 description: |-
                   fallback writes only the file "fallback", for conclave agent --fallback. The
@@ -164,10 +172,15 @@ spec:
               retention:
                 description: retention controls whether the copy outlives the ConfigExport.
                 properties:
+                  ownedByWorkloads:
+                    description: |-
+                      ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
+                      ConfigExport, and Kubernetes deletes it with the last of them. Until one exists, whenDeleted applies.
+                    type: boolean
                   whenDeleted:
                     description: |-
                       whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
-                      reference. The default is Delete. A copy that was once retained or adopted is never deleted.
+                      reference. The default is Delete. A copy that was once retained or adopted outlives the ConfigExport.
                     enum:
                     - Retain
                     - Delete
@@ -301,11 +314,24 @@ spec:
             - message: a fallback holds only the stable release; remove rollout, and
                 give the agent --channel
               rule: '!has(self.rollout) || !has(self.fallback) || !self.fallback'
+            - message: copyOf needs the keys unchanged, from a channel; set source.channel,
+                and remove format, source.keys and source.overlays
+              rule: '!has(self.copyOf) || has(self.source.channel) && self.format
+                == ''Files'' && !has(self.source.keys) && !has(self.source.overlays)'
+            - message: retention.ownedByWorkloads needs a workload; name one in restart
+              rule: '!has(self.retention) || !has(self.retention.ownedByWorkloads)
+                || !self.retention.ownedByWorkloads || has(self.restart) && size(self.restart)
+                > 0'
           status:
             default:
               observedGeneration: -1
             description: status is the state that the operator last observed.
             properties:
+              awaitsRelease:
+                description: |-
+                  awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is
+                  older than the copy. The copy's own content then counts as stable.
+                type: boolean
               changes:
                 description: changes counts the changes of digest.
                 format: int64
@@ -772,6 +798,10 @@ spec:
                     format: int64
                     type: integer
                 type: object
+              unused:
+                description: unused is set if the export has spec.rollout, and no
+                  pod template in spec.restart refers to the copy.
+                type: boolean
             type: object
         required:
         - spec
@@ -780,6 +810,9 @@ spec:
         - message: 'the name must have at most 63 characters: a label and an annotation
             contain it'
           rule: self.metadata.name.size() <= 63
+        - message: spec.copyOf names the export's own copy; give the ConfigExport
+            another name, such as NAME-live
+          rule: '!has(self.spec.copyOf) || self.spec.copyOf != self.metadata.name'
     served: true
     storage: true
     subresources:

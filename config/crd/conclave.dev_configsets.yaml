@@ -111,7 +111,7 @@ spec:
               dataFrom:
                 description: |-
                   dataFrom adds the text and binary keys of ConfigMaps in this Kubernetes namespace.
-                  While one is missing or empty, or a key is declared twice, no key changes.
+                  While a required one is missing or empty, or a key is declared twice, no key changes.
                 items:
                   description: DataSource names a ConfigMap whose keys a ConfigSet
                     declares.
@@ -122,6 +122,10 @@ spec:
                       maxLength: 253
                       pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                       type: string
+                    optional:
+                      description: optional lets the ConfigMap be missing or empty.
+                        The operator then deletes its keys from the store.
+                      type: boolean
                     prefix:
                       description: prefix goes between the ConfigSet's prefix and
                         the ConfigMap's keys, such as conf.d/.
@@ -228,6 +232,11 @@ spec:
                 - message: keys must have no control character and no empty, . or
                     .. segment, such as db/password
                   rule: self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))
+              stallChannel:
+                description: |-
+                  stallChannel makes the ConfigChannel of waitFor Stalled while this ConfigSet is. Helm 4 needs
+                  that to fail before its timeout if both are in one release.
+                type: boolean
               waitFor:
                 description: |-
                   waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
@@ -263,6 +272,8 @@ spec:
             - message: namespace and prefix are immutable; create another ConfigSet
               rule: self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__)
                 && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)
+            - message: stallChannel needs a channel; name it in waitFor
+              rule: '!has(self.stallChannel) || !self.stallChannel || has(self.waitFor)'
           status:
             default:
               observedGeneration: -1
@@ -371,6 +382,15 @@ spec:
                   the operator synced.
                 format: int64
                 type: integer
+              unusedCopies:
+                description: |-
+                  unusedCopies names up to 32 ConfigExports that try the keys on pods, if all of them have
+                  status.unused. No rollout protects the pods then. It is set only with spec.waitFor.
+                items:
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec

@@ -111,7 +111,7 @@ spec:
               dataFrom:
                 description: |-
                   dataFrom adds the text and binary keys of ConfigMaps in this Kubernetes namespace.
-                  While one is missing or empty, or a key is declared twice, no key changes.
+                  While a required one is missing or empty, or a key is declared twice, no key changes.
                 items:
                   description: DataSource names a ConfigMap whose keys a ConfigSet
                     declares.
@@ -122,6 +122,10 @@ spec:
                       maxLength: 253
                       pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
                       type: string
+                    optional:
+                      description: optional lets the ConfigMap be missing or empty.
+                        The operator then deletes its keys from the store.
+                      type: boolean
                     prefix:
                       description: prefix goes between the ConfigSet's prefix and
                         the ConfigMap's keys, such as conf.d/.
@@ -228,6 +232,11 @@ spec:
                 - message: keys must have no control character and no empty, . or
                     .. segment, such as db/password
                   rule: self.all(k, !k.matches('(^|/)[.]{0,2}(/|$)|[[:cntrl:]]'))
+              stallChannel:
+                description: |-
+                  stallChannel makes the ConfigChannel of waitFor Stalled while this ConfigSet is. Helm 4 needs
+                  that to fail before its timeout if both are in one release.
+                type: boolean
               waitFor:
                 description: |-
                   waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
@@ -263,6 +272,8 @@ spec:
             - message: namespace and prefix are immutable; create another ConfigSet
               rule: self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__)
                 && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)
+            - message: stallChannel needs a channel; name it in waitFor
+              rule: '!has(self.stallChannel) || !self.stallChannel || has(self.waitFor)'
           status:
             default:
               observedGeneration: -1
@@ -371,6 +382,15 @@ spec:
                   the operator synced.
                 format: int64
                 type: integer
+              unusedCopies:
+                description: |-
+                  unusedCopies names up to 32 ConfigExports that try the keys on pods, if all of them have
+                  status.unused. No rollout protects the pods then. It is set only with spec.waitFor.
+                items:
+                  type: string
+                maxItems: 32
+                type: array
+                x-kubernetes-list-type: atomic
             type: object
         required:
         - spec
@@ -475,6 +495,14 @@ spec:
                 required:
                 - name
                 type: object
+              copyOf:
+                description: |-
+                  copyOf names the original: the ConfigMap that a ConfigSet writes to source.prefix. The keys are
+                  then optional. A new copy is created from the live keys, without a rollout. If the original is
+                  emptied, a rollout empties the copy. If the original is deleted, the copy keeps its content.
+                maxLength: 253
+                pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                type: string
               fallback:
                 description: |-
                   fallback writes only the file "fallback", for conclave agent --fallback. The
@@ -553,10 +581,15 @@ spec:
               retention:
                 description: retention controls whether the copy outlives the ConfigExport.
                 properties:
+                  ownedByWorkloads:
+                    description: |-
+                      ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
+                      ConfigExport, and Kubernetes deletes it with the last of them. Until one exists, whenDeleted applies.
+                    type: boolean
                   whenDeleted:
                     description: |-
                       whenDeleted Retain gives the copy the label conclave.dev/adopt in place of an owner
-                      reference. The default is Delete. A copy that was once retained or adopted is never deleted.
+                      reference. The default is Delete. A copy that was once retained or adopted outlives the ConfigExport.
                     enum:
                     - Retain
                     - Delete
@@ -690,11 +723,24 @@ spec:
             - message: a fallback holds only the stable release; remove rollout, and
                 give the agent --channel
               rule: '!has(self.rollout) || !has(self.fallback) || !self.fallback'
+            - message: copyOf needs the keys unchanged, from a channel; set source.channel,
+                and remove format, source.keys and source.overlays
+              rule: '!has(self.copyOf) || has(self.source.channel) && self.format
+                == ''Files'' && !has(self.source.keys) && !has(self.source.overlays)'
+            - message: retention.ownedByWorkloads needs a workload; name one in restart
+              rule: '!has(self.retention) || !has(self.retention.ownedByWorkloads)
+                || !self.retention.ownedByWorkloads || has(self.restart) && size(self.restart)
+                > 0'
           status:
             default:
               observedGeneration: -1
             description: status is the state that the operator last observed.
             properties:
+              awaitsRelease:
+                description: |-
+                  awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is
+                  older than the copy. The copy's own content then counts as stable.
+                type: boolean
               changes:
                 description: changes counts the changes of digest.
                 format: int64
@@ -1161,6 +1207,10 @@ spec:
                     format: int64
                     type: integer
                 type: object
+              unused:
+                description: unused is set if the export has spec.rollout, and no
+                  pod template in spec.restart refers to the copy.
+                type: boolean
             type: object
         required:
         - spec
@@ -1169,6 +1219,9 @@ spec:
         - message: 'the name must have at most 63 characters: a label and an annotation
             contain it'
           rule: self.metadata.name.size() <= 63
+        - message: spec.copyOf names the export's own copy; give the ConfigExport
+            another name, such as NAME-live
+          rule: '!has(self.spec.copyOf) || self.spec.copyOf != self.metadata.name'
     served: true
     storage: true
     subresources:

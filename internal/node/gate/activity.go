@@ -80,7 +80,7 @@ func (c *Call) maySee(namespace string, e config.Event) bool {
 	if slices.Contains(e.Kinds, "access") {
 		return may(access.Access)
 	}
-	return may(access.Read) && (e.Channel != "" || may(access.Schemas))
+	return may(access.Read)
 }
 
 // ChangeSummary describes one change of a page of activity.

@@ -84,7 +84,7 @@ func TestAnEventNeedsTheRightsOfWhatItDescribes(t *testing.T) {
 	})
 	for _, c := range [][3]string{
 		{"admin", "", "started+waiting schema access"}, {"admin", "&prefix=app/k", "started+waiting access"}, {"admin", "&namespace=shop", ""},
-		{"a", "", "started+waiting schema"}, {"viewer", "", "started+waiting"}, {"b", "", ""},
+		{"a", "", "started+waiting schema"}, {"viewer", "", "started+waiting schema"}, {"b", "", ""},
 	} {
 		var kinds []string
 		for line := range strings.Lines(r.events(c[0], c[1])) {

@@ -26,7 +26,7 @@ func specifiedRights(method, path string) []access.Right {
 		return []access.Right{access.Access}
 	case resource == "settings" || resource == "access":
 		return []access.Right{access.Right(resource)}
-	case resource == "schemas" || resource == "rollback":
+	case (resource == "schemas" && method != "GET" && method != "HEAD") || resource == "rollback":
 		return []access.Right{access.Right(resource), access.Read}
 	case resource == "txn" || resource == "check" || resource == "revert" || resource == "rollouts" || method == "PATCH" || (resource == "releases" || resource == "channels") && (method == "PUT" || method == "DELETE"):
 		return []access.Right{access.Write, access.Read}

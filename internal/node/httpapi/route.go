@@ -170,11 +170,11 @@ var routes = []route{
 	},
 	{
 		methods: reading, path: "/v1/schemas/{namespace}", query: readParameters,
-		needs: on(wholeNamespace, access.Schemas, access.Read), serve: (*Handler).listSchemas,
+		needs: on(wholeNamespace, access.Read), serve: (*Handler).listSchemas,
 	},
 	{
 		methods: reading, path: "/v1/schemas/{namespace}/{prefix}", query: readParameters, headers: conditions,
-		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).getSchema,
+		needs: on(pathPrefix, access.Read), serve: (*Handler).getSchema,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}", query: []string{"dry-run"}, headers: keyed, body: jsonBody,

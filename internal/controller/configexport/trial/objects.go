@@ -56,7 +56,7 @@ func hash(parts ...any) string {
 type reference struct {
 	kind v1.ExportTarget
 	name *string
-	// items and optional are those of a volume.
+	// items is set only for a volume.
 	items    []corev1.KeyToPath
 	optional *bool
 }
@@ -72,18 +72,18 @@ func variableReferences(pod *corev1.PodSpec) (all []reference) {
 		for _, from := range c.EnvFrom {
 			switch {
 			case from.ConfigMapRef != nil:
-				all = append(all, reference{kind: v1.TargetConfigMap, name: &from.ConfigMapRef.Name})
+				all = append(all, reference{kind: v1.TargetConfigMap, name: &from.ConfigMapRef.Name, optional: from.ConfigMapRef.Optional})
 			case from.SecretRef != nil:
-				all = append(all, reference{kind: v1.TargetSecret, name: &from.SecretRef.Name})
+				all = append(all, reference{kind: v1.TargetSecret, name: &from.SecretRef.Name, optional: from.SecretRef.Optional})
 			}
 		}
 		for _, variable := range c.Env {
 			from := ptr.Deref(variable.ValueFrom, corev1.EnvVarSource{})
 			switch {
 			case from.ConfigMapKeyRef != nil:
-				all = append(all, reference{kind: v1.TargetConfigMap, name: &from.ConfigMapKeyRef.Name})
+				all = append(all, reference{kind: v1.TargetConfigMap, name: &from.ConfigMapKeyRef.Name, optional: from.ConfigMapKeyRef.Optional})
 			case from.SecretKeyRef != nil:
-				all = append(all, reference{kind: v1.TargetSecret, name: &from.SecretKeyRef.Name})
+				all = append(all, reference{kind: v1.TargetSecret, name: &from.SecretKeyRef.Name, optional: from.SecretKeyRef.Optional})
 			}
 		}
 	}

@@ -49,6 +49,7 @@ type declaredSpec struct {
 	DataFrom          []struct {
 		ConfigMapName string `yaml:"configMapName"`
 		Prefix        string
+		Optional      bool
 		Other         map[string]yaml.Node `yaml:",inline"`
 	} `yaml:"dataFrom"`
 	SecretData map[string]struct {
@@ -60,7 +61,7 @@ type declaredSpec struct {
 }
 
 // keylessFields are the fields of a ConfigSet's spec that don't affect its keys.
-var keylessFields = []string{"cluster", "replaces", "retention", "reconcilePolicy", "message", "waitFor"}
+var keylessFields = []string{"cluster", "replaces", "retention", "reconcilePolicy", "message", "waitFor", "stallChannel"}
 
 // ReadConfigSets returns the ConfigSets among Kubernetes manifests, such as the output of
 // kubectl kustomize or helm template. Their ConfigMaps must be among the manifests too.
@@ -179,13 +180,16 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*obj
 	origins := []ConfigData{own}
 	for n, source := range spec.DataFrom {
 		if len(source.Other) > 0 || source.ConfigMapName == "" || source.Prefix != "" && !strings.HasSuffix(source.Prefix, "/") {
-			return nil, fmt.Errorf("spec.dataFrom[%d] takes only a configMapName, and a prefix that ends in /; correct it", n)
+			return nil, fmt.Errorf("spec.dataFrom[%d] takes only a configMapName, optional, and a prefix that ends in /; correct it", n)
 		}
 		// A manifest without a namespace gets that of kubectl apply.
 		named := configMaps[source.ConfigMapName]
 		at := slices.IndexFunc(named, func(o *object) bool {
 			return o.Metadata.Namespace == namespace || o.Metadata.Namespace == "" || namespace == ""
 		})
+		if at < 0 && source.Optional {
+			continue
+		}
 		if at < 0 {
 			return nil, fmt.Errorf("ConfigMap %s of spec.dataFrom is not in the input; add it, "+
 				"or Conclave's kustomize component if its name has gained a hash", source.ConfigMapName)
@@ -194,7 +198,10 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*obj
 		if err != nil {
 			return nil, err
 		}
-		origins = append(origins, data)
+		isEmpty := len(data.Data)+len(data.BinaryData) == 0
+		if !isEmpty || !source.Optional {
+			origins = append(origins, data)
+		}
 	}
 	secret := ConfigData{Origin: SecretOrigin, Data: map[string]string{}}
 	for _, key := range slices.Sorted(maps.Keys(spec.SecretData)) {

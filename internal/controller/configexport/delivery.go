@@ -2,17 +2,13 @@ package configexport
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
-	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
@@ -83,7 +79,7 @@ func decideDelivery(o *observed, chosen choice) delivery {
 	default:
 		status.PendingRestarts = nil
 		d.restart = needs.restart
-		d.why = cmp.Or(needs.trouble, o.oldTargetTrouble(), o.sourceState(chosen.reading))
+		d.why = cmp.Or(o.immutableProblem(), needs.trouble, o.oldTargetTrouble(), o.sourceState(chosen.reading))
 	}
 	return d
 }
@@ -159,6 +155,8 @@ func (o *observed) obstacle(chosen reading) configsync.Why {
 		return o.sensitiveKeys()
 	case o.objectIsTaken():
 		return o.taken()
+	case o.isImmutable() && o.objectDiffers(chosen.content.files):
+		return o.immutableProblem()
 	case chosen.old:
 		return configsync.Why{}
 	}
@@ -171,84 +169,4 @@ func (o *observed) unusable(r reading) configsync.Why {
 		return r.failure
 	}
 	return cmp.Or(o.missingSource(r), r.content.files.check(o.target().kind))
-}
-
-// workloadNeeds is what the workloads lack to follow the content of a status.
-type workloadNeeds struct {
-	restart, label []v1.Workload
-	// trouble says why a workload can't follow, or is the zero value.
-	trouble configsync.Why
-}
-
-func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadNeeds) {
-	var missing []string
-	for _, name := range o.export.Spec.Restart {
-		w, known := o.workloads[name]
-		switch {
-		case w.missing: // Its first pods will read the current content.
-			missing = append(missing, name.Kind+"/"+name.Name)
-		case slices.Contains(status.PendingRestarts, name) || o.isBehind(w, status):
-			needs.restart = append(needs.restart, name)
-		case w.err != nil:
-			needs.trouble = o.restartFailed(name, w.err)
-		case known && (w.digest == "" || w.unwatched):
-			needs.label = append(needs.label, name)
-		}
-	}
-	if needs.trouble.Reason == "" && len(missing) > 0 {
-		needs.trouble = configsync.Because(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
-			o.target().kind, configsync.NameSome(missing))
-	}
-	return needs
-}
-
-// isBehind reports whether a workload shows that it wasn't restarted for the content of a status.
-func (o *observed) isBehind(w workload, status *v1.ConfigExportStatus) bool {
-	labelDiffers := w.digest != "" && w.digest != digestLabel(status)
-	return labelDiffers || o.lostRestart(w)
-}
-
-// lostRestart reports whether somebody has undone a workload's restart while pods may run a candidate.
-func (o *observed) lostRestart(w workload) bool {
-	if !o.podsMayRunCandidate() || w.object == nil || w.missing || w.err != nil {
-		return false
-	}
-	if w.digest == "" {
-		return true // kubectl replace drops the label and the stamp.
-	}
-	// kubectl rollout undo can bring back the stamp of a withdrawn candidate.
-	_, template := w.pods()
-	record := o.export.Status.Rollout
-	isRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
-	updates := record.Phase == v1.ExportUpdating && isRunning
-	onTheWayBack := record.Digest != o.export.Status.Digest && !updates
-	return onTheWayBack && template != nil && !stamp.IsCurrent(o.export, template)
-}
-
-// delivered returns the digest of the object if all workloads were restarted for it, or else "".
-func (o *observed) delivered() string {
-	status := &o.export.Status
-	if o.object == nil || o.digest(filesOf(o.object)) != status.Digest || len(status.PendingRestarts) > 0 {
-		return ""
-	}
-	for _, w := range o.workloads {
-		if o.isBehind(w, status) {
-			return ""
-		}
-	}
-	return status.Digest
-}
-
-// digestLabel is a workload's record of the current content. A label holds 63 characters.
-func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
-
-func (o *observed) restartPending() configsync.Why {
-	return configsync.Because(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
-}
-
-func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
-	if apierrors.IsForbidden(err) {
-		err = fmt.Errorf("%w. If it lacks rights: %s", err, grantRights)
-	}
-	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
 }

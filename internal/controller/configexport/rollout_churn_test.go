@@ -117,6 +117,30 @@ var disturbances = map[string]func(*stage){
 		s.deployment().Spec.Template = *before
 		delete(s.deployment().Labels, v1.LabelDigestPrefix+"web")
 	},
+	"an apply of empty annotations is no undo": func(s *stage) {
+		s.start("better")
+		s.untilReady("1 of 3 new pods")
+		s.deployment().Spec.Template.Annotations = nil
+	},
+	"an immutable object blocks the update": func(s *stage) {
+		s.objects["ConfigMap/web"].(*corev1.ConfigMap).Immutable = new(true)
+		s.untilReady("ConfigMapRefused: ConfigMap web is immutable")
+		s.start("better")
+		s.run(3 * bake)
+		s.require(s.verdict.Facts.Update == store.UpdateBlocked && s.shared() == "good", "want a blocked update")
+		delete(s.objects, "ConfigMap/web")
+	},
+	"a refused restart blocks the update": func(s *stage) {
+		s.cluster.admit = func(old, object client.Object) error {
+			if _, ok := object.(*appsv1.Deployment); ok {
+				return fmt.Errorf("a policy denies it")
+			}
+			return s.admit(old, object)
+		}
+		s.start("better")
+		s.until("a blocked update", func() bool { return s.verdict.Facts.Update == store.UpdateBlocked })
+		s.cluster.admit = s.admit
+	},
 	"a pause in the update says what the workloads have": func(s *stage) {
 		s.start("better")
 		s.untilReady("1 of 3 new pods")
@@ -166,16 +190,30 @@ func TestTheTableOfFailures(t *testing.T) {
 	}
 }
 
-// kubectl rollout undo restores the template with its restart annotation, and keeps the ConfigMap.
+// undoTo restores the Deployment's template and its own annotations, as kubectl rollout undo does.
+func (s *stage) undoTo(revision *appsv1.Deployment) {
+	s.deployment().Spec.Template = revision.Spec.Template
+	s.deployment().Annotations = revision.Annotations
+}
+
 func TestARolledBackDeploymentEndsOnTheStableContent(t *testing.T) {
 	t.Run("in the last step", func(t *testing.T) {
 		s := newStage(t, "Deployment", "")
-		before := s.deployment().Spec.Template.DeepCopy()
+		before := s.deployment().DeepCopy()
 		s.start("stuck")
 		s.until("a new pod", func() bool { return slices.Contains(s.modes(), "stuck!") })
-		s.deployment().Spec.Template = *before
+		s.undoTo(before)
 		s.settle()
 		s.require(s.result == "rejected" && strings.Contains(s.ready(), "Deployment web was rolled back"), "the change is withdrawn")
+	})
+	t.Run("in the last bake", func(t *testing.T) {
+		s := newStage(t, "Deployment", "")
+		before := s.deployment().DeepCopy()
+		s.start("other")
+		s.untilReady("which isn't stable yet")
+		s.undoTo(before)
+		s.settle()
+		s.require(s.result == "rejected" && s.export().Status.Rollout.Cause == "person", "want a person's withdrawal")
 	})
 	t.Run("on the way back", func(t *testing.T) {
 		s := newStage(t, "Deployment", "")

@@ -263,6 +263,7 @@ func (s *stage) admit(old, object client.Object) error {
 		for _, workload := range []client.Object{before, after} {
 			for _, export := range all[*v1.ConfigExport](s.cluster) {
 				delete(workload.GetLabels(), v1.LabelDigestPrefix+export.Name)
+				delete(workload.GetAnnotations(), v1.AnnotationExportPrefix+export.Name)
 				delete(templateOf(workload).Annotations, v1.AnnotationExportPrefix+export.Name)
 			}
 			delete(workload.GetLabels(), v1.LabelWatched)

@@ -7,6 +7,7 @@ import (
 
 	"k8s.io/utils/ptr"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
@@ -31,6 +32,7 @@ func (g *group) trialInput() *trial.Input {
 	offered := g.offeredRelease() != ""
 	for i, o := range g.active() {
 		o.describeContent(&in.Members[i], offered)
+		o.describeObject(&in.Members[i])
 		o.describeHold(&in.Members[i], g.holdOf(o))
 		for _, set := range o.rollout.sets {
 			in.Trials[set.Name] = trial.ObserveTrial(&set, g.pods)
@@ -51,6 +53,14 @@ func (g *group) wanted() (all []trial.Wanted) {
 		all = append(all, trial.Wanted{Digest: o.wantedDigest(), Keys: slices.Collect(maps.Keys(o.stable.content.files))})
 	}
 	return all
+}
+
+// describeObject fills in the shared object's keys, and what keeps a change from reaching the pods.
+func (o *observed) describeObject(m *trial.Member) {
+	m.SharedKeys = slices.Collect(maps.Keys(filesOf(o.object)))
+	m.Immutable = o.isImmutable()
+	reason := recordedReason(o.export)
+	m.Refused = reason == o.target().refused || reason == v1.ReasonRestartFailed
 }
 
 // describeContent fills in what the store has answered.

@@ -3,6 +3,7 @@ package configexport
 import (
 	"context"
 	"errors"
+	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -15,6 +16,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
 // workload is the observed state of one entry of spec.restart.
@@ -24,6 +26,8 @@ type workload struct {
 	// record is a label, because a Deployment copies annotations to its ReplicaSets.
 	digest  string
 	missing bool
+	// stalePod names a pod that missed the last restart, because the workload wasn't listed then.
+	stalePod string
 	// unwatched is set if it lacks v1.LabelWatched.
 	unwatched bool
 	// err is why the operator can't restart the workload. unread is set if that is a failed read.
@@ -95,10 +99,41 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 		default:
 			w.digest = w.object.GetLabels()[v1.LabelDigestPrefix+export.Name]
 			w.unwatched = w.object.GetLabels()[v1.LabelWatched] == ""
+			w.stalePod, w.err = w.findStalePod(ctx, live, export)
+			w.unread = w.err != nil
 		}
 		all[name] = w
 	}
 	return all
+}
+
+// findStalePod returns a pod of an unlabeled workload that has run since before the export's last restart, or "".
+func (w workload) findStalePod(ctx context.Context, live client.Reader, export *v1.ConfigExport) (string, error) {
+	labels, _ := w.pods()
+	restarted := export.Status.RestartedTime
+	if w.digest != "" || labels == nil || restarted == nil {
+		return "", nil
+	}
+	selector, err := metav1.LabelSelectorAsSelector(labels)
+	if err != nil {
+		return "", err
+	}
+	var pods corev1.PodList
+	err = live.List(ctx, &pods, &client.ListOptions{Namespace: export.Namespace, LabelSelector: selector})
+	if err != nil && !apierrors.IsForbidden(err) { // A role that is only for restarts may not list pods.
+		return "", err
+	}
+	startedBefore := func(c corev1.ContainerStatus) bool {
+		return c.State.Running != nil && c.State.Running.StartedAt.Before(restarted)
+	}
+	for i := range pods.Items {
+		pod := &pods.Items[i]
+		usesObject := pod.DeletionTimestamp == nil && trial.Uses(&pod.Spec, export)
+		if usesObject && slices.ContainsFunc(pod.Status.ContainerStatuses, startedBefore) {
+			return pod.Name, nil
+		}
+	}
+	return "", nil
 }
 
 // patch writes under the operator's field manager, so other managers' applies keep

@@ -26,10 +26,29 @@ func Exists(export *v1.ConfigExport, template *corev1.PodTemplateSpec) bool {
 	return template.Annotations[Key(export)] != ""
 }
 
-// IsCurrent reports whether a template has a stamp for the content in the export's status.
-// An earlier stamp for the same content counts too.
-func IsCurrent(export *v1.ConfigExport, template *corev1.PodTemplateSpec) bool {
-	return strings.Contains(template.Annotations[Key(export)], contentPart(&export.Status))
+// State says what has become of a workload's restart for the content in an export's status.
+type State int
+
+const (
+	// Current means that the template has a stamp for that content, possibly from an earlier restart.
+	Current State = iota
+	// Dropped means that only the template has lost its stamp, as in a client-side apply of empty annotations.
+	Dropped
+	// Undone means that the workload is back at a revision from before the restart.
+	Undone
+)
+
+// StateOf compares the stamps in a workload's own annotations and in its template.
+// kubectl rollout undo reverts both, and an apply never brings an older stamp.
+func StateOf(export *v1.ConfigExport, annotations map[string]string, template *corev1.PodTemplateSpec) State {
+	content := contentPart(&export.Status)
+	switch {
+	case strings.Contains(template.Annotations[Key(export)], content):
+		return Current
+	case !Exists(export, template) && strings.Contains(annotations[Key(export)], content):
+		return Dropped
+	}
+	return Undone
 }
 
 func contentPart(status *v1.ConfigExportStatus) string {

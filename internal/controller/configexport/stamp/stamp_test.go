@@ -15,19 +15,27 @@ func TestAStampKeepsItsReleasedForm(t *testing.T) {
 	if key, value := Key(export), Value(export, &export.Status); key != "export.conclave.dev/web" || value != "3-9f86d081884c7d65-6ba7b810" {
 		t.Errorf("got %s: %s", key, value)
 	}
+	const current, older = "3-9f86d081884c7d65-6ba7b810", "2-60303ae22b998861-6ba7b810"
 	for _, c := range []struct {
-		name, key, value string
-		exists, current  bool
+		name, own, inTemplate string
+		want                  State
 	}{
-		{"the last restart", Key(export), "3-9f86d081884c7d65-6ba7b810", true, true},
-		{"an earlier restart for the same content", Key(export), "1-9f86d081884c7d65-00000000", true, true},
-		{"other content", Key(export), "2-60303ae22b998861-6ba7b810", true, false},
-		{"another export", "export.conclave.dev/api", "3-9f86d081884c7d65-6ba7b810", false, false},
+		{"the last restart", current, current, Current},
+		{"a restart by 0.5.0", "", current, Current},
+		{"an earlier restart for the same content", "", "1-9f86d081884c7d65-00000000", Current},
+		{"an apply of empty annotations", current, "", Dropped},
+		{"an undo", older, older, Undone},
+		{"an undo of the first restart", "", "", Undone},
+		{"an undo to a template whose stamp was dropped", older, "", Undone},
+		{"an undo of the template alone", current, older, Undone},
 	} {
 		template := new(corev1.PodTemplateSpec)
-		template.Annotations = map[string]string{c.key: c.value}
-		if exists, current := Exists(export, template), IsCurrent(export, template); exists != c.exists || current != c.current {
-			t.Errorf("%s: exists is %t, and current is %t", c.name, exists, current)
+		template.Annotations = map[string]string{Key(export): c.inTemplate, "export.conclave.dev/api": current}
+		if got := StateOf(export, map[string]string{Key(export): c.own}, template); got != c.want {
+			t.Errorf("%s: StateOf = %d, want %d", c.name, got, c.want)
+		}
+		if got, want := Exists(export, template), c.inTemplate != ""; got != want {
+			t.Errorf("%s: Exists = %t, want %t", c.name, got, want)
 		}
 	}
 }

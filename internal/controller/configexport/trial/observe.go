@@ -48,7 +48,10 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, around Objects) (
 	w.Links = map[string]Link{}
 	for _, export := range exports {
 		if slices.Contains(export.Spec.Restart, v1.Workload{Kind: w.Kind, Name: w.Name}) {
-			w.Links[export.Name] = Link{Unstamped: !stamp.IsCurrent(export, template), MountedKeys: mountedKeys(&template.Spec, export)}
+			w.Links[export.Name] = Link{
+				Undone:      stamp.StateOf(export, object.GetAnnotations(), template) == stamp.Undone,
+				MountedKeys: mountedKeys(&template.Spec, export),
+			}
 		}
 	}
 	return w

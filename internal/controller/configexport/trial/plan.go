@@ -40,6 +40,12 @@ type Member struct {
 	Keys []string
 	// Delivered is the digest of the shared object, once all workloads were restarted for it.
 	Delivered string
+	// SharedKeys are the names of the shared object's entries.
+	SharedKeys []string
+	// Immutable is set if the shared object can't take other content.
+	Immutable bool
+	// Refused is set if the API server refused the last write of that object, or the last restart.
+	Refused bool
 	// KeysAreStable is set if the store's current keys are known to give the stable content.
 	KeysAreStable bool
 }

@@ -148,7 +148,7 @@ func TestRulesOfTheUpdate(t *testing.T) {
 	good, dead := readyFrom(2), neverReady.diesAt(0)
 	one := func(l life) step { return updated(l, good, good) }
 	tolerant := func(s *scene) { s.advice().TolerancePercent = 34 }
-	rolledBack := func(s *scene) { s.workload().Links["web"] = Link{Unstamped: true} }
+	rolledBack := func(s *scene) { s.workload().Links["web"] = Link{Undone: true} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
 	failsOnBoth := func(s *scene) {
 		s.own, s.updated = []life{dead}, []life{dead, dead, dead}
@@ -176,7 +176,7 @@ func TestRulesOfTheUpdate(t *testing.T) {
 		{"and fail at the first lapse after their deadline", steps{updated(flapping, flapping, flapping), until(180)}, "phase=Rejected"},
 		{"a starting pod delays the bake's end", steps{one(good), until(5), updated(good, good, good, neverReady), until(6)}, "waiting=pods"},
 		{"not at level 6, where it would restart it", steps{level6, one(good), until(5), updated(good, good, good, neverReady), until(6)}, "state=accepted"},
-		{"never accept below the minimum", steps{one(good.then(9, lacking(Node))), until(300)}, "waiting=pods & CandidateBlocked"},
+		{"never accept below the minimum", steps{one(good.then(9, lacking(Node))), until(300)}, "waiting=pods & CandidateBlocked & update=blocked"},
 		{"a blocked pod above it holds nothing", steps{oneDown, one(lacking(Node)), until(5)}, "state=accepted"},
 		{"a short wait for room is progress", steps{one(lacking(Node)), until(40)}, "update=shared & Progressing"},
 		{"a long one lets new keys through", steps{one(lacking(Node)), until(50)}, "update=blocked & CandidateBlocked"},

@@ -60,6 +60,11 @@ func (d *decider) try() {
 	d.verdict.Facts.Trial = slices.ContainsFunc(d.affected, d.allowsTrial)
 	d.judgeStable()
 	d.planReturn()
+	if d.anyMember(func(m *Member) bool { return m.changes() && m.Immutable }) {
+		d.verdict.Facts.Update = store.UpdateBlocked
+		d.wait(store.WaitRoom, "Release %s can't reach an immutable object of the group. See its export.", d.release)
+		return
+	}
 	if !d.readyForTrial() {
 		d.wait(store.WaitProgress, "The workloads get the stable content before release %s.%s", d.release, d.returnObstacle())
 		return

@@ -53,6 +53,9 @@ func (d *decider) watch() {
 	}
 	if d.anyMember(func(m *Member) bool { return m.changes() && m.Delivered != m.Candidate }) {
 		d.wait(store.WaitProgress, "The workloads are getting release %s.", d.release)
+		if d.anyMember(func(m *Member) bool { return m.changes() && m.Refused }) {
+			d.verdict.Facts.Update = store.UpdateBlocked
+		}
 		return
 	}
 	if f := d.rollback(); f.exists() {
@@ -98,15 +101,11 @@ func (d *decider) continueTrials() *run {
 	return nil
 }
 
-// rollback finds a pod that no update will replace, because somebody has undone its workload's restart.
+// rollback returns a fault if somebody has undone a workload's restart for the candidate.
 func (d *decider) rollback() fault {
-	shared := d.memory.SharedTime
 	for _, w := range d.affected {
-		unstamped := d.anyMember(func(m *Member) bool { return m.changes() && w.Links[m.Name].Unstamped })
-		for _, p := range w.Pods {
-			if unstamped && p.Current && shared != nil && p.Started.Before(shared.Time) {
-				return fault{store.ReasonAction, fmt.Sprintf("%s was rolled back, so pod %s never got the change", w, p.Name)}
-			}
+		if d.anyMember(func(m *Member) bool { return m.changes() && w.Links[m.Name].Undone }) {
+			return fault{store.ReasonAction, fmt.Sprintf("%s was rolled back", w)}
 		}
 	}
 	return fault{}
@@ -311,6 +310,7 @@ func (d *decider) lastBake(u *update) {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
 		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.", d.release, u.failure.text)
 	case u.belowMinimum && u.starting == 0 && u.obstacle.exists():
+		d.verdict.Facts.Update = store.UpdateBlocked
 		d.wait(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
 			d.release, len(u.working), u.wanted, u.obstacle.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked

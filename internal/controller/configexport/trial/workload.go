@@ -29,8 +29,8 @@ type Workload struct {
 
 // Link says how a workload's template relates to one export.
 type Link struct {
-	// Unstamped is set if it lacks the restart annotation for the content of the export's object.
-	Unstamped bool
+	// Undone is set if the template is from before the restart for the content of the export's object.
+	Undone bool
 	// MountedKeys are the keys of that object without which a volume can't be mounted.
 	MountedKeys []string
 }

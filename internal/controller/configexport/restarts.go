@@ -1,0 +1,110 @@
+package configexport
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// workloadNeeds is what the workloads lack to follow the content of a status.
+type workloadNeeds struct {
+	restart, label []v1.Workload
+	// trouble says why a workload can't follow, or is the zero value.
+	trouble configsync.Why
+}
+
+func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadNeeds) {
+	var missing []string
+	for _, name := range o.export.Spec.Restart {
+		w, known := o.workloads[name]
+		switch {
+		case w.missing: // Its first pods will read the current content.
+			missing = append(missing, name.Kind+"/"+name.Name)
+		case slices.Contains(status.PendingRestarts, name) || o.isBehind(w, status):
+			needs.restart = append(needs.restart, name)
+		case w.err != nil:
+			needs.trouble = o.restartFailed(name, w.err)
+		case w.stalePod != "":
+			needs.trouble = o.missedRestart(name, w.stalePod)
+		case known && (w.digest == "" || w.unwatched):
+			needs.label = append(needs.label, name)
+		}
+	}
+	if needs.trouble.Reason == "" && len(missing) > 0 {
+		needs.trouble = configsync.Because(v1.ReasonWorkloadMissing, "The %s is current, but the workloads %s don't exist. Create them, or correct spec.restart.",
+			o.target().kind, configsync.NameSome(missing))
+	}
+	return needs
+}
+
+// isBehind reports whether a workload shows that it wasn't restarted for the content of a status.
+func (o *observed) isBehind(w workload, status *v1.ConfigExportStatus) bool {
+	labelDiffers := w.digest != "" && w.digest != digestLabel(status)
+	return labelDiffers || o.lostRestart(w)
+}
+
+// lostRestart reports whether a workload needs its restart annotation again while pods may run a candidate.
+func (o *observed) lostRestart(w workload) bool {
+	if !o.podsMayRunCandidate() || w.object == nil || w.missing || w.err != nil {
+		return false
+	}
+	if w.digest == "" {
+		return true // kubectl replace drops the label and the stamp.
+	}
+	_, template := w.pods()
+	if template == nil {
+		return false
+	}
+	// An undo during the update rejects the candidate, in package trial. On the way back, it can
+	// restore the stamp of the withdrawn candidate.
+	state := stamp.StateOf(o.export, w.object.GetAnnotations(), template)
+	record := o.export.Status.Rollout
+	isRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
+	updates := record.Phase == v1.ExportUpdating && isRunning
+	onTheWayBack := record.Digest != o.export.Status.Digest && !updates
+	return state == stamp.Dropped || (state == stamp.Undone && onTheWayBack)
+}
+
+// delivered returns the digest of the object if all workloads were restarted for it, or else "".
+func (o *observed) delivered() string {
+	status := &o.export.Status
+	if o.object == nil || o.digest(filesOf(o.object)) != status.Digest || len(status.PendingRestarts) > 0 {
+		return ""
+	}
+	for _, w := range o.workloads {
+		if o.isBehind(w, status) {
+			return ""
+		}
+	}
+	return status.Digest
+}
+
+// digestLabel is a workload's record of the current content. A label holds 63 characters.
+func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
+
+func (o *observed) restartPending() configsync.Why {
+	return configsync.Because(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
+}
+
+func (o *observed) restartFailed(name v1.Workload, err error) configsync.Why {
+	if apierrors.IsForbidden(err) {
+		err = fmt.Errorf("%w. If it lacks rights: %s", err, grantRights)
+	}
+	return configsync.Because(v1.ReasonRestartFailed, "The %s is current, but the operator can't restart %s %s: %v", o.target().kind, name.Kind, name.Name, err)
+}
+
+// missedRestart describes a workload that joined spec.restart after a change. The operator doesn't
+// restart it, because no trial has run the content for it.
+func (o *observed) missedRestart(name v1.Workload, pod string) configsync.Why {
+	return configsync.Because(v1.ReasonCandidateBlocked,
+		"The %s is current, but %s %s was listed after the last change, so pod %s may run old values. "+
+			"Run: kubectl -n %s rollout restart %s/%s",
+		o.target().kind, name.Kind, name.Name, pod, o.export.Namespace, strings.ToLower(name.Kind), name.Name)
+}

@@ -44,7 +44,8 @@ var controlPlane = Law{
 		},
 	},
 	"internal/controller/configchannel/decision": {
-		May:       []string{"cmp", "fmt", "slices", "strings", "time", "unicode", "./api/v1", "./pkg/client", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+		May: []string{"cmp", "fmt", "slices", "strings", "time", "unicode", "./api/v1", "./pkg/client",
+			"./internal/controller/retry", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/configchannel": {
@@ -58,6 +59,10 @@ var controlPlane = Law{
 			{slices.Concat(consensus, ownConfig), remoteOnly},
 			{badger, remoteOnly},
 		},
+	},
+	"internal/controller/retry": {
+		May:       []string{"time", "./pkg/client"},
+		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/silence": {
 		May:   []string{"std", "./internal/admin"},
@@ -74,7 +79,7 @@ var controlPlane = Law{
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "fmt", "maps", "slices", "strings", "time", "./api/v1", "./pkg/client",
 			"./internal/controller/configexport/stamp", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
-			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr"},
+			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr", "./internal/controller/retry"},
 		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},
 		NeverUses: []NameBan{
 			{"./pkg/client", "Client|New", decidesOnly},

@@ -127,6 +127,10 @@ func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource
 		err = p.read(ctx, m)
 	}
 	p.Failure = decision.Why(configsync.Explain(err))
+	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
+		p.Exports, err = listExports(ctx, d.ListCached, resource)
+		return p, err
+	}
 	return p, nil
 }
 

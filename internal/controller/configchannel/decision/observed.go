@@ -15,6 +15,8 @@ type Observed struct {
 	Status v1.ConfigChannelStatus
 	// Others are all ConfigChannels, which may include this one.
 	Others []v1.ConfigChannel
+	// Exports read the channel's store namespace. They are listed only after a withdrawal.
+	Exports []v1.ConfigExport
 	// Failure says why the store can't be read, or refused an action. The store's fields are then void.
 	Failure Why
 	// ClusterID changes with each restore. Level is the store's feature level.

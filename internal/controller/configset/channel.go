@@ -20,11 +20,8 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	status := &channel.Status
 	d := delivery{channel: channel}
 	d.seen = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite())
-	if !d.seen || !covers(channel, o.set) || status.Rollout == nil {
-		return d
-	}
 	d.exports, d.err = o.listExports(ctx, cache)
-	if d.err != nil {
+	if d.err != nil || !d.seen || !covers(channel, o.set) || status.Rollout == nil {
 		return d
 	}
 	d.inStable, d.err = o.isIn(ctx, s, status.Stable)

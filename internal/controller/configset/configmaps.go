@@ -36,7 +36,10 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 			return
 		}
 		digest.AddConfigMap(data)
-		all = append(all, data)
+		isEmpty := len(data.Data)+len(data.BinaryData) == 0
+		if !isEmpty || !source.Optional {
+			all = append(all, data)
+		}
 	}
 	if len(o.set.Spec.SecretData) > 0 {
 		secret := exchange.ConfigData{Origin: exchange.SecretOrigin}
@@ -54,6 +57,7 @@ func readConfigMap(ctx context.Context, live client.Reader, namespace string, so
 	name, configMap := source.ConfigMapName, new(corev1.ConfigMap)
 	var why configsync.Why
 	switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, configMap); {
+	case apierrors.IsNotFound(err) && source.Optional:
 	case apierrors.IsNotFound(err):
 		why = configsync.Because(v1.ReasonConfigMapMissing, "ConfigMap %s doesn't exist, so no key changes. Create it, or correct spec.dataFrom. "+
 			"If kustomize generates it, add Conclave's kustomize component, which appends the hash.", name)

@@ -219,6 +219,7 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 	if delivered.err != nil {
 		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
 	}
+	status.UnusedCopies = delivered.unusedCopies()
 	showVerdict(after, judge(set, next.why, delivered), o.digest)
 	return next.why.Reason, d.Report(ctx, set, after, &status.SyncStatus, next.why)
 }

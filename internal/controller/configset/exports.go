@@ -23,7 +23,7 @@ func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.C
 	if err := cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
-	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool { return !o.isTriedBy(&export) })
+	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool { return !o.isTriedBy(&export) || o.isObsolete(&export) })
 	slices.SortFunc(exports, func(a, b v1.ConfigExport) int { return strings.Compare(a.Name, b.Name) })
 	return exports, nil
 }
@@ -34,6 +34,16 @@ func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
 	if !isActive || spec.Source.Channel != o.set.Spec.WaitFor || !sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace) {
 		return false
 	}
+	// An empty or missing ConfigMap declares no key.
+	isOriginal := func(source v1.DataSource) bool { return source.ConfigMapName == spec.CopyOf }
+	if slices.ContainsFunc(o.set.Spec.DataFrom, isOriginal) {
+		return true
+	}
+	return o.declaresKeyOf(export)
+}
+
+func (o *observed) declaresKeyOf(export *v1.ConfigExport) bool {
+	spec := &export.Spec
 	for key := range o.declared {
 		hasKey := func(layer string) bool { return strings.HasPrefix(key, layer) }
 		if hasKey(spec.Source.Prefix) || slices.ContainsFunc(spec.Source.Overlays, hasKey) {
@@ -41,6 +51,27 @@ func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
 		}
 	}
 	return false
+}
+
+// isObsolete reports whether an export's original has been dropped, so that it has nothing to deliver.
+func (o *observed) isObsolete(export *v1.ConfigExport) bool {
+	hasNoRelease := export.Status.AwaitsRelease || export.Status.Digest == ""
+	return hasNoRelease && !o.declaresKeyOf(export)
+}
+
+// maxUnusedCopies is the limit of status.unusedCopies.
+const maxUnusedCopies = 32
+
+// unusedCopies returns the exports' names if no workload refers to any of their copies.
+func (d delivery) unusedCopies() (names []string) {
+	for i := range d.exports {
+		export := &d.exports[i]
+		if !export.Status.Unused || export.Status.ObservedGeneration != export.Generation {
+			return nil
+		}
+		names = append(names, export.Name)
+	}
+	return names[:min(len(names), maxUnusedCopies)]
 }
 
 // heldByExport says why stable keys haven't reached an export's pods, or returns the zero value.
@@ -56,7 +87,7 @@ func (d delivery) heldByExport() configsync.Why {
 			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
 		case ready.Reason == v1.ReasonContentRejected && rejectedForGood(status.Rollout, d.channel.Status.Stable):
 			return configsync.Because(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
-		case status.Untried != nil || status.Digest == "" || slices.Contains(unreadReasons, ready.Reason):
+		case status.Untried != nil, status.AwaitsRelease, status.Digest == "", slices.Contains(unreadReasons, ready.Reason):
 			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
 		}
 	}

@@ -28,7 +28,7 @@ func (p *pass) keepFailedPod(ctx context.Context, o *observed, pods []corev1.Pod
 		}
 		kept := pod.DeepCopy()
 		kept.Labels = map[string]string{v1.LabelFailedTrial: o.export.Name}
-		kept.OwnerReferences = ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport))
+		o.takeControl(kept)
 		kept.Spec.ActiveDeadlineSeconds = new(deadlineSeconds(pod, o.now, plan.KeepRunning))
 		return p.patchPod(ctx, pod, kept)
 	}

@@ -171,7 +171,7 @@ func (p *pass) ensureSet(ctx context.Context, g *group, plan *trial.Plan, name s
 	}
 	original, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).object.(*appsv1.Deployment)
 	set := trial.ReplicaSet(name, original, owner.export, changed)
-	set.OwnerReferences = ownedBy(owner.export, v1.GroupVersion.WithKind(v1.KindConfigExport))
+	owner.takeControl(set)
 	return set, p.driver.Client.Create(ctx, set)
 }
 
@@ -189,7 +189,7 @@ func (p *pass) ensureCopy(ctx context.Context, o *observed, set *appsv1.ReplicaS
 	object := o.target().empty()
 	object.SetName(name)
 	object.SetNamespace(set.Namespace)
-	object.SetLabels(set.Labels)
+	object.SetLabels(o.copyLabels(v1.LabelTrial, set.Labels[v1.LabelTrial]))
 	object.SetOwnerReferences(ownedBy(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")))
 	candidate.fill(object, true)
 	return p.driver.Client.Create(ctx, object)

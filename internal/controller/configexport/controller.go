@@ -2,6 +2,7 @@ package configexport
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -165,6 +166,10 @@ func (p *pass) sync(ctx context.Context, g *group) (reason string, wait time.Dur
 	}
 	next := decide(g)
 	reason, wait, err := p.act(ctx, g, next)
+	if wroteStatuses := reason != ""; wroteStatuses {
+		p.warnOfWithdrawal(ctx, g, next)
+		err = errors.Join(err, p.updateOwners(ctx, g, next))
+	}
 	hurries := wait <= settleTime && wait < g.members[0].period
 	p.calm = err == nil && reason == v1.ReasonSynced && !hurries && isCalm(g, next)
 	return reason, wait, err

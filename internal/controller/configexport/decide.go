@@ -35,7 +35,10 @@ func decide(g *group) []decision {
 	var all []decision
 	for _, o := range g.members {
 		rollout := decideRollout(g, o, &plan)
-		all = append(all, decision{delivery: decideDelivery(o, g.choose(o, &rollout)), rollout: rollout})
+		d := decideDelivery(o, g.choose(o, &rollout))
+		o.recordCopyState(&d)
+		d.status.Unused = o.isUnused()
+		all = append(all, decision{delivery: d, rollout: rollout})
 	}
 	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == on && d.delivery.changed }) {
 		deferRestarts(g, all)
@@ -61,6 +64,9 @@ func (g *group) choose(o *observed, rollout *rolloutDecision) choice {
 	}
 	// There is no gap, because the way back must not wait.
 	c := choice{reading: o.stable, hold: g.holdOf(o)}
+	if o.stable.old {
+		c.hold = holdContent // No release has this content, so a withdrawal needs the export's copy of it.
+	}
 	if rollout.plan.Share && rollout.own.Changed {
 		c.reading = o.candidateOf(&rollout.own.Memory)
 		return c
@@ -68,7 +74,7 @@ func (g *group) choose(o *observed, rollout *rolloutDecision) choice {
 	if c.hold == holdContent {
 		c.reading = o.oldReading()
 	}
-	c.noRestart = o.leavesPodsAlone(c.hold)
+	c.noRestart = !o.stable.old && o.leavesPodsAlone(c.hold)
 	return c
 }
 
@@ -104,6 +110,8 @@ const (
 	uncounted
 	// sensitiveSource: a ConfigMap would get sensitive keys.
 	sensitiveSource
+	// notSeeded: the object needs its first content, which no trial precedes.
+	notSeeded
 	// readFailed: a read of the stable content or of the candidate failed, and that says nothing about either.
 	readFailed
 )
@@ -125,6 +133,8 @@ func (o *observed) hindrance() hindrance {
 		return uncounted
 	case o.wouldExposeSecrets():
 		return sensitiveSource
+	case o.copyState == unseeded:
+		return notSeeded
 	case o.readFailure().Reason != "":
 		return readFailed
 	}
@@ -174,7 +184,7 @@ type rolloutDecision struct {
 func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	var d rolloutDecision
 	switch o.hindrance() {
-	case notWanted, sensitiveSource:
+	case notWanted, sensitiveSource, notSeeded:
 		d = rolloutDecision{mode: off, leave: true}
 	case noRights:
 		d = rolloutDecision{mode: off, leave: true, noEffect: "the operator may not run trials. " + grantRights + "."}

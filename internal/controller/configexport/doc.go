@@ -20,7 +20,9 @@
 //
 // After an edit or a takeover, no pod may have run the stable content. untried.go then holds it
 // back for the group's own trial, and previous.go keeps the old content. ownership.go says
-// which objects an export may write.
+// which objects an export may write, and owners.go sets their owner references.
+//
+// With spec.copyOf, original.go seeds a new object from the live keys, and decides whether an empty read counts.
 //
 // A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
 // Kubernetes removes them all. The export also owns the failed trial pod that it keeps.

@@ -23,7 +23,9 @@ import (
 func (p *pass) openStore(ctx context.Context, o *observed) source {
 	spec := &o.export.Spec
 	var watched []string
-	if !o.paused() && spec.Source.Release == "" && spec.Source.Channel == "" {
+	readsLiveKeys := spec.Source.Release == "" && spec.Source.Channel == ""
+	mayNeedSeed := spec.CopyOf != "" && o.export.Status.Digest == ""
+	if !o.paused() && (readsLiveKeys || mayNeedSeed) {
 		watched = layersOf(&spec.Source)
 	}
 	s, err := p.driver.Open(ctx, o.export, spec.Source.Namespace, watched...)
@@ -36,6 +38,7 @@ func (p *pass) openStore(ctx context.Context, o *observed) source {
 		o.storeErr = err
 		return nil
 	}
+	o.clusterID = s.ClusterID
 	o.level = s.Level
 	return &storeSource{store: s, spec: *spec, reader: trial.ReaderName(o.export.Namespace, o.export.Name)}
 }
@@ -67,6 +70,11 @@ func (p *pass) observe(ctx context.Context, g *group) error {
 		}
 	}
 	p.readContents(ctx, g)
+	for _, o := range g.members {
+		if err := p.observeOriginal(ctx, g, o); err != nil {
+			return err
+		}
+	}
 	return nil
 }
 
@@ -129,11 +137,14 @@ func (p *pass) readTrials(ctx context.Context, o *observed) error {
 	if err != nil {
 		return err
 	}
-	o.rollout.sets = slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool { return !o.owns(&set) || set.DeletionTimestamp != nil })
+	isOwn := func(object client.Object) bool {
+		return (o.owns(object) || o.isRestored(object)) && object.GetDeletionTimestamp() == nil
+	}
+	o.rollout.sets = slices.DeleteFunc(sets.Items, func(set appsv1.ReplicaSet) bool { return !isOwn(&set) })
 
 	var kept corev1.PodList
 	err = p.driver.Live.List(ctx, &kept, client.InNamespace(o.export.Namespace), client.MatchingLabels{v1.LabelFailedTrial: o.export.Name})
-	o.rollout.kept = slices.DeleteFunc(kept.Items, func(pod corev1.Pod) bool { return !o.owns(&pod) || pod.DeletionTimestamp != nil })
+	o.rollout.kept = slices.DeleteFunc(kept.Items, func(pod corev1.Pod) bool { return !isOwn(&pod) })
 	return err
 }
 
@@ -142,6 +153,7 @@ func (p *pass) readPods(ctx context.Context, g *group) error {
 	var exports []*v1.ConfigExport
 	var names []v1.Workload
 	for _, o := range g.active() {
+		o.rollout.podsListed = true
 		exports = append(exports, o.export)
 		for _, name := range o.export.Spec.Restart {
 			if w := o.workloads[name]; w.unread {
@@ -230,7 +242,7 @@ func (l *link) readStable(ctx context.Context, o *observed) reading {
 	stable := l.readRelease(ctx, o, "")
 	// Only content that lacks something needs to know of an undo, which costs another request.
 	if source.Channel != "" && stable.failure.Reason == "" && o.missingSource(stable).Reason != "" {
-		stable.undone = l.source.undone(ctx)
+		stable.undone = l.source.lastRollout(ctx).State == store.RolloutUndone
 	}
 	return stable
 }

@@ -21,6 +21,9 @@ type observed struct {
 	object client.Object
 	// previous is the object that status.untried names for the old content, or nil.
 	previous client.Object
+	// original is the ConfigMap of spec.copyOf. It is nil if that is missing, or needsOriginal is false.
+	original  client.Object
+	copyState copyState
 	// oldTargetRemains is set if the export also owns an object of the other kind.
 	oldTargetRemains bool
 	// workloads has the entries of spec.restart, unless restarts are off.
@@ -28,12 +31,15 @@ type observed struct {
 
 	// storeErr says why the store can't be opened, or didn't take the export's report.
 	storeErr error
+	// clusterID is empty if the store can't be opened.
+	clusterID string
 	// level is the store's feature level.
 	level int64
 	// digestKey is set for a Secret. sensitive lists the sensitive prefixes that the source overlaps.
 	digestKey []byte
 	sensitive []string
-	// stable is the content that the spec names. For a channel, that is its stable release.
+	// stable is the content that the spec names. For a channel, that is its stable release,
+	// unless copyState says otherwise.
 	stable  reading
 	rollout observedRollout
 
@@ -59,6 +65,8 @@ type observedRollout struct {
 	// sets are the ReplicaSets of the export's trials. forbidden is set if the operator may not list them.
 	sets      []appsv1.ReplicaSet
 	forbidden bool
+	// podsListed is set if the group's pods include those of the export's workloads.
+	podsListed bool
 	// kept are the failed trial pods that the export owns.
 	kept []corev1.Pod
 	// refusals holds, by a trial's name, why the API server refused one of its objects in the last pass.

@@ -20,7 +20,7 @@ func (o *observed) owns(object client.Object) bool {
 // mayWrite reports whether an object with the export's name is the export's, or is offered to it. It accepts nil.
 func (o *observed) mayWrite(object client.Object) bool {
 	offered := object != nil && canBeOffered(object) && object.GetLabels()[v1.LabelAdopt] == o.export.Name
-	return offered || o.owns(object)
+	return offered || o.owns(object) || o.isRestored(object)
 }
 
 // canBeOffered excludes a RaftCluster's objects, which may lack a controller and get labels from its spec.
@@ -30,13 +30,16 @@ func canBeOffered(object client.Object) bool {
 
 // hasWritten excludes an offered object that the export hasn't taken over. It accepts nil.
 func (o *observed) hasWritten(object client.Object) bool {
-	return o.owns(object) || o.mayWrite(object) && object.GetLabels()[v1.LabelExport] == o.export.Name
+	return o.owns(object) || (o.mayWrite(object) && object.GetLabels()[v1.LabelExport] == o.export.Name)
 }
 
 // objectIsTaken reports whether an object with the export's name exists, but isn't the export's.
 func (o *observed) objectIsTaken() bool { return o.object != nil && !o.mayWrite(o.object) }
 
 func (o *observed) taken() configsync.Why {
+	if o.clusterID == "" && o.storeErr != nil && isOrphan(o.object) {
+		return configsync.Explain(o.storeErr) // Only the cluster's ID shows whether the object is the export's.
+	}
 	kind, name := o.target().kind, o.export.Name
 	why := configsync.Because(o.target().taken, "%s %s doesn't belong to this ConfigExport. Delete it, or use another name.", kind, name)
 	if !canBeOffered(o.object) {
@@ -56,6 +59,7 @@ func (o *observed) retained(object client.Object) client.Object {
 	object = copyOf(object)
 	object.SetOwnerReferences(slices.DeleteFunc(object.GetOwnerReferences(), func(r metav1.OwnerReference) bool { return r.UID == o.export.UID }))
 	object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{v1.LabelAdopt: o.export.Name}))
+	delete(object.GetAnnotations(), ownerAnnotation)
 	return object
 }
 

@@ -54,7 +54,7 @@ func (p *pass) savePrevious(ctx context.Context, o *observed, d *delivery) error
 	default:
 		return fmt.Errorf("it doesn't belong to ConfigExport %s; delete it", o.export.Name)
 	}
-	object.SetLabels(map[string]string{v1.LabelPrevious: o.export.Name})
+	object.SetLabels(o.copyLabels(v1.LabelPrevious, o.export.Name))
 	filesOf(o.object).fill(object, false)
 	return p.writeObject(ctx, o.previous, object)
 }

@@ -12,6 +12,9 @@ import (
 // overlay must not start production on the base's values.
 func (o *observed) missingSource(r reading) configsync.Why {
 	source := &o.export.Spec.Source
+	if o.export.Spec.CopyOf != "" {
+		return configsync.Why{} // observeOriginal has replaced a reading that must not be empty.
+	}
 	if len(source.Keys) > 0 {
 		return o.missingFile(r)
 	}

@@ -16,8 +16,8 @@ type source interface {
 	readKeys(ctx context.Context) (content, error)
 	// report sends a verdict to the channel, and returns what the channel gives the export.
 	report(ctx context.Context, v store.Verdict) (*store.Document, error)
-	// undone reports whether the channel is known to have returned to its previous release.
-	undone(ctx context.Context) bool
+	// lastRollout returns the channel's running or last rollout, or the zero value if that is unknown.
+	lastRollout(ctx context.Context) store.Rollout
 }
 
 // storeSource is the source of one version of an export's spec.
@@ -47,7 +47,10 @@ func (s *storeSource) report(ctx context.Context, v store.Verdict) (*store.Docum
 	return s.store.Report(ctx, s.store.Namespace, options, v)
 }
 
-func (s *storeSource) undone(ctx context.Context) bool {
+func (s *storeSource) lastRollout(ctx context.Context) store.Rollout {
 	channel, err := s.store.Channel(ctx, s.store.Namespace, s.spec.Source.Channel, store.ChannelOptions{})
-	return err == nil && channel.Rollout != nil && channel.Rollout.State == store.RolloutUndone
+	if err != nil || channel.Rollout == nil {
+		return store.Rollout{}
+	}
+	return *channel.Rollout
 }

@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -92,9 +91,10 @@ func (o *observed) desired(f files, digest string) client.Object {
 	} else {
 		object.SetName(o.export.Name)
 		object.SetNamespace(o.export.Namespace)
-		object.SetOwnerReferences(ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport)))
+		o.takeControl(object)
+		object = o.withOwners(object)
 	}
-	object.SetLabels(labels.Merge(object.GetLabels(), labels.Set{v1.LabelExport: o.export.Name}))
+	object.SetLabels(o.objectLabels(object.GetLabels()))
 	if secret, ok := object.(*corev1.Secret); ok {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}

@@ -111,6 +111,8 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a resting channel that a ConfigSet awaits", k.awaitedAtRest)
 	t.Run("verdicts for deploy tools", k.verdicts)
 	t.Run("verdicts without polling", k.wokenByChannel)
+	t.Run("optional sources", k.optionalSources)
+	t.Run("a stalled channel", k.stalledChannel)
 	t.Run("a protected chart", k.protectedChart)
 	t.Run("messages in history", k.messages)
 	t.Run("a password from Secret to Secret", k.password)

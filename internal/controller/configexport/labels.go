@@ -1,0 +1,66 @@
+package configexport
+
+import (
+	"slices"
+	"strings"
+
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// Admission policies demand labels, such as a team's. So each object that the operator creates
+// inherits the labels of the object that it stands in for.
+
+// trackingDomains are the label domains by which controllers and deploy tools find, and prune, their own objects.
+var trackingDomains = []string{
+	"conclave.dev", "argoproj.io", "toolkit.fluxcd.io", "applyset.kubernetes.io", "kapp.k14s.io", "objectset.rio.cattle.io",
+}
+
+// instanceLabel is the label by which Argo CD may prune an object that has no owner.
+const instanceLabel = "app.kubernetes.io/instance"
+
+func isTrackingLabel(key string) bool {
+	prefix, _, _ := strings.Cut(key, "/")
+	return slices.ContainsFunc(trackingDomains, func(domain string) bool {
+		return prefix == domain || strings.HasSuffix(prefix, "."+domain)
+	})
+}
+
+// inheritedLabels merges the labels of some objects, without tracking labels. Later objects win, and nil is skipped.
+func inheritedLabels(from ...client.Object) labels.Set {
+	inherited := labels.Set{}
+	for _, object := range from {
+		if object == nil {
+			continue
+		}
+		for key, value := range object.GetLabels() {
+			if !isTrackingLabel(key) {
+				inherited[key] = value
+			}
+		}
+	}
+	return inherited
+}
+
+// objectLabels returns the labels for a write of the export's object.
+func (o *observed) objectLabels(current labels.Set) labels.Set {
+	inherited := inheritedLabels(o.export, o.original)
+	if !o.export.Spec.Retention.OwnedByWorkloads {
+		delete(inherited, instanceLabel)
+	}
+	merged := labels.Merge(current, inherited)
+	if o.original == nil { // The current values may be those of an adopted object's owner.
+		merged = labels.Merge(inherited, current)
+	}
+	merged[v1.LabelExport] = o.export.Name
+	return merged
+}
+
+// copyLabels returns the labels of a trial's copy or of the previous content: the object's, and one of the operator.
+func (o *observed) copyLabels(key, value string) labels.Set {
+	merged := inheritedLabels(o.export, o.original, o.object)
+	merged[key] = value
+	return merged
+}

@@ -1,0 +1,195 @@
+package configexport
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// This file serves spec.copyOf. A release has no keys under the export's prefix if the original
+// ConfigMap is empty, but also if it was added later or deleted. Only the first case empties the copy.
+
+// copyState says where the object's stable content comes from.
+type copyState int
+
+const (
+	// released: from the stable release. An export without spec.copyOf is always in this state.
+	released copyState = iota
+	// unseeded: no older content exists, so the object is seeded from the live keys.
+	unseeded
+	// awaitingRelease: from the object itself, until the stable release catches up.
+	awaitingRelease
+)
+
+// deployDuration is the longest expected time between a deploy tool's writes of a workload and of its export.
+const deployDuration = 10 * time.Second
+
+// observeOriginal sets o.copyState, and replaces the readings that must not reach the object.
+func (p *pass) observeOriginal(ctx context.Context, g *group, o *observed) error {
+	hasCandidate := g.offeredRelease() != ""
+	if !o.needsOriginal(hasCandidate) {
+		return nil
+	}
+	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
+	original, err := p.readObject(ctx, key, v1.TargetConfigMap)
+	if err != nil {
+		return fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", key.Name, err)
+	}
+	o.original = original
+
+	switch {
+	case g.needsSeed(o):
+		o.copyState = unseeded
+		o.stable = p.link(o).readSeed(ctx, o)
+	case o.stableIsBehind():
+		o.copyState = awaitingRelease
+		if o.stable.failure.Reason == "" {
+			o.stable = o.oldReading()
+		}
+	}
+	isEmptyAlready := o.export.Status.Digest == o.digest(nil)
+	if hasCandidate && o.rollout.candidate.isEmpty() && !o.wantsEmptyCopy() && !isEmptyAlready {
+		o.rollout.candidate = o.stable // The rollout changes nothing for this export.
+	}
+	return nil
+}
+
+// needsOriginal reports whether the object may change. An idle export must not read the
+// original, because it would then poll it.
+func (o *observed) needsOriginal(hasCandidate bool) bool {
+	if o.export.Spec.CopyOf == "" || o.paused() {
+		return false
+	}
+	isCurrent := o.stable.failure.Reason == "" && o.object != nil && !o.objectDiffers(o.stable.content.files)
+	return hasCandidate || !isCurrent || o.hasNewSource() || o.export.Status.AwaitsRelease
+}
+
+// isEmpty reports whether the read succeeded, and found no keys.
+func (r reading) isEmpty() bool { return r.failure.Reason == "" && len(r.content.files) == 0 }
+
+// needsSeed reports whether the export has no older content that its pods could stay on.
+func (g *group) needsSeed(o *observed) bool {
+	hasNoRelease := o.stable.failure.Reason == v1.ReasonSourceEmpty
+	if o.stable.failure.Reason != "" && !hasNoRelease {
+		return false
+	}
+	isFirstUse := o.export.Status.Digest == "" && !g.podsPredateExport(o)
+	if o.object == nil {
+		// At a first use, any stable keys are those of an earlier installation.
+		return isFirstUse || (o.stableIsBehind() && !o.keepsPrevious())
+	}
+	// A copy outlives moving out and a dropped ConfigMap, and may be months old when it is used again.
+	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
+	return isLeftover && (hasNoRelease || o.stable.isEmpty())
+}
+
+// podsPredateExport reports whether a running pod has used the object since before the export was deployed.
+func (g *group) podsPredateExport(o *observed) bool {
+	deployed := o.export.CreationTimestamp.Add(-deployDuration)
+	return slices.ContainsFunc(g.pods, func(pod corev1.Pod) bool {
+		isRunning := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning
+		return isRunning && pod.CreationTimestamp.Time.Before(deployed) && trial.Uses(&pod.Spec, o.export)
+	})
+}
+
+// stableIsBehind reports whether the stable release is older than the object, or lacks the original's keys.
+func (o *observed) stableIsBehind() bool {
+	status, stable := &o.export.Status, o.stable.content.files
+	isUnreleased := status.AwaitsRelease || o.hasNewSource()
+	switch {
+	case o.stable.failure.Reason != "":
+		return isUnreleased
+	case o.object != nil && !o.objectDiffers(stable):
+		return false
+	case len(stable) > 0:
+		return (status.AwaitsRelease || o.hasUnrecordedSeed()) && !maps.Equal(stable, filesOf(o.original))
+	case o.wantsEmptyCopy():
+		return false
+	}
+	// If a rollout filled an empty copy, its withdrawal or undo must empty the copy again.
+	wasEmpty := status.Digest == o.digest(nil) || status.PreviousDigest == o.digest(nil)
+	return isUnreleased || o.original == nil || !wasEmpty
+}
+
+// hasUnrecordedSeed reports whether the export has created its object, and then failed to write its status.
+func (o *observed) hasUnrecordedSeed() bool {
+	if o.export.Status.Digest != "" || !o.hasWritten(o.object) {
+		return false
+	}
+	return !o.export.CreationTimestamp.After(o.object.GetCreationTimestamp().Time)
+}
+
+// wantsEmptyCopy reports whether pods that used the original would start without any of its keys.
+func (o *observed) wantsEmptyCopy() bool {
+	if o.original != nil {
+		return len(filesOf(o.original)) == 0
+	}
+	return len(o.workloadsThat(trial.UsesOptionally)) > 0 && len(o.workloadsThat(trial.Requires)) == 0
+}
+
+// readSeed reads the live keys. It fails until the ConfigSet has written the original's content there.
+func (l *link) readSeed(ctx context.Context, o *observed) reading {
+	spec := &o.export.Spec
+	live, err := l.source.readKeys(store.WithSensitive(ctx, &l.seen))
+	o.sensitive = l.seen.Prefixes()
+	switch {
+	case err != nil:
+		return reading{failure: explain(err, &spec.Source, l.seen.Any())}
+	case o.original == nil && !o.wantsEmptyCopy():
+		return reading{failure: configsync.Because(v1.ReasonSourceEmpty,
+			"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.", spec.CopyOf)}
+	case !maps.Equal(live.files, filesOf(o.original)):
+		return reading{failure: configsync.Because(v1.ReasonSourceEmpty,
+			"Prefix %q doesn't have the keys of ConfigMap %s yet. If that lasts, read the condition Ready of its ConfigSet.",
+			spec.Source.Prefix, spec.CopyOf)}
+	}
+	return reading{content: live}
+}
+
+// recordCopyState adds o.copyState to a delivery.
+func (o *observed) recordCopyState(d *delivery) {
+	if !d.delivers {
+		isObsolete := o.copyState == unseeded && o.original == nil && o.isUnused() && len(o.existingWorkloads()) > 0
+		if isObsolete && d.why.Reason == v1.ReasonSourceEmpty {
+			d.why.Reason = v1.ReasonSynced
+		}
+		return
+	}
+	d.status.AwaitsRelease = o.copyState != released
+	switch o.copyState {
+	case released:
+	case unseeded:
+		if o.object == nil && len(o.stable.content.files) > 0 && len(d.status.PendingRestarts) == 0 {
+			// A pod with an optional reference hasn't waited for the object.
+			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
+		}
+		if d.why.Reason == v1.ReasonSynced { // The next pass looks at the channel and the pods.
+			d.why = configsync.Because(v1.ReasonSyncing, "%s %s has the live keys.", o.target().kind, o.export.Name)
+			d.wait = settleTime
+		}
+	case awaitingRelease:
+		if d.status.Untried != nil {
+			d.status.Untried.Digest = "" // o.stable isn't the stable release.
+		}
+		if d.why.Reason == v1.ReasonSynced {
+			d.why.Message = o.awaitingMessage()
+		}
+	}
+}
+
+func (o *observed) awaitingMessage() string {
+	if o.original == nil {
+		return fmt.Sprintf("ConfigMap %s doesn't exist, so the copy keeps its content.", o.export.Spec.CopyOf)
+	}
+	return fmt.Sprintf("The copy keeps its content until a release has the keys of ConfigMap %s.", o.export.Spec.CopyOf)
+}

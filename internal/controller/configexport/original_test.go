@@ -1,0 +1,258 @@
+package configexport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// noKeys is the mode of a release, or of a ConfigMap, that has no keys.
+const noKeys = "empty"
+
+func filesOfMode(mode string) files {
+	if mode == noKeys {
+		return files{}
+	}
+	return files{"mode": mode}
+}
+
+func (s *stage) lastRollout(context.Context) store.Rollout {
+	return store.Rollout{ID: s.id, State: store.RolloutState(s.result), Release: s.keys, Reason: "a check failed"}
+}
+
+// copyFixture is a stage whose export has spec.copyOf, and whose releases may lack keys.
+type copyFixture struct {
+	*stage
+	clusterID string
+	// history lists each new content that the operator has written to the copy.
+	history []string
+}
+
+func newCopyFixture(t *testing.T) *copyFixture {
+	f := &copyFixture{stage: newStage(t, "Deployment", ""), clusterID: "c1"}
+	f.export().Spec.CopyOf = "original"
+	f.commit("good")
+	f.cluster.admit = func(old, object client.Object) error {
+		if err := f.write(); err != nil {
+			return err
+		}
+		isCopy := object != nil && keyOf(object) == "ConfigMap/web"
+		if isCopy && (old == nil || filesOf(old).digest() != filesOf(object).digest()) {
+			f.history = append(f.history, cmp.Or(filesOf(object)["mode"], noKeys))
+		}
+		return nil
+	}
+	return f
+}
+
+func (f *copyFixture) read(_ context.Context, release string) (content, error) {
+	all := filesOfMode(cmp.Or(release, f.stable))
+	return content{files: all, keys: []int{len(all)}}, nil
+}
+
+func (f *copyFixture) readKeys(ctx context.Context) (content, error) { return f.read(ctx, f.keys) }
+
+// commit writes the original and the live keys.
+func (f *copyFixture) commit(mode string) {
+	metadata := metav1.ObjectMeta{Name: "original", Labels: map[string]string{"team": "shop"}}
+	f.add(&corev1.ConfigMap{ObjectMeta: metadata, Data: filesOfMode(mode)})
+	f.keys = mode
+}
+
+func (f *copyFixture) sync() {
+	driver := &configsync.Driver{Client: f.cluster, Live: f.cluster, Events: f}
+	p := &pass{driver: driver, readers: &f.controller.readers, links: map[string]*link{"web": {source: f}}}
+	o := &observed{
+		export: f.export().DeepCopy(), clusterID: f.clusterID, level: int64(f.level),
+		now: f.now, mayRestart: true, period: 10 * time.Second,
+	}
+	_, _, err := p.sync(f.t.Context(), &group{members: []*observed{o}})
+	f.require(err == nil || f.now.Before(f.downUntil), fmt.Sprint("a pass failed: ", err))
+}
+
+func (f *copyFixture) advance(d time.Duration) {
+	for end := f.now.Add(d); f.now.Before(end); f.now = f.now.Add(tick) {
+		f.sync()
+		f.step()
+		for uid, mode := range f.runs { // The model starts a pod without a mode again and again.
+			f.runs[uid] = cmp.Or(mode, noKeys)
+		}
+		f.lead()
+	}
+}
+
+func (f *copyFixture) rollOut(mode string) {
+	f.commit(mode)
+	f.start(mode)
+	f.advance(6 * bake)
+}
+
+func (f *copyFixture) dropOriginal() {
+	delete(f.objects, "ConfigMap/original")
+	f.start(noKeys)
+	f.advance(6 * bake)
+}
+
+// redeploy replaces the export and the pods, and keeps the copy.
+func (f *copyFixture) redeploy(stable, original string) {
+	for _, pod := range all[*corev1.Pod](f.cluster) {
+		delete(f.objects, keyOf(pod))
+	}
+	f.recreate()
+	f.stable = stable
+	f.commit(original)
+}
+
+// install is redeploy without a copy.
+func (f *copyFixture) install(stable, original string) {
+	delete(f.objects, "ConfigMap/web")
+	delete(f.deployment().Labels, v1.LabelDigestPrefix+"web")
+	f.redeploy(stable, original)
+}
+
+func (f *copyFixture) makeReferenceOptional() {
+	f.deployment().Spec.Template.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Optional = new(true)
+}
+
+func (f *copyFixture) expect(history ...string) {
+	f.t.Helper()
+	f.require(slices.Equal(f.history, history), fmt.Sprintf("the copy got %q, want %q", f.history, history))
+	f.require(f.runsOnly(cmp.Or(f.shared(), noKeys)), "want all pods on the copy's content")
+	f.require(strings.HasPrefix(f.ready(), "Synced") && f.candidate == "", "want Synced, and no running rollout")
+}
+
+func TestCopySeededFromLiveKeys(t *testing.T) {
+	for _, stable := range []string{noKeys, "earlier"} {
+		for killAt := range 6 {
+			f := newCopyFixture(t)
+			f.killAt, f.downtime = killAt, tick
+			f.install(stable, "added")
+			f.sync()
+			f.now = f.now.Add(tick)
+			f.advance(4 * bake)
+			f.expect("added")
+			f.require(f.export().Status.AwaitsRelease, "want awaitsRelease before the rollout")
+			f.rollOut("added")
+			f.expect("added")
+			status := f.export().Status
+			f.require(!status.AwaitsRelease && status.Untried == nil, "want no hold after the rollout")
+			f.require(f.count("Restarted")+f.count("TrialStarted") == 0, fmt.Sprint("got ", f.events, ", want no restart or trial"))
+		}
+	}
+}
+
+func TestCopyWaitsForConfigSet(t *testing.T) {
+	for _, liveKeys := range []string{noKeys, "earlier"} {
+		f := newCopyFixture(t)
+		f.install(liveKeys, "added")
+		f.keys = liveKeys
+		f.sync()
+		f.require(len(f.history) == 0 && strings.HasPrefix(f.ready(), "SourceEmpty"), "want no copy yet")
+	}
+}
+
+func TestCopyReturnsToSeed(t *testing.T) {
+	f := newCopyFixture(t)
+	f.install(noKeys, "added")
+	f.start(noKeys) // A rollout from before the ConfigMap was added.
+	f.keys = "added"
+	f.advance(4 * bake)
+	f.expect("added")
+	f.rollOut("outside")
+	f.expect("added", "outside", "added")
+	f.rollOut("better")
+	f.expect("added", "outside", "added", "better")
+}
+
+func TestCopyOfEmptyOriginal(t *testing.T) {
+	f := newCopyFixture(t)
+	f.install(noKeys, noKeys)
+	f.advance(bake)
+	f.expect(noKeys)
+	f.rollOut("outside")
+	f.expect(noKeys, "outside", noKeys)
+}
+
+func TestCopyEmptiedByRollout(t *testing.T) {
+	f := newCopyFixture(t)
+	f.rollOut(noKeys)
+	f.expect(noKeys)
+	f.require(f.count("TrialStarted") == 1, "want a trial of the empty content")
+}
+
+func TestCopyOfDroppedOriginal(t *testing.T) {
+	f := newCopyFixture(t)
+	f.dropOriginal()
+	f.expect()
+	f.require(f.result == "completed", "want the rollout completed")
+	f.rollOut("outside")
+	f.expect("outside", "good")
+}
+
+func TestCopyWithOptionalReference(t *testing.T) {
+	f := newCopyFixture(t)
+	f.makeReferenceOptional()
+	f.install(noKeys, "added")
+	f.keys = noKeys
+	f.advance(bake)
+	f.require(f.runsOnly(noKeys), "want pods that didn't wait for the copy")
+	f.keys = "added"
+	f.advance(bake)
+	f.expect("added")
+	f.rollOut("added")
+	f.dropOriginal()
+	f.expect("added", noKeys)
+}
+
+func TestCopyLeftoverReplacedOnlyIfUnused(t *testing.T) {
+	f := newCopyFixture(t)
+	retain(f.stage)
+	f.advance(tick)
+	f.recreate()
+	f.stable = noKeys
+	f.commit("crash")
+	f.advance(bake)
+	f.expect()
+	f.redeploy(noKeys, "better")
+	f.advance(bake)
+	f.expect("better")
+}
+
+func TestCopyDeletedAfterWithdrawal(t *testing.T) {
+	f := newCopyFixture(t)
+	f.rollOut("crash")
+	delete(f.objects, "ConfigMap/web")
+	f.advance(bake)
+	f.expect("good")
+}
+
+func TestWithdrawalWarnsWorkloadOnce(t *testing.T) {
+	f := newCopyFixture(t)
+	expect := func(after string, want int) {
+		t.Helper()
+		if got := f.count("ConfigWithdrawn"); got != want {
+			t.Fatalf("after %s: got %d events, want %d", after, got, want)
+		}
+	}
+	f.rollOut("better")
+	expect("a good change", 0)
+	f.rollOut("crash")
+	expect("a crash", 1)
+	f.start("other")
+	f.advance(4 * tick)
+	f.end(string(store.RolloutWithdrawn))
+	f.advance(bake)
+	expect("a failed check", 2)
+}

@@ -1,0 +1,121 @@
+package configexport
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"slices"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/equality"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// ownerAnnotation holds ownerHash on each object that an export controls. Backup tools such as
+// Velero restore annotations, but neither UIDs nor owner references.
+const ownerAnnotation = "conclave.dev/owner"
+
+// ownerHash identifies the export without its UID. It is empty if the store can't be opened.
+func (o *observed) ownerHash() string {
+	if o.clusterID == "" {
+		return ""
+	}
+	return fmt.Sprintf("%.16x", sha256.Sum256([]byte(o.clusterID+"/"+o.key().String())))
+}
+
+// isOrphan reports whether some export has controlled an object that now has no owner. It accepts nil.
+func isOrphan(object client.Object) bool {
+	if object == nil || len(object.GetOwnerReferences()) > 0 {
+		return false
+	}
+	return canBeOffered(object) && object.GetAnnotations()[ownerAnnotation] != ""
+}
+
+// isRestored reports whether an object is the export's, but has lost its owner reference. It accepts nil.
+func (o *observed) isRestored(object client.Object) bool {
+	return isOrphan(object) && object.GetAnnotations()[ownerAnnotation] == o.ownerHash()
+}
+
+// takeControl makes the export an object's only owner.
+func (o *observed) takeControl(object client.Object) {
+	object.SetOwnerReferences(ownedBy(o.export, v1.GroupVersion.WithKind(v1.KindConfigExport)))
+	o.annotateOwner(object)
+}
+
+func (o *observed) annotateOwner(object client.Object) {
+	if hash := o.ownerHash(); hash != "" {
+		object.SetAnnotations(labels.Merge(object.GetAnnotations(), labels.Set{ownerAnnotation: hash}))
+	}
+}
+
+// withOwners returns a copy of the export's object with the owners that it should have.
+func (o *observed) withOwners(object client.Object) client.Object {
+	workloads := o.existingWorkloads()
+	if o.export.Spec.Retention.OwnedByWorkloads && len(workloads) > 0 {
+		object = o.retained(object)
+		// A workload that has left spec.restart stays an owner, because its pods may still use the object.
+		for _, name := range workloads {
+			addOwner(object, name.Kind, o.workloads[name].object)
+		}
+		return object
+	}
+	object = copyOf(object)
+	isOffered := object.GetLabels()[v1.LabelAdopt] == o.export.Name
+	switch {
+	case o.owns(object):
+		o.annotateOwner(object)
+	case isOffered: // Removing the label must end the consent.
+		delete(object.GetAnnotations(), ownerAnnotation)
+	case o.isRestored(object):
+		o.takeControl(object)
+	}
+	return object
+}
+
+// addOwner makes a workload one of an object's owners, but not its controller.
+func addOwner(object client.Object, kind string, workload client.Object) {
+	owners := object.GetOwnerReferences()
+	if slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool { return owner.UID == workload.GetUID() }) {
+		return
+	}
+	version := workload.GetObjectKind().GroupVersionKind().GroupVersion()
+	if version.Empty() { // Typed objects lack it.
+		version = appsv1.SchemeGroupVersion
+	}
+	owner := metav1.OwnerReference{APIVersion: version.String(), Kind: kind, Name: workload.GetName(), UID: workload.GetUID()}
+	object.SetOwnerReferences(append(owners, owner))
+}
+
+// updateOwners corrects the owners of a group's objects. It is separate from the write of the content,
+// which must go on if the admission plugin OwnerReferencesPermissionEnforcement forbids this change.
+func (p *pass) updateOwners(ctx context.Context, g *group, next []decision) error {
+	for i, o := range g.members {
+		current := o.object
+		if written := next[i].delivery.object; written != nil {
+			current = written
+		}
+		if o.paused() || !o.hasWritten(current) {
+			continue
+		}
+		desired := o.withOwners(current)
+		if equality.Semantic.DeepEqual(current, desired) {
+			continue
+		}
+		err := p.writeObject(ctx, current, desired)
+		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
+			p.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Because("OwnersRefused",
+				"The operator can't set the owners of %s %s: %v. On OpenShift, grant it delete on that object.",
+				o.target().kind, o.export.Name, err))
+		} else if client.IgnoreNotFound(err) != nil {
+			return fmt.Errorf("set the owners of %s %s: %w", o.target().kind, o.export.Name, err)
+		}
+	}
+	return nil
+}

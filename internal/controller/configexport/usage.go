@@ -1,0 +1,44 @@
+package configexport
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+)
+
+// existingWorkloads returns the entries of spec.restart that were read, and aren't being deleted.
+func (o *observed) existingWorkloads() []v1.Workload {
+	return slices.DeleteFunc(slices.Clone(o.export.Spec.Restart), func(name v1.Workload) bool {
+		w := o.workloads[name]
+		return w.object == nil || w.missing || w.err != nil || w.object.GetDeletionTimestamp() != nil
+	})
+}
+
+// workloadsThat returns the existing workloads whose pod template uses the object in the given way.
+func (o *observed) workloadsThat(use func(*corev1.PodSpec, *v1.ConfigExport) bool) (names []v1.Workload) {
+	for _, name := range o.existingWorkloads() {
+		_, template := o.workloads[name].pods()
+		if template != nil && use(&template.Spec, o.export) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// isUnused returns status.unused. A workload whose template is unknown may use the object.
+func (o *observed) isUnused() bool {
+	if o.export.Spec.Rollout == nil {
+		return false
+	}
+	for _, name := range o.export.Spec.Restart {
+		w := o.workloads[name]
+		_, template := w.pods()
+		if !w.missing && (template == nil || w.unread) {
+			return false
+		}
+	}
+	return len(o.workloadsThat(trial.Uses)) == 0
+}

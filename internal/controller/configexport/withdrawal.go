@@ -1,0 +1,55 @@
+package configexport
+
+import (
+	"cmp"
+	"context"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// warnOfWithdrawal records one event on each workload that has just lost a candidate.
+func (p *pass) warnOfWithdrawal(ctx context.Context, g *group, next []decision) {
+	warned := map[v1.Workload]bool{}
+	for i, o := range g.members {
+		release, cause := p.link(o).readWithdrawal(ctx, o, &next[i].rollout)
+		if cause == "" {
+			continue
+		}
+		event := configsync.Because("ConfigWithdrawn", "A configuration change was withdrawn: %s. ConfigExport %s doesn't deliver release %s.",
+			strings.TrimSuffix(cause, "."), o.export.Name, release)
+		for _, name := range o.existingWorkloads() {
+			if !warned[name] {
+				warned[name] = true
+				p.driver.Record(o.workloads[name].object, o.export, corev1.EventTypeWarning, event)
+			}
+		}
+	}
+}
+
+// readWithdrawal returns the candidate that a decision gives up, and the cause. Both are empty if there is none.
+func (l *link) readWithdrawal(ctx context.Context, o *observed, d *rolloutDecision) (release, cause string) {
+	if d.mode != on {
+		return "", ""
+	}
+	before, now := o.recordedRollout(), &d.own.Memory
+	isNewPhase := now.Phase != before.Phase || now.ID != before.ID
+	if isNewPhase && now.Phase == v1.ExportRejected && d.own.Changed {
+		return now.Release, now.Failure
+	}
+	hadCandidate := before.Phase != "" && before.Phase != v1.ExportRejected && before.Digest != o.wantedDigest()
+	if !hadCandidate || now.ID == before.ID || trial.IsOwn(&before) {
+		return "", ""
+	}
+	// Only the channel knows whether a check, a person or another reader has ended the rollout.
+	last := l.source.lastRollout(ctx)
+	if last.ID != uint64(before.ID) || last.State != store.RolloutWithdrawn {
+		return "", ""
+	}
+	return last.Release, cmp.Or(last.Reason, "no reason was given")
+}

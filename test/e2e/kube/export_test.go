@@ -21,7 +21,10 @@ import (
 var exportScenes = flag.Int("export-scenes", 5, "on Kubernetes: how many scenes of ConfigExports run side by side")
 
 // exportRows has the full form. The short one is "deliver files from kustomize".
-var exportRows = []row{{name: "protect unmodified workloads", tier: tier.Release, needs: anOperator | cables, tell: (*story).protectWorkloads}}
+var exportRows = []row{
+	{name: "protect unmodified workloads", tier: tier.Release, needs: anOperator | cables, tell: (*story).protectWorkloads},
+	{name: "protect a chart with Helm", tier: tier.Release, needs: anOperator | cables, tell: (*story).protectChart},
+}
 
 type webScene struct {
 	name string

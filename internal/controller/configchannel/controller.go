@@ -32,6 +32,8 @@ func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOpt
 		Plural: access.ConfigChannels, Object: &v1.ConfigChannel{}, Pass: c.pass, Level: channelLevel, Measure: measure, Followed: followed,
 		NewList: func() client.ObjectList { return new(v1.ConfigChannelList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigChannel).Spec.Cluster },
+		Awaited: map[client.Object]func(client.Object) string{&v1.ConfigSet{}: channelStalledBy},
+		Awaits:  client.Object.GetName,
 	})
 }
 
@@ -123,6 +125,7 @@ func (c *controller) observe(ctx context.Context, d *configsync.Driver, resource
 	}
 	p = &pass{driver: d, Observed: decision.Observed{Resource: resource, Status: resource.Status, Others: all.Items, Quiet: d.Period, HasPrometheus: c.prometheus != nil}}
 	p.Status.Awaited = isAwaited(resource, sets.Items)
+	p.Status.Conditions = conditionsWithStalled(resource, sets.Items)
 	if p.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix); err == nil {
 		err = p.read(ctx, m)
 	}

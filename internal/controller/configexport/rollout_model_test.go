@@ -160,8 +160,6 @@ func (s *stage) read(_ context.Context, release string) (content, error) {
 
 func (s *stage) readKeys(ctx context.Context) (content, error) { return s.read(ctx, s.keys) }
 
-func (*stage) undone(context.Context) bool { return false }
-
 func (s *stage) report(_ context.Context, v store.Verdict) (*store.Document, error) {
 	if s.storeDown || s.now.Before(s.downUntil) || v != s.verdict && s.write() != nil {
 		return nil, errKilled
@@ -374,5 +372,5 @@ func TestEachPhaseHasAnEvent(t *testing.T) {
 	s := newStage(t, "Deployment", "")
 	s.start("outside")
 	s.settle()
-	s.require(fmt.Sprint(s.events) == "[TrialStarted Updating Restarted Rejected Restarted]", fmt.Sprint("the events are ", s.events))
+	s.require(fmt.Sprint(s.events) == "[TrialStarted Updating Restarted Rejected ConfigWithdrawn Restarted]", fmt.Sprint("the events are ", s.events))
 }

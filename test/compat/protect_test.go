@@ -23,5 +23,13 @@ func TestProtectChecksReleasedFolder(t *testing.T) {
 		if code != 1 || !strings.Contains(out, "renamed-live") {
 			t.Errorf("--check with a renamed ConfigMap: got exit code %d, want 1 and a diff:\n%s", code, out)
 		}
+
+		plugin := readFile(t, dir, "conclave/plugin.yaml")
+		mustRun(t, "conclave", "protect", manifests, "--out", filepath.Join(dir, "conclave"),
+			"--raftcluster", "platform/cfg", "--name", "web", "-n", "shop")
+		mustRun(t, checkFolder...)
+		if got := readFile(t, dir, "conclave/plugin.yaml"); got != plugin {
+			t.Errorf("plugin.yaml after regenerating: got:\n%s\nwant:\n%s", got, plugin)
+		}
 	})
 }

@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -19,13 +20,17 @@ type configSet struct {
 		WaitFor    string
 		Data       map[string]string
 		BinaryData map[string][]byte
-		DataFrom   []struct{ ConfigMapName, Prefix string }
+		DataFrom   []struct {
+			ConfigMapName, Prefix string
+			Optional              bool
+		}
 		SecretData map[string]struct{ Name, Key string }
 	}
 	Status struct {
 		ObservedGeneration int64
 		ObservedDigest     string
-		Conditions         []struct{ Type, Reason, Message string }
+		Conditions         []struct{ Type, Status, Reason, Message string }
+		UnusedCopies       []string
 	}
 }
 
@@ -33,12 +38,14 @@ type configSet struct {
 type verdict struct {
 	Reason  string `json:"reason"`
 	Message string `json:"message"`
+	// isStalled is set if the condition Stalled is true.
+	isStalled bool
 }
 
 func (s *configSet) condition(name string) verdict {
 	for _, c := range s.Status.Conditions {
 		if c.Type == name {
-			return verdict{c.Reason, c.Message}
+			return verdict{Reason: c.Reason, Message: c.Message, isStalled: name == "Stalled" && c.Status == "True"}
 		}
 	}
 	return verdict{}
@@ -54,8 +61,18 @@ type content struct {
 
 // describes reports whether the ConfigSet's conditions are about this content.
 func (s *configSet) describes(c content) bool {
-	sameGeneration := s.Metadata.Generation == c.generation && s.Status.ObservedGeneration == c.generation
-	return sameGeneration && s.Status.ObservedDigest == c.digest
+	return s.hasObserved(c.generation) && s.Status.ObservedDigest == c.digest
+}
+
+func (s *configSet) hasObserved(generation int64) bool {
+	return s.Metadata.Generation == generation && s.Status.ObservedGeneration == generation
+}
+
+// isStalledOn reports whether the ConfigSet is Stalled, unless that is a verdict on other content.
+// The operator records no digest if it stalled before it had read all sources.
+func (s *configSet) isStalledOn(c content) bool {
+	hasOtherDigest := s.Status.ObservedDigest != "" && s.Status.ObservedDigest != c.digest
+	return s.condition("Stalled").isStalled && s.hasObserved(c.generation) && !hasOtherDigest
 }
 
 type secret struct {
@@ -73,7 +90,9 @@ func (s *configSet) readContent(ctx context.Context, kube kubectl.Config) (conte
 	digest := exchange.NewSourceDigest()
 	for _, source := range s.Spec.DataFrom {
 		data := exchange.ConfigData{Prefix: source.Prefix}
-		if err := kube.Get(ctx, "configmap/"+source.ConfigMapName, &data); err != nil {
+		err := kube.Get(ctx, "configmap/"+source.ConfigMapName, &data)
+		countsAsEmpty := source.Optional && errors.Is(err, kubectl.ErrNotFound)
+		if err != nil && !countsAsEmpty {
 			return content{}, err
 		}
 		c.add(data)

@@ -1,7 +1,6 @@
 package deploy
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -14,29 +13,46 @@ import (
 )
 
 type protectOptions struct {
-	settings         protect.Settings
-	file, out, check string
-	force            bool
+	settings     protect.Settings
+	files        []string
+	bake, policy string
+
+	// One of postRender, out and check selects the form. The option after each belongs to that form.
+	postRender bool
+	report     string
+	out        string
+	force      bool
+	check      string
+	patched    bool
 }
 
 // ProtectCommand returns the command "protect".
 func ProtectCommand(env *command.Env) *cobra.Command {
-	o := &protectOptions{file: "-"}
+	o := new(protectOptions)
 	cmd := &cobra.Command{
-		Use:   "protect [FILE]",
-		Short: "Generate the resources and the patch that protect an existing chart",
-		Long: `Read an application's manifests from FILE or standard input, and write a folder with
-resources that roll out its ConfigMaps, and a patch that points its pods at the exported
-copies. The command contacts no cluster. It prints a line for each workload, and the next steps.
+		Use:   "protect [FILE...]",
+		Short: "Put the ConfigMaps of an existing chart under a rollout",
+		Long: `Read an application's manifests from files, folders or standard input. Generate resources
+that roll out its ConfigMaps, and point its pods at the exported copies. The command contacts
+no cluster, and prints a line for each workload. Here, -n is the application's Kubernetes
+namespace; the default is that of the manifests.
 
-You may edit the files. The command replaces an edited file only with --force.
-Here, -n is the application's Kubernetes namespace; the default is that of the manifests.
+--post-render prints the changed manifests and the resources, as a post-renderer for Helm.
+The lines go to standard error, which Helm hides; --report also writes them to a file.
+
+--out writes the resources and a kustomize patch into a folder, for Flux and Argo CD. It keeps
+the channel's policy in that folder, and replaces other edits only with --force.
 
 --check writes nothing. If the manifests need other resources or another patch than the folder
 was generated with, it prints the difference and exits with status 1.`,
-		Example: `  helm template web ./chart -n shop | conclave protect --raftcluster default/cfg --name web --out conclave/
+		Example: `  conclave protect manifests/ --post-render --raftcluster cfg --name web | kubectl apply -f -
+  helm template web ./chart -n shop | conclave protect --raftcluster default/cfg --name web --out conclave/
   helm template web ./chart -n shop | conclave protect --check conclave/`,
-		RunE: command.RunE(env, runProtect, o, &o.file),
+		Args: cobra.ArbitraryArgs,
+		RunE: func(_ *cobra.Command, args []string) error {
+			o.files = args
+			return runProtect(env, o)
+		},
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&o.settings.RaftCluster, "raftcluster", "", "RaftCluster that stores the keys, as `[NAMESPACE/]NAME`")
@@ -45,30 +61,43 @@ was generated with, it prints the difference and exits with status 1.`,
 	flags.StringVar(&o.out, "out", "", "`FOLDER` to write")
 	flags.BoolVar(&o.force, "force", false, "replace edited files")
 	flags.StringVar(&o.check, "check", "", "`FOLDER` to compare with the manifests")
-	for _, name := range []string{"raftcluster", "name", "skip", "out", "force"} {
+	flags.BoolVar(&o.patched, "patched", false, "with --check, read patched manifests, and verify that they use the copies")
+	flags.BoolVar(&o.postRender, "post-render", false, "print the protected manifests")
+	flags.StringVar(&o.report, "report", "", "with --post-render, also write the lines and any error to `FILE`")
+	flags.StringVar(&o.bake, "bake", "", "`DURATION` of each rollout step; 5m unless the policy has another")
+	flags.StringVar(&o.policy, "policy", "", "YAML `FILE` with fields of the ConfigChannel's spec, such as checks")
+	flags.StringSliceVar(&o.settings.KeepChecksums, "keep-checksum", nil,
+		"comma-separated `NAMES` of pod annotations to keep")
+	flags.StringSliceVar(&o.settings.RemoveChecksums, "remove-checksum", nil,
+		"comma-separated `NAMES` of pod annotations to remove")
+	generating := []string{"raftcluster", "name", "skip", "force", "bake", "policy", "keep-checksum", "remove-checksum"}
+	for _, name := range generating {
 		cmd.MarkFlagsMutuallyExclusive("check", name)
 	}
+	cmd.MarkFlagsMutuallyExclusive("post-render", "out", "check")
+	cmd.MarkFlagsMutuallyExclusive("post-render", "force")
 	return cmd
 }
 
-func runProtect(_ context.Context, env *command.Env, o *protectOptions) error {
-	env.WarnIgnored("protect contacts no cluster", "endpoint", "cluster", "context", "kubeconfig", "service-account", "timeout")
-	settings, err := o.chooseSettings(env)
-	if err != nil {
+func runProtect(env *command.Env, o *protectOptions) error {
+	env.WarnIgnored("protect contacts no cluster",
+		"endpoint", "cluster", "context", "kubeconfig", "service-account", "timeout")
+	if err := command.RefuseEmpty(env.GivenFlags("bake", "policy", "report")); err != nil {
 		return err
 	}
-	if o.file == "-" && command.IsTerminal(env.Stdin) {
-		return errors.New("the manifests are missing; name a FILE, or pipe in the output of helm template or kubectl kustomize")
+	switch {
+	case o.patched && o.check == "":
+		return errors.New("--patched needs --check FOLDER")
+	case o.report != "" && !o.postRender:
+		return errors.New("--report needs --post-render; the other forms print their lines on standard output")
+	case o.postRender:
+		return runPostRender(env, o)
+	case o.patched:
+		return checkPatched(env, o)
+	case o.out == "" && o.check == "":
+		return errors.New("pass --post-render, or name a folder with --out or --check")
 	}
-	in, err := env.ReadInput(o.file, "manifests", protect.MaxInputBytes)
-	if err != nil {
-		return err
-	}
-	manifests, err := protect.Read(in.Name, in.Data)
-	if err != nil {
-		return err
-	}
-	plan, err := protect.NewPlan(manifests, settings)
+	plan, err := o.plan(env)
 	if err != nil {
 		return err
 	}
@@ -91,14 +120,37 @@ func runProtect(_ context.Context, env *command.Env, o *protectOptions) error {
 	})
 }
 
+func (o *protectOptions) plan(env *command.Env) (*protect.Plan, error) {
+	settings, err := o.chooseSettings(env)
+	if err != nil {
+		return nil, err
+	}
+	manifests, err := readManifests(env, o.files)
+	if err != nil {
+		return nil, err
+	}
+	return protect.NewPlan(manifests, settings)
+}
+
 func (o *protectOptions) chooseSettings(env *command.Env) (protect.Settings, error) {
 	if o.check != "" {
 		env.WarnIgnored("--check uses the flags that the folder was generated with", "namespace")
 		return protect.ReadSettings(o.check)
 	}
 	settings := o.settings
-	if o.out == "" {
-		return settings, errors.New("name a folder with --out or --check")
+	if o.policy != "" {
+		in, err := env.ReadInput(o.policy, "policy", protect.MaxPolicyBytes)
+		if err != nil {
+			return settings, err
+		}
+		if settings.Policy, err = protect.ParsePolicy(in.Name, in.Data); err != nil {
+			return settings, err
+		}
+	}
+	if o.bake != "" {
+		if err := settings.Policy.SetBake(o.bake); err != nil {
+			return settings, err
+		}
 	}
 	settings.Namespace = env.Kubectl().Namespace
 	return settings, settings.Validate()
@@ -112,7 +164,12 @@ func checkFolder(env *command.Env, plan *protect.Plan, dir string) error {
 	for _, path := range drift.Edited {
 		env.Notef("the edits in %s aren't checked", path)
 	}
+	regenerate := env.ProgramName() + " protect " + folderFlags(plan.Settings, dir)
 	if drift.Diff == "" {
+		if plan.Settings.Legacy {
+			env.Notef("%s is from version 0.5.0, so a missing or empty ConfigMap stops all its keys; upgrade the operator, and pipe the manifests into: %s",
+				dir, regenerate)
+		}
 		return env.ShowLine(drift, dir, "fits the manifests")
 	}
 	err = env.Show(drift, func() error {
@@ -122,12 +179,43 @@ func checkFolder(env *command.Env, plan *protect.Plan, dir string) error {
 	if err != nil {
 		return err
 	}
-	s := plan.Settings
-	flags := fmt.Sprintf("--raftcluster %s --name %s --out %s%s", s.RaftCluster, s.Name, command.ShellWord(dir), namespaceFlag(s.Namespace))
-	if len(s.Skip) > 0 {
-		flags += " --skip " + command.ShellWord(strings.Join(s.Skip, ","))
+	return fmt.Errorf("the manifests have outgrown %s; pipe them into: %s", dir, regenerate)
+}
+
+func checkPatched(env *command.Env, o *protectOptions) error {
+	if _, err := o.chooseSettings(env); err != nil {
+		return err
 	}
-	return fmt.Errorf("the manifests have outgrown %s; pipe them into: %s protect %s", dir, env.ProgramName(), flags)
+	manifests, err := readManifests(env, o.files)
+	if err != nil {
+		return err
+	}
+	env.Connected = true
+	problems, err := manifests.CheckPatched(o.check)
+	if err != nil {
+		return err
+	}
+	if len(problems) > 0 {
+		return fmt.Errorf("the manifests lack the patch of %s; add it, or generate the folder again:\n  %s",
+			o.check, strings.Join(problems, "\n  "))
+	}
+	return env.ShowLine(protect.Drift{}, "the manifests have the patch of", o.check)
+}
+
+// folderFlags returns the flags that generate a folder again.
+func folderFlags(s protect.Settings, dir string) string {
+	return fmt.Sprintf("--raftcluster %s --name %s --out %s", s.RaftCluster, s.Name, command.ShellWord(dir)) +
+		namespaceFlag(s.Namespace) +
+		listFlag("--skip", s.Skip) +
+		listFlag("--keep-checksum", s.KeepChecksums) +
+		listFlag("--remove-checksum", s.RemoveChecksums)
+}
+
+func listFlag(flag string, values []string) string {
+	if len(values) == 0 {
+		return ""
+	}
+	return " " + flag + " " + command.ShellWord(strings.Join(values, ","))
 }
 
 func namespaceFlag(namespace string) string {
@@ -146,7 +234,7 @@ If that times out, this shows why:
   kubectl get -f {resources} -o wide
 Then add the patch, and keep it in every later deployment:
   Helm 3              helm upgrade ... --post-renderer {script}
-  Helm 4              helm plugin install {folder} && helm upgrade ... --post-renderer conclave-{name}
+  Helm 4              helm plugin install {folder} && helm upgrade ... --post-renderer {plugin}
   kustomize, Argo CD  list {folder} under components
   Flux's HelmRelease  copy {flux} into its spec
 The ConfigMaps change in place, so your deploy tool gets no verdict. After each change, run:
@@ -172,6 +260,7 @@ func nextSteps(plan *protect.Plan, dir, program string) string {
 		"{resources}", path(protect.ResourcesFile), "{script}", path(protect.ScriptFile), "{flux}", path(protect.FluxFile),
 		"{folder}", path(""), "{name}", plan.Settings.Name, "{namespace}", namespaceFlag(plan.Namespace),
 		"{copies}", strings.Join(copies, " "), "{program}", program, "{cluster}", clusterNote(plan),
+		"{plugin}", plan.PluginName(dir),
 	).Replace(steps)
 }
 

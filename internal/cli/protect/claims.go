@@ -38,8 +38,7 @@ func (w *workload) whyNoSharing(accessModes map[string][]string) string {
 }
 
 func (w *workload) writesTo(volume string) bool {
-	spec := &w.Spec.Template.Spec
-	for _, c := range present(slices.Concat(spec.InitContainers, spec.Containers)) {
+	for _, c := range w.containers() {
 		if slices.Contains(slices.Concat(c.Mounts, c.Devices), mount{Name: volume}) {
 			return true
 		}

@@ -1,14 +1,27 @@
-// Package protect generates what puts an application's ConfigMaps under a rollout: a ConfigSet that
-// reads them, a ConfigChannel, an export of each, and a patch that points the pods at the exports.
+// Package protect puts an application's ConfigMaps under a rollout. It generates a ConfigSet that
+// reads them, a ConfigChannel and an export of each, and points the pods at the exported copies.
 //
-// The files depend on names and references only, so a change of a value leaves them as they are,
-// and they hold no value. The package contacts nothing, and never overwrites an edited file unasked.
+// One Plan has two forms of output. PostRender returns the changed manifests with the resources added.
+// Write keeps the resources and a kustomize patch in a folder, for tools that run no post-renderer.
+// A folder depends on names and references only, so a changed value leaves it as it is.
 //
-//	manifests.go  reading ConfigMaps and workloads
-//	workload.go   what one workload refers to, and how it can be protected
-//	claims.go     the volumes that rule out a trial pod
-//	plan.go       the choice of ConfigMaps, workloads and checksums
-//	folder.go     writing and checking the files, which come from templates/
+// The package contacts nothing, and never overwrites an edited file unasked.
+//
+//	document.go    splitting and parsing a YAML stream
+//	manifests.go   the ConfigMaps and workloads in the documents
+//	workload.go    what one workload refers to, and how it can be protected
+//	claims.go      the PVCs that rule out a trial pod
+//	settings.go    the user's choices
+//	policy.go      the ConfigChannel's policy
+//	namespace.go   the choice of the Kubernetes namespace
+//	plan.go        the choice of ConfigMaps and workloads
+//	checksums.go   the choice of pod annotations to remove
+//	findings.go    the report to the user
+//	postrender.go  the output as a stream
+//	folder.go      the output as files
+//	templates.go   rendering the files in templates/
+//	check.go       comparing a folder with manifests
+//	legacy.go      the rules of version 0.5.0, for checking its folders
 //
 // internal/cli/deploy calls it for "conclave protect".
 package protect

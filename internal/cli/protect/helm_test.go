@@ -15,13 +15,6 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-func must(t *testing.T, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // written protects the test chart, and returns its manifests and the folder.
 func written(t *testing.T) (manifests, dir string) {
 	text, err := os.ReadFile("testdata/chart/templates/all.yaml")
@@ -66,8 +59,8 @@ func TestHelmAppliesThePatch(t *testing.T) {
 	must(t, err)
 	out, err := run("", helm, "template", "testdata/chart", "--post-renderer", "conclave-shop")
 	must(t, err)
-	patched, err := Read("Helm's output", out)
-	must(t, err)
+	var patched Manifests
+	must(t, patched.Add("Helm's output", out))
 	web := patched.workloads[0]
 	if got := strings.Join(web.configMapNames(), " "); got != "kube-root-ca.crt web-live web.files-live" || strings.Count(string(out), "-live") != 4 {
 		t.Errorf("the pods refer to %s:\n%s", got, out)
@@ -77,10 +70,42 @@ func TestHelmAppliesThePatch(t *testing.T) {
 	}
 
 	script := filepath.Join(dir, ScriptFile)
-	_, err = run(manifests, script)
+	const hook = "---\napiVersion: batch/v1\nkind: Job\nmetadata:\n  generateName: a-\n  annotations:\n    'helm.sh/hook': test\n"
+	out, err = run(hook+"---\n"+manifests, script)
 	must(t, err)
+	if !strings.Contains(string(out), hook) {
+		t.Errorf("got:\n%s\nwant the unchanged hook in it", out)
+	}
+	if out, err := run(strings.ReplaceAll(manifests, "Deployment", "DaemonSet"), script); err == nil {
+		t.Errorf("without the workload, got:\n%s\nwant an error", out)
+	}
 	moved := strings.Replace(manifests, "configMap: {name: web.files}", "configMap: {name: other}", 1)
 	if out, err := run(moved, script); err == nil {
 		t.Errorf("the patch replaces another ConfigMap's name:\n%s", out)
+	}
+}
+
+func TestComponentInOverlay(t *testing.T) {
+	tier.Long(t)
+	assets := os.Getenv("KUBEBUILDER_ASSETS")
+	if assets == "" {
+		tier.Missing(t, "needs kubectl: make ci builds it, and sets KUBEBUILDER_ASSETS")
+	}
+	for overlay, want := range map[string]string{"namespace: shop": "files-live", "namePrefix: a-": "nothing selected"} {
+		dir := t.TempDir()
+		must(t, os.WriteFile(filepath.Join(dir, "all.yaml"), []byte("---\n"+small), 0o600))
+		build := func(components string) ([]byte, error) {
+			text := overlay + "\nresources: [all.yaml]\ncomponents: [" + components + "]\n"
+			must(t, os.WriteFile(filepath.Join(dir, componentFile), []byte(text), 0o600))
+			return exec.CommandContext(t.Context(), filepath.Join(assets, "kubectl"), "kustomize", dir).CombinedOutput()
+		}
+		manifests, err := build("")
+		must(t, err)
+		plan, err := planOf(string(manifests), settings)
+		must(t, err)
+		must(t, plan.Write(filepath.Join(dir, "conclave"), false))
+		if got, err := build("conclave"); !strings.Contains(string(got), want) {
+			t.Errorf("%s: got %v and:\n%s\nwant %q", overlay, err, got, want)
+		}
 	}
 }

@@ -1,17 +1,14 @@
 package protect
 
 import (
-	"bytes"
 	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/conclave-dev/conclave/internal/textfile"
 )
 
 // MaxInputBytes limits the manifests, and each file of a folder.
@@ -19,11 +16,16 @@ const MaxInputBytes = 32 << 20
 
 const inputAdvice = "pipe in the output of helm template or kubectl kustomize"
 
-var workloadKinds = []string{"apps/Deployment", "apps/StatefulSet", "apps/DaemonSet", "argoproj.io/Rollout", "batch/Job", "batch/CronJob"}
+var workloadKinds = []string{
+	"apps/Deployment", "apps/StatefulSet", "apps/DaemonSet", "argoproj.io/Rollout", "batch/Job", "batch/CronJob",
+}
 
 type metadata struct {
 	Name, Namespace string
+	GenerateName    string `yaml:"generateName"`
 	Annotations     map[string]string
+	Labels          map[string]string
+	Owners          []Object `yaml:"ownerReferences"`
 }
 
 // isHook reports whether Helm or Argo CD creates the object only for a step of a deployment.
@@ -33,11 +35,16 @@ func (m metadata) isHook() bool {
 
 type configMap struct {
 	Metadata   metadata
+	Immutable  bool
 	Data       map[string]string
 	BinaryData map[string]string `yaml:"binaryData"`
 }
 
 func (c *configMap) keys() int { return len(c.Data) + len(c.BinaryData) }
+
+func (c *configMap) hasSameData(other *configMap) bool {
+	return maps.Equal(c.Data, other.Data) && maps.Equal(c.BinaryData, other.BinaryData)
+}
 
 // size counts the bytes as a ConfigSet does that has the keys under the ConfigMap's name.
 func (c *configMap) size() int {
@@ -51,62 +58,75 @@ func (c *configMap) size() int {
 	return size
 }
 
-// Manifests are the ConfigMaps and workloads of an application.
+// Manifests are the objects of an application. The zero value has none.
 type Manifests struct {
+	documents  []*document
 	configMaps []*configMap
 	claims     []*claim
 	workloads  []*workload
+	warnings   []string
+	// kustomizeErr describes an object that Helm accepts and kustomize refuses.
+	kustomizeErr error
 }
 
-// Read parses YAML documents, each an object or a List. name stands for them in errors.
-func Read(name string, data []byte) (*Manifests, error) {
-	text, err := textfile.DecodeYAML(name, data)
+// Add parses YAML or JSON documents, each an object or a List. name identifies them in errors.
+func (m *Manifests) Add(name string, data []byte) error {
+	documents, err := parseDocuments(name, data)
 	if err != nil {
-		return nil, fmt.Errorf("%w; %s", err, inputAdvice)
+		return fmt.Errorf("%w; %s", err, inputAdvice)
 	}
-	objects, err := split(text)
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", name, err)
-	}
-	if len(objects) == 0 {
-		return nil, fmt.Errorf("%s has no manifests; %s", name, inputAdvice)
-	}
-	m := new(Manifests)
-	for i := range objects {
-		if err := m.add(&objects[i]); err != nil {
-			return nil, fmt.Errorf("%s, line %d: %w", name, objects[i].Line, err)
+	m.documents = append(m.documents, documents...)
+	for _, d := range documents {
+		for _, object := range listObjects(d.root) {
+			if err := m.addObject(d, object); err != nil {
+				return fmt.Errorf("%s, line %d: %w", name, object.Line, err)
+			}
+			if m.kustomizeErr == nil {
+				m.kustomizeErr = checkForKustomize(name, d, object)
+			}
+		}
+		for _, key := range d.repeatedKeys {
+			if key.Value == "kind" {
+				m.warnings = append(m.warnings, fmt.Sprintf(
+					"%s, line %d: a second kind replaces the first; if these are two objects, put --- between them",
+					name, key.Line))
+			}
 		}
 	}
-	return m, nil
+	return nil
 }
 
-// split returns the documents that aren't empty, with a List's items in its place.
-func split(text []byte) (objects []yaml.Node, _ error) {
-	decoder := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		var document yaml.Node
-		err := decoder.Decode(&document)
-		if errors.Is(err, io.EOF) {
-			return objects, nil
-		}
-		if err != nil {
-			return nil, err
-		}
-		var list struct {
-			Kind  string
-			Items []yaml.Node
-		}
-		root := document.Content[0]
-		err = root.Decode(&list)
-		if err == nil && strings.HasSuffix(list.Kind, "List") {
-			objects = append(objects, list.Items...)
-		} else if root.Tag != "!!null" {
-			objects = append(objects, *root)
-		}
-	}
+func (m *Manifests) isEmpty() bool {
+	return !slices.ContainsFunc(m.documents, func(d *document) bool { return len(listObjects(d.root)) > 0 })
 }
 
-func (m *Manifests) add(object *yaml.Node) error {
+// listObjects returns the items of a List, or else the node itself.
+func listObjects(root *yaml.Node) []*yaml.Node {
+	switch {
+	case root == nil:
+		return nil
+	case strings.HasSuffix(field(root, "kind").Value, "List"):
+		return field(root, "items").Content
+	}
+	return []*yaml.Node{root}
+}
+
+// checkForKustomize returns an error if kustomize would refuse an object. Helm's hooks bypass kustomize.
+func checkForKustomize(input string, d *document, object *yaml.Node) error {
+	kind := field(object, "kind").Value
+	switch {
+	case keyIndex(nodeAt(object, "/metadata/annotations"), "helm.sh/hook") >= 0:
+		return nil
+	case len(d.repeatedKeys) > 0:
+		key := d.repeatedKeys[0]
+		return fmt.Errorf("%s, line %d: this %s repeats the key %q", input, key.Line, field(d.root, "kind").Value, key.Value)
+	case nodeAt(object, "/metadata/name").Value == "":
+		return fmt.Errorf("%s, line %d: this %s has no name", input, object.Line, kind)
+	}
+	return nil
+}
+
+func (m *Manifests) addObject(d *document, object *yaml.Node) error {
 	var head struct {
 		APIVersion string `yaml:"apiVersion"`
 		Kind       string
@@ -129,7 +149,7 @@ func (m *Manifests) add(object *yaml.Node) error {
 		m.claims = append(m.claims, c)
 		return decode(object, c)
 	case slices.Contains(workloadKinds, group+"/"+head.Kind):
-		w := new(workload)
+		w := &workload{document: d, node: object}
 		m.workloads = append(m.workloads, w)
 		return decode(object, w)
 	}
@@ -144,31 +164,4 @@ func decode(object *yaml.Node, into any) error {
 		return fmt.Errorf("this manifest is malformed (%s); correct it, or %s", first, inputAdvice)
 	}
 	return err
-}
-
-// namespace returns the one Kubernetes namespace that the manifests name, or "" if they name none.
-func (m *Manifests) namespace() (string, error) {
-	var names []string
-	for _, w := range m.workloads {
-		if w.Metadata.Namespace != "" {
-			names = append(names, w.Metadata.Namespace)
-		}
-	}
-	if len(names) == 0 {
-		for _, c := range m.configMaps {
-			if c.Metadata.Namespace != "" && m.isUsed(c) {
-				names = append(names, c.Metadata.Namespace)
-			}
-		}
-	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	if len(names) > 1 {
-		return "", fmt.Errorf("the manifests span the Kubernetes namespaces %s; protect each by itself, with -n", strings.Join(names, ", "))
-	}
-	return strings.Join(names, ""), nil
-}
-
-func (m *Manifests) isUsed(c *configMap) bool {
-	return slices.ContainsFunc(m.workloads, func(w *workload) bool { return slices.Contains(w.configMapNames(), c.Metadata.Name) })
 }

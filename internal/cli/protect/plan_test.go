@@ -2,6 +2,7 @@ package protect
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -14,9 +15,16 @@ const small = `{apiVersion: v1, kind: ConfigMap, metadata: {name: files}, data: 
   template: {metadata: {}, spec: {containers: [{args: []}], volumes: [{configMap: {name: files}}]}}}}
 `
 
-func planOf(text string, s Settings) (*Plan, error) {
-	m, err := Read("input", []byte(text))
+func must(t *testing.T, err error) {
+	t.Helper()
 	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func planOf(text string, s Settings) (*Plan, error) {
+	m := new(Manifests)
+	if err := m.Add("input", []byte(text)); err != nil {
 		return nil, err
 	}
 	return NewPlan(m, s)
@@ -27,6 +35,9 @@ func outcome(text string, s Settings) string {
 	plan, err := planOf(text, s)
 	if err != nil {
 		return err.Error()
+	}
+	for i := range plan.Findings {
+		plan.Findings[i].Notes = nil // TestPlanNotes covers them.
 	}
 	return fmt.Sprint(plan.Findings, plan.Warnings, plan.Patches)
 }
@@ -70,7 +81,17 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{edited("replicas: 2", "updateStrategy: {rollingUpdate: {partition: 1}}"), "partition"},
 		{edited("apps/", "batch/", "Deployment", "Job"), "Job/web: not protected"},
 
-		{edited("a: b", ""), "files: it is empty"},
+		{edited("a: b", ""), protected},
+		{edited(" data:", " immutable: true, data:"), "files: it is immutable"},
+		{edited("files", "files-3f9a01bc"), "its name ends in a hash"},
+		{edited("files", "pr-3f9a01bc", "web", "pr-3f9a01bc-web"), "protected with a trial"},
+		{edited("files", "kube-root-ca.crt"), "Kubernetes writes it"},
+		{edited("name: web", "name: web, ownerReferences: [{kind: Kafka, name: bus}]"), "Kafka/bus owns it"},
+		{edited("name: web", "generateName: web-"), "web-: not protected, because it has no fixed name"},
+		{edited("args: []", "args: [--spring.config.name=files]"), protected},
+		{small + "---\n" + configMap, protected},
+		{small + "---\napiVersion: v1\nkind: Service\nkind: Secret", "line 8: a second kind"},
+		{"a: &a [*a, *a]", "aliases expand to more than"},
 		{edited("name: files}, ", "name: files, annotations: {helm.sh/hook: test}}, "), "files: it is a hook"},
 		{edited("args: []", "args: [--configmap=$(NS)/files]"), "through the API"},
 		{edited("args: []", "args: [--watch-config, --config-map, files]"), "through the API"},
@@ -80,8 +101,8 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{small + "---\n" + strings.ReplaceAll(configMap, "files", "files-live"), "has the name of its copy"},
 
 		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a, checksum/secret: b, config-hash: c, git-sha: d, rollme: e}}"),
-			"removes checksum/config, config-hash, rollme] []"},
-		{edited("metadata: {}", "metadata: {annotations: {checksum: a}}", "volumes: [", "volumes: [{secret: {secretName: s}}, "), "uses a Secret"},
+			"removes checksum/config, config-hash] []"},
+		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a}}", "volumes: [", "volumes: [{secret: {secretName: s}}, "), "uses a Secret"},
 		{edited("volumes: [", "volumes: [{configMap: {name: other}}, "), "no restart: other"},
 		{edited("name: web", `name: web, annotations: {reloader.stakater.com/auto: "true"}`), "Reloader restarts it"},
 
@@ -92,10 +113,10 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{edited("replicas: 2", "replicas: two"), "malformed (line 3"},
 		{configMap, "nothing to protect"},
 		{small + "---" + deployment, "Deployment/web twice"},
-		{small + "---\n" + configMap, "ConfigMap/files twice"},
+		{small + "---\n" + strings.Replace(configMap, "a: b", "a: c", 1), "ConfigMap/files twice"},
 		{edited("files", "files-7g4h9mk2tb"), "kustomize's hash"},
 		{edited("files}}]", "files-live}}]"), "before the patch"},
-		{manyConfigMaps.String(), "these are 33, 33 and"},
+		{manyConfigMaps.String(), "these are 33, 34 and"},
 		{edited("a: b", "a: "+strings.Repeat("x", maxBytes)), "--skip files"},
 	} {
 		if got := outcome(c.input, settings); !strings.Contains(got, c.want) {
@@ -116,6 +137,72 @@ func TestSettingsSelectObjects(t *testing.T) {
 	} {
 		if got := outcome(in("a")+"---\n"+in("b"), s); !strings.Contains(got, want) {
 			t.Errorf("%+v: got %s, want %s", s, got, want)
+		}
+	}
+}
+
+func TestPlanNamespace(t *testing.T) {
+	other := func(namespace string) string {
+		return "---\n" + edited("metadata: {name", "metadata: {namespace: "+namespace+", name", "web", "agent", "files", "more")
+	}
+	const bareAgent = "---\n{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: agent, namespace: monitoring}}"
+	for _, c := range []struct{ input, want string }{
+		{small + bareAgent, ""},
+		{small + other("kube-system"), ""},
+		{other("shop") + other("kube-system"), "shop"},
+		{other("kube-system"), "kube-system"},
+		{edited("name: web", "name: web, namespace: shop") + other("null"), "shop"},
+	} {
+		plan, err := planOf(c.input, settings)
+		must(t, err)
+		if plan.Namespace != c.want {
+			t.Errorf("%s\ngot namespace %q, want %q", c.input, plan.Namespace, c.want)
+		}
+	}
+	if got, want := outcome(small+other("shop"), settings), "with --namespace"; !strings.Contains(got, want) {
+		t.Errorf("ambiguous namespace: got %q, want %q", got, want)
+	}
+}
+
+func TestPlanChecksums(t *testing.T) {
+	removed := []string{
+		"checksum/config", "checksum/configmap-env", "checksum/cm", "configHash", "configchecksum", "checksum/config.yaml",
+		"cert-manager.io/config-sha256", "hooks-hash", "checksum/hooks-config", "restart",
+	}
+	kept := []string{
+		"checksum", "rollme", "git-sha", "checksum/credentials", "checksum/db-password", "checksum/tls", "secret/checksum",
+		"checksum/config-secret", "checksum/db-config", "checksum/external-config", "checksum/conf",
+	}
+	annotations := strings.Join(slices.Concat(removed, kept), ": a, ") + ": a, prometheus.io/scrape: a"
+	s := settings
+	s.KeepChecksums = []string{"checksum/conf", "typo"}
+	s.RemoveChecksums = []string{"restart"}
+	plan, err := planOf(edited("files", "web-hooks", "metadata: {}", "metadata: {annotations: {"+annotations+"}}",
+		"volumes: [", "volumes: [{secret: {secretName: web-db}}, {configMap: {name: external}}, "), s)
+	must(t, err)
+	slices.Sort(removed)
+	slices.Sort(kept)
+	if got := plan.Findings[0]; !slices.Equal(got.Checksums, removed) || !slices.Equal(got.KeptChecksums, kept) {
+		t.Errorf("got %v removed and %v kept, want %v and %v", got.Checksums, got.KeptChecksums, removed, kept)
+	}
+	if got := fmt.Sprint(plan.Warnings); !strings.Contains(got, `"typo"; correct --keep-checksum`) {
+		t.Errorf("got the warnings %s, want one for the unknown annotation", got)
+	}
+}
+
+func TestPlanNotes(t *testing.T) {
+	const checksum, probe = "annotations: {checksum/config: a}", "readinessProbe: {tcpSocket: {port: 80}}"
+	for _, c := range []struct{ metadata, container, want string }{
+		{checksum, "", "no readiness probe"},
+		{"", probe, "will now restart"},
+		{"annotations: {checksum/config: a, rollme: b}", probe, "keeps rollme"},
+		{checksum + ", labels: {config-hash: a}", probe, "label config-hash"},
+		{checksum, probe + ", env: [{name: CONFIG_HASH, value: " + strings.Repeat("a", 64) + "}]", "variable CONFIG_HASH"},
+	} {
+		plan, err := planOf(edited("metadata: {}", "metadata: {"+c.metadata+"}", "args: []", c.container), settings)
+		must(t, err)
+		if got := plan.Findings[0]; len(got.Notes) != 1 || !strings.Contains(got.String(), c.want) {
+			t.Errorf("got %q, want one note with %q", got, c.want)
 		}
 	}
 }

@@ -4,15 +4,20 @@ import (
 	"cmp"
 	"fmt"
 	"iter"
-	"maps"
 	"path"
 	"regexp"
 	"slices"
 	"strings"
+
+	"go.yaml.in/yaml/v3"
 )
 
 // workload is the part of an object with a pod template that a plan depends on.
 type workload struct {
+	// document contains node, from which the other fields were decoded.
+	document *document
+	node     *yaml.Node
+
 	Kind     string
 	Metadata metadata
 	Spec     struct {
@@ -43,11 +48,12 @@ type pod struct {
 }
 
 type container struct {
-	Mounts        []mount `yaml:"volumeMounts"`
-	Devices       []mount `yaml:"volumeDevices"`
-	Command, Args []string
-	EnvFrom       []*envSource `yaml:"envFrom"`
-	Env           []*variable
+	Mounts         []mount `yaml:"volumeMounts"`
+	Devices        []mount `yaml:"volumeDevices"`
+	Command, Args  []string
+	EnvFrom        []*envSource `yaml:"envFrom"`
+	Env            []*variable
+	ReadinessProbe *struct{} `yaml:"readinessProbe"`
 }
 
 type envSource struct {
@@ -56,7 +62,8 @@ type envSource struct {
 }
 
 type variable struct {
-	From struct {
+	Name, Value string
+	From        struct {
 		ConfigMap *named `yaml:"configMapKeyRef"`
 		Secret    *named `yaml:"secretKeyRef"`
 	} `yaml:"valueFrom"`
@@ -74,7 +81,11 @@ type fileSource struct {
 	Secret    *named
 }
 
-type named struct{ Name string }
+type named struct {
+	Name string
+	// SecretName replaces Name in a Secret volume.
+	SecretName string `yaml:"secretName"`
+}
 
 // present yields the items that aren't null, with their indexes.
 func present[T any](items []*T) iter.Seq2[int, *T] {
@@ -93,7 +104,7 @@ type reference struct{ name, pointer string }
 // references are what a pod template takes from ConfigMaps and Secrets.
 type references struct {
 	configMaps []reference
-	hasSecret  bool
+	secrets    []string
 }
 
 func (r *references) add(configMap, secret *named, pointer string) {
@@ -101,7 +112,7 @@ func (r *references) add(configMap, secret *named, pointer string) {
 		r.configMaps = append(r.configMaps, reference{configMap.Name, "/spec/template/spec/" + pointer + "/name"})
 	}
 	if secret != nil {
-		r.hasSecret = true
+		r.secrets = append(r.secrets, cmp.Or(secret.Name, secret.SecretName))
 	}
 }
 
@@ -138,7 +149,20 @@ func (w *workload) configMapNames() (names []string) {
 	return slices.Compact(names)
 }
 
-func (w *workload) String() string { return w.Kind + "/" + w.Metadata.Name }
+func (w *workload) String() string {
+	return w.Kind + "/" + cmp.Or(w.Metadata.Name, w.Metadata.GenerateName)
+}
+
+// containers returns the init containers and the containers.
+func (w *workload) containers() []*container {
+	spec := &w.Spec.Template.Spec
+	all := slices.Concat(spec.InitContainers, spec.Containers)
+	return slices.DeleteFunc(all, func(c *container) bool { return c == nil })
+}
+
+func (w *workload) hasReadinessProbe() bool {
+	return slices.ContainsFunc(w.containers(), func(c *container) bool { return c.ReadinessProbe != nil })
+}
 
 // whyNoVerdict says why the workload's pods can't judge a change, or returns "".
 func (w *workload) whyNoVerdict() string {
@@ -149,6 +173,8 @@ func (w *workload) whyNoVerdict() string {
 		return "Argo Rollouts judges its updates"
 	case w.Metadata.isHook():
 		return "it is a hook"
+	case w.Metadata.Name == "":
+		return "it has no fixed name"
 	case spec.Paused:
 		return "it is paused"
 	case spec.Replicas != nil && *spec.Replicas == 0:
@@ -174,33 +200,18 @@ func (w *workload) whyNoTrial() string {
 	return ""
 }
 
-// configFlag matches a flag such as --configmap=NAMESPACE/NAME, whose value is no absolute path.
-var configFlag = regexp.MustCompile(`(?i)(?:^|\s)-[-\w.]*(?:config|\bcm\b)[-\w.]*[=\s]+["']?([^-/.\s"'][^\s"']*)`)
+// flagValuePattern matches the rest of a flag's name, and captures a value that is no absolute path.
+const flagValuePattern = `[-\w.]*[=\s]+["']?([^-/.\s"'][^\s"']*)`
 
-// namesInArguments returns the values of the flags that may name a ConfigMap.
-func (w *workload) namesInArguments() (names []string) {
-	spec := &w.Spec.Template.Spec
-	for _, c := range present(slices.Concat(spec.InitContainers, spec.Containers)) {
+// configMapFlag matches a flag such as --configmap=NAMESPACE/NAME.
+var configMapFlag = regexp.MustCompile(`(?i)(?:^|\s)-[-\w.]*(?:config[-_.]?map|\bcm\b)` + flagValuePattern)
+
+// namesInArguments returns the values of the matching flags, without a leading namespace.
+func (w *workload) namesInArguments(flag *regexp.Regexp) (names []string) {
+	for _, c := range w.containers() {
 		line := strings.Join(slices.Concat(c.Command, c.Args), " ")
-		for _, match := range configFlag.FindAllStringSubmatch(line, -1) {
+		for _, match := range flag.FindAllStringSubmatch(line, -1) {
 			names = append(names, path.Base(match[1]))
-		}
-	}
-	return names
-}
-
-var (
-	// rollme is the name that Helm's manual gives to an annotation that changes with each upgrade.
-	checksumName = regexp.MustCompile(`(?i)checksum|(config|configmap|cm)[-_./]?(hash|sha\d*)$|^rollme$`)
-	secretName   = regexp.MustCompile(`(?i)secret[^/]*$`)
-)
-
-// checksums returns the pod annotations that restart the pods when the configuration changes.
-// It leaves out those named for a Secret, because nothing else would restart the pods for that.
-func (w *workload) checksums() (names []string) {
-	for _, name := range slices.Sorted(maps.Keys(w.Spec.Template.Metadata.Annotations)) {
-		if checksumName.MatchString(name) && !secretName.MatchString(name) {
-			names = append(names, name)
 		}
 	}
 	return names
@@ -208,7 +219,10 @@ func (w *workload) checksums() (names []string) {
 
 // reloaderAnnotation returns the annotation by which Reloader restarts the pods for a ConfigMap, or "".
 func (w *workload) reloaderAnnotation() string {
-	for _, name := range []string{"reloader.stakater.com/auto", "configmap.reloader.stakater.com/auto", "configmap.reloader.stakater.com/reload"} {
+	names := []string{
+		"reloader.stakater.com/auto", "configmap.reloader.stakater.com/auto", "configmap.reloader.stakater.com/reload",
+	}
+	for _, name := range names {
 		value := cmp.Or(w.Metadata.Annotations[name], w.Spec.Template.Metadata.Annotations[name])
 		if value != "" && value != "false" {
 			return name

@@ -1,0 +1,51 @@
+package deploy
+
+import (
+	"encoding/json"
+	"testing"
+	"time"
+)
+
+func setWithStatus(t *testing.T, status string) *configSet {
+	t.Helper()
+	set := new(configSet)
+	if err := json.Unmarshal([]byte(`{"metadata": {"generation": 2}, "status": {`+status+`}}`), set); err != nil {
+		t.Fatal(err)
+	}
+	return set
+}
+
+func TestWaitUnusedCopies(t *testing.T) {
+	var w waiter
+	for _, step := range []struct {
+		second               int64
+		unused, reason, want string
+	}{
+		{0, `"a-live"`, reasonDelivered, ""},
+		{10, "", reasonDelivered, reasonDelivered},
+		{15, `"a-live"`, "Delivering", ""},
+		{34, `"a-live"`, reasonDelivered, ""},
+		{35, `"a-live"`, reasonDelivered, reasonCopiesUnused},
+		{36, `"a-live"`, reasonKeysWithdrawn, reasonKeysWithdrawn},
+	} {
+		conditions := `"conditions": [{"type": "Reconciling", "reason": "` + step.reason + `"}]`
+		set := setWithStatus(t, conditions+`, "unusedCopies": [`+step.unused+`]`)
+		if got := w.trackUnusedCopies(set, time.Unix(step.second, 0)); got.Reason != step.want {
+			t.Errorf("second %d: got %+v, want the reason %q", step.second, got, step.want)
+		}
+	}
+}
+
+func TestWaitStalled(t *testing.T) {
+	for status, want := range map[string]bool{
+		`"observedGeneration": 2, "observedDigest": "new"`: true,
+		`"observedGeneration": 2`:                          true,
+		`"observedGeneration": 2, "observedDigest": "old"`: false,
+		`"observedGeneration": 1`:                          false,
+	} {
+		set := setWithStatus(t, status+`, "conditions": [{"type": "Stalled", "status": "True"}]`)
+		if got := set.isStalledOn(content{generation: 2, digest: "new"}); got != want {
+			t.Errorf("isStalledOn with %s: got %t, want %t", status, got, want)
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package protect
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	// checksumWord includes rollme, which is the random annotation in Helm's manual.
+	checksumWord = regexp.MustCompile(`^(checksums?|hash|digest|sum|(sha\d*|md5)(sum)?|rollme)$`)
+	configWord   = regexp.MustCompile(`^(config(map|uration)?s?|conf|cm|map)$`)
+	secretName   = regexp.MustCompile(`(?i)(secret|passw|cred|token|tls|cert)`)
+	hashValue    = regexp.MustCompile(`^[0-9a-f]{32,}$`)
+
+	domainPrefix = regexp.MustCompile(`^[^/]*\.[a-z]{2,4}/`)
+	yamlSuffix   = regexp.MustCompile(`\.ya?ml$`)
+	wordBoundary = regexp.MustCompile(`([a-z])([A-Z]|checksum|hash$)`)
+	wordPattern  = regexp.MustCompile(`[a-z0-9]+`)
+)
+
+// splitWords returns the lower-case words of a name, without a leading domain or a file extension.
+func splitWords(name string) []string {
+	name = domainPrefix.ReplaceAllString(name, "")
+	name = yamlSuffix.ReplaceAllString(name, "")
+	name = wordBoundary.ReplaceAllString(name, "$1-$2")
+	return wordPattern.FindAllString(strings.ToLower(name), -1)
+}
+
+func hasChecksumName(name string) bool {
+	return strings.Contains(name, "checksum") || slices.ContainsFunc(splitWords(name), checksumWord.MatchString)
+}
+
+// chooseChecksums divides the pod annotations that look like checksums into those to remove and those to keep.
+func (p *planner) chooseChecksums(w *workload) (removed, kept []string) {
+	if p.Settings.Legacy {
+		return w.legacyChecksums(), nil
+	}
+	annotations := w.Spec.Template.Metadata.Annotations
+	for _, name := range slices.Sorted(maps.Keys(annotations)) {
+		isChecksum := hasChecksumName(name) || hashValue.MatchString(annotations[name])
+		switch {
+		case slices.Contains(p.Settings.KeepChecksums, name):
+			kept = append(kept, name)
+		case slices.Contains(p.Settings.RemoveChecksums, name):
+			removed = append(removed, name)
+		case isChecksum && p.namesProtectedConfig(w, name):
+			removed = append(removed, name)
+		case isChecksum:
+			kept = append(kept, name)
+		}
+	}
+	return removed, kept
+}
+
+// namesProtectedConfig reports whether a checksum is named for a protected ConfigMap, or for plain configuration.
+// In doubt it reports false: a kept checksum costs a restart, while a removed one can withhold a new password.
+func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
+	words := slices.DeleteFunc(splitWords(annotation), checksumWord.MatchString)
+	if len(words) == 0 || slices.ContainsFunc(words, secretName.MatchString) {
+		return false
+	}
+	isNamed := func(object string) bool { return endsInWords(object, words) }
+	protected, skipped := p.partitionConfigMaps(w)
+	namesProtected := slices.ContainsFunc(protected, isNamed)
+	namesUnprotected := slices.ContainsFunc(slices.Concat(skipped, w.references().secrets), isNamed)
+	saysConfig := slices.ContainsFunc(words, configWord.MatchString)
+	if namesUnprotected {
+		return namesProtected && saysConfig
+	}
+	return namesProtected || saysConfig
+}
+
+// endsInWords reports whether an object's name ends in the words. It ignores words such as "config",
+// unless there are no others. So checksum/db-config names web-db, and checksum/config names web-config.
+func endsInWords(object string, words []string) bool {
+	objectWords := splitWords(object)
+	specific := slices.DeleteFunc(slices.Clone(words), configWord.MatchString)
+	if len(specific) > 0 {
+		words = specific
+		objectWords = slices.DeleteFunc(objectWords, configWord.MatchString)
+	}
+	start := len(objectWords) - len(words)
+	return start >= 0 && slices.Equal(objectWords[start:], words)
+}
+
+// otherChecksums describes the checksums in pod labels and variables.
+// They are never removed, because a selector or the program may need them.
+func (w *workload) otherChecksums() (found []string) {
+	for name := range w.Spec.Template.Metadata.Labels {
+		if hasChecksumName(name) {
+			found = append(found, "label "+name)
+		}
+	}
+	for _, c := range w.containers() {
+		for _, v := range present(c.Env) {
+			if hasChecksumName(v.Name) && hashValue.MatchString(v.Value) {
+				found = append(found, "variable "+v.Name)
+			}
+		}
+	}
+	slices.Sort(found)
+	return slices.Compact(found)
+}

@@ -1,0 +1,40 @@
+package protect
+
+import (
+	"maps"
+	"regexp"
+	"slices"
+)
+
+// Users run --check in CI on folders that version 0.5.0 wrote. To reproduce such a folder, the planner
+// and the templates follow that version's rules if Settings.Legacy is set. Nothing is written with them.
+
+var (
+	legacyConfigFlag   = regexp.MustCompile(`(?i)(?:^|\s)-[-\w.]*(?:config|\bcm\b)` + flagValuePattern)
+	legacyChecksumName = regexp.MustCompile(`(?i)checksum|(config|configmap|cm)[-_./]?(hash|sha\d*)$|^rollme$`)
+	legacySecretName   = regexp.MustCompile(`(?i)secret[^/]*$`)
+)
+
+// legacyChecksums returns the pod annotations that version 0.5.0 removed.
+func (w *workload) legacyChecksums() (names []string) {
+	for _, name := range slices.Sorted(maps.Keys(w.Spec.Template.Metadata.Annotations)) {
+		if legacyChecksumName.MatchString(name) && !legacySecretName.MatchString(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// legacyNamespace returns the namespace that any workload names, even one without a ConfigMap.
+func (m *Manifests) legacyNamespace() (string, error) {
+	candidates := map[string]bool{}
+	for _, w := range m.workloads {
+		if w.Metadata.Namespace != "" {
+			candidates[w.Metadata.Namespace] = true
+		}
+	}
+	if len(candidates) == 0 {
+		return m.namespace()
+	}
+	return onlyNamespace(candidates)
+}

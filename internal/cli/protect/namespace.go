@@ -1,0 +1,60 @@
+package protect
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// namespace returns the Kubernetes namespace in which workloads use ConfigMaps of the manifests.
+// It returns "" if those objects name none, and so go to the release's namespace.
+func (m *Manifests) namespace() (string, error) {
+	configMapNamespaces := map[string][]string{}
+	for _, c := range m.configMaps {
+		configMapNamespaces[c.Metadata.Name] = append(configMapNamespaces[c.Metadata.Name], c.Metadata.Namespace)
+	}
+	candidates := map[string]bool{}
+	isReleaseNamespaceKnown := false
+	for _, w := range m.workloads {
+		if w.whyNoVerdict() != "" {
+			continue
+		}
+		own := w.Metadata.Namespace
+		for _, name := range w.configMapNames() {
+			switch others := configMapNamespaces[name]; {
+			case slices.Contains(others, own):
+				candidates[own] = true
+			case len(others) == 1 && (own == "" || others[0] == ""):
+				// A pod and its ConfigMap share a namespace, so the one that is named is the release's.
+				candidates[cmp.Or(own, others[0])] = true
+				isReleaseNamespaceKnown = true
+			}
+		}
+	}
+	if isReleaseNamespaceKnown {
+		delete(candidates, "")
+	}
+	if len(candidates) > 1 {
+		delete(candidates, "kube-system") // Charts put node agents there, apart from the application.
+	}
+	return onlyNamespace(candidates)
+}
+
+// onlyNamespace returns the only candidate, or "" if there is none. It never guesses,
+// because pods can't start if their copies are in another namespace.
+func onlyNamespace(candidates map[string]bool) (string, error) {
+	names := slices.Sorted(maps.Keys(candidates))
+	switch {
+	case len(names) == 0:
+		return "", nil
+	case len(names) == 1:
+		return names[0], nil
+	case names[0] == "":
+		return "", fmt.Errorf("some workloads name no Kubernetes namespace, and others name %s; pass the release's with --namespace",
+			strings.Join(names[1:], ", "))
+	}
+	return "", fmt.Errorf("the manifests span the Kubernetes namespaces %s; protect each by itself, with -n",
+		strings.Join(names, ", "))
+}

@@ -1,0 +1,94 @@
+package protect
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// PostRender returns the manifests with the patches applied and the resources appended.
+// A document without a patch keeps its text.
+func (p *Plan) PostRender() ([]byte, error) {
+	policy, err := p.Settings.Policy.applyTo(defaultPolicy)
+	if err != nil {
+		return nil, err
+	}
+	resources, err := render(ResourcesFile, templateData{Plan: p, Policy: policy, InRelease: true, Checksum: p.checksum()})
+	if err != nil {
+		return nil, err
+	}
+	patched := map[*document]bool{}
+	for _, patch := range p.Patches {
+		patch.apply()
+		patched[patch.workload.document] = true
+	}
+	var stream bytes.Buffer
+	for _, d := range p.manifests.documents {
+		text := d.text
+		if patched[d] {
+			if text, err = encodeYAML(d.root); err != nil {
+				return nil, err
+			}
+		}
+		writeDocument(&stream, text)
+	}
+	writeDocument(&stream, []byte(resources))
+	return stream.Bytes(), nil
+}
+
+// writeDocument appends a document with a separator. The first document needs one too,
+// because kubectl parses a stream that starts with a brace as JSON.
+func writeDocument(stream *bytes.Buffer, text []byte) {
+	if !separatorLine.Match(text) {
+		stream.WriteString("---\n")
+	}
+	stream.Write(text)
+	if !bytes.HasSuffix(text, []byte("\n")) {
+		stream.WriteByte('\n')
+	}
+}
+
+// checksum hashes the data of the protected ConfigMaps. In the ConfigSet's message, it gives
+// each change a new generation, so that a deploy tool waits for the verdict on that change.
+func (p *Plan) checksum() string {
+	hash := sha256.New()
+	for _, export := range p.Exports {
+		// fmt prints maps in the order of their keys.
+		fmt.Fprintf(hash, "%q %+q %+q\n", export.ConfigMap, export.source.Data, export.source.BinaryData)
+	}
+	return fmt.Sprintf("%.8x", hash.Sum(nil))
+}
+
+// apply edits the workload's YAML nodes.
+func (p Patch) apply() {
+	object := p.workload.node
+	for _, rename := range p.Renames {
+		nodeAt(object, rename.Pointer).SetString(rename.To)
+	}
+	podMetadata := nodeAt(object, "/spec/template/metadata")
+	annotations := field(podMetadata, "annotations")
+	for _, name := range p.Removals {
+		deleteField(annotations, name)
+	}
+	// A client-side apply of "annotations: null" deletes the operator's restart annotation, and so
+	// does dropping the field. An empty mapping leaves that annotation alone.
+	if annotations.Tag == "!!null" {
+		*annotations = yaml.Node{Kind: yaml.MappingNode}
+	}
+}
+
+// nodeAt returns the node at a JSON pointer without escapes. List indexes in the pointer must exist.
+func nodeAt(node *yaml.Node, pointer string) *yaml.Node {
+	for _, segment := range strings.Split(pointer, "/")[1:] {
+		if index, err := strconv.Atoi(segment); err == nil {
+			node = node.Content[index]
+		} else {
+			node = field(node, segment)
+		}
+	}
+	return node
+}

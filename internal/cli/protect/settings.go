@@ -1,0 +1,62 @@
+package protect
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	label       = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	clusterName = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$`)
+)
+
+// Settings are the user's choices. The folder records them for Check.
+type Settings struct {
+	// Name names the ConfigSet, the ConfigChannel and their prefix.
+	Name string
+	// RaftCluster is [NAMESPACE/]NAME.
+	RaftCluster string
+	// Namespace selects a Kubernetes namespace, and is that of the objects that name none. It may be empty.
+	Namespace string
+	// Skip names ConfigMaps to leave as they are.
+	Skip []string
+	// KeepChecksums names pod annotations to keep, whatever they are named for.
+	KeepChecksums []string `yaml:"keepChecksums"`
+	// RemoveChecksums names pod annotations to remove, whatever they are named for.
+	RemoveChecksums []string `yaml:"removeChecksums"`
+	// Policy overrides fields of the ConfigChannel. A folder records it in the channel itself.
+	Policy Policy `yaml:"-"`
+	// Legacy is set for a folder that version 0.5.0 wrote.
+	Legacy bool `yaml:"-"`
+}
+
+// Validate names the first flag whose value no resource would accept.
+func (s Settings) Validate() error {
+	cluster := s.Cluster()
+	hasBadNamespace := strings.Contains(s.RaftCluster, "/") && !label.MatchString(cluster.Namespace)
+	switch {
+	case !label.MatchString(s.Name):
+		return fmt.Errorf("--name is %q; pass up to 63 lower-case letters, digits and dashes, such as the Helm release's name", s.Name)
+	case !clusterName.MatchString(cluster.Name), hasBadNamespace:
+		return fmt.Errorf("--raftcluster is %q; pass NAME or NAMESPACE/NAME, as kubectl get raftclusters -A shows them", s.RaftCluster)
+	case s.Namespace != "" && !label.MatchString(s.Namespace):
+		return fmt.Errorf("-n is %q; pass the name of a Kubernetes namespace", s.Namespace)
+	}
+	for _, name := range s.KeepChecksums {
+		if slices.Contains(s.RemoveChecksums, name) {
+			return fmt.Errorf("both --keep-checksum and --remove-checksum name %q; remove it from one", name)
+		}
+	}
+	return nil
+}
+
+// Cluster returns the RaftCluster's name, and its namespace if one was given.
+func (s Settings) Cluster() Object {
+	namespace, name, found := strings.Cut(s.RaftCluster, "/")
+	if !found {
+		return Object{Name: s.RaftCluster}
+	}
+	return Object{Name: name, Namespace: namespace}
+}

@@ -1,0 +1,51 @@
+package protect
+
+import (
+	"embed"
+	"regexp"
+	"strconv"
+	"strings"
+	"text/template"
+)
+
+//go:embed templates
+var templates embed.FS
+
+// templateData is the input of all templates.
+type templateData struct {
+	*Plan
+	// Policy is the indented end of the ConfigChannel's spec.
+	Policy string
+	// InRelease is set if the resources are installed and deleted together with the application.
+	InRelease bool
+	// Checksum is the hash of the ConfigMaps' data. It is set with InRelease.
+	Checksum string
+	// PluginName is a folder's name as a Helm plugin.
+	PluginName string
+}
+
+var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
+
+// annotationPointer returns the JSON pointer to a pod annotation.
+func annotationPointer(name string) string {
+	return "/spec/template/metadata/annotations/" + pointerEscapes.Replace(name)
+}
+
+// render executes the template of the named file.
+func render(name string, data templateData) (string, error) {
+	functions := template.FuncMap{
+		"quote":             strconv.Quote,
+		"exactly":           regexp.QuoteMeta,
+		"annotationPointer": annotationPointer,
+		"folderFormat":      func() int { return folderFormat },
+		"ownKey":            func() string { return ownKey },
+		"ownValue":          func() string { return ownValue },
+	}
+	parsed, err := template.New("").Funcs(functions).ParseFS(templates, "templates/*")
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	err = parsed.ExecuteTemplate(&text, name+".tmpl", data)
+	return text.String(), err
+}

@@ -184,11 +184,12 @@ func (s *activityScan) wants(kind string) bool {
 	return len(s.Kinds) == 0 || slices.Contains(s.Kinds, kind)
 }
 
-// selects reports whether an event belongs on the page. Its prefix must overlap the options'.
+// selects reports whether an event belongs on the page. One of its prefixes must overlap the options'.
 func (s *activityScan) selects(namespace string, e Event) bool {
 	s.steps += accessSteps
+	overlaps := func(prefix string) bool { return prefixesOverlap(prefix, s.Prefix) }
 	return s.Visible != nil && slices.ContainsFunc(e.Kinds, s.wants) &&
-		(strings.HasPrefix(e.Prefix, s.Prefix) || strings.HasPrefix(s.Prefix, e.Prefix)) && s.Visible(namespace, e)
+		slices.ContainsFunc(e.Prefixes(), overlaps) && s.Visible(namespace, e)
 }
 
 func (s *activityScan) readable(namespace, key string) bool {

@@ -204,6 +204,8 @@ func (s *SetChannel) Encode() ([]byte, error) {
 		command[1] = 1
 	case FleetLevel:
 		command[1] = 2
+	case RetryLevel:
+		command[1] = 3
 	}
 	return command, nil
 }
@@ -211,7 +213,7 @@ func (s *SetChannel) Encode() ([]byte, error) {
 // SetChannel changes a channel. A change that doesn't enlarge the policy also passes when
 // the quota, disk or memory is full, so a full store can withdraw a release.
 // Errors: ErrConflict, ErrNoRelease if the stable release or the candidate doesn't exist
-// or doesn't cover the prefix, ErrTooMany, and those of Put.
+// or can't serve the policy, ErrTooMany, and those of Put.
 func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, error) {
 	command, err := change.Encode()
 	if err != nil {
@@ -226,7 +228,11 @@ func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, erro
 	case OutcomeTooMany:
 		err = &namespaceFullError{items: "channels", limit: ChannelLimit, level: s.Current().Settings.FeatureLevel}
 	case OutcomeNoRelease:
-		err = fmt.Errorf("%w that covers the prefix %q", err, change.Channel.Policy.Prefix)
+		if policy := &change.Channel.Policy; len(policy.Layers) > 0 {
+			err = fmt.Errorf("%w that covers the layers %q of the prefix %q", err, policy.Layers, policy.Prefix)
+		} else {
+			err = fmt.Errorf("%w that covers the prefix %q", err, policy.Prefix)
+		}
 	default:
 	}
 	if err != nil {

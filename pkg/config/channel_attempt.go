@@ -73,6 +73,8 @@ func (c *Channel) level() uint64 {
 	switch {
 	case c == nil:
 		return ChannelLevel
+	case len(c.Policy.Layers) > 0:
+		return LayersLevel
 	case c.Attempt != Attempt{}, slices.ContainsFunc(c.Fleet.Documents, isAwaited):
 		return RetryLevel
 	case c.Held != "", c.StableThrough != 0, !c.Fleet.Equal(&Fleet{}):

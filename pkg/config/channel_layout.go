@@ -69,7 +69,9 @@ func encodeChannel(c *Channel) []byte {
 	out = appendNumbers(out, c.StableSince, uint64(r.State), r.Start, r.StartMillis, r.EndMillis, r.Step, r.Replaced, r.Cut, r.Expected)
 	out = appendText(appendText(appendText(appendText(out, r.Starter), r.First), r.Reason), r.Message)
 	out = appendNumbers(appendText(appendNames(out, p.Approvers), r.ApprovedBy), r.ApprovedMillis, packFlags(&r.Now))
-	return appendAttempt(appendFleet(out, c), c)
+	out = appendFleet(out, c)
+	out = appendAttempt(out, c)
+	return appendLayers(out, p.Layers)
 }
 
 // channelReader reads the parts of a record. Its strings share no memory with the input.
@@ -108,7 +110,7 @@ func decodeChannel(data []byte) (*Channel, error) {
 	r.Step, r.Replaced, r.Cut, r.Expected = in.number(), in.number(), in.number(), in.number()
 	r.Starter, r.First, r.Reason, r.Message = in.text(), in.text(), in.text(), in.text()
 	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = in.names(), in.text(), in.number(), in.number() == 1
-	if err := cmp.Or(p.checkLimits(), in.fleet(c), in.attempt(&c.Attempt)); err != nil {
+	if err := cmp.Or(p.checkLimits(), in.fleet(c), in.attempt(&c.Attempt), in.layers(p)); err != nil {
 		return nil, err
 	}
 	switch {

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"strconv"
 	"strings"
@@ -56,6 +57,9 @@ type ChannelPolicy struct {
 	Reporters []string
 	// Approvers are the subjects of whom one must approve each rollout. Without any, none needs approval.
 	Approvers []string
+	// Layers, unless empty, are the only folders within Prefix that the channel rolls out. They are
+	// full prefixes and don't overlap. The last is the environment's own. They need LayersLevel.
+	Layers []string
 }
 
 // DefaultChannelPolicy returns the policy of a channel that sets only its prefix.
@@ -124,7 +128,7 @@ func (p *ChannelPolicy) checkLimits() error {
 			return invalid("channel", "check %s is named twice", check)
 		}
 	}
-	return CheckPrefix(p.Prefix)
+	return cmp.Or(CheckPrefix(p.Prefix), checkLayers("channel", p.Prefix, p.Layers))
 }
 
 func checkSteps(steps []Step) error {

@@ -16,17 +16,17 @@ func (c *Channel) bytes() int64 {
 		return 0
 	}
 	size := channelOverheadBytes + len(c.Policy.Prefix)
-	for _, text := range slices.Concat(c.Policy.Checks, c.Policy.Reporters, c.Policy.Approvers) {
+	for _, text := range slices.Concat(c.Policy.Checks, c.Policy.Reporters, c.Policy.Approvers, c.Policy.Layers) {
 		size += len(text)
 	}
 	return int64(size)
 }
 
-// coveredBy reports whether the stable release and the candidate exist and hold the prefix.
+// coveredBy reports whether the stable release and the candidate exist and can serve the policy.
 func (c *Channel) coveredBy(releases []*Release) bool {
 	covers := func(ref ReleaseRef) bool {
 		r := findRelease(releases, ref.Name)
-		return r != nil && r.Ref() == ref && strings.HasPrefix(c.Policy.Prefix, r.Prefix)
+		return r != nil && r.Ref() == ref && r.CanServe(&c.Policy)
 	}
 	return (c.Stable == ReleaseRef{} || covers(c.Stable)) && (c.Rollout.State != RolloutRunning || covers(c.Rollout.Release))
 }

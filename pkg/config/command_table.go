@@ -72,14 +72,26 @@ var commands = [256]commandRow{
 	kindFirstLevel:        {fields: empty[firstLevelFields], layouts: []commandLayout{{1, 1, 0}}},
 	kindPermitted:         {fields: empty[permittedFields], layouts: []commandLayout{{5, AccessLevel, 0}}},
 	kindSetAccess:         {fields: empty[accessFields], layouts: []commandLayout{{4, AccessLevel, 0}, {4, SensitiveLevel, 0}}}, // 2 has sensitive prefixes
-	kindMakeRelease:       {fields: empty[makeReleaseFields], layouts: []commandLayout{{4, ReleaseLevel, MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes}}, bulk: true},
+	kindMakeRelease:       {fields: empty[makeReleaseFields], layouts: makeReleaseLayouts, bulk: true},
 	kindDeleteRelease:     {fields: empty[deleteReleaseFields], layouts: []commandLayout{{3, ReleaseLevel, 0}}},
 	kindReleaseRollback:   {fields: empty[releaseRollbackFields], layouts: []commandLayout{{6, ReleaseLevel, MaxRevisionBytes}}, bulk: true},
-	kindSetChannel:        {fields: empty[channelFields], layouts: []commandLayout{{4, ChannelLevel, channelOverheadBytes}, {4, FleetLevel, channelOverheadBytes}, {4, RetryLevel, channelOverheadBytes}}},
+	kindSetChannel:        {fields: empty[channelFields], layouts: setChannelLayouts},
 	kindPurge:             {fields: empty[purgeFields], layouts: []commandLayout{{1, FloorLevel, 0}}},
 	kindReasoned:          {fields: empty[reasonedFields], layouts: []commandLayout{{2, ReasonLevel, 0}}},
 	kindRevert:            {fields: empty[revertFields], layouts: []commandLayout{{2, ReasonLevel, MaxRevisionBytes}}, bulk: true},
 	kindCompressed:        {fields: empty[compressedFields], layouts: []commandLayout{{1, CompressionLevel, 0}}},
+}
+
+var makeReleaseLayouts = []commandLayout{
+	{4, ReleaseLevel, MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes},
+	{5, LayersLevel, MaxRevisionBytes + releaseOverheadBytes + MaxAuthorBytes},
+}
+
+var setChannelLayouts = []commandLayout{
+	{4, ChannelLevel, channelOverheadBytes},
+	{4, FleetLevel, channelOverheadBytes},
+	{4, RetryLevel, channelOverheadBytes},
+	{4, LayersLevel, channelOverheadBytes},
 }
 
 // commandFields is a decoded command.

@@ -14,7 +14,7 @@ const (
 	// eventSeparator precedes each stored field of an event. No reason, name or prefix has it.
 	eventSeparator = "\x00"
 	// maxEventBytes is more than all fields of an event at their limits.
-	maxEventBytes = 4096
+	maxEventBytes = 4096 + MaxLayers*(MaxKeyBytes+1)
 )
 
 // Event is what a revision did to a channel, a schema or access rules. Apply derives it
@@ -34,6 +34,8 @@ type Event struct {
 	Cause string
 	// Policy says how the channel's policy changed, as in "bake 5m -> 1s". It goes with the kind policy.
 	Policy string
+	// Layers are the channel's layers at that revision.
+	Layers []string
 }
 
 // note attaches an event to the next revision.
@@ -41,7 +43,11 @@ func (s *State) note(e Event) {
 	if len(e.Kinds) == 0 || s.settings.FeatureLevel < EventLevel {
 		return
 	}
-	fields := []string{s.turn.reason, strings.Join(e.Kinds, " "), e.Prefix, e.Channel, e.Release, e.Stable, strconv.FormatUint(e.Rollout, 10), e.Cause}
+	prefixAndLayers := strings.Join(slices.Concat([]string{e.Prefix}, e.Layers), layerSeparator)
+	fields := []string{
+		s.turn.reason, strings.Join(e.Kinds, " "), prefixAndLayers, e.Channel, e.Release, e.Stable,
+		strconv.FormatUint(e.Rollout, 10), e.Cause,
+	}
 	if e.Policy != "" {
 		fields = append(fields, e.Policy)
 	}
@@ -54,6 +60,7 @@ func (s *State) noteChannel(old, next *Channel) {
 	if s.settings.FeatureLevel >= PolicyEventLevel {
 		e = withPolicyChange(e, old, next)
 	}
+	e.Layers = cmp.Or(next, old).Policy.Layers
 	s.note(e)
 }
 
@@ -70,7 +77,11 @@ func eventIn(stored string) Event {
 		return Event{}
 	}
 	rollout, _ := strconv.ParseUint(f[6], 10, 64) // note wrote it.
-	e := Event{Kinds: strings.Fields(f[1]), Prefix: f[2], Channel: f[3], Release: f[4], Stable: f[5], Rollout: rollout, Cause: f[7]}
+	prefix, layers, _ := strings.Cut(f[2], layerSeparator)
+	e := Event{
+		Kinds: strings.Fields(f[1]), Prefix: prefix, Layers: LayerList(layers).List(), Channel: f[3],
+		Release: f[4], Stable: f[5], Rollout: rollout, Cause: f[7],
+	}
 	if slices.Contains(e.Kinds, policyKind) {
 		e.Cause, e.Policy, _ = strings.Cut(e.Cause, eventSeparator)
 	}

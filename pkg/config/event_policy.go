@@ -55,6 +55,7 @@ func policyChanges(old, next *ChannelPolicy, show func(old, next string) string)
 		}
 	}
 	value("prefix", `"`+old.Prefix+`"`, `"`+next.Prefix+`"`)
+	value("layers", layersText(old.Layers), layersText(next.Layers))
 	value("steps", stepsText(old.Steps), stepsText(next.Steps))
 	value("bake", durationText(old.Bake), durationText(next.Bake))
 	value("timeout", durationText(old.Timeout), durationText(next.Timeout))
@@ -77,6 +78,13 @@ func namesOnlyIn(names, others []string, label string) []string {
 		return nil
 	}
 	return []string{label + clipPolicyText(strings.Join(only, ", "))}
+}
+
+func layersText(layers []string) string {
+	if len(layers) == 0 {
+		return "none"
+	}
+	return strings.Join(layers, " + ")
 }
 
 func stepsText(steps []Step) string {

@@ -9,7 +9,7 @@ import (
 // that adds a command, or a layout of one, that the release before it can't read
 // raises it; members of both can run together until the store's own level is
 // raised through its settings.
-const FeatureLevel = 7
+const FeatureLevel = 8
 
 // ChannelLevel is the feature level that adds channels.
 const ChannelLevel = 5

@@ -115,4 +115,7 @@ func addLaterChannels(t *testing.T, written map[string][]byte, fleet config.Chan
 		Failed: config.FailedDocument{ID: 7, Name: "a/", InTrial: true},
 	}
 	written["set channel at level 7"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
+	fleet.Policy.Layers = []string{"a/b/", "a/p/"}
+	written["set channel at level 8"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
+	written["make release with layers"] = encode(t, &config.MakeRelease{Namespace: "pay", Name: "v1", Layers: "b/\np/"})
 }

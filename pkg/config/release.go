@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -46,6 +47,8 @@ type MakeRelease struct {
 	Revision uint64
 	// Idempotency is as in Put.
 	Idempotency string
+	// Layers, unless empty, are the only folders within Prefix to include. They need LayersLevel.
+	Layers LayerList
 }
 
 // DeleteRelease removes a release as one revision, which changes no key.
@@ -62,6 +65,13 @@ type DeleteRelease struct {
 type makeReleaseFields struct {
 	Namespace, Name, Prefix string
 	Revision                uint64
+	Layers                  LayerList
+}
+
+// makeReleaseFieldsV1 is the layout without layers, which members below LayersLevel can read.
+type makeReleaseFieldsV1 struct {
+	Namespace, Name, Prefix string
+	Revision                uint64
 }
 
 // deleteReleaseFields is a DeleteRelease in the log. Append only.
@@ -73,7 +83,14 @@ type deleteReleaseFields struct {
 func (m *MakeRelease) Encode() ([]byte, error) { return encodeGuarded(m.command()) }
 
 func (m *MakeRelease) command() ([]byte, guard, error) {
-	return releaseCommand(kindMakeRelease, m.Idempotency, &makeReleaseFields{m.Namespace, m.Name, m.Prefix, m.Revision})
+	fields := &makeReleaseFields{m.Namespace, m.Name, m.Prefix, m.Revision, m.Layers}
+	command, g, err := releaseCommand(kindMakeRelease, m.Idempotency, fields)
+	if err != nil || m.Layers != "" {
+		return command, g, err
+	}
+	header := []byte{byte(kindMakeRelease), 1}
+	command, err = appendEncoded(header, &makeReleaseFieldsV1{m.Namespace, m.Name, m.Prefix, m.Revision})
+	return command, g, err
 }
 
 // Encode checks the request and returns it as a command.
@@ -111,7 +128,7 @@ func (f *makeReleaseFields) check() error {
 	if f.Revision > maxRevision {
 		return invalid("revision", "%d is above the highest possible revision", f.Revision)
 	}
-	return checkRelease(f.Namespace, f.Name, f.Prefix)
+	return cmp.Or(checkRelease(f.Namespace, f.Name, f.Prefix), checkLayers("release", f.Prefix, f.Layers.List()))
 }
 
 func (f *deleteReleaseFields) check() error { return checkRelease(f.Namespace, f.Name, f.Within) }
@@ -123,6 +140,9 @@ func (f *makeReleaseFields) describe(sum fingerprint) {
 	sum.text(f.Name)
 	sum.text(f.Prefix)
 	sum.number(f.Revision)
+	if f.Layers != "" { // A release without layers keeps its fingerprint.
+		sum.text(string(f.Layers))
+	}
 }
 
 func (f *deleteReleaseFields) describe(sum fingerprint) {
@@ -140,7 +160,11 @@ func (s *Store) MakeRelease(ctx context.Context, m MakeRelease) (Result, error) 
 	result, err := s.submit(ctx, g, command, addsData, nil)
 	switch result.Outcome {
 	case OutcomeNotFound:
-		err = fmt.Errorf("%w under the prefix %q; a release needs at least one", err, m.Prefix)
+		if m.Layers != "" {
+			err = fmt.Errorf("%w in the layers %q; a release needs at least one", err, m.Layers.List())
+		} else {
+			err = fmt.Errorf("%w under the prefix %q; a release needs at least one", err, m.Prefix)
+		}
 	case OutcomePruned:
 		err = &PrunedError{Revision: m.Revision, Oldest: result.Current}
 	case OutcomeFutureRevision:

@@ -65,20 +65,28 @@ func (r *Release) checkRevision(expected uint64) error {
 
 // checkKey refuses a key outside the release. A nil release covers everything.
 func (r *Release) checkKey(namespace, key string) error {
-	if r == nil || namespace == r.content.name && strings.HasPrefix(key, r.Prefix) {
+	if r == nil || (namespace == r.content.name && r.covers(key)) {
 		return nil
+	}
+	if r.Layers != "" {
+		return invalid("release", "%q is outside release %s of namespace %s; stay within one of the release's layers",
+			namespace+"/"+key, r.Name, r.content.name)
 	}
 	return invalid("release", "%q is outside release %s of namespace %s; stay within the release's prefix", namespace+"/"+key, r.Name, r.content.name)
 }
 
-// checkPrefix is checkKey for a prefix. It names the release's prefix only to a
+// checkPrefix is checkKey for a prefix. It names the release's prefix or layers only to a
 // caller who asked for more, and so has rights on it.
 func (r *Release) checkPrefix(namespace, prefix string) error {
 	err := r.checkKey(namespace, prefix)
-	if err != nil && namespace == r.content.name && strings.HasPrefix(r.Prefix, prefix) {
-		return invalid("release", "%s holds only the prefix %q; ask for that prefix instead of %q", r.Name, r.Prefix, prefix)
+	if err == nil || namespace != r.content.name || !strings.HasPrefix(r.Prefix, prefix) {
+		return err
 	}
-	return err
+	if r.Layers != "" {
+		return invalid("release", "%s holds only the layers %q; ask for one of them at a time, instead of the prefix %q",
+			r.Name, r.Layers.List(), prefix)
+	}
+	return invalid("release", "%s holds only the prefix %q; ask for that prefix instead of %q", r.Name, r.Prefix, prefix)
 }
 
 // side returns the keys and the revision of one side of a comparison.

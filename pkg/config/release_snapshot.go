@@ -1,9 +1,9 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math"
-	"strings"
 )
 
 // releaseFrameFields is the frame of a release. Its entries follow.
@@ -12,6 +12,11 @@ type releaseFrameFields struct {
 	Revision, CreateRevision, TimeMillis uint64
 	Author                               string
 	Keys                                 uint64
+}
+
+// layersFrameFields precedes the frame of a release that has layers.
+type layersFrameFields struct {
+	Layers LayerList
 }
 
 func (s *Snapshot) writeReleases(out *frameWriter) error {
@@ -23,6 +28,11 @@ func (s *Snapshot) writeReleases(out *frameWriter) error {
 		return err
 	}
 	for _, r := range all {
+		if r.Layers != "" {
+			if err := out.frame(frameLayers, &layersFrameFields{r.Layers}); err != nil {
+				return err
+			}
+		}
 		fields := releaseFrameFields{r.content.name, r.Name, r.Prefix, r.Revision, r.CreateRevision, r.TimeMillis, r.Author, uint64(r.Keys())}
 		if err := out.frame(frameRelease, &fields); err != nil {
 			return err
@@ -45,10 +55,12 @@ func (r *frameReader) releases(c *contents, section sectionFields) error {
 	var last releaseFrameFields
 	for range section.Frames {
 		var f releaseFrameFields
-		if err := r.expect(frameRelease, &f); err != nil {
+		layers, err := r.releaseFrames(c.settings.FeatureLevel, &f)
+		if err != nil {
 			return err
 		}
-		if err := checkRelease(f.Namespace, f.Name, f.Prefix); err != nil {
+		err = cmp.Or(checkRelease(f.Namespace, f.Name, f.Prefix), checkLayers("release", f.Prefix, layers.List()))
+		if err != nil {
 			return fmt.Errorf("%w: %w", ErrBadSnapshot, err)
 		}
 		others := r.unclaimed[f.Namespace]
@@ -58,7 +70,9 @@ func (r *frameReader) releases(c *contents, section sectionFields) error {
 			return fmt.Errorf("%w: release %s of %s, made at revision %d of %d, is out of order or over the limits",
 				ErrBadSnapshot, f.Name, f.Namespace, f.CreateRevision, c.revision)
 		}
-		release := &Release{f.Name, f.Prefix, f.Revision, f.CreateRevision, f.TimeMillis, f.Author, newSpace(f.Namespace)}
+		release := &Release{
+			f.Name, f.Prefix, f.Revision, f.CreateRevision, f.TimeMillis, f.Author, layers, newSpace(f.Namespace),
+		}
 		if err := r.releaseEntries(c, release, f.Keys); err != nil {
 			return fmt.Errorf("release %s of %s: %w", f.Name, f.Namespace, err)
 		}
@@ -67,9 +81,30 @@ func (r *frameReader) releases(c *contents, section sectionFields) error {
 	return nil
 }
 
+// releaseFrames reads a release's frame into f, and returns the layers that precede it.
+func (r *frameReader) releaseFrames(level uint64, f *releaseFrameFields) (LayerList, error) {
+	kind, fields, err := r.frame()
+	switch {
+	case err != nil:
+		return "", err
+	case kind == frameRelease:
+		return "", decodeFrame(kind, fields, f)
+	case kind != frameLayers || level < LayersLevel:
+		return "", fmt.Errorf("%w: a frame of kind %q where %q belongs", ErrBadSnapshot, kind, frameRelease)
+	}
+	var first layersFrameFields
+	if err := decodeFrame(kind, fields, &first); err != nil {
+		return "", err
+	}
+	if first.Layers == "" {
+		return "", fmt.Errorf("%w: a release's frame of layers is empty", ErrBadSnapshot)
+	}
+	return first.Layers, r.expect(frameRelease, f)
+}
+
 func (r *frameReader) releaseEntries(c *contents, release *Release, keys uint64) error {
 	return r.entries(c, keys, release.Revision, func(key string, entry packedEntry) error {
-		if !strings.HasPrefix(key, release.Prefix) || !release.add(key, entry) {
+		if !release.covers(key) || !release.add(key, entry) {
 			return fmt.Errorf("%w: key %q is outside the prefix or over the limits", ErrBadSnapshot, key)
 		}
 		return nil
@@ -94,6 +129,9 @@ func (b *scrubber) releases() {
 			case name != from.namespace || r.CreateRevision > from.at:
 				b.numbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
 				b.texts(name, r.Name, r.Prefix, r.Author)
+				if r.Layers != "" {
+					b.texts(string(r.Layers))
+				}
 				b.releaseEntries(r, "")
 			case r.CreateRevision == from.at:
 				b.releaseEntries(r, after(from.key))

@@ -3,6 +3,7 @@ package config
 import (
 	"bytes"
 	"errors"
+	"iter"
 	"slices"
 	"strings"
 )
@@ -20,6 +21,8 @@ type Release struct {
 	// TimeMillis and Author are those of CreateRevision.
 	TimeMillis uint64
 	Author     string
+	// Layers, unless empty, are the only folders within Prefix that the release holds.
+	Layers LayerList
 
 	// content has only a name, live entries and their bytes.
 	content *space
@@ -31,7 +34,7 @@ func (r *Release) Keys() int { return r.content.entries.Len() }
 // Bytes returns what the release counts towards the quotas: a full copy. It shares
 // values with the live keys, but only until they change or a snapshot is loaded.
 func (r *Release) Bytes() int64 {
-	return r.content.bytes + releaseOverheadBytes + int64(len(r.Name)+len(r.Prefix)+len(r.Author))
+	return r.content.bytes + releaseOverheadBytes + int64(len(r.Name)+len(r.Prefix)+len(r.Author)+len(r.Layers))
 }
 
 // add appends an entry to a new release and reports whether the limits hold.
@@ -74,7 +77,7 @@ func (s *State) checkRevision(namespace string, revision uint64) Result {
 func (s *State) makeRelease(f *makeReleaseFields) Result {
 	sp := s.space(f.Namespace)
 	r := &Release{
-		Name: f.Name, Prefix: f.Prefix, Revision: f.Revision, CreateRevision: s.revision + 1,
+		Name: f.Name, Prefix: f.Prefix, Layers: f.Layers, Revision: f.Revision, CreateRevision: s.revision + 1,
 		TimeMillis: s.turn.stamp.TimeMillis, Author: s.turn.author, content: newSpace(f.Namespace),
 	}
 	setDefault(&r.Revision, s.revision)
@@ -109,7 +112,7 @@ func (s *State) fill(r *Release, sp *space) bool {
 		trees = append(trees, &sp.deleted)
 	}
 	steps := 0
-	for key := range unionOfKeys(r.Prefix, "", trees...) {
+	for key := range r.coveredKeys(trees) {
 		p, later := sp.last(&s.history.journal, key, s.revision), packedEntry(nil)
 		for steps++; p != nil && p.modRevision() > r.Revision && steps <= maxChangeSteps; steps++ {
 			p, later = s.history.journal.beforeHead(p), p
@@ -125,6 +128,19 @@ func (s *State) fill(r *Release, sp *space) bool {
 		}
 	}
 	return true
+}
+
+// coveredKeys yields each key of the trees that lies within the release once, in byte order.
+func (r *Release) coveredKeys(trees []*entryTree) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, prefix := range slices.Sorted(slices.Values(r.prefixes())) {
+			for key := range unionOfKeys(prefix, "", trees...) {
+				if !yield(key) {
+					return
+				}
+			}
+		}
+	}
 }
 
 func (s *State) deleteRelease(f *deleteReleaseFields) Result {

@@ -41,6 +41,7 @@ const (
 	frameAccess    frameKind = 'A'
 	frameAuthor    frameKind = 'U'
 	frameRelease   frameKind = 'L'
+	frameLayers    frameKind = 'Y'
 	frameChannel   frameKind = 'M'
 	framePurge     frameKind = 'Q'
 	frameFloor     frameKind = 'F'
@@ -136,6 +137,7 @@ type (
 var frameFieldCounts = map[frameKind]int{
 	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameKept: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
 	frameSection: 2, frameAccess: 3, frameAuthor: 2, frameRelease: 8, frameChannel: 4, framePurge: 1, frameFloor: 2,
+	frameLayers: 1,
 }
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)

@@ -43,6 +43,8 @@ type rollouts struct {
 	calls   *leaderCalls
 	logger  *slog.Logger
 	compare func(context.Context, *config.View, *config.Channel, *readertable.Request) (rollout.Effect, error)
+	// explain returns why compare found a request broken.
+	explain func(context.Context, *config.View, *config.Channel, *readertable.Request) string
 
 	mu sync.Mutex
 	// running holds the rollouts by their starting revision. It is empty on a follower.
@@ -67,6 +69,9 @@ func (n *node) newRollouts() *rollouts {
 	r := &rollouts{store: n.store, readers: n.readers, calls: n.leader, logger: n.options.Logger, running: map[uint64]*runningRollout{}}
 	r.compare = func(ctx context.Context, view *config.View, c *config.Channel, request *readertable.Request) (rollout.Effect, error) {
 		return n.ports.API.Compare(ctx, view, c, request)
+	}
+	r.explain = func(ctx context.Context, view *config.View, c *config.Channel, request *readertable.Request) string {
+		return n.ports.API.RenderFailure(ctx, view, c, request)
 	}
 	handleCall(n.leader, callProgress, func(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
 		r.with(start, func(one *runningRollout) { progress = one.progress })
@@ -184,11 +189,12 @@ func counted(rows []readertable.Row, reporters []string, policy *access.Policy) 
 	})
 }
 
-// addEffects sets in.Effects and in.Comparing. It renders only the requests that known
-// lacks, and returns the effects to keep.
+// addEffects sets in.Effects, in.RenderFailures and in.Comparing. It compares only the requests
+// that known lacks, and returns the effects to keep.
 func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollout.Input, known map[readertable.Request]rollout.Effect) map[readertable.Request]rollout.Effect {
 	kept := map[readertable.Request]rollout.Effect{}
 	in.Effects = map[*readertable.Request]rollout.Effect{}
+	in.RenderFailures = map[*readertable.Request]string{}
 	for _, request := range in.Readers.Requests() {
 		effect, compared := known[*request]
 		if !compared {
@@ -199,6 +205,9 @@ func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollou
 			}
 		}
 		kept[*request], in.Effects[request] = effect, effect
+		if effect == rollout.Broken {
+			in.RenderFailures[request] = r.explain(ctx, view, in.Channel, request)
+		}
 	}
 	return kept
 }

@@ -50,6 +50,9 @@ type ChannelPolicy struct {
 	// Approvers are the subjects of whom one must approve each rollout. To set them, or to
 	// change or delete a channel that has any, the caller needs the right access.
 	Approvers []string `json:"approvers,omitempty"`
+	// Layers, unless empty, are the only folders within Prefix that the channel rolls out, such as
+	// "base/" and "prod/". In SetChannel, nil keeps the channel's layers, and an empty list removes them.
+	Layers []string `json:"layers,omitzero"`
 }
 
 // CheckInterval returns how often to run the checks of a policy that a node returned.
@@ -63,8 +66,8 @@ func (p *ChannelPolicy) CheckInterval() time.Duration {
 // ChannelOptions select the channels to read.
 type ChannelOptions struct {
 	ReadOptions
-	// Prefix hides channels whose own prefix doesn't start with it. The caller needs rights
-	// on this prefix only.
+	// Prefix selects the channels whose prefix, or one of whose layers, starts with it. The caller
+	// needs permissions on this prefix, or on a channel's layers.
 	Prefix string
 }
 

@@ -25,6 +25,8 @@ type Release struct {
 	Keys   int       `json:"keys"`
 	// Bytes is what the release counts towards the quotas.
 	Bytes int64 `json:"bytes"`
+	// Layers, unless empty, are the only folders within Prefix that the release holds.
+	Layers LayerList `json:"layers,omitempty"`
 }
 
 // MakeReleaseOptions select the content of a new release.

@@ -74,6 +74,9 @@ func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bo
 
 // maySee asks for the rights that a read of an event's channel, schema or access rules needs.
 func (c *Call) maySee(namespace string, e config.Event) bool {
+	if len(e.Layers) > 0 {
+		return c.mayReadAll(namespace, e.Layers...)
+	}
 	may := func(right access.Right) bool {
 		return c.May(access.Need{Right: right, Namespace: namespace, Name: e.Prefix, Prefix: true})
 	}

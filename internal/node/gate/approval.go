@@ -57,7 +57,15 @@ func (c *Call) CheckNamed(namespace string, channel *config.Channel) error {
 		return problem.ChannelState.Because("approval needs the mode enforced, but namespace %s has the mode %s; "+
 			"give its callers rules and run conclave access mode %[1]s enforced, or remove the approvers", namespace, mode)
 	}
-	prefix := channel.Policy.Prefix
+	for _, prefix := range channel.Policy.Prefixes() {
+		if err := c.checkNoAnonymousWriter(namespace, prefix); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 	overlaps := func(key string) bool {
 		return strings.HasPrefix(key, prefix) || (key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key)
 	}

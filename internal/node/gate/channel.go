@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -51,7 +53,7 @@ func (c *Call) SetAction(action string, changes bool) {
 }
 
 // Progress returns the leader's view of a running rollout, or nil if the leader gives none.
-// The call's needs must cover the channel's prefix.
+// The call's needs must cover the channel.
 func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.Progress, error) {
 	if c.gate.options.Rollouts == nil || channel.Rollout.State != config.RolloutRunning {
 		return nil, nil
@@ -97,9 +99,7 @@ func (c *Call) RenderChannel(
 		channel := view.Channel(key.Namespace, name)
 		switch {
 		case channel == nil || !covers(channel, key.Layers):
-			// One answer for both, because the caller may lack rights on the channel's prefix.
-			return nil, standing, served, fmt.Errorf("%w: namespace %s has no channel %s whose prefix contains the requested prefix and overlays",
-				config.ErrNoChannel, key.Namespace, name)
+			return nil, standing, served, c.noChannelError(key.Namespace, name, channel)
 		case channel.Held != "":
 			return nil, standing, served, problem.ChannelHeld.Because("channel %s is held (%s); %s", name, channel.Held, endHold(channel))
 		}
@@ -145,7 +145,7 @@ func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Ke
 
 func covers(channel *config.Channel, layers string) bool {
 	for layer := range strings.SplitSeq(layers, rendercache.LayerSeparator) {
-		if !strings.HasPrefix(layer, channel.Policy.Prefix) {
+		if !channel.Policy.Covers(layer) {
 			return false
 		}
 	}
@@ -167,10 +167,7 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 	if !covers(channel, r.Layers) {
 		return rollout.Unchanged, nil
 	}
-	key := rendercache.Key{
-		Namespace: r.Namespace, Layers: r.Layers, Files: r.Keys, Profile: r.Profile, Separator: r.Separator,
-		Format: config.RenderFormat(r.Format), KeepCase: r.KeepCase,
-	}
+	key := renderKeyOf(r)
 	var tags [2]string
 	var breaksSchema [2]bool
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
@@ -186,6 +183,42 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 		return rollout.Broken, nil
 	}
 	return rollout.Changed, nil
+}
+
+func renderKeyOf(r *readertable.Request) rendercache.Key {
+	return rendercache.Key{
+		Namespace: r.Namespace, Layers: r.Layers, Files: r.Keys, Profile: r.Profile, Separator: r.Separator,
+		Format: config.RenderFormat(r.Format), KeepCase: r.KeepCase,
+	}
+}
+
+// RenderFailure names the key and field for which Compare found a request broken, or returns "".
+// The text goes into logs and statuses, so it has no value, and no field of a sensitive key.
+func (g *Gate) RenderFailure(
+	ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request,
+) string {
+	key := renderKeyOf(r)
+	doc, err := g.renderRelease(ctx, time.Now().Add(g.options.ReadTimeout), key, view, channel.Rollout.Release.Name)
+	if failure, ok := errors.AsType[*config.RenderError](err); ok {
+		isSensitive := func(key string) bool {
+			return len(view.Access().Sensitive(access.Need{Right: access.Read, Namespace: r.Namespace, Name: key})) > 0
+		}
+		if slices.ContainsFunc(failure.Keys, isSensitive) {
+			failure = failure.WithoutNames()
+		}
+		return asciiLine(strings.TrimPrefix(failure.Error(), config.ErrRender.Error()+": "))
+	}
+	if err != nil {
+		return ""
+	}
+	defer doc.Release()
+	switch {
+	case doc.Absent:
+		return fmt.Sprintf("it has none of the keys %+q; restore one of them", key.Sources())
+	case doc.BreaksSchema:
+		return doc.Warnings[0] // It names only fields that the schema declares.
+	}
+	return ""
 }
 
 // ChannelWait returns the longest poll of a channel's named readers, by the local state.

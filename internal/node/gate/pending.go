@@ -3,9 +3,7 @@ package gate
 import (
 	"bytes"
 	"net/url"
-	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -24,13 +22,14 @@ func (c *Call) nameChannels(number uint64) {
 	}
 	revision, size := view.RevisionAt(number), 0
 	for _, channel := range view.Channels(namespace) {
-		prefix := channel.Policy.Prefix
-		if revision == nil || !c.May(access.Need{Right: access.Read, Namespace: namespace, Name: prefix, Prefix: true}) {
+		policy := &channel.Policy
+		if revision == nil || !c.mayReadAll(namespace, policy.Prefixes()...) {
 			continue
 		}
-		if lacks(view, revision, prefix, channel.Stable.Name) ||
-			channel.Rollout.State == config.RolloutRunning && lacks(view, revision, prefix, channel.Rollout.Release.Name) {
-			value := namespace + "/" + channel.Name + "/" + url.PathEscape(prefix)
+		isRunning := channel.Rollout.State == config.RolloutRunning
+		if lacks(view, revision, policy, channel.Stable.Name) ||
+			(isRunning && lacks(view, revision, policy, channel.Rollout.Release.Name)) {
+			value := namespace + "/" + channel.Name + "/" + url.PathEscape(policy.Prefix)
 			size += len("Conclave-Pending: \r\n") + len(value)
 			if size <= maxPendingBytes {
 				c.request.ReplyHeader.Add("Conclave-Pending", value)
@@ -39,10 +38,10 @@ func (c *Call) nameChannels(number uint64) {
 	}
 }
 
-// lacks reports whether a release differs from what a revision wrote under a prefix.
-func lacks(view *config.View, revision *config.Revision, prefix, release string) bool {
+// lacks reports whether a release differs from what a revision wrote to a channel's keys.
+func lacks(view *config.View, revision *config.Revision, policy *config.ChannelPolicy, release string) bool {
 	for change := range revision.Changes() {
-		if !strings.HasPrefix(change.Entry.Key, prefix) {
+		if !policy.Covers(change.Entry.Key) {
 			continue
 		}
 		pinned, err := view.AtRelease(change.Namespace, release)

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -30,8 +31,8 @@ type RolloutAction struct {
 	Retry config.RetryKind       `json:"retry"`
 }
 
-// Act returns a view's channel after an action, for SetChannel. A start may make and delete
-// releases under the prefix within, which the call's needs must cover.
+// Act returns a view's channel after an action, for SetChannel. The channel must come from
+// Call.Channel with the same prefix within. A start may make and delete releases.
 func (c *Call) Act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
 	next, err := c.act(ctx, view, within, channel, a)
 	if err != nil || next == channel {
@@ -112,10 +113,8 @@ func (c *Call) start(ctx context.Context, view *config.View, within string, chan
 func (c *Call) releaseFor(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (config.ReleaseRef, error) {
 	namespace, none := c.request.Namespace, config.ReleaseRef{}
 	if a.Release != "" {
-		release, err := view.Release(namespace, a.Release)
-		if errors.Is(err, config.ErrNoRelease) || err == nil && !strings.HasPrefix(release.Prefix, within) {
-			return none, fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, a.Release, namespace, within)
-		} else if err != nil {
+		release, err := NamedRelease(view, namespace, within, channel, a.Release)
+		if err != nil {
 			return none, err
 		}
 		return release.Ref(), nil
@@ -124,20 +123,59 @@ func (c *Call) releaseFor(ctx context.Context, view *config.View, within string,
 	if err := view.CheckRevisionIn(namespace, revision); err != nil {
 		return none, err
 	}
-	name, prefix := rollout.GeneratedName(channel.Name, revision), channel.Policy.Prefix
+	name := rollout.GeneratedName(channel.Name, revision)
+	policy := &channel.Policy
 	for _, release := range slices.Backward(view.Releases(namespace)) {
-		if release.Prefix == prefix && (channel.Serves(release.Name) || release.Name == name) &&
-			rollout.NoDifference(view, namespace, config.DiffOptions{Prefix: prefix, FromRelease: release.Name, To: revision}) {
+		isReusable := release.Prefix == policy.Prefix && (channel.Serves(release.Name) || release.Name == name)
+		sides := config.DiffOptions{FromRelease: release.Name, To: revision}
+		if isReusable && rollout.NoDifference(view, namespace, policy, sides) {
 			return release.Ref(), nil
 		}
 	}
+	if err := c.deleteSurplus(ctx, view, within, channel); err != nil {
+		return none, err
+	}
+	made, err := c.MakeRelease(ctx, config.MakeRelease{
+		Namespace: namespace, Name: name, Revision: revision,
+		Prefix: policy.Prefix, Layers: config.JoinLayers(policy.Layers),
+	})
+	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
+}
+
+// NamedRelease returns the release that a start names. Without layers, it must lie under the prefix
+// within. With layers, it must hold them: the caller may then read all that the channel would serve.
+func NamedRelease(
+	view *config.View, namespace, within string, channel *config.Channel, name string,
+) (*config.Release, error) {
+	release, err := view.Release(namespace, name)
+	if err != nil && !errors.Is(err, config.ErrNoRelease) {
+		return nil, err
+	}
+	layers := channel.Policy.Layers
+	switch {
+	case len(layers) > 0 && (release == nil || !release.CanServe(&channel.Policy)):
+		return nil, fmt.Errorf("%w: %s in %s that holds the layers %q", config.ErrNoRelease, name, namespace, layers)
+	case len(layers) == 0 && (release == nil || !strings.HasPrefix(release.Prefix, within)):
+		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, name, namespace, within)
+	}
+	return release, nil
+}
+
+// deleteSurplus makes room for a channel's next generated release. A call that was admitted by the
+// channel's layers deletes only that channel's releases.
+func (c *Call) deleteSurplus(ctx context.Context, view *config.View, within string, channel *config.Channel) error {
+	namespace := c.request.Namespace
+	admittedByPrefix := slices.Equal(c.needs, layerNeeds(namespace, access.Write, within))
 	limit := config.ReleaseLimit(view.Settings.FeatureLevel)
 	for _, old := range rollout.Surplus(channel, within, view.Releases(namespace), view.Channels(namespace), limit) {
+		isOwn := old.Name == rollout.GeneratedName(channel.Name, old.Revision)
+		if !isOwn && !admittedByPrefix {
+			continue
+		}
 		_, err := c.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: old.Name, Within: old.Prefix})
 		if err != nil && !errors.Is(err, config.ErrNoRelease) && !errors.Is(err, config.ErrReleaseInUse) {
-			return none, err
+			return err
 		}
 	}
-	made, err := c.MakeRelease(ctx, config.MakeRelease{Namespace: namespace, Name: name, Prefix: prefix, Revision: revision})
-	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
+	return nil
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -50,7 +51,7 @@ type retreat struct {
 }
 
 // Withdrawn compares a channel's stable release with a release, or else with the keys at a
-// revision, where 0 is the newest. The call's needs must cover the channel's prefix.
+// revision, where 0 is the newest. The call's needs must cover the channel.
 func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config.Channel, release string, revision uint64) (Withdrawn, error) {
 	namespace := c.request.Namespace
 	found := Withdrawn{Changes: []WithdrawnChange{}}
@@ -65,13 +66,13 @@ func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config
 	}
 	defer c.gate.LeaveParser()
 
-	options := config.DiffOptions{Prefix: channel.Policy.Prefix, FromRelease: channel.Stable.Name, ToRelease: release, Limit: config.MaxListLimit}
+	options := config.DiffOptions{FromRelease: channel.Stable.Name, ToRelease: release, Limit: config.MaxListLimit}
 	if release == "" {
 		options.To = cmp.Or(revision, view.Revision)
 	}
 	search := changeSearch{namespace: namespace}
-	for range maxWithdrawnPages {
-		page, err := view.Diff(namespace, options)
+	fullPages := 0
+	for page, err := range rollout.DiffPages(view, namespace, &channel.Policy, options) {
 		if err != nil {
 			return found, err
 		}
@@ -81,12 +82,14 @@ func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config
 				found.Changes = append(found.Changes, WithdrawnChange{d.Key, retreats[at].release, retreats[at].state})
 			}
 		}
-		options.After = page.Next
-		if page.Next == "" || len(found.Changes) > maxWithdrawnChanges {
+		if page.Next != "" {
+			fullPages++
+		}
+		if fullPages == maxWithdrawnPages || len(found.Changes) > maxWithdrawnChanges {
 			break
 		}
 	}
-	found.More = options.After != "" || search.exhausted() || len(found.Changes) > maxWithdrawnChanges
+	found.More = fullPages == maxWithdrawnPages || search.exhausted() || len(found.Changes) > maxWithdrawnChanges
 	found.Changes = found.Changes[:min(len(found.Changes), maxWithdrawnChanges)]
 	found.Warning = found.describe(channel.Name)
 	return found, nil

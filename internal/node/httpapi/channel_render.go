@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -60,7 +61,7 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, fresh config.R
 	c.served = served
 	c.advises = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
 	if c.advises {
-		c.uncounted = !call.Reports(served.Channel)
+		c.uncounted = !call.Reports(served.Channel) || !call.MayReport(served.Channel, q.Layers)
 	}
 	return doc, standing, err
 }
@@ -108,4 +109,9 @@ func (c *channelRead) advice() string {
 		advice = append(advice, "; uncounted"...)
 	}
 	return string(advice)
+}
+
+// RenderFailure names the key and field for which Compare found a request broken, or returns "".
+func (h *Handler) RenderFailure(ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request) string {
+	return h.gate.RenderFailure(ctx, view, c, r)
 }

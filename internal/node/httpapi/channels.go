@@ -16,8 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A request to a channel needs its rights on the query's prefix. A channel outside that
-// prefix counts as absent, so the access decision depends on no stored data.
+// A request to a channel needs its permissions on the query's prefix. A channel outside that prefix
+// counts as absent. For reads and rollouts, permissions on the layers also do; see gate/layers.go.
 
 const (
 	maxChannelBodyBytes = 16 << 10
@@ -36,6 +36,8 @@ type policyBody struct {
 	Checks           []string `json:"checks"`
 	Reporters        []string `json:"reporters"`
 	Approvers        []string `json:"approvers"`
+	// Layers are kept if a request omits them, because clients of 0.5.0 don't know the field.
+	Layers []string `json:"layers,omitempty"`
 }
 
 type channelBody struct {
@@ -87,6 +89,7 @@ type rolloutBody struct {
 func (b *policyBody) policy() (config.ChannelPolicy, error) {
 	p := config.DefaultChannelPolicy(b.Prefix)
 	p.Checks, p.Reporters, p.Approvers = b.Checks, b.Reporters, b.Approvers
+	p.Layers = b.Layers
 	if b.Steps != nil {
 		p.Steps = nil
 	}
@@ -117,7 +120,7 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 	body := channelBody{Name: c.Name, Revision: c.Revision, Stable: c.Stable.Name, StableSince: c.StableSince, Previous: c.Previous.Name, Policy: policyBody{
 		Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),
 		TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...), Reporters: append([]string{}, p.Reporters...),
-		Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps),
+		Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps), Layers: p.Layers,
 	}}
 	body.Held = c.Held
 	if r.State == config.RolloutNone {
@@ -148,13 +151,17 @@ func stepNames(steps []config.Step) (names []string) {
 	return names
 }
 
-// findChannel returns the path's channel, if it lies within the query's prefix.
+// findChannel returns the path's channel, if its whole prefix lies within the query's.
 func findChannel(view *config.View, to target) (*config.Channel, error) {
 	within := to.query.Get("prefix")
 	if c := view.Channel(to.namespace, to.name); c != nil && strings.HasPrefix(c.Policy.Prefix, within) {
 		return c, nil
 	}
-	return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, to.name, to.namespace, within)
+	return nil, noChannel(to)
+}
+
+func noChannel(to target) error {
+	return fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, to.name, to.namespace, to.query.Get("prefix"))
 }
 
 func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target) error {
@@ -164,7 +171,7 @@ func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target
 	}
 	var list []*config.Channel
 	for _, c := range view.Channels(to.namespace) {
-		if strings.HasPrefix(c.Policy.Prefix, to.query.Get("prefix")) {
+		if to.call.Sees(to.query.Get("prefix"), gate.ChannelExtent(c)) {
 			list = append(list, c)
 		}
 	}
@@ -177,7 +184,7 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return fmt.Errorf("get channel %s of %s: %w", to.name, to.namespace, err)
 	}
-	c, err := findChannel(view, to)
+	c, err := to.call.Channel(r.Context(), view, to.name, to.query.Get("prefix"), access.Read)
 	if err != nil {
 		return err
 	}
@@ -202,9 +209,12 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 // is absent. It returns the current record to change nothing, and nil to remove it.
 type channelChange func(context.Context, *config.View, *config.Channel) (*config.Channel, error)
 
+// channelFinder returns the channel that a request may change, a config.ErrNoChannel or a refusal.
+type channelFinder func(*config.View, target) (*config.Channel, error)
+
 // changeChannel applies a change to the newest record, and returns the write's result.
 // If-Match makes it conditional on the channel's revision.
-func changeChannel(r *http.Request, to target, change channelChange) (config.Result, error) {
+func changeChannel(r *http.Request, to target, find channelFinder, change channelChange) (config.Result, error) {
 	condition, err := precondition(r.Header)
 	if err != nil {
 		return config.Result{}, err
@@ -217,7 +227,10 @@ func changeChannel(r *http.Request, to target, change channelChange) (config.Res
 			return config.Result{}, problem.Harmless(err)
 		}
 		set := config.SetChannel{Namespace: to.namespace, Name: to.name}
-		old, _ := findChannel(view, to)
+		old, err := find(view, to)
+		if err != nil && !errors.Is(err, config.ErrNoChannel) {
+			return config.Result{}, err
+		}
 		if old != nil {
 			set.IfRevision = old.Revision
 		}
@@ -239,7 +252,10 @@ func replyChannel(w http.ResponseWriter, r *http.Request, to target, result conf
 	view, _, err := to.call.View(r.Context(), config.ReadOptions{Level: config.Local})
 	var c *config.Channel
 	if err == nil {
-		c, err = findChannel(view, to)
+		c = view.Channel(to.namespace, to.name)
+		if c == nil || !to.call.Sees(to.query.Get("prefix"), gate.ChannelExtent(c)) {
+			err = noChannel(to)
+		}
 	}
 	if err != nil { // The change was applied, so the reply must not say "rejected".
 		return fmt.Errorf("%w: the channel can't be read after the change: %s", config.ErrOutcomeUnknown, err.Error())
@@ -271,27 +287,39 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	if err := on(queryPrefix, access.Write, access.Read).admit(r.Context(), to); err != nil {
 		return err
 	}
-	result, err := changeChannel(r, to, func(_ context.Context, view *config.View, old *config.Channel) (*config.Channel, error) {
+	removesLayers := false
+	replace := func(_ context.Context, view *config.View, old *config.Channel) (*config.Channel, error) {
 		if old == nil && view.Channel(to.namespace, to.name) != nil {
 			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first", to.name, within)
 		}
-		return rollout.SetPolicy(old, policy, view.Settings.FeatureLevel)
-	})
-	if errors.Is(err, rollout.ErrState) {
+		next := policy
+		if old != nil && body.Layers == nil {
+			next.Layers = old.Policy.Layers
+		}
+		removesLayers = old != nil && len(old.Policy.Layers) > 0 && len(next.Layers) == 0
+		return rollout.SetPolicy(old, next, view.Settings.FeatureLevel)
+	}
+	result, err := changeChannel(r, to, findChannel, replace)
+	switch {
+	case errors.Is(err, rollout.ErrState):
 		return problem.ChannelState.Because("this policy for channel %s is %v", to.name, err)
-	} else if errors.Is(err, config.ErrNoRelease) {
+	case errors.Is(err, config.ErrNoRelease) && removesLayers:
+		return problem.ChannelState.Because("the stable release of channel %s holds only its layers; to remove them all, first create a release of the prefix %q and roll it out",
+			to.name, policy.Prefix)
+	case errors.Is(err, config.ErrNoRelease):
 		return problem.ChannelState.Because("the releases of channel %s don't hold the prefix %q; delete the channel and create it again", to.name, policy.Prefix)
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	return replyChannel(w, r, to, result)
 }
 
 func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to target) error {
-	result, err := changeChannel(r, to, func(_ context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
+	remove := func(_ context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
 		_, err := findChannel(view, to)
 		return nil, err
-	})
+	}
+	result, err := changeChannel(r, to, findChannel, remove)
 	if err != nil {
 		return err
 	}

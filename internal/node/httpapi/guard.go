@@ -105,6 +105,9 @@ func (n needs) admit(ctx context.Context, to target) error {
 	if n.scope == inBody {
 		return nil
 	}
+	if n.scope == prefixOrChannel || n.scope == prefixOrChannels || n.scope == prefixOrReleases {
+		return n.scope.admitByLayers(ctx, to, n.rights[0])
+	}
 	list, err := n.appendTo(make([]access.Need, 0, 2), to)
 	if err != nil {
 		return err

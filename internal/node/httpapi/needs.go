@@ -30,6 +30,11 @@ const (
 	pathKey
 	pathPrefix
 	queryPrefix
+	// These three are queryPrefix, or else the layers of the named channel, of any channel, or of
+	// the named or any release. Their handlers check each item that they return.
+	prefixOrChannel
+	prefixOrChannels
+	prefixOrReleases
 	// queryLayers is a prefix with its overlays, or only the keys that the query names in them.
 	queryLayers
 	// wholeNamespace is the path's namespace, or the store if the path has none.

@@ -70,6 +70,9 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRe
 	}
 	r, current, release, choice := *q.reader, false, q.fresh.Release, rollout.Choice{}
 	if q.channel != nil {
+		if !call.MayReport(q.channel.served.Channel, q.Layers) {
+			return
+		}
 		choice = q.channel.served.Choice
 		release = choice.Release
 	}
@@ -147,8 +150,15 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	view, standing, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
 	var page readertable.Page
 	if err == nil {
-		if c := view.Channel(to.namespace, query.Channel); c != nil {
+		c := view.Channel(to.namespace, query.Channel)
+		if c != nil {
 			query.Stable = c.StableSince
+		}
+		if c == nil || !to.call.Sees(query.Prefix, gate.ChannelExtent(c)) {
+			// The request may have been admitted by layers that the channel no longer has.
+			if err := on(queryPrefix, access.Read).admit(r.Context(), to); err != nil {
+				return err
+			}
 		}
 		page, err = to.call.Readers(r.Context(), query)
 	}

@@ -3,9 +3,9 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -14,30 +14,30 @@ import (
 // maxReleaseBodyBytes has room for the longest prefix, all of it escaped.
 const maxReleaseBodyBytes = 4 << 10
 
-// releaseParameters includes prefix, on which the caller needs the rights. A release
-// outside it counts as absent, so the access decision depends on no stored data.
+// releaseParameters includes prefix. A release outside it counts as absent; see gate/layers.go.
 var releaseParameters = append([]string{"prefix"}, readParameters...)
 
 type releaseBody struct {
-	Name           string `json:"name"`
-	Prefix         string `json:"prefix"`
-	Revision       uint64 `json:"revision"`
-	CreateRevision uint64 `json:"createRevision"`
-	Time           string `json:"time"`
-	By             string `json:"by,omitempty"`
-	Keys           int    `json:"keys"`
-	Bytes          int64  `json:"bytes"`
+	Name           string   `json:"name"`
+	Prefix         string   `json:"prefix"`
+	Revision       uint64   `json:"revision"`
+	CreateRevision uint64   `json:"createRevision"`
+	Time           string   `json:"time"`
+	By             string   `json:"by,omitempty"`
+	Keys           int      `json:"keys"`
+	Bytes          int64    `json:"bytes"`
+	Layers         []string `json:"layers,omitempty"`
 }
 
 func describeRelease(r *config.Release) releaseBody {
 	return releaseBody{
 		Name: r.Name, Prefix: r.Prefix, Revision: r.Revision, CreateRevision: r.CreateRevision,
-		By: r.Author, Keys: r.Keys(), Bytes: r.Bytes(),
+		By: r.Author, Keys: r.Keys(), Bytes: r.Bytes(), Layers: r.Layers.List(),
 		Time: time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
 	}
 }
 
-// visibleReleases returns the releases within the query's prefix, oldest first.
+// visibleReleases returns the readable releases within the query's prefix, oldest first.
 func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Standing, error) {
 	view, standing, err := viewFor(r, to)
 	if err != nil {
@@ -45,7 +45,7 @@ func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Stan
 	}
 	var list []*config.Release
 	for _, one := range view.Releases(to.namespace) {
-		if strings.HasPrefix(one.Prefix, to.query.Get("prefix")) {
+		if to.call.Sees(to.query.Get("prefix"), gate.ReleaseExtent(one)) {
 			list = append(list, one)
 		}
 	}

@@ -82,11 +82,13 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	if err := body.admit(r, to); err != nil {
 		return err
 	}
+	find := func(view *config.View, to target) (*config.Channel, error) {
+		return to.call.Channel(r.Context(), view, to.name, to.query.Get("prefix"), body.permission())
+	}
 	warning := ""
-	result, err := changeChannel(r, to, func(ctx context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
-		c, err := findChannel(view, to)
-		if err != nil {
-			return nil, err
+	act := func(ctx context.Context, view *config.View, c *config.Channel) (*config.Channel, error) {
+		if c == nil {
+			return nil, noChannel(to)
 		}
 		if err := body.checkUndo(c, r.Header.Get("If-Match") != ""); err != nil {
 			advised := &gate.RolloutAction{Action: "start", Release: c.Previous.Name}
@@ -101,7 +103,8 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 			warning = to.call.WithdrawnIn(ctx, view, c, action)
 		}
 		return next, err
-	})
+	}
+	result, err := changeChannel(r, to, find, act)
 	if errors.Is(err, rollout.ErrState) {
 		return problem.ChannelState.Because("%s of channel %s: %v", body.Action, to.name, err)
 	} else if err != nil {
@@ -113,14 +116,19 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	return replyChannel(w, r, to, result)
 }
 
-// admit decides on the action's rights. An approver needs no right to write, and must
-// name the revision of the channel that was reviewed.
+// permission returns what the action needs on its channel. An approver only reads.
+func (b *actionBody) permission() access.Right {
+	if b.Action == gate.ActionApprove {
+		return access.Read
+	}
+	return access.Write
+}
+
+// admit checks the action's permission. An approver must name the channel's reviewed revision.
 func (b *actionBody) admit(r *http.Request, to target) error {
 	to.call.SetAction(b.Action, b.Action != "pass" && b.Action != "pending")
-	if b.Action != gate.ActionApprove {
-		return on(queryPrefix, access.Write, access.Read).admit(r.Context(), to)
-	}
-	if err := on(queryPrefix, access.Read).admit(r.Context(), to); err != nil {
+	err := prefixOrChannel.admitByLayers(r.Context(), to, b.permission())
+	if err != nil || b.Action != gate.ActionApprove {
 		return err
 	}
 	condition, err := precondition(r.Header)

@@ -103,7 +103,7 @@ var routes = []route{
 	},
 	{
 		methods: reading, path: "/v1/readers/{namespace}", query: readersParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).listReaders,
+		needs: on(prefixOrChannel, access.Read), serve: (*Handler).listReaders,
 	},
 	{methods: reading, path: watchPath, query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
 	{
@@ -134,11 +134,11 @@ var routes = []route{
 	},
 	{
 		methods: reading, path: "/v1/releases/{namespace}", query: releaseParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).listReleases,
+		needs: on(prefixOrReleases, access.Read), serve: (*Handler).listReleases,
 	},
 	{
 		methods: reading, path: "/v1/releases/{namespace}/{name}", query: releaseParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).getRelease,
+		needs: on(prefixOrReleases, access.Read), serve: (*Handler).getRelease,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/releases/{namespace}/{name}", headers: []string{"Idempotency-Key"}, body: jsonBody,
@@ -150,11 +150,11 @@ var routes = []route{
 	},
 	{
 		methods: reading, path: "/v1/channels/{namespace}", query: releaseParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).listChannels,
+		needs: on(prefixOrChannels, access.Read), serve: (*Handler).listChannels,
 	},
 	{
 		methods: reading, path: "/v1/channels/{namespace}/{channel}", query: channelParameters,
-		needs: on(queryPrefix, access.Read), serve: (*Handler).getChannel,
+		needs: on(prefixOrChannel, access.Read), serve: (*Handler).getChannel,
 	},
 	{
 		methods: []string{http.MethodPut}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditions, body: jsonBody,

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
@@ -50,15 +49,15 @@ func checkSource(to target, view *config.View, name string, revision uint64) err
 	if name == "" {
 		return nil
 	}
-	within := to.query.Get("prefix")
-	release, err := view.Release(to.namespace, name)
 	channel := view.Channel(to.namespace, to.name)
-	isCandidate := channel.Rollout.State == config.RolloutRunning && channel.Rollout.Release.Name == name
-	visible := err == nil && (isCandidate || strings.HasPrefix(release.Prefix, within))
-	if !visible {
-		return fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, name, to.namespace, within)
+	if channel.Rollout.State == config.RolloutRunning && channel.Rollout.Release.Name == name {
+		return nil
 	}
-	if !strings.HasPrefix(channel.Policy.Prefix, release.Prefix) {
+	release, err := gate.NamedRelease(view, to.namespace, to.query.Get("prefix"), channel, name)
+	if err != nil {
+		return err
+	}
+	if !release.CanServe(&channel.Policy) {
 		return fmt.Errorf("release %s doesn't hold the channel's prefix %q", name, channel.Policy.Prefix)
 	}
 	return nil

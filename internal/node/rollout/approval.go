@@ -20,6 +20,9 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 	if c.Policy.Equal(&policy) {
 		return c, nil
 	}
+	if err := checkLayerChange(c, &policy); err != nil {
+		return nil, err
+	}
 	next := *c
 	next.Policy = policy
 	running := c.Rollout.State == config.RolloutRunning
@@ -81,29 +84,40 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 // visit returns false. after is nil for a deleted key.
 func changedKeys(view *config.View, namespace string, c *config.Channel, visit func(key string, after *config.Entry) bool) error {
 	if c.Stable.Name == "" {
-		pinned, err := view.AtRelease(namespace, c.Rollout.Release.Name)
+		return candidateKeys(view, namespace, c, visit)
+	}
+	o := config.DiffOptions{FromRelease: c.Stable.Name, ToRelease: c.Rollout.Release.Name}
+	for page, err := range DiffPages(view, namespace, &c.Policy, o) {
 		if err != nil {
 			return err
 		}
-		entries, err := pinned.Scan(namespace, c.Policy.Prefix, pinned.Revision)
-		if err == nil {
-			entries(func(e *config.Entry) bool { return visit(e.Key, e) })
-		}
-		return err
-	}
-	o := config.DiffOptions{Prefix: c.Policy.Prefix, FromRelease: c.Stable.Name, ToRelease: c.Rollout.Release.Name}
-	for {
-		page, err := view.Diff(namespace, o)
 		for _, d := range page.Differences {
 			if !visit(d.Key, d.After) {
 				return nil
 			}
 		}
-		if err != nil || page.Next == "" {
+	}
+	return nil
+}
+
+// candidateKeys is changedKeys for a channel's first release.
+func candidateKeys(view *config.View, namespace string, c *config.Channel, visit func(string, *config.Entry) bool) error {
+	pinned, err := view.AtRelease(namespace, c.Rollout.Release.Name)
+	if err != nil {
+		return err
+	}
+	for _, prefix := range c.Policy.Prefixes() {
+		entries, err := pinned.Scan(namespace, prefix, pinned.Revision)
+		if err != nil {
 			return err
 		}
-		o.After = page.Next
+		for e := range entries {
+			if !visit(e.Key, e) {
+				return nil
+			}
+		}
 	}
+	return nil
 }
 
 // wroteBetween reports whether history has an author's write or deletion of a key after

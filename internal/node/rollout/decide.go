@@ -36,6 +36,8 @@ type Input struct {
 	// Readers are those whose reports count.
 	Readers readertable.Readers
 	Effects map[*readertable.Request]Effect
+	// RenderFailures names the key and field behind a Broken effect. It may lack a request.
+	RenderFailures map[*readertable.Request]string
 	// Comparing is set while Effects lacks one of Readers.Requests.
 	Comparing bool
 	// Reverts is set if the candidate has the values of the channel's previous release.

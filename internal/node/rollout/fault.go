@@ -72,6 +72,9 @@ func (d *decider) brokenRender() *fault {
 	}
 	text := fmt.Sprintf("the candidate doesn't render for reader %s, or breaks a schema once merged; "+
 		"to see why, run conclave render with --release %s and that reader's options", r.name(), d.rollout.Release.Name)
+	if failure := d.in.RenderFailures[r.row.Request]; failure != "" {
+		text = fmt.Sprintf("the candidate doesn't render for reader %s: %s", r.name(), failure)
+	}
 	return &fault{text: text, cause: config.CauseEvidence, document: r.document}
 }
 

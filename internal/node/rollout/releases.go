@@ -47,24 +47,23 @@ func Surplus(c *config.Channel, within string, releases []*config.Release, chann
 	return surplus
 }
 
-// NoDifference reports whether both sides of a diff exist and have the same values.
-func NoDifference(view *config.View, namespace string, o config.DiffOptions) bool {
+// NoDifference reports whether both sides of a diff exist, and have the same values for a channel.
+func NoDifference(view *config.View, namespace string, policy *config.ChannelPolicy, o config.DiffOptions) bool {
 	o.Limit = 1
-	for {
-		page, err := view.Diff(namespace, o)
+	for page, err := range DiffPages(view, namespace, policy, o) {
 		if err != nil || len(page.Differences) > 0 {
 			return false
 		}
-		if page.Next == "" {
-			return true
-		}
-		o.After = page.Next
 	}
+	return true
 }
 
 // Reverts reports whether the candidate of a view's channel has the values of its previous release.
 func Reverts(view *config.View, namespace string, c *config.Channel) bool {
 	previous, err := view.Release(namespace, c.Previous.Name)
-	return err == nil && previous.Ref() == c.Previous &&
-		NoDifference(view, namespace, config.DiffOptions{Prefix: c.Policy.Prefix, FromRelease: previous.Name, ToRelease: c.Rollout.Release.Name})
+	if err != nil || previous.Ref() != c.Previous {
+		return false
+	}
+	sides := config.DiffOptions{FromRelease: previous.Name, ToRelease: c.Rollout.Release.Name}
+	return NoDifference(view, namespace, &c.Policy, sides)
 }

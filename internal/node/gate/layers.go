@@ -1,0 +1,150 @@
+package gate
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// A request to channels or releases needs permissions on its query's prefix, called within here.
+// Permissions on an item's layers can replace those. A refusal always names the query's prefix, so
+// it reveals neither the layers nor whether the item exists.
+
+// Extent is the prefix and the layers of a channel or release.
+type Extent struct {
+	Prefix string
+	Layers []string
+}
+
+// ChannelExtent returns the extent of a channel.
+func ChannelExtent(c *config.Channel) Extent { return Extent{c.Policy.Prefix, c.Policy.Layers} }
+
+// ReleaseExtent returns the extent of a release.
+func ReleaseExtent(r *config.Release) Extent { return Extent{r.Prefix, r.Layers.List()} }
+
+func (e Extent) hasLayerIn(within string) bool {
+	return slices.ContainsFunc(e.Layers, func(layer string) bool { return strings.HasPrefix(layer, within) })
+}
+
+// layerNeeds returns read on each layer, after write on the last if right is access.Write.
+func layerNeeds(namespace string, right access.Right, layers ...string) (needs []access.Need) {
+	if right == access.Write {
+		needs = append(needs, access.Need{Right: right, Namespace: namespace, Name: layers[len(layers)-1], Prefix: true})
+	}
+	for _, layer := range layers {
+		needs = append(needs, access.Need{Right: access.Read, Namespace: namespace, Name: layer, Prefix: true})
+	}
+	return needs
+}
+
+// worstDecision returns the most severe decision that needs would get, and at least allowed.
+func (c *Call) worstDecision(needs []access.Need) decision {
+	worst := allowed
+	for _, need := range needs {
+		worst = max(worst, c.decisionOf(c.policy.DecideFor(c.caller, need)))
+	}
+	return worst
+}
+
+func (c *Call) mayReadAll(namespace string, prefixes ...string) bool {
+	return c.worstDecision(layerNeeds(namespace, access.Read, prefixes...)) != denied
+}
+
+// Sees reports whether the prefix within selects a channel or release that the caller may read.
+func (c *Call) Sees(within string, e Extent) bool {
+	if len(e.Layers) == 0 {
+		return strings.HasPrefix(e.Prefix, within) && c.mayReadAll(c.request.Namespace, e.Prefix)
+	}
+	return e.hasLayerIn(within) && c.mayReadAll(c.request.Namespace, e.Layers...)
+}
+
+// AdmitByLayers is Admit for access.Read or access.Write on the prefix within, or else on the layers
+// of one of the extents that find returns. It uses this member's state, which may be old. So the
+// handler must check each item of its own view, with Sees or Channel.
+func (c *Call) AdmitByLayers(
+	ctx context.Context, within string, right access.Right, find func(*config.View) []Extent,
+) error {
+	needs := c.chooseNeeds(within, right, find)
+	if c.worstDecision(needs) == denied {
+		c.catchUp(ctx) // The layers may be new.
+		needs = c.chooseNeeds(within, right, find)
+	}
+	return c.Admit(ctx, needs)
+}
+
+// chooseNeeds returns the needs on the prefix within, unless some layers get a better decision.
+func (c *Call) chooseNeeds(within string, right access.Right, find func(*config.View) []Extent) []access.Need {
+	onPrefix := layerNeeds(c.request.Namespace, right, within)
+	prefixDecision := c.worstDecision(onPrefix)
+	if prefixDecision == allowed {
+		return onPrefix
+	}
+	for _, extent := range find(c.gate.store.Current()) {
+		if !extent.hasLayerIn(within) {
+			continue
+		}
+		onLayers := layerNeeds(c.request.Namespace, right, extent.Layers...)
+		if c.worstDecision(onLayers) < prefixDecision {
+			return onLayers
+		}
+	}
+	return onPrefix
+}
+
+// Channel returns a view's channel, and admits the call for access.Read or access.Write on it.
+// Errors: a refusal, and config.ErrNoChannel for a caller with permissions on the prefix within.
+func (c *Call) Channel(
+	ctx context.Context, view *config.View, name, within string, right access.Right,
+) (*config.Channel, error) {
+	namespace := c.request.Namespace
+	channel := view.Channel(namespace, name)
+	needs := layerNeeds(namespace, right, within)
+	found := channel != nil && strings.HasPrefix(channel.Policy.Prefix, within)
+	prefixSuffices := found && c.worstDecision(needs) == allowed
+	if !prefixSuffices && channel != nil && ChannelExtent(channel).hasLayerIn(within) {
+		onLayers := layerNeeds(namespace, right, channel.Policy.Layers...)
+		if c.worstDecision(onLayers) != denied {
+			needs = onLayers
+			found = true
+		}
+	}
+	if err := c.Admit(ctx, needs); err != nil {
+		return nil, err
+	}
+	if !found {
+		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, name, namespace, within)
+	}
+	return channel, nil
+}
+
+// MayReport reports whether a channel takes the caller's reports on a render of some layers.
+// Every environment may read a shared layer, so reading only that must not decide another's rollout.
+func (c *Call) MayReport(channel *config.Channel, rendered string) bool {
+	policy := &channel.Policy
+	if len(policy.Layers) == 0 {
+		return true
+	}
+	last := policy.Layers[len(policy.Layers)-1]
+	for layer := range strings.SplitSeq(rendered, rendercache.LayerSeparator) {
+		if strings.HasPrefix(layer, last) {
+			return true
+		}
+	}
+	return c.mayReadAll(c.request.Namespace, last) || c.policy.Matches(policy.Reporters, c.caller)
+}
+
+// noChannelError refuses a render outside a channel, which is nil if it doesn't exist. Only a
+// caller who may read the channel's layers can tell the two cases apart.
+func (c *Call) noChannelError(namespace, name string, channel *config.Channel) error {
+	if channel != nil && len(channel.Policy.Layers) > 0 && c.mayReadAll(namespace, channel.Policy.Layers...) {
+		return fmt.Errorf("%w: channel %s of namespace %s serves only the layers %q; keep the prefix and overlays within them, or use another channel",
+			config.ErrNoChannel, name, namespace, channel.Policy.Layers)
+	}
+	return fmt.Errorf("%w: namespace %s has no channel %s whose prefix contains the requested prefix and overlays",
+		config.ErrNoChannel, namespace, name)
+}

@@ -1,0 +1,56 @@
+package rollout
+
+import (
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// checkLayerChange returns an ErrState unless a channel can take the layers of a new policy.
+// The store also refuses a policy that the stable release can't serve.
+func checkLayerChange(c *config.Channel, next *config.ChannelPolicy) error {
+	old := &c.Policy
+	switch {
+	case slices.Equal(old.Layers, next.Layers):
+		return nil
+	case c.Rollout.State == config.RolloutRunning:
+		return fmt.Errorf("%w: release %s is rolling out; change the layers after it ends, or withdraw it",
+			ErrState, c.Rollout.Release.Name)
+	case c.Stable.Name == "":
+		return nil
+	case len(next.Layers) == 0 && len(next.Approvers) > 0 && c.Guarded():
+		return fmt.Errorf("%w: its approvals cover only the layers %q; create another channel", ErrState, old.Layers)
+	}
+	for _, layer := range next.Layers {
+		if !old.Covers(layer) {
+			return fmt.Errorf("%w: it has rolled out only %q, so it can't add the layer %q; create another channel, and move the readers to it",
+				ErrState, old.Prefixes(), layer)
+		}
+	}
+	return nil
+}
+
+// DiffPages yields the pages of a diff for each prefix that a channel rolls out. It ignores
+// o.Prefix and o.After, and ends after an error.
+func DiffPages(
+	view *config.View, namespace string, policy *config.ChannelPolicy, o config.DiffOptions,
+) iter.Seq2[config.DiffPage, error] {
+	return func(yield func(config.DiffPage, error) bool) {
+		for _, prefix := range policy.Prefixes() {
+			o.Prefix = prefix
+			o.After = ""
+			for {
+				page, err := view.Diff(namespace, o)
+				if !yield(page, err) || err != nil {
+					return
+				}
+				if page.Next == "" {
+					break
+				}
+				o.After = page.Next
+			}
+		}
+	}
+}

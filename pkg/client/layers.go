@@ -1,0 +1,45 @@
+package client
+
+import (
+	"encoding/json"
+	"strings"
+)
+
+// LayersLevel is the feature level that ChannelPolicy.Layers needs.
+const LayersLevel = 8
+
+// LayerList is layers joined by newlines. Its JSON is a list. A slice would make Release incomparable.
+type LayerList string
+
+// List returns the layers.
+func (l LayerList) List() []string {
+	return strings.FieldsFunc(string(l), func(r rune) bool { return r == '\n' })
+}
+
+// MarshalJSON implements json.Marshaler.
+func (l LayerList) MarshalJSON() ([]byte, error) { return json.Marshal(l.List()) }
+
+// UnmarshalJSON implements json.Unmarshaler.
+func (l *LayerList) UnmarshalJSON(data []byte) error {
+	var layers []string
+	err := json.Unmarshal(data, &layers)
+	*l = LayerList(strings.Join(layers, "\n"))
+	return err
+}
+
+// Prefixes returns the prefixes that a channel rolls out: its layers, or else its prefix.
+func (p *ChannelPolicy) Prefixes() []string {
+	if len(p.Layers) > 0 {
+		return p.Layers
+	}
+	return []string{p.Prefix}
+}
+
+// Prefixes returns the prefixes that a release holds: its layers, or else its prefix. A listing,
+// diff or rollback must stay within one of them.
+func (r *Release) Prefixes() []string {
+	if r.Layers != "" {
+		return r.Layers.List()
+	}
+	return []string{r.Prefix}
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
@@ -134,25 +135,33 @@ func olderReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	if err != nil {
 		return nil, err
 	}
-	for _, r := range releases {
-		older, err := holdsOlder(ctx, env, c, opts, r)
-		if err != nil && !errors.Is(err, client.CodeNoRelease) {
+	if slices.ContainsFunc(releases, func(r client.Release) bool { return r.Layers != "" }) {
+		// A caller who may read only some layers gets a partial list. This read refuses that caller.
+		if _, err := c.NamespaceUsage(listing, opts.namespace, client.ReadOptions{}); err != nil {
 			return nil, err
 		}
-		if older {
-			names = append(names, r.Name)
+	}
+	for _, r := range releases {
+		for _, prefix := range r.Prefixes() {
+			older, err := holdsOlder(ctx, env, c, opts, client.DiffOptions{Prefix: prefix, FromRelease: r.Name})
+			if err != nil && !errors.Is(err, client.CodeNoRelease) {
+				return nil, err
+			}
+			if older {
+				names = append(names, r.Name)
+				break
+			}
 		}
 	}
 	return names, nil
 }
 
-func holdsOlder(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, r client.Release) (bool, error) {
-	o := client.DiffOptions{Prefix: r.Prefix, FromRelease: r.Name}
+func holdsOlder(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, o client.DiffOptions) (bool, error) {
 	if opts.key != "" {
-		o.Prefix = opts.key
-		if !strings.HasPrefix(opts.key, r.Prefix) {
+		if !strings.HasPrefix(opts.key, o.Prefix) {
 			return false, nil
 		}
+		o.Prefix = opts.key
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()

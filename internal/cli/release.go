@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -83,8 +84,9 @@ func runReleaseList(ctx context.Context, env *command.Env, opts *releaseListOpti
 		return err
 	}
 	return command.ShowTable(env, "NAME\tPREFIX\tREVISION\tKEYS\tBYTES\tTIME\tBY", releases, func(r client.Release) string {
+		prefixes := cmp.Or(strings.Join(r.Prefixes(), " + "), "''")
 		return fmt.Sprintf("%s\t%s\t%d\t%d\t%d\t%s\t%s",
-			r.Name, cmp.Or(r.Prefix, "''"), r.Revision, r.Keys, r.Bytes, command.FormatTime(r.Time), cmp.Or(r.Author, "-"))
+			r.Name, prefixes, r.Revision, r.Keys, r.Bytes, command.FormatTime(r.Time), cmp.Or(r.Author, "-"))
 	})
 }
 

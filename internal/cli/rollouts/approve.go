@@ -81,8 +81,10 @@ func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c 
 		fmt.Fprintln(env.Stderr, "Every reader will get it at once, without steps.")
 	}
 	out := command.NewDiffPrinter(env, env.Stderr)
-	if err := o.printChanges(ctx, c, channel, out); err != nil {
-		return nil, err
+	for _, prefix := range channel.Policy.Prefixes() {
+		if err := o.printChanges(ctx, c, channel, prefix, out); err != nil {
+			return nil, err
+		}
 	}
 	if err := out.Flush(); err != nil {
 		return nil, err
@@ -94,8 +96,10 @@ func (o *rolloutApproveOptions) review(ctx context.Context, env *command.Env, c 
 	return channel, nil
 }
 
-func (o *rolloutApproveOptions) printChanges(ctx context.Context, c *client.Client, channel *client.Channel, out *command.DiffPrinter) error {
-	prefix, candidate := channel.Policy.Prefix, channel.Rollout.Release
+func (o *rolloutApproveOptions) printChanges(
+	ctx context.Context, c *client.Client, channel *client.Channel, prefix string, out *command.DiffPrinter,
+) error {
+	candidate := channel.Rollout.Release
 	differences := c.Diff(ctx, o.namespace, client.DiffOptions{Prefix: prefix, FromRelease: channel.Stable, ToRelease: candidate})
 	if channel.Stable == "" {
 		differences = func(yield func(*client.Difference, error) bool) {

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -61,7 +62,7 @@ func (t *channelTarget) show(ctx context.Context, env *command.Env, get func(con
 type channelSetOptions struct {
 	channelTarget
 	steps, checks, reporters []string
-	approvers                []string
+	approvers, layers        []string
 	bake, accept, silence    time.Duration
 	tolerance                string
 }
@@ -75,14 +76,24 @@ func channelSetCommand(env *command.Env) *cobra.Command {
 its value; the defaults apply to a new channel. A running rollout keeps its steps, and
 follows the rest of the new policy. A new channel serves nothing until its first "rollout start".
 
+With --layer, the channel rolls out only those folders, so staging and prod can share base/.
+Name the environment's own layer last: whoever may write it, and read all layers, may roll out.
+--prefix defaults to their common folder. Layers can't be added to those that the channel has
+rolled out. They need feature level 8.
+
 With --approvers, no reader gets a release before a second person has run "rollout approve".
 The namespace must have the mode enforced. To set approvers, and to change or delete such a
 channel, you need the right access.`,
-		Example: "  conclave channel set pay live --prefix app/\n  conclave channel set pay live --bake 10m --check errors\n  conclave channel set pay live --approvers group:pay",
-		RunE:    command.RunE(env, runChannelSet, &opts, &opts.namespace, &opts.name),
+		Example: `  conclave channel set pay live --prefix app/
+  conclave channel set shop prod --layer base/ --layer prod/
+  conclave channel set pay live --bake 10m --check errors
+  conclave channel set pay live --approvers group:pay`,
+		RunE: command.RunE(env, runChannelSet, &opts, &opts.namespace, &opts.name),
 	}
 	flags := cmd.Flags()
 	flags.StringVar(&opts.prefix, "prefix", "", "the prefix that contains every layer of the channel's readers")
+	flags.StringSliceVar(&opts.layers, "layer", nil, "roll out only this `folder`; repeat it for each layer; '' for none")
+	command.CompleteFlag(cmd, "layer", env.CompletePrefix)
 	flags.StringSliceVar(&opts.steps, "steps", []string{"1", "10%", "50%", "100%"}, "growing shares of the readers; 1 is one reader")
 	flags.DurationVar(&opts.bake, "bake", 5*time.Minute, "how long a step lasts after its readers have accepted")
 	flags.DurationVar(&opts.accept, "accept-timeout", 5*time.Minute, "how long a step waits for its readers to accept")
@@ -107,16 +118,14 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 		return errors.New("--steps is empty; list at least one, as in 1,10%,100%")
 	}
 	return opts.show(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		old, err := opts.read(ctx, c)
-		if errors.Is(err, client.CodeNoChannel) {
-			old = &client.Channel{}
-			env.WarnIfCut(ctx, c, opts.namespace, opts.prefix, client.ReadOptions{})
-		} else if err != nil {
+		old, err := opts.readOrDefault(ctx, env, c)
+		if err != nil {
 			return nil, err
 		}
 		p := old.Policy
 		for flag, set := range map[string]func(){
 			"prefix":         func() { p.Prefix = opts.prefix },
+			"layer":          func() { p.Layers = append([]string{}, opts.layers...) }, // nil would keep them
 			"steps":          func() { p.Steps = opts.steps },
 			"bake":           func() { p.BakeMillis = new(opts.bake.Milliseconds()) },
 			"accept-timeout": func() { p.TimeoutMillis = new(opts.accept.Milliseconds()) },
@@ -130,41 +139,67 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 				set()
 			}
 		}
-		return c.SetChannel(ctx, opts.namespace, opts.name, p, client.ChannelWriteOptions{IfRevision: old.Revision})
+		channel, err := c.SetChannel(ctx, opts.namespace, opts.name, p, client.ChannelWriteOptions{IfRevision: old.Revision})
+		if err == nil && len(opts.layers) > 0 {
+			opts.warnOfSameLastLayer(ctx, env, c, lastLayer(channel))
+		}
+		return channel, err
 	}, func(channel *client.Channel) string { return strconv.FormatUint(channel.Revision, 10) })
+}
+
+// readOrDefault returns the channel to change. A new one has revision 0, and the default prefix.
+func (o *channelSetOptions) readOrDefault(ctx context.Context, env *command.Env, c *client.Client) (*client.Channel, error) {
+	folder := commonFolder(o.layers)
+	channel, err := o.read(ctx, c)
+	if command.Denied(err) && !env.Changed("prefix") && folder != "" {
+		// The caller's permissions may cover only that folder.
+		channel, err = c.Channel(ctx, o.namespace, o.name, client.ChannelOptions{Prefix: folder})
+	}
+	if !errors.Is(err, client.CodeNoChannel) {
+		return channel, err
+	}
+	env.WarnIfCut(ctx, c, o.namespace, o.prefix, client.ReadOptions{})
+	return &client.Channel{Policy: client.ChannelPolicy{Prefix: folder}}, nil
 }
 
 func channelListCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
 	return opts.addFlag(env, &cobra.Command{
-		Use:     "list NAMESPACE",
-		Short:   "List the channels of a namespace",
+		Use:     "list [NAMESPACE]",
+		Short:   "List the channels of a namespace, or of all",
 		Long:    `List channels by name, each with its stable release, its running or last rollout, and its failing readers.`,
-		Example: "  conclave channel list pay",
+		Example: "  conclave channel list pay\n  conclave channel list",
 		RunE:    command.RunE(env, runChannelList, &opts, &opts.namespace),
 	})
 }
 
+// listedChannel is a row of "channel list".
+type listedChannel struct {
+	summary
+	Namespace string `json:"namespace"`
+}
+
 func runChannelList(ctx context.Context, env *command.Env, opts *channelTarget) error {
-	ctx, cancel, c, err := env.Connect(ctx)
+	var rows []listedChannel
+	err := readNamespaces(ctx, env, opts.namespace, func(ctx context.Context, c *client.Client, namespace string) error {
+		channels, err := c.Channels(ctx, namespace, client.ChannelOptions{Prefix: opts.prefix})
+		for i := range channels {
+			rows = append(rows, listedChannel{summarize(env, c, namespace, &channels[i]), namespace})
+		}
+		return err
+	})
 	if err != nil {
 		return err
 	}
-	defer cancel()
-	channels, err := c.Channels(ctx, opts.namespace, client.ChannelOptions{Prefix: opts.prefix})
-	if err != nil {
-		return err
+	if i := slices.IndexFunc(rows, listedChannel.isIncomplete); i >= 0 {
+		rows[i].warnIfIncomplete(env)
 	}
-	summaries := make([]summary, len(channels))
-	for i := range channels {
-		summaries[i] = summarize(env, c, opts.namespace, &channels[i])
-	}
-	if len(summaries) > 0 {
-		summaries[0].warnIfIncomplete(env) // The cause is the same for the whole namespace.
-	}
-	return command.ShowTable(env, "NAME\tPREFIX\tSTABLE\tROLLOUT", summaries, func(s summary) string {
-		state := describeRollout(s.Channel) + s.troubleAfter("; READERS FAIL: ")
-		return strings.Join([]string{s.Name, cmp.Or(s.Policy.Prefix, "''"), cmp.Or(s.Stable, "-"), state}, "\t")
+	header := withNamespaceColumn(opts.namespace, "NAMESPACE", "NAME\tPREFIX\tSTABLE\tROLLOUT")
+	return command.ShowTable(env, header, rows, func(row listedChannel) string {
+		prefixes := cmp.Or(strings.Join(row.Policy.Prefixes(), " + "), "''")
+		state := describeRollout(row.Channel) + row.troubleAfter("; READERS FAIL: ")
+		cells := []string{row.Name, prefixes, cmp.Or(row.Stable, "-"), state}
+		return withNamespaceColumn(opts.namespace, row.Namespace, strings.Join(cells, "\t"))
 	})
 }
 
@@ -185,6 +220,9 @@ func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) e
 		p, lines := &channel.Policy, []string(nil)
 		add := func(name string, value any) { lines = append(lines, fmt.Sprintf("%-16s%v", name, value)) }
 		add("prefix", cmp.Or(p.Prefix, "''"))
+		if len(p.Layers) > 0 {
+			add("layers", strings.Join(p.Layers, " + "))
+		}
 		add("steps", strings.Join(p.Steps, ","))
 		add("bake", duration(p.BakeMillis))
 		add("accept-timeout", duration(p.TimeoutMillis))
@@ -226,8 +264,8 @@ func runChannelDelete(ctx context.Context, env *command.Env, opts *channelTarget
 		revision, err := w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.write())
 		if err == nil && old != nil && old.Rollout != nil && old.Rollout.State == client.RolloutRunning && old.Stable != "" {
 			target := (&channelTarget{opts.namespace, opts.name, old.Policy.Prefix}).arguments(env)
-			env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s && %[3]s rollout start %[4]s --release %[2]s",
-				old.Rollout.Release, old.Stable, env.ProgramName(), target)
+			env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s%s && %[3]s rollout start %[4]s --release %[2]s",
+				old.Rollout.Release, old.Stable, env.ProgramName(), target, layerFlags(old.Policy.Layers))
 		}
 		return revision, err
 	})

@@ -105,9 +105,11 @@ func (s summary) troubleAfter(label string) string {
 	return label + s.trouble()
 }
 
+func (s summary) isIncomplete() bool { return s.Readers != nil && s.Readers.Incomplete != "" }
+
 // warnIfIncomplete keeps a summary without trouble from passing for a healthy one.
 func (s summary) warnIfIncomplete(env *command.Env) {
-	if s.Readers != nil && s.Readers.Incomplete != "" {
+	if s.isIncomplete() {
 		env.Warnf("readers may be missing: %s", s.Readers.Incomplete)
 	}
 }

@@ -46,16 +46,20 @@ func rolloutLine(env *command.Env, p command.Pending, action string) string {
 
 // wayBack skips the steps only for a release that was stable. Other keys may hold untried changes.
 func wayBack(ctx context.Context, env *command.Env, c *client.Client, p command.Pending) string {
+	channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix})
 	equalsLive := func(release string) bool {
 		if release == "" {
 			return false
 		}
-		for range c.Diff(ctx, p.Namespace, client.DiffOptions{Prefix: p.Prefix, FromRelease: release}) { //nolint:errcheck // An error counts as a difference.
-			return false
+		for _, prefix := range channel.Policy.Prefixes() {
+			options := client.DiffOptions{Prefix: prefix, FromRelease: release}
+			for range c.Diff(ctx, p.Namespace, options) { //nolint:errcheck // An error counts as a difference.
+				return false
+			}
 		}
 		return true
 	}
-	switch channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix}); {
+	switch {
 	case err != nil || channel.Rollout == nil:
 	case channel.Held != "":
 		WarnOfWithdrawn(env, c, p)

@@ -43,13 +43,13 @@ type readersListOptions struct {
 func readersListCommand(env *command.Env) *cobra.Command {
 	var opts readersListOptions
 	cmd := &cobra.Command{
-		Use:   "list NAMESPACE",
+		Use:   "list [NAMESPACE]",
 		Short: "List readers with their revision and verdict",
 		Long: `List the readers that reported in the last 10 minutes. A reader is silent after 75 s without
 a report. A warning says when readers may be missing, such as for 45 s after an election.
 An export is one reader, and up to 20 of its pods follow it. The table is grouped by what the
-readers run, and standard error counts each group.`,
-		Example: "  conclave readers list pay --prefix app/\n  conclave readers list pay --state rejected",
+readers run, and standard error counts each group. Without a namespace, it covers all.`,
+		Example: "  conclave readers list pay --prefix app/\n  conclave readers list --state rejected",
 		RunE:    command.RunE(env, runReadersList, &opts, &opts.namespace),
 	}
 	readersFlags(env, cmd, &opts.Prefix, &opts.Channel)
@@ -57,47 +57,70 @@ readers run, and standard error counts each group.`,
 	return cmd
 }
 
+// listedReader is a row of "readers list".
+type listedReader struct {
+	client.Reader
+	Namespace string `json:"namespace"`
+}
+
 func runReadersList(ctx context.Context, env *command.Env, opts *readersListOptions) error {
-	ctx, cancel, c, err := env.Connect(ctx)
+	var readers []listedReader
+	incomplete := ""
+	err := readNamespaces(ctx, env, opts.namespace, func(ctx context.Context, c *client.Client, namespace string) error {
+		query := opts.ReadersOptions
+		query.Limit = 1000
+		for {
+			page, err := c.Readers(ctx, namespace, query)
+			if err != nil {
+				return err
+			}
+			for _, reader := range page.Readers {
+				readers = append(readers, listedReader{reader, namespace})
+			}
+			incomplete = cmp.Or(incomplete, page.Incomplete)
+			if page.Next == "" {
+				return nil
+			}
+			query.Cursor = page.Next
+		}
+	})
 	if err != nil {
 		return err
-	}
-	defer cancel()
-	readers, incomplete := []client.Reader{}, ""
-	for opts.Limit = 1000; ; {
-		page, err := c.Readers(ctx, opts.namespace, opts.ReadersOptions)
-		if err != nil {
-			return err
-		}
-		readers, incomplete = append(readers, page.Readers...), cmp.Or(incomplete, page.Incomplete)
-		opts.Cursor = page.Next
-		if page.Next == "" {
-			break
-		}
 	}
 	if incomplete != "" {
 		env.Warnf("readers may be missing: %s", incomplete)
 	}
 	if env.Output == command.OutputText {
-		groupReaders(env, readers)
+		groupReaders(env, readers, opts.namespace == "")
 	}
-	return command.ShowTable(env, "NAME\tREVISION\tSTATE\tCHANNEL\tPREFIX\tSEEN\tIDENTITY", readers, readerRow)
+	header := withNamespaceColumn(opts.namespace, "NAMESPACE", "NAME\tREVISION\tSTATE\tCHANNEL\tPREFIX\tSEEN\tIDENTITY")
+	return command.ShowTable(env, header, readers, func(r listedReader) string {
+		return withNamespaceColumn(opts.namespace, r.Namespace, readerRow(r.Reader))
+	})
+}
+
+// describeGroup says what a reader runs, and its verdict.
+func describeGroup(r *client.Reader) string {
+	switch {
+	case r.Channel == "":
+		return "live keys, " + string(r.State)
+	case r.Revision == 0:
+		return fmt.Sprintf("channel %s, %s", r.Channel, r.State)
+	case r.Candidate:
+		return fmt.Sprintf("channel %s, candidate of revision %d, %s", r.Channel, r.Revision, r.State)
+	}
+	return fmt.Sprintf("channel %s, release of revision %d, %s", r.Channel, r.Revision, r.State)
 }
 
 // groupReaders sorts readers by what they run, and counts each group on standard error.
-func groupReaders(env *command.Env, readers []client.Reader) {
-	runs := func(r client.Reader) string {
-		switch {
-		case r.Channel == "":
-			return "live keys, " + string(r.State)
-		case r.Revision == 0:
-			return fmt.Sprintf("channel %s, %s", r.Channel, r.State)
-		case r.Candidate:
-			return fmt.Sprintf("channel %s, candidate of revision %d, %s", r.Channel, r.Revision, r.State)
+func groupReaders(env *command.Env, readers []listedReader, byNamespace bool) {
+	runs := func(r listedReader) string {
+		if byNamespace {
+			return r.Namespace + ", " + describeGroup(&r.Reader)
 		}
-		return fmt.Sprintf("channel %s, release of revision %d, %s", r.Channel, r.Revision, r.State)
+		return describeGroup(&r.Reader)
 	}
-	slices.SortStableFunc(readers, func(a, b client.Reader) int { return strings.Compare(runs(a), runs(b)) })
+	slices.SortStableFunc(readers, func(a, b listedReader) int { return strings.Compare(runs(a), runs(b)) })
 	for first, i := 0, 1; i <= len(readers); i++ {
 		if i == len(readers) || runs(readers[i]) != runs(readers[first]) {
 			fmt.Fprintf(env.Stderr, "%s: %d of %d\n", runs(readers[first]), i-first, len(readers))

@@ -1,12 +1,9 @@
 package rollouts
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -195,23 +192,6 @@ func (t *channelTarget) retreat(ctx context.Context, env *command.Env, act func(
 	defer t.showRollback(env, c, channel)
 	t.warnOfReaders(env, c, channel)
 	return env.ShowLine(channel, describeRollout(channel))
-}
-
-func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel *client.Channel) {
-	if channel.Stable == "" {
-		return
-	}
-	way := fmt.Sprintf("run: %s rollback %s --prefix %s --to-release %s%s",
-		env.ProgramName(), command.ShellWord(t.namespace), command.ShellWord(channel.Policy.Prefix), channel.Stable, command.ConnectionFlags(env))
-	ctx, cancel := context.WithTimeout(env.Cmd.Context(), 2*time.Second) // Without an answer, the rollback itself warns.
-	defer cancel()
-	for d, err := range c.Diff(ctx, t.namespace, client.DiffOptions{Prefix: channel.Policy.Prefix, FromRelease: channel.Stable}) {
-		if err == nil && strings.HasPrefix(cmp.Or(d.After, d.Before).Author, "configset:") {
-			way = "revert the change in git, because a ConfigSet manages them."
-			break
-		}
-	}
-	fmt.Fprintf(env.Stderr, "The channel serves %s. The live keys are unchanged; to restore them too, %s\n", channel.Stable, way)
 }
 
 // arguments returns what names the channel in a printed command.

@@ -1,0 +1,82 @@
+package rollouts
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// showRollback says how to return the live keys to a channel's stable release.
+func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel *client.Channel) {
+	if channel.Stable == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(env.Cmd.Context(), asideTimeout)
+	defer cancel()
+	rollback := func(prefix string) string {
+		return fmt.Sprintf("%s rollback %s --prefix %s --to-release %s%s", env.ProgramName(),
+			command.ShellWord(t.namespace), command.ShellWord(prefix), channel.Stable, command.ConnectionFlags(env))
+	}
+	intro := fmt.Sprintf("The channel serves %s. The live keys are unchanged; to restore them too,", channel.Stable)
+	changed, byConfigSet := t.changedPrefixes(ctx, c, channel)
+	switch {
+	case byConfigSet:
+		fmt.Fprintln(env.Stderr, intro, "revert the change in git, because a ConfigSet manages them.")
+	case len(channel.Policy.Layers) == 0:
+		fmt.Fprintln(env.Stderr, intro, "run:", rollback(channel.Policy.Prefix))
+	case len(changed) == 0:
+		fmt.Fprintf(env.Stderr, "The channel serves %s. The live keys of its layers have the same values.\n", channel.Stable)
+	default:
+		fmt.Fprintln(env.Stderr, intro, "run:")
+		for _, layer := range changed {
+			fmt.Fprintln(env.Stderr, " ", rollback(layer))
+		}
+		others := otherChannels(ctx, c, t.namespace, t.name)
+		for _, layer := range changed {
+			warnIfShared(env, channel, others, layer)
+		}
+	}
+}
+
+// changedPrefixes returns the prefixes of a channel whose live keys may differ from its stable release.
+// It stops at a change that a ConfigSet made.
+func (t *channelTarget) changedPrefixes(
+	ctx context.Context, c *client.Client, channel *client.Channel,
+) (changed []string, byConfigSet bool) {
+	for _, prefix := range channel.Policy.Prefixes() {
+		mayDiffer := false
+		for d, err := range c.Diff(ctx, t.namespace, client.DiffOptions{Prefix: prefix, FromRelease: channel.Stable}) {
+			if err == nil && strings.HasPrefix(cmp.Or(d.After, d.Before).Author, "configset:") {
+				return nil, true
+			}
+			mayDiffer = true
+		}
+		if mayDiffer {
+			changed = append(changed, prefix)
+		}
+	}
+	return changed, false
+}
+
+// warnIfShared warns that the rollback of a layer reaches other environments.
+func warnIfShared(env *command.Env, channel *client.Channel, others []client.Channel, layer string) {
+	overlaps := func(prefix string) bool { return strings.HasPrefix(prefix, layer) || strings.HasPrefix(layer, prefix) }
+	var names []string
+	for _, other := range others {
+		if slices.ContainsFunc(other.Policy.Prefixes(), overlaps) {
+			names = append(names, "channel "+other.Name)
+		}
+	}
+	switch {
+	case len(names) > 0:
+		env.Warnf("layer %s is shared with %s, so its rollback also changes the next rollout there",
+			layer, strings.Join(names, " and "))
+	case layer != lastLayer(channel): // The list lacks the channels that the caller may not read.
+		env.Warnf("layer %s may be shared with other environments, which its rollback would change too", layer)
+	}
+}

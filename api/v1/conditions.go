@@ -5,7 +5,7 @@ package v1
 const (
 	// ConditionReady is the summary. It is True if Available, MembersReady, MembersUpdated,
 	// MembershipStable, StoreConfigured and, with TLS, TLSReady are True, and Stalled is
-	// not. Otherwise it has the reason of the first that fails.
+	// not. Otherwise it has the reason of the first that fails. UpgradePending is no failure.
 	ConditionReady = "Ready"
 	// ConditionAvailable is True while a leader has heard from a quorum of voters within the
 	// election timeout, so writes succeed. It is Unknown after the operator has been unable
@@ -139,6 +139,12 @@ const (
 	// ReasonLeaderTransferFailed: only the leader's pod is outdated, and the leadership
 	// transfer exceeded spec.update.leaderTransferTimeoutSeconds.
 	ReasonLeaderTransferFailed = "LeaderTransferFailed"
+	// ReasonUpgradePending: the cluster keeps its image until it may take the operator's new
+	// default. If all else is healthy, Ready is True with this reason.
+	ReasonUpgradePending = "UpgradePending"
+	// ReasonDowngradeHeld: the wanted image lacks the store's feature level, so the cluster keeps
+	// its image. Stalled repeats it.
+	ReasonDowngradeHeld = "DowngradeHeld"
 	// ReasonRolloutPaused: pods are outdated, but spec.reconcilePolicy is Paused.
 	ReasonRolloutPaused = "RolloutPaused"
 	// ReasonNotObserved: the StatefulSet doesn't exist yet, or its controller

@@ -19,8 +19,8 @@ import (
 
 // This file reads what others say against what a cluster waits for: a claim's
 // provisioner, the StatefulSet's controller where a pod can't be made, the kubelet
-// and whoever attaches volumes where one doesn't start. The words are for people and
-// decide nothing, so an operator that can't read them, or not soon, goes on.
+// and whoever attaches volumes where one doesn't start. An operator that can't read the events
+// goes on without them. It then waits for such a pod, and replaces no volume because of it.
 
 // eventsMax is how many events about an object are looked through. A component tells
 // 25 at once and one in five minutes from then on, and each is kept for an hour.

@@ -18,8 +18,10 @@ func isOrphan(cluster *v1.RaftCluster, object Object) bool {
 // planAdoption adopts all orphans or none.
 func planAdoption(o *Observed, orphans []Object) *obstacle {
 	if problem := adoptionProblem(o); problem != "" {
-		return stalled(v1.ReasonNameConflict, "the operator can't adopt the objects of an earlier cluster: %s. Restore the volume claims that belong to them. "+
-			"Delete the objects only if you don't need their CA and tokens: %s", problem, describeAll(orphans))
+		return stalled(v1.ReasonNameConflict,
+			"the operator can't adopt the objects of an earlier cluster: %s. Restore the volume claims that belong to them. %s. "+
+				"Delete the objects only if you don't need their CA and tokens: %s",
+			problem, adoptionAdvice, describeAll(orphans))
 	}
 	adopting := waiting(v1.ReasonAdoptingObjects, "adopting objects that have no owner: %s", describeAll(orphans))
 	adopting.remedy = AdoptObjects{orphans}

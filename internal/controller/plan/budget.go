@@ -35,7 +35,7 @@ func GuardedBudget(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	if live == nil || !metav1.IsControlledBy(live, o.Cluster) || o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
 		return nil
 	}
-	in := inputOf(o, plan, "")
+	in := inputOf(o, plan)
 	current := resources.PodDisruptionBudget(in)
 	if current == nil || len(changedObjects(o, []Object{current})) > 0 {
 		return nil // a step corrects or deletes the budget first

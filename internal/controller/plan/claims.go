@@ -32,6 +32,6 @@ func isOurs(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 
 // notOurs returns the message for a claim that lacks the cluster's label.
 func notOurs(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) string {
-	return fmt.Sprintf("volume claim %s doesn't belong to this cluster. Delete it, or assign it to the cluster with the label %s=%s",
+	return fmt.Sprintf("volume claim %s doesn't belong to this cluster. Save any data that it holds. Then delete it, or assign it to the cluster with the label %s=%s",
 		claim.Name, v1.LabelCluster, cluster.Name)
 }

@@ -27,13 +27,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	available := keep(available(o, plan))
 	ready := condition(v1.ConditionMembersReady, membersReady(o, plan.identity), v1.ReasonAllMembersReady)
 	ready.Message += describeForkBackups(o)
-	updated := condition(v1.ConditionMembersUpdated, plan.rollout.verdict, v1.ReasonAllMembersUpdated)
-	if updated.Reason == "" { // Decide returned before it checked the pods.
-		updated = condition(v1.ConditionMembersUpdated, notChecked(v1.ReasonNotObserved, "pods"), v1.ReasonAllMembersUpdated)
-	}
-	if updated.Reason == v1.ReasonNotObserved {
-		updated.Status = metav1.ConditionUnknown
-	}
+	updated := membersUpdated(plan)
 	stalled, stable := stalledCondition(plan), keep(membershipStable(plan))
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
 		updated, stable = whilePaused(updated, v1.ReasonRolloutPaused), whilePaused(stable, v1.ReasonMembershipPaused)
@@ -78,14 +72,41 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	if len(o.BundleNamespaces()) > 0 {
 		conditions = append(conditions, bundlesCurrent(o))
 	}
-	if summary := &conditions[0]; summary.Status == metav1.ConditionTrue {
-		summary.Message += remainingWarnings(conditions[1:]) + describeForkBackups(o)
-	}
+	conditions[0] = explainReady(o, plan, conditions[0], conditions[1:])
 	for i := range conditions {
 		conditions[i].ObservedGeneration = o.Cluster.Generation
 		conditions[i].Message = shorten(conditions[i].Message, messageBytesMax)
 	}
 	return conditions
+}
+
+// membersUpdated derives [v1.ConditionMembersUpdated].
+func membersUpdated(plan Plan) metav1.Condition {
+	why := plan.rollout.verdict
+	switch {
+	case why.Reason == "": // Decide returned before it checked the pods.
+		why = notChecked(v1.ReasonNotObserved, "pods")
+	case plan.rollout.done && plan.image.delay.Reason != "":
+		why = plan.image.delay
+	}
+	if why.Reason == v1.ReasonNotObserved {
+		return withStatus(v1.ConditionMembersUpdated, why, metav1.ConditionUnknown)
+	}
+	return condition(v1.ConditionMembersUpdated, why, v1.ReasonAllMembersUpdated)
+}
+
+// explainReady adds the blocking cause to Ready or, if it is True, what still needs attention.
+func explainReady(o *Observed, plan Plan, ready metav1.Condition, others []metav1.Condition) metav1.Condition {
+	switch {
+	case ready.Status == metav1.ConditionTrue:
+		if delay := plan.image.delay; delay.Reason == v1.ReasonUpgradePending {
+			ready.Reason, ready.Message = delay.Reason, delay.Message
+		}
+		ready.Message += remainingWarnings(others) + describeForkBackups(o)
+	case !plan.Stalled:
+		ready.Message = withBlockingCause(o, plan.identity, ready.Message)
+	}
+	return ready
 }
 
 // remainingWarnings names the conditions that need attention in a Ready cluster.
@@ -124,13 +145,14 @@ func whilePaused(c metav1.Condition, reason string) metav1.Condition {
 }
 
 // summary returns the Ready condition. It is True if the operator isn't stalled and all parts are
-// True. Otherwise Stalled, or the first part that isn't True, gives the reason.
+// True. Otherwise Stalled, or the first part that isn't True, gives the reason. A pending upgrade
+// doesn't count, because a healthy cluster may wait for hours.
 func summary(stalled metav1.Condition, parts ...metav1.Condition) metav1.Condition {
 	if stalled.Status == metav1.ConditionTrue {
 		return withStatus(v1.ConditionReady, verdict{stalled.Reason, stalled.Message}, metav1.ConditionFalse)
 	}
 	for _, part := range parts {
-		if part.Status != metav1.ConditionTrue {
+		if part.Status != metav1.ConditionTrue && part.Reason != v1.ReasonUpgradePending {
 			return withStatus(v1.ConditionReady, verdict{part.Reason, part.Message}, part.Status)
 		}
 	}
@@ -293,7 +315,7 @@ func volumesReady(o *Observed, id identity) verdict {
 	late := classUnchangeable(o, id)
 	switch {
 	case len(lost) > 0:
-		return verdictf(v1.ReasonVolumeLost, "claim %s lost its volume. If the other members have a quorum, delete the claim and its pod to replace the member", strings.Join(lost, ", "))
+		return verdictf(v1.ReasonVolumeLost, "claim %s lost its volume. Restore the PersistentVolume if its disk still exists. Otherwise, if the other members have a quorum, delete the claim and its pod to replace the member", strings.Join(lost, ", "))
 	case len(missing) > 0:
 		return verdictf(v1.ReasonVolumeMissing, "volume claim %s doesn't exist", strings.Join(missing, ", "))
 	case len(deleting) > 0:

@@ -117,6 +117,9 @@ func getsResizePolicy(o *Observed, without resources.Input) bool {
 		return true
 	}
 	wanted := resources.StatefulSet(without)
+	if live.GetAnnotations()[annotationImage] != "" {
+		wanted = recordedImage(o).statefulSet(without)
+	}
 	setAppliedHash(wanted)
 	if AppliedHash(wanted) == AppliedHash(live) {
 		return false // Any difference is somebody else's edit, such as an admission webhook's.

@@ -13,10 +13,12 @@
 //	desired.go, refusal.go, certificates.go, budget.go   owned objects
 //	bundles.go                                           the CA's copies in other namespaces
 //	membership.go, operation.go, joining.go, service.go  scaling and member replacement
-//	rollout.go, handover.go                              rolling updates
+//	replacement.go                                       whether a new volume would help a member
+//	rollout.go, handover.go, blocked.go                  rolling updates
+//	upgrade.go, downgrade.go                             which image the members run
 //	recovery.go                                          recovery from quorum loss
 //	claims.go, expansion.go, ownership.go,
-//	storageclass.go                                      volumes
+//	storageclass.go, existing_claims.go                  volumes
 //	store.go, capacity.go                                the store's settings and limits
 //	access.go, issuer.go, keyring.go                     the access mode and token signing keys
 //	backup.go, schedule.go, restore*.go, jobs.go         backups and restores

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -47,7 +46,7 @@ func encryptionObstacle(o *Observed, plan Plan, defaultImage string) string {
 	switch {
 	case o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return "spec.reconcilePolicy is Paused. Set it to Managed"
-	case !plan.rollout.done || !asksForImage(o, image):
+	case !plan.rollout.done || !matchesImage(nodeImage(&o.StatefulSet().Spec.Template.Spec), image):
 		return "not every pod matches the spec yet. Wait for MembersUpdated"
 	}
 	for ordinal := range plan.identity.members {
@@ -62,16 +61,6 @@ func encryptionObstacle(o *Observed, plan Plan, defaultImage string) string {
 		return fmt.Sprintf("Secret %s is unusable (%s). Correct it", o.Cluster.Spec.Encryption.SecretName, o.KeySecret.Problem)
 	}
 	return ""
-}
-
-// asksForImage reports whether the live pod template has an image. An admission webhook
-// may rewrite its registry, so only the last part of the reference counts.
-func asksForImage(o *Observed, image string) bool {
-	last := func(reference string) string { return reference[strings.LastIndex(reference, "/")+1:] }
-	return slices.ContainsFunc(o.StatefulSet().Spec.Template.Spec.Containers, func(c corev1.Container) bool {
-		unpinned, _, _ := strings.Cut(c.Image, "@") // It may add a digest too.
-		return c.Name == resources.ContainerName && (last(c.Image) == last(image) || last(unpinned) == last(image))
-	})
 }
 
 // keysLacking explains why one of the named members couldn't restart with the keys in the Secret. It
@@ -138,7 +127,7 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	case len(pending) > 0:
 		return is(verdictf(v1.ReasonEncryptionPending, "key %s doesn't encrypt all files yet, so keep every key: %s", first, strings.Join(pending, "; ")))
 	case len(leftovers) > 0:
-		return is(verdictf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; delete them from the volumes: %s", strings.Join(leftovers, "; ")))
+		return is(verdictf(v1.ReasonLeftoversRemain, "set-aside directories are plain or have another key; save what you need, then delete them from the volumes: %s", strings.Join(leftovers, "; ")))
 	case len(silent) > 0:
 		why := verdictf(v1.ReasonEncryptionUnknown, "no status from %s, so keep every key", strings.Join(silent, ", "))
 		if len(o.Cluster.Status.Members) == 0 {

@@ -69,6 +69,7 @@ var alarming = map[string]bool{
 	v1.ReasonStorageClassUnchangeable: true,
 	v1.ReasonVolumeExpansionRefused:   true,
 	v1.ReasonRolloutBlocked:           true,
+	v1.ReasonDowngradeHeld:            true,
 	v1.ReasonRemovalUnsafe:            true,
 	v1.ReasonVotersShareNode:          true,
 	v1.ReasonVotersShareZone:          true,

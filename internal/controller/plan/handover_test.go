@@ -72,7 +72,7 @@ func TestLeaderHandsOverBeforeItsPodGoes(t *testing.T) {
 	if plan := w.run(); !plan.Settled || w.Cluster.Status.Operation != nil {
 		t.Errorf("ends with %v and %+v", plan.Why, w.Cluster.Status.Operation)
 	}
-	if w.Pods["cfg-0"].UID == uid || w.steps[len(w.steps)-1] != "restart cfg-0" {
+	if w.Pods["cfg-0"].UID == uid || w.steps[len(w.steps)-2] != "restart cfg-0" {
 		t.Errorf("steps taken: %q", w.steps)
 	}
 }
@@ -208,7 +208,7 @@ func TestReplacedMemberThatDoesNotTakePartInTimeStopsTheRolloutAndIsNamed(t *tes
 			if plan := w.run(); !plan.Settled {
 				t.Errorf("after taking it back: %v", plan.Why)
 			}
-			w.expectSteps("apply StatefulSet cfg", "restart cfg-1")
+			w.expectSteps("apply StatefulSet cfg", "restart cfg-1", "apply StatefulSet cfg")
 		})
 	}
 }

@@ -72,7 +72,7 @@ func checkOwners(o *Observed) *obstacle {
 		}
 	}
 	if len(foreign) > 0 {
-		return stalled(v1.ReasonNameConflict, "%s already exists and doesn't belong to this RaftCluster. Delete it, or give this RaftCluster another name",
+		return stalled(v1.ReasonNameConflict, "%s already exists and doesn't belong to this RaftCluster. Give this RaftCluster another name, or delete the object if nothing needs it",
 			strings.Join(foreign, ", "))
 	}
 	if len(leaving) > 0 {
@@ -114,7 +114,8 @@ func identify(o *Observed) (identity, *obstacle) {
 		idSources[op.ClusterID] = append(idSources[op.ClusterID], "status.operation")
 	}
 	if len(idSources) > 1 {
-		return identity{}, stalled(v1.ReasonClusterIDConflict, "objects carry different cluster IDs: %s. Remove the objects that belong to another cluster", describeIDs(idSources))
+		return identity{}, stalled(v1.ReasonClusterIDConflict,
+			"objects carry different cluster IDs: %s. %s", describeIDs(idSources), conflictAdvice)
 	}
 	id := identity{clusterID: strings.ReplaceAll(string(o.Cluster.UID), "-", ""), members: impliedMembers(o)}
 	for known := range idSources {
@@ -132,6 +133,10 @@ func identify(o *Observed) (identity, *obstacle) {
 	}
 	return id, nil
 }
+
+// conflictAdvice tells a user how to resolve different cluster IDs without losing data.
+const conflictAdvice = "Compare the annotation " + v1.AnnotationClusterID + ` with the file "identity" on each volume, ` +
+	"and correct it. Retain another cluster's volume before you remove its claim; see docs/operate/volumes.md"
 
 // collectIDs maps each cluster ID to the objects and claims that are annotated with it.
 func collectIDs(o *Observed) map[string][]string {
@@ -264,75 +269,10 @@ func isRetained(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Annotations[v1.AnnotationRemovedMember] != ""
 }
 
-// checkExistingClaims judges the claims that exist without a ConfigMap or StatefulSet. A complete set from
-// one cluster is reused. For anything less, a person must decide, because a cluster that starts on
-// it could lose acknowledged writes.
-func checkExistingClaims(o *Observed) *obstacle {
-	if len(o.Claims) == 0 {
-		return nil
-	}
-	names, ours := sortedNames(o.Claims), o.Cluster.Status.ClusterID
-	var leaving, unknown, leftOver []string
-	ids := map[string][]string{}
-	for _, name := range names {
-		claim := o.Claims[name]
-		id := claim.Annotations[v1.AnnotationClusterID]
-		_, numbered := resources.ClaimOrdinal(o.Cluster.Name, name)
-		switch {
-		case awaitsGarbageCollection(o.Cluster, claim):
-			leaving = append(leaving, name)
-		case isRetained(claim):
-			leftOver = append(leftOver, name)
-		case claim.DeletionTimestamp != nil && !(ours != "" && o.isInUse(claim)):
-			leaving = append(leaving, name)
-		case id == "" || !numbered:
-			unknown = append(unknown, name)
-		default:
-			ids[id] = append(ids[id], Describe(claim))
-		}
-	}
-	if len(ids) == 0 {
-		unknown = append(unknown, leftOver...) // Their cluster is gone.
-	}
-	switch {
-	case len(leaving) > 0:
-		return waiting(v1.ReasonWaitingForDeletion, "volume claims of an earlier cluster are being deleted: %s", strings.Join(leaving, ", "))
-	case len(unknown) > 0 && ours == "":
-		return stalled(v1.ReasonVolumeOwnershipUnknown,
-			"the operator can't tell which cluster these existing volume claims belong to: %s. Delete them, or give this RaftCluster another name",
-			strings.Join(unknown, ", "))
-	case len(ids) > 1:
-		return stalled(v1.ReasonVolumeOwnershipUnknown, "the existing volume claims belong to different clusters: %s. Keep only one cluster's claims, or give this RaftCluster another name", describeIDs(ids))
-	case ours == "" && !hasAllClaims(o):
-		return stalled(v1.ReasonVolumeOwnershipUnknown,
-			"an earlier cluster of this name left an incomplete set of volume claims: %s. Restore the missing claims, or delete these to start empty",
-			strings.Join(names, ", "))
-	}
-	return nil
-}
-
-// isInUse reports whether a claim's pod exists and isn't terminating. Without a StatefulSet nothing
-// stops that pod, so waiting for the claim's deletion would never end.
-func (o *Observed) isInUse(claim *corev1.PersistentVolumeClaim) bool {
-	ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, claim.Name)
-	pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
-	return ok && pod != nil && pod.DeletionTimestamp == nil
-}
-
 // ownedByStatefulSet reports whether a StatefulSet owns a claim, which is then deleted with it. A
 // StatefulSet from an older operator may own claims until this operator applies it again.
 func ownedByStatefulSet(claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
 		return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
 	})
-}
-
-// hasAllClaims reports whether members 0 to N-1 all have a claim, and none is a removed member's.
-func hasAllClaims(o *Observed) bool {
-	for ordinal := range impliedMembers(o) {
-		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isRetained(claim) {
-			return false
-		}
-	}
-	return true
 }

@@ -36,14 +36,14 @@ func TestClaimsOfUnknownOwnersStopANewResource(t *testing.T) {
 		naming  string
 	}{
 		"never stamped": {func(w *world) { w.addClaim(0) }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-0"},
-		"one missing":   {func(w *world) { stamped(w, 0, "a"); stamped(w, 2, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-2"},
+		"two missing":   {func(w *world) { stamped(w, 2, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-2"},
 		"only what a removed member left": {func(w *world) {
 			stamped(w, 1, "a")
 			metav1.SetMetaDataAnnotation(&w.addClaim(1).ObjectMeta, v1.AnnotationRemovedMember, "b")
 		}, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-1"},
-		"gap":                   {func(w *world) { stamped(w, 0, "a"); stamped(w, 1, "a"); stamped(w, 3, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-3"},
+		"gap":                   {func(w *world) { stamped(w, 0, "a"); stamped(w, 3, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-3"},
 		"two clusters":          {func(w *world) { stamped(w, 0, "a"); stamped(w, 1, "b"); stamped(w, 2, "a") }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-1"},
-		"one of three unmarked": {func(w *world) { stamped(w, 0, "a"); stamped(w, 1, "a"); w.addClaim(2) }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-2"},
+		"two of three unmarked": {func(w *world) { stamped(w, 0, "a"); w.addClaim(1); w.addClaim(2) }, v1.ReasonVolumeOwnershipUnknown, true, "data-cfg-2"},
 		"being deleted": {func(w *world) {
 			stamped(w, 0, "a")
 			w.addClaim(0).DeletionTimestamp = &metav1.Time{Time: time.Unix(1, 0)}
@@ -71,6 +71,9 @@ func TestClaimsOfUnknownOwnersStopANewResource(t *testing.T) {
 			plan := Decide(w.Observed, fixture.Image)
 			if plan.Step != nil || plan.Why.Reason != test.reason || plan.Stalled != test.stalled {
 				t.Errorf("step %T, %s, stalled %v; want none, %s, %v", plan.Step, plan.Why.Reason, plan.Stalled, test.reason, test.stalled)
+			}
+			if plan.Stalled && strings.Contains(strings.ToLower(plan.Why.Message), "delete") {
+				t.Errorf("got %q, want no advice to delete anything", plan.Why.Message)
 			}
 			if !strings.Contains(plan.Why.Message, test.naming) {
 				t.Errorf("the message doesn't name %s: %s", test.naming, plan.Why.Message)

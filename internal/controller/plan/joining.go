@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -52,6 +51,9 @@ func (p membershipPlanner) overdue(name string) bool {
 	if status := p.reportOf(name); status != nil && status.Forked {
 		return false
 	}
+	if holdsForeignData(pod) {
+		return false
+	}
 	if damaged(pod) {
 		return true
 	}
@@ -60,32 +62,6 @@ func (p membershipPlanner) overdue(name string) bool {
 		began = claim.CreationTimestamp.Time
 	}
 	return (ContainerRuns(pod) || crashes(pod)) && p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
-}
-
-// lacksResources reports whether a pod fails for lack of its image, its configuration or memory.
-// After an OOM kill that stays true until the container has run for replacementTimeout, because it
-// may be killed again while it loads its data.
-func (p membershipPlanner) lacksResources(pod *corev1.Pod) bool {
-	status := nodeContainerStatus(pod)
-	if status == nil {
-		return false
-	}
-	if ended := lastTermination(status); ended != nil && ended.Reason == "OOMKilled" {
-		return !ContainerRuns(pod) || p.o.Now.Sub(startedAt(pod)) < p.replacementTimeout()
-	}
-	reason := podTrouble(pod).Reason
-	return reason == v1.ReasonImagePullFailed || reason == v1.ReasonPodRejected
-}
-
-// hasBadTemplate reports whether a pod crashes on the new template while other pods still have the
-// old one. The template is then the likely cause, and an empty volume wouldn't help.
-func (p membershipPlanner) hasBadTemplate(pod *corev1.Pod) bool {
-	set := p.o.StatefulSet()
-	if set == nil || !crashes(pod) {
-		return false
-	}
-	outdated := outdatedPods(p.o, p.id, set)
-	return len(outdated) > 0 && !slices.Contains(outdated, pod)
 }
 
 // replacementTimeout is how long a member may be unusable before the operator replaces it.
@@ -103,7 +79,7 @@ func (p membershipPlanner) hasBadData(member admin.Member) bool {
 		return false
 	}
 	if status == nil {
-		return damaged(pod)
+		return damaged(pod) && !p.hasUnprovenImage(pod)
 	}
 	if status.MemberID != member.MemberID || !status.Faulty {
 		return false

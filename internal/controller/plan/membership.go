@@ -283,17 +283,14 @@ func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
 }
 
 // silent reports whether automatic replacement is on, and the leader hasn't heard from a member for
-// memberReplacement.afterSeconds. Only the leader can know that. It is false if:
-//
-//   - the member still answers the operator.
-//   - its pod is terminating. The Kubernetes node may be cut off, and the member intact.
-//   - its pod lacks resources or has a bad template. An empty volume would not help.
+// memberReplacement.afterSeconds. Only the leader can know that. It is false if the member still
+// responds to the operator, or if a new volume would not help.
 func (p membershipPlanner) silent(member admin.Member) bool {
-	replacement := p.o.Cluster.Spec.Recovery.MemberReplacement
-	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
-	return replacement.Mode == v1.ReplacementAutomatic && (status == nil || status.MemberID != member.MemberID) && member.MemberID != p.v.leader.MemberID &&
-		member.SinceContactMillis != nil && *member.SinceContactMillis >= int64(replacement.AfterSeconds)*1000 &&
-		(pod == nil || pod.DeletionTimestamp == nil && !p.lacksResources(pod) && !p.hasBadTemplate(pod))
+	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
+	status := p.reportOf(member.Name)
+	responds := member.MemberID == p.v.leader.MemberID || (status != nil && status.MemberID == member.MemberID)
+	timedOut := member.SinceContactMillis != nil && *member.SinceContactMillis >= p.replacementTimeout().Milliseconds()
+	return automatic && !responds && timedOut && p.newVolumeMayHelp(member.Name)
 }
 
 // firstLost returns the lost voter with the lowest ordinal or, if there is none, the first lost

@@ -63,6 +63,10 @@ type Observed struct {
 	KeySecret KeySecret
 	// Zones are the nodes' zones.
 	Zones Zones
+	// LostNodes is true for each VolumeNode that is gone or unreachable.
+	LostNodes map[string]bool
+	// UpgradeSlots paces the upgrade to a new default image.
+	UpgradeSlots UpgradeSlots
 	// Bundles is set if BundleNamespaces lists any.
 	Bundles Bundles
 	// Reports holds the status that each running pod's member reported, by pod name.

@@ -38,7 +38,7 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) move {
 	case heldMemberData(claim): // A scale-in was abandoned before it deleted the claim.
 		return p.deleteClaim(p.operation(v1.OperationScaleIn, op.Target))
 	case isRetained(claim):
-		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s: delete the claim", claim.Name, op.Target)
+		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim", claim.Name, op.Target)
 		blocked.operation = nil
 		return blocked
 	case !isOurs(p.o.Cluster, claim):

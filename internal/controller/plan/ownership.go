@@ -87,7 +87,7 @@ func memberClaims(o *Observed) []string {
 // earlier RaftCluster's claims are left to the garbage collector if this one doesn't use them yet.
 //
 // Claims are freed from the highest ordinal down, and tied from the lowest up. If the RaftCluster is
-// deleted halfway, the remaining claims lack ordinal 0, so hasAllClaims can't mistake them for a
+// deleted halfway, the remaining claims lack ordinal 0, so hasAllClaims can't mistake a minority for a
 // complete set.
 func freeClaim(o *Observed) (Step, verdict) {
 	for _, name := range slices.Backward(memberClaims(o)) {

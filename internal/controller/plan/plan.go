@@ -50,6 +50,7 @@ type Plan struct {
 	view     view
 	move     move
 	rollout  rollout
+	image    imagePlan
 	// input is what the owned objects are built from. It is zero if the plan is paused or blocked.
 	input resources.Input
 	// refused is the API server's reason for refusing the client Service, or empty.
@@ -78,11 +79,12 @@ func Decide(o *Observed, defaultImage string) Plan {
 		plan.identity, plan.view = lastKnown(o)
 		obstacle = cmp.Or(obstacle, unknown)
 	}
+	plan.image = planImage(o, plan, defaultImage)
 	plan.withheld = encryptionObstacle(o, plan, defaultImage)
 	paused := o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
 	free, why := freeClaim(o)
 	if obstacle == nil && (paused || free != nil) { // Decide returns early, but MembersUpdated needs this.
-		plan, _ = plan.compareTemplate(o, inputOf(o, plan, defaultImage))
+		plan, _ = plan.compareTemplate(o, inputOf(o, plan))
 	}
 	if paused {
 		plan.Why = verdictf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused, so the operator changes nothing")
@@ -107,7 +109,7 @@ func Decide(o *Observed, defaultImage string) Plan {
 	if obstacle != nil {
 		return plan.wait(obstacle.verdict, RequeueInProgress)
 	}
-	return decideOnObjects(o, plan, defaultImage).reportRefusedService()
+	return decideOnObjects(o, plan).reportRefusedService().reportHeldDowngrade()
 }
 
 // lastKnown returns the identity and view that the status uses when identify fails. It assumes the
@@ -125,15 +127,15 @@ func lastKnown(o *Observed) (identity, view) {
 }
 
 // inputOf returns the input from which package resources builds the cluster's objects.
-func inputOf(o *Observed, plan Plan, defaultImage string) resources.Input {
+func inputOf(o *Observed, plan Plan) resources.Input {
 	in := resources.Input{
-		Cluster:       o.Cluster,
+		Cluster:       withImage(o.Cluster, plan.image.current),
 		ClusterID:     plan.identity.clusterID,
 		InitialState:  resources.StateInitial,
 		Members:       plan.identity.members,
 		Voters:        votersToProtect(o, plan),
 		Guard:         resources.GuardOf(o.disruptionBudget()),
-		DefaultImage:  defaultImage,
+		DefaultImage:  plan.image.current,
 		Operator:      o.Operator,
 		Secured:       o.UsesTLS(),
 		Authorities:   o.Certificates.Bundle(),
@@ -157,7 +159,7 @@ func inputOf(o *Observed, plan Plan, defaultImage string) resources.Input {
 // compareTemplate returns the wanted StatefulSet if the live one differs from it. In that case the
 // rolling update can't count as done: the pods match a template that is about to change.
 func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) {
-	set := changedObjects(o, []Object{resources.StatefulSet(in)})
+	set := changedObjects(o, []Object{p.image.statefulSet(in)})
 	if len(set) > 0 && p.rollout.done {
 		reason := v1.ReasonNotObserved
 		if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused { // A paused operator won't apply it.
@@ -170,8 +172,8 @@ func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) 
 
 // decideOnObjects brings the owned objects up to date, and then turns to the members. The spec is
 // valid at this point, and no object has a conflicting owner.
-func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
-	in := inputOf(o, plan, defaultImage)
+func decideOnObjects(o *Observed, plan Plan) Plan {
+	in := inputOf(o, plan)
 	plan.input = in
 	plan, set := plan.compareTemplate(o, in)
 	if missing := missingSecrets(o); len(missing) > 0 {
@@ -206,7 +208,7 @@ func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
 	if stays, ok := rejoining(o, plan.view); ok {
 		return plan.do(stays, verdictf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member", stays.Name))
 	}
-	return decideOnMembers(o, plan, in).expand(o).tieNextClaim(o).configureStore(o).configureAccess(o)
+	return decideOnMembers(o, plan, in).expand(o).tieNextClaim(o).configureStore(o).configureAccess(o).takeUpgradeSlot(o)
 }
 
 // decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to
@@ -216,7 +218,7 @@ func decideOnObjects(o *Observed, plan Plan, defaultImage string) Plan {
 // waiting for it. Any other pod restarts only while the membership has no step to take:
 //
 //   - no operation is in progress,
-//   - a new pod is repelled by the outdated ones (see isRepelled),
+//   - a new pod can't start (see isBlockedNewPod),
 //   - a removal waits for more healthy voters, or
 //   - the operation only waits for a removed member's pod or claim to disappear.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
@@ -225,7 +227,7 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 		return plan.do(restart, plan.rollout.verdict)
 	}
 	next := plan.move
-	needsUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForRepelledPod(o, next.operation)
+	needsUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, next.operation)
 	waits := next.step == nil && (next.operation == nil || next.waitsForCleanup || needsUpdate)
 	if waits && plan.rollout.handOver.operation != nil {
 		next = plan.rollout.handOver
@@ -289,7 +291,7 @@ func (p Plan) LeaderContacts() admin.Contacts {
 func (p Plan) Resized(step Resize) *appsv1.StatefulSet {
 	in := p.input
 	in.Members = step.Pods
-	set := resources.StatefulSet(in)
+	set := p.image.statefulSet(in)
 	setAppliedHash(set)
 	return set
 }

@@ -52,14 +52,28 @@ func startedAt(pod *corev1.Pod) (since time.Time) {
 }
 
 // podImage returns the node container's image in the pod's spec.
-func podImage(pod *corev1.Pod) string {
-	for i := range pod.Spec.Containers {
-		if pod.Spec.Containers[i].Name == resources.ContainerName {
-			return pod.Spec.Containers[i].Image
+func podImage(pod *corev1.Pod) string { return nodeImage(&pod.Spec) }
+
+func nodeImage(spec *corev1.PodSpec) string {
+	for i := range spec.Containers {
+		if spec.Containers[i].Name == resources.ContainerName {
+			return spec.Containers[i].Image
 		}
 	}
 	return ""
 }
+
+// schedulingFailure returns a pod's PodScheduled condition if it is False, and otherwise the zero value.
+func schedulingFailure(pod *corev1.Pod) corev1.PodCondition {
+	for _, condition := range pod.Status.Conditions {
+		if condition.Type == corev1.PodScheduled && condition.Status == corev1.ConditionFalse {
+			return condition
+		}
+	}
+	return corev1.PodCondition{}
+}
+
+func isUnschedulable(pod *corev1.Pod) bool { return schedulingFailure(pod).Type != "" }
 
 // waitingReasons maps the kubelet's reasons for a waiting container to condition reasons.
 var waitingReasons = map[string]string{
@@ -88,10 +102,8 @@ func podTrouble(pod *corev1.Pod) verdict {
 			return verdictf(reason, "pod %s is crash-looping%s", pod.Name, lastExit(status))
 		}
 	}
-	for _, condition := range pod.Status.Conditions {
-		if condition.Type == corev1.PodScheduled && condition.Status == corev1.ConditionFalse {
-			return verdictf(v1.ReasonUnschedulable, "pod %s can't be scheduled: %s", pod.Name, condition.Message)
-		}
+	if isUnschedulable(pod) {
+		return verdictf(v1.ReasonUnschedulable, "pod %s can't be scheduled: %s", pod.Name, schedulingFailure(pod).Message)
 	}
 	if pod.DeletionTimestamp != nil {
 		return verdictf(v1.ReasonMemberNotReady, "pod %s is terminating", pod.Name)
@@ -172,4 +184,12 @@ func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	status := nodeContainerStatus(pod)
 	waits := status == nil || status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""
 	return waits && pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && now.Sub(pod.CreationTimestamp.Time) > startingTime
+}
+
+// RequiredAntiAffinity returns the rules by which a pod keeps other pods away.
+func RequiredAntiAffinity(pod *corev1.Pod) []corev1.PodAffinityTerm {
+	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil {
+		return nil
+	}
+	return pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
 }

@@ -22,7 +22,7 @@ func TestResizePolicyArrivesOnlyWithARestartThatIsDueAnyway(t *testing.T) {
 	w.elect()
 	w.steps = nil
 	w.run()
-	w.expectSteps()
+	w.expectSteps("apply StatefulSet cfg") // It records the image, and restarts nothing.
 
 	w.Cluster.Spec.Replicas = 5
 	if w.run(); len(w.Pods) != 5 || resources.RestartsOnResize(w.StatefulSet()) {

@@ -103,13 +103,23 @@ func planRollout(o *Observed, id identity, v view) rollout {
 		}
 		return next
 	}
-	progress.Message += "; restarting any of them would leave no quorum"
+	progress.Message += describeMissingQuorum(o, v, outdated)
+	return rollout{verdict: progress}
+}
+
+// describeMissingQuorum returns a message suffix for an update that can't spare any outdated pod.
+func describeMissingQuorum(o *Observed, v view, outdated []*corev1.Pod) string {
+	text := "; restarting any of them would leave no quorum"
 	for _, pod := range outdated {
 		if o.losesVolume(pod.Name) {
-			progress.Message += "; the volume claim of " + pod.Name + " is being deleted, and its data is lost with the pod"
+			text += "; the volume claim of " + pod.Name + " is being deleted, and its data is lost with the pod"
 		}
 	}
-	return rollout{verdict: progress}
+	op := o.Cluster.Status.Operation
+	if op != nil && op.Type == v1.OperationScaleOut && len(v.voters()) < 3 && isBlockedNewPod(o, v, op.Target) {
+		text += "; make room for " + op.Target + ", or set spec.replicas back to 1 until the update is done"
+	}
+	return text
 }
 
 // keepsQuorumWithout reports whether the healthy and the slow voters are a quorum without a member.
@@ -176,11 +186,12 @@ func describeBlockers(o *Observed, blockers []string, progress verdict) verdict 
 		}
 	}
 	progress.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
+	isStuck := func(name string) bool { return cannotStart(o, name) || alarming[memberTrouble(o, name).Reason] }
 	switch {
 	case len(late) > 0:
 		progress.Reason = v1.ReasonUpdatedMemberNotReady
 		progress.Message += fmt.Sprintf(", which has taken more than %v: %s", limit, strings.Join(late, "; "))
-	case !slices.ContainsFunc(blockers, func(name string) bool { return alarming[memberTrouble(o, name).Reason] }):
+	case !slices.ContainsFunc(blockers, isStuck):
 		progress.Reason = v1.ReasonRollingOut
 	}
 	return progress
@@ -208,12 +219,15 @@ func outdatedPods(o *Observed, id identity, set *appsv1.StatefulSet) []*corev1.P
 	var pods []*corev1.Pod
 	for ordinal := range id.members {
 		pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
-		if pod != nil && metav1.IsControlledBy(pod, set) &&
-			(pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision || o.losesVolume(pod.Name)) {
+		if pod != nil && metav1.IsControlledBy(pod, set) && (hasOldTemplate(pod, set) || o.losesVolume(pod.Name)) {
 			pods = append(pods, pod)
 		}
 	}
 	return pods
+}
+
+func hasOldTemplate(pod *corev1.Pod, set *appsv1.StatefulSet) bool {
+	return pod.Labels[appsv1.ControllerRevisionHashLabelKey] != set.Status.UpdateRevision
 }
 
 func missingPods(o *Observed, id identity) []string {
@@ -227,14 +241,17 @@ func missingPods(o *Observed, id identity) []string {
 }
 
 // rolloutBlockers returns the members that the next restart must wait for: those whose pod is
-// missing or terminating, and updated ones that aren't Ready and healthy yet, unless they are repelled.
+// missing or terminating, and updated ones that aren't Ready and healthy yet. It skips blocked new pods.
 func rolloutBlockers(o *Observed, id identity, v view, outdated []*corev1.Pod) []string {
 	var names []string
 	for ordinal := range id.members {
 		name := resources.PodName(o.Cluster.Name, ordinal)
+		if isBlockedNewPod(o, v, name) {
+			continue
+		}
 		pod := o.Pods[name]
 		replaced := pod != nil && !slices.Contains(outdated, pod)
-		awaited := replaced && !v.isReadyAndHealthy(o, name) && !isRepelled(v, pod, outdated)
+		awaited := replaced && !v.isReadyAndHealthy(o, name)
 		if pod == nil || pod.DeletionTimestamp != nil || awaited {
 			names = append(names, name)
 		}

@@ -30,7 +30,8 @@ func TestRolloutRestartsFollowersThenTheLeader(t *testing.T) {
 	if plan := w.run(); !plan.Settled {
 		t.Errorf("not settled: %v", plan.Why)
 	}
-	w.expectSteps("apply StatefulSet cfg", "restart cfg-1", "restart cfg-2", "restart cfg-3", "restart cfg-4", "transfer to cfg-1", "restart cfg-0")
+	w.expectSteps("apply StatefulSet cfg", "restart cfg-1", "restart cfg-2", "restart cfg-3", "restart cfg-4",
+		"transfer to cfg-1", "restart cfg-0", "apply StatefulSet cfg")
 }
 
 func TestPodsAreNotCalledUpdatedBeforeTheTemplateIs(t *testing.T) {
@@ -118,7 +119,7 @@ func TestRolloutReplacesTheMemberThatDoesNotTakePartFirst(t *testing.T) {
 	w.outdate()
 	w.unready("cfg-2")
 	w.run()
-	w.expectSteps("restart cfg-2", "restart cfg-1", "transfer to cfg-1", "restart cfg-0")
+	w.expectSteps("restart cfg-2", "restart cfg-1", "transfer to cfg-1", "restart cfg-0", "apply StatefulSet cfg")
 }
 
 func TestRolloutReplacesWhatIsOutOfTouchAndThenWaits(t *testing.T) {
@@ -175,7 +176,7 @@ func TestBadImageIsRepairedByAnotherOne(t *testing.T) {
 	if plan := w.run(); !plan.Settled {
 		t.Errorf("not settled after going back: %v", plan.Why)
 	}
-	w.expectSteps("apply StatefulSet cfg", "restart cfg-1")
+	w.expectSteps("apply StatefulSet cfg", "restart cfg-1", "apply StatefulSet cfg")
 }
 
 func TestAPodThatStartsAgainKeepsItsTemplateWhileTheNewOneIsBad(t *testing.T) {
@@ -219,7 +220,7 @@ func TestSingleMemberIsRestartedWithoutAQuorumToSpare(t *testing.T) {
 	w := settledWorld(t, 1)
 	w.outdate()
 	w.run()
-	w.expectSteps("restart cfg-0")
+	w.expectSteps("restart cfg-0", "apply StatefulSet cfg")
 }
 
 // Whatever single pod is in whatever state, a rollout never deletes a pod that the

@@ -135,6 +135,13 @@ func (s RestartPod) traits(o *Observed) traits {
 	return traits{confirmLive: true, action: actionRollOut, related: o.Pods[s.Name], eventReason: eventRestarting}
 }
 
+// TakeUpgradeSlot applies the StatefulSet with LabelUpgrading, if a slot is still free.
+type TakeUpgradeSlot struct{ Set Object }
+
+func (TakeUpgradeSlot) traits(*Observed) traits {
+	return traits{action: actionRollOut, why: verdictf(v1.ReasonRollingOut, "starting the upgrade to the default image")}
+}
+
 // DeletePod deletes a pod during a replacement or a recovery.
 type DeletePod struct{ Name, UID string }
 

@@ -99,6 +99,8 @@ func (w *world) take(plan Plan) {
 		for _, object := range step.Objects {
 			w.apply(object)
 		}
+	case TakeUpgradeSlot:
+		w.apply(step.Set)
 	case DeleteObjects:
 		for _, object := range step.Objects {
 			delete(w.Owned, OwnedKey(object, object.GetName()))
@@ -282,7 +284,7 @@ func (w *world) startPod(name string) {
 			Labels:          map[string]string{appsv1.ControllerRevisionHashLabelKey: w.StatefulSet().Status.UpdateRevision},
 			OwnerReferences: []metav1.OwnerReference{*metav1.NewControllerRef(w.StatefulSet(), appsv1.SchemeGroupVersion.WithKind("StatefulSet"))}},
 		Spec: corev1.PodSpec{
-			Containers: []corev1.Container{{Name: resources.ContainerName, Image: fixture.Image}},
+			Containers: []corev1.Container{{Name: resources.ContainerName, Image: nodeImage(&w.StatefulSet().Spec.Template.Spec)}},
 			Affinity:   w.StatefulSet().Spec.Template.Spec.Affinity,
 		},
 		Status: corev1.PodStatus{

@@ -1,0 +1,124 @@
+package plan
+
+import (
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+// This file decides whether a RaftCluster may start on PVCs that exist before its ConfigMap and
+// StatefulSet. Such PVCs may hold the only copy of the data.
+
+// adoptionAdvice tells a user how to mark PVCs as one cluster's.
+const adoptionAdvice = "To use their data, annotate each claim with " + v1.AnnotationClusterID + "=ID. " +
+	`The file "identity" on each volume has the ID; see docs/operate/volumes.md`
+
+// existingClaims holds the names of PVCs, by what is known of their data.
+type existingClaims struct {
+	// leaving PVCs are being deleted, or soon will be.
+	leaving []string
+	// retained PVCs belong to removed members.
+	retained []string
+	// unknown PVCs may hold data, but have no cluster ID.
+	unknown []string
+	// identified PVCs have a cluster ID.
+	identified []string
+	// byID describes the identified PVCs, by cluster ID.
+	byID map[string][]string
+}
+
+func classifyClaims(o *Observed) existingClaims {
+	claims := existingClaims{byID: map[string][]string{}}
+	for _, name := range sortedNames(o.Claims) {
+		claim := o.Claims[name]
+		id := claim.Annotations[v1.AnnotationClusterID]
+		_, numbered := resources.ClaimOrdinal(o.Cluster.Name, name)
+		inUse := o.Cluster.Status.ClusterID != "" && o.isInUse(claim)
+		switch {
+		case awaitsGarbageCollection(o.Cluster, claim):
+			claims.leaving = append(claims.leaving, name)
+		case isRetained(claim):
+			claims.retained = append(claims.retained, name)
+		case claim.DeletionTimestamp != nil && !inUse:
+			claims.leaving = append(claims.leaving, name)
+		case numbered && id != "":
+			claims.identified = append(claims.identified, name)
+			claims.byID[id] = append(claims.byID[id], Describe(claim))
+		case numbered && wasNeverBound(o.Cluster, claim):
+			// A failed install left it. correctClass replaces it if its class or size is wrong.
+		default:
+			claims.unknown = append(claims.unknown, name)
+		}
+	}
+	return claims
+}
+
+// wasNeverBound reports whether a PVC comes from the StatefulSet's template and never had a volume.
+func wasNeverBound(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
+	hasTemplateLabel := claim.Labels[resources.LabelManagedBy] == resources.ManagedBy
+	fromTemplate := hasTemplateLabel && claim.Spec.Selector == nil && !isUserProvided(cluster, claim)
+	return fromTemplate && claim.Status.Phase == corev1.ClaimPending && claim.Spec.VolumeName == ""
+}
+
+// checkExistingClaims returns an obstacle unless the PVCs are empty, or enough of them have the same
+// cluster ID and none has another. Starting on a part of the PVCs is safe: a member with an empty
+// volume has no vote until a quorum of the old members adds it.
+func checkExistingClaims(o *Observed) *obstacle {
+	claims := classifyClaims(o)
+	switch {
+	case len(claims.leaving) > 0:
+		return waiting(v1.ReasonWaitingForDeletion,
+			"volume claims of an earlier cluster are being deleted: %s", strings.Join(claims.leaving, ", "))
+	case len(claims.byID) > 1:
+		return stalled(v1.ReasonVolumeOwnershipUnknown,
+			"the existing volume claims belong to different clusters: %s. %s", describeIDs(claims.byID), conflictAdvice)
+	case o.Cluster.Status.ClusterID != "" || claims.haveMajority(o):
+		return nil
+	case len(claims.unknown) > 0:
+		return stalled(v1.ReasonVolumeOwnershipUnknown,
+			"these existing volume claims may hold data, but have no cluster ID: %s. %s. To start empty instead, give this RaftCluster another name",
+			strings.Join(claims.unknown, ", "), adoptionAdvice)
+	case len(claims.identified) > 0 && !hasAllClaims(o):
+		return stalled(v1.ReasonVolumeOwnershipUnknown,
+			"an earlier cluster of this name left too few usable volume claims: %s. Restore the missing claims, or recover the data from these; see docs/operate/volumes.md",
+			strings.Join(claims.identified, ", "))
+	case len(claims.identified) == 0 && len(claims.retained) > 0:
+		return stalled(v1.ReasonVolumeOwnershipUnknown,
+			"only the volume claims of removed members are left of an earlier cluster: %s. Restore its other claims, or give this RaftCluster another name",
+			strings.Join(claims.retained, ", "))
+	}
+	return nil
+}
+
+// haveMajority reports whether most of the members have a PVC with a cluster ID. The old cluster's
+// size is unknown, so it assumes the larger of spec.replicas and what the ordinals imply.
+func (c existingClaims) haveMajority(o *Observed) bool {
+	members := impliedMembers(o)
+	for _, name := range c.retained {
+		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok && ordinal < members {
+			return false // A pod would start on this PVC, and its replacement would delete it.
+		}
+	}
+	return int32(len(c.identified)) >= resources.Quorum(max(members, o.Cluster.Spec.Replicas))
+}
+
+// isInUse reports whether a claim's pod exists and isn't terminating. Without a StatefulSet nothing
+// stops that pod, so waiting for the claim's deletion would never end.
+func (o *Observed) isInUse(claim *corev1.PersistentVolumeClaim) bool {
+	ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, claim.Name)
+	pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
+	return ok && pod != nil && pod.DeletionTimestamp == nil
+}
+
+// hasAllClaims reports whether members 0 to N-1 all have a claim, and none is a removed member's.
+func hasAllClaims(o *Observed) bool {
+	for ordinal := range impliedMembers(o) {
+		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isRetained(claim) {
+			return false
+		}
+	}
+	return true
+}

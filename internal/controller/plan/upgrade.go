@@ -1,0 +1,222 @@
+package plan
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+)
+
+// This file chooses the members' image. The choice is recorded on the StatefulSet, so it changes
+// atomically with the pod template, and an older operator's first apply removes it.
+
+// LabelUpgrading is "true" on the StatefulSet of each cluster that holds an upgrade slot.
+const LabelUpgrading = "conclave.dev/upgrading"
+
+// These annotations of the StatefulSet hold the fields of imageState.
+const (
+	annotationImage         = "conclave.dev/image"
+	annotationPreviousImage = "conclave.dev/previous-image"
+	annotationRejectedImage = "conclave.dev/rejected-image"
+)
+
+// holdersNamedMax is how many of the upgrading clusters a message names.
+const holdersNamedMax = 3
+
+// UpgradeSlots limits how many clusters take a new default image at a time.
+type UpgradeSlots struct {
+	// Limit is the number of slots. Zero means no limit.
+	Limit int
+	// Holders lists the clusters that hold a slot, as sorted NAMESPACE/NAME. It is set if HasNewDefaultImage.
+	Holders []string
+}
+
+// imageState is what a StatefulSet records of its image.
+type imageState struct {
+	// current is the image of the pod template, before an admission webhook rewrites it.
+	current string
+	// previous is the image before the update in progress. It is empty once all members are updated
+	// and healthy.
+	previous string
+	// rejected is the wanted image, if a member has run it and lacked the store's feature level.
+	rejected string
+	// hasSlot is set from the start of a paced upgrade until all members are updated and healthy.
+	hasSlot bool
+}
+
+// imagePlan is the image that the cluster runs next.
+type imagePlan struct {
+	imageState
+	// delay explains why current isn't the wanted image. It is zero if it is.
+	delay verdict
+	// mayTakeSlot means that the cluster is ready for its upgrade, and a slot is free.
+	mayTakeSlot bool
+}
+
+// recordedImage returns the state on the live StatefulSet, or the zero value if there is none.
+func recordedImage(o *Observed) imageState {
+	set := o.StatefulSet()
+	if set == nil {
+		return imageState{}
+	}
+	return imageState{
+		current:  cmp.Or(set.Annotations[annotationImage], nodeImage(&set.Spec.Template.Spec)),
+		previous: set.Annotations[annotationPreviousImage],
+		rejected: set.Annotations[annotationRejectedImage],
+		hasSlot:  set.Labels[LabelUpgrading] == "true",
+	}
+}
+
+// statefulSet returns the wanted StatefulSet, with the state recorded on it.
+func (s imageState) statefulSet(in resources.Input) *appsv1.StatefulSet {
+	set := resources.StatefulSet(in)
+	set.Annotations[annotationImage] = s.current
+	if s.previous != "" {
+		set.Annotations[annotationPreviousImage] = s.previous
+	}
+	if s.rejected != "" {
+		set.Annotations[annotationRejectedImage] = s.rejected
+	}
+	if s.hasSlot {
+		set.Labels[LabelUpgrading] = "true"
+	}
+	return set
+}
+
+// HasNewDefaultImage reports whether a cluster follows the default image, and has another one so far.
+func (o *Observed) HasNewDefaultImage(defaultImage string) bool {
+	current := recordedImage(o).current
+	return o.Cluster.Spec.Image.Reference == "" && current != "" && current != defaultImage
+}
+
+// planImage returns the wanted image, unless it lacks the store's feature level or must wait for a slot.
+func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
+	wanted := cmp.Or(o.Cluster.Spec.Image.Reference, defaultImage)
+	state := recordedImage(o)
+	if !plan.identity.bootstrapped {
+		return imagePlan{imageState: imageState{current: wanted}}
+	}
+	if state.current == "" {
+		return imagePlan{imageState: imageState{current: imageForNewStatefulSet(o, wanted)}}
+	}
+	if state.rejected != wanted {
+		state.rejected = ""
+	}
+	level := storeLevel(o, plan)
+	currentLacksLevel := updatedMemberLacksLevel(o, plan, level)
+	healthy := plan.isUpdatedAndHealthy(o)
+	switch {
+	case currentLacksLevel && state.current == wanted && state.previous != "" && state.previous != wanted:
+		// Revert the template, or every pod that is recreated would park too.
+		state.current, state.rejected = state.previous, wanted
+		return imagePlan{imageState: state, delay: downgradeHeld(wanted, state.current, level)}
+	case state.current == wanted:
+		return imagePlan{imageState: state.finishedIf(healthy)}
+	case state.rejected == wanted || tagLacksLevel(wanted, state.current, level):
+		return imagePlan{imageState: state.finishedIf(healthy), delay: downgradeHeld(wanted, state.current, level)}
+	}
+
+	// The correction of an unfinished update doesn't wait, because it may be what heals the cluster.
+	// An older operator records no previous image, so the members are checked too.
+	corrects := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted)
+	paced := o.UpgradeSlots.Limit > 0 && o.HasNewDefaultImage(defaultImage)
+	if paced && !state.hasSlot && !corrects {
+		return awaitSlot(o, state, wanted, healthy)
+	}
+	state.previous = cmp.Or(state.previous, state.current)
+	state.current = wanted
+	return imagePlan{imageState: state}
+}
+
+// imageForNewStatefulSet returns the image of the pods that a deleted StatefulSet left, so that
+// recreating it neither skips the queue nor ends a held downgrade.
+func imageForNewStatefulSet(o *Observed, wanted string) string {
+	image := wanted
+	for _, name := range sortedNames(o.Pods) {
+		image = cmp.Or(podImage(o.Pods[name]), wanted)
+		if matchesImage(image, wanted) {
+			return wanted
+		}
+	}
+	return image
+}
+
+// matchesImage reports whether a live image is the wanted one. An admission webhook may rewrite the
+// registry and add a digest, so only the last part of the reference counts.
+func matchesImage(live, wanted string) bool {
+	last := func(reference string) string { return reference[strings.LastIndex(reference, "/")+1:] }
+	unpinned, _, _ := strings.Cut(live, "@")
+	return last(live) == last(wanted) || last(unpinned) == last(wanted)
+}
+
+// finishedIf returns the state after the update if done is set, and otherwise s.
+func (s imageState) finishedIf(done bool) imageState {
+	if done {
+		s.previous, s.hasSlot = "", false
+	}
+	return s
+}
+
+// isUpdatedAndHealthy reports whether every member has the live template, votes, and is Ready and healthy.
+func (p Plan) isUpdatedAndHealthy(o *Observed) bool {
+	if !p.rollout.done || !p.move.stable {
+		return false
+	}
+	for ordinal := range p.identity.members {
+		if !p.view.isReadyAndHealthy(o, resources.PodName(o.Cluster.Name, ordinal)) {
+			return false
+		}
+	}
+	return true
+}
+
+func anyPodHasImage(o *Observed, image string) bool {
+	return slices.ContainsFunc(sortedNames(o.Pods), func(name string) bool { return podImage(o.Pods[name]) == image })
+}
+
+// awaitSlot returns the plan of a cluster that keeps its image until it has a slot.
+func awaitSlot(o *Observed, state imageState, wanted string, healthy bool) imagePlan {
+	next := imagePlan{imageState: state}
+	next.delay = verdictf(v1.ReasonUpgradePending, "the members keep image %s, and take %s ", state.current, wanted)
+	switch slots := o.UpgradeSlots; {
+	case !healthy:
+		next.delay.Message += "once all of them are healthy. To update them now, set spec.image.reference"
+	case len(slots.Holders) >= slots.Limit:
+		named := strings.Join(slots.Holders[:min(len(slots.Holders), holdersNamedMax)], ", ")
+		next.delay.Message += fmt.Sprintf("after RaftCluster %s, because upgrade.maxConcurrent is %d", named, slots.Limit)
+	default:
+		next.delay.Message += "next"
+		next.mayTakeSlot = true
+	}
+	return next
+}
+
+// takeUpgradeSlot adds the step that takes a slot, if nothing else is due or blocks a rolling update.
+// The image changes in the next reconcile, so a cluster that loses the race for the slot changes nothing.
+func (p Plan) takeUpgradeSlot(o *Observed) Plan {
+	if !p.image.mayTakeSlot || p.Step != nil || p.Stalled || keysPresent(o).Status != metav1.ConditionTrue {
+		return p
+	}
+	state := p.image.imageState
+	state.hasSlot = true
+	set := state.statefulSet(p.input)
+	setAppliedHash(set)
+	p.Settled = false
+	return p.do(TakeUpgradeSlot{set}, p.image.delay)
+}
+
+// withImage returns a cluster whose spec names no other image than the given one.
+func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
+	if reference := cluster.Spec.Image.Reference; reference == "" || reference == image {
+		return cluster
+	}
+	cluster = cluster.DeepCopy()
+	cluster.Spec.Image.Reference = image
+	return cluster
+}

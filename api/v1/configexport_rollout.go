@@ -53,6 +53,15 @@ type ExportRolloutStatus struct {
 	// +optional
 	FailedInTrial bool `json:"failedInTrial,omitempty"`
 
+	// rejectedSetup is a hash of the pod templates and spec.rollout at the rejection.
+	// +optional
+	RejectedSetup string `json:"rejectedSetup,omitempty"`
+
+	// setupChanged is set once the workloads work with other templates or another spec.rollout.
+	// The ConfigChannel then tries the rejected candidate again.
+	// +optional
+	SetupChanged bool `json:"setupChanged,omitempty"`
+
 	// failedPod names the last trial pod that failed. The operator keeps it, stopped, for its log.
 	// +optional
 	FailedPod string `json:"failedPod,omitempty"`
@@ -168,13 +177,17 @@ type ExportOwnTrial struct {
 	// +optional
 	Setup string `json:"setup,omitempty"`
 
-	// retries counts the scheduled retries, up to 3.
+	// retries counts the retries, except those for an outage. The schedule ends at 3.
 	// +optional
 	Retries int32 `json:"retries,omitempty"`
 
 	// triedInOutage is set if an attempt has run since the workloads began to fail on the old content.
 	// +optional
 	TriedInOutage bool `json:"triedInOutage,omitempty"`
+
+	// outageRetries counts the retries that this outage has caused.
+	// +optional
+	OutageRetries int32 `json:"outageRetries,omitempty"`
 
 	// acceptedTime is when the last bake began.
 	// +optional
@@ -209,13 +222,13 @@ type ExportHabit struct {
 	// container is the container's name.
 	Container string `json:"container"`
 
-	// exitCode is the code with which it exited.
+	// exitCode is the code with which it exited, or -1 if the kubelet has forgotten it.
 	ExitCode int32 `json:"exitCode"`
 
 	// runSeconds is how long it had run.
 	RunSeconds int64 `json:"runSeconds"`
 
-	// exits is how often it has exited. Another pod may exit as often.
+	// exits is how often it has exited. Another pod may exit as often, up to three times.
 	Exits int32 `json:"exits"`
 
 	// recurs is set if the container keeps ending after that time. Another pod may then exit any number of times.

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -56,7 +57,8 @@ func (o *observed) isCalm(d *decision) bool {
 	// A rest repeats the verdict without a look at the pods. Only the acceptance of the stable
 	// release can't advance a rollout: "no replicas" would complete one untried.
 	acceptsStable := d.rollout.own.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
-	return d.rollout.mode == on && acceptsStable && !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
+	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
+	return d.rollout.mode == on && acceptsStable && isIdle && !trial.HabitMayExpire(&d.rollout.own.Memory)
 }
 
 // resting is what the check of a calm export needs. It has no values.

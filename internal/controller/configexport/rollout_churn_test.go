@@ -251,3 +251,25 @@ func TestADeletedExportSaysSoFromLevel7(t *testing.T) {
 		s.require(s.verdict.State == store.ReaderLeaving && s.verdict.Facts.Deleted == deleted, fmt.Sprint("the last report is ", s.verdict))
 	}
 }
+
+func TestSetupChangedAfterRejection(t *testing.T) {
+	restart := map[string]string{"kubectl.kubernetes.io/restartedAt": "now"}
+	for name, c := range map[string]struct {
+		edit func(*stage)
+		want bool
+	}{
+		"a new image":    {func(s *stage) { s.setImage("fixed") }, true},
+		"no trial pods":  {func(s *stage) { s.export().Spec.Rollout.TrialPods = new(int32(0)) }, true},
+		"a broken image": {func(s *stage) { s.setImage("broken") }, false},
+		"a restart":      {func(s *stage) { s.deployment().Spec.Template.Annotations = restart }, false},
+	} {
+		s := newStage(t, "Deployment", "")
+		s.start("late")
+		s.settle()
+		c.edit(s)
+		s.run(2 * time.Minute)
+		if got := s.export().Status.Rollout.SetupChanged; got != c.want {
+			t.Errorf("%s: setupChanged = %t, want %t", name, got, c.want)
+		}
+	}
+}

@@ -9,40 +9,18 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/retry"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
-
-// While the keys hold a withdrawn change, the operator has two occasions to try it again:
-//
-//	an outage   at once, unless a person withdrew the change
-//	a schedule  if the trial pod never worked, or the evidence was inconclusive
-
-const (
-	// defaultRetries is the default of spec.retries.
-	defaultRetries = 3
-	// maxOutageRetries limits the retries that one outage causes.
-	maxOutageRetries = 2
-	// maxRecoveryWait limits how long a document puts a retry off. Its readers may never work again.
-	maxRecoveryWait = 10 * time.Minute
-)
-
-// retryPauses are the times from a withdrawal to each scheduled retry. The last one repeats.
-var retryPauses = []time.Duration{time.Minute, 3 * time.Minute, 9 * time.Minute}
 
 func causeOf(record *v1.ChannelRollout) store.WithdrawalCause {
 	return store.WithdrawalCause(record.Cause)
 }
 
-// mayPassLater reports whether a withdrawal's cause may go away by itself.
-func mayPassLater(record *v1.ChannelRollout) bool {
-	return causeOf(record) == store.CauseNeverWorked || causeOf(record) == store.CauseInconclusive
-}
-
 // allowsRetry reports whether the keys hold a change that a reader or check withdrew.
 func (o *Observed) allowsRetry(record *v1.ChannelRollout) bool {
-	byFailure := mayPassLater(record) || causeOf(record) == store.CauseEvidence
 	hasKeys := !record.Overrides && (o.Matches || o.storeLacksRollout())
-	return stateOf(record) == store.RolloutWithdrawn && byFailure && hasKeys
+	return stateOf(record) == store.RolloutWithdrawn && retry.Allows(causeOf(record)) && hasKeys
 }
 
 // settle is the step for keys that the record settles. It describes them, and retries a withdrawal.
@@ -53,22 +31,45 @@ func (o *Observed) settle(n *Next) {
 	if !o.allowsRetry(record) || o.paused() {
 		return
 	}
-	isNew := func(document string) bool { return !slices.Contains(n.Status.Outages, document) }
-	switch {
-	case slices.ContainsFunc(o.outages(), isNew), o.lostItsCure(&n.Status):
+	w := o.lastWithdrawal(&n.Status)
+	switch w.Next() {
+	case retry.Outage:
 		o.retry(n, store.RetryOutage)
-	case mayPassLater(record) && !o.guarded() && record.ScheduledRetries < o.maxRetries():
-		o.retryOnSchedule(n)
-	default:
-		n.Why = o.describeWithdrawn(record, "The operator tries it again only if readers begin to fail on the stable release.")
+	case retry.NewTemplate:
+		o.retry(n, store.RetryScheduled)
+	case retry.Schedule:
+		o.retryOnSchedule(n, w)
+	case retry.None:
+		n.Why = o.describeWithdrawn(record, "The operator tries it again only if readers begin to fail on the stable release, "+
+			"or a workload that rejected it gets a new pod template.")
 	}
 }
 
-// lostItsCure reports whether the withdrawal of a rescue has put an export back into its outage.
-// The export then knows that the stable content is worse, and judges the next try by that.
-func (o *Observed) lostItsCure(status *v1.ConfigChannelStatus) bool {
-	exportFails := slices.ContainsFunc(o.Readers.Documents, func(d store.DocumentReaders) bool { return d.FailingExports > 0 })
-	return causeOf(status.Rollout) == store.CauseInconclusive && exportFails && status.OutageRetries < maxOutageRetries
+// lastWithdrawal describes the recorded withdrawal for the retry policy.
+func (o *Observed) lastWithdrawal(status *v1.ConfigChannelStatus) *retry.Withdrawal {
+	record := status.Rollout
+	isNew := func(document string) bool { return !slices.Contains(status.Outages, document) }
+	exportFails := func(document store.DocumentReaders) bool { return document.FailingExports > 0 }
+	return &retry.Withdrawal{
+		Cause:         causeOf(record),
+		Time:          ptr.Deref(record.WithdrawnTime, metav1.Time{}).Time,
+		Retries:       record.ScheduledRetries,
+		Limit:         o.maxRetries(),
+		NewOutage:     slices.ContainsFunc(o.outages(), isNew),
+		WorkloadFails: slices.ContainsFunc(o.Readers.Documents, exportFails),
+		OutageRetries: status.OutageRetries,
+		NewTemplate:   o.hasNewTemplate(record),
+	}
+}
+
+// hasNewTemplate reports whether an export that rejected a rollout has another setup now.
+// The retry has a new ID, so a stale status can't cause a second one.
+func (o *Observed) hasNewTemplate(record *v1.ChannelRollout) bool {
+	return slices.ContainsFunc(o.Exports, func(export v1.ConfigExport) bool {
+		tried := export.Status.Rollout
+		readsChannel := export.Spec.Source.Channel == o.Resource.Name
+		return readsChannel && tried != nil && tried.ID == record.ID && tried.SetupChanged
+	})
 }
 
 // outageRetriesWith counts the retries that the current outages have caused, up to the store's last rollout.
@@ -83,17 +84,22 @@ func (o *Observed) outageRetriesWith(r *store.Rollout) int32 {
 	return before
 }
 
-func (o *Observed) maxRetries() int32 { return ptr.Deref(o.Resource.Spec.Retries, defaultRetries) }
+// maxRetries returns the limit of scheduled retries.
+func (o *Observed) maxRetries() int32 {
+	if o.guarded() {
+		return 0 // Each would need an approval.
+	}
+	return ptr.Deref(o.Resource.Spec.Retries, retry.DefaultLimit)
+}
 
 // retryOnSchedule starts the next scheduled retry, or says what that waits for.
-func (o *Observed) retryOnSchedule(n *Next) {
+func (o *Observed) retryOnSchedule(n *Next, w *retry.Withdrawal) {
 	record := n.Status.Rollout
-	pause := retryPauses[min(int(record.ScheduledRetries), len(retryPauses)-1)]
-	due := ptr.Deref(record.WithdrawnTime, metav1.Time{}).Add(pause)
+	due := w.DueTime()
 	record.NextRetryTime = &metav1.Time{Time: due}
 
 	name := fmt.Sprintf("Retry %d of %d", record.ScheduledRetries+1, o.maxRetries())
-	obstacle := o.retryObstacle(&n.Status, o.Now.Sub(due))
+	obstacle := o.retryObstacle(&n.Status, w)
 	switch {
 	case o.Now.Before(due):
 		n.Why = o.describeWithdrawn(record, fmt.Sprintf("%s comes at %s.", name, due.UTC().Format(time.RFC3339)))
@@ -105,17 +111,16 @@ func (o *Observed) retryOnSchedule(n *Next) {
 	}
 }
 
-// retryObstacle says what a scheduled retry that is late by some time waits for, or returns "".
-func (o *Observed) retryObstacle(status *v1.ConfigChannelStatus, late time.Duration) string {
+// retryObstacle says what a scheduled retry that is due waits for, or returns "".
+func (o *Observed) retryObstacle(status *v1.ConfigChannelStatus, w *retry.Withdrawal) string {
 	switch {
 	case !o.Readers.Complete:
 		return "the leader to hear from every reader"
 	case len(o.Readers.Documents) == 0:
 		return "a reader, or a workload with replicas"
-	case causeOf(status.Rollout) != store.CauseInconclusive, late >= maxRecoveryWait:
+	case !w.NeedsRecovery(o.Now):
 		return ""
 	}
-	// A document without a working reader could give no evidence against the change.
 	for _, document := range o.Readers.Documents {
 		if document.Working == 0 && !slices.Contains(status.Outages, document.Name) {
 			return fmt.Sprintf("a reader of %q to work again", document.Name)

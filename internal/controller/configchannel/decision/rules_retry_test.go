@@ -4,6 +4,7 @@ import (
 	"testing"
 	"time"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -124,6 +125,26 @@ func TestRulesOfRetriesInAnOutage(t *testing.T) {
 		{"what a person withdrew is never retried", given{bFailed(store.CausePerson), noReaderWorks}, staysWithdrawn},
 		{"nor is a withdrawal without a cause", given{bFailed(""), noReaderWorks}, staysWithdrawn},
 		{"a lower level says what it lacks", given{keys("b"), rollout("b", withdrawn, "a")}, want{ready: "Withdrawn", says: "Retries need feature level 7."}},
+	})
+}
+
+func TestRetryForNewTemplate(t *testing.T) {
+	rejected := func(o *decision.Observed) {
+		o.Exports = make([]v1.ConfigExport, 1)
+		o.Exports[0].Spec.Source.Channel = o.Resource.Name
+		o.Exports[0].Status.Rollout = &v1.ExportRolloutStatus{ID: int64(o.Channel.Rollout.ID)}
+	}
+	edited := all(rejected, func(o *decision.Observed) { o.Exports[0].Status.Rollout.SetupChanged = true })
+	otherChannel := func(o *decision.Observed) { o.Exports[0].Spec.Source.Channel = "other" }
+	failsAgain := all(retried(store.RetryScheduled), pass, ends(store.CauseEvidence))
+	checkRules(t, []rule{
+		{"the same template", given{evidence, rejected}, awaitsOutage},
+		{"a new template", given{evidence, edited}, retriesOnSchedule},
+		{"after the last scheduled retry", given{neverWorked, retriesSoFar(3), edited}, retriesOnSchedule},
+		{"a stale status after the retry", given{evidence, edited, failsAgain}, awaitsOutage},
+		{"a second new template", given{evidence, edited, failsAgain, edited}, retriesOnSchedule},
+		{"another channel's export", given{evidence, edited, otherChannel}, awaitsOutage},
+		{"a person's withdrawal", given{bFailed(store.CausePerson), edited}, staysWithdrawn},
 	})
 }
 

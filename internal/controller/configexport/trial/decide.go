@@ -152,6 +152,20 @@ func (d *decider) rest() {
 	if d.plan.Reason == "" {
 		d.warnOfNoReadyPod()
 	}
+	d.recordSetupChange()
+}
+
+// recordSetupChange asks for a retry once the workloads work with another setup than at the rejection.
+// By then, keys that were committed with the new template have replaced the rejected ones.
+func (d *decider) recordSetupChange() {
+	m := &d.memory
+	differs := m.RejectedSetup != "" && m.RejectedSetup != d.in.setup()
+	justStarted := func(w *Workload) bool { return d.now.Sub(d.stable[w].workingSince) < holdTime }
+	accepted := d.verdict.State == store.ReaderAccepted
+	m.SetupChanged = differs && accepted && !slices.ContainsFunc(d.judges, justStarted)
+	if differs && accepted && !m.SetupChanged {
+		d.plan.Busy = true
+	}
 }
 
 // warnOfNoReadyPod keeps a workload from being Synced while an obstacle, or a habit of crashing, leaves it
@@ -185,6 +199,7 @@ func (d *decider) reject(f fault, cause store.WithdrawalCause) {
 	m.Reason = string(f.reason)
 	m.Failure = f.text
 	m.Cause = string(cause)
+	m.RejectedSetup = d.in.setup()
 	d.plan.Trials = nil
 	d.repeatRejection()
 }

@@ -10,7 +10,7 @@ import (
 const (
 	// maxHabits limits the habits in a status.
 	maxHabits = 32
-	// maxStumbles is how many exits without readiness can be a habit.
+	// maxStumbles is how many exits a habit excuses if it doesn't recur, or if the pod wasn't ready between them.
 	maxStumbles = 3
 	// reportLag is how long after a quick restart the kubelet may report the pod as unready.
 	reportLag = 3 * time.Second
@@ -41,8 +41,9 @@ func habitsShownBy(w *Workload, p *Pod, now time.Time, grace time.Duration) (sho
 	return shown
 }
 
-// with adds habits. One that resembles a known habit extends that.
+// with returns a copy with more habits. A habit that resembles a known one extends it.
 func (h habits) with(more habits) habits {
+	h = slices.Clone(h)
 	for _, next := range more {
 		i := h.indexOf(next)
 		switch {
@@ -64,6 +65,9 @@ func (h habits) indexOf(other v1.ExportHabit) int {
 }
 
 func resembles(habit *v1.ExportHabit, container string, code int32, runSeconds int64) bool {
+	if habit.ExitCode == unknownCode || code == unknownCode {
+		return habit.Container == container
+	}
 	shorter, longer := min(habit.RunSeconds, runSeconds), max(habit.RunSeconds, runSeconds)
 	similarTime := longer <= 2*shorter || longer < int64(holdTime.Seconds())
 	return habit.Container == container && habit.ExitCode == code && similarTime
@@ -74,13 +78,18 @@ func (h habits) of(w *Workload) habits {
 	return slices.DeleteFunc(slices.Clone(h), func(habit v1.ExportHabit) bool { return habit.Workload != w.String() })
 }
 
+// recurring returns the habits that don't restart a bake.
+func (h habits) recurring() habits {
+	return slices.DeleteFunc(slices.Clone(h), func(habit v1.ExportHabit) bool { return !habit.Recurs })
+}
+
 // cover reports whether an exit is a habit, and so no failure.
 func (h habits) cover(p *Pod, e *Exit) bool {
 	if e.Count > maxStumbles && !p.Ready && !p.wasReadyUntil(e) {
 		return false
 	}
 	return slices.ContainsFunc(h, func(habit v1.ExportHabit) bool {
-		oftenEnough := habit.Recurs || habit.Exits >= e.Count
+		oftenEnough := habit.Recurs || e.Count <= min(habit.Exits, maxStumbles)
 		return oftenEnough && resembles(&habit, e.Container, e.Code, int64(e.runTime().Seconds()))
 	})
 }
@@ -143,17 +152,22 @@ func mayStillShow(habit *v1.ExportHabit, pods []*Pod, now time.Time) bool {
 	return habit.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
 }
 
-// learnInRescue takes habits from a pod on the candidate, while no pod can show them on the stable content.
+// learnInRescue takes habits from pods on the candidate, while no pod can show them on the stable content.
 // It takes a stumble at the start and an exit with 0. It takes a later crash only once a return to the
 // stable content has failed too: a pod that works between its crashes is then the better one.
-func (d *decider) learnInRescue(w *Workload, p Pod) {
+func (d *decider) learnInRescue(w *Workload, pods []Pod) {
 	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
 		return
 	}
-	if p.Ready {
-		p.Since = p.Started // A rescue may begin before the pod is steady.
+	var shown habits
+	for _, p := range pods {
+		if p.Ready {
+			p.Since = p.Started // A rescue may begin before the pod is steady.
+		}
+		if p.Current {
+			shown = append(shown, habitsShownBy(w, &p, d.now, recoveryTime)...)
+		}
 	}
-	shown := habitsShownBy(w, &p, d.now, recoveryTime)
 	if !d.memory.RescueFailed {
 		shown = slices.DeleteFunc(shown, isLateCrash)
 	}

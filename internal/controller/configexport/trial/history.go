@@ -27,14 +27,13 @@ type tracked struct {
 	history v1.ExportPod
 }
 
-// track brings the history of a pod up to date. owner is its trial or its workload.
+// track returns a pod with an updated copy of its history. owner is its trial or its workload.
 func (d *decider) track(w *Workload, owner string, p *Pod) tracked {
 	t := tracked{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
 	h := &t.history
 	if i := d.historyIndex(p); i >= 0 {
 		*h = *d.memory.Pods[i].DeepCopy()
 	}
-	d.learnInRescue(w, *p)
 	s := d.standardFor(w)
 	if h.Blocked {
 		h.StartTime = statusTime(d.now)
@@ -51,7 +50,7 @@ func (d *decider) track(w *Workload, owner string, p *Pod) tracked {
 	return t
 }
 
-// trackBake records since when the pod has worked. A habit is no break.
+// trackBake records since when the pod has worked. A recurring habit is no break.
 func (t *tracked) trackBake(s standard) {
 	h := &t.history
 	last := t.lastExit()
@@ -65,9 +64,10 @@ func (t *tracked) trackBake(s standard) {
 	if t.exitedUnwatched(s.now) {
 		h.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
 	}
-	backFromHabit := last != nil && s.habits.cover(t.Pod, last) && last.runTime() >= holdTime
+	recurring := s.habits.recurring()
+	backFromHabit := last != nil && recurring.cover(t.Pod, last) && last.runTime() >= holdTime
 	switch {
-	case h.WorkingTime != nil && t.state != blocked && s.habits.interrupt(t.Pod):
+	case h.WorkingTime != nil && t.state != blocked && recurring.interrupt(t.Pod):
 	case t.state != works:
 		h.WorkingTime = nil
 	case !t.Ready:
@@ -75,6 +75,17 @@ func (t *tracked) trackBake(s standard) {
 	case h.WorkingTime == nil || !backFromHabit:
 		h.WorkingTime = statusTime(t.readySince())
 	}
+}
+
+// breaksBake reports whether a pod that worked has just had an exit that is excused, but not known to recur.
+// Only a whole bake after that exit tells it from a crash loop.
+func (t *tracked) breaksBake(s standard) bool {
+	last := t.lastExit()
+	if last == nil || last.runTime() < holdTime || t.state == blocked {
+		return false
+	}
+	isRecent := last.Down || s.now.Sub(last.Finished) < holdTime
+	return isRecent && s.habits.cover(t.Pod, last) && !s.habits.recurring().cover(t.Pod, last)
 }
 
 // exitedUnwatched reports whether a run has ended while no pass looked at the pod.

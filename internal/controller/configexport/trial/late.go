@@ -18,7 +18,7 @@ func (p *Pod) startingSince() time.Time { return cmp.Or(p.UnreadyStarted, p.Star
 // pod needed to get ready. A new image that lacks its key then doesn't wait for the timeout.
 func (d *decider) outrunByTrial(w *Workload) fault {
 	for _, tried := range d.in.Trials[d.trialName(w)].Pods {
-		needed := tried.Since.Sub(tried.Started)
+		needed := tried.startDuration()
 		for _, p := range d.stablePods(w) {
 			isLate := p.Current && !p.Ready && !p.Blocked.exists() && d.now.Sub(latest(p.Since, p.startingSince())) >= needed+unreadyLimit
 			if isLate && tried.isSteady(d.now) {
@@ -70,7 +70,7 @@ func (d *decider) slowestStart() (seconds int64) {
 			case len(p.Exits) > 0:
 				seconds = max(seconds, d.memory.StartSeconds)
 			case p.Ready:
-				seconds = max(seconds, int64(p.Since.Sub(p.Started).Seconds()), 1)
+				seconds = max(seconds, int64(p.startDuration().Seconds()), 1)
 			}
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/retry"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -69,17 +70,14 @@ func (d *decider) refreshMemory() {
 }
 
 // getsAnotherTry reports whether a rollout offers a rejected candidate again, for a reason that would
-// also retry a withdrawal: the cause may have passed, or the workloads now fail on the stable content.
+// also retry a withdrawal: a transient cause, an outage or a new template.
 func (d *decider) getsAnotherTry() bool {
 	m := &d.memory
 	if !m.SetAside || d.release == "" {
 		return false
 	}
-	return mayPassLater(m.Cause) || m.FailsOnStable && m.Cause == string(store.CauseEvidence)
-}
-
-func mayPassLater(cause string) bool {
-	return cause == string(store.CauseNeverWorked) || cause == string(store.CauseInconclusive)
+	cause := store.WithdrawalCause(m.Cause)
+	return retry.IsTransient(cause) || (retry.Allows(cause) && (m.FailsOnStable || m.SetupChanged))
 }
 
 // sharedTime returns when the first member shared a candidate that hasn't become stable, or nil.

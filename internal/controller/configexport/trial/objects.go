@@ -3,6 +3,7 @@ package trial
 import (
 	"crypto/sha256"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -16,6 +17,7 @@ import (
 
 // ReplicaSet returns a trial without pods. Its template is the Deployment's, with two more labels,
 // and with references to a copy in place of each changed export's object.
+// It has the template's labels, which an admission policy may demand as of the Deployment's ReplicaSets.
 // It takes none of the Deployment's own labels and annotations, by which GitOps tools prune.
 func ReplicaSet(name string, deployment *appsv1.Deployment, owner *v1.ConfigExport, changed []*v1.ConfigExport) *appsv1.ReplicaSet {
 	template, selector := deployment.Spec.Template.DeepCopy(), deployment.Spec.Selector.DeepCopy()
@@ -28,7 +30,7 @@ func ReplicaSet(name string, deployment *appsv1.Deployment, owner *v1.ConfigExpo
 	// Affinity by matchLabelKeys must take the trial for a revision of its own.
 	metav1.SetMetaDataLabel(&template.ObjectMeta, appsv1.DefaultDeploymentUniqueLabelKey, "trial-"+hash(name))
 	return &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: owner.Namespace, Labels: map[string]string{v1.LabelTrial: owner.Name}},
+		ObjectMeta: metav1.ObjectMeta{Name: name, Namespace: owner.Namespace, Labels: maps.Clone(template.Labels)},
 		Spec: appsv1.ReplicaSetSpec{
 			Replicas: new(int32(0)), Selector: metav1.AddLabelToSelector(selector, v1.LabelTrial, owner.Name), Template: *template,
 		},

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"maps"
 	"strings"
 	"testing"
 	"time"
@@ -45,8 +46,11 @@ func TestEveryKindOfReferenceIsSwapped(t *testing.T) {
 		if got := set.Spec.Template.Spec.String(); got != want.String() {
 			t.Errorf("target %q:\ngot  %s\nwant %s", target, got, want)
 		}
-		if got := metav1.FormatLabelSelector(set.Spec.Selector); got != "a=b,conclave.dev/trial=web" || len(set.Labels) != 1 || deployment.String() != before {
-			t.Errorf("the selector is %s, the labels are %v, or the Deployment has changed", got, set.Labels)
+		if got := metav1.FormatLabelSelector(set.Spec.Selector); got != "a=b,conclave.dev/trial=web" || deployment.String() != before {
+			t.Errorf("the selector is %s, or the Deployment has changed", got)
+		}
+		if !maps.Equal(set.Labels, set.Spec.Template.Labels) {
+			t.Errorf("got the labels %v, want the template's: %v", set.Labels, set.Spec.Template.Labels)
 		}
 	}
 }
@@ -133,6 +137,19 @@ func TestWhichClaimsAllowATrial(t *testing.T) {
 		w := Observe(webExport(), deployment, Objects{Claims: []corev1.PersistentVolumeClaim{*claim}})
 		if (w.NoTrial == "") != c.allowed {
 			t.Errorf("%+v: NoTrial is %q", c, w.NoTrial)
+		}
+	}
+}
+
+func TestObserveSingletonWithSharedVolume(t *testing.T) {
+	claim := parse[corev1.PersistentVolumeClaim](t, `{metadata: {name: data}, spec: {accessModes: [ReadWriteMany]}}`)
+	for unavailable, want := range map[string]bool{"0": true, "1": false, "100%": false} {
+		deployment := parse[appsv1.Deployment](t, `{spec: {strategy: {rollingUpdate: {maxUnavailable: `+unavailable+`}},
+  template: {spec: {volumes: [{name: v, persistentVolumeClaim: {claimName: data}}],
+  containers: [{name: app, envFrom: [{configMapRef: {name: web}}], volumeMounts: [{name: v}]}]}}}}`)
+		w := Observe(webExport(), deployment, Objects{Claims: []corev1.PersistentVolumeClaim{*claim}})
+		if got := w.NoTrial == ""; got != want {
+			t.Errorf("maxUnavailable %s: allows a trial = %t, want %t", unavailable, got, want)
 		}
 	}
 }

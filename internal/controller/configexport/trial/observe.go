@@ -43,6 +43,12 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, around Objects) (
 	}
 	w.Name = object.GetName()
 	w.Template = templateHash(template)
+	w.DeclaredTemplate = templateHash(template, "kubectl.kubernetes.io/restartedAt")
+	blockOnForeignKeys(w.Pods, func(kind, name string) bool {
+		return slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {
+			return string(targetOf(export)) == kind && export.Name == name
+		})
+	})
 	containers := slices.Concat(template.Spec.Containers, template.Spec.InitContainers)
 	w.NoProbe = !slices.ContainsFunc(containers, func(c corev1.Container) bool { return c.ReadinessProbe != nil })
 	w.Links = map[string]Link{}
@@ -99,7 +105,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, around 
 			w.NoTrial += ", or to another object of its group"
 		}
 	default:
-		w.NoTrial = exclusiveClaim(&o.Spec.Template.Spec, w.Replicas, around.Claims)
+		w.NoTrial = exclusiveClaim(&o.Spec.Template.Spec, &w, around.Claims)
 	}
 	return w
 }
@@ -109,7 +115,7 @@ func hasSharedCandidate(export *v1.ConfigExport) bool {
 }
 
 // exclusiveClaim names a volume that a trial pod must not share with the Deployment's pod, or returns "".
-func exclusiveClaim(pod *corev1.PodSpec, replicas int, claims []corev1.PersistentVolumeClaim) string {
+func exclusiveClaim(pod *corev1.PodSpec, w *Workload, claims []corev1.PersistentVolumeClaim) string {
 	for _, volume := range pod.Volumes {
 		source := volume.PersistentVolumeClaim
 		i := slices.IndexFunc(claims, func(c corev1.PersistentVolumeClaim) bool { return source != nil && c.Name == source.ClaimName })
@@ -118,11 +124,14 @@ func exclusiveClaim(pod *corev1.PodSpec, replicas int, claims []corev1.Persisten
 		}
 		modes := claims[i].Spec.AccessModes
 		oneWriter := slices.Contains(modes, corev1.ReadWriteOnce) && !slices.Contains(modes, corev1.ReadWriteMany)
+		writesAlone := w.Replicas == 1 && !source.ReadOnly && writesTo(pod, volume.Name)
 		switch {
 		case slices.Contains(modes, corev1.ReadWriteOncePod):
 			return fmt.Sprintf("its claim %s is ReadWriteOncePod", source.ClaimName)
-		case oneWriter && replicas == 1 && !source.ReadOnly && writesTo(pod, volume.Name):
+		case writesAlone && oneWriter:
 			return fmt.Sprintf("its only pod writes to the ReadWriteOnce claim %s", source.ClaimName)
+		case writesAlone && w.MaxUnavailable > 0: // An owner accepts this downtime if the program locks its data.
+			return fmt.Sprintf("its only pod writes to claim %s, and stops at the start of an update", source.ClaimName)
 		}
 	}
 	return ""
@@ -174,7 +183,10 @@ func podCount(value intstr.IntOrString, replicas int, roundUp bool) int {
 
 // ObserveTrial describes a trial's ReplicaSet. pods may include those of others.
 func ObserveTrial(set *appsv1.ReplicaSet, pods []corev1.Pod) Trial {
-	return Trial{Blocked: refusalOf(set), Pods: podsOf(set, pods, func(*corev1.Pod) bool { return true })}
+	own := podsOf(set, pods, func(*corev1.Pod) bool { return true })
+	isCopy := func(_, name string) bool { return strings.HasPrefix(name, set.Name) } // See CopyName.
+	blockOnForeignKeys(own, isCopy)
+	return Trial{Blocked: refusalOf(set), Pods: own}
 }
 
 // refusalOf returns why the API server refuses a ReplicaSet's pods, or the zero value.
@@ -196,10 +208,13 @@ func Refusal(message string) Obstacle {
 	return refusal
 }
 
-// templateHash ignores restart annotations, or a restart would replace the trial.
-func templateHash(template *corev1.PodTemplateSpec) string {
+// templateHash returns a hash of a template without some annotations. It always ignores the exports'
+// restart annotations, or a restart would replace the trial.
+func templateHash(template *corev1.PodTemplateSpec, ignored ...string) string {
 	template = template.DeepCopy()
-	maps.DeleteFunc(template.Annotations, func(name, _ string) bool { return strings.HasPrefix(name, v1.AnnotationExportPrefix) })
+	maps.DeleteFunc(template.Annotations, func(name, _ string) bool {
+		return strings.HasPrefix(name, v1.AnnotationExportPrefix) || slices.Contains(ignored, name)
+	})
 	encoded, _ := json.Marshal(template) // It came from JSON.
 	return hash(string(encoded))
 }

@@ -57,7 +57,11 @@ func ObservePod(pod *corev1.Pod) Pod {
 	}
 	for i := range pod.Status.InitContainerStatuses {
 		c := &pod.Status.InitContainerStatuses[i]
-		p.addContainer(c, !isSidecar(pod, c.Name))
+		runsOnce := !isSidecar(pod, c.Name)
+		p.addContainer(c, runsOnce)
+		if runsOnce && c.State.Terminated != nil && c.State.Terminated.ExitCode == 0 {
+			p.addCompletedInit(pod, c)
+		}
 	}
 	for i := range pod.Status.ContainerStatuses {
 		p.addContainer(&pod.Status.ContainerStatuses[i], false)
@@ -72,6 +76,12 @@ func ObservePod(pod *corev1.Pod) Pod {
 	case !p.Ready:
 		p.Blocked = obstacleOf(pod)
 	}
+	// A container that is down, unready or without its key explains the wait by itself.
+	isExplained := p.Blocked.exists() || p.isDown() || len(p.Unready) > 0 || p.LacksKey != ""
+	if pod.Status.Phase == corev1.PodPending && !isExplained {
+		p.Blocked = creationObstacle(pod)
+		p.Creating = p.Blocked.exists()
+	}
 	return p
 }
 
@@ -84,6 +94,7 @@ func isSidecar(pod *corev1.Pod, name string) bool {
 // addContainer takes in a container's status. runsOnce is set for an init container, which should exit with 0.
 func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	if c.State.Running != nil {
+		p.Running = true
 		p.Started = latest(p.Started, c.State.Running.StartedAt.Time)
 	}
 	if c.State.Running != nil && !c.Ready && !p.Ready {
@@ -96,6 +107,7 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	waiting := c.State.Waiting
 	if waiting != nil && waiting.Reason == "CreateContainerConfigError" && strings.HasPrefix(waiting.Message, "couldn't find key") {
 		p.LacksKey = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)
+		p.KeySourceKind, p.KeySourceName = parseKeySource(waiting.Message)
 	}
 
 	end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
@@ -124,13 +136,59 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	p.Exits = append(p.Exits, exit)
 }
 
+// parseKeySource returns the object in the kubelet's message "couldn't find key KEY in KIND NAMESPACE/NAME".
+func parseKeySource(message string) (kind, name string) {
+	words := strings.Fields(message)
+	_, name, _ = strings.Cut(words[len(words)-1], "/")
+	return words[len(words)-2], name
+}
+
+// addCompletedInit takes in an init container that has exited with 0. Up to Kubernetes 1.35, the
+// kubelet forgets its failed runs, and only the restart count shows them.
+func (p *Pod) addCompletedInit(pod *corev1.Pod, c *corev1.ContainerStatus) {
+	started, finished := c.State.Terminated.StartedAt.Time, c.State.Terminated.FinishedAt.Time
+	p.Started = latest(p.Started, finished)
+	p.InitTime = max(p.InitTime, finished.Sub(started))
+
+	// After a node's restart, the init containers run again without any failure.
+	ranAgain := slices.ContainsFunc(pod.Status.ContainerStatuses, func(main corev1.ContainerStatus) bool {
+		end := cmp.Or(main.LastTerminationState.Terminated, main.State.Terminated)
+		return end != nil && strings.HasSuffix(end.Reason, "Unknown")
+	})
+	if c.RestartCount > 0 && c.LastTerminationState.Terminated == nil && !ranAgain {
+		exit := Exit{Container: c.Name, Code: unknownCode, Started: started, Finished: started, Count: c.RestartCount}
+		p.Exits = append(p.Exits, exit)
+	}
+}
+
+// creationObstacle returns why the kubelet hasn't created a pending pod's next container. It returns the
+// zero value if the runtime refused the container, because the value of a variable can cause that.
+func creationObstacle(pod *corev1.Pod) Obstacle {
+	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
+		switch waiting := c.State.Waiting; {
+		case waiting == nil:
+		case waiting.Reason == "CreateContainerError":
+			return Obstacle{}
+		case waiting.Reason == "CreateContainerConfigError":
+			return Obstacle{Text: fmt.Sprintf("can't start container %s (%s)", c.Name, waiting.Reason)}
+		}
+	}
+	return Obstacle{Text: "waits for its image, network or volumes"}
+}
+
+func hasClosedGate(pod *corev1.Pod) bool {
+	return slices.ContainsFunc(pod.Spec.ReadinessGates, func(gate corev1.PodReadinessGate) bool {
+		return condition(pod, gate.ConditionType).Status != corev1.ConditionTrue
+	})
+}
+
 // obstacleOf returns why Kubernetes can't run an unready pod, or the zero value.
 func obstacleOf(pod *corev1.Pod) Obstacle {
 	scheduled := condition(pod, corev1.PodScheduled)
 	if scheduled.Status == corev1.ConditionFalse {
 		return Obstacle{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
 	}
-	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && len(pod.Spec.ReadinessGates) == 0 {
+	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
 		return Obstacle{Text: "is on a node that doesn't answer"}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {

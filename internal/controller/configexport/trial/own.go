@@ -7,6 +7,7 @@ import (
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/retry"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -16,9 +17,6 @@ import (
 
 // gatherTime is how long the update waits for a rollout of the keys that were committed with an edit.
 const gatherTime = 20 * time.Second
-
-// ownRetryPauses are those of a ConfigChannel with the default retries.
-var ownRetryPauses = []time.Duration{time.Minute, 3 * time.Minute, 9 * time.Minute}
 
 // Wanted is a member's content in the channel's stable release.
 type Wanted struct {
@@ -111,6 +109,7 @@ func (p *pursuit) decide() Plan {
 	}
 	if p.attempt != nil && !p.memory.FailsOnStable {
 		p.attempt.TriedInOutage = false
+		p.attempt.OutageRetries = 0
 	}
 	updating := IsOwn(&p.memory) && isShared(p.memory.Phase)
 	if !p.canTry() || p.isInRollout() && !updating {
@@ -168,29 +167,21 @@ func (p *pursuit) isInRollout() bool {
 	return offered || id != 0 && id == uint64(p.memory.ID)
 }
 
-// setup identifies all that an attempt depends on, besides the content.
-func (p *pursuit) setup() string {
-	var parts []any
-	for i := range p.in.Members {
-		parts = append(parts, p.in.Members[i].TrialPods, p.in.Members[i].RequireTrial)
-	}
-	for i := range p.in.Workloads {
-		parts = append(parts, p.in.Workloads[i].Template)
-	}
-	return hash(parts...)
-}
-
 // beginDueAttempt begins the first attempt, or a retry.
 func (p *pursuit) beginDueAttempt() {
 	a, id := p.attempt, p.in.Now.UnixMilli()
-	switch {
-	case a != nil && a.RejectedTime == nil:
-		return
-	case a == nil || a.Setup != p.setup():
+	if a == nil {
 		p.attempt = &v1.ExportOwnTrial{ID: id, Release: p.reply().Release}
 		return
-	case p.memory.FailsOnStable && !a.TriedInOutage && a.Cause != string(store.CausePerson): // The content may be the cure.
-	case p.retryIsDue():
+	}
+	if a.RejectedTime == nil {
+		return
+	}
+	w := p.lastWithdrawal()
+	switch occasion := w.Next(); {
+	case occasion == retry.Outage:
+		a.OutageRetries++
+	case occasion == retry.NewTemplate, occasion == retry.Schedule && p.retryIsDue(w):
 		a.Retries++
 	default:
 		return
@@ -199,21 +190,28 @@ func (p *pursuit) beginDueAttempt() {
 	a.RejectedTime = nil
 }
 
-// retryTime returns when a rejected attempt gets its next scheduled retry, or the zero value.
-func (p *pursuit) retryTime() time.Time {
+// lastWithdrawal describes a rejected attempt for the retry policy.
+func (p *pursuit) lastWithdrawal() *retry.Withdrawal {
 	a := p.attempt
-	provesLittle := mayPassLater(a.Cause)
-	if a.RejectedTime == nil || !provesLittle || int(a.Retries) >= len(ownRetryPauses) {
-		return time.Time{}
+	return &retry.Withdrawal{
+		Cause:         store.WithdrawalCause(a.Cause),
+		Time:          a.RejectedTime.Time,
+		Retries:       a.Retries,
+		Limit:         retry.DefaultLimit,
+		NewOutage:     p.memory.FailsOnStable && !a.TriedInOutage,
+		WorkloadFails: p.memory.FailsOnStable,
+		OutageRetries: a.OutageRetries,
+		NewTemplate:   a.Setup != p.in.setup(),
 	}
-	return a.RejectedTime.Add(ownRetryPauses[a.Retries])
 }
 
-func (p *pursuit) retryIsDue() bool {
-	due := p.retryTime()
-	recovered := !p.memory.FailsOnStable && p.memory.SharedTime == nil
-	mayRetry := recovered || p.attempt.Cause == string(store.CauseNeverWorked)
-	return mayRetry && !due.IsZero() && !p.in.Now.Before(due)
+func (p *pursuit) retryIsDue(w *retry.Withdrawal) bool {
+	// Workloads that failed before the last attempt have nothing to recover from.
+	recovering := p.memory.SharedTime != nil && !p.attempt.TriedInOutage
+	if recovering && w.NeedsRecovery(p.in.Now) {
+		return false
+	}
+	return !p.in.Now.Before(w.DueTime())
 }
 
 // mayUpdate is false while a rollout may still bring keys that belong with the edit.
@@ -253,7 +251,7 @@ func verdictIn(plan *Plan) store.Verdict {
 // record notes the attempt's rejection, or the progress of its last bake.
 func (p *pursuit) record(plan *Plan) {
 	a, m, verdict, now := p.attempt, &plan.Members[0].Memory, verdictIn(plan), p.in.Now
-	a.Setup = p.setup()
+	a.Setup = p.in.setup()
 	a.TriedInOutage = m.FailsOnStable
 	switch {
 	case m.Phase == v1.ExportRejected:
@@ -299,8 +297,8 @@ func (p *pursuit) explain(plan *Plan) {
 		if m.Failure == "" { // Otherwise a note names it.
 			plan.Message += fmt.Sprintf(" In the last attempt, %s.", a.Failure)
 		}
-		if due := p.retryTime(); !due.IsZero() {
-			plan.Message += fmt.Sprintf(" The next try is due at %s.", due.UTC().Format(time.RFC3339))
+		if w := p.lastWithdrawal(); w.Next() == retry.Schedule {
+			plan.Message += fmt.Sprintf(" The next try is due at %s.", w.DueTime().UTC().Format(time.RFC3339))
 		}
 	case plan.Reason == "":
 		plan.Reason = v1.ReasonProgressing

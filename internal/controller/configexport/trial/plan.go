@@ -23,6 +23,18 @@ type Input struct {
 	Now       time.Time
 }
 
+// setup returns a hash of all that a trial depends on, besides the content.
+func (in *Input) setup() string {
+	var parts []any
+	for i := range in.Members {
+		parts = append(parts, in.Members[i].TrialPods, in.Members[i].RequireTrial)
+	}
+	for i := range in.Workloads {
+		parts = append(parts, in.Workloads[i].DeclaredTemplate)
+	}
+	return hash(parts...)
+}
+
 // Member is one export.
 type Member struct {
 	Name, UID    string

@@ -16,8 +16,10 @@ const (
 	unreadyLimit = 30 * time.Second
 	// recoveryTime covers the kubelet's first two back-offs.
 	recoveryTime = 15 * time.Second
-	// mountTime is how long a pod may wait for its volumes before it counts as blocked.
-	mountTime = 30 * time.Second
+	// createTime is how long a pod may wait for its volumes and containers before it counts as blocked.
+	createTime = 30 * time.Second
+	// unknownCode is the code of an exit that only a restart count shows.
+	unknownCode = -1
 )
 
 // Pod is a pod that is neither terminating nor disrupted.
@@ -26,7 +28,14 @@ type Pod struct {
 	// Current is set if the pod has its workload's current template.
 	Current bool
 	// Started is when the pod got its node, or the last start of one of its containers.
+	// The end of an init container counts as a start.
 	Started time.Time
+	// InitTime is the longest run of an init container that has completed.
+	InitTime time.Duration
+	// Running is set if a container runs.
+	Running bool
+	// Creating is set if the pod waits only for the kubelet to create a container.
+	Creating bool
 	// Since is when Ready last changed, or else when the pod got its node.
 	Ready bool
 	Since time.Time
@@ -40,6 +49,8 @@ type Pod struct {
 	UnreadyStarted time.Time
 	// LacksKey describes a container that can't start without a key.
 	LacksKey string
+	// KeySourceKind and KeySourceName identify the object that lacks the key, if the kubelet names it.
+	KeySourceKind, KeySourceName string
 	// Ended says why the pod has stopped for good, such as its own storage limit.
 	Ended   string
 	Blocked Obstacle
@@ -122,6 +133,8 @@ func (p *Pod) state(s standard) (state, fault) {
 		return works, fault{}
 	case p.LacksKey != "":
 		return fails, p.fault(store.ReasonCrash, p.LacksKey)
+	case p.Creating && crash == nil:
+		return starting, fault{} // It counts as blocked soon, so even a short timeout must not fail it.
 	case s.habits.interrupt(p) && (p.isDown() || startingFor < unreadyLimit):
 		return works, fault{}
 	case p.WasReady && !p.isDown() && min(unreadyFor, startingFor) >= unreadyLimit:
@@ -135,8 +148,8 @@ func (p *Pod) state(s standard) (state, fault) {
 }
 
 func (p *Pod) isBlocked(now time.Time) bool {
-	stillMounts := p.Blocked.Lacks == Volume && now.Sub(p.Started) < mountTime
-	return p.Blocked.exists() && !stillMounts
+	isUsualWait := (p.Creating || p.Blocked.Lacks == Volume) && now.Sub(p.Started) < createTime
+	return p.Blocked.exists() && !isUsualWait
 }
 
 // isDown reports whether a container has exited, and doesn't run again yet.
@@ -164,7 +177,10 @@ func (p *Pod) lastingCrash(now time.Time) *Exit {
 }
 
 // hasRun reports whether one of the pod's containers has started.
-func (p *Pod) hasRun() bool { return p.Ready || len(p.Unready) > 0 || len(p.Exits) > 0 }
+func (p *Pod) hasRun() bool { return p.Ready || p.Running || len(p.Unready) > 0 || len(p.Exits) > 0 }
+
+// startDuration returns the longest stage of a ready pod's start: an init container, or the wait for readiness.
+func (p *Pod) startDuration() time.Duration { return max(p.InitTime, p.Since.Sub(p.Started)) }
 
 // hasJustStumbled reports whether a short run has ended, and the next hasn't lasted yet. Even
 // if that is a habit, the pod may be in a crash loop.
@@ -207,6 +223,9 @@ func (p *Pod) fault(reason store.RejectReason, text string) fault {
 
 // exitFault leaves out the termination message, which may quote a sensitive value.
 func (p *Pod) exitFault(e *Exit) fault {
+	if e.Code == unknownCode {
+		return p.fault(store.ReasonCrash, fmt.Sprintf("failed: container %s was restarted", e.Container))
+	}
 	return p.fault(store.ReasonCrash, fmt.Sprintf("failed: container %s exited with code %d (%s)", e.Container, e.Code, e.Reason))
 }
 

@@ -109,6 +109,13 @@ func TestRulesOfTheComparison(t *testing.T) {
 	dead := neverReady.diesAt(0)
 	down, degraded := allOwn(dead), own(dead, dead, healthy)
 	mountsKey := func(s *scene) { s.workload().Links["web"] = Link{MountedKeys: []string{"a"}} }
+	addsKey := func(s *scene) { s.member().Keys = []string{"a"} }
+	singleton := func(s *scene) { s.workload().Replicas = 1 }
+	slowInit := func(now int) Pod {
+		p := readyFrom(2)(now)
+		p.InitTime = time.Minute
+		return p
+	}
 	checkRows(t, nil, []row{
 		{"both work: bake", steps{until(62)}, "phase=Trial & state=accepted & scope=trial & !update="},
 		{"then update", steps{until(65)}, "phase=Updating & update=shared & trialPods=0"},
@@ -117,6 +124,7 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"also if it recovered unseen", steps{tried(neverReady.stumblesAt(3, 6)), until(2), operatorDown, until(65)}, "cause=never"},
 		{"one that worked is evidence", steps{tried(readyFrom(2).diesAt(12)), until(20)}, "cause=evidence"},
 		{"unless a stable pod fails too", steps{own(dead, healthy, healthy), tried(readyFrom(2).diesAt(30)), until(30)}, "cause=inconclusive"},
+		{"a singleton may hold a lock", steps{singleton, tried(dead), until(5)}, "trialPods: 0"},
 		{"level 6 has no causes", steps{level6, tried(dead), until(5)}, "state=rejected & !cause= & From feature level 7 on"},
 		{"a flapping trial has the timeout and a bake", steps{tried(flapping), until(159)}, "phase=Trial"},
 		{"and then has failed", steps{tried(flapping), until(160)}, "phase=Rejected & didn't stay ready"},
@@ -130,6 +138,9 @@ func TestRulesOfTheComparison(t *testing.T) {
 		{"and updates in any step", steps{firstStep, degraded, tried(readyFrom(20)), until(31)}, "phase=Updating & stable=failed"},
 		{"at once if no pod is ready", steps{firstStep, down, tried(readyFrom(20)), until(20)}, "phase=Updating"},
 		{"also if pods only stay unready", steps{firstStep, allOwn(neverReady), until(45)}, "phase=Updating"},
+		{"or lack a mounted key", steps{mountsKey, addsKey, allOwn(lacking("")), until(15)}, "phase=Updating"},
+		{"blocked pods are no rescue", steps{allOwn(lacking("")), until(60)}, "phase=Trial & !stable=failed"},
+		{"nor is a slow init container", steps{allOwn(hangsFrom(0)), tried(slowInit), until(60)}, "phase=Trial"},
 		{"one sick pod is no rescue", steps{own(dead, healthy, healthy), until(60)}, "phase=Trial"},
 		{"a rescue's trial runs on", steps{down, until(62)}, "phase=Updating & trialPods=1"},
 		{"for its bake", steps{down, until(63)}, "trialPods=0"},
@@ -276,5 +287,45 @@ func TestRulesOfTheFailedPod(t *testing.T) {
 		{"it stops when it is next down", steps{kept(late.diesAt(60), 60)}, "stop=trial0 & !--previous"},
 		{"or without replicas", steps{func(s *scene) { s.workload().Replicas = 0 }, kept(late, 40)}, "stop=trial0"},
 		{"it goes if a real pod lacks quota", steps{noQuota, kept(late, 40)}, "discard=[trial0] & !logs"},
+	})
+}
+
+func TestHabitsOfOldIncident(t *testing.T) {
+	incident := own(healthy.stumblesAt(-980, -959, -938, -917, -896), healthy, healthy)
+	good := readyFrom(2)
+	loop, once := good.stumblesAt(21, 43, 65, 87), good.stumblesAt(21)
+	checkRows(t, steps{incident}, []row{
+		{"an excused exit restarts the bake", steps{tried(once), until(80)}, "phase=Trial"},
+		{"which can end", steps{tried(once), until(85)}, "phase=Updating"},
+		{"three exits are excused", steps{tried(loop), until(86)}, "phase=Trial"},
+		{"the fourth is evidence", steps{tried(loop), until(87)}, "cause=evidence"},
+		{"the last bake restarts too", steps{noTrial, updated(once, good, good), until(25)}, "waiting=progress"},
+		{"and goes on", steps{noTrial, updated(once, good, good), until(35)}, "state=accepted"},
+	})
+}
+
+func TestHabitMayExpireAfterIncident(t *testing.T) {
+	for second, want := range map[int]bool{30: true, 50: false} {
+		s := newScene()
+		for _, apply := range (steps{atRest, allOwn(healthy.stumblesAt(-22, -1)), until(second)}) {
+			apply(s)
+		}
+		if got := HabitMayExpire(&s.member().Memory); got != want {
+			t.Errorf("%d s after a run of 20 s: HabitMayExpire = %t, want %t", second, got, want)
+		}
+	}
+}
+
+func TestRescueWithHealthyWorkload(t *testing.T) {
+	hungWorker := func(s *scene) {
+		worker := *s.workload()
+		worker.Name = "worker"
+		worker.Pods = s.pods("worker", []life{healthy.unreadyFrom(0)})
+		s.in.Workloads = append(s.in.Workloads, worker)
+	}
+	checkRows(t, steps{firstStep, hungWorker}, []row{
+		{"its trial bakes in full", steps{until(62)}, "phase=Trial & stable=failed"},
+		{"then both update", steps{until(65)}, "phase=Updating"},
+		{"its failure is evidence", steps{tried(readyFrom(2).diesAt(40)), until(40)}, "cause=evidence"},
 	})
 }

@@ -43,7 +43,7 @@ func (d *decider) mayRunCandidate(p *Pod) bool {
 func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 	for i := range w.Pods {
 		if p := &w.Pods[i]; p.Ended == "" && !d.mayRunCandidate(p) {
-			pods = append(pods, p)
+			pods = append(pods, d.withMissingStableKey(w, p))
 		}
 	}
 	return pods

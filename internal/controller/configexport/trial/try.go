@@ -2,7 +2,6 @@ package trial
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -114,7 +113,7 @@ func (d *decider) planRuns() (runs []*run) {
 	for _, w := range d.affected {
 		m.Habits = habits(m.Habits).with(d.provenHabits(w))
 		if d.allowsTrial(w) {
-			r := d.observeRun(w)
+			r := d.updateRun(w)
 			d.planRoom(r)
 			runs = append(runs, r)
 		}
@@ -125,7 +124,7 @@ func (d *decider) planRuns() (runs []*run) {
 	return runs
 }
 
-// observeRun tracks the pods of a Deployment's trial.
+// observeRun returns a Deployment's trial, with the state of each pod.
 func (d *decider) observeRun(w *Workload) *run {
 	r := &run{name: d.trialName(w), workload: w}
 	existing := d.in.Trials[r.name]
@@ -139,6 +138,13 @@ func (d *decider) observeRun(w *Workload) *run {
 			r.obstacle = t.obstacle()
 		}
 	}
+	return r
+}
+
+// updateRun records the habits and histories of a trial's pods, and returns the trial.
+func (d *decider) updateRun(w *Workload) *run {
+	d.learnInRescue(w, d.in.Trials[d.trialName(w)].Pods)
+	r := d.observeRun(w)
 	recovered := len(r.pods) > 0 && len(r.working()) == len(r.pods)
 	if recovered && slices.Contains(d.memory.Excused, r.name) {
 		d.memory.Excused = slices.DeleteFunc(d.memory.Excused, func(name string) bool { return name == r.name })
@@ -149,20 +155,6 @@ func (d *decider) observeRun(w *Workload) *run {
 	}
 	d.recordHistories(r.name, r.pods)
 	return r
-}
-
-// withMissingKey marks a pod that mounts a key which the candidate lacks. Its own status looks like a missing volume.
-func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
-	for i := range d.in.Members {
-		m := &d.in.Members[i]
-		for _, key := range w.Links[m.Name].MountedKeys {
-			if m.changes() && !slices.Contains(m.Keys, key) {
-				p.Blocked = Obstacle{}
-				p.LacksKey = fmt.Sprintf("can't mount key %s of export %s", key, m.Name)
-			}
-		}
-	}
-	return &p
 }
 
 // compare holds a trial's failure against the candidate only if the stable content works.
@@ -197,11 +189,13 @@ func (d *decider) excuse(runs []*run) {
 
 func (d *decider) rejectTrial(r *run) {
 	failed := d.failedPods(r.name)[0]
+	// Before the update, this workload works on the stable content, even if another one of the group fails.
+	wasRescued := d.memory.FailsOnStable && isShared(d.memory.Phase)
 	cause := store.CauseEvidence
 	switch {
 	case !failed.Worked, r.onlyStumbled(failed.Name):
 		cause = store.CauseNeverWorked
-	case d.stable[r.workload].sick > 0 || d.memory.FailsOnStable:
+	case d.stable[r.workload].sick > 0, wasRescued:
 		cause = store.CauseInconclusive
 	}
 	d.noteFailedPod(r, failed.Name)
@@ -222,7 +216,7 @@ func (d *decider) bake(runs []*run) {
 		}
 		working = append(working, r.working()...)
 		allWork = allWork && d.hasHeld(r, 0)
-		allHeld = allHeld && d.hasHeld(r, d.holdFor(r.workload, rescue))
+		allHeld = allHeld && d.hasHeld(r, d.holdFor(r.workload))
 	}
 	slices.Sort(working)
 	d.verdict.Facts.Pods = store.JoinPods(working)
@@ -247,11 +241,11 @@ func (d *decider) bake(runs []*run) {
 }
 
 // holdFor returns how long a workload's trial must hold before the update.
-func (d *decider) holdFor(w *Workload, rescue bool) time.Duration {
+func (d *decider) holdFor(w *Workload) time.Duration {
 	switch {
 	case d.failsOnStable(w) && !w.hasReadyPod():
 		return 0
-	case rescue:
+	case d.failsOnStable(w):
 		return min(d.advice.Bake, holdTime)
 	case d.advice.Revert:
 		return min(d.advice.Bake, store.RevertBake)

@@ -31,6 +31,8 @@ type update struct {
 	recovering int
 	// flapping counts the pods that have lost their readiness repeatedly, and haven't held for a bake since.
 	flapping int
+	// excusedExit is a recent exit that is no failure, but restarts the bake.
+	excusedExit fault
 	// failures counts the failures beyond the tolerance. failure is one of them.
 	failures int32
 	failure  fault
@@ -65,7 +67,7 @@ func (d *decider) watch() {
 
 	var u update
 	for _, w := range d.affected {
-		d.addWorkload(&u, w)
+		d.watchWorkload(&u, w)
 	}
 	d.recordUpdate(&u)
 	d.verdict.Facts.Pods = store.JoinPods(u.working)
@@ -89,7 +91,7 @@ func (d *decider) continueTrials() *run {
 		if _, exists := d.in.Trials[d.trialName(w)]; !exists || !d.allowsTrial(w) {
 			continue
 		}
-		r := d.observeRun(w)
+		r := d.updateRun(w)
 		if len(d.failedPods(r.name)) > 0 {
 			return r
 		}
@@ -111,52 +113,74 @@ func (d *decider) rollback() fault {
 	return fault{}
 }
 
-// addWorkload tracks a workload's new pods, and adds them to the sum.
-func (d *decider) addWorkload(u *update, w *Workload) {
-	var pods []tracked
-	ready := 0
-	for i := range w.Pods {
-		p := &w.Pods[i]
-		switch {
-		case p.Current:
-			pods = append(pods, d.track(w, w.String(), d.withMissingKey(w, *p)))
-		case d.blocksUpdate(w, p):
-			d.plan.Stuck = append(d.plan.Stuck, p.Name)
-		}
-		if p.Ready {
-			ready++
+// watchWorkload records the habits and histories of a workload's new pods, plans the deletion of
+// stuck pods, and adds the workload to the sum.
+func (d *decider) watchWorkload(u *update, w *Workload) {
+	d.learnInRescue(w, w.Pods)
+	pods := d.newPods(w)
+	u.addPods(w, pods, d.standardFor(w))
+	d.plan.Stuck = append(d.plan.Stuck, d.stuckPods(w, pods)...)
+	if d.isUntriedRescue(w) {
+		forgiven := forgiveUnproven(pods)
+		u.failsOnBoth = cmp.Or(u.failsOnBoth, forgiven)
+	}
+	needsNoHistory := func(t tracked) bool { return !t.isEventful() && d.historyIndex(t.Pod) < 0 }
+	d.recordHistories(w.String(), slices.DeleteFunc(slices.Clone(pods), needsNoHistory))
+	u.addFailures(d.failedBeyondTolerance(w), pods)
+}
+
+// newPods returns the pods of a workload's current template, with their states.
+func (d *decider) newPods(w *Workload) (pods []tracked) {
+	for _, p := range w.Pods {
+		if p.Current {
+			pods = append(pods, d.track(w, w.String(), d.withMissingKey(w, p)))
 		}
 	}
+	return pods
+}
+
+// addPods adds a workload and its new pods to the sum.
+func (u *update) addPods(w *Workload, pods []tracked, s standard) {
 	working := 0
 	for i := range pods {
-		switch pods[i].state {
+		t := &pods[i]
+		switch t.state {
 		case works:
 			working++
-			u.working = append(u.working, pods[i].Name)
+			u.working = append(u.working, t.Name)
 		case starting:
 			u.starting++
 		}
-		if pods[i].state == starting && len(pods[i].Exits) == 0 && d.now.Sub(pods[i].Started) < holdTime {
+		if t.state == starting && len(t.Exits) == 0 && s.now.Sub(t.Started) < holdTime {
 			u.young++
 		}
-		if pods[i].history.Lapses > 1 && pods[i].history.Failures == 0 {
+		if t.history.Lapses > 1 && t.history.Failures == 0 {
 			u.flapping++
 		}
+		if t.breaksBake(s) {
+			u.excusedExit = t.exitFault(t.lastExit())
+		}
 	}
-	if ready < w.minimum() && (working > 0 || d.hadTrial(w)) {
-		d.plan.Stuck = append(d.plan.Stuck, d.podsInTheWay(w)...)
-	}
-	if d.isUntriedRescue(w) {
-		u.failsOnBoth = cmp.Or(u.failsOnBoth, forgiveUnproven(pods))
-	}
-	d.addFailures(u, w, pods)
-
 	u.wanted += w.Replicas
 	u.templates = append(u.templates, w.Template)
-	u.outdated = u.outdated || w.hasOutdatedPod(d.now)
+	u.outdated = u.outdated || w.hasOutdatedPod(s.now)
 	u.belowMinimum = u.belowMinimum || working < w.minimum()
-	u.down = u.down || ready < w.minimum()
-	u.obstacle = cmp.Or(u.obstacle, w.obstacle(d.now))
+	u.down = u.down || w.readyPods() < w.minimum()
+	u.obstacle = cmp.Or(u.obstacle, w.obstacle(s.now))
+}
+
+// stuckPods returns the names of the outdated pods that hold up a workload's update.
+func (d *decider) stuckPods(w *Workload, newPods []tracked) (names []string) {
+	for i := range w.Pods {
+		if p := &w.Pods[i]; !p.Current && d.blocksUpdate(w, p) {
+			names = append(names, p.Name)
+		}
+	}
+	candidateWorks := d.hadTrial(w) || slices.ContainsFunc(newPods, func(t tracked) bool { return t.state == works })
+	if candidateWorks && w.readyPods() < w.minimum() {
+		names = append(names, d.podsInTheWay(w)...)
+	}
+	return names
 }
 
 // blocksUpdate reports whether an outdated pod fails, and its workload would wait for it for ever.
@@ -187,23 +211,27 @@ func (d *decider) podsInTheWay(w *Workload) (names []string) {
 // hadTrial reports whether a workload got the candidate after a trial.
 func (d *decider) hadTrial(w *Workload) bool { return d.allowsTrial(w) && d.shortageIndex(w) < 0 }
 
-// addFailures records the pods' histories. The tolerance covers the pods with the most failures.
-func (d *decider) addFailures(u *update, w *Workload, pods []tracked) {
-	eventful := slices.DeleteFunc(slices.Clone(pods), func(t tracked) bool { return !t.isEventful() && d.historyIndex(t.Pod) < 0 })
-	d.recordHistories(w.String(), eventful)
+// failedBeyondTolerance returns the histories of the failed pods that count against the candidate.
+// The tolerance covers the pods with the most failures.
+func (d *decider) failedBeyondTolerance(w *Workload) []v1.ExportPod {
 	failed := d.failedPods(w.String())
 	// A workload that stays below its minimum would never get a verdict.
 	tolerated := min(w.Replicas*d.advice.TolerancePercent/100, w.Replicas-w.minimum(), len(failed))
 	if progress := d.memory.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.advice.Timeout {
 		tolerated = 0 // Nor would an update that its failed pods hold up.
 	}
-	for _, h := range failed[tolerated:] {
+	return failed[tolerated:]
+}
+
+// addFailures adds the failures in some histories to the sum. pods are the workload's new pods.
+func (u *update) addFailures(failed []v1.ExportPod, pods []tracked) {
+	for _, h := range failed {
 		u.failures += h.Failures
 		u.failure = cmp.Or(u.failure, lastFailure(&h))
 		isRecovering := func(t tracked) bool {
-			return t.Name == h.Name && t.Ended == "" && (t.state == fails || t.state == starting)
+			return t.Name == h.Name && t.UID == h.UID && t.Ended == "" && (t.state == fails || t.state == starting)
 		}
-		if slices.ContainsFunc(eventful, isRecovering) {
+		if slices.ContainsFunc(pods, isRecovering) {
 			u.recovering++
 		}
 	}
@@ -309,6 +337,8 @@ func (d *decider) lastBake(u *update) {
 	switch {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
 		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.", d.release, u.failure.text)
+	case u.excusedExit.exists():
+		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s.", d.release, u.excusedExit.text)
 	case u.belowMinimum && u.starting == 0 && u.obstacle.exists():
 		d.verdict.Facts.Update = store.UpdateBlocked
 		d.wait(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/retry"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -98,7 +99,7 @@ func (d *decider) notes() (notes []string) {
 	if p := d.failedPod(); p != nil {
 		add("To see why its trial failed, run `%s`.", d.logCommand(p))
 	}
-	if mayPassLater(m.Cause) && d.in.Level < store.RetryLevel {
+	if retry.IsTransient(store.WithdrawalCause(m.Cause)) && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
 	if len(d.judges) > 0 && m.SharedTime == nil {
@@ -144,6 +145,9 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.", w, cmp.Or(w.NoTrial, "trialPods is 0")))
 	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || d.memory.NoTrial && d.memory.Phase == ""):
 		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
+	}
+	if w.Replicas == 1 && d.allowsTrial(w) && d.memory.Cause == string(store.CauseNeverWorked) {
+		notes = append(notes, fmt.Sprintf("If %s can't run twice, as with a lock, set spec.rollout.trialPods: 0.", w))
 	}
 	if w.NoProbe {
 		notes = append(notes, fmt.Sprintf("Warning: %s has no readiness probe, so only a crash rejects a change.", w))

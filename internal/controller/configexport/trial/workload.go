@@ -13,6 +13,8 @@ type Workload struct {
 	MaxUnavailable int
 	// Template is a hash of the pod template, without the exports' restart annotations.
 	Template string
+	// DeclaredTemplate also ignores kubectl rollout restart, which corrects nothing.
+	DeclaredTemplate string
 	// Stale is set until the workload's controller has seen the template.
 	Stale bool
 	// Links has an entry for each export that restarts the workload, by the export's name.
@@ -63,6 +65,15 @@ func (w *Workload) has(match func(*Pod) bool) bool {
 }
 
 func (w *Workload) hasReadyPod() bool { return w.has(func(p *Pod) bool { return p.Ready }) }
+
+func (w *Workload) readyPods() (count int) {
+	for i := range w.Pods {
+		if w.Pods[i].Ready {
+			count++
+		}
+	}
+	return count
+}
 
 // hasOutdatedPod ignores pods that can't run, such as a DaemonSet's on a dead node.
 func (w *Workload) hasOutdatedPod(now time.Time) bool {

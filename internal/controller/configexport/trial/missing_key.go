@@ -1,0 +1,51 @@
+package trial
+
+import (
+	"fmt"
+	"slices"
+)
+
+// A pod that can't start is blocked, unless it lacks a key of one of the group's objects: then it fails.
+// A missing key of a mounted volume doesn't show in the pod's status, so this file compares the keys.
+
+// withMissingKey returns a copy of a pod on the candidate, marked if it mounts a key that the candidate lacks.
+func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
+	for i := range d.in.Members {
+		if m := &d.in.Members[i]; m.changes() {
+			p.markMissingKey(w, m.Name, m.Keys)
+		}
+	}
+	return &p
+}
+
+// withMissingStableKey does the same for a pod on the stable content. Its template may need the candidate's new key.
+func (d *decider) withMissingStableKey(w *Workload, p *Pod) *Pod {
+	if !p.Current || p.hasRun() {
+		return p
+	}
+	marked := *p
+	for i := range d.in.Members {
+		m := &d.in.Members[i]
+		marked.markMissingKey(w, m.Name, m.SharedKeys)
+	}
+	return &marked
+}
+
+func (p *Pod) markMissingKey(w *Workload, export string, keys []string) {
+	for _, key := range w.Links[export].MountedKeys {
+		if !slices.Contains(keys, key) {
+			p.Blocked = Obstacle{}
+			p.LacksKey = fmt.Sprintf("can't mount key %s of export %s", key, export)
+		}
+	}
+}
+
+// blockOnForeignKeys marks the pods as blocked whose missing key belongs to an object outside the group.
+func blockOnForeignKeys(pods []Pod, isOwn func(kind, name string) bool) {
+	for i := range pods {
+		if p := &pods[i]; p.KeySourceName != "" && !isOwn(p.KeySourceKind, p.KeySourceName) {
+			p.Blocked = Obstacle{Text: p.LacksKey}
+			p.LacksKey = ""
+		}
+	}
+}

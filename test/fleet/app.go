@@ -57,6 +57,8 @@ type manifest struct {
 	image                    image
 	// edits counts the owner's changes of the pod template.
 	edits int
+	// build counts the images that behave like their predecessors.
+	build int
 	// room is the number of pods that fit, if something is scarce.
 	scarce shortage
 	room   int
@@ -65,6 +67,7 @@ type manifest struct {
 	secondExport secret
 	trialPods    int
 	requireTrial bool
+	startStages
 }
 
 // app is a program with its workload.

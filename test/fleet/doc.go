@@ -35,6 +35,7 @@
 //	program.go    its faults and habits
 //	workload.go   the controllers and the scheduler of Kubernetes
 //	pod.go        the kubelet
+//	startup.go    init containers, readiness gates and minReadySeconds
 //	objects.go    all of that as API objects
 //
 // These drive Conclave's decisions:

@@ -78,7 +78,10 @@ func (w *world) planExportEvent(at int) {
 		if w.chance(50) {
 			w.planScaling(oneOf(w, at, commitAt-30), a, 0)
 		} else {
-			w.at(at, "trialPods becomes 0", func() { a.trialPods = 0 })
+			w.at(at, "trialPods becomes 0", func() {
+				a.trialPods = 0
+				a.setupChangedAt = w.now
+			})
 		}
 	}
 }
@@ -121,11 +124,21 @@ func (w *world) hitPods(percent int, act func(*pod)) {
 
 // setImage replaces all pods, even if the image stays the same.
 func (a *app) setImage(next image) {
+	if next != a.image {
+		a.setupChangedAt = a.w.now
+	}
 	a.image = next
 	a.edits++
 	for _, l := range a.workloads {
 		l.restart()
 	}
+}
+
+// deployBuild gives the app a new image that behaves like the old one.
+func (a *app) deployBuild() {
+	a.build++
+	a.setupChangedAt = a.w.now
+	a.setImage(a.image)
 }
 
 func (a *app) scale(replicas int) {
@@ -156,6 +169,21 @@ func (a *app) crashNewestPod() {
 		pods := l.livePods()
 		if len(pods) > 0 {
 			pods[len(pods)-1].unlucky = true
+		}
+	}
+}
+
+// loseNewestPodsNode cuts a ready pod's kubelet off for a while. Kubernetes changes only the condition Ready.
+func (a *app) loseNewestPodsNode() {
+	const lostFor = 65
+	for _, l := range a.workloads {
+		pods := l.livePods()
+		if len(pods) == 0 {
+			continue
+		}
+		if p := pods[len(pods)-1]; p.ready {
+			p.lostUntil = a.w.now + lostFor
+			p.setReady(false)
 		}
 	}
 }

@@ -60,6 +60,7 @@ func (g *group) addMember(name string, target v1.ExportTarget, s source) {
 		restart.Kind = "StatefulSet"
 	}
 	resource := &v1.ConfigExport{ObjectMeta: metadata(name, "", 0), Spec: v1.ConfigExportSpec{Target: target, Restart: []v1.Workload{restart}}}
+	resource.Spec.Source.Channel = "live"
 	resource.Status.Digest = oldVersion.String()
 	resource.Status.Rollout = new(v1.ExportRolloutStatus)
 	g.members = append(g.members, &member{resource: resource, source: s, object: oldVersion, delivered: oldVersion})

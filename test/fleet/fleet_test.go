@@ -74,7 +74,7 @@ func TestRareSeeds(t *testing.T) {
 		32194: "the only reader hangs on both releases",
 		39670: "a retry begins during the way back",
 	} {
-		if failure := fleet.Run(seed, nil).Failure; failure != "" {
+		if failure := fleet.RunWithPlainPods(seed).Failure; failure != "" {
 			t.Errorf("seed %d, in which %s: %s", seed, story, failure)
 		}
 	}

@@ -63,7 +63,7 @@ func (p *pod) noteMishap(m mishap) {
 	case a.kind == export:
 		w.attempt().failuresAfterTrial++
 		// A pod that stays down fails again with each failureEvery.
-		if w.attempt().failuresAfterTrial >= 2 || 2*p.main.backOff >= failureEvery {
+		if w.attempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureEvery {
 			w.noteMishap(m, true)
 		}
 	case m == outage:
@@ -80,7 +80,7 @@ func (p *pod) noteHabit() {
 	}
 }
 
-func (p *pod) exits() int { return p.main.exits + p.helper.exits }
+func (p *pod) exits() int { return p.init.exits + p.main.exits + p.helper.exits }
 
 // watchHabit notes how often the pods that run now have shown their habit. It keeps that during an update.
 func (a *app) watchHabit() {

@@ -55,7 +55,7 @@ func (l *workload) object() metav1.Object {
 func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	template := new(corev1.PodTemplateSpec)
 	template.Annotations = map[string]string{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(a.edits)}
-	main := corev1.Container{Name: "main", Image: fmt.Sprint("app:", a.image), ReadinessProbe: new(corev1.Probe)}
+	main := corev1.Container{Name: "main", Image: fmt.Sprint("app:", a.image, ".", a.build), ReadinessProbe: new(corev1.Probe)}
 	for _, m := range a.exports.members {
 		template.Annotations[stamp.Key(m.resource)] = m.stamp
 		reference := corev1.LocalObjectReference{Name: m.resource.Name}
@@ -73,6 +73,12 @@ func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	template.Spec.Containers = []corev1.Container{main}
 	if a.habit == helperRestarts {
 		template.Spec.Containers = append(template.Spec.Containers, corev1.Container{Name: "helper"})
+	}
+	if a.initSeconds > 0 {
+		template.Spec.InitContainers = []corev1.Container{{Name: "init", EnvFrom: main.EnvFrom}}
+	}
+	if a.gateSeconds > 0 {
+		template.Spec.ReadinessGates = []corev1.PodReadinessGate{{ConditionType: gateName}}
 	}
 	return template
 }
@@ -140,14 +146,20 @@ func (p *pod) status() corev1.PodStatus {
 		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{pending}}
 	}
 	status := corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(stampAt(p.scheduledAt))}
-	if p.version == noVersion {
+	if !p.main.up && p.main.exits == 0 {
 		status.Phase = corev1.PodPending
 	}
 	status.Conditions = []corev1.PodCondition{
 		condition(corev1.PodScheduled, true, p.scheduledAt),
 		condition(corev1.PodReadyToStartContainers, true, p.scheduledAt),
-		condition(corev1.ContainersReady, p.ready, p.readyChanged),
+		condition(corev1.ContainersReady, p.containersAreReady(), p.readyChanged),
 		condition(corev1.PodReady, p.ready, p.readyChanged),
+	}
+	if p.app.gateSeconds > 0 && p.gateIsOpen() {
+		status.Conditions = append(status.Conditions, condition(gateName, true, p.gateOpensAt))
+	}
+	if p.app.initSeconds > 0 {
+		status.InitContainerStatuses = []corev1.ContainerStatus{p.initStatus()}
 	}
 	status.ContainerStatuses = []corev1.ContainerStatus{p.main.status("main", p.passesProbe)}
 	if p.app.habit == helperRestarts {

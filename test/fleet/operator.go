@@ -91,6 +91,11 @@ func (w *world) observe() *decision.Observed {
 		o.Channel.Rollout.Ended = time.UnixMilli(int64(r.EndMillis))
 	}
 	o.Readers = w.readers
+	for _, a := range w.apps {
+		if a.kind == export && r.State == config.RolloutWithdrawn {
+			o.Exports = append(o.Exports, *a.exports.members[0].resource)
+		}
+	}
 	return o
 }
 

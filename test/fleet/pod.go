@@ -25,6 +25,11 @@ type pod struct {
 	scheduledAt int
 	// main runs the program. helper runs only with the habit helperRestarts.
 	main, helper container
+	// init completed at initializedAt. That and gateOpensAt are 0 until they are known.
+	init                       container
+	initializedAt, gateOpensAt int
+	// lostUntil is when its node answers again.
+	lostUntil int
 	// passesProbe is about the main container, and ready about both.
 	passesProbe, ready bool
 	readyChanged       int
@@ -72,6 +77,7 @@ func (p *pod) bind() {
 	p.scheduled = true
 	p.scheduledAt = p.w.now
 	p.readyChanged = p.w.now
+	p.init.startAt = p.w.now + 1
 	p.main.startAt = p.w.now + 1
 	p.helper.startAt = p.w.now + 1
 	p.workload.revision++
@@ -82,10 +88,17 @@ func (p *pod) tick() {
 		p.gone = true
 		p.workload.revision++
 	}
-	if p.gone || p.frozen || !p.scheduled {
+	if p.gone || p.frozen || !p.scheduled || p.w.now < p.lostUntil {
 		return
 	}
-	if !p.removed {
+	if p.ready && p.w.now-p.readyChanged == p.app.minReadySeconds {
+		p.workload.revision++ // It has become available.
+	}
+	switch {
+	case p.removed:
+	case p.initializes():
+		p.runInit()
+	default:
 		p.startContainers()
 		p.followHabit()
 	}
@@ -108,6 +121,11 @@ func (p *pod) startContainers() {
 		return
 	}
 	p.start(&p.main)
+	p.readContent()
+}
+
+// readContent gives a container that has just started its version.
+func (p *pod) readContent() {
 	p.version = noVersion
 	switch {
 	case p.isTrial():
@@ -181,7 +199,8 @@ func (p *pod) show(condition verdict.Condition) {
 		p.passesProbe = passes
 		p.workload.revision++
 	}
-	p.setReady(passes && !p.lacksHelper())
+	p.runGate()
+	p.setReady(p.containersAreReady() && p.gateIsOpen())
 	if p.app.kind != export {
 		p.judge.See(condition, p.w.time())
 	}

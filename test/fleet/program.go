@@ -160,7 +160,7 @@ func (s symptom) exitCode() int {
 func (p *pod) followHabit() {
 	a, now := p.app, p.w.now
 	switch {
-	case a.habit == stumblesAtStart && p.main.exits == 0 && p.main.up && now > p.main.started:
+	case a.habit == stumblesAtStart && !a.initChecks && p.main.exits == 0 && p.main.up && now > p.main.started:
 		p.exitByHabit(&p.main, 1)
 	case a.habit == exitsWhenDone && p.ready && now-p.main.started >= a.habitAfter:
 		p.exitByHabit(&p.main, 0)

@@ -72,10 +72,11 @@ func streak(before int, holds bool) int {
 
 // checkStart checks a rollout that is about to follow or replace the last one.
 func (w *world) checkStart(next *attempt) {
+	hasOccasion := w.retryIsDue() || w.anyApp((*app).hasFailedOnStable) || w.anyApp((*app).hasNewSetup)
 	switch {
 	case next.retry && w.attempt().mishap == person:
 		w.fail("retry: the operator retried what a person withdrew")
-	case next.retry && !w.restored && !w.retryIsDue() && !w.anyApp((*app).hasFailedOnStable):
+	case next.retry && !w.restored && !hasOccasion:
 		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works", w.retries()+2, w.now-w.attempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
 		w.fail("retry: the channel has had %d rollouts", len(w.attempts))
@@ -89,6 +90,12 @@ func (w *world) retryIsDue() bool {
 	pauses := [scheduledRetries]int{60, 180, 540}
 	done := w.retries()
 	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(pauses) && w.now-w.attempt().endedAt >= pauses[done]
+}
+
+// hasNewSetup reports whether the export that rejected the last rollout has had its workload edited since.
+func (a *app) hasNewSetup() bool {
+	rejected := a.kind == export && strings.Contains(a.w.channel.Rollout.Reason, "reader "+a.name)
+	return rejected && a.setupChangedAt > a.w.attempt().startedAt
 }
 
 // hasFailedOnStable reports whether the app may have given cause for a retry outside the schedule.

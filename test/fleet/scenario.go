@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"math/rand/v2"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -55,7 +56,8 @@ func (s *scenario) showsWithinBake() bool { return s.change == badForAll || s.ch
 
 func (s *scenario) comesWithImage() bool { return s.change == cure || s.change == renamed }
 
-func (w *world) setUp() {
+// setUp chooses the scenario. stages is the random source for chooseStartStages, or nil.
+func (w *world) setUp(stages *rand.Rand) {
 	w.family = oneOf(w, MixedFleet, DemandingWorkload)
 	w.revokedAt = never
 	policy := w.choosePolicy()
@@ -68,6 +70,9 @@ func (w *world) setUp() {
 		w.chooseMixedFleet()
 	} else {
 		w.chooseDemandingWorkload()
+	}
+	if stages != nil {
+		w.chooseStartStages(stages)
 	}
 	for _, a := range w.apps {
 		a.deploy()

@@ -40,6 +40,8 @@ type witness struct {
 	failedOnStable bool
 	// These are the last times at which a program worked, a pod was deleted, and the replicas changed.
 	workedAt, disturbedAt, scaledAt int
+	// setupChangedAt is when it last got another image, or another trialPods.
+	setupChangedAt int
 	// wokenAt is when it last got replicas after having none.
 	wokenAt int
 	// starvedSince is since when a pod has kept failing for lack of the running rollout's candidate, or 0.

@@ -109,10 +109,10 @@ func (l *workload) control() {
 // roll is one step of a rolling update, with a maxSurge of 25 %.
 func (l *workload) roll() {
 	a, current := l.app, l.current()
-	wanted, ready := 0, 0
+	wanted, available := 0, 0
 	for _, set := range l.sets {
 		wanted += set.wanted
-		ready += min(set.ready, set.wanted)
+		available += min(l.available(set), set.wanted)
 	}
 	surge := (a.replicas + 3) / 4
 	added := min(a.replicas+surge-wanted, a.replicas-current.wanted)
@@ -123,16 +123,16 @@ func (l *workload) roll() {
 
 	// Old pods go as far as the minimum allows, and the unready ones first.
 	minimum := max(0, a.replicas-a.maxUnavailable)
-	spare := wanted - minimum - max(0, current.wanted-current.ready)
+	spare := wanted - minimum - max(0, current.wanted-l.available(current))
 	for _, set := range l.outdated() {
-		removed := max(0, min(spare, set.wanted-set.ready))
+		removed := max(0, min(spare, set.wanted-l.available(set)))
 		l.resize(set, set.wanted-removed)
 		spare -= removed
 	}
 	for _, set := range l.outdated() {
-		removed := max(0, min(ready-minimum, set.wanted))
+		removed := max(0, min(available-minimum, set.wanted))
 		l.resize(set, set.wanted-removed)
-		ready -= removed
+		available -= removed
 	}
 }
 
@@ -191,11 +191,11 @@ func (l *workload) updateInPlace() {
 		live[len(live)-1].remove()
 		return
 	}
-	allReady := len(l.pods) == a.replicas && l.count(func(p *pod) bool { return p.ready }) == a.replicas
+	allAvailable := len(l.pods) == a.replicas && l.count((*pod).isAvailable) == a.replicas
 	for i, p := range live {
 		// A person deletes the failing pods for which the controller would wait.
 		stuck := !p.ready && a.w.now-p.readyChanged > 60
-		if !p.isCurrent() && (stuck || i == 0 && allReady) {
+		if !p.isCurrent() && (stuck || (i == 0 && allAvailable)) {
 			p.remove()
 		}
 	}

@@ -1,0 +1,117 @@
+package fleet
+
+import (
+	"math/rand/v2"
+
+	corev1 "k8s.io/api/core/v1"
+)
+
+// This file models what an export's pod may pass on its way to being available: an init container,
+// a readiness gate, and minReadySeconds.
+
+const gateName = "example.com/registered"
+
+// startStages describes those stages. The zero value has none.
+type startStages struct {
+	// initSeconds is how long the init container runs, or 0 without one.
+	initSeconds int
+	// initChecks is set if a crash at the program's start, also by habit, happens in the init container.
+	initChecks bool
+	// forgetsInitRuns is set for a kubelet up to 1.35, which keeps only the restart count of a completed init container.
+	forgetsInitRuns bool
+	// gateSeconds is how long after the containers' first readiness the gate opens, or 0 without one.
+	gateSeconds     int
+	minReadySeconds int
+}
+
+// chooseStartStages gives each export its stages, and sometimes a lost node or a new build.
+// It has its own random source, so that a seed's other choices are the same without it.
+func (w *world) chooseStartStages(random *rand.Rand) {
+	oneIn := func(n int) bool { return random.IntN(n) == 0 }
+	for _, a := range w.apps {
+		if a.kind != export {
+			continue
+		}
+		if oneIn(4) {
+			a.initSeconds = 1 + random.IntN(20)
+			a.initChecks = oneIn(2)
+			a.forgetsInitRuns = oneIn(2)
+		}
+		if oneIn(4) {
+			a.gateSeconds = 1 + random.IntN(15)
+		}
+		if oneIn(4) {
+			a.minReadySeconds = 1 + random.IntN(30)
+		}
+		if a.gateSeconds > 0 && w.change == good && oneIn(2) {
+			w.at(commitAt+random.IntN(200), "the newest pod of "+a.name+" loses its node", a.loseNewestPodsNode)
+		}
+		if w.showsWithinBake() && oneIn(10) {
+			w.at(commitAt+200+random.IntN(400), "a new build of "+a.name, a.deployBuild)
+		}
+	}
+}
+
+func (p *pod) initializes() bool { return p.app.initSeconds > 0 && p.initializedAt == 0 }
+
+// runInit simulates a second of the init container.
+func (p *pod) runInit() {
+	a, now := p.app, p.w.now
+	if !p.init.up {
+		if now >= p.init.startAt {
+			p.start(&p.init)
+			p.readContent()
+		}
+		return
+	}
+	f := p.faultOn(p.version)
+	switch {
+	case a.initChecks && a.habit == stumblesAtStart && p.init.exits == 0:
+		p.exitByHabit(&p.init, 1)
+	case a.initChecks && f.at(0) == crashes:
+		p.noteFailure(f.cause)
+		p.exit(&p.init, 1)
+	case now-p.init.started >= a.initSeconds:
+		p.init.up = false
+		p.initializedAt = now
+		p.cleanSince = now // The program hasn't run yet.
+		p.workload.revision++
+	}
+}
+
+func (p *pod) initStatus() corev1.ContainerStatus {
+	status := p.init.status("init", false)
+	if p.initializes() {
+		return status
+	}
+	status.Ready = true
+	status.RestartCount = int32(p.init.exits)
+	status.State = corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{
+		StartedAt: stampAt(p.init.started), FinishedAt: stampAt(p.initializedAt),
+	}}
+	if p.app.forgetsInitRuns {
+		status.LastTerminationState = corev1.ContainerState{}
+	}
+	return status
+}
+
+// runGate is the controller of a load balancer. It opens the gate once, and never closes it.
+func (p *pod) runGate() {
+	if p.gateOpensAt == 0 && p.containersAreReady() {
+		p.gateOpensAt = p.w.now + p.app.gateSeconds
+	}
+}
+
+func (p *pod) gateIsOpen() bool { return p.gateOpensAt > 0 && p.w.now >= p.gateOpensAt }
+
+func (p *pod) containersAreReady() bool { return p.main.up && p.passesProbe && !p.lacksHelper() }
+
+func (p *pod) isAvailable() bool { return p.ready && p.w.now-p.readyChanged >= p.app.minReadySeconds }
+
+// available counts the pods of a set that have been ready for minReadySeconds.
+func (l *workload) available(set *replicaSet) int {
+	if l.app.minReadySeconds == 0 {
+		return set.ready
+	}
+	return l.count(func(p *pod) bool { return p.set == set && p.isAvailable() })
+}

@@ -929,12 +929,13 @@ spec:
                           description: container is the container's name.
                           type: string
                         exitCode:
-                          description: exitCode is the code with which it exited.
+                          description: exitCode is the code with which it exited,
+                            or -1 if the kubelet has forgotten it.
                           format: int32
                           type: integer
                         exits:
                           description: exits is how often it has exited. Another pod
-                            may exit as often.
+                            may exit as often, up to three times.
                           format: int32
                           type: integer
                         recurs:
@@ -991,6 +992,11 @@ spec:
                           since 1970.
                         format: int64
                         type: integer
+                      outageRetries:
+                        description: outageRetries counts the retries that this outage
+                          has caused.
+                        format: int32
+                        type: integer
                       passed:
                         description: passed is set once that bake has ended.
                         type: boolean
@@ -1002,7 +1008,8 @@ spec:
                         description: release has the content.
                         type: string
                       retries:
-                        description: retries counts the scheduled retries, up to 3.
+                        description: retries counts the retries, except those for
+                          an outage. The schedule ends at 3.
                         format: int32
                         type: integer
                       setup:
@@ -1113,6 +1120,10 @@ spec:
                     description: 'reason is the kind of that failure: check, crash
                       or probe.'
                     type: string
+                  rejectedSetup:
+                    description: rejectedSetup is a hash of the pod templates and
+                      spec.rollout at the rejection.
+                    type: string
                   release:
                     description: release is the candidate.
                     type: string
@@ -1133,6 +1144,11 @@ spec:
                   setAside:
                     description: setAside is set if the rollout has gone on without
                       the export since its rejection, as in a halt.
+                    type: boolean
+                  setupChanged:
+                    description: |-
+                      setupChanged is set once the workloads work with other templates or another spec.rollout.
+                      The ConfigChannel then tries the rejected candidate again.
                     type: boolean
                   sharedTime:
                     description: |-

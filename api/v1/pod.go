@@ -99,6 +99,12 @@ type JobsSpec struct {
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
 	Annotations map[string]string `json:"annotations,omitempty"`
+
+	// resources replaces the default requests and limits of a Job's pod. By default it
+	// requests 100m CPU and 64Mi, and its memory limit is 128Mi. Its CPU limit is the lower
+	// of one CPU and the members' limit, or none if they have none.
+	// +optional
+	Resources *PodResources `json:"resources,omitempty"`
 }
 
 // PodSecurityContext holds the IDs that members run with. The platform or the
@@ -124,15 +130,15 @@ type PodSecurityContext struct {
 	FSGroup *int64 `json:"fsGroup,omitempty"`
 }
 
-// PodResources holds each member's requests and limits.
+// PodResources holds a pod's requests and limits.
 type PodResources struct {
-	// requests are the resources reserved for a member.
+	// requests are the resources reserved for the pod.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=16
 	Requests corev1.ResourceList `json:"requests,omitempty"`
 
-	// limits cap a member's resources. The memory limit also bounds the size of the
-	// store.
+	// limits cap the pod's resources. A member's memory limit also bounds the size of
+	// the store.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=16
 	Limits corev1.ResourceList `json:"limits,omitempty"`

@@ -136,8 +136,19 @@ type RaftClusterSpec struct {
 	// +optional
 	Bootstrap BootstrapSpec `json:"bootstrap,omitzero"`
 
-	// jobs adds labels and annotations to the backup and restore Jobs, for example
-	// to turn off a service mesh's sidecar. A change restarts no member.
+	// inheritedMetadata adds labels and annotations to every object that the operator
+	// creates for the cluster, including pods, PVCs and Jobs. A change restarts the pods
+	// one by one.
+	// +optional
+	InheritedMetadata InheritedMetadata `json:"inheritedMetadata,omitzero"`
+
+	// logLevel is the members' minimum log level. It defaults to info. A change restarts
+	// no pod, and takes effect within about two minutes.
+	// +optional
+	LogLevel *LogLevel `json:"logLevel,omitempty"`
+
+	// jobs customizes the backup and restore Jobs, for example to turn off a service
+	// mesh's sidecar. A change restarts no member.
 	// +optional
 	Jobs JobsSpec `json:"jobs,omitzero"`
 

@@ -288,6 +288,7 @@ const (
 // TLSSpec configures encryption and certificates.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.caSecretName) || size(self.caSecretName) == 0 || !has(self.mode) || self.mode != 'Disabled'",message="caSecretName needs mode Operator"
+// +kubebuilder:validation:XValidation:rule="!has(self.serverSecretName) || size(self.serverSecretName) == 0 || !has(self.mode) || self.mode != 'Disabled'",message="serverSecretName needs mode Operator"
 type TLSSpec struct {
 	// mode Operator encrypts peer traffic, the operations port and client port
 	// 8443, with certificates that the operator issues. Disabled
@@ -303,6 +304,14 @@ type TLSSpec struct {
 	// +optional
 	// +kubebuilder:validation:MaxLength=253
 	CASecretName string `json:"caSecretName,omitempty"`
+
+	// serverSecretName names your own Secret with a server certificate in tls.crt and
+	// tls.key. Port 8443 presents it for the names that it covers. Other names, localhost
+	// and the pods' names keep the operator's certificates. Changing this field restarts
+	// the pods one by one; renewing the Secret doesn't. It needs an image of 0.6.0 or later.
+	// +optional
+	// +kubebuilder:validation:MaxLength=253
+	ServerSecretName string `json:"serverSecretName,omitempty"`
 
 	// certificatesRenewedTime renews member certificates issued before this time,
 	// without a restart. A future time schedules the renewal.
@@ -329,6 +338,8 @@ const (
 )
 
 // ServiceSpec configures the client Service.
+//
+// +kubebuilder:validation:XValidation:rule="(has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass) || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges) || size(self.loadBalancerSourceRanges) == 0))",message="loadBalancerClass and loadBalancerSourceRanges need type LoadBalancer"
 type ServiceSpec struct {
 	// type is the Service type.
 	// +optional
@@ -342,4 +353,45 @@ type ServiceSpec struct {
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
 	Annotations map[string]string `json:"annotations,omitempty"`
+
+	// loadBalancerSourceRanges lists the CIDRs of the clients that the load balancer
+	// admits. spec.networkPolicy.clientFrom must admit their traffic too.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=64
+	// +kubebuilder:validation:items:MaxLength=64
+	// +kubebuilder:validation:items:XValidation:rule="isCIDR(self)",message="must be a CIDR, such as 10.0.0.0/8"
+	LoadBalancerSourceRanges []string `json:"loadBalancerSourceRanges,omitempty"`
+
+	// loadBalancerClass selects the load balancer's implementation. Kubernetes refuses to
+	// change the class of an existing load balancer, so switch type to ClusterIP in between.
+	// +optional
+	// +kubebuilder:validation:MaxLength=317
+	LoadBalancerClass string `json:"loadBalancerClass,omitempty"`
+
+	// trafficDistribution makes the Service prefer members near the client. PreferClose
+	// needs Kubernetes 1.31, and the other values need 1.34.
+	// +optional
+	// +kubebuilder:validation:Enum=PreferClose;PreferSameZone;PreferSameNode
+	TrafficDistribution *string `json:"trafficDistribution,omitempty"`
 }
+
+// InheritedMetadata holds the labels and annotations of all objects of a cluster. Those of
+// spec.pod, spec.jobs and spec.client.service override them.
+type InheritedMetadata struct {
+	// labels are added to every object.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=32
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/') && !k.startsWith('app.kubernetes.io/'))",message="labels under conclave.dev/ and app.kubernetes.io/ belong to the operator"
+	Labels map[string]string `json:"labels,omitempty"`
+
+	// annotations are added to every object.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=32
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
+	Annotations map[string]string `json:"annotations,omitempty"`
+}
+
+// LogLevel is the minimum level of the lines that members log.
+// +kubebuilder:validation:Enum=debug;info;warn;error
+type LogLevel string

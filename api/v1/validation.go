@@ -22,6 +22,7 @@ const MaxReplicas = 7
 // that the operator copies into other objects, such as affinity.
 func (c *RaftCluster) Validate() field.ErrorList {
 	spec := field.NewPath("spec")
+	inherited := c.Spec.InheritedMetadata
 	return slices.Concat(
 		validateName(c.Name),
 		oneOf(spec.Child("replicas"), c.Spec.Replicas, 1, 3, 5, 7),
@@ -41,7 +42,10 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		c.Spec.Backup.validate(spec.Child("backup")),
 		c.Spec.Encryption.validate(spec.Child("encryption")),
 		c.Spec.Bootstrap.Restore.validate(spec.Child("bootstrap", "restore")),
+		validateMetadata(spec.Child("inheritedMetadata"), inherited.Labels, inherited.Annotations),
+		oneOfIfSet(spec.Child("logLevel"), c.Spec.LogLevel, "debug", "info", "warn", "error"),
 		validateMetadata(spec.Child("jobs"), c.Spec.Jobs.Labels, c.Spec.Jobs.Annotations),
+		c.Spec.Jobs.Resources.validate(spec.Child("jobs", "resources")),
 		c.Spec.Pod.validate(spec.Child("pod")),
 		c.Spec.NetworkPolicy.validate(spec.Child("networkPolicy")),
 	)
@@ -143,7 +147,7 @@ func (s *RaftClusterSpec) validateAccess(path *field.Path) field.ErrorList {
 }
 
 func (c *ClientSpec) validate(path *field.Path) field.ErrorList {
-	hosts, service := path.Child("hosts"), path.Child("service")
+	hosts := path.Child("hosts")
 	errs := noMore(hosts, len(c.Hosts), 32)
 	for i, host := range c.Hosts {
 		errs = append(errs, noLonger(hosts.Index(i), host, 253)...)
@@ -155,17 +159,44 @@ func (c *ClientSpec) validate(path *field.Path) field.ErrorList {
 	return slices.Concat(errs,
 		oneOf(path.Child("plaintext"), c.Plaintext, PlaintextEnabled, PlaintextDisabled),
 		oneOfIfSet(path.Child("console"), c.Console, ConsoleEnabled, ConsoleDisabled),
-		oneOf(service.Child("type"), c.Service.Type, corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer),
-		noMore(service.Child("annotations"), len(c.Service.Annotations), 32),
-		ownPrefixes(service.Child("annotations"), c.Service.Annotations, "conclave.dev/"),
+		c.Service.validate(path.Child("service")),
 	)
+}
+
+func (s *ServiceSpec) validate(path *field.Path) field.ErrorList {
+	ranges := path.Child("loadBalancerSourceRanges")
+	errs := slices.Concat(
+		oneOf(path.Child("type"), s.Type,
+			corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer),
+		noMore(path.Child("annotations"), len(s.Annotations), 32),
+		ownPrefixes(path.Child("annotations"), s.Annotations, "conclave.dev/"),
+		noMore(ranges, len(s.LoadBalancerSourceRanges), 64),
+		noLonger(path.Child("loadBalancerClass"), s.LoadBalancerClass, 317),
+		oneOfIfSet(path.Child("trafficDistribution"), s.TrafficDistribution,
+			"PreferClose", "PreferSameZone", "PreferSameNode"),
+	)
+	for i, cidr := range s.LoadBalancerSourceRanges {
+		if _, ok := parseBlock(cidr); !ok {
+			errs = append(errs, field.Invalid(ranges.Index(i), cidr, "must be a CIDR, such as 10.0.0.0/8"))
+		}
+	}
+	needsLoadBalancer := s.LoadBalancerClass != "" || len(s.LoadBalancerSourceRanges) > 0
+	if needsLoadBalancer && s.Type != corev1.ServiceTypeLoadBalancer {
+		errs = append(errs,
+			field.Forbidden(path, "loadBalancerClass and loadBalancerSourceRanges need type LoadBalancer"))
+	}
+	return errs
 }
 
 func (t *TLSSpec) validate(path *field.Path) field.ErrorList {
 	errs := slices.Concat(
 		oneOf(path.Child("mode"), t.Mode, TLSOperator, TLSDisabled),
 		noLonger(path.Child("caSecretName"), t.CASecretName, 253),
+		noLonger(path.Child("serverSecretName"), t.ServerSecretName, 253),
 	)
+	if t.ServerSecretName != "" && t.Mode == TLSDisabled {
+		errs = append(errs, field.Forbidden(path.Child("serverSecretName"), "needs mode Operator"))
+	}
 	if t.CASecretName != "" && t.Mode == TLSDisabled {
 		errs = append(errs, field.Forbidden(path.Child("caSecretName"), "needs mode Operator"))
 	}
@@ -185,14 +216,23 @@ func (p *PodSpec) validate(path *field.Path) field.ErrorList {
 	return slices.Concat(
 		validateMetadata(path, p.Labels, p.Annotations),
 		oneOfIfSet(path.Child("spreadAcross"), p.SpreadAcross, SpreadNodes, SpreadZones),
-		noMore(path.Child("resources", "requests"), len(p.Resources.Requests), 16),
-		noMore(path.Child("resources", "limits"), len(p.Resources.Limits), 16),
+		p.Resources.validate(path.Child("resources")),
 		noMore(path.Child("topologySpreadConstraints"), len(p.TopologySpreadConstraints), 8),
 		noMore(path.Child("tolerations"), len(p.Tolerations), 32),
 		noMore(path.Child("nodeSelector"), len(p.NodeSelector), 32),
 		noLonger(path.Child("priorityClassName"), p.PriorityClassName, 253),
 		within(path.Child("terminationGracePeriodSeconds"), p.TerminationGracePeriodSeconds, 10, 600, 1),
 		p.SecurityContext.validate(path.Child("securityContext")),
+	)
+}
+
+func (r *PodResources) validate(path *field.Path) field.ErrorList {
+	if r == nil {
+		return nil
+	}
+	return slices.Concat(
+		noMore(path.Child("requests"), len(r.Requests), 16),
+		noMore(path.Child("limits"), len(r.Limits), 16),
 	)
 }
 

@@ -69,6 +69,8 @@ type Options struct {
 	// JWKSURL is an HTTPS address of the keys that sign ServiceAccount tokens. By
 	// default the operator asks the API server, then the issuer.
 	JWKSURL string
+	// MaxConcurrentUpgrades limits the RaftClusters that take a new default image at a time. 0 means no limit.
+	MaxConcurrentUpgrades int
 }
 
 // defaultConcurrency lets a few clusters whose members don't answer take their
@@ -159,6 +161,15 @@ func CacheOptions(namespaces []string) cache.Options {
 	return options
 }
 
+// CachedKinds returns an empty object of each kind that the controller needs in its cache.
+func CachedKinds() []client.Object {
+	kinds := []client.Object{&v1.RaftCluster{}}
+	for kind := range CacheOptions(nil).ByObject {
+		kinds = append(kinds, kind)
+	}
+	return kinds
+}
+
 // keepOfPod drops what no decision rests on: of each pod's description the images, the node
 // and the required anti-affinity are kept, which is a tenth of it.
 func keepOfPod(object any) (any, error) {
@@ -207,6 +218,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	restoring := r.changeJob(ctx, observed, plan.RestoreChange(observed, next), &observed.Restore)
 	copying := r.copyBundles(ctx, observed)
 	r.releaseReaders(ctx, observed, next)
+	r.inheritMetadata(ctx, observed, next)
 	actErr := r.act(ctx, observed, next)
 	r.reportStep(ctx, observed, next, actErr)
 	next, actErr = r.handleRefusal(observed, next, actErr)

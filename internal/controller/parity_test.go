@@ -30,7 +30,7 @@ image: {reference: a/b:c, pullPolicy: Always, pullSecrets: [{name: a}]}
 storage: {size: 1Gi, storageClassName: fast, retention: {whenDeleted: Retain, whenScaled: Retain}}
 store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100}, featureLevel: 1}
 raft: {electionTimeoutMinMilliseconds: 500, electionTimeoutMaxMilliseconds: 1000, heartbeatIntervalMilliseconds: 100, snapshotThresholdEntries: 50000}
-tls: {mode: Operator, caSecretName: "", certificatesRenewedTime: "2026-03-01T12:00:00Z", authorityReplacedTime: "2026-03-01T12:00:00Z"}
+tls: {mode: Operator, caSecretName: "", serverSecretName: "", certificatesRenewedTime: "2026-03-01T12:00:00Z", authorityReplacedTime: "2026-03-01T12:00:00Z"}
 access: {mode: Report, audience: a, tokenLifetimeMaxSeconds: 3600, plaintextTokens: Allowed, withdrawnKeysDroppedTime: "2026-03-01T12:00:00Z",
   oidc: {issuer: "https://login.test/realms/a", clientID: a, scopes: [email], nameClaim: a, groupsClaim: a, caConfigMap: a}}
 configFrom: {namespaces: [pay]}
@@ -42,9 +42,12 @@ backup:
     claimName: ""
     s3: {endpoint: "https://s3.test", bucket: b, prefix: p, region: r, addressing: Path, secretName: s, serviceAccountName: "", caConfigMapName: c}
 encryption: {secretName: a}
-jobs: {labels: {a: b}, annotations: {a: b}}
+inheritedMetadata: {labels: {a: b}, annotations: {a: b}}
+logLevel: debug
+jobs: {labels: {a: b}, annotations: {a: b}, resources: {requests: {cpu: 1}, limits: {cpu: 1}}}
 bootstrap: {restore: {from: *location, name: a, identitySecretName: a}}
-client: {plaintext: Enabled, console: Disabled, hosts: [a.test], service: {type: NodePort, annotations: {a: b}}}
+client: {plaintext: Enabled, console: Disabled, hosts: [a.test], service: {type: LoadBalancer, annotations: {a: b},
+  loadBalancerSourceRanges: [10.0.0.0/8], loadBalancerClass: a, trafficDistribution: PreferClose}}
 networkPolicy:
   mode: Managed
   clientFrom: [{podSelector: {}, namespaceSelector: {}}, {ipBlock: {cidr: 10.0.0.0/8, except: [10.1.0.0/16]}}]
@@ -87,6 +90,18 @@ var rulesInCEL = map[string]map[string][]any{
 	"each block in except must be a part of cidr": {"networkPolicy.monitoringFrom.1.ipBlock": {
 		block("10.0.0.0/8", "10.1.2.3/32"), block("10.0.0.0/8", "10.0.0.0/8"), block("10.0.0.0/8", "11.0.0.0/16"), block("10.0.0.0/8", "a"), block("10.0.0.0/8", "::/16"),
 		block("10.0.0.0/8", "0.0.0.0/0"), block("2001:db8::/32", "2001:db8:1::/48")}},
+	"serverSecretName needs mode Operator": {"tls": {
+		map[string]any{"mode": "Disabled", "serverSecretName": "a"},
+		map[string]any{"mode": "Operator", "serverSecretName": "a"},
+	}},
+	"must be a CIDR": {"client.service.loadBalancerSourceRanges.0": {"10.0.0.0", "::/0", "10.0.0.0/33"}},
+	"loadBalancerClass and loadBalancerSourceRanges need": {"client.service": {
+		map[string]any{"type": "NodePort"},
+		map[string]any{"type": "ClusterIP", "loadBalancerClass": "a"},
+		map[string]any{"type": "ClusterIP", "loadBalancerSourceRanges": []any{"::/0"}},
+	}},
+	"labels under":      {"inheritedMetadata.labels": {map[string]any{"conclave.dev/x": "y"}}},
+	"annotations under": {"inheritedMetadata.annotations": {map[string]any{"conclave.dev/x": "y"}}},
 }
 
 func block(cidr string, except ...any) map[string]any {

@@ -40,10 +40,11 @@ func BundleUpdate(o *Observed, namespace string, live *corev1.ConfigMap) (write 
 	case live == nil:
 		return wanted, ""
 	case live.Annotations[v1.AnnotationCAOf] == wanted.Annotations[v1.AnnotationCAOf] && len(live.OwnerReferences) == 0:
-		if live.Data[pki.FileAuthorities] == bundle {
+		write = live.DeepCopy()
+		resources.Inherit(write, o.Cluster.Spec.InheritedMetadata)
+		if live.Data[pki.FileAuthorities] == bundle && sameMetadata(live, write) {
 			return nil, ""
 		}
-		write = live.DeepCopy()
 		write.Data = wanted.Data
 		return write, ""
 	case strings.Contains(live.Data[pki.FileAuthorities], strings.TrimSpace(bundle)):

@@ -25,6 +25,7 @@ const (
 	adminTokenPath     = "admin/token"
 	operatorTokenPath  = "operator/token"
 	certificatesPath   = "tls"
+	serverTLSPath      = "server-tls"
 	encryptionKeysPath = "encryption/keys"
 )
 
@@ -47,6 +48,7 @@ type nodeConfig struct {
 	HTTPS             string       `json:"https,omitempty"`
 	PeerTLS           string       `json:"peer-tls,omitempty"`
 	ClientTLS         string       `json:"client-tls,omitempty"`
+	ServerTLS         string       `json:"server-tls,omitempty"`
 	OpsTLS            string       `json:"ops-tls,omitempty"`
 	Hosts             []string     `json:"hosts"`
 	AdminTokenFile    string       `json:"admin-token-file"`
@@ -57,6 +59,7 @@ type nodeConfig struct {
 	SnapshotEntries   int64        `json:"snapshot-entries"`
 	DrainPeriod       string       `json:"drain-period"`
 	LogFormat         string       `json:"log-format"`
+	LogLevel          *v1.LogLevel `json:"log-level,omitempty"`
 	RecoverFrom       string       `json:"recover-from,omitempty"`
 	RecoverMember     string       `json:"recover-member,omitempty"`
 	IdentityFile      string       `json:"identity-file,omitempty"`
@@ -73,7 +76,7 @@ type nodeConfig struct {
 // and whether a node may still form the cluster.
 func ConfigMap(in Input) *corev1.ConfigMap {
 	meta := objectMeta(in, ConfigMapName(in.Cluster.Name))
-	meta.Annotations = identityAnnotations(in)
+	meta.Annotations = merged(meta.Annotations, identityAnnotations(in))
 	return &corev1.ConfigMap{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "ConfigMap"},
 		ObjectMeta: meta,
@@ -101,6 +104,7 @@ func nodeConfigFile(in Input) string {
 		SnapshotEntries:   raft.SnapshotThresholdEntries,
 		DrainPeriod:       drainPeriod(in),
 		LogFormat:         "json",
+		LogLevel:          in.Cluster.Spec.LogLevel,
 		RecoverFrom:       in.Recovery.From,
 		RecoverMember:     in.Recovery.Survivor,
 	}
@@ -139,6 +143,10 @@ func (c *nodeConfig) addFeatures(in Input) {
 	if in.Cluster.Spec.Backup != nil {
 		c.BackupTokenFile = configDir + "/" + Backup.tokenPath()
 		c.OptionalSettings = append(c.OptionalSettings, "backup-token-file")
+	}
+	if hasServerCertificate(in) {
+		c.ServerTLS = configDir + "/" + serverTLSPath
+		c.OptionalSettings = append(c.OptionalSettings, "server-tls")
 	}
 	if consoleDisabled(in) {
 		c.Console = new(bool)

@@ -59,7 +59,7 @@ type Input struct {
 	// Recovery is what the nodes are told of a recovery, nothing without one.
 	Recovery Recovery
 	// ClaimTemplate is the claim template of the StatefulSet that there is, which
-	// can't be changed; nil without one. It counts for the size and the class.
+	// can't be changed; nil without one. It determines the size, the class and the inherited metadata.
 	ClaimTemplate *corev1.PersistentVolumeClaim
 	// Operator is where the operator's own pods are.
 	Operator OperatorPods

@@ -95,8 +95,11 @@ func BackupCronJob(in Input) *batchv1.CronJob {
 			SuccessfulJobsHistoryLimit: ptr.To[int32](2),
 			FailedJobsHistoryLimit:     ptr.To[int32](2),
 			JobTemplate: batchv1.JobTemplateSpec{
-				ObjectMeta: metav1.ObjectMeta{Labels: merged(in.Cluster.Spec.Jobs.Labels, Backup.labels(in.Cluster.Name)), Annotations: merged(in.Cluster.Spec.Jobs.Annotations)},
-				Spec:       c.jobSpec(in),
+				ObjectMeta: metav1.ObjectMeta{
+					Labels:      merged(meta.Labels, in.Cluster.Spec.Jobs.Labels, Backup.labels(in.Cluster.Name)),
+					Annotations: merged(meta.Annotations, in.Cluster.Spec.Jobs.Annotations),
+				},
+				Spec: c.jobSpec(in),
 			},
 		},
 	}
@@ -115,9 +118,10 @@ func RestoreJob(in Input) *batchv1.Job {
 		ObjectMeta: objectMeta(in, Restore.Name(in.Cluster.Name)),
 		Spec:       c.jobSpec(in),
 	}
-	job.Labels = merged(in.Cluster.Spec.Jobs.Labels, Restore.labels(in.Cluster.Name))
+	job.Labels = merged(job.Labels, in.Cluster.Spec.Jobs.Labels, Restore.labels(in.Cluster.Name))
 	// Any edit may be the fix for a failed restore, such as more memory for the member.
-	job.Annotations = merged(in.Cluster.Spec.Jobs.Annotations, map[string]string{v1.AnnotationGeneration: strconv.FormatInt(in.Cluster.Generation, 10)})
+	generation := map[string]string{v1.AnnotationGeneration: strconv.FormatInt(in.Cluster.Generation, 10)}
+	job.Annotations = merged(job.Annotations, in.Cluster.Spec.Jobs.Annotations, generation)
 	job.Spec.TTLSecondsAfterFinished = ptr.To[int32](restoreRetrySeconds)
 	return job
 }
@@ -211,11 +215,15 @@ func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
 		}})
 	}
 	own := in.Cluster.Spec.Jobs
+	inherited := in.Cluster.Spec.InheritedMetadata
 	return batchv1.JobSpec{
 		ActiveDeadlineSeconds: ptr.To[int64](jobDeadlineSeconds),
 		BackoffLimit:          ptr.To[int32](jobRetries),
 		Template: corev1.PodTemplateSpec{
-			ObjectMeta: metav1.ObjectMeta{Labels: merged(pod.Labels, own.Labels, c.kind.labels(in.Cluster.Name)), Annotations: merged(pod.Annotations, own.Annotations)},
+			ObjectMeta: metav1.ObjectMeta{
+				Labels:      merged(inherited.Labels, pod.Labels, own.Labels, c.kind.labels(in.Cluster.Name)),
+				Annotations: merged(inherited.Annotations, pod.Annotations, own.Annotations),
+			},
 			Spec: corev1.PodSpec{
 				RestartPolicy:                corev1.RestartPolicyNever,
 				ServiceAccountName:           cmp.Or(c.account, in.Cluster.Name),
@@ -235,19 +243,41 @@ func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
 
 func (c *jobCommand) container(in Input) corev1.Container {
 	return corev1.Container{
-		Name:            JobContainerName,
-		Image:           in.Image(),
-		ImagePullPolicy: in.Cluster.Spec.Image.PullPolicy,
-		Command:         []string{"/conclave"},
-		Args:            c.args,
-		Env:             c.env,
-		// The command streams, so its memory doesn't depend on the store's size.
-		Resources: corev1.ResourceRequirements{
-			Requests: corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("100m"), corev1.ResourceMemory: resource.MustParse("64Mi")},
-			Limits:   corev1.ResourceList{corev1.ResourceCPU: resource.MustParse("1"), corev1.ResourceMemory: resource.MustParse("128Mi")},
-		},
+		Name:                     JobContainerName,
+		Image:                    in.Image(),
+		ImagePullPolicy:          in.Cluster.Spec.Image.PullPolicy,
+		Command:                  []string{"/conclave"},
+		Args:                     c.args,
+		Env:                      c.env,
+		Resources:                jobResources(in),
 		SecurityContext:          containerSecurity(),
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
 		VolumeMounts:             []corev1.VolumeMount{{Name: "config", MountPath: configDir, ReadOnly: true}},
 	}
+}
+
+// jobResources returns spec.jobs.resources or the default. The default CPU limit follows the members'
+// limit, so that a LimitRange that admits theirs also admits it.
+func jobResources(in Input) corev1.ResourceRequirements {
+	if own := in.Cluster.Spec.Jobs.Resources; own != nil {
+		return corev1.ResourceRequirements{Requests: keptAmounts(own.Requests), Limits: keptAmounts(own.Limits)}
+	}
+	// The command streams, so its memory doesn't depend on the store's size.
+	requests := corev1.ResourceList{
+		corev1.ResourceCPU:    resource.MustParse("100m"),
+		corev1.ResourceMemory: resource.MustParse("64Mi"),
+	}
+	limits := corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("128Mi")}
+	if memberLimit, ok := in.Cluster.Spec.Pod.Resources.Limits[corev1.ResourceCPU]; ok {
+		limits[corev1.ResourceCPU] = minQuantity(memberLimit, resource.MustParse("1"))
+		requests[corev1.ResourceCPU] = minQuantity(memberLimit, requests[corev1.ResourceCPU])
+	}
+	return corev1.ResourceRequirements{Requests: keptAmounts(requests), Limits: keptAmounts(limits)}
+}
+
+func minQuantity(a, b resource.Quantity) resource.Quantity {
+	if a.Cmp(b) < 0 {
+		return a
+	}
+	return b
 }

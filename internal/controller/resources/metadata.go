@@ -62,7 +62,8 @@ func objectMeta(in Input, name string) metav1.ObjectMeta {
 	return metav1.ObjectMeta{
 		Name:            name,
 		Namespace:       in.Cluster.Namespace,
-		Labels:          Labels(in.Cluster.Name),
+		Labels:          merged(in.Cluster.Spec.InheritedMetadata.Labels, Labels(in.Cluster.Name)),
+		Annotations:     merged(in.Cluster.Spec.InheritedMetadata.Annotations),
 		OwnerReferences: []metav1.OwnerReference{OwnerReference(in.Cluster)},
 	}
 }

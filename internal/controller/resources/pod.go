@@ -2,7 +2,6 @@ package resources
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -29,16 +28,10 @@ const rfc3339 = "2006-01-02T15:04:05Z07:00"
 // podTemplate is the same for every member and every number of members.
 func podTemplate(in Input) corev1.PodTemplateSpec {
 	pod := in.Cluster.Spec.Pod
-	labels := maps.Clone(pod.Labels)
-	if labels == nil {
-		labels = map[string]string{}
-	}
-	maps.Copy(labels, Labels(in.Cluster.Name))
-	annotations := maps.Clone(pod.Annotations)
-	if annotations == nil {
-		annotations = map[string]string{}
-	}
-	annotations[v1.AnnotationConfigHash] = configHash(in)
+	inherited := in.Cluster.Spec.InheritedMetadata
+	labels := merged(inherited.Labels, pod.Labels, Labels(in.Cluster.Name))
+	hash := map[string]string{v1.AnnotationConfigHash: configHash(in)}
+	annotations := merged(inherited.Annotations, pod.Annotations, hash)
 	if restarted := in.Cluster.Spec.RestartedTime; restarted != nil {
 		annotations[v1.AnnotationRestartedTime] = restarted.UTC().Format(rfc3339)
 	}
@@ -226,6 +219,9 @@ func configVolume(in Input) corev1.Volume {
 	optional := func(file corev1.VolumeProjection) { // A member can start without it.
 		file.Secret.Optional = ptr.To(true)
 		sources = append(sources, file)
+	}
+	if hasServerCertificate(in) {
+		optional(serverCertificateProjection(in))
 	}
 	if in.Identity {
 		optional(secretFile(IdentitySecretName(name), IdentityFileKey, IdentityFileKey))

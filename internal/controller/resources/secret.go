@@ -12,10 +12,17 @@ const TokenKey = "token"
 // of [AdminSecretName] or [OperatorSecretName]. It is made once and never
 // written again, so that whoever replaces a token keeps the one that they chose.
 func TokenSecret(in Input, name, token string) *corev1.Secret {
-	return &corev1.Secret{
+	return opaqueSecret(in, name, map[string][]byte{TokenKey: []byte(token)})
+}
+
+// opaqueSecret returns a Secret that the cluster owns.
+func opaqueSecret(in Input, name string, data map[string][]byte) *corev1.Secret {
+	secret := &corev1.Secret{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
 		ObjectMeta: objectMeta(in, name),
 		Type:       corev1.SecretTypeOpaque,
-		Data:       map[string][]byte{TokenKey: []byte(token)},
+		Data:       data,
 	}
+	Inherit(secret, in.Cluster.Spec.InheritedMetadata)
+	return secret
 }

@@ -1,8 +1,6 @@
 package resources
 
 import (
-	"maps"
-
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -35,16 +33,23 @@ func ClientService(in Input) *corev1.Service {
 	selector := SelectorLabels(in.Cluster.Name)
 	selector[LabelComponent] = ComponentNode
 	meta := objectMeta(in, in.Cluster.Name)
-	meta.Annotations = maps.Clone(in.Cluster.Spec.Client.Service.Annotations)
-	return &corev1.Service{
+	spec := in.Cluster.Spec.Client.Service
+	meta.Annotations = merged(meta.Annotations, spec.Annotations)
+	service := &corev1.Service{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Service"},
 		ObjectMeta: meta,
 		Spec: corev1.ServiceSpec{
-			Type:     in.Cluster.Spec.Client.Service.Type,
-			Selector: selector,
-			Ports:    clientPorts(in),
+			Type:                     spec.Type,
+			Selector:                 selector,
+			Ports:                    clientPorts(in),
+			LoadBalancerSourceRanges: spec.LoadBalancerSourceRanges,
+			TrafficDistribution:      spec.TrafficDistribution,
 		},
 	}
+	if spec.LoadBalancerClass != "" {
+		service.Spec.LoadBalancerClass = &spec.LoadBalancerClass
+	}
+	return service
 }
 
 func clientPorts(in Input) (ports []corev1.ServicePort) {

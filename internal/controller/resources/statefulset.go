@@ -20,7 +20,7 @@ const revisionHistoryLimit = 3
 // log by deleting or scaling it by hand: they go with the RaftCluster, if at all.
 func StatefulSet(in Input) *appsv1.StatefulSet {
 	meta := objectMeta(in, in.Cluster.Name)
-	meta.Annotations = identityAnnotations(in)
+	meta.Annotations = merged(meta.Annotations, identityAnnotations(in))
 	return &appsv1.StatefulSet{
 		TypeMeta:   metav1.TypeMeta{APIVersion: "apps/v1", Kind: "StatefulSet"},
 		ObjectMeta: meta,
@@ -43,10 +43,12 @@ func StatefulSet(in Input) *appsv1.StatefulSet {
 
 func claimTemplate(in Input) corev1.PersistentVolumeClaim {
 	class, size := in.Cluster.Spec.Storage.StorageClassName, in.Cluster.Spec.Storage.Size
+	inherited := in.Cluster.Spec.InheritedMetadata
 	if live := in.ClaimTemplate; live != nil {
+		inherited = inheritedBy(live)
 		class, size = live.Spec.StorageClassName, live.Spec.Resources.Requests[corev1.ResourceStorage]
 	}
-	return corev1.PersistentVolumeClaim{
+	template := corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{
 			Name:   claimTemplateName,
 			Labels: claimLabels(in.Cluster.Name),
@@ -60,4 +62,6 @@ func claimTemplate(in Input) corev1.PersistentVolumeClaim {
 			},
 		},
 	}
+	Inherit(&template, inherited)
+	return template
 }

@@ -116,6 +116,7 @@ func AuthorityCopy(in Input, namespace string) *corev1.ConfigMap {
 		Labels:      map[string]string{LabelManagedBy: ManagedBy},
 		Annotations: map[string]string{v1.AnnotationCAOf: in.Cluster.Namespace + "/" + in.Cluster.Name},
 	}
+	Inherit(bundle, in.Cluster.Spec.InheritedMetadata)
 	return bundle
 }
 
@@ -177,12 +178,18 @@ func pairOf(data map[string][]byte, name string) (pki.Pair, bool) {
 	return pki.Pair{Certificate: data[name+certificateSuffix], Key: key}, ok
 }
 
-// opaqueSecret is a Secret of the operator's own.
-func opaqueSecret(in Input, name string, data map[string][]byte) *corev1.Secret {
-	return &corev1.Secret{
-		TypeMeta:   metav1.TypeMeta{APIVersion: "v1", Kind: "Secret"},
-		ObjectMeta: objectMeta(in, name),
-		Type:       corev1.SecretTypeOpaque,
-		Data:       data,
-	}
+func hasServerCertificate(in Input) bool {
+	return in.Secured && in.Cluster.Spec.TLS.ServerSecretName != ""
+}
+
+// serverCertificateProjection mounts the user's server certificate. It omits the Secret's ca.crt,
+// because members don't trust that CA for anything.
+func serverCertificateProjection(in Input) corev1.VolumeProjection {
+	return corev1.VolumeProjection{Secret: &corev1.SecretProjection{
+		LocalObjectReference: corev1.LocalObjectReference{Name: in.Cluster.Spec.TLS.ServerSecretName},
+		Items: []corev1.KeyToPath{
+			{Key: pki.FileCertificate, Path: serverTLSPath + "/" + pki.FileCertificate},
+			{Key: pki.FileKey, Path: serverTLSPath + "/" + pki.FileKey},
+		},
+	}}
 }

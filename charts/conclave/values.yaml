@@ -13,14 +13,19 @@ image:
 nameOverride: ""
 fullnameOverride: ""
 
+# Labels for every object of this chart, such as those that a policy demands. For the
+# objects of a RaftCluster, set its spec.inheritedMetadata.
+# The prefixes app.kubernetes.io/, helm.sh/ and conclave.dev/ are reserved.
+commonLabels: {}
+
 # Operator pods, 0 to 5. One is active and the others stand by.
 # The active one takes a cut-off or vanished member out of the client Service. If it is lost
 # with the same node, a second replica on another node takes over after the lease of 15 s.
 # With one replica, reads keep reaching that member until Kubernetes notices, after about 50 s.
 replicaCount: 1
 
-# Namespaces to manage, with a Role in each. An empty list means all namespaces,
-# with a ClusterRole.
+# Namespaces to manage, with Roles in each. An empty list means all namespaces,
+# with a ClusterRole. The operator skips a namespace that has been deleted.
 watchNamespaces: []
 
 crd:
@@ -49,6 +54,10 @@ serviceAccount:
 
 # RaftClusters reconciled in parallel, 1 to 100.
 concurrency: 10
+
+upgrade:
+  # How many RaftClusters take a new default image at a time. 0 means no limit.
+  maxConcurrent: 1
 
 # HTTPS URL of the keys that sign ServiceAccount tokens. Set it only if a
 # RaftCluster's IdentityReady condition asks for it.

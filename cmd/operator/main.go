@@ -37,5 +37,21 @@ func run(ctx context.Context, args []string) error {
 		fmt.Println(version)
 		return nil
 	}
-	return serve(ctx, options)
+	err = serve(ctx, options)
+	if !errors.Is(err, errScopeChanged) {
+		return err
+	}
+	if ctx.Err() != nil {
+		return nil
+	}
+	return restart()
+}
+
+// restart replaces the process with a new one. Unlike an exit, that causes no back-off by the kubelet.
+func restart() error {
+	program, err := os.Executable()
+	if err == nil {
+		err = syscall.Exec(program, os.Args, os.Environ())
+	}
+	return fmt.Errorf("restart for a new set of namespaces: %w", err)
 }

@@ -17,6 +17,9 @@ import (
 // envNodeImage names the environment variable that stands in for --node-image.
 const envNodeImage = "CONCLAVE_NODE_IMAGE"
 
+// envFinalizerRole stands in for --finalizer-role. The chart sets it, because older images refuse the flag.
+const envFinalizerRole = "CONCLAVE_FINALIZER_ROLE"
+
 // options are what the command line says.
 type options struct {
 	nodeImage       string
@@ -28,6 +31,8 @@ type options struct {
 	ownNamespace    string
 	ownLabels       map[string]string
 	concurrency     int
+	maxUpgrades     int
+	finalizerRole   string
 	restarts        bool
 	jwksURL         string
 	prometheusURL   string
@@ -52,6 +57,10 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	flags.StringVar(&o.ownNamespace, "own-namespace", "", "namespace of the operator's pods, which the members' NetworkPolicies allow; empty outside Kubernetes")
 	flags.StringVar(&ownLabels, "own-labels", "", "labels of the operator's pods, as name=value,name=value; requires --own-namespace")
 	flags.IntVar(&o.concurrency, "concurrency", 10, "number of RaftClusters reconciled concurrently, 1 to 100")
+	flags.IntVar(&o.maxUpgrades, "max-concurrent-upgrades", 1,
+		"number of RaftClusters that take a new --node-image at a time; 0 for no limit")
+	flags.StringVar(&o.finalizerRole, "finalizer-role", getenv(envFinalizerRole),
+		"Role and RoleBinding in each of --watch-namespaces that allow removing finalizers when it is deleted (default $"+envFinalizerRole+")")
 	flags.BoolVar(&o.restarts, "restart-workloads", false, "let ConfigExports restart workloads of their namespace, and run trial pods")
 	flags.StringVar(&o.jwksURL, "jwks-url", "", "https URL of the keys that sign ServiceAccount tokens; empty to ask the API server, then the issuer")
 	flags.StringVar(&o.prometheusURL, "prometheus-url", "", "URL of the Prometheus that runs the checks of all ConfigChannels, such as http://prometheus.monitoring:9090")
@@ -102,6 +111,9 @@ func (o options) validate() error {
 	}
 	if o.concurrency < 1 || o.concurrency > 100 {
 		errs = append(errs, fmt.Errorf("--concurrency %d is outside 1 to 100", o.concurrency))
+	}
+	if o.maxUpgrades < 0 {
+		errs = append(errs, fmt.Errorf("--max-concurrent-upgrades %d is negative; use 0 for no limit", o.maxUpgrades))
 	}
 	if u, err := url.Parse(o.jwksURL); o.jwksURL != "" && (err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil) {
 		errs = append(errs, errors.New("--jwks-url must be an https URL without credentials"))

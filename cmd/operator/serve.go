@@ -16,6 +16,7 @@ import (
 	"k8s.io/klog/v2"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
@@ -28,12 +29,13 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/controller/namespaces"
 )
 
 // leaseName is the lease that operators of one installation compete for.
 const leaseName = "conclave-operator"
 
-// serve runs the operator until ctx ends or it loses its lease.
+// serve runs the operator until ctx ends, it loses its lease, or its permitted namespaces change.
 func serve(ctx context.Context, o options) error {
 	klog.SetSlogLogger(newLogger(o))
 	log := klog.Background()
@@ -42,7 +44,17 @@ func serve(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("find the API server: %w", err)
 	}
-	mgr, err := newManager(kubeconfig, o)
+	api, err := newClient(kubeconfig)
+	if err != nil {
+		return err
+	}
+	prober := &namespaces.Prober{Client: api, Namespaces: o.namespaces, ClusterKinds: controller.CachedKinds()}
+	scope, err := prober.Probe(ctx)
+	if err != nil {
+		return err
+	}
+	reportScope(scope)
+	mgr, err := newManager(kubeconfig, api, o, scope)
 	if err != nil {
 		return err
 	}
@@ -51,7 +63,18 @@ func serve(ctx context.Context, o options) error {
 		ConstLabels: prometheus.Labels{"goversion": goruntime.Version(), "version": version},
 	}, func() float64 { return 1 }))
 	log.Info("Starting", "version", version, "nodeImage", o.nodeImage, "namespaces", o.namespaces, "concurrency", o.concurrency)
-	return mgr.Start(ctx)
+	return runInScope(ctx, mgr, prober, scope)
+}
+
+// newClient returns a client without a cache.
+func newClient(kubeconfig *rest.Config) (client.WithWatch, error) {
+	scheme := runtime.NewScheme()
+	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, v1.AddToScheme} {
+		if err := add(scheme); err != nil {
+			return nil, fmt.Errorf("register types: %w", err)
+		}
+	}
+	return client.NewWithWatch(kubeconfig, client.Options{Scheme: scheme})
 }
 
 func newLogger(o options) *slog.Logger {
@@ -63,16 +86,12 @@ func newLogger(o options) *slog.Logger {
 }
 
 // newManager puts the operator together.
-func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
-	scheme := runtime.NewScheme()
-	for _, add := range []func(*runtime.Scheme) error{clientgoscheme.AddToScheme, v1.AddToScheme} {
-		if err := add(scheme); err != nil {
-			return nil, fmt.Errorf("register types: %w", err)
-		}
-	}
+func newManager(
+	kubeconfig *rest.Config, api client.WithWatch, o options, scope namespaces.Scope,
+) (manager.Manager, error) {
 	mgr, err := ctrl.NewManager(kubeconfig, ctrl.Options{
-		Scheme:                  scheme,
-		Cache:                   controller.CacheOptions(o.namespaces),
+		Scheme:                  api.Scheme(),
+		Cache:                   controller.CacheOptions(scope.Clusters),
 		Client:                  controller.ClientOptions(),
 		Metrics:                 server.Options{BindAddress: o.metricsAddress},
 		HealthProbeBindAddress:  o.healthAddress,
@@ -91,9 +110,26 @@ func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
 	if err := mgr.AddHealthzCheck("ping", healthz.Ping); err != nil {
 		return nil, fmt.Errorf("add the health check: %w", err)
 	}
-	if err := mgr.AddReadyzCheck("ping", healthz.Ping); err != nil {
+	readiness := &cacheReadiness{cache: mgr.GetCache()}
+	if err := mgr.AddReadyzCheck("caches", readiness.check); err != nil {
 		return nil, fmt.Errorf("add the readiness check: %w", err)
 	}
+	if o.finalizerRole != "" {
+		guard := &namespaces.FinalizerGuard{Client: api, Namespaces: o.namespaces, RoleName: o.finalizerRole}
+		if err := mgr.Add(guard); err != nil {
+			return nil, fmt.Errorf("add the finalizer guard: %w", err)
+		}
+	}
+	if len(o.namespaces) > 0 && len(scope.Clusters) == 0 {
+		return mgr, nil // The controllers would read an empty list as "all namespaces". The operator stays unready.
+	}
+	if err := mgr.Add(readiness); err != nil {
+		return nil, fmt.Errorf("add the wait for the caches: %w", err)
+	}
+	return mgr, addControllers(mgr, o, scope)
+}
+
+func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) error {
 	reconciler := &controller.Reconciler{
 		Client:       mgr.GetClient(),
 		Live:         mgr.GetAPIReader(),
@@ -103,18 +139,22 @@ func newManager(kubeconfig *rest.Config, o options) (manager.Manager, error) {
 		DefaultImage: o.nodeImage,
 		OwnNamespace: o.ownNamespace,
 		OwnLabels:    o.ownLabels,
-		Namespaces:   o.namespaces,
+		Namespaces:   scope.Clusters,
 	}
-	if err := reconciler.SetupWithManager(mgr, controller.Options{Concurrency: o.concurrency, JWKSURL: o.jwksURL}); err != nil {
-		return nil, fmt.Errorf("set up the controller: %w", err)
+	tuning := controller.Options{Concurrency: o.concurrency, JWKSURL: o.jwksURL, MaxConcurrentUpgrades: o.maxUpgrades}
+	if err := reconciler.SetupWithManager(mgr, tuning); err != nil {
+		return fmt.Errorf("set up the controller: %w", err)
 	}
-	shared := configsync.Options{Namespaces: o.namespaces, Controllers: new(configsync.Controllers)}
+	shared := configsync.Options{Namespaces: scope.Config, Controllers: new(configsync.Controllers)}
+	if len(scope.Config) == 0 {
+		shared.Namespaces = scope.Clusters // Each controller then waits for the permissions of its own kind.
+	}
 	checks := configchannel.PrometheusOptions{URL: o.prometheusURL, SecretDir: o.prometheusDir}
 	if err := errors.Join(configset.Setup(mgr, shared), configexport.Setup(mgr, shared, o.restarts), configchannel.Setup(mgr, shared, checks)); err != nil {
-		return nil, fmt.Errorf("set up the configuration controllers: %w", err)
+		return fmt.Errorf("set up the configuration controllers: %w", err)
 	}
 	if err := controller.RegisterMetrics(mgr); err != nil {
-		return nil, fmt.Errorf("register the metrics: %w", err)
+		return fmt.Errorf("register the metrics: %w", err)
 	}
-	return mgr, nil
+	return nil
 }

@@ -427,6 +427,34 @@ spec:
                         x-kubernetes-validations:
                         - message: annotations under conclave.dev/ belong to the operator
                           rule: self.all(k, !k.startsWith('conclave.dev/'))
+                      loadBalancerClass:
+                        description: |-
+                          loadBalancerClass selects the load balancer's implementation. Kubernetes refuses to
+                          change the class of an existing load balancer, so switch type to ClusterIP in between.
+                        maxLength: 317
+                        type: string
+                      loadBalancerSourceRanges:
+                        description: |-
+                          loadBalancerSourceRanges lists the CIDRs of the clients that the load balancer
+                          admits. spec.networkPolicy.clientFrom must admit their traffic too.
+                        items:
+                          maxLength: 64
+                          type: string
+                          x-kubernetes-validations:
+                          - message: must be a CIDR, such as 10.0.0.0/8
+                            rule: isCIDR(self)
+                        maxItems: 64
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      trafficDistribution:
+                        description: |-
+                          trafficDistribution makes the Service prefer members near the client. PreferClose
+                          needs Kubernetes 1.31, and the other values need 1.34.
+                        enum:
+                        - PreferClose
+                        - PreferSameZone
+                        - PreferSameNode
+                        type: string
                       type:
                         default: ClusterIP
                         description: type is the Service type.
@@ -436,6 +464,12 @@ spec:
                         - LoadBalancer
                         type: string
                     type: object
+                    x-kubernetes-validations:
+                    - message: loadBalancerClass and loadBalancerSourceRanges need
+                        type LoadBalancer
+                      rule: (has(self.type) && self.type == 'LoadBalancer') || ((!has(self.loadBalancerClass)
+                        || size(self.loadBalancerClass) == 0) && (!has(self.loadBalancerSourceRanges)
+                        || size(self.loadBalancerSourceRanges) == 0))
                 type: object
               configFrom:
                 description: configFrom lets ConfigSets and ConfigExports of other
@@ -510,10 +544,36 @@ spec:
                     pattern: ^\S*$
                     type: string
                 type: object
+              inheritedMetadata:
+                description: |-
+                  inheritedMetadata adds labels and annotations to every object that the operator
+                  creates for the cluster, including pods, PVCs and Jobs. A change restarts the pods
+                  one by one.
+                properties:
+                  annotations:
+                    additionalProperties:
+                      type: string
+                    description: annotations are added to every object.
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: annotations under conclave.dev/ belong to the operator
+                      rule: self.all(k, !k.startsWith('conclave.dev/'))
+                  labels:
+                    additionalProperties:
+                      type: string
+                    description: labels are added to every object.
+                    maxProperties: 32
+                    type: object
+                    x-kubernetes-validations:
+                    - message: labels under conclave.dev/ and app.kubernetes.io/ belong
+                        to the operator
+                      rule: self.all(k, !k.startsWith('conclave.dev/') && !k.startsWith('app.kubernetes.io/'))
+                type: object
               jobs:
                 description: |-
-                  jobs adds labels and annotations to the backup and restore Jobs, for example
-                  to turn off a service mesh's sidecar. A change restarts no member.
+                  jobs customizes the backup and restore Jobs, for example to turn off a service
+                  mesh's sidecar. A change restarts no member.
                 properties:
                   annotations:
                     additionalProperties:
@@ -537,7 +597,46 @@ spec:
                     - message: labels under conclave.dev/ and app.kubernetes.io/ belong
                         to the operator
                       rule: self.all(k, !k.startsWith('conclave.dev/') && !k.startsWith('app.kubernetes.io/'))
+                  resources:
+                    description: |-
+                      resources replaces the default requests and limits of a Job's pod. By default it
+                      requests 100m CPU and 64Mi, and its memory limit is 128Mi. Its CPU limit is the lower
+                      of one CPU and the members' limit, or none if they have none.
+                    properties:
+                      limits:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                          x-kubernetes-int-or-string: true
+                        description: |-
+                          limits cap the pod's resources. A member's memory limit also bounds the size of
+                          the store.
+                        maxProperties: 16
+                        type: object
+                      requests:
+                        additionalProperties:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                          x-kubernetes-int-or-string: true
+                        description: requests are the resources reserved for the pod.
+                        maxProperties: 16
+                        type: object
+                    type: object
                 type: object
+              logLevel:
+                description: |-
+                  logLevel is the members' minimum log level. It defaults to info. A change restarts
+                  no pod, and takes effect within about two minutes.
+                enum:
+                - debug
+                - info
+                - warn
+                - error
+                type: string
               networkPolicy:
                 default: {}
                 description: networkPolicy controls who can reach the members' ports.
@@ -1799,8 +1898,8 @@ spec:
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
                         description: |-
-                          limits cap a member's resources. The memory limit also bounds the size of the
-                          store.
+                          limits cap the pod's resources. A member's memory limit also bounds the size of
+                          the store.
                         maxProperties: 16
                         type: object
                       requests:
@@ -1810,7 +1909,7 @@ spec:
                           - type: string
                           pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                           x-kubernetes-int-or-string: true
-                        description: requests are the resources reserved for a member.
+                        description: requests are the resources reserved for the pod.
                         maxProperties: 16
                         type: object
                     type: object
@@ -2384,11 +2483,22 @@ spec:
                     - message: 'mode can''t be changed after creation: TLS and plaintext
                         members can''t form a quorum'
                       rule: self == oldSelf
+                  serverSecretName:
+                    description: |-
+                      serverSecretName names your own Secret with a server certificate in tls.crt and
+                      tls.key. Port 8443 presents it for the names that it covers. Other names, localhost
+                      and the pods' names keep the operator's certificates. Changing this field restarts
+                      the pods one by one; renewing the Secret doesn't. It needs an image of 0.6.0 or later.
+                    maxLength: 253
+                    type: string
                 type: object
                 x-kubernetes-validations:
                 - message: caSecretName needs mode Operator
                   rule: '!has(self.caSecretName) || size(self.caSecretName) == 0 ||
                     !has(self.mode) || self.mode != ''Disabled'''
+                - message: serverSecretName needs mode Operator
+                  rule: '!has(self.serverSecretName) || size(self.serverSecretName)
+                    == 0 || !has(self.mode) || self.mode != ''Disabled'''
               update:
                 default: {}
                 description: update sets the timeouts of a rollout.

@@ -64,6 +64,12 @@ var controlPlane = Law{
 		May:       []string{"time", "./pkg/client"},
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
+	"internal/controller/namespaces": {
+		May: slices.Concat([]string{"std", "./api/v1"}, kubernetes),
+	},
+	"internal/crdschema": {
+		May: []string{"std", "sigs.k8s.io/yaml"},
+	},
 	"internal/controller/silence": {
 		May:   []string{"std", "./internal/admin"},
 		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
@@ -89,6 +95,7 @@ var controlPlane = Law{
 	},
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
+			"./internal/controller/namespaces",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",
 			"./internal/controller/configchannel", "golang.org/x/crypto/x509roots/fallback"}, kubernetes, commands, prometheus),
 		Never: []Ban{{badger, remoteOnly}, {consensus, remoteOnly}},

@@ -12,7 +12,7 @@
   verbs: [update]
 # Server-side apply is a patch, and a create where there is nothing yet.
 # StatefulSets are deleted only to correct the StorageClass or size of a cluster that has no
-# volume yet.
+# volume yet, or, without their pods, to give new PVCs spec.inheritedMetadata.
 - apiGroups: [apps]
   resources: [statefulsets]
   verbs: [get, list, watch, create, patch, delete]

@@ -29,6 +29,21 @@ app.kubernetes.io/part-of: conclave
 app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ printf "%s-%s" .Chart.Name .Chart.Version | replace "+" "_" | quote }}
+{{- with .Values.commonLabels }}
+{{ toYaml . }}
+{{- end }}
+{{- end -}}
+
+{{- /* The generated CRDs of .file, with crd.keep and commonLabels applied. */ -}}
+{{- define "conclave.crds" -}}
+{{- $crds := .root.Files.Get .file }}
+{{- if .root.Values.crd.keep }}
+{{- $crds = $crds | replace "\n    controller-gen.kubebuilder.io/version:" "\n    helm.sh/resource-policy: keep\n    controller-gen.kubebuilder.io/version:" }}
+{{- end }}
+{{- with .root.Values.commonLabels }}
+{{- $crds = $crds | replace "\nmetadata:" (print "\nmetadata:\n  labels:" (toYaml . | nindent 4)) }}
+{{- end }}
+{{- $crds }}
 {{- end -}}
 
 {{- define "conclave.serviceAccountName" -}}

@@ -1,8 +1,3 @@
 {{- if .Values.crd.enabled }}
-{{- $crd := .Files.Get "files/crd.yaml" }}
-{{- if .Values.crd.keep }}
-{{- /* The generated text stays as it is, apart from one more annotation. */}}
-{{- $crd = $crd | replace "\n    controller-gen.kubebuilder.io/version:" "\n    helm.sh/resource-policy: keep\n    controller-gen.kubebuilder.io/version:" }}
-{{- end }}
-{{ $crd }}
+{{ include "conclave.crds" (dict "root" . "file" "files/crd.yaml") }}
 {{- end }}

@@ -13,10 +13,7 @@ spec:
   template:
     metadata:
       labels:
-        {{- with .Values.podLabels }}
-        {{- toYaml . | nindent 8 }}
-        {{- end }}
-        {{- include "conclave.labels" . | nindent 8 }}
+        {{- mergeOverwrite (include "conclave.labels" . | fromYaml) (.Values.podLabels | default dict) | toYaml | nindent 8 }}
       annotations:
         kubectl.kubernetes.io/default-container: operator
         {{- with .Values.podAnnotations }}
@@ -49,6 +46,11 @@ spec:
             {{- if .Values.rbac.restartWorkloads }}
             - --restart-workloads
             {{- end }}
+            {{- /* The default is omitted, so that the chart still starts an older image. */}}
+            {{- $maxUpgrades := dig "maxConcurrent" 1 (.Values.upgrade | default dict) | int }}
+            {{- if ne $maxUpgrades 1 }}
+            - "--max-concurrent-upgrades={{ $maxUpgrades }}"
+            {{- end }}
             {{- with .Values.jwksURL }}
             - {{ printf "--jwks-url=%s" . | quote }}
             {{- end }}
@@ -65,6 +67,10 @@ spec:
           env:
             - name: CONCLAVE_NODE_IMAGE
               value: {{ include "conclave.image" . | quote }}
+            {{- if .Values.watchNamespaces }}
+            - name: CONCLAVE_FINALIZER_ROLE
+              value: {{ printf "%s-finalizer" (include "conclave.fullname" .) | quote }}
+            {{- end }}
             # Most of what the operator holds is its cache, which changes little:
             # it collects sooner than Go does by itself, and sooner still near its limit.
             - name: GOGC

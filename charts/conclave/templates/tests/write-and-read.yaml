@@ -13,6 +13,11 @@ metadata:
     helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
 spec:
   replicas: 1
+  {{- with .Values.commonLabels }}
+  inheritedMetadata:
+    labels:
+      {{- toYaml . | nindent 6 }}
+  {{- end }}
   image:
     pullPolicy: {{ .Values.image.pullPolicy | quote }}
     {{- with .Values.image.pullSecrets }}
@@ -45,6 +50,9 @@ metadata:
     app.kubernetes.io/component: test
     app.kubernetes.io/part-of: conclave
     app.kubernetes.io/managed-by: {{ .Release.Service | quote }}
+    {{- with .Values.commonLabels }}
+    {{- toYaml . | nindent 4 }}
+    {{- end }}
   annotations:
     helm.sh/hook: test
     helm.sh/hook-weight: "1"

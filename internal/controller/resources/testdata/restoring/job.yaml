@@ -51,7 +51,6 @@ spec:
         name: conclave
         resources:
           limits:
-            cpu: "1"
             memory: 128Mi
           requests:
             cpu: 100m

@@ -1,0 +1,61 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"k8s.io/klog/v2"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
+	"sigs.k8s.io/controller-runtime/pkg/metrics"
+
+	"github.com/conclave-dev/conclave/internal/controller/namespaces"
+)
+
+const (
+	// probeInterval is the time between checks of the permissions in --watch-namespaces.
+	probeInterval = 10 * time.Second
+	// stopTimeout exceeds the 30 s that the manager gives its controllers to stop.
+	stopTimeout = 40 * time.Second
+)
+
+// errScopeChanged asks for a restart, because a running cache can't gain or lose a namespace.
+var errScopeChanged = errors.New("the permitted namespaces have changed")
+
+// runInScope runs the manager until it ends, or until the scope changes.
+func runInScope(ctx context.Context, mgr manager.Manager, prober *namespaces.Prober, scope namespaces.Scope) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	stopped := make(chan error, 1)
+	go func() {
+		stopped <- mgr.Start(ctx)
+		cancel()
+	}()
+	if err := prober.AwaitChange(ctx, scope, probeInterval); err != nil {
+		return <-stopped
+	}
+	klog.Background().Info("Restarting, because the permitted namespaces have changed")
+	cancel()
+	select {
+	case <-stopped:
+	case <-time.After(stopTimeout):
+	}
+	return errScopeChanged
+}
+
+// reportScope logs the skipped namespaces, and exports them as a metric.
+func reportScope(scope namespaces.Scope) {
+	skipped := prometheus.NewGaugeVec(prometheus.GaugeOpts{
+		Name: "conclave_operator_namespace_skipped",
+		Help: "Present, with value 1, for each watched namespace in which the operator lacks permissions.",
+	}, []string{"namespace"})
+	metrics.Registry.MustRegister(skipped)
+	for namespace, denial := range scope.Denials {
+		skipped.WithLabelValues(namespace).Set(1)
+		klog.Background().Error(denial,
+			"Skipping a namespace; restore it and its Role with helm upgrade, or remove it from watchNamespaces",
+			"namespace", namespace, "managesRaftClusters", slices.Contains(scope.Clusters, namespace))
+	}
+}

@@ -1,0 +1,122 @@
+package namespaces
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// requestTimeout limits the requests for one namespace.
+const requestTimeout = 10 * time.Second
+
+// Scope lists the namespaces in which the operator has its permissions.
+type Scope struct {
+	// Clusters are the namespaces in which the operator may manage RaftClusters.
+	Clusters []string
+	// Config are those of Clusters in which it may also manage ConfigSets, ConfigExports and ConfigChannels.
+	Config []string
+	// Denials holds the API server's error for each namespace that Config lacks.
+	Denials map[string]error
+}
+
+func (s Scope) equal(other Scope) bool {
+	return slices.Equal(s.Clusters, other.Clusters) && slices.Equal(s.Config, other.Config)
+}
+
+// Prober finds the operator's Scope.
+type Prober struct {
+	// Client must read from the API server, not from a cache.
+	Client     client.Client
+	Namespaces []string
+	// ClusterKinds has an empty object of each kind that the RaftCluster controller caches.
+	ClusterKinds []client.Object
+}
+
+// Probe returns the current scope. It fails on any error but a denial, so an outage skips no namespace.
+func (p *Prober) Probe(ctx context.Context) (Scope, error) {
+	return p.probe(ctx, Scope{})
+}
+
+// AwaitChange probes at an interval until the scope differs from the given one, or ctx ends.
+// Two probes in a row must differ, because an API server that is starting can deny requests briefly.
+func (p *Prober) AwaitChange(ctx context.Context, current Scope, interval time.Duration) error {
+	differed := false
+	for {
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(interval):
+		}
+		next, err := p.probe(ctx, current)
+		if err != nil {
+			log.FromContext(ctx).V(1).Info("Could not probe the namespaces", "error", err.Error())
+		}
+		differs := err == nil && !next.equal(current)
+		if differs && differed {
+			return nil
+		}
+		differed = differs
+	}
+}
+
+// probe returns the current scope. To save requests, it tries only one kind of each group where the
+// known scope permits that group.
+func (p *Prober) probe(ctx context.Context, known Scope) (Scope, error) {
+	scope := Scope{Denials: map[string]error{}}
+	for _, namespace := range p.Namespaces {
+		clusterKinds := p.ClusterKinds
+		if slices.Contains(known.Clusters, namespace) {
+			clusterKinds = clusterKinds[:1]
+		}
+		configKinds := []client.Object{&v1.ConfigSet{}, &v1.ConfigExport{}, &v1.ConfigChannel{}}
+		if slices.Contains(known.Config, namespace) {
+			configKinds = configKinds[:1]
+		}
+		err := tryList(ctx, p.Client, namespace, clusterKinds...)
+		if err == nil {
+			scope.Clusters = append(scope.Clusters, namespace)
+			err = tryList(ctx, p.Client, namespace, configKinds...)
+		}
+		switch {
+		case err == nil:
+			scope.Config = append(scope.Config, namespace)
+		case apierrors.IsForbidden(err):
+			scope.Denials[namespace] = err
+		default:
+			return Scope{}, fmt.Errorf("check the permissions in namespace %s: %w", namespace, err)
+		}
+	}
+	return scope, nil
+}
+
+// tryList lists one object of each kind, and returns the first error. It ignores a kind without a CRD.
+func tryList(ctx context.Context, c client.Client, namespace string, kinds ...client.Object) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for _, kind := range kinds {
+		gvk, err := c.GroupVersionKindFor(kind)
+		if err != nil {
+			return err
+		}
+		list := &metav1.PartialObjectMetadataList{}
+		list.SetGroupVersionKind(gvk.GroupVersion().WithKind(gvk.Kind + "List"))
+		err = c.List(ctx, list, client.InNamespace(namespace), client.Limit(1))
+		if err != nil && !isMissingCRD(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+func isMissingCRD(listErr error) bool {
+	return meta.IsNoMatchError(listErr) || apierrors.IsNotFound(listErr)
+}

@@ -17,6 +17,8 @@ import (
 // certificates holds each port's certificate. A port without TLS has a nil Store.
 type certificates struct {
 	peer, client, ops certificate
+	// server is nil without Options.ServerTLS.
+	server *serverCertificate
 }
 
 // certificate is one port's certificate.
@@ -54,6 +56,7 @@ func openCertificates(o *Options) (certificates, error) {
 			return certificates{}, fmt.Errorf("%s-tls: %w", one.port, err)
 		}
 	}
+	all.server = newServerCertificate(o)
 	return all, nil
 }
 
@@ -93,7 +96,11 @@ func (c *certificates) clientTLS() *tls.Config {
 	if c.client.Store == nil {
 		return nil
 	}
-	return c.client.RequestingConfig(c.ops.Store)
+	config := c.client.RequestingConfig(c.ops.Store)
+	if c.server != nil {
+		c.server.addTo(config)
+	}
+	return config
 }
 
 // serverTLS returns the configuration of an HTTP server, nil without TLS.
@@ -111,7 +118,15 @@ var (
 
 // collect reports each certificate's expiry and state.
 func (c *certificates) collect(ch chan<- prometheus.Metric) {
-	for _, one := range c.present() {
+	inUse := c.present()
+	if c.server != nil {
+		if store := c.server.store.Load(); store != nil {
+			inUse = append(inUse, certificate{serverLabel, store})
+		} else {
+			failingSample.Emit(ch, 1, serverLabel)
+		}
+	}
+	for _, one := range inUse {
 		expirySample.Emit(ch, float64(one.Current().NotAfter().UnixMilli())/float64(time.Second.Milliseconds()), one.port)
 		failingSample.Emit(ch, metric.Bool(one.Failing()), one.port)
 	}

@@ -22,7 +22,7 @@ type Options struct {
 	Name, ClusterID string
 	// Listen has the address of each port. An empty address leaves the port closed.
 	Listen                                          Addresses
-	PeerTLS, ClientTLS, OpsTLS                      string
+	PeerTLS, ClientTLS, ServerTLS, OpsTLS           string
 	IdentityFile, AdminTokenFile, OperatorTokenFile string
 	PlaintextTokens                                 string
 	Audit                                           io.Writer
@@ -75,6 +75,9 @@ func (p *Ports) Reload(ctx context.Context) {
 	var watching sync.WaitGroup
 	for _, one := range p.certificates.present() {
 		watching.Go(func() { one.Watch(ctx) })
+	}
+	if server := p.certificates.server; server != nil {
+		watching.Go(func() { server.watch(ctx) })
 	}
 	p.Callers.Run(ctx)
 	watching.Wait()

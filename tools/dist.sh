@@ -4,6 +4,7 @@
 #
 #   archives   node, conclave and kubectl-conclave for each of PLATFORMS; no node for Windows
 #   chart      the packaged chart, with IMAGE as its default image; needs HELM
+#   schemas    a JSON Schema of each resource, as KIND_v1.json
 #   image      the image of the programs in bin; needs Linux and buildah
 #   checksums  SHA256SUMS of everything in DIST
 set -eu
@@ -43,6 +44,10 @@ chart() {
 	"$HELM" package "$work/chart" --version "$version" --app-version "${IMAGE##*:}" --destination "$DIST" >/dev/null
 }
 
+schemas() {
+	go run ./internal/crdschema "$DIST" config/crd/*.yaml
+}
+
 image() {
 	if [ "$(uname -s)" != Linux ] || ! command -v buildah >/dev/null; then
 		echo "SKIPPED: the image needs Linux and buildah. Build it with: docker build --build-arg VERSION=$VERSION --tag $IMAGE ."
@@ -62,7 +67,7 @@ checksums() {
 
 for part; do
 	case $part in
-	archives | chart | image | checksums) "$part" ;;
-	*) echo "dist.sh: unknown part $part; use archives, chart, image or checksums" >&2 && exit 2 ;;
+	archives | chart | schemas | image | checksums) "$part" ;;
+	*) echo "dist.sh: unknown part $part; use archives, chart, schemas, image or checksums" >&2 && exit 2 ;;
 	esac
 done

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"syscall"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/buildinfo"
 )
 
@@ -17,13 +18,16 @@ var version = "dev"
 
 func main() {
 	version = buildinfo.Version(version)
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP) // Neither a closed log pipe nor a reload hook may stop the operator.
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	err := run(ctx, os.Args[1:])
 	stop()
 	if err == nil || errors.Is(err, flag.ErrHelp) {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "operator:", err)
+	stderr := bounded.NewLogQueue(os.Stderr) // A blocked output must not prevent the exit.
+	fmt.Fprintln(stderr, "operator:", err)
+	stderr.Flush()
 	os.Exit(1)
 }
 

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"os"
 	goruntime "runtime"
@@ -24,6 +25,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
@@ -37,7 +39,11 @@ const leaseName = "conclave-operator"
 
 // serve runs the operator until ctx ends, it loses its lease, or its permitted namespaces change.
 func serve(ctx context.Context, o options) error {
-	klog.SetSlogLogger(newLogger(o))
+	stderr := bounded.NewLogQueue(os.Stderr)
+	defer stderr.Flush()
+	logger := newLogger(stderr, o)
+	stderr.ReportDropsTo(logger)
+	klog.SetSlogLogger(logger)
 	log := klog.Background()
 	ctrl.SetLogger(log)
 	kubeconfig, err := ctrl.GetConfig()
@@ -77,12 +83,12 @@ func newClient(kubeconfig *rest.Config) (client.WithWatch, error) {
 	return client.NewWithWatch(kubeconfig, client.Options{Scheme: scheme})
 }
 
-func newLogger(o options) *slog.Logger {
+func newLogger(out io.Writer, o options) *slog.Logger {
 	handlerOptions := &slog.HandlerOptions{Level: o.logLevel}
 	if o.logFormat == "text" {
-		return slog.New(slog.NewTextHandler(os.Stderr, handlerOptions))
+		return slog.New(slog.NewTextHandler(out, handlerOptions))
 	}
-	return slog.New(slog.NewJSONHandler(os.Stderr, handlerOptions))
+	return slog.New(slog.NewJSONHandler(out, handlerOptions))
 }
 
 // newManager puts the operator together.

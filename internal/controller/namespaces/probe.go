@@ -77,7 +77,8 @@ func (p *Prober) probe(ctx context.Context, known Scope) (Scope, error) {
 		if slices.Contains(known.Clusters, namespace) {
 			clusterKinds = clusterKinds[:1]
 		}
-		configKinds := []client.Object{&v1.ConfigSet{}, &v1.ConfigExport{}, &v1.ConfigChannel{}}
+		// ConfigExport comes first, because the FinalizerGuard's Role also permits listing the other two.
+		configKinds := []client.Object{&v1.ConfigExport{}, &v1.ConfigSet{}, &v1.ConfigChannel{}}
 		if slices.Contains(known.Config, namespace) {
 			configKinds = configKinds[:1]
 		}

@@ -1,0 +1,55 @@
+package controller
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/yaml"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+func TestChartCommonLabels(t *testing.T) {
+	tier.CI(t)
+	rendered := mustHelm(t, "template", "rel", chartDir,
+		"--set", "commonLabels.team=pay,commonLabels.tier=a,podLabels.tier=b,watchNamespaces={a}",
+		"--set", "monitoring.alerts.enabled=true,monitoring.dashboard.enabled=true,metrics.service.enabled=true")
+	for document := range strings.SplitSeq(rendered, "\n---") {
+		var object metav1.PartialObjectMetadata
+		if err := yaml.Unmarshal([]byte(document), &object); err != nil {
+			t.Fatal(err)
+		}
+		if object.Kind != "" && object.Labels["team"] != "pay" {
+			t.Errorf("%s %s: got %v, want team=pay", object.Kind, object.Name, object.Labels)
+		}
+	}
+	pod := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template
+	if pod.Labels["team"] != "pay" || pod.Labels["tier"] != "b" {
+		t.Errorf("pod: got %v, want team=pay and tier=b", pod.Labels)
+	}
+	inherited := documents[v1.RaftCluster](t, rendered, v1.KindRaftCluster)[0].Spec.InheritedMetadata
+	if inherited.Labels["team"] != "pay" {
+		t.Errorf("helm test's cluster: got %v, want team=pay", inherited.Labels)
+	}
+}
+
+func TestChartMaxConcurrentUpgrades(t *testing.T) {
+	tier.CI(t)
+	for value, want := range map[string][]string{
+		"upgrade=null":            nil,
+		"upgrade.maxConcurrent=1": nil,
+		"upgrade.maxConcurrent=0": {"--max-concurrent-upgrades=0"},
+		"upgrade.maxConcurrent=3": {"--max-concurrent-upgrades=3"},
+	} {
+		rendered := mustHelm(t, "template", "rel", chartDir, "--set", value)
+		args := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.Containers[0].Args
+		got := slices.DeleteFunc(args, func(arg string) bool { return !strings.Contains(arg, "upgrades") })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", value, got, want)
+		}
+	}
+}

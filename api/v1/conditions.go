@@ -214,6 +214,9 @@ const (
 	// ReasonCASecretUnusable: the Secret of spec.tls.caSecretName is missing or holds
 	// no valid CA. Stalled repeats it for a new cluster.
 	ReasonCASecretUnusable = "CASecretUnusable"
+	// ReasonServerSecretUnusable: the Secret of spec.tls.serverSecretName is missing or holds
+	// no valid server certificate.
+	ReasonServerSecretUnusable = "ServerSecretUnusable"
 	// ReasonTLSDisabled: spec.tls.mode is Disabled.
 	ReasonTLSDisabled = "TLSDisabled"
 	// ReasonModeUnchangeable: the spec enables TLS, but the cluster was created without it.

@@ -3,6 +3,7 @@ package main
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"os/signal"
 	"strings"
@@ -89,6 +90,8 @@ func (s *settings) flags(c *cobra.Command) {
 	f.StringVar(&o.Ops, "ops", "", "address for health, metrics and administration (default \":8402\")")
 	f.StringVar(&o.PeerTLS, "peer-tls", "", "directory with tls.crt, tls.key and ca.crt: TLS with the other nodes")
 	f.StringVar(&o.ClientTLS, "client-tls", "", "directory with tls.crt, tls.key and, for users' certificates, ca.crt: TLS for clients, at --https")
+	f.StringVar(&o.ServerTLS, "server-tls", "",
+		"directory with a second tls.crt and tls.key for --https, for the names that it covers, except localhost and this node's")
 	f.StringVar(&o.OpsTLS, "ops-tls", "", "directory with tls.crt, tls.key and, for client certificates, ca.crt: TLS on the operations port")
 	f.StringSliceVar(&o.Hosts, "hosts", nil, "host names that clients may use, besides IP addresses and localhost; \"name.*\" matches any suffix")
 	f.StringVar(&o.AdminTokenFile, "admin-token-file", "", "file with the admins' bearer tokens, for /admin and the client ports")
@@ -111,6 +114,7 @@ func (s *settings) flags(c *cobra.Command) {
 }
 
 func (s *settings) run(c *cobra.Command) error {
+	levelFromFile := s.config != "" && !c.Flags().Changed(logLevelFlag)
 	var leftOut []string
 	if s.config != "" {
 		var err error
@@ -153,6 +157,9 @@ func (s *settings) run(c *cobra.Command) error {
 	for _, name := range leftOut {
 		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.config)
 	}
+	if levelFromFile {
+		go s.log.followLevel(c.Context(), s.config, o.Logger)
+	}
 	return node.Run(c.Context(), *o, func(a node.Addresses) {
 		o.Logger.Info("node started", "version", version, "http", a.HTTP, "https", a.HTTPS, "peer", a.Peer, "ops", a.Ops,
 			"memoryLimitBytes", o.MemoryLimit)
@@ -163,9 +170,13 @@ func (s *settings) run(c *cobra.Command) error {
 var errLogFormat = errors.New(`log-format: want "text" or "json"`)
 
 // logSettings are the flags about the log that people read.
-type logSettings struct{ format, level string }
+type logSettings struct {
+	format, level string
+	// minLevel is the level in effect.
+	minLevel slog.LevelVar
+}
 
 func (l *logSettings) flags(c *cobra.Command) {
 	c.Flags().StringVar(&l.format, "log-format", "text", "log format on standard error: text or json")
-	c.Flags().StringVar(&l.level, "log-level", "info", "minimum log level: debug, info, warn or error")
+	c.Flags().StringVar(&l.level, logLevelFlag, "info", "minimum log level: debug, info, warn or error")
 }

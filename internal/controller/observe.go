@@ -266,22 +266,27 @@ func (r *Reconciler) observeCertificates(ctx context.Context, reader client.Read
 	if o.Certificates.Leaves, err = r.observeSecret(ctx, o, resources.CertificatesSecretName(name)); err != nil {
 		return err
 	}
-	return r.observeSuppliedCA(ctx, o)
+	if o.Certificates.Supplied, err = r.readUserSecret(ctx, o.Cluster, o.Cluster.Spec.TLS.CASecretName); err != nil {
+		return err
+	}
+	o.Certificates.Server, err = r.readUserSecret(ctx, o.Cluster, o.Cluster.Spec.TLS.ServerSecretName)
+	return err
 }
 
-// observeSuppliedCA reads the user's Secret. It stays out of o.Owned, so no step changes it.
-func (r *Reconciler) observeSuppliedCA(ctx context.Context, o *plan.Observed) error {
-	secret := named(&corev1.Secret{}, o.Cluster, o.Cluster.Spec.TLS.CASecretName)
-	if len(validation.IsDNS1123Subdomain(secret.Name)) > 0 {
-		return nil // The field is empty, or no Secret can have that name.
+// readUserSecret returns a Secret that the spec names, or nil. It stays out of o.Owned, so no step changes it.
+func (r *Reconciler) readUserSecret(ctx context.Context, cluster *v1.RaftCluster, name string) (*corev1.Secret, error) {
+	if len(validation.IsDNS1123Subdomain(name)) > 0 {
+		return nil, nil // The field is empty, or no Secret can have that name.
 	}
-	switch err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret); {
-	case err == nil:
-		o.Certificates.Supplied = secret
-	case !apierrors.IsNotFound(err):
-		return fmt.Errorf("read Secret %s: %w", secret.Name, err)
+	secret := named(&corev1.Secret{}, cluster, name)
+	err := r.Live.Get(ctx, client.ObjectKeyFromObject(secret), secret)
+	if apierrors.IsNotFound(err) {
+		return nil, nil
 	}
-	return nil
+	if err != nil {
+		return nil, fmt.Errorf("read Secret %s: %w", name, err)
+	}
+	return secret, nil
 }
 
 // observeSecret notes that a Secret exists, and returns it if it is the cluster's own.

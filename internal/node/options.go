@@ -89,6 +89,9 @@ type Options struct {
 	PeerTLS   string
 	ClientTLS string
 	OpsTLS    string
+	// ServerTLS is a directory with a second certificate for the HTTPS port. A client gets it if it asks
+	// for a name that the certificate covers, except localhost and names whose first label is Name.
+	ServerTLS string
 	// Hosts are the names by which clients may call the node, beside IP
 	// addresses and localhost; one that ends in ".*" stands for all that begin
 	// like it. Default: this host's name.
@@ -252,6 +255,9 @@ func (o Options) validateListeners() []error {
 	}
 	if o.HTTPS != "" && o.ClientTLS == "" {
 		errs = append(errs, errors.New("https: needs client-tls, a directory with a certificate"))
+	}
+	if o.ServerTLS != "" && o.ClientTLS == "" {
+		errs = append(errs, errors.New("server-tls: adds a second certificate to client-tls; for a single one, use client-tls"))
 	}
 	if o.HTTP == Off && o.ClientTLS == "" {
 		errs = append(errs, errors.New("http: can be off only with client-tls; clients need one of the two ports"))

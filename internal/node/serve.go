@@ -20,7 +20,8 @@ func (o *Options) portOptions() clientport.Options {
 		listen.HTTP = ""
 	}
 	return clientport.Options{
-		Name: o.Name, ClusterID: o.ClusterInEffect(), Listen: listen, PeerTLS: o.PeerTLS, ClientTLS: o.ClientTLS, OpsTLS: o.OpsTLS,
+		Name: o.Name, ClusterID: o.ClusterInEffect(), Listen: listen,
+		PeerTLS: o.PeerTLS, ClientTLS: o.ClientTLS, ServerTLS: o.ServerTLS, OpsTLS: o.OpsTLS,
 		IdentityFile: o.IdentityFile, AdminTokenFile: o.AdminTokenFile, OperatorTokenFile: o.OperatorTokenFile,
 		PlaintextTokens: o.PlaintextTokens, Audit: o.Audit, MemoryLimit: o.MemoryLimit, Logger: o.Logger,
 	}

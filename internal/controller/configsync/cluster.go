@@ -55,7 +55,7 @@ func (d *Driver) Open(ctx context.Context, resource client.Object, namespace str
 func (d *Driver) findCluster(ctx context.Context, resource client.Object) (*v1.RaftCluster, error) {
 	key, cluster := ClusterKey(resource, d.kind.Cluster(resource)), new(v1.RaftCluster)
 	if len(d.Namespaces) > 0 && !slices.Contains(d.Namespaces, key.Namespace) {
-		return nil, Because(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces.", key.Namespace)
+		return nil, Because(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces, or restore the operator's Role there.", key.Namespace)
 	}
 	err := d.Client.Get(ctx, key, cluster)
 	if apierrors.IsNotFound(err) || cluster.DeletionTimestamp != nil {

@@ -100,7 +100,14 @@ func (c *connection) dialTLS(ctx context.Context, network, address string) (net.
 		return nil, err
 	}
 	host, _, _ := strings.Cut(address, ":")
-	conn := tls.Client(plain, &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: host})
+	conn := tls.Client(plain, &tls.Config{
+		MinVersion: tls.VersionTLS13,
+		RootCAs:    trusted,
+		// The Service's name may select spec.tls.serverSecretName. For localhost, a member always presents
+		// the operator's certificate, which must cover the Service's name too.
+		ServerName:       "localhost",
+		VerifyConnection: func(state tls.ConnectionState) error { return state.PeerCertificates[0].VerifyHostname(host) },
+	})
 	if err := conn.HandshakeContext(ctx); err != nil {
 		_ = plain.Close()
 		return nil, err

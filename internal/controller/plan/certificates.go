@@ -20,6 +20,8 @@ type Certificates struct {
 	Authorities, Leaves *corev1.Secret
 	// Supplied is the user's Secret of spec.tls.caSecretName, or nil.
 	Supplied *corev1.Secret
+	// Server is the user's Secret of spec.tls.serverSecretName, or nil.
+	Server *corev1.Secret
 }
 
 // kept returns the content of the two Secrets.
@@ -123,6 +125,19 @@ func CertificatesDue(o *Observed, in resources.Input) bool {
 	return err == nil && (differs[0] || differs[1])
 }
 
+// checkServerSecret returns an error if spec.tls.serverSecretName names no usable certificate.
+func checkServerSecret(o *Observed) error {
+	if o.Cluster.Spec.TLS.ServerSecretName == "" {
+		return nil
+	}
+	secret := o.Certificates.Server
+	if secret == nil {
+		return errors.New("the Secret doesn't exist")
+	}
+	pair := pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]}
+	return pki.CheckServerPair(pair, o.Now)
+}
+
 // tlsReady derives [v1.ConditionTLSReady].
 func tlsReady(o *Observed, id identity) metav1.Condition {
 	conditionf := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
@@ -141,6 +156,7 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	in := resources.Input{Cluster: o.Cluster, ClusterID: id.clusterID, Secured: true}
 	_, differs, err := NextSecrets(o, in)
 	end, ok := kept.Expires(resources.CertificateRequests(in))
+	serverErr := checkServerSecret(o)
 	until := end.UTC().Format(time.RFC3339)
 	switch {
 	case errors.Is(err, pki.ErrAuthorityUnusable):
@@ -156,6 +172,10 @@ func tlsReady(o *Observed, id identity) metav1.Condition {
 	case o.Now.After(end):
 		return conditionf(metav1.ConditionFalse, v1.ReasonCertificatesExpired, "a certificate in Secret %s expired at %s, so members reject each other. The operator renews it when the RaftCluster is neither Paused nor Stalled",
 			resources.CertificatesSecretName(o.Cluster.Name), until)
+	case serverErr != nil:
+		return conditionf(metav1.ConditionFalse, v1.ReasonServerSecretUnusable,
+			"Secret %s of spec.tls.serverSecretName: %v. Give it a valid server certificate in %s, and its key in %s",
+			o.Cluster.Spec.TLS.ServerSecretName, serverErr, pki.FileCertificate, pki.FileKey)
 	case differs[0] || differs[1]:
 		return conditionf(metav1.ConditionTrue, v1.ReasonRenewalDue, "all certificates are valid until %s, and a renewal is due", until)
 	case kept.Trusted() > 1:

@@ -76,6 +76,7 @@ var alarming = map[string]bool{
 	v1.ReasonJoinFailing:              true,
 
 	v1.ReasonCertificatesExpired:  true,
+	v1.ReasonServerSecretUnusable: true,
 	v1.ReasonCASecretUnusable:     true,
 	v1.ReasonBundleNotWritten:     true,
 	v1.ReasonAuthorityLost:        true,

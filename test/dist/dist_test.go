@@ -50,6 +50,7 @@ func TestTheArchiveRunsACluster(t *testing.T) {
 	}
 	run(t, dir, "tar", "-xzf", name+".tar.gz")
 	writeAndRead(t, filepath.Join(dir, name), "v9.8.7")
+	run(t, filepath.Join(dir, name), "grep", "postrenderer/v1", "config/helm-plugin/conclave/plugin.yaml")
 	if got := run(t, filepath.Join(dir, name), "./kubectl-conclave", "--help"); !strings.Contains(got, "kubectl conclave [command]") {
 		t.Errorf("the plugin prints %s", got)
 	}

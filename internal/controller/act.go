@@ -77,6 +77,8 @@ func (r *Reconciler) take(ctx context.Context, o *plan.Observed, next plan.Plan)
 		return r.deleteByUID(ctx, named(&corev1.Pod{}, o.Cluster, step.Name), types.UID(step.UID))
 	case plan.DeletePod:
 		return r.deleteByUID(ctx, named(&corev1.Pod{}, o.Cluster, step.Name), types.UID(step.UID))
+	case plan.TakeUpgradeSlot:
+		return r.takeUpgradeSlot(ctx, o, step)
 	case plan.Resize:
 		return r.resize(ctx, o, next.Resized(step))
 	case plan.DeleteStatefulSet:

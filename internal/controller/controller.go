@@ -60,6 +60,7 @@ type Reconciler struct {
 	keys     keySource
 	zones    zoneSource
 	watchers contactWatchers
+	upgrades upgradeLimiter
 }
 
 // Options tune the controller. The zero value works.
@@ -90,6 +91,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if options.Concurrency <= 0 {
 		options.Concurrency = defaultConcurrency
 	}
+	r.upgrades.limit = options.MaxConcurrentUpgrades
 	api, err := discovery.NewDiscoveryClientForConfigAndClient(mgr.GetConfig(), mgr.GetHTTPClient())
 	if err != nil {
 		return fmt.Errorf("make the client for signing keys: %w", err)
@@ -170,8 +172,8 @@ func CachedKinds() []client.Object {
 	return kinds
 }
 
-// keepOfPod drops what no decision rests on: of each pod's description the images, the node
-// and the required anti-affinity are kept, which is a tenth of it.
+// keepOfPod drops what no decision rests on: of each pod's description the images and the node
+// are kept, which is a tenth of it.
 func keepOfPod(object any) (any, error) {
 	pod, ok := object.(*corev1.Pod)
 	if !ok {
@@ -179,9 +181,6 @@ func keepOfPod(object any) (any, error) {
 	}
 	pod.ManagedFields = nil
 	spec := corev1.PodSpec{NodeName: pod.Spec.NodeName}
-	if rules := plan.RequiredAntiAffinity(pod); len(rules) > 0 {
-		spec.Affinity = &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{RequiredDuringSchedulingIgnoredDuringExecution: rules}}
-	}
 	for _, c := range pod.Spec.Containers {
 		spec.Containers = append(spec.Containers, corev1.Container{Name: c.Name, Image: c.Image})
 	}

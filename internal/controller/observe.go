@@ -128,7 +128,11 @@ func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedNam
 	if err := r.observeJobs(ctx, observed); err != nil {
 		return nil, err
 	}
+	if err := r.observeUpgradeSlots(ctx, reader, observed); err != nil {
+		return nil, err
+	}
 	r.observeWarnings(ctx, observed)
+	r.observeLostNodes(ctx, observed)
 	observed.Zones = r.zones.current(ctx, r.Live, observed)
 	r.memory.recall(observed)
 	r.watchers.update(observed, access)

@@ -14,16 +14,13 @@ func TestCacheKeepsOfAPodWhatDecisionsRestOn(t *testing.T) {
 		ObjectMeta: metav1.ObjectMeta{Name: "cfg-0", UID: "u", Labels: map[string]string{"a": "b"}},
 		Status:     corev1.PodStatus{Phase: corev1.PodRunning, PodIP: "10.0.0.1"},
 		Spec: corev1.PodSpec{
-			NodeName: "n1",
-			Affinity: &corev1.Affinity{PodAntiAffinity: &corev1.PodAntiAffinity{
-				RequiredDuringSchedulingIgnoredDuringExecution: []corev1.PodAffinityTerm{{TopologyKey: corev1.LabelHostname}},
-			}},
+			NodeName:   "n1",
 			Containers: []corev1.Container{{Name: "node", Image: "example.test/node:1"}, {Name: "beside", Image: "example.test/mesh:2"}},
 		},
 	}
 	full := pod.DeepCopy()
 	full.ManagedFields = []metav1.ManagedFieldsEntry{{Manager: "kubelet"}}
-	full.Spec.Affinity.NodeAffinity = &corev1.NodeAffinity{}
+	full.Spec.Affinity = &corev1.Affinity{NodeAffinity: &corev1.NodeAffinity{}}
 	full.Spec.Volumes = []corev1.Volume{{Name: "data"}}
 	full.Spec.Containers[0].Args = []string{"--config=/etc/node.yaml"}
 	if kept, err := keepOfPod(full); err != nil || !reflect.DeepEqual(kept, pod) {

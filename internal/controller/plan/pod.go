@@ -185,11 +185,3 @@ func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	waits := status == nil || status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""
 	return waits && pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil && now.Sub(pod.CreationTimestamp.Time) > startingTime
 }
-
-// RequiredAntiAffinity returns the rules by which a pod keeps other pods away.
-func RequiredAntiAffinity(pod *corev1.Pod) []corev1.PodAffinityTerm {
-	if pod.Spec.Affinity == nil || pod.Spec.Affinity.PodAntiAffinity == nil {
-		return nil
-	}
-	return pod.Spec.Affinity.PodAntiAffinity.RequiredDuringSchedulingIgnoredDuringExecution
-}

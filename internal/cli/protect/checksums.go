@@ -63,13 +63,11 @@ func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
 	}
 	isNamed := func(object string) bool { return endsInWords(object, words) }
 	protected, skipped := p.partitionConfigMaps(w)
-	namesProtected := slices.ContainsFunc(protected, isNamed)
-	namesUnprotected := slices.ContainsFunc(slices.Concat(skipped, w.references().secrets), isNamed)
-	saysConfig := slices.ContainsFunc(words, configWord.MatchString)
-	if namesUnprotected {
-		return namesProtected && saysConfig
+	unprotected := slices.Concat(skipped, w.references().secrets)
+	if slices.ContainsFunc(unprotected, isNamed) {
+		return false
 	}
-	return namesProtected || saysConfig
+	return slices.ContainsFunc(protected, isNamed) || slices.ContainsFunc(words, configWord.MatchString)
 }
 
 // endsInWords reports whether an object's name ends in the words. It ignores words such as "config",

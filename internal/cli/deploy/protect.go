@@ -61,7 +61,8 @@ was generated with, it prints the difference and exits with status 1.`,
 	flags.StringVar(&o.out, "out", "", "`FOLDER` to write")
 	flags.BoolVar(&o.force, "force", false, "replace edited files")
 	flags.StringVar(&o.check, "check", "", "`FOLDER` to compare with the manifests")
-	flags.BoolVar(&o.patched, "patched", false, "with --check, read patched manifests, and verify that they use the copies")
+	flags.BoolVar(&o.patched, "patched", false,
+		"with --check, read patched manifests, and verify that they use the copies")
 	flags.BoolVar(&o.postRender, "post-render", false, "print the protected manifests")
 	flags.StringVar(&o.report, "report", "", "with --post-render, also write the lines and any error to `FILE`")
 	flags.StringVar(&o.bake, "bake", "", "`DURATION` of each rollout step; 5m unless the policy has another")

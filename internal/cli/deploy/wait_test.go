@@ -2,6 +2,7 @@ package deploy
 
 import (
 	"encoding/json"
+	"strings"
 	"testing"
 	"time"
 )
@@ -47,5 +48,17 @@ func TestWaitStalled(t *testing.T) {
 		if got := set.isStalledOn(content{generation: 2, digest: "new"}); got != want {
 			t.Errorf("isStalledOn with %s: got %t, want %t", status, got, want)
 		}
+	}
+}
+
+func TestWaitProgressOmitsWithdrawal(t *testing.T) {
+	const baking = "ConfigChannel web: Step 1 of 2 is baking."
+	if got := progressLine(baking); got != baking {
+		t.Errorf("got %q, want %q", got, baking)
+	}
+	waiting := progressLine("The verdict waits for the first retry. Release r was withdrawn: exit code 3.")
+	retrying := progressLine("Release r was withdrawn: exit code 3. The operator is trying it again.")
+	if waiting != retrying || strings.Contains(waiting, "exit code") {
+		t.Errorf("got %q and %q, want one line without the cause", waiting, retrying)
 	}
 }

@@ -70,7 +70,8 @@ func TestHelmAppliesThePatch(t *testing.T) {
 	}
 
 	script := filepath.Join(dir, ScriptFile)
-	const hook = "---\napiVersion: batch/v1\nkind: Job\nmetadata:\n  generateName: a-\n  annotations:\n    'helm.sh/hook': test\n"
+	const hook = "---\napiVersion: batch/v1\nkind: Job\nmetadata:\n" +
+		"  generateName: a-\n  annotations:\n    'helm.sh/hook': test\n"
 	out, err = run(hook+"---\n"+manifests, script)
 	must(t, err)
 	if !strings.Contains(string(out), hook) {
@@ -91,7 +92,8 @@ func TestComponentInOverlay(t *testing.T) {
 	if assets == "" {
 		tier.Missing(t, "needs kubectl: make ci builds it, and sets KUBEBUILDER_ASSETS")
 	}
-	for overlay, want := range map[string]string{"namespace: shop": "files-live", "namePrefix: a-": "nothing selected"} {
+	overlays := map[string]string{"namespace: shop": "files-live", "namePrefix: a-": "nothing selected"}
+	for overlay, want := range overlays {
 		dir := t.TempDir()
 		must(t, os.WriteFile(filepath.Join(dir, "all.yaml"), []byte("---\n"+small), 0o600))
 		build := func(components string) ([]byte, error) {

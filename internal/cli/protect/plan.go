@@ -272,7 +272,8 @@ func (p *planner) planConfigMap(name string) error {
 		p.leave("ConfigMap/"+name, reason)
 		return nil
 	}
-	p.Exports = append(p.Exports, Export{Name: export, ConfigMap: name, Restart: p.users[name], source: p.configMaps[name]})
+	source := p.configMaps[name]
+	p.Exports = append(p.Exports, Export{Name: export, ConfigMap: name, Restart: p.users[name], source: source})
 	return nil
 }
 

@@ -50,15 +50,25 @@ func withClaim(mode, replicas, readOnly string) string {
 	return pod + "---\n{apiVersion: v1, kind: PersistentVolumeClaim, metadata: {name: data}, spec: {accessModes: [" + mode + "]}}"
 }
 
+type outcomeCase struct{ input, want string }
+
+func checkOutcomes(t *testing.T, cases []outcomeCase) {
+	t.Helper()
+	for _, c := range cases {
+		if got := outcome(c.input, settings); !strings.Contains(got, c.want) {
+			t.Errorf("%.400s\ngot %.400s\nwant %s", c.input, got, c.want)
+		}
+	}
+}
+
 func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 	const protected = "[Deployment/web: protected with a trial] []"
 	configMap, deployment, _ := strings.Cut(small, "---")
-	var manyUsers, manyConfigMaps strings.Builder
+	var manyUsers strings.Builder
 	for i := range maxConfigMaps + 1 {
 		manyUsers.WriteString("---" + strings.ReplaceAll(deployment, "web", fmt.Sprint("web", i)))
-		manyConfigMaps.WriteString("---\n" + edited("web", fmt.Sprint("web", i), "files", fmt.Sprint("files", i)))
 	}
-	for _, c := range []struct{ input, want string }{
+	checkOutcomes(t, []outcomeCase{
 		{small, protected},
 		{"\ufeff---\r\n# empty\r\n---\r\n" + edited("\n", "\r\n"), protected},
 		{"{kind: List, items: [" + edited("---", ",") + "]}", protected},
@@ -102,10 +112,20 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 
 		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a, checksum/secret: b, config-hash: c, git-sha: d, rollme: e}}"),
 			"removes checksum/config, config-hash] []"},
-		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a}}", "volumes: [", "volumes: [{secret: {secretName: s}}, "), "uses a Secret"},
+		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a}}",
+			"volumes: [", "volumes: [{secret: {secretName: s}}, "), "uses a Secret"},
 		{edited("volumes: [", "volumes: [{configMap: {name: other}}, "), "no restart: other"},
 		{edited("name: web", `name: web, annotations: {reloader.stakater.com/auto: "true"}`), "Reloader restarts it"},
+	})
+}
 
+func TestPlanRejectsInput(t *testing.T) {
+	configMap, deployment, _ := strings.Cut(small, "---")
+	var manyConfigMaps strings.Builder
+	for i := range maxConfigMaps + 1 {
+		manyConfigMaps.WriteString("---\n" + edited("web", fmt.Sprint("web", i), "files", fmt.Sprint("files", i)))
+	}
+	checkOutcomes(t, []outcomeCase{
 		{"", "input has no manifests"},
 		{"Error: no such chart", "line 1: this is no Kubernetes manifest"},
 		{small + "---\n- a list", "line 6: this is no Kubernetes manifest"},
@@ -118,11 +138,7 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{edited("files}}]", "files-live}}]"), "before the patch"},
 		{manyConfigMaps.String(), "these are 33, 34 and"},
 		{edited("a: b", "a: "+strings.Repeat("x", maxBytes)), "--skip files"},
-	} {
-		if got := outcome(c.input, settings); !strings.Contains(got, c.want) {
-			t.Errorf("%.400s\ngot %.400s\nwant %s", c.input, got, c.want)
-		}
-	}
+	})
 }
 
 func TestSettingsSelectObjects(t *testing.T) {
@@ -143,7 +159,8 @@ func TestSettingsSelectObjects(t *testing.T) {
 
 func TestPlanNamespace(t *testing.T) {
 	other := func(namespace string) string {
-		return "---\n" + edited("metadata: {name", "metadata: {namespace: "+namespace+", name", "web", "agent", "files", "more")
+		return "---\n" + edited("metadata: {name", "metadata: {namespace: "+namespace+", name",
+			"web", "agent", "files", "more")
 	}
 	const bareAgent = "---\n{apiVersion: apps/v1, kind: DaemonSet, metadata: {name: agent, namespace: monitoring}}"
 	for _, c := range []struct{ input, want string }{
@@ -166,12 +183,12 @@ func TestPlanNamespace(t *testing.T) {
 
 func TestPlanChecksums(t *testing.T) {
 	removed := []string{
-		"checksum/config", "checksum/configmap-env", "checksum/cm", "configHash", "configchecksum", "checksum/config.yaml",
-		"cert-manager.io/config-sha256", "hooks-hash", "checksum/hooks-config", "restart",
+		"checksum/config", "checksum/configmap-env", "checksum/cm", "configHash", "configchecksum",
+		"checksum/config.yaml", "cert-manager.io/config-sha256", "hooks-hash", "checksum/hooks-config", "restart",
 	}
 	kept := []string{
-		"checksum", "rollme", "git-sha", "checksum/credentials", "checksum/db-password", "checksum/tls", "secret/checksum",
-		"checksum/config-secret", "checksum/db-config", "checksum/external-config", "checksum/conf",
+		"checksum", "rollme", "git-sha", "checksum/credentials", "checksum/db-password", "checksum/tls",
+		"secret/checksum", "checksum/config-secret", "checksum/db-config", "checksum/external-config", "checksum/conf",
 	}
 	annotations := strings.Join(slices.Concat(removed, kept), ": a, ") + ": a, prometheus.io/scrape: a"
 	s := settings
@@ -197,7 +214,8 @@ func TestPlanNotes(t *testing.T) {
 		{"", probe, "will now restart"},
 		{"annotations: {checksum/config: a, rollme: b}", probe, "keeps rollme"},
 		{checksum + ", labels: {config-hash: a}", probe, "label config-hash"},
-		{checksum, probe + ", env: [{name: CONFIG_HASH, value: " + strings.Repeat("a", 64) + "}]", "variable CONFIG_HASH"},
+		{checksum, probe + ", env: [{name: CONFIG_HASH, value: " + strings.Repeat("a", 64) + "}]",
+			"variable CONFIG_HASH"},
 	} {
 		plan, err := planOf(edited("metadata: {}", "metadata: {"+c.metadata+"}", "args: []", c.container), settings)
 		must(t, err)

@@ -17,7 +17,8 @@ func (p *Plan) PostRender() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	resources, err := render(ResourcesFile, templateData{Plan: p, Policy: policy, InRelease: true, Checksum: p.checksum()})
+	data := templateData{Plan: p, Policy: policy, InRelease: true, Checksum: p.checksum()}
+	resources, err := render(ResourcesFile, data)
 	if err != nil {
 		return nil, err
 	}

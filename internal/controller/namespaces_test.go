@@ -72,6 +72,7 @@ func (i watchingInstallation) createConfigSet(namespace string, finalizers ...st
 	set.Finalizers = finalizers
 	set.Spec.Cluster.Name = "cfg"
 	set.Spec.Prefix = "app/"
+	set.Spec.Data = map[string]string{"a": "b"}
 	i.create(set)
 	return set
 }

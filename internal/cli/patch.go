@@ -22,12 +22,18 @@ func patchCommand(env *command.Env) *cobra.Command {
 	var opts patchOptions
 	cmd := &cobra.Command{
 		Use:   "patch NAMESPACE KEY [FILE|-] --if-match REVISION",
-		Short: "Change part of a JSON value",
-		Long: `Apply a JSON merge patch (RFC 7396) to a JSON value and print the new revision. The
-patch comes from a file, standard input (-) or --value. A null removes a field, other
-values set it, and an array is replaced whole. --if-match is required: pass the revision
-that you read, or '*' for any revision.`,
+		Short: "Change fields of a JSON, YAML, properties or dotenv value",
+		Long: `Apply a JSON merge patch (RFC 7396) and print the new revision. The patch comes from a
+file, standard input (-) or --value. --if-match is required: pass the revision that you
+read, or '*' for any revision.
+
+In a JSON value, a null removes a field, other values set it, and an array is replaced whole.
+
+In a YAML, properties or dotenv file, patch changes existing scalar fields, and keeps every
+other byte. It refuses to add or remove a field, or to change a list, a YAML value of several
+lines, or a field that is repeated or shared through an alias. Use edit for those.`,
 		Example: `  conclave patch pay app.json --value '{"pool":16,"debug":null}' --if-match 42
+  conclave patch shop prod/app.yaml --value '{"db":{"pool":40}}' --if-match '*'
   conclave patch pay app.json change.json --if-match '*' --dry-run`,
 		ValidArgsFunction: env.CompleteKeyAndFile,
 		RunE:              command.RunE(env, runPatch, &opts, &opts.namespace, &opts.key, &opts.file),
@@ -57,6 +63,10 @@ func runPatch(ctx context.Context, env *command.Env, opts *patchOptions) error {
 		if err != nil {
 			return 0, err
 		}
-		return w.Patch(w.Ctx, opts.namespace, opts.key, patch, opts.PatchOptions)
+		revision, err := w.Patch(w.Ctx, opts.namespace, opts.key, patch, opts.PatchOptions)
+		if errors.Is(err, client.CodeNotPatchable) {
+			return patchFile(env, w, opts, patch, err)
+		}
+		return revision, err
 	})
 }

@@ -20,7 +20,7 @@ var ByCode = map[string]string{
 	"channel_state":          "GET /v1/channels/{namespace}/{channel} shows the state.",
 	"method_not_allowed":     "Use a method from the Allow header.",
 	"render_conflict":        "Fix or rename the keys, or change prefix or format.",
-	"not_patchable":          "Replace the value with PUT and Content-Type: application/json.",
+	"not_patchable":          "Replace the whole value with PUT, and keep its Content-Type.",
 	"feature_level":          "Raise featureLevel in /v1/settings when all members are upgraded and reachable. It can't be lowered.",
 	"pruned":                 "Use oldestRevision or later. To keep more, raise the history limits in /v1/settings.",
 	"revision_mismatch":      "Read again, then retry with the current ETag or revision.",

@@ -23,6 +23,11 @@ var clientSide = Law{
 			"github.com/go-json-experiment/json/jsontext", "./internal/flatfile"}, yaml),
 		Never: []Ban{{commands, "file formats know no command line, so that the operator can use them too"}, {consensus, remoteOnly}},
 	},
+	"internal/filepatch": {
+		May:   slices.Concat([]string{"std", "./pkg/config/document", "./internal/flatfile", "./internal/textfile"}, yaml),
+		Never: []Ban{{network, "it edits bytes; its caller reads and writes the key"}},
+	},
+	"internal/cli": {May: []string{"./internal/filepatch"}},
 	"pkg/atomicfile": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "pkg/client imports it, so it must stay a leaf"}},

@@ -40,7 +40,7 @@ var remedies = map[client.Code]string{
 	client.CodeChannelHeld:          "Show why, and the ways on, with: {conclave} rollout status NAMESPACE CHANNEL",
 	client.CodeChannelState:         "Show the channels' states with: {conclave} channel list NAMESPACE",
 	client.CodeRenderConflict:       "Choose another --format or a narrower --prefix, or correct the key with: {conclave} edit NAMESPACE KEY",
-	client.CodeNotPatchable:         "Replace the whole value with: {conclave} put NAMESPACE KEY FILE --type application/json",
+	client.CodeNotPatchable:         "Change it in an editor with: {conclave} edit NAMESPACE KEY",
 	client.CodeSchema:               "Correct the value or the schema. Show the schema with: {conclave} schema get NAMESPACE PREFIX",
 	client.CodeSchemaRace:           "Pause other writes under the prefix, or wait longer with --timeout.",
 	client.CodeNoCondition:          "Pass --if-match with a revision or '*'.",

@@ -12,19 +12,28 @@ import (
 
 type diffOptions struct {
 	client.DiffOptions
-	namespace string
+	namespace, profile string
+	fromSide, toSide   diffSide
 }
 
 func diffCommand(env *command.Env) *cobra.Command {
 	var opts diffOptions
 	cmd := &cobra.Command{
-		Use:   "diff NAMESPACE --from REVISION",
-		Short: "Show the differences between two revisions",
+		Use:   "diff NAMESPACE",
+		Short: "Show the differences between two revisions or environments",
 		Long: `Show the keys that differ between two revisions. Old lines start with -, and new lines
 with +. Either side may be a release; --prefix then defaults to the release's prefix.
-A terminal shows colours, unless NO_COLOR is set.`,
-		Example: "  conclave diff pay --from 1h\n  conclave diff pay --from 40 --to 48 --prefix db/\n  conclave diff pay --from-release v41 --to-release v42",
-		RunE:    command.RunE(env, runDiff, &opts, &opts.namespace),
+A terminal shows colours, unless NO_COLOR is set.
+
+Given layers or channels, diff merges each side's files and shows the fields that differ.
+A single layer is merged over the folder base/ next to it, if there is one. A channel
+stands for its layers in its stable release; if it has no layers, name them too.`,
+		Example: `  conclave diff pay --from 1h
+  conclave diff pay --from 40 --to 48 --prefix db/
+  conclave diff pay --from-release v41 --to-release v42
+  conclave diff shop --from-layer prod/ --to-layer staging/
+  conclave diff shop --from-channel prod --to-channel staging`,
+		RunE: command.RunE(env, runDiff, &opts, &opts.namespace),
 	}
 	flags := cmd.Flags()
 	command.PointFlag(env, cmd, &opts.From, "from", "old revision or time, such as 42, 10:30 or 1h").AllowZero = true
@@ -33,14 +42,21 @@ A terminal shows colours, unless NO_COLOR is set.`,
 	command.ReleaseFlag(cmd, &opts.ToRelease, "to-release", "to", "new release, instead of --to")
 	flags.StringVar(&opts.Prefix, "prefix", "", "only keys with this prefix")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
+	opts.fromSide.addFlags(env, cmd, "from", "old")
+	opts.toSide.addFlags(env, cmd, "to", "new")
+	flags.StringVar(&opts.profile, "profile", "", "Spring `profiles` under which layers are merged, such as prod,eu")
 	command.RevealFlag(env, cmd)
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	return cmd
 }
 
 func runDiff(ctx context.Context, env *command.Env, opts *diffOptions) error {
+	if opts.fromSide.isSet() || opts.toSide.isSet() {
+		return diffEnvironments(ctx, env, opts)
+	}
+	env.WarnIgnored("it applies only to layers and channels", "profile")
 	if opts.From == 0 && opts.FromRelease == "" {
-		return errors.New("--from is required: pass the revision to compare with, or use --from-release")
+		return errors.New("--from is required: pass the revision to compare with, or use --from-release, --from-layer or --from-channel")
 	}
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {

@@ -1,0 +1,186 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// environmentBytesMax limits the keys and values of one side of a diff.
+const environmentBytesMax = 64 << 20
+
+// diffSide is one of two environments to compare: layers of the live keys, or of a channel's
+// stable release.
+type diffSide struct {
+	// flag is "from" or "to".
+	flag    string
+	layers  []string
+	channel string
+	release string
+	// sources has the keys of each name within the layers, the base first.
+	sources map[string][]document.Part
+}
+
+func (s *diffSide) addFlags(env *command.Env, cmd *cobra.Command, flag, adjective string) {
+	s.flag = flag
+	layerFlag, channelFlag := flag+"-layer", flag+"-channel"
+	cmd.Flags().StringArrayVar(&s.layers, layerFlag, nil, "`folder` of the "+adjective+" environment; repeat it to merge several")
+	cmd.Flags().StringVar(&s.channel, channelFlag, "", "`channel` whose stable release is the "+adjective+" environment")
+	command.CompleteFlag(cmd, layerFlag, env.CompletePrefix)
+}
+
+func (s *diffSide) isSet() bool { return len(s.layers) > 0 || s.channel != "" }
+
+func (s *diffSide) String() string {
+	layers := strings.Join(s.layers, " + ")
+	if s.channel == "" {
+		return layers
+	}
+	return fmt.Sprintf("%s in release %s", layers, s.release)
+}
+
+// diffEnvironments prints the merged fields that differ between two environments.
+func diffEnvironments(ctx context.Context, env *command.Env, opts *diffOptions) error {
+	from, to := &opts.fromSide, &opts.toSide
+	if slices.ContainsFunc([]string{"from", "to", "from-release", "to-release", "prefix"}, env.Changed) {
+		return errors.New("layers and channels can't be combined with revisions, releases or --prefix; name each layer in full")
+	}
+	for _, side := range []*diffSide{from, to} {
+		if !side.isSet() {
+			return fmt.Errorf("name the other environment with --%s-layer or --%[1]s-channel", side.flag)
+		}
+	}
+	ctx, cancel, c, err := env.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+	reader := sideReader{env: env, client: c, namespace: opts.namespace, options: opts.ReadOptions}
+	for _, side := range []*diffSide{from, to} {
+		if err := reader.read(ctx, side); err != nil {
+			return err
+		}
+	}
+	env.Notef("comparing %s (-) with %s (+)", from, to)
+
+	names := slices.AppendSeq(slices.Collect(maps.Keys(from.sources)), maps.Keys(to.sources))
+	slices.Sort(names)
+	out := command.NewDiffPrinter(env, env.Stdout)
+	for _, name := range slices.Compact(names) {
+		difference, err := compareMerged(env, name, from.sources[name], to.sources[name], opts.profile)
+		if err == nil && difference != nil {
+			err = env.Show(difference, func() error { return out.PrintMerged(difference) })
+		}
+		if err != nil {
+			return errors.Join(err, out.Flush())
+		}
+	}
+	return out.Flush()
+}
+
+// sideReader reads the sides of a diff.
+type sideReader struct {
+	env       *command.Env
+	client    *client.Client
+	namespace string
+	options   client.ReadOptions
+	// revision is set by the first listing of live keys, and applies to all later ones.
+	revision uint64
+	// bytes counts the keys and values of the current side.
+	bytes int
+}
+
+// read completes a side's layers, and reads its sources.
+func (r *sideReader) read(ctx context.Context, side *diffSide) error {
+	r.bytes = 0
+	side.sources = map[string][]document.Part{}
+	for i, layer := range side.layers {
+		side.layers[i] = strings.TrimSuffix(layer, "/") + "/"
+	}
+	named := side.layers
+	if side.channel != "" {
+		if err := r.resolveChannel(ctx, side); err != nil {
+			return err
+		}
+	}
+	layers := side.layers
+	if len(named) == 1 && path.Base(named[0]) != "base" {
+		parent, _ := path.Split(strings.TrimSuffix(named[0], "/"))
+		found, err := r.readLayer(ctx, side, parent+"base/")
+		isOutsideRelease := side.release != "" && errors.Is(err, client.CodeInvalid)
+		if err != nil && !isOutsideRelease {
+			return err
+		}
+		if found {
+			side.layers = []string{parent + "base/", named[0]}
+		}
+	}
+	for _, layer := range layers {
+		found, err := r.readLayer(ctx, side, layer)
+		if err != nil {
+			return err
+		}
+		if !found && len(named) > 0 {
+			r.env.Warnf("layer %q has no keys; list the keys with: %s list %s", layer, r.env.ProgramName(), r.namespace)
+		}
+	}
+	return nil
+}
+
+// resolveChannel sets a side's release, and its layers unless the user named them.
+func (r *sideReader) resolveChannel(ctx context.Context, side *diffSide) error {
+	channel, err := r.client.Channel(ctx, r.namespace, side.channel, client.ChannelOptions{ReadOptions: r.options})
+	if err != nil {
+		return err
+	}
+	side.release = channel.Stable
+	switch {
+	case channel.Stable == "":
+		return fmt.Errorf("channel %s has no stable release yet; compare its live keys with --%s-layer alone", side.channel, side.flag)
+	case len(side.layers) > 0:
+	case len(channel.Policy.Layers) > 0:
+		side.layers = channel.Policy.Layers
+	default: // Its prefix may hold the folders of other environments too.
+		return fmt.Errorf("channel %s has no layers; name those of its readers with --%s-layer", side.channel, side.flag)
+	}
+	return nil
+}
+
+// readLayer adds a layer's keys to a side, and reports whether it has any.
+func (r *sideReader) readLayer(ctx context.Context, side *diffSide, layer string) (found bool, _ error) {
+	list := client.ListOptions{ReadOptions: r.options, Prefix: layer, Values: true}
+	list.Release = side.release
+	isLive := side.release == ""
+	if isLive {
+		list.Revision = r.revision
+	}
+	for page, err := range r.client.Pages(ctx, r.namespace, list) {
+		if err != nil {
+			return false, err
+		}
+		if isLive {
+			r.revision = page.Revision
+		}
+		for _, entry := range page.Entries {
+			found = true
+			name := strings.TrimPrefix(entry.Key, layer)
+			part := document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value}
+			side.sources[name] = append(side.sources[name], part)
+			r.bytes += len(entry.Key) + len(entry.Value)
+		}
+		if r.bytes > environmentBytesMax {
+			return false, fmt.Errorf("%s has more than %d bytes; name narrower folders with --%s-layer", side, environmentBytesMax, side.flag)
+		}
+	}
+	return found, nil
+}

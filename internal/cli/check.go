@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"regexp"
 	"slices"
@@ -13,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/schemacheck"
 	"github.com/conclave-dev/conclave/internal/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
@@ -23,7 +25,7 @@ const manifestBytesMax = 64 << 20
 
 type checkOptions struct {
 	namespace, path, prefix string
-	syntaxOnly              bool
+	syntaxOnly, strict      bool
 	skip                    command.SkipSyntax
 }
 
@@ -37,13 +39,16 @@ directory as import reads it, or a file of Kubernetes manifests with ConfigSets 
 ConfigMaps. NAMESPACE applies to a ConfigSet only if its manifest names none.
 
 Every JSON, YAML, TOML, properties and dotenv file must parse. Every value must satisfy
-the store's schemas, which needs the right read on the whole namespace. An overlay that
-breaks the schema of its key in base/ gets a warning. Quotas and the right to write are
-not checked.
+the store's schemas, which needs only the read permission, on the whole namespace. A
+ConfigSet, ConfigChannel or ConfigExport must have no unknown field. Quotas and the
+permission to write are not checked.
+
+check also merges overlays with their bases, as they would be after the whole input was
+written. A merged document that breaks its schema gets a warning, or fails with --strict.
 
 Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 1 or 7 the schemas could not be read.`,
-		Example: `  kubectl kustomize overlays/prod | conclave check shop -
+		Example: `  kubectl kustomize overlays/prod | conclave check shop - --strict
   conclave check shop config/ --prefix app/ --skip-syntax templates
   conclave check shop configset.yaml --syntax-only`,
 		ValidArgsFunction: func(_ *cobra.Command, args []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
@@ -56,12 +61,14 @@ Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 	}
 	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "prepend this to the name of each file of a directory")
 	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "skip the schemas, and contact no node")
+	cmd.Flags().BoolVar(&opts.strict, "strict", false, "fail if a merged document would break its schema")
+	cmd.MarkFlagsMutuallyExclusive("strict", "syntax-only")
 	command.SkipSyntaxFlag(cmd, &opts.skip)
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	return cmd
 }
 
-// checkResult is the verdict on one ConfigSet or directory.
+// checkResult is the result for one resource or directory.
 type checkResult struct {
 	Source    string `json:"source"`
 	Namespace string `json:"namespace"`
@@ -87,36 +94,42 @@ func (r checkResult) String() string {
 	return fmt.Sprintf("%s: valid; keys: %d, %s", r.Source, r.Keys, schemas)
 }
 
+// checkInput holds the resources of manifests, or a directory as one set.
+type checkInput struct {
+	exchange.Resources
+	isDirectory bool
+}
+
+// checkRun holds the state of one check.
+type checkRun struct {
+	env   *command.Env
+	opts  *checkOptions
+	input *checkInput
+	// client is nil with --syntax-only.
+	client *client.Client
+	// checkers holds the schemas of each namespace.
+	checkers map[string]*schemacheck.Checker
+	// results starts with one result for each set of the input.
+	results []checkResult
+}
+
 func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
-	sets, err := readCheckInput(env, opts)
+	input, err := readCheckInput(env, opts)
 	if err != nil {
 		return err
 	}
-	var c *client.Client
+	r := &checkRun{env: env, opts: opts, input: input, checkers: map[string]*schemacheck.Checker{}}
 	if !opts.syntaxOnly {
-		var cancel context.CancelFunc
-		if ctx, cancel, c, err = env.Connect(ctx); err != nil {
+		if r.client, err = env.Open(); err != nil {
 			return err
 		}
-		defer cancel()
+		defer r.client.Close()
+	}
+	if err := r.checkAll(ctx); err != nil {
+		return err
 	}
 	var status error
-	declared := map[[2]string]document.Part{}
-	for i := range sets {
-		set := &sets[i]
-		set.Namespace = cmp.Or(set.Namespace, opts.namespace)
-		for _, item := range set.Items {
-			declared[[2]string{set.Namespace, set.Prefix + item.Key}] = document.Part{Key: set.Prefix + item.Key, MediaType: item.Type, Value: item.Value}
-		}
-	}
-	for _, set := range sets {
-		result, err := checkSet(ctx, env, c, set, opts.skip)
-		if err == nil && c != nil && len(result.Problems) == 0 {
-			err = warnOfOverlays(ctx, env, c, set, declared)
-		}
-		if err != nil {
-			return fmt.Errorf("%s was not checked: %w", set.Name, err)
-		}
+	for _, result := range r.results {
 		if err := env.ShowLine(result, result); err != nil {
 			return err
 		}
@@ -127,29 +140,61 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 	return status
 }
 
-// readCheckInput returns at least one set of keys, so that an empty pipe never passes.
-func readCheckInput(env *command.Env, opts *checkOptions) ([]exchange.DeclaredSet, error) {
+func (r *checkRun) checkAll(ctx context.Context) error {
+	for _, set := range r.input.Sets {
+		set.Namespace = cmp.Or(set.Namespace, r.opts.namespace)
+		result, err := r.checkSet(ctx, set)
+		if err != nil {
+			return fmt.Errorf("%s was not checked: %w", set.Name, err)
+		}
+		r.results = append(r.results, result)
+	}
+	for _, namespace := range slices.Sorted(maps.Keys(r.checkers)) {
+		if err := r.checkMerged(ctx, namespace); err != nil {
+			return err
+		}
+	}
+	for _, consumer := range r.input.Consumers {
+		if consumer.Err != nil {
+			r.results = append(r.results, checkResult{
+				Source:    consumer.Kind + " " + consumer.Name,
+				Namespace: cmp.Or(consumer.Namespace, r.opts.namespace),
+				Problems:  []string{consumer.Err.Error()},
+			})
+		}
+	}
+	return nil
+}
+
+// readCheckInput returns at least one set of keys or one mistake, so that an empty pipe never passes.
+func readCheckInput(env *command.Env, opts *checkOptions) (*checkInput, error) {
 	if info, err := os.Stat(opts.path); err == nil && info.IsDir() && opts.path != "-" {
-		return readCheckDirectory(env, opts)
+		sets, err := readCheckDirectory(env, opts)
+		return &checkInput{Resources: exchange.Resources{Sets: sets}, isDirectory: true}, err
 	}
 	if opts.prefix != "" {
 		return nil, errors.New("--prefix applies only to a directory; a ConfigSet has spec.prefix")
 	}
-	if format := document.FileFormat(document.Part{Key: opts.path}); format != "" && format != document.YAML && format != document.JSON {
+	format := document.FileFormat(document.Part{Key: opts.path})
+	if format != "" && format != document.YAML && format != document.JSON {
 		return nil, fmt.Errorf("%s is not a manifest; to check a configuration file, name its directory", opts.path)
 	}
 	in, err := env.ReadInput(opts.path, "manifests", manifestBytesMax)
 	if err != nil {
 		return nil, err
 	}
-	sets, err := exchange.ReadConfigSets(in.Data, in.Name)
-	if err == nil && len(sets) == 0 {
-		err = fmt.Errorf("%s has no ConfigSet; check the command that produced it, or name a directory of files", in.Name)
+	found, err := exchange.ReadResources(in.Data, in.Name)
+	if err != nil {
+		return nil, err
 	}
-	for i := range sets {
-		sets[i].Name = "ConfigSet " + cmp.Or(sets[i].Name, fmt.Sprint("number ", i+1))
+	hasMistake := slices.ContainsFunc(found.Consumers, func(c exchange.Consumer) bool { return c.Err != nil })
+	if len(found.Sets) == 0 && !hasMistake {
+		return nil, fmt.Errorf("%s has no ConfigSet; check the command that produced it, or name a directory of files", in.Name)
 	}
-	return sets, err
+	for i, set := range found.Sets {
+		found.Sets[i].Name = "ConfigSet " + cmp.Or(set.Name, fmt.Sprint("number ", i+1))
+	}
+	return &checkInput{Resources: found}, nil
 }
 
 var configSetKind = regexp.MustCompile(`(?m)^kind: *["']?ConfigSet\b`)
@@ -182,22 +227,24 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 }
 
 // checkSet checks the syntax of each key, and with a client its schemas.
-func checkSet(ctx context.Context, env *command.Env, c *client.Client, set exchange.DeclaredSet, skip command.SkipSyntax) (result checkResult, err error) {
+func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (result checkResult, err error) {
+	env := r.env
 	result = checkResult{Source: set.Name, Namespace: set.Namespace, Keys: len(set.Items), Problems: []string{}}
 	if set.Err != nil {
 		result.Problems = append(result.Problems, set.Err.Error())
 		return result, nil
 	}
-	var schemas []prefixSchema
-	if c != nil {
-		if schemas, err = readSchemasOf(ctx, c, set, strings.HasPrefix); err != nil {
-			return result, err
+	if r.client != nil {
+		if r.checkers[set.Namespace] == nil {
+			if r.checkers[set.Namespace], err = schemacheck.New(ctx, env, r.client, set.Namespace); err != nil {
+				return result, err
+			}
 		}
 		result.WithSchema = new(int)
 	}
 	for _, item := range set.Items {
 		part := document.Part{Key: set.Prefix + item.Key, MediaType: item.Type, Value: item.Value}
-		if skip.Matches(set.Prefix, item) {
+		if r.opts.skip.Matches(set.Prefix, item) {
 			result.Skipped++
 		} else if problem := syntaxProblem(part, env.Hides(part.Key)); problem != "" {
 			result.Problems = append(result.Problems, fmt.Sprintf("key %q %s", part.Key, problem))
@@ -206,15 +253,22 @@ func checkSet(ctx context.Context, env *command.Env, c *client.Client, set excha
 			}
 			continue
 		}
-		if c != nil {
-			_ = env.ReadAndRefuseEmptying(ctx, c, set.Namespace, part) // An empty file is valid, so its warning is enough.
+		if r.client == nil {
+			continue
 		}
-		covering := slices.DeleteFunc(slices.Clone(schemas), func(s prefixSchema) bool { return !strings.HasPrefix(part.Key, s.prefix) })
+		// An empty file is valid, so its warning is enough.
+		reading, cancel := context.WithTimeout(ctx, env.Timeout)
+		_ = env.ReadAndRefuseEmptying(reading, r.client, set.Namespace, part)
+		cancel()
+		covering, err := r.checkers[set.Namespace].SchemasOf(ctx, part.Key)
+		if err != nil {
+			return result, err
+		}
 		if len(covering) > 0 {
 			*result.WithSchema++
 		}
 		for _, schema := range covering {
-			result.Problems = append(result.Problems, schema.problems(part, env.Hides(part.Key))...)
+			result.Problems = append(result.Problems, schemaProblems(schema, part, env.Hides(part.Key))...)
 		}
 	}
 	return result, nil
@@ -238,37 +292,8 @@ func syntaxProblem(part document.Part, sensitive bool) string {
 	return ""
 }
 
-// prefixSchema is a schema of the store.
-type prefixSchema struct {
-	*document.Schema
-	prefix string
-}
-
-// readSchemasOf compiles the schemas that cover a key of the set. A dry run of each write would
-// need the right to write, which a pull request's pipeline should not have.
-func readSchemasOf(ctx context.Context, c *client.Client, set exchange.DeclaredSet, covers func(key, prefix string) bool) (schemas []prefixSchema, err error) {
-	listed, err := c.Schemas(ctx, set.Namespace, client.ReadOptions{})
-	if err != nil {
-		return nil, err
-	}
-	for _, entry := range listed {
-		if !slices.ContainsFunc(set.Items, func(i exchange.Item) bool { return covers(set.Prefix+i.Key, entry.Prefix) }) {
-			continue
-		}
-		stored, err := c.Schema(ctx, set.Namespace, entry.Prefix, client.ReadOptions{})
-		if err != nil {
-			return nil, err
-		}
-		schema, err := document.CompileSchema(stored.Document)
-		if err != nil {
-			return nil, fmt.Errorf("this version can't use the schema of prefix %q; use that of the nodes: %w", entry.Prefix, err)
-		}
-		schemas = append(schemas, prefixSchema{schema, entry.Prefix})
-	}
-	return schemas, nil
-}
-
-func (s prefixSchema) problems(part document.Part, sensitive bool) (problems []string) {
+// schemaProblems lists the violations of a schema by one value.
+func schemaProblems(s *schemacheck.Schema, part document.Part, sensitive bool) (problems []string) {
 	err := s.Validate(part.Value, document.TypeOf(part.Key, part.MediaType))
 	failure, ok := errors.AsType[*document.SchemaError](err)
 	if !ok && err != nil {
@@ -280,7 +305,7 @@ func (s prefixSchema) problems(part document.Part, sensitive bool) (problems []s
 		failure = failure.WithoutNames()
 	}
 	for _, v := range failure.Violations {
-		problems = append(problems, fmt.Sprintf("key %q fails the schema of prefix %q: %s %s", part.Key, s.prefix, cmp.Or(v.InstancePointer, "the value"), v.Message))
+		problems = append(problems, fmt.Sprintf("key %q fails the schema of prefix %q: %s %s", part.Key, s.Prefix, cmp.Or(v.InstancePointer, "the value"), v.Message))
 	}
 	return problems
 }

@@ -1,40 +1,56 @@
 package cli
 
 import (
+	"cmp"
 	"context"
-	"errors"
+	"fmt"
+	"strings"
 
-	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/exchange"
-	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/internal/cli/schemacheck"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// warnOfOverlays warns of each key that would break the schema of its base; see document.BaseKey.
-// A base that the input lacks comes from the store.
-func warnOfOverlays(ctx context.Context, env *command.Env, c *client.Client, set exchange.DeclaredSet, declared map[[2]string]document.Part) error {
-	schemas, err := readSchemasOf(ctx, c, set, func(key, prefix string) bool { return document.BaseKey(key, prefix) != "" })
-	for _, schema := range schemas {
-		for _, item := range set.Items {
-			overlay := declared[[2]string{set.Namespace, set.Prefix + item.Key}]
-			key := document.BaseKey(overlay.Key, schema.prefix)
-			base, known := declared[[2]string{set.Namespace, key}]
-			if key != "" && !known {
-				entry, err := c.Get(ctx, set.Namespace, key, client.ReadOptions{})
-				known = err == nil
-				if known {
-					base = document.Part{Key: key, MediaType: entry.Type, Value: entry.Value}
-				} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
-					return err
-				}
-			}
-			if !known {
-				continue
-			}
-			if warning := new(document.Workspace).CheckOverlay(base, overlay, schema.Schema); warning != "" {
-				env.Warnf("with the overlay %q, %s", overlay.Key, warning)
+// checkMerged validates the merged documents of one namespace. With --strict, a violation is a
+// problem of the set that causes it. Otherwise it is a warning.
+func (r *checkRun) checkMerged(ctx context.Context, namespace string) error {
+	violations, err := r.checkers[namespace].CheckMerged(ctx, r.mergeInput(namespace))
+	if err != nil {
+		return fmt.Errorf("the merged documents of namespace %s were not checked: %w", namespace, err)
+	}
+	for _, violation := range violations {
+		if !r.opts.strict {
+			r.env.Warnf("%s", violation.Message)
+			continue
+		}
+		for i, set := range r.input.Sets {
+			result := &r.results[i]
+			if result.Namespace == namespace && strings.HasPrefix(violation.Key, set.Prefix) {
+				result.Problems = append(result.Problems, violation.Message)
 			}
 		}
 	}
-	return err
+	return nil
+}
+
+// mergeInput returns what the whole input changes in a namespace.
+func (r *checkRun) mergeInput(namespace string) schemacheck.Input {
+	in := schemacheck.Input{Parts: map[string]document.Part{}}
+	for i, set := range r.input.Sets {
+		if r.results[i].Namespace != namespace || set.Err != nil {
+			continue
+		}
+		if !r.input.isDirectory { // The operator deletes the undeclared keys of a ConfigSet's prefix.
+			in.Pruned = append(in.Pruned, set.Prefix)
+		}
+		for _, item := range set.Items {
+			key := set.Prefix + item.Key
+			in.Parts[key] = document.Part{Key: key, MediaType: item.Type, Value: item.Value}
+		}
+	}
+	for _, consumer := range r.input.Consumers {
+		if cmp.Or(consumer.Namespace, r.opts.namespace) == namespace {
+			in.Stacks = append(in.Stacks, consumer.Layers)
+		}
+	}
+	return in
 }

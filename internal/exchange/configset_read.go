@@ -39,6 +39,7 @@ type object struct {
 	Spec, Data yaml.Node
 	BinaryData yaml.Node `yaml:"binaryData"`
 	Items      yaml.Node
+	Other      map[string]yaml.Node `yaml:",inline"`
 }
 
 // declaredSpec is the spec of a ConfigSet.
@@ -50,25 +51,26 @@ type declaredSpec struct {
 		ConfigMapName string `yaml:"configMapName"`
 		Prefix        string
 		Optional      bool
-		Other         map[string]yaml.Node `yaml:",inline"`
 	} `yaml:"dataFrom"`
 	SecretData map[string]struct {
 		Name, Key string
 		Other     map[string]yaml.Node `yaml:",inline"`
 	} `yaml:"secretData"`
-	MediaTypes map[string]string    `yaml:"mediaTypes"`
-	Other      map[string]yaml.Node `yaml:",inline"`
+	MediaTypes map[string]string `yaml:"mediaTypes"`
 }
 
-// keylessFields are the fields of a ConfigSet's spec that don't affect its keys.
-var keylessFields = []string{"cluster", "replaces", "retention", "reconcilePolicy", "message", "waitFor", "stallChannel"}
+// Resources are the resources among Kubernetes manifests that declare or read keys.
+type Resources struct {
+	Sets      []DeclaredSet
+	Consumers []Consumer
+}
 
-// ReadConfigSets returns the ConfigSets among Kubernetes manifests, such as the output of
-// kubectl kustomize or helm template. Their ConfigMaps must be among the manifests too.
-func ReadConfigSets(data []byte, name string) (sets []DeclaredSet, err error) {
+// ReadResources reads manifests, such as the output of kubectl kustomize or helm template.
+// The ConfigMaps of each ConfigSet must be among them.
+func ReadResources(data []byte, name string) (found Resources, err error) {
 	objects, err := readObjects(data, name)
 	if err != nil {
-		return nil, err
+		return found, err
 	}
 	configMaps := map[string][]*object{}
 	for _, o := range objects {
@@ -77,14 +79,15 @@ func ReadConfigSets(data []byte, name string) (sets []DeclaredSet, err error) {
 		}
 	}
 	for _, o := range objects {
+		if o.isConsumer() {
+			found.Consumers = append(found.Consumers, readConsumer(o))
+		}
 		if o.Kind != "ConfigSet" {
 			continue
 		}
 		var spec declaredSpec
 		set := DeclaredSet{Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName)}
-		if o.APIVersion != "conclave.dev/v1" {
-			set.Err = fmt.Errorf("apiVersion %q is unknown; use conclave.dev/v1", shorten(o.APIVersion))
-		} else if err := o.checkName(); err != nil {
+		if err := o.checkResource(); err != nil {
 			set.Err = err
 		} else if err := o.Spec.Decode(&spec); err != nil {
 			set.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
@@ -92,9 +95,9 @@ func ReadConfigSets(data []byte, name string) (sets []DeclaredSet, err error) {
 			set.Items, set.Err = spec.items(o.Metadata.Namespace, configMaps)
 		}
 		set.Namespace, set.Prefix = cmp.Or(spec.Namespace, o.Metadata.Namespace), spec.Prefix
-		sets = append(sets, set)
+		found.Sets = append(found.Sets, set)
 	}
-	return sets, nil
+	return found, nil
 }
 
 var subdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
@@ -140,11 +143,6 @@ func readObjects(data []byte, name string) (objects []*object, err error) {
 
 // items applies the rules of the API server, the operator and the store to the keys.
 func (spec *declaredSpec) items(namespace string, configMaps map[string][]*object) ([]Item, error) {
-	for _, field := range slices.Sorted(maps.Keys(spec.Other)) {
-		if !slices.Contains(keylessFields, field) {
-			return nil, fmt.Errorf("spec has the unknown field %q; check its spelling and indentation", shorten(field))
-		}
-	}
 	if !strings.HasSuffix(spec.Prefix, "/") {
 		return nil, errors.New("spec.prefix must end in /, such as app/")
 	}
@@ -179,7 +177,7 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*obj
 	}
 	origins := []ConfigData{own}
 	for n, source := range spec.DataFrom {
-		if len(source.Other) > 0 || source.ConfigMapName == "" || source.Prefix != "" && !strings.HasSuffix(source.Prefix, "/") {
+		if source.ConfigMapName == "" || (source.Prefix != "" && !strings.HasSuffix(source.Prefix, "/")) {
 			return nil, fmt.Errorf("spec.dataFrom[%d] takes only a configMapName, optional, and a prefix that ends in /; correct it", n)
 		}
 		// A manifest without a namespace gets that of kubectl apply.

@@ -14,15 +14,15 @@ func TestKeysFromSecretsAreCheckedByNameOnly(t *testing.T) {
 		"secretData: {p: {secretName: db, key: p}}":         "takes exactly the name",
 		"secretData: {../p: {name: db, key: p}}":            "../p",
 	} {
-		sets, err := ReadConfigSets([]byte("{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: db}, spec: {prefix: db/, "+spec+"}}"), "input")
-		if err != nil || len(sets) != 1 {
-			t.Fatal(sets, err)
+		found, err := ReadResources([]byte("{apiVersion: conclave.dev/v1, kind: ConfigSet, metadata: {name: db}, spec: {prefix: db/, "+spec+"}}"), "input")
+		if err != nil || len(found.Sets) != 1 {
+			t.Fatal(found, err)
 		}
 		var keys []string
-		for _, item := range sets[0].Items {
+		for _, item := range found.Sets[0].Items {
 			keys = append(keys, item.Key)
 		}
-		if got := fmt.Sprint(keys, " ", sets[0].Err); !strings.Contains(got, want) {
+		if got := fmt.Sprint(keys, " ", found.Sets[0].Err); !strings.Contains(got, want) {
 			t.Errorf("%s: got %s, want %s", spec, got, want)
 		}
 	}

@@ -1,7 +1,6 @@
 package transfer
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -87,7 +86,7 @@ earlier writes stay. --dry-run checks the values against the schemas without wri
 	cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "show the changes without making them")
 	cmd.Flags().BoolVar(&opts.atomic, "atomic", false, "make all changes in one transaction (up to 1,000 keys and 4 MiB)")
 	cmd.Flags().BoolVar(&opts.prune, "prune", false, "after all writes, delete the keys under --prefix that the source lacks")
-	cmd.Flags().BoolVar(&opts.strict, "strict", false, "write nothing if the source, or a file in it, causes a warning")
+	cmd.Flags().BoolVar(&opts.strict, "strict", false, "write nothing if the source, or a file in it, causes a warning, or if a merged document would break its schema")
 	command.SkipSyntaxFlag(cmd, &opts.skip)
 	cmd.Flags().StringVar(&opts.profile, "profile", "", "with --format nested, merge the YAML documents of these Spring profiles, such as prod,eu")
 	importFormats.addFlag(cmd, &opts.format)
@@ -207,19 +206,6 @@ func (i *importer) warnIfJoined(ctx context.Context) {
 	if found, _ := i.HasKeys(ctx, i.client, i.namespace, i.prefix+"/", client.ReadOptions{}); found {
 		i.Warnf("prefix %q makes keys such as %q; did you mean %q?", i.prefix, i.prefix+i.source.Items[0].Key, i.prefix+"/")
 	}
-}
-
-// checkAll checks every value before the first write, under the media type that it will get.
-func (i *importer) checkAll(ctx context.Context) (refusal error) {
-	for items := range slices.Chunk(i.source.Items, command.ReadKeysMax) {
-		_, err := i.compare(ctx, items)
-		if err != nil && !errors.Is(err, command.ErrStrict) {
-			return err
-		}
-		refusal = cmp.Or(refusal, err)
-	}
-	i.strict = false // ErrStrict promises that nothing was written
-	return refusal
 }
 
 // checkItem warns about the mistakes in a JSON or YAML value, or in a file that a render can merge.

@@ -62,6 +62,7 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 			c.options.IfAbsent, c.options.Type = true, cmp.Or(one.Type, exchange.GuessType(c.key, one.Value))
 		} else {
 			c.options.IfRevision, c.options.Type = now.Revision, cmp.Or(one.Type, now.Type)
+			i.warnOfMediaType(one, now)
 		}
 		c.same = c.made(now)
 		refusal = cmp.Or(refusal, i.checkItem(one, c.options.Type))

@@ -1,0 +1,113 @@
+package transfer
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/schemacheck"
+	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// overlayFinding starts the message with which a node reports an overlay that breaks a schema.
+const overlayFinding = "with this overlay, "
+
+// checkAll checks every value before the first write, under the media type that it will get.
+// It then checks the merged documents.
+func (i *importer) checkAll(ctx context.Context) error {
+	changes, err := i.compare(ctx, i.source.Items)
+	i.strict = false // ErrStrict promises that nothing was written
+	if err != nil {
+		return err
+	}
+	err = i.checkMerged(ctx, changes)
+	if errors.Is(err, client.CodeForbidden) || command.Denied(err) {
+		return i.checkOverlaysOnNode(ctx, differing(changes))
+	}
+	return err
+}
+
+// checkMerged returns ErrStrict if a merged document would break its schema after the import.
+func (i *importer) checkMerged(ctx context.Context, changes []change) error {
+	probing, cancel := context.WithTimeout(ctx, i.Timeout)
+	defer cancel()
+	if !i.MayProbe(probing, i.client, access.Need{Right: access.Read, Namespace: i.namespace, Prefix: true}) {
+		return client.CodeForbidden
+	}
+	checker, err := schemacheck.New(ctx, i.Env, i.client, i.namespace)
+	if err != nil {
+		return err
+	}
+	in := schemacheck.Input{Parts: map[string]document.Part{}}
+	if i.prune {
+		in.Pruned = []string{i.prefix}
+	}
+	for _, c := range changes {
+		in.Parts[c.key] = document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}
+	}
+	violations, err := checker.CheckMerged(ctx, in)
+	if len(violations) == 0 {
+		return err
+	}
+	for _, violation := range violations {
+		i.Warnf("%s", violation.Message)
+	}
+	return command.ErrStrict
+}
+
+// checkOverlaysOnNode replaces checkMerged for a caller that may not list the schemas. A node's
+// dry run merges each overlay with its stored base, so it can't validate a new base.
+func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (refusal error) {
+	newBases := map[string]bool{}
+	for _, c := range writes {
+		if strings.Contains("/"+c.key, "/base/") {
+			newBases[c.key] = true
+			i.WarnOnce("keys in base/ were not checked with their overlays, which needs the permission to list the namespace's schemas")
+		}
+	}
+	for len(writes) > 0 {
+		batch := nextBatch(writes, command.TxnKeysMax)
+		writes = writes[len(batch):]
+		checking, cancel := context.WithTimeout(ctx, i.Timeout)
+		result, err := i.client.Check(checking, i.transaction(batch))
+		cancel()
+		if errors.Is(err, client.CodeNoEndpoint) { // These nodes apply no schema to merged values.
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		for _, finding := range result.Findings {
+			if strings.HasPrefix(finding.Message, overlayFinding) && !newBases[finding.OtherKey] {
+				i.WarnOnce(finding.String())
+				refusal = command.ErrStrict
+			}
+		}
+	}
+	return refusal
+}
+
+// warnOfMediaType warns if a key keeps a stored media type that contradicts its name.
+func (i *importer) warnOfMediaType(item exchange.Item, stored *client.Entry) {
+	key := i.prefix + item.Key
+	if item.Type != "" || !exchange.HasSyntax(key, "") || i.skip.Matches(i.prefix, item) {
+		return
+	}
+	implied := exchange.GuessType(key, item.Value)
+	byName := document.FileFormat(document.Part{Key: key})
+	acceptable := []textfile.Syntax{textfile.SyntaxOf(implied), textfile.SyntaxOf(byName.MediaType())} // .jsonc has two
+	if slices.Contains(acceptable, textfile.SyntaxOf(stored.Type)) {
+		return
+	}
+	repair := fmt.Sprintf("%s edit %s %s --type %s%s", i.ProgramName(), command.ShellWord(i.namespace),
+		command.ShellWord(key), command.ShellWord(implied), command.ConnectionFlags(i.Env))
+	i.WarnOnce(fmt.Sprintf("key %q keeps its media type %s, which doesn't match its name; to repair it, run this and close the editor: %s",
+		key, stored.Type, repair))
+}

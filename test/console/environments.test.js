@@ -170,14 +170,14 @@ test('no field is promoted between SOPS files', async (t) => {
 test('a cell shows what a channel runs until a rollout brings the stored value', async (t) => {
   const start = () => send(cluster, 'POST', '/v1/rollouts/runs/live', { action: 'start', now: true });
   await commit(cluster, 'runs', { 'base/app.yaml': 'a: 1\nb: 1\n', 'prod/app.yaml': 'b: 2\nc: 3\n', 'base/pool': '8', 'prod/pool': '16', 'prod/gone': MARKUP });
-  await send(cluster, 'PUT', '/v1/channels/runs/live', { prefix: '', steps: ['100%'], bakeMillis: 0 });
+  await send(cluster, 'PUT', '/v1/channels/runs/live', { prefix: '', layers: ['base/', 'prod/'], steps: ['100%'], bakeMillis: 0 });
   await start();
   await commit(cluster, 'runs', { 'base/app.yaml': 'a: 5\nb: 1\n', 'prod/app.yaml': 'b: 2\n', 'base/pool': '9', 'prod/gone': null, 'prod/new': 'x' });
   const page = await visit(t, '#/environments/runs/');
   await row(page, 'a');
   const shown = await page.locator('.runs').evaluateAll((all) => all.map((one) =>
     [one.closest('tr').cells[0].textContent, one.closest('td').dataset.layer, one.textContent.replace('Running in live: ', '')].join(' ')));
-  assert.deepEqual(shown, ['app.yaml base Another version', 'app.yaml prod Another version', 'a base 1', 'a prod 1', 'c prod 3', `gone prod ${MARKUP}`, 'new prod Not set', 'pool base 8']);
+  assert.deepEqual(shown, ['app.yaml prod Another version', 'a prod 1', 'c prod 3', `gone prod ${MARKUP}`, 'new prod Not set']);
   await checkAccessible(page);
   await start();
   await page.locator('.runs').first().waitFor({ state: 'detached' });

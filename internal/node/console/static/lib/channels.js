@@ -2,14 +2,16 @@
 import { sleep } from './events.js';
 import { request } from './http.js';
 import { listAround, readChanges } from './releases.js';
+import { may } from './rights.js';
+/** @import {Caller} from './rights.js' */
 /** @import {Place} from './releases.js' */
 
 /**
- * @typedef {{prefix: string, steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
+ * @typedef {{prefix: string, layers?: string[], steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
  * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number, notes?: string[]}} Progress
  * @typedef {{id: number, state: string, release: string, started: string, ended?: string, by?: string, step: number, first?: string, endedBy?: string,
  *   reason?: string, message?: string, now?: boolean, awaitsApproval?: boolean, cannotApprove?: string, approvedBy?: string,
- *   approved?: string, steps?: string[], halted?: string, progress?: Progress}} Rollout
+ *   approved?: string, steps?: string[], halted?: string, cause?: string, scheduledRetries?: number, progress?: Progress}} Rollout
  * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, stableSince?: number, held?: string, rollout?: Rollout}} Channel
  */
 
@@ -23,14 +25,30 @@ export const visibleChannels = (place) => listChannels(place).catch((error) => (
 export const running = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
 
 /** Returns the releases that a channel's readers get. @param {Channel} channel */
-export const served = (channel) => [channel.stable, running(channel)?.awaitsApproval ? undefined : running(channel)?.release].flatMap((name) => name ?? []);
+export function served(channel) {
+  if (channel.held) return [];
+  const rollout = running(channel);
+  return [channel.stable, rollout?.awaitsApproval ? undefined : rollout?.release].flatMap((name) => name ?? []);
+}
+
+/** Labels a served release. During a rollout, the steps decide which readers run it. @param {Channel} channel @param {string} release */
+export function roleOf(channel, release) {
+  if (release !== channel.stable) return 'Candidate';
+  return served(channel).length > 1 ? 'Stable' : 'Running';
+}
+
+/** Selects a channel's keys in a diff. @param {Policy} policy */
+export const keysOf = ({ prefix, layers }) => ({ prefix, layers });
+
+/** Reports whether the caller may start and end a channel's rollouts. @param {Caller} caller @param {Policy} policy */
+export const mayRollOut = (caller, { prefix, layers }) => may(caller, 'write', layers?.at(-1) ?? prefix);
 
 /**
  * Returns the first keys whose stored values differ from a release of a channel. `more` says that there may be others.
  * @param {{namespace: string, signal: AbortSignal}} place @param {Channel} channel @param {string} release @param {string} [key] the only key to compare
  */
 export async function differences({ namespace, signal }, { policy }, release, key) {
-  const { items, next } = await readChanges(namespace, { prefix: policy.prefix, key, from: release }, undefined, signal);
+  const { items, next } = await readChanges(namespace, { ...keysOf(policy), key, from: release }, undefined, signal);
   return { items, more: Boolean(next) };
 }
 

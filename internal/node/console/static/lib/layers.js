@@ -1,8 +1,9 @@
 // Finds the environments of a folder, and lists their keys side by side.
+import { visibleChannels } from './channels.js';
 import { get } from './http.js';
 import { may, scopes } from './rights.js';
 import { folderOf, isPrefix } from './route.js';
-/** @import {Caller} from './rights.js' */
+/** @import {Place} from './releases.js' */
 /** @import {Entry} from './store.js' */
 
 /** The layers of one environment, in the order of merging. The last one is its own. @typedef {string[]} Stack */
@@ -51,7 +52,7 @@ export async function candidates(namespace, root) {
 }
 
 /**
- * Guesses environments from the names of folders. The layers that a reader uses beat the guess.
+ * Guesses environments from the names of folders. The layers of a channel or reader beat the guess.
  * @param {string[]} folders @param {string[][]} [used] @returns {Stack[]}
  */
 export function guessStacks(folders, used = []) {
@@ -64,18 +65,21 @@ export function guessStacks(folders, used = []) {
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
 
-/** @param {string} namespace @param {string} root @param {Caller} caller */
-export async function discover(namespace, root, caller) {
+/** @param {Place} place @param {string} root */
+export async function discover(place, root) {
+  const { namespace, caller } = place;
+  const declared = (await visibleChannels({ ...place, path: root })).map(({ policy }) => policy.layers ?? []);
   if (!may(caller, 'read', root)) {
     const readable = scopes(caller, 'read', root).filter(isPrefix);
-    return { folders: readable, stacks: guessStacks(readable.filter((folder) => rootOf(folder) === root)) };
+    return { folders: readable, stacks: guessStacks(readable.filter((folder) => rootOf(folder) === root), declared) };
   }
   const [folders, readers] = await Promise.all([
     candidates(namespace, root),
     // Readers only improve the guess. Their list needs a leader and more rights.
     get(`readers/${namespace}`, { prefix: root }).then((body) => body.readers, () => []),
   ]);
-  return { folders, stacks: guessStacks(folders, readers.map((/** @type {{layers?: string[]}} */ reader) => reader.layers ?? [])) };
+  const reported = readers.map((/** @type {{layers?: string[]}} */ reader) => reader.layers ?? []);
+  return { folders, stacks: guessStacks(folders, [...declared, ...reported]) };
 }
 
 /** Returns those of the first folders that have environments of their own. @param {string} namespace @param {string[]} folders */

@@ -6,7 +6,7 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Caller} from './rights.js' */
 /** @import {Entry} from './store.js' */
 
-/** @typedef {{name: string, prefix: string, revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release */
+/** @typedef {{name: string, prefix: string, layers?: string[], revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release */
 /** @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} Place */
 
 const PAGE_SIZE = 50;
@@ -15,6 +15,20 @@ export const RELEASE_PATTERN = '[A-Za-z0-9][A-Za-z0-9._\\-]{0,127}';
 
 /** Reports whether a prefix holds a key, or has keys in common with a folder. @param {string} prefix @param {string} path */
 export const overlaps = (prefix, path) => path.startsWith(prefix) || (isPrefix(path) && prefix.startsWith(path));
+
+/** Returns the prefixes that a release, or a channel's policy, holds. @param {{prefix: string, layers?: string[]}} holder */
+export const prefixesOf = ({ prefix, layers }) => layers ?? [prefix];
+
+/** Reports whether a release or a policy holds all of a key or folder. @param {{prefix: string, layers?: string[]}} holder @param {string} path */
+export const holds = (holder, path) => prefixesOf(holder).some((prefix) => path.startsWith(prefix));
+
+/** Returns the prefixes of the keys that lie in both lists. @param {string[]} some @param {string[]} others */
+export function intersect(some, others) {
+  return some.flatMap((prefix) => {
+    const isCovered = others.some((other) => prefix.startsWith(other));
+    return isCovered ? [prefix] : others.filter((other) => other.startsWith(prefix));
+  });
+}
 
 /**
  * Lists the releases or channels that overlap a path, including those of its parent folders.
@@ -29,7 +43,9 @@ export async function listAround(kind, { namespace, path, caller, signal }) {
     if ([401, 403].includes(error.status) && folderOf(path).length > scope.length) return read(folderOf(path));
     throw error;
   })));
-  return lists.flat().filter((item) => overlaps((item.policy ?? item).prefix, path));
+  // An item with layers is in the list of each layer.
+  const byName = new Map(lists.flat().map((item) => [item.name, item]));
+  return [...byName.values()].filter((item) => prefixesOf(item.policy ?? item).some((prefix) => overlaps(prefix, path)));
 }
 
 /** Lists the releases that overlap a path, newest first. @param {Place} place @returns {Promise<Release[]>} */
@@ -40,9 +56,9 @@ export const writablePrefix = (caller, folder) => [...scopes(caller, 'read', fol
   .find((scope) => isPrefix(scope) && may(caller, 'read', scope) && may(caller, 'write', scope));
 
 /**
- * What a diff compares: a prefix, or one `key`. Without `from` it lists all keys of `to` as new.
+ * What a diff compares: a prefix, its `layers`, or one `key`. Without `from` it lists all keys of `to` as new.
  * `from` and `to` are releases. Without `to`, the new side is the live keys, or those at `revision`.
- * @typedef {{prefix: string, key?: string, from?: string, to?: string, revision?: number}} Sides
+ * @typedef {{prefix: string, layers?: string[], key?: string, from?: string, to?: string, revision?: number}} Sides
  */
 
 /**
@@ -50,7 +66,26 @@ export const writablePrefix = (caller, folder) => [...scopes(caller, 'read', fol
  * @param {string} namespace @param {Sides} sides @param {string | undefined} cursor @param {AbortSignal} signal
  * @returns {Promise<{items: {key: string, before?: Entry, after?: Entry}[], next?: string}>}
  */
-export async function readChanges(namespace, { prefix, key, from, to, revision }, cursor, signal) {
+export async function readChanges(namespace, sides, cursor, signal) {
+  const { layers, key } = sides;
+  if (!layers || key) return readPrefixChanges(namespace, sides, cursor, signal);
+
+  // The node compares one layer at a time, so this cursor holds a layer's index and the node's cursor.
+  /** @type {{index: number, within?: string}} */
+  let position = cursor ? JSON.parse(cursor) : { index: 0 };
+  const items = [];
+  while (position.index < layers.length) {
+    const { index, within } = position;
+    const page = await readPrefixChanges(namespace, { ...sides, prefix: layers[index] }, within, signal);
+    items.push(...page.items);
+    if (page.next) return { items, next: JSON.stringify({ index, within: page.next }) };
+    position = { index: index + 1 };
+  }
+  return { items };
+}
+
+/** @type {typeof readChanges} */
+async function readPrefixChanges(namespace, { prefix, key, from, to, revision }, cursor, signal) {
   const query = { prefix: key ?? prefix, cursor, limit: PAGE_SIZE };
   const page = await (from ? get(`diff/${namespace}`, { ...query, 'from-release': from, 'to-release': to, 'to': revision }, signal)
     : get(`keys/${namespace}`, { ...query, release: to, revision, values: 1 }, signal));

@@ -1,23 +1,23 @@
 // Finds the keys and fields of environments that a channel serves with another value than the stored one.
-import { served, visibleChannels } from './channels.js';
+import { roleOf, served } from './channels.js';
 import { fieldsOf, whyUnrenderable } from './fields.js';
-import { ownLayer } from './layers.js';
-import { readChanges } from './releases.js';
+import { intersect, prefixesOf, readChanges } from './releases.js';
 import { commonFolder, folderOf } from './route.js';
 import { revealed } from './store.js';
-/** @import {Channel} from './channels.js' */
+import { layersInUse, usedChannels } from './usage.js';
 /** @import {Row, Stack} from './layers.js' */
 /** @import {Place} from './releases.js' */
 /** @import {Entry} from './store.js' */
+/** @import {UsedChannel} from './usage.js' */
 
 /**
  * A release that readers get. `entries` has its keys that differ from the stored ones, with undefined for one that it lacks.
  * `more` says that further keys differ.
- * @typedef {{channel: Pick<Channel, 'name' | 'policy'>, release: string, entries: Map<string, Entry | undefined>, more: boolean}} Served
+ * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string, entries: Map<string, Entry | undefined>, more: boolean}} Served
  */
 /**
  * What one environment runs for a key. `fields` has the JSON of each field that differs, or null if the release lacks it.
- * @typedef {{channel: Served['channel'], release: string, entry?: Entry, fields?: Record<string, string | null>}} Running
+ * @typedef {{channel: Served['channel'], release: string, role: string, entry?: Entry, fields?: Record<string, string | null>}} Running
  */
 
 /** The pages of one layer's diff. */
@@ -25,16 +25,17 @@ const MAX_PAGES = 10;
 
 /** @param {Place} place @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
 export async function readServed(place, prefixes) {
-  const channels = await visibleChannels({ ...place, path: commonFolder(prefixes) });
+  const channels = await usedChannels({ ...place, path: commonFolder(prefixes) });
   return Promise.all(channels.flatMap((channel) => served(channel).map((release) => readRelease(place, channel, release, prefixes))));
 }
 
-/** @param {Place} place @param {Channel} channel @param {string} release @param {string[]} prefixes */
-async function readRelease({ namespace, signal }, { name, policy }, release, prefixes) {
+/** @param {Place} place @param {UsedChannel} channel @param {string} release @param {string[]} prefixes */
+async function readRelease({ namespace, signal }, channel, release, prefixes) {
+  const { name, policy, usages } = channel;
   /** @type {Served} */
-  const found = { channel: { name, policy }, release, entries: new Map(), more: false };
-  const narrowed = prefixes.map((prefix) => (policy.prefix.startsWith(prefix) ? policy.prefix : prefix));
-  for (const prefix of narrowed.filter((one) => one.startsWith(policy.prefix))) {
+  const found = { channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false };
+  const held = intersect(prefixes, prefixesOf(policy));
+  for (const prefix of new Set(intersect(held, usages.flatMap(({ layers }) => layers)))) {
     let cursor;
     for (let pages = 0; pages < MAX_PAGES && (cursor || pages === 0); pages++) {
       const page = await readChanges(namespace, { prefix, from: release }, cursor, signal);
@@ -60,9 +61,9 @@ export function servedNames(releases, layers) {
  */
 export async function runningIn(namespace, releases, stack, { name, entries: stored }, { merges, open, reveal }) {
   const found = [];
-  for (const { channel, release, entries } of releases) {
-    const layers = stack.filter((layer) => (layer + name).startsWith(channel.policy.prefix));
-    if (!layers.includes(ownLayer(stack))) continue;
+  for (const { channel, release, role, entries } of releases) {
+    const layers = layersInUse(channel.usages, stack, name);
+    if (layers.length === 0) continue;
     const now = layers.flatMap((layer) => stored[layer] ?? []);
     const then = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
     const last = then.at(-1);
@@ -71,7 +72,7 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     const entry = last && reveal ? await revealed(namespace, last.key, last) : last;
     const comparable = open && then.length > 0 && now.length > 0;
     const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void whyUnrenderable(error)) : undefined;
-    if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, entry, fields });
+    if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });
   }
   return found;
 }

@@ -1,5 +1,5 @@
 // Shows the document that an environment's readers get, the key behind each field, and the commands that deliver it.
-import { served, visibleChannels } from '../lib/channels.js';
+import { served } from '../lib/channels.js';
 import { token } from '../lib/credential.js';
 import { h, refill } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
@@ -8,10 +8,12 @@ import { count, size } from '../lib/format.js';
 import { Problem, get } from '../lib/http.js';
 import { discover, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { syntaxOf } from '../lib/outline.js';
+import { holds } from '../lib/releases.js';
 import { commandsFor, readDocument, readSources, relevantWarnings } from '../lib/render.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix } from '../lib/route.js';
 import { isSensitive, touchesSensitive } from '../lib/sensitive.js';
+import { layersInUse, usedChannels } from '../lib/usage.js';
 import { base64Of, sameValue, valueFrom } from '../lib/value.js';
 import { copyButtons, copyText } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
@@ -25,6 +27,7 @@ import { runningCard } from './running.js';
 /** @import {Stack} from '../lib/layers.js' */
 /** @import {Recipe} from '../lib/render.js' */
 /** @import {Entry} from '../lib/store.js' */
+/** @import {UsedChannel} from '../lib/usage.js' */
 /** @import {Context} from './workspace.js' */
 
 /** Each format, with the extension of its files. @type {Record<string, string>} */
@@ -42,7 +45,7 @@ export function effectiveView(context) {
   const root = rootOf(path);
   const opening = childOf(signal);
   async function load() {
-    const found = query.has('env') ? stacksOf(query) : (await discover(namespace, root, context.caller)).stacks;
+    const found = query.has('env') ? stacksOf(query) : (await discover(context, root)).stacks;
     const stacks = found.length > 0 ? found : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
     const names = await Promise.all(layers.map(async (prefix) =>
@@ -92,7 +95,9 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const file = fileName(keys[0] ?? 'config', format);
   // The listings of the layers have named their sensitive prefixes.
   const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
-  const channels = async () => (await visibleChannels({ ...context, path: layers[0] })).filter(({ policy }) => layers.every((layer) => layer.startsWith(policy.prefix)));
+  const covering = async () => (await usedChannels({ ...context, path: layers[0] }))
+    .filter(({ policy }) => layers.every((layer) => holds(policy, layer)));
+  const channels = async () => (await covering()).filter((channel) => runsDocument(channel, recipe));
   const documents = () => h('div', { class: 'stack' },
     runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, secret));
   follow(signal); // The workspace's watch reports only key changes.
@@ -103,8 +108,24 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
       !opaque && switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
       keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
     secret ? h('div', { class: 'card' }, concealed('the document', documents)) : documents(),
-    live(signal, async () => (await channels()).map(({ name }) => name), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
+    live(signal, async () => channelsToOffer(await covering(), recipe, root), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
   ];
+}
+
+/** Reports whether a channel's readers merge a document from the same layers. @param {UsedChannel} channel @param {Recipe} recipe */
+function runsDocument({ usages }, { layers, keys }) {
+  const names = keys.length > 0 ? keys : [''];
+  return names.every((name) => layersInUse(usages, layers, name).length === layers.length);
+}
+
+/**
+ * Names the channels through which a new reader could get a document, the likeliest first.
+ * @param {UsedChannel[]} channels that hold its layers @param {Recipe} recipe @param {string} root
+ */
+function channelsToOffer(channels, recipe, root) {
+  const running = channels.filter((channel) => runsDocument(channel, recipe));
+  const namesakes = channels.filter(({ name }) => name === layerName(ownLayer(recipe.layers), root));
+  return [...new Set([...running, ...namesakes, ...channels])].map(({ name }) => name);
 }
 
 /** @param {string} name */

@@ -35,7 +35,7 @@ export function environmentsView(context) {
   if (query.has('env')) return show(stacksOf(query));
   const finding = childOf(signal);
   async function load() {
-    const { folders, stacks } = await discover(namespace, root, context.caller);
+    const { folders, stacks } = await discover(context, root);
     return { stacks, below: stacks.length > 1 ? [] : await withEnvironments(namespace, folders) };
   }
   return live(finding.signal, load, ({ stacks, below }) => {

@@ -212,7 +212,7 @@ export class Matrix {
           may(caller, 'write', key) && h('a', { 'class': 'button edit', 'href': address, 'aria-label': `Edit ${subject} in ${this.names[column]}`, 'title': 'Edit' }, icon('edit')),
           this.promoteButton(row, cells, column, subject, choice))),
       running.map((one) => h('p', { class: 'runs' },
-        h('a', { href: channelLink(namespace, one.channel), title: `Release ${one.release}` }, `Running in ${one.channel.name}`), ': ',
+        h('a', { href: channelLink(namespace, one.channel), title: `Release ${one.release}` }, `${one.role} in ${one.channel.name}`), ': ',
         hidden ? masked() : runningContent(one, row, pointer))));
   }
 

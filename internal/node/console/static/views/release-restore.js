@@ -8,9 +8,10 @@ import { revealed } from '../lib/store.js';
 import { MAX_ITEMS, stage } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
-import { field, problemNotice } from '../ui/parts.js';
+import { button, field, problemNotice } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { announce } from './running.js';
+/** @import {Child} from '../lib/dom.js' */
 /** @import {Place, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
@@ -18,13 +19,27 @@ import { announce } from './running.js';
 const rollsBack = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
 
 /** @param {Place} place @param {Sides} part */
-export const mayRestore = (place, part) => rollsBack(place, part) || may(place.caller, 'write', part.key ?? part.prefix);
+const mayRestore = (place, part) => rollsBack(place, part) || may(place.caller, 'write', part.key ?? part.prefix);
+
+/**
+ * Returns a button for a prefix or key, or one for each layer, as far as the caller may restore them.
+ * Layers are restored one by one, because other environments may share them.
+ * @param {Place} place @param {string} release @param {Sides} sides @param {Child} label for a prefix or key
+ */
+export function restoreButtons(place, release, sides, label) {
+  const layers = sides.key ? undefined : sides.layers;
+  const parts = layers?.map((prefix) => ({ prefix })) ?? [sides];
+  return parts.filter((part) => mayRestore(place, part)).map((part) => {
+    const sharing = part === parts.at(-1) ? '' : ' for every environment';
+    return button(layers ? `Restore ${part.prefix}${sharing}` : label, () => restoreRelease(place, release, part));
+  });
+}
 
 /**
  * Previews a rollback. Without the right to that, or for one key, it puts the changes into the tray.
  * @param {Place} place @param {string} release @param {Sides} part the prefix or key to restore
  */
-export async function restoreRelease(place, release, part) {
+async function restoreRelease(place, release, part) {
   const title = `Restore release ${release}`;
   try {
     const changed = await (rollsBack(place, part) ? confirmRollback : stageRestore)(place, release, part, title);

@@ -1,10 +1,10 @@
 // One release: its content, or its difference to the live keys or to another release.
 import { h } from '../lib/dom.js';
-import { listChannels, running } from '../lib/channels.js';
+import { listChannels, mayRollOut, running } from '../lib/channels.js';
 import { childOf } from '../lib/events.js';
 import { follow } from '../lib/follow.js';
 import { size } from '../lib/format.js';
-import { listReleases, readChanges, releaseWriter } from '../lib/releases.js';
+import { holds, intersect, listReleases, prefixesOf, readChanges, releaseWriter } from '../lib/releases.js';
 import { may, scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { bytesOf, isText } from '../lib/value.js';
@@ -16,7 +16,7 @@ import { live } from '../ui/live.js';
 import { masked } from '../ui/mask.js';
 import { badge, button, emptyState, facts, field, isolated, linkButton, needs, noAccess, timestamp, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
-import { mayRestore, restoreRelease } from './release-restore.js';
+import { restoreButtons } from './release-restore.js';
 import { roles } from './releases.js';
 import { startDialog } from './rollout-dialogs.js';
 /** @import {Channel} from '../lib/channels.js' */
@@ -43,27 +43,37 @@ export function releaseView(context) {
 /** Returns what the address and the releases have in common. @param {string} path @param {...Release} releases @returns {Sides} */
 function partOf(path, ...releases) {
   const [prefix] = [path, ...releases.map((release) => release.prefix)].sort((a, b) => b.length - a.length);
-  return { prefix, key: isPrefix(path) ? undefined : path };
+  const hasLayers = releases.some((release) => release.layers);
+  const layers = hasLayers ? releases.map(prefixesOf).reduce(intersect, [path]) : undefined;
+  return { prefix, layers, key: isPrefix(path) ? undefined : path };
+}
+
+/** Reports whether the caller can roll a release out to a channel. @param {Context} context @param {Channel} channel @param {Release} release */
+function mayStart({ caller }, channel, release) {
+  const fits = prefixesOf(channel.policy).every((prefix) => holds(release, prefix));
+  const isPermitted = release.layers ? mayRollOut(caller, channel.policy) : may(caller, 'write', release.prefix);
+  const isNew = channel.stable !== release.name && running(channel)?.release !== release.name;
+  return fits && isPermitted && isNew;
 }
 
 /** @param {Context} context @param {Release} release @param {Channel[]} channels */
 function summary(context, release, channels) {
   const { namespace, path, query, caller } = context;
-  const { name, prefix, revision, keys, bytes, time, by } = release;
+  const { name, prefix, layers, revision, keys, bytes, time, by } = release;
   const comparing = query.has('compare');
   const part = partOf(path, release);
   const partial = part.prefix !== prefix;
-  const targets = channels.filter((channel) => channel.policy.prefix.startsWith(prefix) && may(caller, 'write', prefix)
-    && channel.stable !== name && running(channel)?.release !== name);
+  const targets = channels.filter((channel) => mayStart(context, channel, release));
   return h('section', { class: 'card padded stack' },
     h('div', { class: 'row spread' },
       h('div', { class: 'row' }, h('h2', {}, `Release ${name}`), roles(name, channels)),
       h('div', { class: 'row' },
         linkButton(comparing ? 'Show content' : 'Compare with current', link('release', namespace, path, comparing ? { name } : { name, compare: '1' })),
-        mayRestore(context, part) && button([icon('undo'), `Restore${partial ? ` this ${part.key ? 'key' : 'folder'}` : ''}`], () => restoreRelease(context, name, part)),
+        ...restoreButtons(context, name, part, [icon('undo'), `Restore${partial ? ` this ${part.key ? 'key' : 'folder'}` : ''}`]),
         ...targets.map((channel) => button([icon('rocket'), `Roll out to ${channel.name}`], () => startDialog(context, channel, release))),
         may(caller, 'write', prefix) ? button('Delete this release', () => confirmDelete(context, release), 'danger') : needs('write'))),
-    facts([['Prefix', prefix ? h('code', {}, isolated(prefix)) : 'the whole namespace'], ['Revision', revision], ['Keys', keys],
+    facts([['Prefix', prefix ? h('code', {}, isolated(prefix)) : 'the whole namespace'],
+      ['Layers', layers && h('code', {}, isolated(layers.join(' + ')))], ['Revision', revision], ['Keys', keys],
       ['Quota used', size(bytes)], ['Made', timestamp(time)], ['By', by && isolated(by)]]),
     partial && h('p', { class: 'muted small' }, 'This page shows only ', h('code', {}, isolated(path)), '. ',
       h('a', { href: link('release', namespace, folderOf(prefix), Object.fromEntries(query)) }, 'Show the whole release')));
@@ -72,7 +82,7 @@ function summary(context, release, channels) {
 /** @param {Context} context @param {Release} release @param {Release[]} releases */
 function comparison(context, release, releases) {
   const { namespace, path, query } = context;
-  const others = releases.filter(({ prefix }) => prefix.startsWith(release.prefix) || release.prefix.startsWith(prefix));
+  const others = releases.filter((one) => intersect(prefixesOf(one), prefixesOf(release)).length > 0);
   const other = others.find(({ name }) => name === query.get('to'));
   const options = (/** @type {Release | undefined} */ chosen) => others.map((one) => h('option', { selected: one === chosen }, one.name));
   const from = h('select', {}, options(release));
@@ -84,6 +94,8 @@ function comparison(context, release, releases) {
   }
   return h('div', { class: 'stack' },
     h('form', { class: 'row fields sides', onsubmit }, field('From', from), field('To', to), h('button', {}, 'Compare')),
+    other && prefixesOf(other).join() !== prefixesOf(release).join()
+      && h('p', { class: 'muted small' }, 'This compares only the folders that both releases hold.'),
     query.has('to') && !other ? emptyState('layers', 'Nothing to compare', 'The other release was deleted, or holds other keys.')
       : releaseChanges(context, { ...partOf(path, release, other ?? release), from: release.name, to: other?.name }));
 }

@@ -33,10 +33,11 @@ export const roles = (release, channels) => channels.map((channel) => (channel.s
   || (channel.rollout?.release === release && channel.rollout.state === 'withdrawn' && badge(`withdrawn from ${channel.name}`, 'danger')));
 
 /** @param {Context} context @param {Release} release @param {Channel[]} channels */
-function row({ namespace, path }, { name, prefix, keys, revision, time, by }, channels) {
+function row({ namespace, path }, { name, prefix, layers, keys, revision, time, by }, channels) {
+  const folders = layers?.join(' + ') ?? prefix;
   return h('li', {}, h('a', { class: 'release-row', href: link('release', namespace, path.startsWith(prefix) ? path : folderOf(prefix), { name }) },
     h('span', { class: 'row' }, icon('layers'), h('strong', { class: 'mono' }, name), roles(name, channels)),
-    h('span', { class: 'muted small' }, count(keys, 'key'), prefix && [' under ', h('code', {}, isolated(prefix))], ` · revision ${revision}`),
+    h('span', { class: 'muted small' }, count(keys, 'key'), folders && [' under ', h('code', {}, isolated(folders))], ` · revision ${revision}`),
     h('span', { class: 'muted small' }, byline(by, time))));
 }
 

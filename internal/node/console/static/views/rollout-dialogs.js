@@ -1,5 +1,5 @@
 // The dialogs that set up a channel, and start or end its rollouts.
-import { DURATION_PATTERN, act, formatDuration, parseDuration, running, unchanged } from '../lib/channels.js';
+import { DURATION_PATTERN, act, formatDuration, keysOf, parseDuration, running, unchanged } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { childOf, emit } from '../lib/events.js';
 import { Problem, get, request } from '../lib/http.js';
@@ -91,7 +91,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
       command(`conclave rollout wait ${namespace} ${name} ${policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ')}`)),
     field('Reason', reason),
     stable && h('label', { class: 'row' }, now, 'Skip the steps'),
-    releaseChanges({ namespace, signal: life.signal }, { prefix: policy.prefix, from: stable, to: release, revision }),
+    releaseChanges({ namespace, signal: life.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
   ], {
     label: 'Start',
     async run() {
@@ -120,7 +120,7 @@ export function endDialog({ namespace, signal }, channel, action, offer = {}) {
   }[action];
   openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, h('p', {}, text)), field('Reason', reason),
-    action === 'undo' && releaseChanges({ namespace, signal: life.signal }, { prefix: policy.prefix, from: stable, to: previous }),
+    action === 'undo' && releaseChanges({ namespace, signal: life.signal }, { ...keysOf(policy), from: stable, to: previous }),
   ], {
     label: title,
     danger: action !== 'promote',

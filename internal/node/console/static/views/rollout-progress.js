@@ -6,6 +6,7 @@ import { link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { author, avatar, byline, isolated, notice } from '../ui/parts.js';
 import { stateBadge } from './rollout-summary.js';
+import { withdrawalDetails } from './withdrawal.js';
 /** @import {Channel, Rollout} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
 /** @import {Place} from '../lib/releases.js' */
@@ -23,7 +24,8 @@ export function progressCard({ namespace, path }, channel, rollout) {
     channel.held && h('div', { role: 'alert' }, notice('danger', 'Held', h('p', {}, 'Readers get no release, because ', isolated(channel.held), '. Start a rollout and skip the steps.'))),
     rollout.halted && h('div', { role: 'alert' }, notice('danger', 'Halted', h('p', {}, 'Only readers that fail on the stable release get it: ', isolated(rollout.halted)))),
     (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', isolated(note))),
-    state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn', h('p', {}, isolated(sentence))))
+    state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn',
+      h('p', {}, isolated(sentence)), withdrawalDetails(channel, rollout)))
       : h('p', { class: 'muted' }, running(channel) ? waiting(channel, rollout) : [isolated(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
 }
 

@@ -4,9 +4,11 @@ import { h, refill } from '../lib/dom.js';
 import { keepFresh } from '../lib/events.js';
 import { count, inline } from '../lib/format.js';
 import { get } from '../lib/http.js';
+import { prefixesOf } from '../lib/releases.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
 import { pollReaders, readTrouble } from '../lib/trouble.js';
+import { mayUse, runsAsReleased, withUsages } from '../lib/usage.js';
 import { isText } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
 import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
@@ -49,22 +51,30 @@ const short = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '')
 
 /** @param {Place} place @param {Summary} channel @returns {Promise<Summary>} */
 export async function summarize(place, channel) {
-  if (!channel.stable) return channel;
-  const { items, more } = await differences(place, channel, channel.stable);
-  const drift = items.slice(0, KEYS_SHOWN).map(({ key, before, after }) => ({ key, running: short(before), stored: short(after) }));
+  const { stable } = channel;
+  if (!stable) return channel;
+  const { items: all, more } = await differences(place, channel, stable);
+  if (all.length === 0 && !more) return channel;
+  const used = await withUsages(place, channel);
+  const items = all.filter(({ key }) => mayUse(used, key));
+  const drift = await Promise.all(items.slice(0, KEYS_SHOWN).map(async (change) => {
+    const runs = await runsAsReleased(place, used, stable, change);
+    return { key: change.key, running: runs ? short(change.before) : undefined, stored: short(change.after) };
+  }));
   return { ...channel, drift, others: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
 }
 
 /** @param {string} namespace @param {Summary} channel @param {string} [title] */
 export function channelRow(namespace, channel, title = channel.name) {
   const { policy, stable, rollout, drift = [], others, trouble } = channel;
+  const folders = prefixesOf(policy).join(' + ');
   const retreated = rollout && ['withdrawn', 'undone'].includes(rollout.state);
   const comment = rollout?.state === 'withdrawn' ? rollout.reason : !retreated && rollout?.message;
   const by = retreated ? rollout.endedBy : rollout?.by;
   const time = rollout?.ended ?? rollout?.started;
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
     h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), troubleBadge(trouble)),
-    h('span', { class: 'muted small' }, policy.prefix && [h('code', {}, isolated(policy.prefix)), ' · '],
+    h('span', { class: 'muted small' }, folders && [h('code', {}, isolated(folders)), ' · '],
       retreated ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, running(channel)?.release].filter(Boolean).join(' → ') || 'no release',
       comment && [' · ', isolated(comment)]),
     h('span', { class: 'muted small' }, time && (by || !retreated ? byline(by, time) : relativeTime(time))),

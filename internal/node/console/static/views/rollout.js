@@ -1,5 +1,5 @@
 // One channel: its rollout, the diff that is at stake, the decisions on it, and its readers.
-import { act, formatDuration, listChannels, poll, running, unchanged } from '../lib/channels.js';
+import { act, formatDuration, keysOf, listChannels, mayRollOut, poll, running, unchanged } from '../lib/channels.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childOf } from '../lib/events.js';
 import { Problem, get } from '../lib/http.js';
@@ -9,7 +9,7 @@ import { attempt } from '../ui/live.js';
 import { badge, button, emptyState, facts, isolated, loading, needs, notice, problemNotice, toast } from '../ui/parts.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
-import { mayRestore, restoreRelease } from './release-restore.js';
+import { restoreButtons } from './release-restore.js';
 import { channelDialog, endDialog, startDialog, withdrawnNotice } from './rollout-dialogs.js';
 import { progressCard } from './rollout-progress.js';
 /** @import {Channel} from '../lib/channels.js' */
@@ -45,7 +45,7 @@ export function channelView(context) {
     const found = channel &&= await get(`channels/${namespace}/${channel.name}`, { prefix: channel.policy.prefix }, signal).catch((error) => {
       if (error.code !== 'no_channel') throw error;
     });
-    body.update(found?.policy.prefix, () => {
+    body.update(found && keysOf(found.policy), () => {
       life.abort();
       life = childOf(signal);
       page = found && new ChannelPage({ ...context, signal: life.signal }, found);
@@ -108,7 +108,8 @@ class ChannelPage {
         h('div', { class: 'row' }, h('h2', {}, `Channel ${name}`), guarded && badge([icon('shield'), 'Guarded'], 'accent')),
         may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''))
           && button([icon('edit'), 'Edit policy'], () => channelDialog(namespace, policy.prefix, this.channel), 'quiet')),
-      facts([['Prefix', policy.prefix ? h('code', {}, isolated(policy.prefix)) : 'the whole namespace'], ['Stable', stable ?? 'none yet'], ['Previous', previous],
+      facts([['Prefix', policy.prefix ? h('code', {}, isolated(policy.prefix)) : 'the whole namespace'],
+        ['Layers', policy.layers && h('code', {}, isolated(policy.layers.join(' + ')))], ['Stable', stable ?? 'none yet'], ['Previous', previous],
         ['Steps', policy.steps.join(', ')], ['Bake', formatDuration(policy.bakeMillis)], ['Checks', policy.checks.join(', ')], ['Approvers', policy.approvers.join(', ')]]),
     ];
   }
@@ -140,7 +141,7 @@ class ChannelPage {
     return [
       withdrawn,
       h('h3', {}, to ? `Changes in ${to}` : 'Changes that are not rolled out'),
-      releaseChanges({ ...this.context, signal }, { prefix: policy.prefix, from: stable, to }, { onEnd, empty: empty || undefined }),
+      releaseChanges({ ...this.context, signal }, { ...keysOf(policy), from: stable, to }, { onEnd, empty: empty || undefined }),
     ];
   }
 
@@ -148,7 +149,7 @@ class ChannelPage {
   duringRollout() {
     const { caller } = this.context;
     const { policy, rollout } = this.channel;
-    const writes = may(caller, 'write', policy.prefix);
+    const writes = mayRollOut(caller, policy);
     const end = (/** @type {'withdraw' | 'promote'} */ action) => () => endDialog(this.context, this.channel, action);
     return [
       h('h3', {}, rollout?.awaitsApproval ? 'Review' : 'Rolling out'),
@@ -186,13 +187,13 @@ class ChannelPage {
   atRest() {
     const { caller } = this.context;
     const { policy, stable, previous, rollout } = this.channel;
-    const writes = may(caller, 'write', policy.prefix);
+    const writes = mayRollOut(caller, policy);
     const retreated = stable && ['withdrawn', 'undone'].includes(rollout?.state ?? '');
     return [
       h('h3', {}, 'Next rollout'),
       h('p', { class: 'muted small' }, retreated ? `The channel serves ${stable} again. That didn't change the live keys.` : 'A rollout makes a release of the live keys.'),
       writes ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel), retreated ? '' : 'primary') : needs('write'),
-      retreated && mayRestore(this.context, policy) && button('Restore the live keys', () => restoreRelease(this.context, stable, { prefix: policy.prefix })),
+      ...(retreated ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : []),
       writes && previous && rollout?.state === 'completed' && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
     ];
   }

@@ -1,11 +1,12 @@
 // Shows what the readers of a channel run where that differs from what is stored, and offers the quickest way back.
-import { differences, running, served, visibleChannels } from '../lib/channels.js';
+import { differences, mayRollOut, roleOf, running, served } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
 import { follow } from '../lib/follow.js';
 import { get } from '../lib/http.js';
-import { may } from '../lib/rights.js';
+import { holds } from '../lib/releases.js';
 import { commonFolder } from '../lib/route.js';
+import { mayUse, runsAsReleased, usedChannels } from '../lib/usage.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { live } from '../ui/live.js';
@@ -20,18 +21,39 @@ import { channelLink } from './rollout-summary.js';
 /** Shows a running value beside the stored one. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
 export function runningCard(namespace, channel, release, change, sensitive = false) {
   const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !running(channel) ? 'Readers of ' : 'Some readers of ',
-    h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`Running: ${release}`, 'Stored'], sensitive });
+    h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`${roleOf(channel, release)}: ${release}`, 'Stored'], sensitive });
   card.classList.add('running');
   return card;
+}
+
+/**
+ * Shows a release's value that readers may not run, because a layer overrides it or their layers are unknown.
+ * @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change
+ */
+function releasedCard(namespace, channel, release, change) {
+  const title = h('strong', {}, 'A release of ', h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), ' differs from what is stored');
+  return changeCard({ ...change, namespace }, title, { labels: [`Release ${release}`, 'Stored'] });
 }
 
 /** Is empty while every channel serves the stored value of a key. @param {Place} place */
 export function runningValue(place) {
   const { namespace, path, signal } = place;
   follow(signal); // The workspace's watch reports only key changes.
-  const load = async () => (await Promise.all((await visibleChannels(place)).flatMap((channel) => served(channel).map(async (release) =>
-    (await differences(place, channel, release, path)).items.map((change) => ({ channel, release, change })))))).flat();
-  const element = live(signal, load, (found) => found.map(({ channel, release, change }) => runningCard(namespace, channel, release, change)));
+  async function load() {
+    const found = [];
+    const channels = (await usedChannels(place)).filter((channel) => mayUse(channel, path));
+    for (const channel of channels) {
+      for (const release of served(channel)) {
+        const [change] = (await differences(place, channel, release, path)).items;
+        if (change) found.push({ channel, release, change, runs: await runsAsReleased(place, channel, release, change) });
+      }
+    }
+    return found;
+  }
+  const element = live(signal, load, (found) => found.map(({ channel, release, change, runs }) => {
+    const card = runs ? runningCard : releasedCard;
+    return card(namespace, channel, release, change);
+  }));
   element.classList.add('optional');
   return element;
 }
@@ -39,7 +61,8 @@ export function runningValue(place) {
 /** Returns the channels that hold back a write of some keys. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
 export async function channelsOver(namespace, keys, signal) {
   const place = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
-  return { place, channels: (await visibleChannels(place)).filter(({ policy }) => keys.some((key) => key.startsWith(policy.prefix))) };
+  const channels = (await usedChannels(place)).filter((channel) => keys.some((key) => holds(channel.policy, key) && mayUse(channel, key)));
+  return { place, channels };
 }
 
 /**
@@ -74,7 +97,7 @@ async function offer(namespace, changes, done, reason) {
   if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
   const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));
   const owners = ownerNotices(changes);
-  if (!may(place.caller, 'write', channel.policy.prefix)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
+  if (!mayRollOut(place.caller, channel.policy)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
   else if (stable || undoes) endDialog(place, channel, stable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
   else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
   else await startDialog(place, channel, undefined, { lead, reason });

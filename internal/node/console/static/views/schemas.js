@@ -33,7 +33,9 @@ const scopeOf = (prefix) => (prefix ? h('code', {}, isolated(prefix)) : 'all key
 /** @param {Context} context */
 export function schemasView(context) {
   const { namespace, path, query, caller, signal, actions } = context;
-  if (!may(caller, 'schemas', path) || !may(caller, 'read', path)) return noAccess('schemas');
+  if (!may(caller, 'read', path)) return noAccess('read');
+  const mayChange = may(caller, 'schemas', path);
+  if (!mayChange && (query.has('new') || query.has('edit'))) return noAccess('schemas');
   if (query.has('new')) return new SchemaEditor(context, null).element;
   if (query.has('edit')) {
     const opening = childOf(signal);
@@ -43,10 +45,10 @@ export function schemasView(context) {
     });
   }
   const attach = () => linkButton([icon('plus'), 'Attach a schema'], link('schemas', namespace, path, { new: '1' }), 'primary');
-  fill(actions, attach());
+  fill(actions, mayChange && attach());
   async function load() {
     // The list needs rights on the whole namespace.
-    if (!may(caller, 'schemas', '') || !may(caller, 'read', '')) return [await readSchema(namespace, path)].flatMap((schema) => schema ?? []);
+    if (!may(caller, 'read', '')) return [await readSchema(namespace, path)].flatMap((schema) => schema ?? []);
     return (await listSchemas(namespace)).filter(({ prefix }) => prefix.startsWith(path) || path.startsWith(prefix));
   }
   return live(signal, load, (schemas) => (schemas.length === 0
@@ -55,7 +57,7 @@ export function schemasView(context) {
 }
 
 /** @param {Context} context @param {Listed | Schema} schema @param {boolean} open */
-function schemaCard({ namespace, signal }, schema, open) {
+function schemaCard({ namespace, caller, signal }, schema, open) {
   const body = h('div', { class: 'schema-body' });
   const draw = () => {
     const life = childOf(signal);
@@ -70,7 +72,7 @@ function schemaCard({ namespace, signal }, schema, open) {
     h('div', { class: 'card-head row spread' },
       h('div', { class: 'row' }, icon('shield'), h('h2', {}, schema.prefix ? scopeOf(schema.prefix) : 'All keys'),
         'time' in schema && h('span', { class: 'muted small' }, 'attached ', relativeTime(schema.time))),
-      h('div', { class: 'row' },
+      may(caller, 'schemas', schema.prefix) && h('div', { class: 'row' },
         linkButton([icon('edit'), 'Edit'], link('schemas', namespace, schema.prefix, { edit: '1' }), 'quiet'),
         button([icon('trash'), 'Remove'], () => confirmRemoval(namespace, schema), 'quiet'))),
     body);

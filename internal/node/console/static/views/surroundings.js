@@ -40,15 +40,16 @@ export class Surroundings {
   /** @param {string} key @param {AbortSignal} signal */
   schemas(key, signal) {
     const { namespace, caller } = this.context;
-    if (!may(caller, 'schemas', '') || !may(caller, 'read', '')) {
-      return h('p', { class: 'muted small' }, 'The check applies any schema of this key. Reading one needs the schemas right.');
+    if (!may(caller, 'read', '')) {
+      return h('p', { class: 'muted small' }, 'The check applies any schema of this key. Listing them needs the read permission on the whole namespace.');
     }
     async function load() {
       const applying = (await listSchemas(namespace)).filter(({ prefix }) => key.startsWith(prefix));
       return (await Promise.all(applying.map(({ prefix }) => readSchema(namespace, prefix)))).flatMap((schema) => schema ?? []);
     }
     return live(signal, load, (schemas) => (schemas.length === 0
-      ? h('p', { class: 'muted small' }, 'None applies. ', h('a', { href: link('schemas', namespace, key, { new: '1' }) }, 'Attach one'))
+      ? h('p', { class: 'muted small' }, 'None applies. ',
+        may(caller, 'schemas', key) && h('a', { href: link('schemas', namespace, key, { new: '1' }) }, 'Attach one'))
       : schemas.map(({ prefix, text }) => h('div', {},
         h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? isolated(prefix) : 'All keys'), schemaSummary(text)))));
   }

@@ -1,0 +1,93 @@
+// Finds out which keys the readers of a channel merge. A channel's prefix doesn't say that: it may hold every environment.
+import { visibleChannels } from './channels.js';
+import { get } from './http.js';
+import { ownLayer, rootOf } from './layers.js';
+import { folderOf } from './route.js';
+/** @import {Channel} from './channels.js' */
+/** @import {Place} from './releases.js' */
+
+/** What some readers merge. Without `keys`, they read every key of the layers. @typedef {{layers: string[], keys?: string[]}} Usage */
+/** `usages` is empty if they are unknown. @typedef {Channel & {usages: Usage[]}} UsedChannel */
+
+const MAX_READERS = 1000;
+
+/** @param {Place} place @returns {Promise<UsedChannel[]>} */
+export async function usedChannels(place) {
+  const channels = await visibleChannels(place);
+  return Promise.all(channels.map((channel) => withUsages(place, channel)));
+}
+
+/**
+ * Takes a channel's usages from its layers, or else from its readers' reports.
+ * @param {Place} place @param {Channel} channel @returns {Promise<UsedChannel>}
+ */
+export async function withUsages(place, channel) {
+  const { layers, prefix } = channel.policy;
+  if (layers) return { ...channel, usages: [{ layers }] };
+  const usages = await reportedUsages(place, channel);
+  const isWithinOneEnvironment = rootOf(prefix) !== folderOf(prefix);
+  if (usages.length === 0 && isWithinOneEnvironment) usages.push({ layers: [prefix] });
+  return { ...channel, usages };
+}
+
+/** Returns none if the leader doesn't answer. @param {Place} place @param {Channel} channel @returns {Promise<Usage[]>} */
+async function reportedUsages({ namespace, signal }, { name, policy }) {
+  const query = { prefix: policy.prefix, channel: name, limit: MAX_READERS };
+  /** @type {(Partial<Usage> & {state: string})[]} */
+  const readers = await get(`readers/${namespace}`, query, signal).then((page) => page.readers, () => []);
+  const distinct = new Map();
+  for (const { layers, keys, state } of readers) {
+    if (!layers || state === 'leaving') continue;
+    // A render reads "prod" and "prod/" alike.
+    const usage = { layers: layers.map((layer) => layer.replace(/[^/]$/, '$&/')), keys };
+    distinct.set(JSON.stringify(usage), usage);
+  }
+  return [...distinct.values()];
+}
+
+/** Returns the keys that a usage merges with a key, in order, or none if it doesn't read the key. @param {Usage} usage @param {string} key */
+function sourcesOf({ layers, keys }, key) {
+  const layer = layers.findLast((prefix) => key.startsWith(prefix));
+  if (layer === undefined) return [];
+  const name = key.slice(layer.length);
+  return !keys || keys.includes(name) ? layers.map((prefix) => prefix + name) : [];
+}
+
+/**
+ * Returns the layers of an environment from which a channel's readers merge a name. It returns none if they
+ * belong to another environment, or merge a layer that this one lacks.
+ * @param {Usage[]} usages @param {string[]} stack @param {string} name empty for all keys
+ */
+export function layersInUse(usages, stack, name) {
+  const own = ownLayer(stack) + name;
+  /** @type {string[]} */
+  let longest = [];
+  for (const usage of usages) {
+    const sources = sourcesOf(usage, own);
+    const layers = stack.filter((layer) => sources.includes(layer + name));
+    const isSameMerge = layers.length === sources.length && layers.every((layer, i) => layer + name === sources[i]);
+    if (isSameMerge && layers.length > longest.length) longest = layers;
+  }
+  return longest;
+}
+
+/** Reports whether a channel's readers use a key, or may do so because their usages are unknown. @param {UsedChannel} channel @param {string} key */
+export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((usage) => sourcesOf(usage, key).length > 0);
+
+/**
+ * Reports whether readers are known to get a key as a release has it: no other source takes its place.
+ * @param {Place} place @param {UsedChannel} channel @param {string} release
+ * @param {{key: string, before?: unknown}} change `before` is absent if the release lacks the key
+ */
+export async function runsAsReleased({ namespace, signal }, { usages, held }, release, { key, before }) {
+  const merges = usages.map((usage) => sourcesOf(usage, key)).filter((sources) => sources.length > 0);
+  if (held || merges.length === 0) return false;
+  // Later layers override a key. If the key is absent, earlier layers also show through.
+  const rivals = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
+  rivals.delete(key);
+  for (const rival of rivals) {
+    const { entries } = await get(`keys/${namespace}`, { prefix: rival, release, limit: 1 }, signal);
+    if (entries[0]?.key === rival) return false;
+  }
+  return true;
+}

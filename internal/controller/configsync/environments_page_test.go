@@ -1,0 +1,95 @@
+package configsync_test
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+	"testing"
+
+	"k8s.io/client-go/tools/clientcmd"
+
+	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// TestEnvironmentsPageFromGit runs the page's pipeline against two stores. Each has its own operator
+// and Kubernetes namespace, which a kubeconfig context selects.
+func TestEnvironmentsPageFromGit(t *testing.T) {
+	tier.Long(t)
+	k := startKube(t)
+	k.installCRDs(t)
+	harness.Program(t, "conclave")
+	dir := t.TempDir()
+	kubeconfig, err := clientcmd.Load(k.env.KubeConfig)
+	must(t, err)
+	eu, us := k.newSite(t, 1), k.newSite(t, 1)
+	for name, s := range map[string]*site{"eu": eu, "us": us} {
+		s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
+		s.operate(quick, false)
+		kubeconfig.Contexts[name] = kubeconfig.Contexts[kubeconfig.CurrentContext].DeepCopy()
+		kubeconfig.Contexts[name].Namespace = s.home
+	}
+	must(t, clientcmd.WriteToFile(*kubeconfig, filepath.Join(dir, ".kube/config")))
+	run := func(script string, wantStatus int, wantText string) {
+		t.Helper()
+		shell := exec.CommandContext(t.Context(), "sh", "-ec", strings.ReplaceAll(script, "30m", "2m"))
+		shell.Dir = dir
+		path := strings.Join([]string{k.bin, os.Getenv("KUBEBUILDER_ASSETS"), os.Getenv("PATH")}, ":")
+		shell.Env = []string{"PATH=" + path, "HOME=" + dir, "CONCLAVE_ENDPOINT=http://" + eu.address}
+		out, err := shell.CombinedOutput()
+		if shell.ProcessState.ExitCode() != wantStatus || !strings.Contains(string(out), wantText) {
+			t.Fatalf("%s: got %v, want status %d and %q:\n%s", script, err, wantStatus, wantText, out)
+		}
+	}
+	setUp, check, deploy := readEnvironmentsPage(t, dir)
+	run(setUp, 0, "")
+	run(check, 0, "valid; keys: 3")
+	run(deploy, 0, "")
+
+	eu.readProd(t)
+	run("echo 'db: {pool: 0}' > config/prod/app.yaml", 0, "")
+	run(check, 2, "/db/pool")
+	run(deploy, 8, "")
+	run("conclave get shop app/prod/app.yaml --endpoint http://"+us.address, 0, "pool: 16")
+}
+
+// readEnvironmentsPage writes the page's manifests to dir, and returns the scripts that use them.
+func readEnvironmentsPage(t *testing.T, dir string) (setUp, check, deploy string) {
+	page, err := os.ReadFile(root + "docs/use/environments.md")
+	must(t, err)
+	must(t, os.CopyFS(filepath.Join(dir, "config/conclave"), os.DirFS(root+"config/kustomize")))
+	for _, file := range regexp.MustCompile("(?s)```yaml\n# (\\S+)\n(.*?)```").FindAllSubmatch(page, -1) {
+		must(t, os.WriteFile(filepath.Join(dir, string(file[1])), file[2], 0o600))
+	}
+	start, rest, _ := strings.Cut(string(page), "\n## By hand\n")
+	_, fromGit, _ := strings.Cut(rest, "\n## From git\n")
+	scripts := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(start+fromGit, -1)
+	if len(scripts) != 3 {
+		t.Fatalf("the page has %d scripts for git, want 3", len(scripts))
+	}
+	return scripts[0][1], scripts[1][1], scripts[2][1]
+}
+
+// readProd runs a reader of the channel prod until the test ends. It rejects an empty pool.
+func (s *site) readProd(t *testing.T) {
+	options := store.FollowOptions{RenderOptions: store.RenderOptions{
+		Prefix: "app/base/", Overlays: store.Overlay("app/prod/"), Keys: store.Keys("app.yaml"),
+		Channel: "prod", Reader: "web",
+	}}
+	var reading sync.WaitGroup
+	t.Cleanup(reading.Wait)
+	reading.Go(func() {
+		_ = s.store.Follow(t.Context(), "shop", options, func(_ context.Context, d *store.Document) error {
+			if strings.Contains(string(d.Bytes), "pool: 0") {
+				return errors.New("the pool is empty")
+			}
+			return nil
+		})
+	})
+}

@@ -57,6 +57,7 @@ type ConfigChannelList struct {
 // ConfigChannelSpec is a channel's policy. Its namespace and prefix are immutable.
 //
 // +kubebuilder:validation:XValidation:rule="self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)",message="namespace and prefix are immutable; create another ConfigChannel"
+// +kubebuilder:validation:XValidation:rule="!has(self.layers) || self.layers.all(layer, layer.startsWith(self.prefix))",message="each layer must start with prefix"
 type ConfigChannelSpec struct {
 	// cluster is the RaftCluster that has the keys. It is immutable once the ConfigChannel owns its channel.
 	Cluster ClusterReference `json:"cluster"`
@@ -73,6 +74,17 @@ type ConfigChannelSpec struct {
 	// +kubebuilder:validation:MaxLength=511
 	// +kubebuilder:validation:XValidation:rule="size(self) == 0 || self.endsWith('/')",message="must end in /, such as app/, or be empty"
 	Prefix string `json:"prefix"`
+
+	// layers are the only folders that the channel rolls out, such as base/ and prod/. They are full
+	// prefixes within prefix, and don't overlap. Name the environment's own last. After the first
+	// release, layers can be set once and then reduced, but not added. They need feature level 8.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=16
+	// +kubebuilder:validation:items:MaxLength=511
+	// +kubebuilder:validation:XValidation:rule="self.all(layer, layer.endsWith('/'))",message="each must end in /, such as prod/"
+	// +kubebuilder:validation:XValidation:rule="self.all(a, self.exists_one(b, a.startsWith(b)))",message="must not overlap or repeat"
+	Layers []string `json:"layers,omitempty"`
 
 	// steps are "1" for one reader, and growing shares of the readers.
 	// +optional

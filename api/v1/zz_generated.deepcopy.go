@@ -289,6 +289,11 @@ func (in *ConfigChannelList) DeepCopyObject() runtime.Object {
 func (in *ConfigChannelSpec) DeepCopyInto(out *ConfigChannelSpec) {
 	*out = *in
 	out.Cluster = in.Cluster
+	if in.Layers != nil {
+		in, out := &in.Layers, &out.Layers
+		*out = make([]string, len(*in))
+		copy(*out, *in)
+	}
 	if in.Steps != nil {
 		in, out := &in.Steps, &out.Steps
 		*out = make([]string, len(*in))

@@ -1379,6 +1379,22 @@ spec:
                 required:
                 - name
                 type: object
+              layers:
+                description: |-
+                  layers are the only folders that the channel rolls out, such as base/ and prod/. They are full
+                  prefixes within prefix, and don't overlap. Name the environment's own last. After the first
+                  release, layers can be set once and then reduced, but not added. They need feature level 8.
+                items:
+                  maxLength: 511
+                  type: string
+                maxItems: 16
+                type: array
+                x-kubernetes-list-type: atomic
+                x-kubernetes-validations:
+                - message: each must end in /, such as prod/
+                  rule: self.all(layer, layer.endsWith('/'))
+                - message: must not overlap or repeat
+                  rule: self.all(a, self.exists_one(b, a.startsWith(b)))
               namespace:
                 description: |-
                   namespace is the store namespace. The default is the name of the
@@ -1501,6 +1517,8 @@ spec:
             - message: namespace and prefix are immutable; create another ConfigChannel
               rule: self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__)
                 && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)
+            - message: each layer must start with prefix
+              rule: '!has(self.layers) || self.layers.all(layer, layer.startsWith(self.prefix))'
           status:
             default:
               observedGeneration: -1

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
 	"time"
 
@@ -89,7 +90,11 @@ func (c *controller) pass(ctx context.Context, d *configsync.Driver, key client.
 	next := decision.Decide(&p.Observed)
 	for i := 0; i < decision.MaxActions && next.Action != decision.None; i++ {
 		p.Status = next.Status
-		if err := p.act(ctx, next); errors.Is(err, store.ErrChanged) {
+		err := p.act(ctx, next)
+		if err == nil && !slices.Equal(p.readPrefixes, p.prefixes()) {
+			err = p.read(ctx, m) // The channel has other layers now, and so other keys.
+		}
+		if errors.Is(err, store.ErrChanged) {
 			d.Enqueue(key, 0) // Somebody else moved the channel.
 			return v1.ReasonProgressing, nil
 		} else if err != nil {
@@ -142,6 +147,17 @@ type pass struct {
 	decision.Observed
 	driver *configsync.Driver
 	store  *configsync.Store
+	// readPrefixes are the prefixes that Keys describes.
+	readPrefixes []string
+}
+
+// prefixes returns what the channel rolls out. Its own layers count until it has taken the spec's.
+func (p *pass) prefixes() []string {
+	policy := store.ChannelPolicy{Prefix: p.Resource.Spec.Prefix, Layers: p.Resource.Spec.Layers}
+	if p.Channel != nil {
+		policy.Layers = p.Channel.Policy.Layers
+	}
+	return slices.Sorted(slices.Values(policy.Prefixes()))
 }
 
 func bounded(why decision.Why) configsync.Why {
@@ -232,7 +248,8 @@ func (p *pass) read(ctx context.Context, m *memory) (err error) {
 	if err != nil && !errors.Is(err, store.CodeNoChannel) {
 		return err
 	}
-	if m.keys, err = readKeys(ctx, s, prefix, m.keys, p.Quiet); err != nil {
+	p.readPrefixes = p.prefixes()
+	if m.keys, err = readKeys(ctx, s, p.readPrefixes, m.keys, p.Quiet); err != nil {
 		return err
 	}
 	p.Keys, p.Now = m.keys.Keys, time.Now()
@@ -269,8 +286,11 @@ func (p *pass) readReaders(ctx context.Context, m *memory) {
 
 // hasKeys reports whether a release has the keys' content.
 func (p *pass) hasKeys(ctx context.Context, release string) (bool, error) {
-	for _, err := range p.store.Diff(ctx, p.store.Namespace, store.DiffOptions{Prefix: p.Resource.Spec.Prefix, FromRelease: release, To: p.Keys.Revision}) {
-		return false, err
+	for _, prefix := range p.readPrefixes {
+		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: p.Keys.Revision}
+		for _, err := range p.store.Diff(ctx, p.store.Namespace, options) {
+			return false, err
+		}
 	}
 	return true, nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"iter"
 	"strings"
 	"time"
 
@@ -12,7 +13,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// keys describes the keys under a prefix, without their values. For a sensitive key, Digest
+// keys describes a channel's keys, without their values. For a sensitive key, Digest
 // covers the revision, because a hash of the value could confirm a guess.
 type keys struct {
 	decision.Keys
@@ -36,8 +37,8 @@ func (k *keys) areCommitAfter(known *keys, quiet time.Duration) bool {
 }
 
 // readKeys reads the values only if a key was written or deleted since known.
-func readKeys(ctx context.Context, s *configsync.Store, prefix string, known keys, quiet time.Duration) (keys, error) {
-	now, err := scan(ctx, s, prefix, false)
+func readKeys(ctx context.Context, s *configsync.Store, prefixes []string, known keys, quiet time.Duration) (keys, error) {
+	now, err := scan(ctx, s, prefixes, false)
 	if err != nil {
 		return known, err
 	}
@@ -45,7 +46,7 @@ func readKeys(ctx context.Context, s *configsync.Store, prefix string, known key
 		known.Revision = now.Revision
 		return known, nil
 	}
-	if now, err = scan(ctx, s, prefix, true); err != nil {
+	if now, err = scan(ctx, s, prefixes, true); err != nil {
 		return known, err
 	}
 	now.Changed = time.Now()
@@ -53,11 +54,29 @@ func readKeys(ctx context.Context, s *configsync.Store, prefix string, known key
 	return now, nil
 }
 
-func scan(ctx context.Context, s *configsync.Store, prefix string, values bool) (k keys, _ error) {
+// listAtOneRevision yields the entries under several prefixes. o.Standing receives their revision.
+func listAtOneRevision(
+	ctx context.Context, s *configsync.Store, prefixes []string, o store.ListOptions,
+) iter.Seq2[*store.Entry, error] {
+	return func(yield func(*store.Entry, error) bool) {
+		first := o.Standing
+		for _, o.Prefix = range prefixes {
+			for entry, err := range s.Entries(ctx, s.Namespace, o) {
+				if !yield(entry, err) {
+					return
+				}
+			}
+			o.ReadOptions = store.ReadOptions{Revision: first.Revision}
+		}
+	}
+}
+
+func scan(ctx context.Context, s *configsync.Store, prefixes []string, values bool) (k keys, _ error) {
 	var standing store.Standing
 	var seen store.Sensitive
 	writes, content := sha256.New(), sha256.New()
-	for entry, err := range s.Entries(store.WithSensitive(ctx, &seen), s.Namespace, store.ListOptions{Prefix: prefix, Values: values, ReadOptions: store.ReadOptions{Standing: &standing}}) {
+	options := store.ListOptions{Values: values, ReadOptions: store.ReadOptions{Standing: &standing}}
+	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &seen), s, prefixes, options) {
 		if err != nil {
 			return k, err
 		}

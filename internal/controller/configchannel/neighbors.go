@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -34,14 +33,18 @@ func listExports(ctx context.Context, list configsync.Lister, channel *v1.Config
 	}), nil
 }
 
+// writesKeysOf reports whether a channel rolls out all or a part of a ConfigSet's prefix.
+func writesKeysOf(set *v1.ConfigSet, channel *v1.ConfigChannel) bool {
+	own := placeOf(channel, channel.Spec.Cluster, channel.Spec.Namespace)
+	return placeOf(set, set.Spec.Cluster, set.Spec.Namespace) == own && len(configsync.RolledOutPrefixes(channel, set)) > 0
+}
+
 // isAwaited reports whether some of a namespace's ConfigSets write a channel's keys, and all of those wait for it.
 func isAwaited(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
-	own := placeOf(channel, channel.Spec.Cluster, channel.Spec.Namespace)
 	awaited := false
 	for i := range sets {
 		set := &sets[i]
-		writesItsKeys := strings.HasPrefix(set.Spec.Prefix, channel.Spec.Prefix) && placeOf(set, set.Spec.Cluster, set.Spec.Namespace) == own
-		if !writesItsKeys {
+		if !writesKeysOf(set, channel) {
 			continue
 		}
 		if set.Spec.WaitFor != channel.Name {

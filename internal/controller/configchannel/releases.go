@@ -3,6 +3,8 @@ package configchannel
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -81,6 +83,8 @@ func readReleases(ctx context.Context, s *configsync.Store, prefix string, expor
 	if err != nil {
 		return nil, err
 	}
+	// The list includes releases of a wider prefix that have a layer under this one.
+	all = slices.DeleteFunc(all, func(r store.Release) bool { return !strings.HasPrefix(r.Prefix, prefix) })
 	channels, err := s.Channels(ctx, s.Namespace, store.ChannelOptions{Prefix: prefix})
 	if err != nil {
 		return nil, err

@@ -2,7 +2,6 @@ package configchannel
 
 import (
 	"context"
-	"strings"
 	"time"
 
 	"k8s.io/apimachinery/pkg/api/equality"
@@ -78,7 +77,7 @@ func (p *pass) isReadBy(object client.Object) bool {
 
 func (p *pass) isWrittenBy(object client.Object) bool {
 	set, ok := object.(*v1.ConfigSet)
-	return ok && strings.HasPrefix(set.Spec.Prefix, p.Resource.Spec.Prefix) && p.sharesStore(set, set.Spec.Cluster, set.Spec.Namespace)
+	return ok && writesKeysOf(set, p.Resource)
 }
 
 // sharesStore reports whether another resource names the channel's cluster and store namespace.

@@ -43,6 +43,11 @@ func (o *Observed) hasPolicy() bool {
 }
 
 func (o *Observed) setPolicy(n *Next) {
+	if len(o.wantedLayers()) > 0 && o.Level < store.LayersLevel {
+		n.Why = because(v1.ReasonClusterTooOld, "spec.layers needs feature level %d. Upgrade the RaftCluster and set spec.store.featureLevel.",
+			store.LayersLevel)
+		return
+	}
 	n.Action = SetPolicy
 	n.Policy = o.wantedPolicy()
 	n.Why = progressing("The operator is setting the channel's policy.")
@@ -53,6 +58,7 @@ func (o *Observed) wantedPolicy() store.ChannelPolicy {
 	spec := &o.Resource.Spec
 	policy := store.ChannelPolicy{
 		Prefix:        spec.Prefix,
+		Layers:        o.wantedLayers(),
 		Steps:         spec.Steps,
 		Reporters:     spec.Reporters,
 		BakeMillis:    millis(spec.Bake),
@@ -74,6 +80,20 @@ func (o *Observed) wantedPolicy() store.ChannelPolicy {
 	return policy
 }
 
+// wantedLayers returns the layers to send. It is nil for a channel that neither has nor gets any,
+// because older members refuse the field.
+func (o *Observed) wantedLayers() []string {
+	switch {
+	case o.runningRollout() != nil:
+		return o.Channel.Policy.Layers // The store refuses a change until the rollout has ended.
+	case len(o.Resource.Spec.Layers) > 0:
+		return o.Resource.Spec.Layers
+	case o.Channel != nil && len(o.Channel.Policy.Layers) > 0:
+		return []string{} // nil would keep them.
+	}
+	return nil
+}
+
 // storeRefusesNewSteps reports whether other steps must wait until the rollout has ended.
 func (o *Observed) storeRefusesNewSteps() bool {
 	r := o.runningRollout()
@@ -90,6 +110,7 @@ func millis(d *metav1.Duration) *int64 {
 // samePolicy ignores the approvers, which only people with the right access set.
 func samePolicy(a, b store.ChannelPolicy) bool {
 	return a.Prefix == b.Prefix &&
+		slices.Equal(a.Layers, b.Layers) &&
 		slices.Equal(a.Steps, b.Steps) &&
 		slices.Equal(a.Checks, b.Checks) &&
 		slices.Equal(a.Reporters, b.Reporters) &&

@@ -28,6 +28,9 @@ func (o *Observed) follow(n *Next) {
 // these cases, in this order. Only a restore's StartNow doesn't.
 func (o *Observed) startWhenReady(n *Next) {
 	switch {
+	case o.Keys.Count == 0 && len(o.Resource.Spec.Layers) > 0:
+		n.Why = because(v1.ReasonNoKeys, "The layers %q have no keys, so readers keep their release. Write some.",
+			o.Resource.Spec.Layers)
 	case o.Keys.Count == 0:
 		n.Why = because(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.", o.Resource.Spec.Prefix)
 	case o.waitsForRunningRollout():

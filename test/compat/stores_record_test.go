@@ -197,6 +197,7 @@ func (n *node) writeStory(namespace string) (probes []request) {
 	probes = append(probes, n.writeLevel5Story(namespace)...)
 	probes = append(probes, n.writeLevel6Story(namespace)...)
 	probes = append(probes, n.writeLevel7Story(namespace)...)
+	probes = append(probes, n.writeLevel8Story(namespace)...)
 
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"}, strings.Repeat("0123456789", 10_000))
 	write(201, "PUT", at("settings", "-large"), nil, `{"quotaBytes":1048576}`)

@@ -24,6 +24,7 @@ import (
 )
 
 var channelRows = []row{
+	{name: "roll out staging beside prod", tier: tier.Long, needs: anOperator | cables, tell: (*story).rollOutStagingOnly},
 	{name: "check and restore channels", tier: tier.Release, needs: anOperator | cables, tell: (*story).checkAndRestoreChannels},
 }
 

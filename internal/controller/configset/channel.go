@@ -3,6 +3,8 @@ package configset
 import (
 	"context"
 	"errors"
+	"slices"
+	"strings"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -19,38 +21,54 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	}
 	status := &channel.Status
 	d := delivery{channel: channel}
-	d.seen = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite())
+	prefixes := configsync.RolledOutPrefixes(channel, o.set)
+	keys := o.declaredUnder(prefixes)
+	// A ConfigSet within one layer may be empty.
+	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
+	d.seen = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
 	d.exports, d.err = o.listExports(ctx, cache)
 	if d.err != nil || !d.seen || !covers(channel, o.set) || status.Rollout == nil {
 		return d
 	}
-	d.inStable, d.err = o.isIn(ctx, s, status.Stable)
+	d.inStable, d.err = o.isIn(ctx, s, status.Stable, prefixes)
 	if d.err != nil || status.Rollout.Release == status.Stable {
 		d.inCandidate = d.inStable
 		return d
 	}
-	d.inCandidate, d.err = o.isIn(ctx, s, status.Rollout.Release)
+	d.inCandidate, d.err = o.isIn(ctx, s, status.Rollout.Release, prefixes)
 	return d
 }
 
-// lastWrite returns the highest revision of a declared key.
-func (o *observed) lastWrite() (revision uint64) {
+// declaredUnder returns the declared keys that have one of the prefixes.
+func (o *observed) declaredUnder(prefixes []string) (keys []string) {
 	for key := range o.declared {
+		if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+// lastWrite returns the highest revision of some declared keys.
+func (o *observed) lastWrite(keys []string) (revision uint64) {
+	for _, key := range keys {
 		revision = max(revision, o.revisions[key])
 	}
 	return revision
 }
 
-// isIn reports whether a release exists, and has the content of the ConfigSet's prefix.
-func (o *observed) isIn(ctx context.Context, s *configsync.Store, release string) (bool, error) {
+// isIn reports whether a release exists, and has the ConfigSet's content under the prefixes.
+func (o *observed) isIn(ctx context.Context, s *configsync.Store, release string, prefixes []string) (bool, error) {
 	if release == "" {
 		return false, nil
 	}
-	for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{Prefix: o.set.Spec.Prefix, FromRelease: release, To: o.revision}) {
-		if errors.Is(err, store.CodeNoRelease) {
-			return false, nil
+	for _, prefix := range prefixes {
+		for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{Prefix: prefix, FromRelease: release, To: o.revision}) {
+			if errors.Is(err, store.CodeNoRelease) {
+				return false, nil
+			}
+			return false, err
 		}
-		return false, err
 	}
 	return true, nil
 }

@@ -28,6 +28,8 @@ type delivery struct {
 	err error
 	// channel is nil if the ConfigChannel doesn't exist.
 	channel *v1.ConfigChannel
+	// missesLayers is set if the channel has layers, and the ConfigSet no key in them.
+	missesLayers bool
 	// seen is set if the channel's status was written after the keys.
 	seen bool
 	// inStable and inCandidate say whether the stable release, and that of the last rollout, have the keys' content.
@@ -52,6 +54,9 @@ func judge(set *v1.ConfigSet, ready configsync.Why, d delivery) configsync.Why {
 		return configsync.Because(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v", name, d.err)
 	case d.channel == nil:
 		return configsync.Because(v1.ReasonChannelMissing, "ConfigChannel %s doesn't exist. Create it, or correct spec.waitFor.", name)
+	case d.missesLayers:
+		return configsync.Because(v1.ReasonChannelMismatch, "ConfigChannel %s rolls out only the layers %q, where this ConfigSet has no key. "+
+			"Name another in spec.waitFor.", name, d.channel.Spec.Layers)
 	case !covers(d.channel, set):
 		return configsync.Because(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
 			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
@@ -102,9 +107,10 @@ func awaitsFirstRetry(status *v1.ConfigChannelStatus) bool {
 	return r != nil && r.Digest == status.Digest && r.Retry == 0 && r.NextRetryTime != nil
 }
 
-// covers reports whether a channel rolls out all keys of a ConfigSet.
+// covers reports whether a channel rolls out a ConfigSet's prefix, or has a layer in it.
 func covers(channel *v1.ConfigChannel, set *v1.ConfigSet) bool {
-	return sharesStore(set, channel, channel.Spec.Cluster, channel.Spec.Namespace) && strings.HasPrefix(set.Spec.Prefix, channel.Spec.Prefix)
+	return sharesStore(set, channel, channel.Spec.Cluster, channel.Spec.Namespace) &&
+		len(configsync.RolledOutPrefixes(channel, set)) > 0
 }
 
 // sharesStore reports whether another resource names a ConfigSet's cluster and store namespace.

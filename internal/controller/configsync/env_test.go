@@ -106,6 +106,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("deleted channels", k.deletedChannels)
 	t.Run("orphaned releases", k.orphanedReleases)
 	t.Run("a channel that retries", k.channelRetry)
+	t.Run("a channel with layers", k.channelLayers)
 	t.Run("a release that is re-created under its name", k.reusedReleaseName)
 	t.Run("ConfigMaps and workloads without polling", k.wokenByInputs)
 	t.Run("a resting channel that a ConfigSet awaits", k.awaitedAtRest)

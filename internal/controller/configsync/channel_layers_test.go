@@ -1,0 +1,49 @@
+package configsync_test
+
+import (
+	"strings"
+	"testing"
+
+	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// channelLayers gives layers to a channel that has a release, and follows a ConfigSet's waitFor.
+func (k *kube) channelLayers(t *testing.T) {
+	s := k.newSite(t, 1)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
+	s.operate(quick, false)
+	for layers, want := range map[string]string{
+		"[app/prod]": "must end in /", "[prod/]": "must start with prefix", "[app/a/, app/a/b/]": "must not overlap",
+	} {
+		_, err := s.try(s.pay, s.manifest("ConfigChannel", "live", "prefix: app/, layers: "+layers))
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("layers %s: got %v, want %q", layers, err, want)
+		}
+	}
+	commit := func(data string) *unstructured.Unstructured {
+		return s.set(s.pay, "app", "prefix: app/, waitFor: live, data: {"+data+"}")
+	}
+	set := commit("base/a: one, prod/a: one, staging/a: one")
+	s.channel(s.pay, "")
+	s.equal("the first keys", s.judged(set), kstatus.CurrentStatus)
+	first := s.storedChannel().Rollout.ID
+
+	live := s.await(s.channel(s.pay, "layers: [app/base/, app/prod/]"), "Synced")
+	s.equal("the layers", strings.Join(s.storedChannel().Policy.Layers, " "), "app/base/ app/prod/")
+	s.equal("a change to staging", s.judged(commit("base/a: one, prod/a: one, staging/a: two")), kstatus.CurrentStatus)
+	s.equal("the last rollout", s.storedChannel().Rollout.ID, first)
+
+	set = commit("base/a: one, prod/a: two, staging/a: two")
+	eventually(t, "running", func() string { return s.field(live, "status.rollout.state") })
+	s.await(set, "Delivering")
+	_, err := s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{})
+	must(t, err)
+	s.await(set, "Delivered")
+
+	s.await(s.channel(s.pay, "layers: [app/base/, app/eu/, app/prod/]"), "StoreRefused", "can't add the layer")
+	s.await(s.channel(s.pay, "layers: [app/prod/]"), "Synced")
+	s.await(commit("base/a: one, staging/a: two"), "ChannelMismatch", "app/prod/")
+}

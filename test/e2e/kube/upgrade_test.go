@@ -34,7 +34,7 @@ var upgradeRows = []row{{
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
-const highestLevel = 7
+const highestLevel = 8
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.
 const runnerPod = `

@@ -97,7 +97,9 @@ func (p Policy) Next(now time.Time, kept Kept, wanted map[string]Request) (Kept,
 	if err != nil {
 		return Kept{}, err
 	}
-	alive := slices.DeleteFunc(authorities, func(a *Authority) bool { return now.After(a.NotAfter()) })
+	alive := slices.DeleteFunc(authorities, func(a *Authority) bool {
+		return now.After(a.NotAfter()) || p.forcedBeforeValid(now, a.certificate, p.AuthoritiesSince)
+	})
 	begun := slices.DeleteFunc(slices.Clone(alive), func(a *Authority) bool { return early(now, a.certificate, p.AuthorityLife) })
 	if len(begun) == 0 || p.worn(now, begun[len(begun)-1].certificate, p.AuthoritiesSince) {
 		made, err := NewAuthority("conclave", now.Add(-p.Skew), now.Add(p.AuthorityLife))
@@ -147,9 +149,18 @@ func (p Policy) worn(now time.Time, c *x509.Certificate, since time.Time) bool {
 	return p.forced(now, c, since) || now.After(begun.Add(c.NotAfter.Sub(begun)/3*2))
 }
 
-// forced reports whether since has come and the certificate predates it.
+// forced reports whether since has come and the certificate predates it or isn't valid yet.
 func (p Policy) forced(now time.Time, c *x509.Certificate, since time.Time) bool {
+	if p.forcedBeforeValid(now, c, since) {
+		return true
+	}
 	return !since.After(now) && p.begun(c).Before(since.Truncate(time.Second)) // Certificates hold whole seconds.
+}
+
+// forcedBeforeValid reports whether a certificate isn't valid yet, and a renewal was requested within
+// the last Settle. So recent a request confirms this clock, and the issuer's must have been ahead.
+func (p Policy) forcedBeforeValid(now time.Time, c *x509.Certificate, since time.Time) bool {
+	return now.Before(c.NotBefore) && !since.After(now) && now.Sub(since) < p.Settle
 }
 
 // early tells whether a certificate isn't valid yet, and one issued now in its place

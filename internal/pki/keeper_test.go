@@ -325,3 +325,27 @@ func TestWishForNewCertificatesOrAnotherAuthorityIsFulfilledOnce(t *testing.T) {
 		t.Error("certificates of which one is missing have an end")
 	}
 }
+
+func TestForcedRenewalOfFutureCertificates(t *testing.T) {
+	next := func(p Policy, now time.Time, state Kept) Kept {
+		state, err := p.Next(now, state, wantedNodes())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return state
+	}
+	now := dawn.Add(time.Hour)
+	leaves, authorities := DefaultPolicy, DefaultPolicy
+	leaves.LeavesSince = now
+	authorities.AuthoritiesSince = now
+	for yearsAhead, forced := range map[int]Policy{1: leaves, 20: authorities} {
+		future := next(DefaultPolicy, dawn.AddDate(yearsAhead, 0, 0), next(DefaultPolicy, dawn, Kept{}))
+		renewed := next(forced, now, future)
+		if got := readLeaf(renewed.Leaves["a"]).NotBefore; got.After(now) {
+			t.Errorf("%d years ahead: NotBefore = %v, want at most %v", yearsAhead, got, now)
+		}
+		if again := next(forced, now.Add(time.Minute), renewed); !reflect.DeepEqual(again, renewed) {
+			t.Errorf("%d years ahead: got a second renewal, want one", yearsAhead)
+		}
+	}
+}

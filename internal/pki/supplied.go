@@ -98,7 +98,7 @@ func (p Policy) staysInUse(now time.Time, leaf *x509.Certificate, ca *Authority,
 		return bytes.Equal(leaf.RawIssuer, c.RawSubject) && leaf.CheckSignatureFrom(c) == nil
 	}
 	switch {
-	case early(now, leaf, p.LeafLife):
+	case early(now, leaf, p.LeafLife), p.forcedBeforeValid(now, leaf, p.LeavesSince):
 		return false
 	case !signedBy(ca.certificate):
 		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Settle, leaf.NotAfter.Sub(since)/2)

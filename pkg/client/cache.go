@@ -47,7 +47,8 @@ func (c *Client) NewCache(namespace, prefix string) *Cache {
 }
 
 // Run keeps the cache current until ctx ends or the watch fails permanently, and returns the
-// cause. The cache keeps its entries afterwards. Call Run only once.
+// cause. The cache keeps its entries afterwards, but no longer updates them, so report the error.
+// Call Run only once.
 func (k *Cache) Run(ctx context.Context) error {
 	watch := k.client.newWatch(k.namespace, k.options)
 	for event, err := range watch.events(ctx) {

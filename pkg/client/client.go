@@ -57,8 +57,8 @@ type Options struct {
 	OnRetry func(failure *Error, pause time.Duration)
 	// OnWarning, if not nil, gets each Conclave-Warning header of a successful reply, such
 	// as the notice that a ConfigSet will revert a write. It also hears once of a proxy that
-	// removes ETags. Settings returns its warning in Settings.Warning instead. Calls may
-	// overlap and must not block.
+	// removes ETags, of a store token that expires soon, and of an endpoint of another cluster.
+	// Settings returns its warning in Settings.Warning instead. Calls may overlap and must not block.
 	OnWarning func(warning string)
 	// OnPending, if not nil, gets each channel whose readers lack a write until a rollout.
 	// Nodes from 0.4.0 on name those that the caller may read. Calls may overlap and must not block.
@@ -122,6 +122,7 @@ type Client struct {
 	pings     pings
 	tokens    tokenSource
 	etags     etagState
+	identity  clusterIdentity
 }
 
 // New returns a Client without connecting. It fails if Options.Validate does, or if it can't
@@ -294,7 +295,7 @@ func (c call) setHeaders(request *http.Request, token string) {
 	}
 }
 
-// send makes one HTTP request. open calls it again after a new token.
+// send makes one HTTP request. open calls it again with a renewed credential.
 func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
 	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
 	failure.Err = ctx.Err()
@@ -320,6 +321,10 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 		failure.Retryable, failure.Err = failure.Outcome == Rejected, withoutURL(err)
 		return nil, failure
 	}
+	if err := c.checkCluster(endpoint, call, response); err != nil {
+		_ = response.Body.Close()
+		return nil, err
+	}
 	noteSensitive(ctx, response.Header)
 	if wasForwarded(response.Header) {
 		c.avoid(endpoint)
@@ -344,8 +349,8 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if call.rendersFiles && failure.lacksFiles() {
 		failure.Retryable, failure.Err = true, errNoFiles
 	}
-	if call.reconnects && c.tokens.mayRecover(failure.Cause) {
-		failure.Retryable = true
+	if response.StatusCode == http.StatusUnauthorized {
+		c.handleUnauthenticated(call, response, failure)
 	}
 	if call.writes() && call.repeatable() && trace.got.Load() > 1 {
 		// net/http resends a request with Idempotency-Key when a reused connection
@@ -362,6 +367,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 
 // reportWarnings passes the headers of a reply to OnPending and OnWarning.
 func (c *Client) reportWarnings(call call, header http.Header) {
+	c.warnOfTokenExpiry(header)
 	for _, value := range header["Conclave-Pending"] {
 		if parts := strings.Split(value, "/"); len(parts) == 3 && c.options.OnPending != nil {
 			prefix, _ := url.PathUnescape(parts[2]) // A node escaped it.

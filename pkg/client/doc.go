@@ -38,6 +38,9 @@
 // keep-alive ([NewDialer]). If every attempt fails, the call returns the last error that a node
 // sent, in preference to a later timeout or connection failure.
 //
+// The client calls Options.OnWarning when its responses start to come from another cluster. Once it
+// has reached a recovered or restored cluster, it refuses other endpoints that still serve the old one.
+//
 // Before a write the client pings the endpoint with OPTIONS *, so that a frozen member
 // doesn't receive the write. The client sends up to 10 pings a second, in bursts of 16,
 // and further writes go without a ping. If a write without an idempotency key does reach

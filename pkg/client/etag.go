@@ -37,7 +37,7 @@ func (c *Client) openTagged(ctx context.Context, endpoint string, call call) (*h
 		maps.Copy(header, call.header)
 		call.header = header
 	}
-	response, err := c.open(ctx, endpoint, call)
+	response, _, err := c.open(ctx, endpoint, call)
 	if err != nil || !call.tagged || response.Header.Get("ETag") != "" || checkOrigin(response.Header) != nil {
 		return response, err
 	}

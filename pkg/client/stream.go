@@ -25,6 +25,8 @@ type stream struct {
 	endpoint string
 	response *http.Response
 	lines    *bufio.Reader
+	// token is the bearer token that opened the stream, or "".
+	token string
 	// context ends with the stream. The timer silence cancels it.
 	context context.Context
 	end     context.CancelCauseFunc
@@ -43,7 +45,7 @@ func (c *Client) follow(ctx context.Context, call call, patience time.Duration) 
 		defer context.AfterFunc(attempt, func() { s.end(context.Cause(attempt)) })()
 		s.silence = time.AfterFunc(patience, func() { s.end(errSilent) })
 		var err error
-		s.response, err = c.open(s.context, endpoint, call) //nolint:bodyclose // closed by close, which whoever follows calls
+		s.response, s.token, err = c.open(s.context, endpoint, call) //nolint:bodyclose // closed by close, which whoever follows calls
 		if err == nil {
 			if err = checkStreamOrigin(call, s.response); err == nil {
 				return s, nil

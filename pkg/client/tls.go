@@ -18,7 +18,8 @@ import (
 const handshakeTimeout = 5 * time.Second
 
 // TLSFiles name the PEM files for https endpoints. The client reads them again for each
-// connection, so certificates and CAs can be replaced while a program runs.
+// connection, so certificates and CAs can be replaced while a program runs. Connections
+// through HTTPS_PROXY keep the first CAs.
 type TLSFiles struct {
 	// CA holds the CA certificates that verify the nodes. The default is the system's CAs.
 	CA string
@@ -39,7 +40,21 @@ func (f TLSFiles) SecureWith(transport *http.Transport, readFile func(name strin
 	if err != nil {
 		return err
 	}
-	transport.TLSClientConfig = config // for connections through a proxy
+	// Connections through a proxy use this configuration instead of DialTLSContext.
+	transport.TLSClientConfig = config
+	reload := func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		current, err := f.read(readFile)
+		if err != nil {
+			return nil, err
+		}
+		if request.SupportsCertificate(&current.Certificates[0]) != nil {
+			return new(tls.Certificate), nil
+		}
+		return &current.Certificates[0], nil
+	}
+	if f.Certificate != "" {
+		config.GetClientCertificate = reload
+	}
 	transport.DialTLSContext = func(ctx context.Context, network, address string) (net.Conn, error) {
 		config, err := f.read(readFile)
 		if err != nil {

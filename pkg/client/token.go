@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -26,11 +27,13 @@ type tokenSource struct {
 	// loading is a lock that a context can interrupt.
 	loading chan struct{}
 	current atomic.Pointer[loadedToken]
+	// reportedExpiry is the last Conclave-Token-Expires that OnWarning got, as a string.
+	reportedExpiry atomic.Value
 }
 
 type loadedToken struct {
 	text string
-	// next is when to load again.
+	// next is when to load again. It is zero after expire.
 	next time.Time
 }
 
@@ -65,7 +68,7 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	if token := s.current.Load(); token != stale {
+	if token := s.current.Load(); token != stale && !token.next.IsZero() {
 		return token, nil
 	}
 	if stale.text != "" {
@@ -86,6 +89,22 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 	token := &loadedToken{text, time.Now().Add(tokenReloadInterval)}
 	s.current.Store(token)
 	return token, nil
+}
+
+// replacement returns a token other than the one that a node has rejected, or "" if there is none.
+func (s *tokenSource) replacement(ctx context.Context, rejected string) string {
+	if s.load == nil {
+		return ""
+	}
+	token := s.current.Load()
+	if token.text != rejected {
+		return token.text
+	}
+	token, err := s.reload(ctx, token)
+	if err != nil || token.text == rejected {
+		return ""
+	}
+	return token.text
 }
 
 // expire makes the next request reload the token.
@@ -121,25 +140,61 @@ func cleanToken(text string) (string, error) {
 	return text, nil
 }
 
-// open sends a call to one endpoint and returns a successful response, whose body the
-// caller closes. After a 401, it reloads the token and tries once more with a new one.
-func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Response, error) {
+// open sends a call to one endpoint. It returns a successful response, whose body the caller
+// closes, and the token that it sent. After a 401, it tries once more with a renewed credential.
+func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Response, string, error) {
 	token, err := c.tokens.get(ctx)
 	if err != nil {
-		return nil, &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected, Err: fmt.Errorf("get the token: %w", err)}
+		err = fmt.Errorf("get the token: %w", err)
+		return nil, "", &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected, Err: err}
+	}
+	if err := c.checkBeforeWrite(ctx, endpoint, call, token.text); err != nil {
+		return nil, "", err
 	}
 	response, err := c.send(ctx, endpoint, call, token.text)
 	failure, failed := errors.AsType[*Error](err)
-	if !failed || failure.Status != http.StatusUnauthorized || c.tokens.load == nil {
-		return response, err
+	if !failed || failure.Status != http.StatusUnauthorized {
+		return response, token.text, err
 	}
-	if fresh, err := c.tokens.reload(ctx, token); err == nil && fresh.text != token.text && failure.Outcome == Rejected {
-		return c.send(ctx, endpoint, call, fresh.text)
+	renewed := c.tokens.replacement(ctx, token.text)
+	mayHaveNewCertificate := token.text == "" && failure.mayConcernCertificate()
+	if failure.Outcome != Rejected || (renewed == "" && !mayHaveNewCertificate) {
+		return nil, "", failure
 	}
-	return nil, failure
+	response, err = c.send(ctx, endpoint, call, renewed)
+	return response, renewed, err
 }
 
-// mayRecover reports whether a 401 with this cause can end without an admin's action.
-func (s *tokenSource) mayRecover(cause string) bool {
-	return cause == "expired" && s.load != nil || cause == "not_yet_valid" || cause == "no_keys"
+// mayConcernCertificate reports whether a 401 is one that a renewed client certificate could end.
+func (e *Error) mayConcernCertificate() bool {
+	causes := []string{"expired", "not_yet_valid", "revoked", "issuer"}
+	return strings.HasPrefix(e.Endpoint, "https:") && slices.Contains(causes, e.Cause)
+}
+
+// handleUnauthenticated prepares for a renewed credential after a 401, whose body has been read.
+// It marks the failure as retryable if a running watch should wait for the renewal.
+func (c *Client) handleUnauthenticated(call call, response *http.Response, failure *Error) {
+	// The request is the one that left the transport, which may have added a token.
+	sentNoToken := response.Request != nil && response.Request.Header.Get("Authorization") == ""
+	certificateRejected := sentNoToken && failure.mayConcernCertificate()
+	if certificateRejected {
+		c.http.CloseIdleConnections() // They have the same certificate.
+	}
+	awaitsRenewal := failure.Cause == "expired" && (certificateRejected || c.tokens.load != nil)
+	if call.reconnects && (awaitsRenewal || failure.Cause == "not_yet_valid" || failure.Cause == "no_keys") {
+		failure.Retryable = true
+	}
+}
+
+// warnOfTokenExpiry calls OnWarning once for each store token that is about to expire.
+func (c *Client) warnOfTokenExpiry(header http.Header) {
+	expiry := header.Get("Conclave-Token-Expires")
+	if expiry == "" || c.options.OnWarning == nil {
+		return
+	}
+	previous := c.tokens.reportedExpiry.Swap(expiry)
+	if previous != expiry {
+		c.options.OnWarning(fmt.Sprintf(
+			"the token expires at %.40s; an admin can replace it with: conclave access token create", expiry))
+	}
 }

@@ -146,3 +146,39 @@ func TestCacheOutlivesItsTokenButNotItsRight(t *testing.T) {
 		}
 	})
 }
+
+func TestWatchAfterForbiddenBye(t *testing.T) {
+	bye := func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, "event: sync\ndata: {\"revision\":4}\n\nevent: bye\ndata: {\"reason\":\"forbidden\"}\n\n")
+	}
+	for tokens, want := range map[string]string{"aa": "a", "abb": "ab", "abcc": "abc"} {
+		synctest.Test(t, func(t *testing.T) {
+			c, n := withTokens(t, rotating(tokens), bye, bye, denies(401, client.CodeUnauthenticated, "unknown_token"))
+			err := c.NewCache("pay", "").Run(t.Context())
+			if !errors.Is(err, client.CodeForbidden) || n.tokens != want {
+				t.Errorf("Run sent %q and returned %v, want %q and forbidden", n.tokens, err, want)
+			}
+		})
+	}
+}
+
+func TestTokenRotatesAfterReloadDuringPoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var c *client.Client
+		slowDenial := func(w http.ResponseWriter, r *http.Request) {
+			if !r.URL.Query().Has("wait") || r.Header.Get("Authorization") == "Bearer b" {
+				found(w, r)
+				return
+			}
+			time.Sleep(20 * time.Second)
+			c.Get(t.Context(), "pay", "k", client.ReadOptions{}) // This reload still finds the old token.
+			tokenExpired(w, r)
+		}
+		c, n := withTokens(t, rotating("aab"), slowDenial)
+		c.Get(t.Context(), "pay", "k", client.ReadOptions{})
+		time.Sleep(50 * time.Second)
+		if err := c.WaitKey(t.Context(), "pay", "k", 1, client.ReadOptions{}); err != nil || n.tokens != "aaab" {
+			t.Errorf("WaitKey sent %q and returned %v, want aaab and nil", n.tokens, err)
+		}
+	})
+}

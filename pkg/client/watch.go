@@ -66,8 +66,9 @@ type Event struct {
 // permanent refusal, or CodePruned if history no longer holds the next revision and Initial
 // is not set. A restored or re-created cluster counts as lost history too.
 //
-// A watch that loses its right ends with CodeForbidden. One whose token expires resumes as
-// soon as Options.TokenFile or Options.TokenFunc has a new one.
+// A watch that loses its permission ends with CodeForbidden. So does one whose token or client
+// certificate is revoked before the client has a new one. If the credential only expires, the
+// watch waits until Options.TokenFile, Options.TokenFunc or Options.TLS has a new one.
 //
 // The client reads no event while the caller handles one. A node disconnects a reader that
 // stalls for long. The watch then resumes without loss, but a slow caller makes EventResync
@@ -133,6 +134,8 @@ type watch struct {
 	currentAt time.Time
 	// staleByes counts the connections that stale members have ended since a member was current.
 	staleByes int
+	// denial is the error that ended the last connection, while the watch tries a renewed credential.
+	denial error
 }
 
 func (w *watch) check() error {
@@ -163,6 +166,12 @@ func (w *watch) run(ctx context.Context) error {
 		w.noteStaleness(began, provenStaleness(lines.response.Header))
 		err = w.read(lines)
 		lines.close()
+		w.denial = nil
+		if errors.Is(err, CodeForbidden) && w.renewCredential(ctx, lines.token) {
+			w.denial = err
+			w.reconnect = w.client.pause(0, 0)
+			err = nil
+		}
 	}
 	var failure *Error
 	switch {
@@ -171,6 +180,9 @@ func (w *watch) run(ctx context.Context) error {
 	case ctx.Err() != nil:
 		return fmt.Errorf("client: watch %s: %w", w.namespace, ctx.Err())
 	case err != nil && (!errors.As(err, &failure) || !failure.mayRetry(watch)):
+		if w.denial != nil && errors.Is(err, CodeUnauthenticated) {
+			return w.denial
+		}
 		return err
 	case lines == nil: // all endpoints have been asked in vain
 		w.reconnect = w.client.options.PauseMax
@@ -184,6 +196,16 @@ func (w *watch) run(ctx context.Context) error {
 	}
 	sleep(ctx, min(w.reconnect, w.client.options.PauseMax))
 	return nil
+}
+
+// renewCredential reloads a token that has lost its permission, and reports whether a new connection
+// may have another credential. Without a token, only the transport knows the credential.
+func (w *watch) renewCredential(ctx context.Context, token string) bool {
+	if token == "" {
+		return true
+	}
+	renewed := w.client.tokens.replacement(ctx, token)
+	return renewed != ""
 }
 
 // noteStaleness records the staleness that the member had at a time.

@@ -1,0 +1,114 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+)
+
+// recoveryGap is the difference of revisions that marks one cluster as the successor of another.
+// A recovery or a restore advances the revision by at least twice as much.
+const recoveryGap = 500_000_000
+
+var errAbandonedCluster = errors.New("the endpoint serves an abandoned cluster")
+
+// clusterIdentity records which cluster a client uses.
+type clusterIdentity struct {
+	mu sync.Mutex
+	// id is empty until a node has named its cluster.
+	id string
+	// revision is the cluster's highest known revision.
+	revision uint64
+	// endpoints lists the endpoints that have responded for the cluster.
+	endpoints []string
+	// refusedID is the last abandoned cluster that caused a warning.
+	refusedID string
+}
+
+// observe records the cluster and the revision of a response. It returns a warning if the cluster
+// is new to the client, and an errAbandonedCluster if the response must not be used.
+func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning string, err error) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	// If the cluster changes at one of its own endpoints, an admin has replaced it there.
+	isOwnEndpoint := slices.Contains(i.endpoints, endpoint)
+	switch {
+	case id == i.id:
+		i.revision = max(i.revision, revision)
+		if !isOwnEndpoint {
+			i.endpoints = append(i.endpoints, endpoint)
+		}
+		return "", nil
+	case !isOwnEndpoint && revision+recoveryGap < i.revision:
+		err = fmt.Errorf("%w: %s has cluster %.32s, but %s has the recovered or restored cluster %.32s; "+
+			"stop the old cluster's nodes, or correct the endpoints and restart this program",
+			errAbandonedCluster, endpoint, id, i.endpoints[0], i.id)
+		if id != i.refusedID {
+			warning = err.Error()
+		}
+		i.refusedID = id
+		return warning, err
+	case i.id != "":
+		warning = fmt.Sprintf("the cluster changed from %.32s at revision %d to %.32s at revision %d, served by %s; "+
+			"unless it was recovered, restored or re-created, correct the endpoints",
+			i.id, i.revision, id, revision, endpoint)
+	}
+	i.id = id
+	i.revision = revision
+	i.endpoints = []string{endpoint}
+	return warning, nil
+}
+
+// mayBeAbandoned reports whether the client uses a recovered or restored cluster, and the endpoint
+// has not yet responded for it.
+func (i *clusterIdentity) mayBeAbandoned(endpoint string) bool {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.revision > recoveryGap && !slices.Contains(i.endpoints, endpoint)
+}
+
+// checkCluster returns an *Error if a response comes from an abandoned cluster.
+func (c *Client) checkCluster(endpoint string, call call, response *http.Response) error {
+	id := response.Header.Get("Conclave-Cluster-Id")
+	if id == "" || response.StatusCode >= http.StatusInternalServerError {
+		return nil
+	}
+	revision, err := readRevision(response.Header)
+	if err != nil || revision == 0 {
+		return nil // The node may not have loaded its store yet.
+	}
+	warning, err := c.identity.observe(endpoint, id, revision)
+	if warning != "" && c.options.OnWarning != nil {
+		c.options.OnWarning(warning)
+	}
+	if err == nil {
+		return nil
+	}
+	return &Error{
+		Op: call.describe(), Endpoint: endpoint, Outcome: outcomeUnread(call), Retryable: !call.writes(), Err: err,
+	}
+}
+
+// checkBeforeWrite returns an *Error if a write might go to an abandoned cluster. The write's own
+// response would reveal that too late.
+func (c *Client) checkBeforeWrite(ctx context.Context, endpoint string, write call, token string) error {
+	if !write.writes() || !c.identity.mayBeAbandoned(endpoint) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, c.options.AttemptTimeout)
+	defer cancel()
+	response, err := c.send(ctx, endpoint, call{method: http.MethodGet, path: "/v1/cluster"}, token)
+	if err == nil {
+		_, _ = readBody(response.Body) // Only a drained connection is reused.
+		_ = response.Body.Close()
+	}
+	// An error with a status has passed checkCluster.
+	if failure, failed := errors.AsType[*Error](err); failed && failure.Status == 0 {
+		failure.Op = write.describe()
+		return failure
+	}
+	return nil
+}

@@ -231,6 +231,7 @@ func (a *Agent) receive(ctx context.Context, r reading) error {
 		return r.err
 	}
 	a.copies.allow()
+	a.warnOfOtherCluster(r.document)
 	document := version{r.document, origin, r.etag, r.candidate}
 	if !a.judge.Offer(document.judged()) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}

@@ -148,3 +148,18 @@ func (c *copies) allow() {
 	}
 	c.denial = nil
 }
+
+// warnOfOtherCluster warns if the store's first document is from another cluster than the newest copy.
+// The client reports later changes of the cluster.
+func (a *Agent) warnOfOtherCluster(document *client.Copy) {
+	if a.accepted.origin == fromStore || document.ClusterID == "" {
+		return
+	}
+	saved, _ := a.copies.load() // applyCopy logs the unusable ones.
+	if len(saved) == 0 || saved[0].ClusterID == "" || saved[0].ClusterID == document.ClusterID {
+		return
+	}
+	a.Warn(fmt.Sprintf("the store is cluster %s at revision %d, but %s is from cluster %s at revision %d; "+
+		"unless the cluster was recovered, restored or re-created since, correct the endpoints",
+		document.ClusterID, document.Revision, saved[0].path, saved[0].ClusterID, saved[0].Revision))
+}

@@ -114,10 +114,16 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 
 // backupHeader describes a backup of a view that is taken now.
 func (n *node) backupHeader(view *config.View) backup.Header {
+	var members []string
+	if n.options.OperatorTokenFile == "" {
+		for _, member := range n.replicator.members() {
+			members = append(members, member.ID.String())
+		}
+	}
 	return backup.Header{
 		ClusterID: n.identity.ClusterID, Time: time.Now().UTC().Truncate(time.Millisecond), Version: n.options.Version,
 		Revision: view.Revision, OldestRevision: view.Oldest(), FeatureLevel: view.Settings.FeatureLevel,
-		Keys: view.Keys, StateBytes: view.StateBytes(),
+		Keys: view.Keys, StateBytes: view.StateBytes(), Members: members,
 	}
 }
 

@@ -114,7 +114,14 @@ func (r *Repository) Choose(ctx context.Context, selector string) (string, error
 	if len(backups) == 0 {
 		return "", fmt.Errorf("%w: %s", ErrNotFound, r.ExplainEmpty(selector))
 	}
-	return newest(backups)
+	name, err := newest(backups)
+	if err != nil {
+		return "", err
+	}
+	if err := r.checkLineage(ctx, name, backups); err != nil {
+		return "", fmt.Errorf("%w; name the backup to use (--name)", err)
+	}
+	return name, nil
 }
 
 // ExplainEmpty returns the message for a folder without backups.

@@ -12,8 +12,8 @@ import (
 const keepGood = 3
 
 // Prune deletes the backups of saved's cluster that are older than saved by more
-// than keep. It spares the newest keepGood intact ones, and any with a higher
-// revision than saved. An error doesn't affect saved.
+// than keep. It spares the newest keepGood intact ones, any with a higher revision than saved,
+// and those of another cluster with the same ID. An error doesn't affect saved.
 func (r *Repository) Prune(ctx context.Context, saved Entry, keep time.Duration) (deleted int, err error) {
 	backups, leftovers, err := r.scan(ctx, saved.ClusterID)
 	if err != nil {
@@ -22,6 +22,10 @@ func (r *Repository) Prune(ctx context.Context, saved Entry, keep time.Duration)
 	expired := func(e Entry) bool { return saved.Time.Sub(e.Time) > keep && e.Revision <= saved.Revision }
 	if !slices.ContainsFunc(backups, expired) && !slices.ContainsFunc(leftovers, expired) {
 		return 0, nil
+	}
+	backups, _, err = r.splitByLineage(ctx, saved.Name, backups)
+	if err != nil {
+		return 0, err
 	}
 	var damage error
 	good := 0

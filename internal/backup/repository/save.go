@@ -27,7 +27,9 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 	entry := Entry{Name: r.file, ClusterID: h.ClusterID, Time: h.Time, Revision: h.Revision}
 	save := r.saveFile
 	if !r.IsFile() {
-		save = r.saveMarked
+		save = func(ctx context.Context, name string, content io.Reader, sum func() string) error {
+			return r.saveMarked(ctx, name, content, sum, h.Members)
+		}
 		entry.Name = fmt.Sprintf("%s/%s-%d.backup.gz", h.ClusterID, h.Time.UTC().Format(timeLayout), h.Revision)
 		if len(recipients) > 0 {
 			entry.Name += ".age"
@@ -52,14 +54,16 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 }
 
 // saveMarked stores a backup, and then the marker that makes it count.
-func (r *Repository) saveMarked(ctx context.Context, name string, content io.Reader, sum func() string) error {
+func (r *Repository) saveMarked(
+	ctx context.Context, name string, content io.Reader, sum func() string, members []string,
+) error {
 	if err := r.storage.put(ctx, name, content, -1); err != nil {
 		return err
 	}
 	if err := r.readBack(ctx, name, sum()); err != nil {
 		return err
 	}
-	marker := strings.NewReader(sum() + "  " + path.Base(name) + "\n")
+	marker := strings.NewReader(sum() + "  " + path.Base(name) + "\n" + membersLine(members))
 	if err := r.storage.put(ctx, name+markerSuffix, marker, marker.Size()); err != nil {
 		return fmt.Errorf("%w; the backup %s is intact, but isn't listed without its marker", err, r.Locate(name))
 	}

@@ -100,6 +100,7 @@ func runRestore(ctx context.Context, b *backups, opts *restoreOptions) error {
 	if err := r.showChanges(); err != nil {
 		return err
 	}
+	r.warnOfOtherCluster(ctx, loaded)
 	s := &r.summary
 	if len(r.changes) > 0 && !s.DryRun {
 		if !r.yes {
@@ -115,6 +116,21 @@ func runRestore(ctx context.Context, b *backups, opts *restoreOptions) error {
 		_, err := fmt.Fprintf(r.Stdout, "%s, %s, %d unchanged\n", command.FormatCount(s.Written, "written", s.DryRun), command.FormatCount(s.Deleted, "deleted", s.DryRun), s.Unchanged)
 		return err
 	})
+}
+
+// warnOfOtherCluster warns if the backup is not from the cluster that it is restored into.
+func (r *restorer) warnOfOtherCluster(ctx context.Context, l *loadedBackup) {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	cluster, err := r.client.Cluster(ctx)
+	if err != nil {
+		r.Warnf("can't check that the backup is from this cluster: %v", err)
+		return
+	}
+	source := command.ClusterIdentity{Source: "the backup", ID: l.ClusterID, Members: l.Members}
+	if err := command.CheckOneCluster(source, command.IdentityOf("the store", cluster)); err != nil {
+		r.Warnf("%v; check that you chose the right backup", err)
+	}
 }
 
 // wanted returns the backup's keys in scope. An empty scope is an error, because

@@ -86,8 +86,17 @@ func (j *job) save(ctx context.Context, o *saveOptions) (admin.BackupResult, err
 		return err
 	})
 	result := resultOf(saved)
-	if err != nil || o.keepDays == 0 {
+	if err != nil {
 		return result, err
+	}
+	if err := j.repository.CheckOneCluster(ctx, saved); err != nil {
+		result.Warning = "the backup is saved, but: " + err.Error()
+	}
+	if o.keepDays == 0 {
+		return result, nil
+	}
+	if now := time.Now(); saved.Time.After(now) {
+		saved.Time = now // A node whose clock is ahead must not expire recent backups.
 	}
 	deleted, err := j.repository.Prune(ctx, saved, time.Duration(o.keepDays)*24*time.Hour)
 	if err != nil {

@@ -37,6 +37,7 @@ func OpenForAdapter(env *Env, forwardsTokens bool, wrap func(*http.Transport) ht
 		return nil, err
 	}
 	transport.MaxIdleConnsPerHost = adapterIdleConnections
+	env.compareEndpoints(transport, onWarning)
 	return env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: wrap(transport)},
 		Attempts: adapterRounds * len(env.Endpoints), PauseMax: pauseMax, OnWarning: onWarning,

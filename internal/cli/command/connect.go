@@ -73,6 +73,7 @@ func (env *Env) open() (*client.Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--endpoint or CONCLAVE_ENDPOINT: %w", err)
 	}
+	env.compareEndpoints(transport, env.passWarning)
 	env.Connected = true
 	return c, nil
 }
@@ -140,6 +141,7 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 		}
 	}
 	transport := agent.NewTransport(env.Transport)
+	env.compareEndpoints(transport, a.Warn)
 	return env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: 2 * len(env.Endpoints), PauseMax: pauseMax,
 		OnWarning: a.Warn, OnRetry: a.NoteRetry,

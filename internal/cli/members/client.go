@@ -155,7 +155,7 @@ type nodeStatus struct {
 	err    error
 }
 
-// statuses asks all nodes in parallel, and returns as soon as the leader answers. While a node
+// statuses asks all nodes in parallel, and returns soon after the leader answers. While a node
 // is silent, it polls the others, because they may be electing a new leader.
 func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *nodeStatus) {
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
@@ -168,8 +168,10 @@ func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *n
 			client := c.Node(url)
 			status, err := client.Status(ctx)
 			all[i] = nodeStatus{client, status, err}
-			if answered.Add(1) == int64(len(all)) || err == nil && all[i].awaitLeading(ctx) {
+			if answered.Add(1) == int64(len(all)) {
 				cancel()
+			} else if err == nil && all[i].awaitLeading(ctx) {
+				time.AfterFunc(command.IdentityTimeout, cancel) // Another node may lead another cluster.
 			}
 		})
 	}
@@ -180,6 +182,25 @@ func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *n
 		}
 	}
 	return all, nil
+}
+
+// checkOneCluster returns an error if the ready nodes belong to several clusters.
+func checkOneCluster(all []nodeStatus) error {
+	var identities []command.ClusterIdentity
+	for _, node := range all {
+		if node.err != nil || !node.status.Ready {
+			continue
+		}
+		identity := command.ClusterIdentity{Source: node.client.BaseURL, ID: node.status.ClusterID}
+		for _, member := range node.status.Members {
+			identity.Members = append(identity.Members, member.MemberID)
+		}
+		identities = append(identities, identity)
+	}
+	if err := command.CheckOneCluster(identities...); err != nil {
+		return fmt.Errorf("%w; list only one cluster in --ops, and stop the nodes that a recovery left behind", err)
+	}
+	return nil
 }
 
 // awaitLeading refreshes the status until its node leads or ctx ends.
@@ -202,6 +223,9 @@ func (r *nodeStatus) awaitLeading(ctx context.Context) bool {
 func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status, error) {
 	for before := error(nil); ; {
 		all, leader := c.statuses(ctx)
+		if err := checkOneCluster(all); err != nil {
+			return nil, nil, err
+		}
 		if leader != nil {
 			return leader.client, leader.status, nil
 		}

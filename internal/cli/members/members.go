@@ -55,6 +55,9 @@ func runList(ctx context.Context, c *AdminClient, _ *struct{}) error {
 // anyStatus returns the status of the leader, or of any node that answers.
 func (c *AdminClient) anyStatus(ctx context.Context) (*admin.Status, error) {
 	all, leader := c.statuses(ctx)
+	if err := checkOneCluster(all); err != nil {
+		c.Warnf("%v", err)
+	}
 	if leader != nil {
 		return leader.status, nil
 	}

@@ -208,6 +208,12 @@ spec:
       annotations:
         summary: "A certificate of {{ $labels.pod }} expires within a week"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_certificate_expiry_seconds
+    - alert: ConclaveTokenExpires
+      expr: 'max by (namespace, job) (conclave_tokens_expiring) > 0'
+      labels: {severity: warning}
+      annotations:
+        summary: "A store token expires soon"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_tokens_expiring
     - alert: ConclaveCertificateFailing
       expr: 'conclave_certificate_failing == 1'
       for: 10m

@@ -13,6 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/audit"
 	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -138,9 +139,11 @@ func (o Options) validateAccess() []error {
 var (
 	defaultModeSample    = metric.Gauge("conclave_access_default_mode", "1 for the mode of namespaces without their own.", "mode")
 	namespaceModesSample = metric.Gauge("conclave_access_namespaces", "Namespaces with an access document, by effective mode.", "mode")
+	expiringTokensSample = metric.Gauge("conclave_tokens_expiring", "Valid store tokens that expire soon.")
 )
 
 func (f *accessFloor) collect(ch chan<- prometheus.Metric, policy *access.Policy) {
+	expiringTokensSample.Emit(ch, float64(identity.CountExpiringTokens(policy)))
 	defaultMode, namespaces := f.effectiveModes(policy)
 	for _, mode := range accessModes {
 		defaultModeSample.Emit(ch, metric.Bool(mode == defaultMode), string(mode))

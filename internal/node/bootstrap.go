@@ -43,10 +43,15 @@ type bootstrap struct {
 	// firstLevel is the newest feature level that all members of first knew. It is
 	// not stored, so a program that starts later can't take the cluster for new.
 	firstLevel uint64
+	// began is when this process started to form the cluster. It is zero if the node had a log.
+	began time.Time
 }
 
 func newBootstrap(self raft.Member, clusterID string) *bootstrap {
-	return &bootstrap{self: self, clusterID: clusterID, met: map[string]wire.Bootstrap{}, gone: map[raft.MemberID]bool{}}
+	return &bootstrap{
+		self: self, clusterID: clusterID, began: time.Now(),
+		met: map[string]wire.Bootstrap{}, gone: map[raft.MemberID]bool{},
+	}
 }
 
 // knowing returns the bootstrap of a node that has a log. It only answers others:

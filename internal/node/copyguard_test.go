@@ -69,6 +69,7 @@ func TestACopySendsOnlyProbesWhileItsOriginalIsDown(t *testing.T) {
 	clone.start(0)
 	defer clone.stop(0)
 	clone.await(0, 2, "/readyz", http.StatusServiceUnavailable, "doesn't lead to this node at "+clone.at(0, 1))
+	clone.await(0, 2, "/readyz", http.StatusServiceUnavailable, "conclave members remove")
 	_ = peer.SetDeadline(time.Now().Add(time.Minute))
 	for range 4 { // these span several election timeouts
 		conn, err := peer.Accept()

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
@@ -18,7 +19,8 @@ func (e *DataError) Unwrap() error { return e.Err }
 // that shows while the node runs is none: most of it mends at the next start.
 func beyondRepair(err error) error {
 	if errors.Is(err, badgerlog.ErrDamaged) {
-		return &DataError{err}
+		return &DataError{fmt.Errorf("%w. If no other member has the data, keep this directory instead: "+
+			"`node recover` says whether it can save the log; otherwise restore a backup", err)}
 	}
 	return err
 }

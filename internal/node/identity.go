@@ -67,5 +67,5 @@ func (o *Options) identity() (badgerlog.Identity, error) {
 	if o.ClusterID != "" && id.ClusterID != o.ClusterID {
 		return badgerlog.Identity{}, fmt.Errorf("data directory %s belongs to cluster %s, not to %s; correct --data-dir or --cluster-id", o.DataDir, id.ClusterID, o.ClusterID)
 	}
-	return id, nil
+	return id, checkNotDuplicate(o.DataDir, id)
 }

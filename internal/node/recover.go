@@ -65,8 +65,11 @@ func PlanRecovery(o RecoverOptions) (plan RecoveryPlan, err error) {
 	if err != nil {
 		return plan, err
 	}
-	log, err := openWithKeys(o.DataDir, badgerlog.Options{Logger: o.logger(), Keys: keys})
+	log, err := openWithKeys(o.DataDir, badgerlog.Options{Logger: o.logger(), Keys: keys, ForRecovery: true})
 	if err != nil {
+		if errors.Is(err, badgerlog.ErrDamaged) {
+			err = fmt.Errorf("%w; recover another member, or restore a backup", err)
+		}
 		return plan, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
@@ -77,7 +80,8 @@ func PlanRecovery(o RecoverOptions) (plan RecoveryPlan, err error) {
 		Self: raft.Member{ID: identity.Member, Name: identity.Name}, Done: identity.ClusterID == o.ClusterID,
 	}
 	if state.Last == 0 || len(state.Memberships) == 0 {
-		return plan, fmt.Errorf("data directory %s holds no log: there is nothing to recover from", o.DataDir)
+		return plan, fmt.Errorf("data directory %s holds no log: there is nothing to recover from; "+
+			"recover another member, or restore a backup", o.DataDir)
 	}
 	plan.LastTerm = uint64(state.Terms[len(state.Terms)-1].Term)
 	plan.Parked = state.HardState.Parked

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"sync/atomic"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/sizing"
@@ -21,6 +22,8 @@ type storeSettings struct {
 	surveyor   *surveyor
 	// setUp is closed once a client's write can't overtake the setup of a new store.
 	setUp chan struct{}
+	// setupErr holds the result of the last attempt at that setup.
+	setupErr atomic.Pointer[error]
 }
 
 // PutSettings implements httpapi.Settings.

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -21,7 +22,8 @@ const (
 // setUpStore gives a store at revision 0 its first level and fitted sizes. Every
 // member does so before it proposes a client's write. Both commands are
 // conditional, so each takes effect once.
-func (s *storeSettings) setUpStore(ctx context.Context) error {
+func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
+	defer func() { s.setupErr.Store(&err) }()
 	if _, err := s.replicator.member(); err != nil || s.store.Revision() > 0 {
 		return err
 	}
@@ -58,6 +60,9 @@ func (s *storeSettings) awaitSetup(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, ownWriteTimeout)
 	defer cancel()
 	for s.store.Revision() == 0 {
+		if err := s.setupErr.Load(); err != nil && errors.Is(*err, config.ErrDiskFull) {
+			return *err
+		}
 		select {
 		case <-s.setUp:
 			return nil

@@ -15,7 +15,7 @@ import (
 // Request describes a client's request to Begin.
 type Request struct {
 	Credentials identity.Credentials
-	// ReplyHeader gets Conclave-Access, Conclave-Pending, Conclave-Sensitive and Conclave-Warning. It may be nil.
+	// ReplyHeader gets the headers that the gate sets, such as Conclave-Access and Conclave-Warning. It may be nil.
 	ReplyHeader http.Header
 	// Namespace is the one in the path, if any.
 	Namespace string
@@ -68,7 +68,23 @@ func (g *Gate) Begin(ctx context.Context, r Request) *Call {
 		// The token may be new. Its first write must have an author, in open mode too.
 		c.catchUp(ctx)
 	}
+	c.promptRenewal()
 	return c
+}
+
+// promptRenewal sets the headers that make a client renew its credential.
+func (c *Call) promptRenewal() {
+	header := c.request.ReplyHeader
+	if header == nil {
+		return
+	}
+	if identity.TokenExpiresSoon(&c.caller) {
+		header.Set("Conclave-Token-Expires", c.caller.Expires.UTC().Format(time.RFC3339))
+	}
+	if c.cause() == identity.Expired && !c.request.Credentials.HasToken() {
+		// Outside enforced mode, no 401 would end the connection that has the expired certificate.
+		header.Set("Connection", "close")
+	}
 }
 
 // End counts and audits the call. It returns the request's error without the details

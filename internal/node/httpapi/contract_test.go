@@ -234,6 +234,7 @@ func hasHeader(response *openapi3.Response, name string) bool {
 var undocumentedHeaders = []string{
 	"Content-Type", "Content-Length", "Date", "Connection", "Transfer-Encoding",
 	"X-Content-Type-Options", "Content-Security-Policy", "Cache-Control", "Conclave-Access", "Conclave-Sensitive",
+	"Conclave-Cluster-Id", "Conclave-Token-Expires",
 }
 
 // operations calls visit with each operation of the document.

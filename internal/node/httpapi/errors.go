@@ -110,6 +110,10 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 		// Behind a Service or a balancer the next attempt would come back here otherwise.
 		header["Connection"] = closeConnection
 	}
+	if k.Status == http.StatusUnauthorized {
+		// Only a new connection can present a renewed client certificate.
+		header["Connection"] = closeConnection
+	}
 	h.logRefusal(r, k, p.RequestID, err)
 	discardBody(r)
 	h.writeProblem(w, &p)

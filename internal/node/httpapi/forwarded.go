@@ -33,7 +33,7 @@ func (h *Handler) ServeForwarded(ctx context.Context, w http.ResponseWriter, req
 		return err
 	}
 	defer h.gate.Leave()
-	setAlways(w.Header())
+	h.setAlways(w.Header())
 	to.forwarded = request
 	to.call = h.gate.Begin(ctx, gate.Request{
 		Credentials: credentials, ReplyHeader: w.Header(), Namespace: to.namespace, Method: r.Method,

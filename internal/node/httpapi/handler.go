@@ -22,6 +22,8 @@ type Handler struct {
 	Options
 	gate  *gate.Gate
 	hosts hosts
+	// clusterHeader is ClusterID as a header's value.
+	clusterHeader []string
 	// encodings caches the events that watches share.
 	encodings *encodings
 	// forwardedPolls enforces maxForwardedPolls.
@@ -49,6 +51,7 @@ func New(o Options) (*Handler, error) {
 	return &Handler{
 		Options: o, gate: g, hosts: newHosts(o.Hosts), encodings: newEncodings(o.MaxEventBytes),
 		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls), ending: ending, end: end,
+		clusterHeader: []string{o.ClusterID},
 	}, nil
 }
 
@@ -115,7 +118,7 @@ func (h *Handler) isBehindPeer() bool {
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	setAlways(w.Header())
+	h.setAlways(w.Header())
 	// net/http passes over a length beside chunks. What comes after such a request may
 	// be a part of it for whoever passed it on (RFC 9112, section 6.1).
 	if r.ProtoMajor == 1 && (h.closesConnections() || len(r.TransferEncoding) > 0) {

@@ -30,10 +30,13 @@ var (
 
 // setAlways sets the headers of every reply. They keep a browser from running a stored
 // value as a page, and a proxy such as Envoy from compressing it and dropping its ETag.
-func setAlways(header http.Header) {
+func (h *Handler) setAlways(header http.Header) {
 	header["X-Content-Type-Options"] = noSniff
 	header["Content-Security-Policy"] = sandbox
 	header["Cache-Control"] = noCache
+	if h.ClusterID != "" {
+		header["Conclave-Cluster-Id"] = h.clusterHeader
+	}
 }
 
 // setStanding says what the answer is worth.

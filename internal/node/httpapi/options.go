@@ -24,6 +24,8 @@ type Options struct {
 	Store gate.Store
 	// Cluster answers GET /v1/cluster.
 	Cluster Cluster
+	// ClusterID is sent with every response, unless it is empty.
+	ClusterID string
 	// Survey asks every member for the report that Cluster returns. By default it does nothing.
 	Survey func(ctx context.Context)
 	// Settings writes the store's settings. By default they go to Store unchecked.

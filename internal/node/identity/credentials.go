@@ -60,3 +60,6 @@ func (c *Credentials) fromLoopback() bool {
 	remote, err := netip.ParseAddrPort(c.remoteAddr)
 	return err == nil && remote.Addr().IsLoopback()
 }
+
+// HasToken reports whether the request has an Authorization header, which overrides a certificate.
+func (c *Credentials) HasToken() bool { return c.authorization != "" }

@@ -50,6 +50,7 @@ func (a *api) authorized(next http.HandlerFunc) http.HandlerFunc {
 		case holder == roleNone:
 			log.Warn("admin request refused: no valid token or certificate")
 			w.Header().Set("WWW-Authenticate", `Bearer realm="conclave"`)
+			w.Header().Set("Connection", "close") // Only a new connection can present a renewed certificate.
 			refuse(w, admin.Problem{
 				Status: http.StatusUnauthorized,
 				Code:   "unauthorized",

@@ -45,18 +45,21 @@ type copyGuard struct {
 func (g *copyGuard) err() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	var cause string
+	const separate = "set spec.recovery.quorumLoss, or run `node recover --address` on one member"
 	switch {
 	case g.twin:
-		cause = "another process answers as this member at " + g.recorded
+		return fmt.Errorf("this data directory looks like a copy: another process answers as this member at %s, "+
+			"so the node stays out of the cluster. Stop this node. Or, to make the copy a cluster of its own, %s",
+			g.recorded, separate)
 	case g.elsewhere != "" && !g.reached:
-		cause = fmt.Sprintf("the membership has this member at %s, which doesn't lead to this node at %s", g.recorded, g.elsewhere)
-	default:
-		return nil
+		return fmt.Errorf("this member has moved, or its data directory looks like a copy: "+
+			"the membership has it at %s, which doesn't lead to this node at %s, so the node stays out of the cluster. "+
+			"If it has moved, point the old address at this node; or, while the others have a quorum, "+
+			"run `conclave members remove` and add the node again with an empty data directory. "+
+			"A recovery would split a running cluster: only for a copy, or if all members have moved, %s",
+			g.recorded, g.elsewhere, separate)
 	}
-	return fmt.Errorf("this data directory looks like a copy: %s, so the node stays out of the cluster. "+
-		"To make the copy a cluster of its own, set spec.recovery.quorumLoss, or run `node recover --address` on one member. "+
-		"If the member has moved, point that address at this node", cause)
+	return nil
 }
 
 // CheckNoCopy explains why the node must not connect to peers, or returns nil.

@@ -171,7 +171,8 @@ func parseIdentity(text string) (Identity, error) {
 		lines = append(lines, scanner.Text())
 	}
 	if len(lines) == 0 || !strings.HasPrefix(lines[0], identityTitle) {
-		return Identity{}, errors.New("it is not the identity of a data directory")
+		return Identity{}, errors.New("it is not the identity of a data directory; " +
+			"restore the file from a copy, or replace the member if others have the data; otherwise restore a backup")
 	}
 	format, err := strconv.Atoi(strings.TrimPrefix(lines[0], identityTitle))
 	if err == nil && format > sealedIdentityFormat {

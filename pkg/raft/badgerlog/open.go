@@ -67,7 +67,8 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	l.afterReads = time.AfterFunc(math.MaxInt64, l.tendSoon)
 	l.headroom.Store(math.MaxInt64)
 	l.keys.Store(new(keyring(slices.Clone(options.Keys))))
-	if l.boot, err = countStart(dir, options.StartTime); err == nil {
+	l.boot, err = countStart(dir, options.StartTime)
+	if err == nil || (options.ForRecovery && errors.Is(err, ErrDamaged)) {
 		err = l.removeRecovery()
 	}
 	if err == nil {
@@ -78,7 +79,7 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	}
 	if err != nil {
 		l.afterReads.Stop()
-		if errors.Is(err, ErrDamaged) {
+		if errors.Is(err, ErrDamaged) && !options.ForRecovery {
 			err = fmt.Errorf("%w; replace this member by one with an empty directory; an older copy of the directory would have forgotten votes that were given", err)
 		}
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", dir, err), lock.Close())

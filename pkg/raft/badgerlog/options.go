@@ -48,6 +48,9 @@ type Options struct {
 	// StartTime, if set, raises the boot number to a floor that grows with time. A directory that is
 	// restored from an old copy then still gets a greater number than at any start since the copy.
 	StartTime time.Time
+	// ForRecovery opens a log that no member will run on, and so accepts a corrupt start counter.
+	// The counter stays corrupt, and Boot returns 0.
+	ForRecovery bool
 }
 
 // SaveReport describes the cost of one Save.

@@ -55,6 +55,7 @@ func Recover(ctx context.Context, dir string, to Identity, options Options, fina
 	if _, err := os.Lstat(before); err == nil {
 		return fmt.Errorf("%s is in the way: it is from an earlier recovery; move it elsewhere", before)
 	}
+	options.ForRecovery = true
 	from, err := Open(dir, options)
 	if err != nil {
 		return err
@@ -146,7 +147,7 @@ func swapLocked(dir string, old Identity, starts uint64) error {
 	defer lock.Close()
 	if old != (Identity{}) {
 		now, err := readStarts(filepath.Join(dir, startsFile))
-		if err != nil {
+		if err != nil && !errors.Is(err, ErrDamaged) { // A corrupt counter reads as 0, and lets no member start.
 			return err
 		}
 		if now != starts {

@@ -75,3 +75,14 @@ tests:
     eval_time: 15m
     exp_samples:
     - {labels: '{peer="expired"}', value: 1}
+- name: an expiring token gives one alert for its cluster
+  interval: 1m
+  input_series:
+  - {series: 'conclave_tokens_expiring{job="due", pod="a"}', values: 1x5}
+  - {series: 'conclave_tokens_expiring{job="due", pod="b"}', values: 1x5}
+  - {series: 'conclave_tokens_expiring{job="rotated", pod="a"}', values: 1x2 0x2}
+  promql_expr_test:
+  - expr: 'count by (job) (ALERTS{alertname="ConclaveTokenExpires", alertstate="firing"})'
+    eval_time: 5m
+    exp_samples:
+    - {labels: '{job="due"}', value: 1}

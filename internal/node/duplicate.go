@@ -1,0 +1,62 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/atomicfile"
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
+
+// newClusterPeriod is how long a cluster of several members yields to an older one with its ID.
+// After that, a forgotten node of an earlier cluster must not be able to stop it.
+const newClusterPeriod = time.Hour
+
+// stopIfDuplicate stops the node if a refused handshake shows that it has formed its cluster a second
+// time. That happens when a cluster has grown, and all its initial members lose their disks.
+func (n *node) stopIfDuplicate(hello wire.Hello) {
+	running := n.replicator.replica.Load()
+	isNew := time.Since(n.surveyor.bootstrap.began) < newClusterPeriod
+	if running == nil || !revealsDuplicate(hello, running.Membership(), isNew) {
+		return
+	}
+	// Without the marker, each restart would serve the wrong store until a peer dials again.
+	evidence := fmt.Sprintf("node %q at %q expects member %s here", hello.Name, hello.Address, hello.To)
+	err := atomicfile.Write(duplicateMarker(n.options.DataDir, n.identity), []byte(evidence+"\n"))
+	n.logFailed(errors.Join(fmt.Errorf("%s: %w", evidence, duplicateError(n.options.DataDir, n.identity)), err))
+}
+
+// revealsDuplicate reports whether a handshake with this cluster's ID comes from another cluster.
+func revealsDuplicate(hello wire.Hello, current raft.MembershipAt, isNew bool) bool {
+	members := current.Membership.Members
+	// After a change of the membership, the sender may be a member that missed its removal.
+	isFirstMembership := current.Index == 1
+	bothUnknown := hello.To != raft.NoMember && !lists(members, hello.To) && !lists(members, hello.From)
+	return isFirstMembership && bothUnknown && (isNew || len(members) == 1)
+}
+
+// checkNotDuplicate returns an error if stopIfDuplicate has stopped this member before.
+func checkNotDuplicate(dir string, id badgerlog.Identity) error {
+	if _, err := os.Stat(duplicateMarker(dir, id)); err == nil {
+		return duplicateError(dir, id)
+	}
+	return nil
+}
+
+// duplicateMarker returns the marker's path. It names the member, so a recovery invalidates it.
+func duplicateMarker(dir string, id badgerlog.Identity) string {
+	return filepath.Join(dir, "duplicate-"+id.Member.String())
+}
+
+func duplicateError(dir string, id badgerlog.Identity) error {
+	return fmt.Errorf("cluster %[1]s already exists, and this node formed a second one from an empty data directory. "+
+		"To rejoin, move %[2]s aside, run `conclave members remove %[3]s` at the other nodes, "+
+		"start this node with --initial-state existing --cluster-id %[1]s, and run `conclave members add`. "+
+		"To keep this node's cluster instead, stop the other cluster's nodes and delete %[4]s",
+		id.ClusterID, dir, id.Name, duplicateMarker(dir, id))
+}

@@ -103,6 +103,7 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	n.encryption.log, n.purges.log = n.log, n.log
 	n.encryption.refresh()
 	n.restore = n.newPendingRestore()
+	n.logStartupProblems()
 	if stats, err := n.log.Stats(); err == nil && n.options.roomForHugePages(stats.SnapshotsBytes) {
 		if err := preferHugePages(stats.SnapshotsBytes); err != nil {
 			n.options.Logger.Info("huge pages unavailable; startup is slower", "error", err)
@@ -167,7 +168,7 @@ func (n *node) run(ctx context.Context) error {
 		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
 		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),
 		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.surveyor.answer, Exchange: n.answerExchange,
-		Forward: n.newForwardHandler(),
+		Forward: n.newForwardHandler(), OnWrongMember: n.stopIfDuplicate,
 	}
 	n.ports.SecurePeers(&options)
 	if err := n.network.Listen(ctx, options); err != nil {

@@ -135,7 +135,9 @@ func (o operations) Ready() (ready bool, reason string) {
 	case stage == admin.StateInitial:
 		return false, n.surveyor.bootstrap.missing()
 	case stage == admin.StateAwaitingAdd && n.log.State().Faulty:
-		return false, "the disk lost acknowledged log entries; waiting for a leader to resend them"
+		return false, lostLogReason(n.log.State(), n.self.ID)
+	case !n.ready.caughtUp.Load() && isFaultySoleVoter(n.log.State(), n.self.ID):
+		return false, lostLogReason(n.log.State(), n.self.ID)
 	case stage == admin.StateAwaitingAdd:
 		return false, "the cluster exists without this member; waiting to be added"
 	case stage == admin.StateRemoved:

@@ -43,6 +43,7 @@ func (n *node) clientAPIOptions() httpapi.Options {
 		MaxBodyBytes: budgets.BodyBytes, MaxReplyBytes: budgets.ReplyBytes, MaxEventBytes: budgets.EventBytes,
 		Console: web, InitialAccessMode: n.options.InitialAccessMode,
 		Hold: n.readersHeld, Readers: n.readers, Rollouts: n.rollouts, Disks: n.purges.disks, Survey: n.surveyor.surveyNow,
+		ClusterID: n.options.ClusterInEffect(),
 		Staleness: n.staleness.Signal(), Forwarder: n.forwarder,
 	}
 }

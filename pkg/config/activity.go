@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"sort"
 	"strings"
 	"time"
 
@@ -230,17 +229,6 @@ func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) 
 		}
 		return summarize(v.change(r, place, true))
 	}
-}
-
-// lastRevisionBy returns the journal's last revision up to a time, or 0. It is a binary
-// search. If a leader's clock went back, several revisions fit and it returns one of them.
-func (v *View) lastRevisionBy(t time.Time) uint64 {
-	return uint64(sort.Search(int(v.Revision), func(n int) bool { // at most maxRevision
-		for r := range v.journal.from(uint64(n) + 1) {
-			return int64(r.timeMillis) > t.UnixMilli()
-		}
-		return true
-	}))
 }
 
 // RevisionIn returns a revision at which a namespace reads as it did at a time, by the

@@ -2,10 +2,8 @@ package config
 
 import (
 	"cmp"
-	"fmt"
 	"iter"
 	"strings"
-	"time"
 )
 
 const (
@@ -113,30 +111,4 @@ func (j *journal) between(after, before uint64) iter.Seq[pastRevision] {
 			j.full.Descend(before, visit)
 		}
 	}
-}
-
-// RevisionAtTime returns the revision that was current at t, by the leaders'
-// clocks. If a clock went back, it stops before the first revision later than t.
-// It returns ErrPruned if history starts after t. It may scan all of history.
-func (v *View) RevisionAtTime(t time.Time) (uint64, error) { return v.revisionAtTime(v.Oldest(), t) }
-
-// RevisionAtTimeIn is RevisionAtTime for one namespace. It returns a revision at which that
-// namespace had the same keys as at t.
-func (v *View) RevisionAtTimeIn(namespace string, t time.Time) (uint64, error) {
-	return v.revisionAtTime(v.Floor(namespace), t)
-}
-
-func (v *View) revisionAtTime(floor uint64, t time.Time) (uint64, error) {
-	found, detail := floor, "history is empty"
-	for r := range v.journal.from(floor + 1) {
-		if made := time.UnixMilli(int64(r.timeMillis)); made.After(t) {
-			detail = "history starts at " + made.UTC().Format(time.RFC3339Nano)
-			break
-		}
-		found = r.number
-	}
-	if found == floor && found != 0 {
-		return 0, fmt.Errorf("%w: requested %s, but %s; name a revision from %d on", ErrPruned, t.UTC().Format(time.RFC3339Nano), detail, floor)
-	}
-	return found, nil
 }

@@ -157,6 +157,9 @@ func (t *Transport) answerHello(s *session, secured *tls.Conn) (wire.Hello, erro
 	if welcome.Refusal == wire.NotRefused && !t.options.Admit(hello) {
 		welcome.Refusal = wire.RefusedPurpose
 	}
+	if welcome.Refusal == wire.RefusedMember && t.options.OnWrongMember != nil {
+		t.options.OnWrongMember(hello)
+	}
 	var reply wire.Gossip
 	if welcome.Refusal == wire.NotRefused {
 		t.options.ReceiveGossip(gossip)

@@ -58,6 +58,9 @@ type Options struct {
 	MayDial func(context.Context) error
 	// Admit can refuse an inbound connection that passed all other checks.
 	Admit func(wire.Hello) bool
+	// OnWrongMember, if not nil, gets the handshake of a verified peer of this cluster that is
+	// refused because of a member ID. Calls may run concurrently.
+	OnWrongMember func(wire.Hello)
 	// ServerTLS and ClientTLS encrypt all connections. Set both or neither. ServerTLS must
 	// require and verify client certificates. ClientTLS must verify the server's certificate
 	// chain but not its host name, because addresses change.

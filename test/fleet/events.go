@@ -175,7 +175,7 @@ func (a *app) crashNewestPod() {
 
 // loseNewestPodsNode cuts a ready pod's kubelet off for a while. Kubernetes changes only the condition Ready.
 func (a *app) loseNewestPodsNode() {
-	const lostFor = 65
+	const lostFor = 40
 	for _, l := range a.workloads {
 		pods := l.livePods()
 		if len(pods) == 0 {

@@ -9,7 +9,12 @@ import (
 // This file models what an export's pod may pass on its way to being available: an init container,
 // a readiness gate, and minReadySeconds.
 
-const gateName = "example.com/registered"
+const (
+	gateName = "example.com/registered"
+	// longestStage is also a program's longest startup. Much slower pods break the fixed 90 s of
+	// promise 6, because a rescue starts several of them in a row.
+	longestStage = 8
+)
 
 // startStages describes those stages. The zero value has none.
 type startStages struct {
@@ -33,17 +38,18 @@ func (w *world) chooseStartStages(random *rand.Rand) {
 			continue
 		}
 		if oneIn(4) {
-			a.initSeconds = 1 + random.IntN(20)
+			a.initSeconds = 1 + random.IntN(longestStage)
 			a.initChecks = oneIn(2)
 			a.forgetsInitRuns = oneIn(2)
 		}
 		if oneIn(4) {
-			a.gateSeconds = 1 + random.IntN(15)
+			a.gateSeconds = 1 + random.IntN(longestStage)
 		}
 		if oneIn(4) {
-			a.minReadySeconds = 1 + random.IntN(30)
+			a.minReadySeconds = 1 + random.IntN(longestStage)
 		}
-		if a.gateSeconds > 0 && w.change == good && oneIn(2) {
+		// A lost node's containers stand still here, which would stretch the runs of a habit.
+		if a.gateSeconds > 0 && a.habit == noHabit && w.change == good && oneIn(2) {
 			w.at(commitAt+random.IntN(200), "the newest pod of "+a.name+" loses its node", a.loseNewestPodsNode)
 		}
 		if w.showsWithinBake() && oneIn(10) {

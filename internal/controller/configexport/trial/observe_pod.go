@@ -10,6 +10,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+const onLostNode = "is on a node that doesn't answer"
+
 func podsOf(owner metav1.Object, pods []corev1.Pod, current func(*corev1.Pod) bool) (own []Pod) {
 	for i := range pods {
 		pod := &pods[i]
@@ -176,9 +178,12 @@ func creationObstacle(pod *corev1.Pod) Obstacle {
 	return Obstacle{Text: "waits for its image, network or volumes"}
 }
 
+// hasClosedGate reports whether a readiness gate keeps a pod unready. The kubelet takes a moment to see a gate open.
 func hasClosedGate(pod *corev1.Pod) bool {
+	unreadySince := condition(pod, corev1.PodReady).LastTransitionTime.Time
 	return slices.ContainsFunc(pod.Spec.ReadinessGates, func(gate corev1.PodReadinessGate) bool {
-		return condition(pod, gate.ConditionType).Status != corev1.ConditionTrue
+		c := condition(pod, gate.ConditionType)
+		return c.Status != corev1.ConditionTrue || c.LastTransitionTime.After(unreadySince)
 	})
 }
 
@@ -189,7 +194,7 @@ func obstacleOf(pod *corev1.Pod) Obstacle {
 		return Obstacle{Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), "."))}
 	}
 	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
-		return Obstacle{Text: "is on a node that doesn't answer"}
+		return Obstacle{Text: onLostNode}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if c.State.Waiting != nil && strings.Contains(c.State.Waiting.Reason, "Image") {

@@ -27,7 +27,7 @@ func TestObservePodBlocked(t *testing.T) {
 		return waiting("PodInitializing") + `, initContainerStatuses: [{name: init, state: {` + state + `}}]`
 	}
 	withGate := func(status string) string {
-		return `conditions: [{type: ContainersReady, status: "True"}, {type: gate, status: "` + status + `"}]`
+		return `conditions: [{type: ContainersReady, status: "True"}, {type: gate, status: ` + status + `}]`
 	}
 	for name, c := range map[string]struct {
 		status string
@@ -44,8 +44,9 @@ func TestObservePodBlocked(t *testing.T) {
 		"a pull after the init":    {withInit("terminated: {exitCode: 0}"), 60, blocked},
 		"a hanging init container": {withInit("running: {}"), 60, fails},
 		"a failed init container":  {withInit("terminated: {exitCode: 1}"), 60, fails},
-		"a lost node with a gate":  {withGate("True"), 60, blocked},
-		"a closed gate":            {withGate("False"), 60, fails},
+		"a lost node with a gate":  {withGate(`"True"`), 60, blocked},
+		"a closed gate":            {withGate(`"False"`), 60, fails},
+		"a gate that just opened":  {withGate(`"True", lastTransitionTime: "2001-09-09T01:46:45Z"`), 5, starting},
 	} {
 		got, _ := observeTrialPod(t, c.status).state(standard{now: at(c.now), timeout: 20 * time.Second})
 		if got != c.want {

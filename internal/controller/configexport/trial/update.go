@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -296,6 +297,7 @@ func (d *decider) takeTurns(f fault) {
 		d.forgetAttempt()
 		d.memory.Phase = v1.ExportTrial
 		d.memory.ReturnTime = statusTime(d.now)
+		d.memory.Shortages = nil // If the stable content works again, the trial gets its full time to find room.
 	}
 }
 
@@ -340,7 +342,9 @@ func (d *decider) lastBake(u *update) {
 	case u.excusedExit.exists():
 		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s.", d.release, u.excusedExit.text)
 	case u.belowMinimum && u.starting == 0 && u.obstacle.exists():
-		d.verdict.Facts.Update = store.UpdateBlocked
+		if !strings.HasSuffix(u.obstacle.Text, onLostNode) { // Kubernetes replaces such a pod by itself.
+			d.verdict.Facts.Update = store.UpdateBlocked
+		}
 		d.wait(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
 			d.release, len(u.working), u.wanted, u.obstacle.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked

@@ -272,7 +272,8 @@ func (p *pass) read(ctx context.Context, m *memory) (err error) {
 // readReaders lists the readers once a period, and after each change of the channel. An error
 // leaves them unknown, so that it can't stop the checks or the hold.
 func (p *pass) readReaders(ctx context.Context, m *memory) {
-	if m.readersOf != p.Channel.Revision || p.Now.Sub(m.readersAt) >= p.Quiet*9/10 {
+	mayNeedRetry := p.Channel.Rollout.State == store.RolloutWithdrawn
+	if mayNeedRetry || m.readersOf != p.Channel.Revision || p.Now.Sub(m.readersAt) >= p.Quiet*9/10 {
 		options := store.ReadersOptions{Prefix: p.Resource.Spec.Prefix, Channel: p.Resource.Name, State: store.ReaderAccepted, Limit: decision.MaxReaders}
 		page, err := p.store.Readers(ctx, p.store.Namespace, options)
 		if err != nil {

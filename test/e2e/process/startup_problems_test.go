@@ -37,7 +37,7 @@ func TestSoleMemberWithCorruptFiles(t *testing.T) {
 			n := c.nodes[0]
 			c.setKey("k", "saved")
 			if test.snapshot {
-				wantOutput(t, c.nodes, true, "", "members", "snapshot")
+				wantCommandOutput(t, c.nodes, true, "", "members", "snapshot")
 			}
 			c.setKey("later", "1")
 			n.stop()
@@ -56,7 +56,7 @@ func TestSoleMemberWithCorruptFiles(t *testing.T) {
 			n.wait()
 			if test.recovers {
 				recoverAndStart(t, n)
-				wantOutput(t, c.nodes, true, "saved", "get", namespace, "k")
+				wantCommandOutput(t, c.nodes, true, "saved", "get", namespace, "k")
 			}
 		})
 	}

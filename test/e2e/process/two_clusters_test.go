@@ -23,13 +23,13 @@ func recoverAndStart(t *testing.T, n *node) {
 	n.awaitReady()
 }
 
-// wantOutput runs conclave as the admin of some nodes, and checks its success and output.
-func wantOutput(t *testing.T, nodes []*node, succeeds bool, want string, args ...string) {
+// wantCommandOutput runs conclave as the admin of some nodes, and checks its success and output.
+func wantCommandOutput(t *testing.T, nodes []*node, succeeds bool, want string, args ...string) {
 	t.Helper()
 	mustSucceed(t, checkOutput(t, nodes, succeeds, want, args...))
 }
 
-// awaitOutput is wantOutput with retries. A command compares only the nodes that respond quickly.
+// awaitOutput is wantCommandOutput with retries. A command compares only the nodes that respond quickly.
 func awaitOutput(t *testing.T, nodes []*node, succeeds bool, want string, args ...string) {
 	t.Helper()
 	await(t, want, func() error { return checkOutput(t, nodes, succeeds, want, args...) })
@@ -64,7 +64,7 @@ func TestClientsAvoidAbandonedCluster(t *testing.T) {
 	awaitOutput(t, c.nodes, false, "only one cluster in --ops", "members", "remove", "nobody", "--yes")
 	await(t, "a restarted agent compares its copy", func() error {
 		agent := []string{"agent", namespace, "--once", "--to", t.TempDir() + "/out", "--copy", t.TempDir()}
-		wantOutput(t, c.nodes[:1], true, "", agent...)
+		wantCommandOutput(t, c.nodes[:1], true, "", agent...)
 		return checkOutput(t, c.nodes[1:], true, "is from cluster 5555", agent...)
 	})
 
@@ -93,10 +93,10 @@ func TestCommandsWithEqualClusterIDs(t *testing.T) {
 	dir := t.TempDir()
 	const warning = "share no member"
 	awaitOutput(t, []*node{prod.nodes[0], staging.nodes[0]}, true, warning, "status")
-	wantOutput(t, staging.nodes, true, "saved", "backup", "save", dir)
-	wantOutput(t, prod.nodes, true, warning, "backup", "restore", dir, namespace, "--yes")
-	wantOutput(t, prod.nodes, true, warning, "backup", "save", dir)
-	wantOutput(t, prod.nodes, false, "--name", "backup", "restore", dir, namespace, "--yes")
+	wantCommandOutput(t, staging.nodes, true, "saved", "backup", "save", dir)
+	wantCommandOutput(t, prod.nodes, true, warning, "backup", "restore", dir, namespace, "--yes")
+	wantCommandOutput(t, prod.nodes, true, warning, "backup", "save", dir)
+	wantCommandOutput(t, prod.nodes, false, "--name", "backup", "restore", dir, namespace, "--yes")
 }
 
 func TestWipedFounderStops(t *testing.T) {
@@ -110,7 +110,7 @@ func TestWipedFounderStops(t *testing.T) {
 	join := func(n *node) {
 		n.args = append(n.args, "--initial-state=existing")
 		n.start()
-		wantOutput(t, c.nodes, true, "", "members", "add", "--node", "http://"+n.ops, "--promote")
+		wantCommandOutput(t, c.nodes, true, "", "members", "add", "--node", "http://"+n.ops, "--promote")
 	}
 	join(c.nodes[1])
 	join(c.nodes[2])
@@ -123,7 +123,7 @@ func TestWipedFounderStops(t *testing.T) {
 		}
 	}
 	founder.wipe()
-	wantOutput(t, c.nodes, true, "", "members", "remove", "a", "--yes")
+	wantCommandOutput(t, c.nodes, true, "", "members", "remove", "a", "--yes")
 	join(founder)
-	wantOutput(t, c.nodes[:1], true, "prod", "get", namespace, "k")
+	wantCommandOutput(t, c.nodes[:1], true, "prod", "get", namespace, "k")
 }

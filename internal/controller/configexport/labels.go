@@ -15,7 +15,8 @@ import (
 
 // trackingDomains are the label domains by which controllers and deploy tools find, and prune, their own objects.
 var trackingDomains = []string{
-	"conclave.dev", "argoproj.io", "toolkit.fluxcd.io", "applyset.kubernetes.io", "kapp.k14s.io", "objectset.rio.cattle.io",
+	"conclave.dev", "argoproj.io", "toolkit.fluxcd.io", "applyset.kubernetes.io",
+	"kapp.k14s.io", "objectset.rio.cattle.io",
 }
 
 // instanceLabel is the label by which Argo CD may prune an object that has no owner.

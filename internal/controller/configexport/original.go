@@ -147,7 +147,8 @@ func (l *link) readSeed(ctx context.Context, o *observed) reading {
 		return reading{failure: explain(err, &spec.Source, l.seen.Any())}
 	case o.original == nil && !o.wantsEmptyCopy():
 		return reading{failure: configsync.Because(v1.ReasonSourceEmpty,
-			"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.", spec.CopyOf)}
+			"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
+			spec.CopyOf)}
 	case !maps.Equal(live.files, filesOf(o.original)):
 		return reading{failure: configsync.Because(v1.ReasonSourceEmpty,
 			"Prefix %q doesn't have the keys of ConfigMap %s yet. If that lasts, read the condition Ready of its ConfigSet.",

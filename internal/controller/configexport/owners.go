@@ -89,7 +89,9 @@ func addOwner(object client.Object, kind string, workload client.Object) {
 	if version.Empty() { // Typed objects lack it.
 		version = appsv1.SchemeGroupVersion
 	}
-	owner := metav1.OwnerReference{APIVersion: version.String(), Kind: kind, Name: workload.GetName(), UID: workload.GetUID()}
+	owner := metav1.OwnerReference{
+		APIVersion: version.String(), Kind: kind, Name: workload.GetName(), UID: workload.GetUID(),
+	}
 	object.SetOwnerReferences(append(owners, owner))
 }
 

@@ -21,7 +21,8 @@ func (p *pass) warnOfWithdrawal(ctx context.Context, g *group, next []decision) 
 		if cause == "" {
 			continue
 		}
-		event := configsync.Because("ConfigWithdrawn", "A configuration change was withdrawn: %s. ConfigExport %s doesn't deliver release %s.",
+		event := configsync.Because("ConfigWithdrawn",
+			"A configuration change was withdrawn: %s. ConfigExport %s doesn't deliver release %s.",
 			strings.TrimSuffix(cause, "."), o.export.Name, release)
 		for _, name := range o.existingWorkloads() {
 			if !warned[name] {

@@ -23,7 +23,9 @@ func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.C
 	if err := cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
-	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool { return !o.isTriedBy(&export) || o.isObsolete(&export) })
+	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool {
+		return !o.isTriedBy(&export) || o.isObsolete(&export)
+	})
 	slices.SortFunc(exports, func(a, b v1.ConfigExport) int { return strings.Compare(a.Name, b.Name) })
 	return exports, nil
 }
@@ -87,7 +89,8 @@ func (d delivery) heldByExport() configsync.Why {
 			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
 		case ready.Reason == v1.ReasonContentRejected && rejectedForGood(status.Rollout, d.channel.Status.Stable):
 			return configsync.Because(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
-		case status.Untried != nil, status.AwaitsRelease, status.Digest == "", slices.Contains(unreadReasons, ready.Reason):
+		case status.Untried != nil, status.AwaitsRelease, status.Digest == "",
+			slices.Contains(unreadReasons, ready.Reason):
 			held = configsync.Because(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
 		}
 	}
@@ -108,14 +111,15 @@ func rejectedForGood(r *v1.ExportRolloutStatus, release string) bool {
 }
 
 // failedPod returns the message of an export that rejected the channel's last release, or "".
-// It names the pod, and the command for its log. The channel knows only the export's name.
+// It begins at the failed pod, and has the command for its log. The channel knows only the export's name.
 func (d delivery) failedPod() string {
 	for i := range d.exports {
 		r := d.exports[i].Status.Rollout
 		ready := meta.FindStatusCondition(d.exports[i].Status.Conditions, v1.ConditionReady)
 		hasRejected := ready != nil && r != nil && r.Failure != ""
 		if hasRejected && r.Release == d.channel.Status.Rollout.Release {
-			return fmt.Sprintf("ConfigExport %s: %s", d.exports[i].Name, ready.Message)
+			cause := max(strings.Index(ready.Message, r.Failure), 0)
+			return fmt.Sprintf("ConfigExport %s: %s", d.exports[i].Name, ready.Message[cause:])
 		}
 	}
 	return ""

@@ -65,3 +65,16 @@ func TestWhichExportsCountForTheVerdict(t *testing.T) {
 		}
 	}
 }
+
+func TestFailedPodBeginsWithCause(t *testing.T) {
+	var export v1.ConfigExport
+	export.Name = "web"
+	export.Status.Rollout = &v1.ExportRolloutStatus{Release: "v2", Failure: "pod web-1 failed"}
+	const message = "ConfigMap web is current. The export rejected release v2: pod web-1 failed. See its log."
+	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
+	channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Rollout: &v1.ChannelRollout{Release: "v2"}}}
+	got := delivery{channel: channel, exports: []v1.ConfigExport{export}}.failedPod()
+	if want := "ConfigExport web: pod web-1 failed. See its log."; got != want {
+		t.Errorf("failedPod() = %q, want %q", got, want)
+	}
+}

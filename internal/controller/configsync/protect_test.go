@@ -30,7 +30,7 @@ func (k *kube) protectedChart(t *testing.T) {
 	for _, resource := range s.applyFile(dir + "/resources.yaml") {
 		s.await(resource, "Synced")
 	}
-	s.wait("shop", 0, "has the keys")
+	s.wait("shop", 1, "no workload refers to")
 	for _, original := range objects[:2] {
 		live := configMapOf(original)
 		live.SetName(original.GetName() + "-live")

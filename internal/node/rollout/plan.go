@@ -66,6 +66,9 @@ func (d *decider) planStep() *config.Channel {
 	if d.nobodyHasReplicas() {
 		return Complete(d.channel, "untried: no workload that it changes has replicas")
 	}
+	if d.changesOnlyDeletedExports() {
+		return Complete(d.channel, "it changes only the documents of deleted exports")
+	}
 	if d.rollout.Step == 0 {
 		return d.beginRollout()
 	}

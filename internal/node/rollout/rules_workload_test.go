@@ -77,6 +77,20 @@ var replicaRules = []rule{
 		deleteExport(s.addExport("shop"))
 		s.run(refill + 3*bake)
 	}, "step 0: a reader whose document would change; shop-0 has left"},
+	{"a change to only a deleted export completes if another reader remains", func(s *scene) {
+		s.effects["web"] = rollout.Unchanged
+		s.addExport("web")
+		deleteExport(s.addExport("shop"))
+		s.run(refill + bake)
+	}, "completed: it changes only the documents of deleted exports"},
+	{"also if that export is deleted during a step", func(s *scene) {
+		s.effects["web"] = rollout.Unchanged
+		s.addExport("web")
+		export := s.addExport("shop")
+		s.untilStep(1)
+		deleteExport(export)
+		s.run(bake)
+	}, "completed: it changes only the documents of deleted exports"},
 	{"starting pods delay the end of the bake", func(s *scene) {
 		export := s.addExport("shop")
 		s.untilBake(2)

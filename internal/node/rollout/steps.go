@@ -29,6 +29,16 @@ func (d *decider) beginRollout() *config.Channel {
 	return d.wait("a reader that reports")
 }
 
+// changesOnlyDeletedExports reports whether other readers remain, and the candidate changes none of
+// them, as when a chart drops a ConfigMap with its export. A candidate that has failed still needs a reader.
+func (d *decider) changesOnlyDeletedExports() bool {
+	if len(d.documents) == 0 || d.unaffected == 0 || d.isRetry() {
+		return false
+	}
+	needsReader := func(doc *document) bool { return !doc.isDeleted() || doc.Ended || doc.suspects > 0 }
+	return !slices.ContainsFunc(d.documents, needsReader)
+}
+
 // awaitRecordedDocument waits for the readers that only an earlier leader saw. It gives up
 // after dropAfter, if other readers show that reports arrive.
 func (d *decider) awaitRecordedDocument() *config.Channel {

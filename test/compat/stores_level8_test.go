@@ -11,13 +11,13 @@ func (n *node) writeLevel8Story(namespace string) []request {
 	namespace += "-layers"
 	s := &story{node: n}
 	for _, layer := range []string{"base", "staging", "prod"} {
-		s.write(201, "PUT", "/v1/kv/"+namespace+"/"+layer+"/host", "db."+layer)
+		s.write(201, "PUT", "/v1/kv/"+namespace+"/"+layer+"/host", `"db.`+layer+`"`)
 	}
 	s.channel(namespace, "staging", `{"layers":["base/","empty/","staging/"]}`, startNow)
 	s.channel(namespace, "staging", `{"layers":["base/","staging/"]}`)
 
 	s.channel(namespace, "prod", `{}`, startNow)
-	s.write(200, "PUT", "/v1/kv/"+namespace+"/prod/host", "db2.prod")
+	s.write(200, "PUT", "/v1/kv/"+namespace+"/prod/host", `"db2.prod"`)
 	s.channel(namespace, "prod", `{"layers":["base/","prod/"]}`, startNow)
 	s.channel(namespace, "prod", `{"bakeMillis":1000}`)
 

@@ -147,7 +147,11 @@ func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
 func (n *node) blockSnapshots() (unblock func()) {
 	snapshots, away := filepath.Join(n.dir, "snapshots"), filepath.Join(n.t.TempDir(), "snapshots")
 	check(n.t, os.Rename(snapshots, away))
-	return func() { check(n.t, os.Rename(away, snapshots)) }
+	writeFile(n.t, snapshots, "") // A node refuses writes while nothing has that name.
+	return func() {
+		check(n.t, os.Remove(snapshots))
+		check(n.t, os.Rename(away, snapshots))
+	}
 }
 
 // writeStory makes every kind of write in a namespace and returns the requests that show them.

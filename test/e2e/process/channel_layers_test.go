@@ -66,7 +66,7 @@ func TestWithdrawalNamesFieldThatBreaksSchema(t *testing.T) {
 	c.awaitCall(apiCall{line: "PUT /v1/schemas/e2e/app/", body: `{"properties":{"pool":{"type":"integer"}}}`})
 	conclave("", "channel", "set", namespace, "prod", "--layer", "app/", "--layer", "prod/")
 	conclave("", "rollout", "start", namespace, "prod")
-	c.newAgent("--overlay=prod/", "--channel=prod", "--reader=pod-0", "--", "sleep", "300").start()
+	c.newAgent("--overlay=prod/", "--channel=prod", "--reader=pod-0", "--format=json", "--to=DIR/app.json").start()
 	awaitOutput := func(want string, args ...string) (got string) {
 		await(t, fmt.Sprint(args, " prints ", want), func() error {
 			got = conclave("", args...)

@@ -156,7 +156,9 @@ func olderReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	return names, nil
 }
 
-func holdsOlder(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, o client.DiffOptions) (bool, error) {
+func holdsOlder(
+	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, o client.DiffOptions,
+) (bool, error) {
 	if opts.key != "" {
 		if !strings.HasPrefix(opts.key, o.Prefix) {
 			return false, nil

@@ -148,7 +148,9 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 }
 
 // readOrDefault returns the channel to change. A new one has revision 0, and the default prefix.
-func (o *channelSetOptions) readOrDefault(ctx context.Context, env *command.Env, c *client.Client) (*client.Channel, error) {
+func (o *channelSetOptions) readOrDefault(
+	ctx context.Context, env *command.Env, c *client.Client,
+) (*client.Channel, error) {
 	folder := commonFolder(o.layers)
 	channel, err := o.read(ctx, c)
 	if command.Denied(err) && !env.Changed("prefix") && folder != "" {

@@ -37,7 +37,9 @@ func (k *keys) areCommitAfter(known *keys, quiet time.Duration) bool {
 }
 
 // readKeys reads the values only if a key was written or deleted since known.
-func readKeys(ctx context.Context, s *configsync.Store, prefixes []string, known keys, quiet time.Duration) (keys, error) {
+func readKeys(
+	ctx context.Context, s *configsync.Store, prefixes []string, known keys, quiet time.Duration,
+) (keys, error) {
 	now, err := scan(ctx, s, prefixes, false)
 	if err != nil {
 		return known, err

@@ -67,7 +67,8 @@ func TestRenderFailureNamesKeyAndField(t *testing.T) {
 			schema := []byte(`{"properties":{"pool":{"type":"integer"}}}`)
 			must(g.store.AttachSchema(ctx, config.AttachSchema{Namespace: "pay", Prefix: "base/", Document: schema}))
 			must(g.store.MakeRelease(ctx, config.MakeRelease{Namespace: "pay", Name: "bad"}))
-			must(g.store.SetAccess(ctx, config.SetAccess{Namespace: "pay", Document: &access.Document{Sensitive: test.sensitive}}))
+			rules := &access.Document{Sensitive: test.sensitive}
+			must(g.store.SetAccess(ctx, config.SetAccess{Namespace: "pay", Document: rules}))
 
 			channel := &config.Channel{Rollout: config.Rollout{Release: config.ReleaseRef{Name: "bad"}}}
 			layers := "base/" + rendercache.LayerSeparator + "prod/"

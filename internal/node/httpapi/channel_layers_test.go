@@ -270,7 +270,8 @@ func (e environments) requestsToProd(prefix string) []request {
 			getOf(render+"&overlay=prod/"), getOf(render, "Conclave-Reader: pod; state=applying"),
 			getOf("/v1/readers/pay"+within+"&channel="+channel))
 		for _, action := range []string{
-			`"start"`, `"promote"`, `"withdraw"`, `"undo"`, `"retry","retry":"outage"`, `"fail","reason":"r"`, `"hold","reason":"r"`,
+			`"start"`, `"promote"`, `"withdraw"`, `"undo"`, `"retry","retry":"outage"`,
+			`"fail","reason":"r"`, `"hold","reason":"r"`,
 		} {
 			requests = append(requests, rolloutOf(channel+within, action))
 		}

@@ -112,6 +112,8 @@ func (c *channelRead) advice() string {
 }
 
 // RenderFailure names the key and field for which Compare found a request broken, or returns "".
-func (h *Handler) RenderFailure(ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request) string {
+func (h *Handler) RenderFailure(
+	ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request,
+) string {
 	return h.gate.RenderFailure(ctx, view, c, r)
 }

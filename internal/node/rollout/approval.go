@@ -101,7 +101,9 @@ func changedKeys(view *config.View, namespace string, c *config.Channel, visit f
 }
 
 // candidateKeys is changedKeys for a channel's first release.
-func candidateKeys(view *config.View, namespace string, c *config.Channel, visit func(string, *config.Entry) bool) error {
+func candidateKeys(
+	view *config.View, namespace string, c *config.Channel, visit func(string, *config.Entry) bool,
+) error {
 	pinned, err := view.AtRelease(namespace, c.Rollout.Release.Name)
 	if err != nil {
 		return err

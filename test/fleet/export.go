@@ -210,6 +210,9 @@ func (g *group) record(plan *trial.Plan) {
 		next := &plan.Members[i]
 		if next.Memory.Phase != m.resource.Status.Rollout.Phase {
 			g.w.log("%s is in phase %q %s", m.resource.Name, next.Memory.Phase, next.Memory.Failure)
+			if next.Memory.Phase == v1.ExportRejected {
+				g.app.rejectedAt = g.w.now
+			}
 			g.hurry()
 		}
 		m.resource.Status.Rollout = &next.Memory

@@ -55,7 +55,8 @@ func (l *workload) object() metav1.Object {
 func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	template := new(corev1.PodTemplateSpec)
 	template.Annotations = map[string]string{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(a.edits)}
-	main := corev1.Container{Name: "main", Image: fmt.Sprint("app:", a.image, ".", a.build), ReadinessProbe: new(corev1.Probe)}
+	imageName := fmt.Sprint("app:", a.image, ".", a.build)
+	main := corev1.Container{Name: "main", Image: imageName, ReadinessProbe: new(corev1.Probe)}
 	for _, m := range a.exports.members {
 		template.Annotations[stamp.Key(m.resource)] = m.stamp
 		reference := corev1.LocalObjectReference{Name: m.resource.Name}

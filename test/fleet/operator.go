@@ -99,9 +99,10 @@ func (w *world) observe() *decision.Observed {
 	return o
 }
 
-// listReaders lists them once a period, and after each change of the channel.
+// listReaders lists them once a period, after each change of the channel, and always after a withdrawal.
 func (w *world) listReaders() {
-	if w.readersOf == w.channel.Revision && w.now-w.readersAt < passAtRest-1 {
+	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
+	if !withdrawn && w.readersOf == w.channel.Revision && w.now-w.readersAt < passAtRest-1 {
 		return
 	}
 	w.readersOf = w.channel.Revision

@@ -92,10 +92,9 @@ func (w *world) retryIsDue() bool {
 	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(pauses) && w.now-w.attempt().endedAt >= pauses[done]
 }
 
-// hasNewSetup reports whether the export that rejected the last rollout has had its workload edited since.
+// hasNewSetup reports whether an export that rejected the last rollout has had its workload edited since.
 func (a *app) hasNewSetup() bool {
-	rejected := a.kind == export && strings.Contains(a.w.channel.Rollout.Reason, "reader "+a.name)
-	return rejected && a.setupChangedAt > a.w.attempt().startedAt
+	return min(a.rejectedAt, a.setupChangedAt) > a.w.attempt().startedAt
 }
 
 // hasFailedOnStable reports whether the app may have given cause for a retry outside the schedule.

@@ -11,9 +11,11 @@ import (
 
 const (
 	gateName = "example.com/registered"
-	// longestStage is also a program's longest startup. Much slower pods break the fixed 90 s of
-	// promise 6, because a rescue starts several of them in a row.
+	// longestStage is also a program's longest startup.
 	longestStage = 8
+	// longestStart limits the time until a pod is ready. Slower pods break the 90 s of promise 6:
+	// a rescue takes about 35 s, and three starts in a row.
+	longestStart = 18
 )
 
 // startStages describes those stages. The zero value has none.
@@ -43,7 +45,7 @@ func (w *world) chooseStartStages(random *rand.Rand) {
 			a.forgetsInitRuns = oneIn(2)
 		}
 		if oneIn(4) {
-			a.gateSeconds = 1 + random.IntN(longestStage)
+			a.gateSeconds = min(1+random.IntN(longestStage), longestStart-a.initSeconds-a.startup)
 		}
 		if oneIn(4) {
 			a.minReadySeconds = 1 + random.IntN(longestStage)

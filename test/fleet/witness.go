@@ -49,6 +49,8 @@ type witness struct {
 
 	// These apply to exports. sharedAt is the last change of the ConfigMap.
 	sharedAt int
+	// rejectedAt is when it last rejected a candidate.
+	rejectedAt int
 	// failedAt and soundAt are the last times at which the workload as a whole failed, and didn't.
 	failedAt, soundAt int
 	// habitShown is the most exits by habit that a pod on the stable version shows.

@@ -31,6 +31,9 @@ func (o *Observed) settle(n *Next) {
 	if !o.allowsRetry(record) || o.paused() {
 		return
 	}
+	if o.outageMayBegin() {
+		n.Wait = min(n.Wait, o.Quiet/5) // The outage lasts until the retry, so a whole period is too long.
+	}
 	w := o.lastWithdrawal(&n.Status)
 	switch w.Next() {
 	case retry.Outage:
@@ -40,8 +43,9 @@ func (o *Observed) settle(n *Next) {
 	case retry.Schedule:
 		o.retryOnSchedule(n, w)
 	case retry.None:
-		n.Why = o.describeWithdrawn(record, "The operator tries it again only if readers begin to fail on the stable release, "+
-			"or a workload that rejected it gets a new pod template.")
+		n.Why = o.describeWithdrawn(record,
+			"The operator tries it again only if readers begin to fail on the stable release, "+
+				"or a workload that rejected it gets a new pod template.")
 	}
 }
 
@@ -69,6 +73,17 @@ func (o *Observed) hasNewTemplate(record *v1.ChannelRollout) bool {
 		tried := export.Status.Rollout
 		readsChannel := export.Spec.Source.Channel == o.Resource.Name
 		return readsChannel && tried != nil && tried.ID == record.ID && tried.SetupChanged
+	})
+}
+
+// outageMayBegin reports whether an export's workload has just begun to fail. The export reports that if it lasts.
+func (o *Observed) outageMayBegin() bool {
+	return slices.ContainsFunc(o.Exports, func(export v1.ConfigExport) bool {
+		status := export.Status.Rollout
+		if export.Spec.Source.Channel != o.Resource.Name || status == nil || status.FailingTime == nil {
+			return false
+		}
+		return o.Now.Sub(status.FailingTime.Time) < 2*o.Quiet
 	})
 }
 

@@ -4,6 +4,8 @@ import (
 	"testing"
 	"time"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	store "github.com/conclave-dev/conclave/pkg/client"
@@ -145,6 +147,18 @@ func TestRetryForNewTemplate(t *testing.T) {
 		{"a second new template", given{evidence, edited, failsAgain, edited}, retriesOnSchedule},
 		{"another channel's export", given{evidence, edited, otherChannel}, awaitsOutage},
 		{"a person's withdrawal", given{bFailed(store.CausePerson), edited}, staysWithdrawn},
+	})
+}
+
+func TestRetryPollsBeforeOutage(t *testing.T) {
+	beginsToFail := func(o *decision.Observed) {
+		o.Exports = make([]v1.ConfigExport, 1)
+		o.Exports[0].Spec.Source.Channel = o.Resource.Name
+		o.Exports[0].Status.Rollout = &v1.ExportRolloutStatus{FailingTime: &metav1.Time{Time: o.Now}}
+	}
+	checkRules(t, []rule{
+		{"a new failure", given{evidence, beginsToFail}, want{ready: "Withdrawn", wait: 2 * time.Second}},
+		{"an old one", given{evidence, beginsToFail, after(time.Hour)}, want{ready: "Withdrawn", wait: 10 * time.Second}},
 	})
 }
 

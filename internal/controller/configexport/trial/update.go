@@ -340,7 +340,8 @@ func (d *decider) lastBake(u *update) {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
 		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.", d.release, u.failure.text)
 	case u.excusedExit.exists():
-		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s.", d.release, u.excusedExit.text)
+		d.wait(store.WaitProgress, "The last bake of release %s starts again, because %s.",
+			d.release, u.excusedExit.text)
 	case u.belowMinimum && u.starting == 0 && u.obstacle.exists():
 		if !strings.HasSuffix(u.obstacle.Text, onLostNode) { // Kubernetes replaces such a pod by itself.
 			d.verdict.Facts.Update = store.UpdateBlocked

@@ -24,6 +24,8 @@ var (
 	variableLine = regexp.MustCompile(`(?s)^[^=\n]*=([ \t]*)` +
 		`("(?:[^"\\]|\\.)*"|'(?:'\\''|[^'])*'|\x60[^\x60]*\x60|)`)
 	plainVariable = regexp.MustCompile(`^[\w./:@%+,=-]+$`)
+	// nextAssignment matches what a shell reads as another variable, as in export A=1 B=2.
+	nextAssignment = regexp.MustCompile(`[ \t][A-Za-z_]\w*=`)
 )
 
 // patchFlat patches a properties or dotenv file.
@@ -137,6 +139,8 @@ func editVariable(text []byte, offset int, old *flatfile.Assignment, value strin
 		start -= len(space)
 	case !bytes.HasPrefix(text[start:], []byte(old.Value)):
 		return edit{}, errNoSyntax
+	case nextAssignment.MatchString(string(space) + old.Value):
+		return edit{}, errors.New("is followed by what a shell reads as another variable")
 	}
 	formatted, err := formatVariable(value, old, quote)
 	return edit{start, start + length, formatted}, err

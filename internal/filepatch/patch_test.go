@@ -115,3 +115,21 @@ func FuzzApply(f *testing.F) {
 		}
 	})
 }
+
+func TestApplyKeepsSecondVariableOfLine(t *testing.T) {
+	for text, want := range map[string]string{
+		"export A=1 B=2":  "",
+		"A=1; export B=2": "",
+		"A= B=2":          "",
+		`A="1" B="2"`:     "",
+		`A="1 B=2"`:       `A="5"`,
+		"A=-Xmx1g -Db=2":  "A=5",
+		"A=1 # or B=2":    "A=5 # or B=2",
+	} {
+		got, err := Apply(document.Part{Key: ".env", Value: []byte(text)}, []byte(`{"A": 5}`))
+		wantRefusal := want == ""
+		if string(got) != want || (err != nil) != wantRefusal {
+			t.Errorf("patch of %q: got %q and error %v, want %q", text, got, err, want)
+		}
+	}
+}

@@ -1,9 +1,11 @@
 package configsync
 
 import (
+	"errors"
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // RolledOutPrefixes returns the parts of a ConfigSet's prefix that a ConfigChannel of the same store
@@ -23,3 +25,7 @@ func RolledOutPrefixes(channel *v1.ConfigChannel, set *v1.ConfigSet) (prefixes [
 	}
 	return prefixes
 }
+
+// IsOutsideRelease reports whether a diff failed because its release doesn't hold the prefix.
+// A withdrawn or undone release may have fewer layers than its channel has now.
+func IsOutsideRelease(err error) bool { return errors.Is(err, store.CodeInvalid+"_release") }

@@ -290,6 +290,9 @@ func (p *pass) hasKeys(ctx context.Context, release string) (bool, error) {
 	for _, prefix := range p.readPrefixes {
 		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: p.Keys.Revision}
 		for _, err := range p.store.Diff(ctx, p.store.Namespace, options) {
+			if configsync.IsOutsideRelease(err) {
+				return false, nil
+			}
 			return false, err
 		}
 	}

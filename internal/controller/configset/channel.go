@@ -64,7 +64,7 @@ func (o *observed) isIn(ctx context.Context, s *configsync.Store, release string
 	}
 	for _, prefix := range prefixes {
 		for _, err := range s.Diff(ctx, s.Namespace, store.DiffOptions{Prefix: prefix, FromRelease: release, To: o.revision}) {
-			if errors.Is(err, store.CodeNoRelease) {
+			if errors.Is(err, store.CodeNoRelease) || configsync.IsOutsideRelease(err) {
 				return false, nil
 			}
 			return false, err

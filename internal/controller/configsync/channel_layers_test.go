@@ -36,14 +36,26 @@ func (k *kube) channelLayers(t *testing.T) {
 	s.equal("a change to staging", s.judged(commit("base/a: one, prod/a: one, staging/a: two")), kstatus.CurrentStatus)
 	s.equal("the last rollout", s.storedChannel().Rollout.ID, first)
 
+	// After a revert of the layers, the withdrawn release holds only a part of the channel's keys.
+	set = commit("base/a: one, prod/a: bad, staging/a: two")
+	eventually(t, "running", func() string { return s.field(live, "status.rollout.state") })
+	_, err := s.store.WithdrawRollout(t.Context(), s.pay, "live", "a bad value", store.RolloutOptions{})
+	must(t, err)
+	s.await(set, "KeysWithdrawn")
+	s.await(s.channel(s.pay, ""), "Progressing")
+	s.await(commit("base/a: one, prod/a: one, staging/a: one"), "Delivered")
+	s.equal("the reverted layers", len(s.storedChannel().Policy.Layers), 0)
+	s.await(s.channel(s.pay, "layers: [app/base/, app/prod/]"), "Synced")
+
 	set = commit("base/a: one, prod/a: two, staging/a: two")
 	eventually(t, "running", func() string { return s.field(live, "status.rollout.state") })
 	s.await(set, "Delivering")
-	_, err := s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{})
+	_, err = s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{})
 	must(t, err)
 	s.await(set, "Delivered")
 
 	s.await(s.channel(s.pay, "layers: [app/base/, app/eu/, app/prod/]"), "StoreRefused", "can't add the layer")
+	s.await(set, "Delivering", "can't add the layer")
 	s.await(s.channel(s.pay, "layers: [app/prod/]"), "Synced")
 	s.await(commit("base/a: one, staging/a: two"), "ChannelMismatch", "app/prod/")
 }

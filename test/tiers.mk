@@ -169,7 +169,7 @@ $(call in-both,operator): bin/runner $(KUBE)
 
 # The race runs take all shipped packages but these. test/arch checks that none of them starts a goroutine.
 NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/exchange internal/sizing internal/textfile
-NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources cmd/operator
+NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources
 NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial
 NO_GOROUTINES += internal/controller/configexport/stamp internal/controller/configexport internal/controller/configset
 CONCURRENT = $(filter-out $(addprefix ./,$(NO_GOROUTINES)),$(call list-packages,./cmd/... ./internal/... ./pkg/...))

@@ -3,6 +3,8 @@ package main
 import (
 	"context"
 	"errors"
+	"net"
+	"net/http"
 	"slices"
 	"time"
 
@@ -23,6 +25,31 @@ const (
 
 // errScopeChanged asks for a restart, because a running cache can't gain or lose a namespace.
 var errScopeChanged = errors.New("the permitted namespaces have changed")
+
+// awaitScope probes until the API server responds or ctx ends. The manager doesn't exist yet, so
+// awaitScope serves the liveness probe meanwhile.
+func awaitScope(ctx context.Context, prober *namespaces.Prober, healthAddress string) namespaces.Scope {
+	if len(prober.Namespaces) == 0 {
+		return namespaces.Scope{}
+	}
+	// The manager listens at the same address later, and reports any error.
+	if listener, err := net.Listen("tcp", healthAddress); err == nil {
+		routes := http.NewServeMux()
+		routes.HandleFunc("/healthz", func(http.ResponseWriter, *http.Request) {})
+		server := &http.Server{Handler: routes, ReadHeaderTimeout: probeInterval}
+		go func() { _ = server.Serve(listener) }()
+		defer func() { _ = server.Close() }()
+		defer listener.Close() // Serve may not have taken the listener yet.
+	}
+	for {
+		scope, err := prober.Probe(ctx)
+		if err == nil || ctx.Err() != nil {
+			return scope
+		}
+		klog.Background().Error(err, "Could not probe the namespaces; retrying")
+		time.Sleep(time.Second)
+	}
+}
 
 // runInScope runs the manager until it ends, or until the scope changes.
 func runInScope(ctx context.Context, mgr manager.Manager, prober *namespaces.Prober, scope namespaces.Scope) error {

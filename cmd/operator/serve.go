@@ -55,9 +55,9 @@ func serve(ctx context.Context, o options) error {
 		return err
 	}
 	prober := &namespaces.Prober{Client: api, Namespaces: o.namespaces, ClusterKinds: controller.CachedKinds()}
-	scope, err := prober.Probe(ctx)
-	if err != nil {
-		return err
+	scope := awaitScope(ctx, prober, o.healthAddress)
+	if ctx.Err() != nil {
+		return nil
 	}
 	reportScope(scope)
 	mgr, err := newManager(kubeconfig, api, o, scope)

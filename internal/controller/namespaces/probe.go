@@ -16,7 +16,7 @@ import (
 )
 
 // requestTimeout limits the requests for one namespace.
-const requestTimeout = 10 * time.Second
+const requestTimeout = 20 * time.Second
 
 // Scope lists the namespaces in which the operator has its permissions.
 type Scope struct {

@@ -395,3 +395,14 @@ type InheritedMetadata struct {
 // LogLevel is the minimum level of the lines that members log.
 // +kubebuilder:validation:Enum=debug;info;warn;error
 type LogLevel string
+
+const (
+	// LogDebug logs everything.
+	LogDebug LogLevel = "debug"
+	// LogInfo omits debug lines.
+	LogInfo LogLevel = "info"
+	// LogWarn logs warnings and errors.
+	LogWarn LogLevel = "warn"
+	// LogError logs only errors.
+	LogError LogLevel = "error"
+)

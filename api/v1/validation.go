@@ -43,7 +43,7 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		c.Spec.Encryption.validate(spec.Child("encryption")),
 		c.Spec.Bootstrap.Restore.validate(spec.Child("bootstrap", "restore")),
 		validateMetadata(spec.Child("inheritedMetadata"), inherited.Labels, inherited.Annotations),
-		oneOfIfSet(spec.Child("logLevel"), c.Spec.LogLevel, "debug", "info", "warn", "error"),
+		oneOfIfSet(spec.Child("logLevel"), c.Spec.LogLevel, LogDebug, LogInfo, LogWarn, LogError),
 		validateMetadata(spec.Child("jobs"), c.Spec.Jobs.Labels, c.Spec.Jobs.Annotations),
 		c.Spec.Jobs.Resources.validate(spec.Child("jobs", "resources")),
 		c.Spec.Pod.validate(spec.Child("pod")),

@@ -11,6 +11,9 @@ import (
 
 func TestOptionsComeFromFlagsAndEnvironment(t *testing.T) {
 	getenv := func(name string) string {
+		if name == envFinalizerRole {
+			return "from-environment"
+		}
 		if name != envNodeImage {
 			t.Errorf("reads the environment variable %s", name)
 		}
@@ -52,5 +55,17 @@ func TestBadOptionsAreNamed(t *testing.T) {
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%q: got %v, want it to mention %s", args, err, want)
 		}
+	}
+}
+
+func TestOptionsOfUpgradesAndFinalizers(t *testing.T) {
+	environment := map[string]string{envNodeImage: "a", envFinalizerRole: "role"}
+	getenv := func(name string) string { return environment[name] }
+	got, err := parseOptions(nil, getenv, t.Output())
+	if err != nil || got.maxUpgrades != 1 || got.finalizerRole != "role" {
+		t.Errorf("got %+v and %v, want one upgrade at a time and the environment's Role", got, err)
+	}
+	if _, err := parseOptions([]string{"--max-concurrent-upgrades=-1"}, getenv, t.Output()); err == nil {
+		t.Error("a negative limit: got no error, want one")
 	}
 }

@@ -146,6 +146,20 @@ func (d *decider) refreshHabits() {
 	d.memory.Habits = all
 }
 
+// expireRecurrences ends the recurrence of the habits that a workload's pods have outlived during a trial.
+// An incident just before the commit would otherwise excuse the candidate's crash loop.
+func (d *decider) expireRecurrences(w *Workload) {
+	pods := d.stablePods(w)
+	if slices.ContainsFunc(pods, func(p *Pod) bool { return !p.isSteady(d.now) }) {
+		return
+	}
+	for i := range d.memory.Habits {
+		if habit := &d.memory.Habits[i]; habit.Workload == w.String() {
+			habit.Recurs = mayStillShow(habit, pods, d.now)
+		}
+	}
+}
+
 // mayStillShow reports whether all pods are too young to rule out a habit that recurs.
 func mayStillShow(habit *v1.ExportHabit, pods []*Pod, now time.Time) bool {
 	longestRun := 2 * time.Duration(habit.RunSeconds) * time.Second

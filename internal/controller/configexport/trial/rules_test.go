@@ -294,11 +294,13 @@ func TestHabitsOfOldIncident(t *testing.T) {
 	incident := own(healthy.stumblesAt(-980, -959, -938, -917, -896), healthy, healthy)
 	good := readyFrom(2)
 	loop, once := good.stumblesAt(21, 43, 65, 87), good.stumblesAt(21)
+	recent := own(healthy.stumblesAt(-73, -52, -31, -10), healthy, healthy)
 	checkRows(t, steps{incident}, []row{
 		{"an excused exit restarts the bake", steps{tried(once), until(80)}, "phase=Trial"},
 		{"which can end", steps{tried(once), until(85)}, "phase=Updating"},
 		{"three exits are excused", steps{tried(loop), until(86)}, "phase=Trial"},
 		{"the fourth is evidence", steps{tried(loop), until(87)}, "cause=evidence"},
+		{"also just after the incident", steps{recent, tried(loop), until(87)}, "cause=evidence"},
 		{"the last bake restarts too", steps{noTrial, updated(once, good, good), until(25)}, "waiting=progress"},
 		{"and goes on", steps{noTrial, updated(once, good, good), until(35)}, "state=accepted"},
 	})

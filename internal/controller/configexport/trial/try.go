@@ -111,6 +111,7 @@ func (d *decider) planRuns() (runs []*run) {
 	m := &d.memory
 	d.plan.Trials = map[string]TrialPlan{}
 	for _, w := range d.affected {
+		d.expireRecurrences(w)
 		m.Habits = habits(m.Habits).with(d.provenHabits(w))
 		if d.allowsTrial(w) {
 			r := d.updateRun(w)

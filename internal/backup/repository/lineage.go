@@ -75,7 +75,8 @@ func (r *Repository) checkLineage(ctx context.Context, name string, all []Entry)
 		return err
 	}
 	return fmt.Errorf("%s and %s share no member, so they seem to be from two clusters with the same ID, "+
-		"which need separate locations", name, foreign[len(foreign)-1].Name)
+		"which need separate locations (if you re-created the cluster, move its earlier backups elsewhere)",
+		name, foreign[len(foreign)-1].Name)
 }
 
 // CheckOneCluster returns an error if another cluster with the same ID also saves to the location.

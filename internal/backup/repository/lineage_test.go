@@ -26,6 +26,7 @@ func TestLineageOfClustersWithOneID(t *testing.T) {
 		for _, selector := range []string{"", ours} {
 			_, err := r.Choose(t.Context(), selector)
 			wantError(t, err, "--name")
+			wantError(t, err, "move its earlier backups")
 		}
 		must(r.Prune(t.Context(), staging, day))
 		wantRevisions(t, r, 1, 2, 3, 11, 12, 13)

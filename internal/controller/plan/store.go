@@ -102,13 +102,14 @@ func planStore(o *Observed, plan Plan) (Step, verdict) {
 		}
 	}
 	what := describeStoreChange(change)
+	runsWantedImage := plan.rollout.done && plan.image.delay.Reason == ""
 	switch {
 	case leader == nil:
 		return nil, verdictf(v1.ReasonSettingsUnknown, "spec.store waits for a leader")
 	case leader.Store == nil:
 		return nil, verdictf(v1.ReasonSettingsUnsupported, "the leader %s runs version %q, which doesn't support spec.store: upgrade spec.image, or remove spec.store",
 			leader.Name, leader.Version)
-	case change.FeatureLevel != 0 && (!plan.rollout.done || !plan.move.stable):
+	case change.FeatureLevel != 0 && (!runsWantedImage || !plan.move.stable):
 		// The pods that are still to come may run an older image.
 		return nil, verdictf(v1.ReasonSettingsPending, "setting %s waits until MembersUpdated and MembershipStable are True", what)
 	}

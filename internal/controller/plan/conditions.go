@@ -105,6 +105,9 @@ func explainReady(o *Observed, plan Plan, ready metav1.Condition, others []metav
 		ready.Message += remainingWarnings(others) + describeForkBackups(o)
 	case !plan.Stalled:
 		ready.Message = withBlockingCause(o, plan.identity, ready.Message)
+		if delay := plan.image.delay; delay.Reason != "" && !strings.Contains(ready.Message, delay.Message) {
+			ready.Message += "; " + delay.Message // The wanted image may be the user's fix.
+		}
 	}
 	return ready
 }

@@ -124,7 +124,7 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 
 	// The correction of an unfinished update doesn't wait, because it may be what heals the cluster.
 	// An older operator records no previous image, so the members are checked too.
-	corrects := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted)
+	corrects := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted) || allPodsFail(o)
 	paced := o.UpgradeSlots.Limit > 0 && o.HasNewDefaultImage(defaultImage)
 	if paced && !state.hasSlot && !corrects {
 		return awaitSlot(o, state, wanted, healthy)
@@ -178,6 +178,18 @@ func (p Plan) isUpdatedAndHealthy(o *Observed) bool {
 
 func anyPodHasImage(o *Observed, image string) bool {
 	return slices.ContainsFunc(sortedNames(o.Pods), func(name string) bool { return podImage(o.Pods[name]) == image })
+}
+
+// allPodsFail reports whether every pod crash-loops or can't pull its image. Such a cluster serves
+// nothing, and may never become healthy on its current image.
+func allPodsFail(o *Observed) bool {
+	for _, pod := range o.Pods {
+		reason := podTrouble(pod).Reason
+		if reason != v1.ReasonCrashLooping && reason != v1.ReasonImagePullFailed {
+			return false
+		}
+	}
+	return len(o.Pods) > 0
 }
 
 // awaitSlot returns the plan of a cluster that keeps its image until it has a slot.

@@ -61,6 +61,9 @@ func workloadNotes(w *workload, f Finding) (notes []string) {
 	if len(f.Checksums) == 0 && w.reloaderAnnotation() == "" {
 		notes = append(notes, "each change will now restart its pods, even if the program reloads its files")
 	}
+	if w.isScaledToZero() {
+		notes = append(notes, "it has no replicas, so it tries no change until it is scaled up")
+	}
 	if !w.hasReadinessProbe() {
 		notes = append(notes, "it has no readiness probe, so only a crash rejects a change")
 	}

@@ -26,7 +26,7 @@ func (w *workload) legacyChecksums() (names []string) {
 }
 
 // legacyNamespace returns the namespace that any workload names, even one without a ConfigMap.
-func (m *Manifests) legacyNamespace() (string, error) {
+func (m *Manifests) legacyNamespace(s Settings) (string, error) {
 	candidates := map[string]bool{}
 	for _, w := range m.workloads {
 		if w.Metadata.Namespace != "" {
@@ -34,7 +34,7 @@ func (m *Manifests) legacyNamespace() (string, error) {
 		}
 	}
 	if len(candidates) == 0 {
-		return m.namespace()
+		return m.namespace(s)
 	}
 	return onlyNamespace(candidates)
 }

@@ -10,7 +10,7 @@ import (
 
 // namespace returns the Kubernetes namespace in which workloads use ConfigMaps of the manifests.
 // It returns "" if those objects name none, and so go to the release's namespace.
-func (m *Manifests) namespace() (string, error) {
+func (m *Manifests) namespace(s Settings) (string, error) {
 	configMapNamespaces := map[string][]string{}
 	for _, c := range m.configMaps {
 		configMapNamespaces[c.Metadata.Name] = append(configMapNamespaces[c.Metadata.Name], c.Metadata.Namespace)
@@ -18,7 +18,7 @@ func (m *Manifests) namespace() (string, error) {
 	candidates := map[string]bool{}
 	isReleaseNamespaceKnown := false
 	for _, w := range m.workloads {
-		if w.whyNoVerdict() != "" {
+		if w.whyNoVerdict(s) != "" {
 			continue
 		}
 		own := w.Metadata.Namespace

@@ -128,9 +128,9 @@ func (p *planner) chooseNamespace() (string, error) {
 		return p.Settings.Namespace, nil
 	}
 	if p.Settings.Legacy {
-		return p.manifests.legacyNamespace()
+		return p.manifests.legacyNamespace(p.Settings)
 	}
-	return p.manifests.namespace()
+	return p.manifests.namespace(p.Settings)
 }
 
 func (p *planner) inNamespace(m metadata) bool {
@@ -179,7 +179,7 @@ func (p *planner) indexWorkloads(all []*workload) error {
 		for _, name := range w.namesInArguments(flag) {
 			p.namedBy[name] = w
 		}
-		if w.whyNoVerdict() != "" || p.whyManaged(w.Metadata) != "" {
+		if w.whyNoVerdict(p.Settings) != "" || p.whyManaged(w.Metadata) != "" {
 			continue
 		}
 		if seen[w.String()] {
@@ -281,8 +281,8 @@ func (p *planner) planConfigMap(name string) error {
 func (p *planner) whyUnprotected(w *workload) string {
 	protected, skipped := p.partitionConfigMaps(w)
 	switch {
-	case w.whyNoVerdict() != "":
-		return w.whyNoVerdict()
+	case w.whyNoVerdict(p.Settings) != "":
+		return w.whyNoVerdict(p.Settings)
 	case len(protected)+len(skipped) == 0:
 		return "its pods refer to no ConfigMap"
 	case !p.inNamespace(w.Metadata) && p.usesKnownConfigMap(w):

@@ -85,7 +85,7 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{withClaim("ReadWriteOnce", "1", "false"), "without a trial, because its only pod writes"},
 		{withClaim("ReadWriteOnce", "1", "true"), protected},
 		{withClaim("ReadWriteOnce", "2", "false"), protected},
-		{edited("replicas: 2", "replicas: 0"), "not protected, because it has no replicas"},
+		{edited("replicas: 2", "replicas: 0"), protected},
 		{edited("replicas: 2", "paused: true"), "it is paused"},
 		{edited("replicas: 2", "updateStrategy: {type: OnDelete}"), "OnDelete"},
 		{edited("replicas: 2", "updateStrategy: {rollingUpdate: {partition: 1}}"), "partition"},
@@ -117,6 +117,20 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{edited("volumes: [", "volumes: [{configMap: {name: other}}, "), "no restart: other"},
 		{edited("name: web", `name: web, annotations: {reloader.stakater.com/auto: "true"}`), "Reloader restarts it"},
 	})
+}
+
+func TestPlanWithoutReplicas(t *testing.T) {
+	input := edited("replicas: 2", "replicas: 0")
+	plan, err := planOf(input, settings)
+	must(t, err)
+	if got, want := plan.Findings[0].String(), "it tries no change"; !strings.Contains(got, want) {
+		t.Errorf("got %s, want %s", got, want)
+	}
+	legacy := settings
+	legacy.Legacy = true
+	if got, want := outcome(input, legacy), "not protected, because it has no replicas"; !strings.Contains(got, want) {
+		t.Errorf("for a legacy folder, got %s, want %s", got, want)
+	}
 }
 
 func TestPlanRejectsInput(t *testing.T) {

@@ -1,6 +1,7 @@
 package protect
 
 import (
+	"bytes"
 	"reflect"
 	"strings"
 	"testing"
@@ -106,6 +107,20 @@ func TestPostRenderChangedValue(t *testing.T) {
 	}
 	if want := []string{"ConfigMap", "ConfigSet"}; !reflect.DeepEqual(changed, want) {
 		t.Errorf("got changes in %v, want %v", changed, want)
+	}
+}
+
+func TestPostRenderScaledToZero(t *testing.T) {
+	scale := strings.NewReplacer("replicas: 2", "replicas: 0").Replace
+	output := func(input string) string { return string(bytes.Join(postRender(t, input), nil)) }
+	for _, input := range []string{
+		small,
+		edited("name: web", "name: web, namespace: pay"),
+		small + "---\n" + edited("web", "worker", "replicas: 2", "replicas: 1"),
+	} {
+		if got, want := output(scale(input)), scale(output(input)); got != want {
+			t.Errorf("got:\n%s\nwant:\n%s", got, want)
+		}
 	}
 }
 

@@ -164,8 +164,11 @@ func (w *workload) hasReadinessProbe() bool {
 	return slices.ContainsFunc(w.containers(), func(c *container) bool { return c.ReadinessProbe != nil })
 }
 
+func (w *workload) isScaledToZero() bool { return w.Spec.Replicas != nil && *w.Spec.Replicas == 0 }
+
 // whyNoVerdict says why the workload's pods can't judge a change, or returns "".
-func (w *workload) whyNoVerdict() string {
+// Scaling to zero is no such reason, except in a legacy folder: it would move the workload out.
+func (w *workload) whyNoVerdict(s Settings) string {
 	switch spec := &w.Spec; {
 	case w.Kind == "Job" || w.Kind == "CronJob":
 		return "a Job can't judge a change"
@@ -177,7 +180,7 @@ func (w *workload) whyNoVerdict() string {
 		return "it has no fixed name"
 	case spec.Paused:
 		return "it is paused"
-	case spec.Replicas != nil && *spec.Replicas == 0:
+	case s.Legacy && w.isScaledToZero():
 		return "it has no replicas"
 	case spec.UpdateStrategy.Type == "OnDelete":
 		return "its strategy is OnDelete"

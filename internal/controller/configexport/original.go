@@ -46,6 +46,9 @@ func (p *pass) observeOriginal(ctx context.Context, g *group, o *observed) error
 		return fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", key.Name, err)
 	}
 	o.original = original
+	if o.stable.isEmpty() && o.wasFilledLast() {
+		o.stable.undone = p.link(o).source.lastRollout(ctx).State == store.RolloutUndone
+	}
 
 	switch {
 	case g.needsSeed(o):
@@ -90,7 +93,10 @@ func (g *group) needsSeed(o *observed) bool {
 	}
 	// A copy outlives moving out and a dropped ConfigMap, and may be months old when it is used again.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
-	return isLeftover && (hasNoRelease || o.stable.isEmpty())
+	// The channel may have released the original's keys before this pass.
+	stable := o.stable.content.files
+	isOutdated := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
+	return isLeftover && (hasNoRelease || o.stable.isEmpty() || isOutdated)
 }
 
 // podsPredateExport reports whether a running pod has used the object since before the export was deployed.
@@ -117,9 +123,14 @@ func (o *observed) stableIsBehind() bool {
 		return false
 	}
 	// If a rollout filled an empty copy, its withdrawal or undo must empty the copy again.
-	wasEmpty := status.Digest == o.digest(nil) || status.PreviousDigest == o.digest(nil)
-	return isUnreleased || o.original == nil || !wasEmpty
+	// Any other empty release may be a candidate that observeOriginal skipped, and that no pod has tried.
+	isReverted := o.wasFilledLast() && (o.podsMayRunCandidate() || o.stable.undone)
+	staysEmpty := status.Digest == o.digest(nil) || isReverted
+	return isUnreleased || o.original == nil || !staysEmpty
 }
+
+// wasFilledLast reports whether the object was empty before its last change.
+func (o *observed) wasFilledLast() bool { return o.export.Status.PreviousDigest == o.digest(nil) }
 
 // hasUnrecordedSeed reports whether the export has created its object, and then failed to write its status.
 func (o *observed) hasUnrecordedSeed() bool {

@@ -230,6 +230,52 @@ func TestCopyLeftoverReplacedOnlyIfUnused(t *testing.T) {
 	f.expect("better")
 }
 
+// The channel may make its first release before the export sees the keys.
+func TestCopyLeftoverReplacedAfterFirstRelease(t *testing.T) {
+	f := newCopyFixture(t)
+	retain(f.stage)
+	f.advance(tick)
+	f.redeploy("better", "better")
+	f.sync()
+	f.require(f.shared() == "better", fmt.Sprintf("the copy has %q after one pass, want better", f.shared()))
+	f.advance(bake)
+	f.expect("better")
+}
+
+// After a restore of the namespace, the export and the pods are new, and the original may hold a withdrawn change.
+func TestCopyLeftoverIgnoresWithdrawnKeys(t *testing.T) {
+	f := newCopyFixture(t)
+	retain(f.stage)
+	f.advance(tick)
+	f.redeploy("good", "crash")
+	f.advance(bake)
+	f.expect()
+}
+
+// newFilledCopyFixture returns a copy that was empty until a rollout filled it.
+func newFilledCopyFixture(t *testing.T) *copyFixture {
+	f := newCopyFixture(t)
+	f.install(noKeys, noKeys)
+	f.advance(bake)
+	f.rollOut("filled")
+	return f
+}
+
+func TestCopyNotEmptiedBySkippedCandidate(t *testing.T) {
+	f := newFilledCopyFixture(t)
+	f.start(noKeys) // The original was missing for a moment.
+	f.advance(6 * bake)
+	f.expect(noKeys, "filled")
+}
+
+func TestCopyEmptiedByUndo(t *testing.T) {
+	f := newFilledCopyFixture(t)
+	f.stable = noKeys
+	f.result = string(store.RolloutUndone)
+	f.advance(bake)
+	f.expect(noKeys, "filled", noKeys)
+}
+
 func TestCopyDeletedAfterWithdrawal(t *testing.T) {
 	f := newCopyFixture(t)
 	f.rollOut("crash")

@@ -43,7 +43,7 @@ func TestWithdrawAdvisesRollbackPerLayer(t *testing.T) {
 			g.want("put pay app/"+key+" --value bad", "", 0, "")
 		}
 		g.want("rollout start pay prod --no-wait", "", 0, "")
-		advice := g.want("rollout withdraw pay prod", "", 0, "").err
+		advice := g.want("rollout withdraw pay prod", "", 0, "rollback on its layer").err
 		if got := strings.Count(advice, "conclave rollback"); got != len(keys) {
 			t.Errorf("got %d rollbacks, want one for each of %q", got, keys)
 		}
@@ -82,6 +82,10 @@ func TestRolloutWithPermissionsOnLayers(t *testing.T) {
 		}
 	}
 	g.want("rollout start pay prod --now"+asDeveloper, "", 7, "forbidden")
+	for _, name := range []string{"prod", "missing"} {
+		g.want("rollout start pay "+name+asDeveloper, "", 7, "write on the last")
+	}
+	g.want("channel set pay staging --bake 3s"+asDeveloper, "", 7, "layers don't allow changing the channel")
 }
 
 func TestChannelListAllNamespaces(t *testing.T) {
@@ -103,4 +107,21 @@ func TestPurgeFindsOldValueInLayeredRelease(t *testing.T) {
 	g := newLayeredStore(t)
 	g.want("put pay app/prod/host --value new", "", 0, "")
 	g.want("purge pay --key app/prod/host --yes", "", 1, `"app/prod/host": prod-r`)
+}
+
+func TestRenderOutsideLayersNamesFlags(t *testing.T) {
+	g := newLayeredStore(t)
+	const flags = "--prefix app/base/ --overlay app/prod/"
+	g.want("render pay --channel prod --key host", "", exitNotFound, flags)
+	g.want("render pay --channel prod --key host "+flags, "", 0, "db.prod")
+}
+
+func TestRemovingAllLayersNamesRemedies(t *testing.T) {
+	g := newLayeredStore(t)
+	for _, remedy := range []string{"restore spec.layers", "release create"} {
+		g.want("channel set pay prod --layer=", "", exitFailure, remedy)
+	}
+	g.want("release create pay whole --prefix app/", "", 0, "")
+	g.want("rollout start pay prod --release whole --now", "", 0, "")
+	g.want("channel set pay prod --layer=", "", 0, "")
 }

@@ -173,6 +173,19 @@ func needsPrefix(env *Env) bool {
 	return group == "channel" || group == "rollout" || group == "readers"
 }
 
+// prefixAdvice says when --prefix helps. It depends only on the command, so it reveals no channel.
+func prefixAdvice(env *Env) string {
+	switch env.Cmd.Name() {
+	case "list":
+		return "If your right to read or write covers only a prefix, pass it with --prefix. "
+	case "set", "delete":
+		return "Permissions on a channel's layers don't allow changing the channel. " +
+			"If you may read and write its whole prefix, pass it with --prefix.\n"
+	}
+	return "A channel with layers needs read on all of them, and write on the last to roll out. " +
+		"If it has none, and your permissions cover its whole prefix, pass it with --prefix.\n"
+}
+
 // deniedAdvice is advice for a 401 or 403.
 func deniedAdvice(env *Env, failure *client.Error) string {
 	switch {
@@ -182,7 +195,7 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 	case failure.Code == client.CodeForbidden:
 		const rules = "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
 		if needsPrefix(env) {
-			return "If your right to read or write covers only a prefix, pass it with --prefix. " + rules
+			return prefixAdvice(env) + rules
 		}
 		return rules
 	case failure.Code == client.CodeUnknownKey:

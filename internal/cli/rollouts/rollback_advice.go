@@ -36,6 +36,7 @@ func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel
 		for _, layer := range changed {
 			fmt.Fprintln(env.Stderr, " ", rollback(layer))
 		}
+		fmt.Fprintln(env.Stderr, "Each needs the permissions read and rollback on its layer.")
 		others := otherChannels(ctx, c, t.namespace, t.name)
 		for _, layer := range changed {
 			warnIfShared(env, channel, others, layer)

@@ -11,6 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// OverlayFinding starts the message with which a node reports an overlay that breaks a schema.
+const OverlayFinding = "with this overlay, "
+
 // Input is everything that a command would change in a namespace.
 type Input struct {
 	// Parts are the new values by key.
@@ -41,19 +44,12 @@ func (c *Checker) CheckMerged(ctx context.Context, in Input) ([]Violation, error
 	if len(c.schemas) == 0 {
 		return nil, nil
 	}
-	stacks, err := c.channelStacks(ctx)
+	keys, stacks, err := c.layoutAfter(ctx, in)
 	if err != nil {
 		return nil, err
 	}
-	stored, err := c.storedKeys(ctx)
-	if err != nil {
-		return nil, err
-	}
-	keys := slices.AppendSeq(slices.DeleteFunc(stored, in.changes), maps.Keys(in.Parts))
-	slices.Sort(keys)
-
 	var violations []Violation
-	for _, merge := range findMerges(keys, append(stacks, in.Stacks...)) {
+	for _, merge := range findMerges(keys, stacks) {
 		changed := ""
 		for _, key := range merge.candidates {
 			if in.changes(key) {
@@ -74,6 +70,21 @@ func (c *Checker) CheckMerged(ctx context.Context, in Input) ([]Violation, error
 		}
 	}
 	return violations, nil
+}
+
+// layoutAfter returns the namespace's sorted keys and its stacks, as they would be after the input.
+func (c *Checker) layoutAfter(ctx context.Context, in Input) ([]string, [][]string, error) {
+	stacks, err := c.channelStacks(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	stored, err := c.storedKeys(ctx)
+	if err != nil {
+		return nil, nil, err
+	}
+	keys := slices.AppendSeq(slices.DeleteFunc(stored, in.changes), maps.Keys(in.Parts))
+	slices.Sort(keys)
+	return keys, append(stacks, in.Stacks...), nil
 }
 
 // checkSources says how the merged keys break a schema of the first one, or returns "".

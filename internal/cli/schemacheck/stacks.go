@@ -17,8 +17,8 @@ type merge struct {
 func findMerges(keys []string, declared [][]string) []merge {
 	var merges []merge
 	for _, key := range keys {
-		for _, layers := range stacksEndingAt(key, declared) {
-			name := strings.TrimPrefix(key, layers[len(layers)-1])
+		for _, layers := range stacksOf(key, declared) {
+			name := strings.TrimPrefix(key, layers[layerIndex(key, layers)])
 			var m merge
 			for _, layer := range layers {
 				m.candidates = append(m.candidates, layer+name)
@@ -26,7 +26,7 @@ func findMerges(keys []string, declared [][]string) []merge {
 					m.sources = append(m.sources, layer+name)
 				}
 			}
-			if len(m.sources) > 1 {
+			if len(m.sources) > 1 && m.sources[len(m.sources)-1] == key {
 				merges = append(merges, m)
 			}
 		}
@@ -34,14 +34,18 @@ func findMerges(keys []string, declared [][]string) []merge {
 	return merges
 }
 
-// stacksEndingAt returns each declared stack in which a key is an overlay, cut after the key's
-// layer. If there is none, each folder of the key counts as an overlay of a base/ next to it.
-func stacksEndingAt(key string, declared [][]string) [][]string {
+// layerIndex returns the index of the first layer that contains a key, or -1.
+func layerIndex(key string, layers []string) int {
+	return slices.IndexFunc(layers, func(layer string) bool { return strings.HasPrefix(key, layer) })
+}
+
+// stacksOf returns each declared stack in which a key is an overlay.
+// If there is none, each folder of the key counts as an overlay of a base/ next to it.
+func stacksOf(key string, declared [][]string) [][]string {
 	var stacks [][]string
 	for _, layers := range declared {
-		at := slices.IndexFunc(layers, func(layer string) bool { return strings.HasPrefix(key, layer) })
-		if at > 0 {
-			stacks = append(stacks, layers[:at+1])
+		if layerIndex(key, layers) > 0 {
+			stacks = append(stacks, layers)
 		}
 	}
 	if len(stacks) > 0 {

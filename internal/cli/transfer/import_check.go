@@ -16,9 +16,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// overlayFinding starts the message with which a node reports an overlay that breaks a schema.
-const overlayFinding = "with this overlay, "
-
 // checkAll checks every value before the first write, under the media type that it will get.
 // It then checks the merged documents.
 func (i *importer) checkAll(ctx context.Context) error {
@@ -85,7 +82,7 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (re
 			return err
 		}
 		for _, finding := range result.Findings {
-			if strings.HasPrefix(finding.Message, overlayFinding) && !newBases[finding.OtherKey] {
+			if strings.HasPrefix(finding.Message, schemacheck.OverlayFinding) && !newBases[finding.OtherKey] {
 				i.WarnOnce(finding.String())
 				refusal = command.ErrStrict
 			}

@@ -197,7 +197,10 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 			noEffect: fmt.Sprintf("it needs feature level %d. Upgrade the RaftCluster, and set its spec.store.featureLevel.", rolloutLevel)}
 	case uncounted: // It goes on asking, to notice when it counts.
 		d = rolloutDecision{mode: off,
-			noEffect: fmt.Sprintf("channel %s doesn't count its reports. Add configexports:%s to the channel's reporters.", o.export.Spec.Source.Channel, o.export.Namespace)}
+			noEffect: fmt.Sprintf("channel %s doesn't count its reports. "+
+				"Add configexports:%s to the channel's reporters only if it lists some: a first entry excludes "+
+				"all other readers. Otherwise allow the export to read the channel's last layer.",
+				o.export.Spec.Source.Channel, o.export.Namespace)}
 	case readFailed:
 		d = rolloutDecision{mode: frozen, leave: !g.reports(o)}
 	case unhindered:

@@ -275,7 +275,7 @@ func TestRulesOfHindrances(t *testing.T) {
 		{"the export then acts as a plain one", given{noRights, stableIs("new")}, outcome{"leave, write new, owe a restart", "Syncing", "no effect", "", 0}},
 		{"a low level is named", given{func(o *lone) { o.level = 5 }}, outcome{"leave", "RolloutUnavailable", "it needs feature level 6", "", period}},
 		{"an uncounted export goes on asking", given{func(o *lone) { o.rollout.uncounted = true }},
-			outcome{"", "RolloutUnavailable", "Add configexports:pay to the channel's reporters", "", period}},
+			outcome{"", "RolloutUnavailable", "Add configexports:pay to the channel's reporters only if", "", period}},
 		{"an outage keeps the trial", given{trialExists, storeFails(outage)}, outcome{"", "StoreUnavailable", "", "Trial", soon}},
 		{"a refusal ends it", given{trialExists, storeFails(configsync.Because(v1.ReasonForbidden, "No."))}, outcome{"remove the trial", "Forbidden", "", "Trial", soon}},
 		{"a failed read of the candidate neither rejects it nor takes it away",

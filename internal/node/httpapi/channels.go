@@ -304,7 +304,9 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	case errors.Is(err, rollout.ErrState):
 		return problem.ChannelState.Because("this policy for channel %s is %v", to.name, err)
 	case errors.Is(err, config.ErrNoRelease) && removesLayers:
-		return problem.ChannelState.Because("the stable release of channel %s holds only its layers; to remove them all, first create a release of the prefix %q and roll it out",
+		return problem.ChannelState.Because("the stable release of channel %s holds only its layers; "+
+			"either keep them (in a ConfigChannel, restore spec.layers), or first create a release of the prefix %q "+
+			"with conclave release create, and roll it out with conclave rollout start --release",
 			to.name, policy.Prefix)
 	case errors.Is(err, config.ErrNoRelease):
 		return problem.ChannelState.Because("the releases of channel %s don't hold the prefix %q; delete the channel and create it again", to.name, policy.Prefix)

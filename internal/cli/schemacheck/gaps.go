@@ -1,0 +1,68 @@
+package schemacheck
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// Gaps returns a warning for each likely misspelling that would let the input pass unchecked.
+func (c *Checker) Gaps(ctx context.Context, in Input) ([]string, error) {
+	keys, stacks, err := c.layoutAfter(ctx, in)
+	if err != nil {
+		return nil, err
+	}
+	unchecked := maps.Clone(in.Parts)
+	for key := range in.Parts {
+		if c.hasSchema(key) {
+			delete(unchecked, key)
+		}
+	}
+	for _, merge := range findMerges(keys, stacks) {
+		if c.hasSchema(merge.sources[0]) {
+			for _, key := range merge.sources {
+				delete(unchecked, key)
+			}
+		}
+	}
+
+	warnings := emptyLayerWarnings(keys, in.Stacks)
+	if len(unchecked) > 0 && len(unchecked) == len(in.Parts) {
+		warnings = append(warnings, fmt.Sprintf("no schema of namespace %s applies to these keys, so only their "+
+			"syntax was checked; check the namespace, and --prefix or spec.prefix", c.namespace))
+	}
+	for _, key := range slices.Sorted(maps.Keys(unchecked)) {
+		for _, layers := range stacksOf(key, stacks) {
+			base := layers[0] + strings.TrimPrefix(key, layers[layerIndex(key, layers)])
+			_, hasBase := slices.BinarySearch(keys, base)
+			if !hasBase && c.hasSchemaWithin(layers[0]) {
+				warnings = append(warnings, fmt.Sprintf(
+					"no schema applies to key %q, because there is no %q to merge it with; check its name", key, base))
+			}
+		}
+	}
+	return warnings, nil
+}
+
+func emptyLayerWarnings(keys []string, stacks [][]string) []string {
+	var warnings []string
+	for _, layer := range slices.Concat(stacks...) {
+		if !slices.ContainsFunc(keys, func(key string) bool { return strings.HasPrefix(key, layer) }) {
+			warnings = append(warnings,
+				fmt.Sprintf("layer %q has no keys; check its name in the ConfigChannel or ConfigExport", layer))
+		}
+	}
+	return warnings
+}
+
+func (c *Checker) hasSchema(key string) bool {
+	return slices.ContainsFunc(c.schemas, func(s *Schema) bool { return strings.HasPrefix(key, s.Prefix) })
+}
+
+// hasSchemaWithin reports whether a schema covers a layer, or a part of it.
+func (c *Checker) hasSchemaWithin(layer string) bool {
+	isWithin := func(s *Schema) bool { return strings.HasPrefix(s.Prefix, layer) }
+	return c.hasSchema(layer) || slices.ContainsFunc(c.schemas, isWithin)
+}

@@ -29,6 +29,21 @@ func (r *checkRun) checkMerged(ctx context.Context, namespace string) error {
 			}
 		}
 	}
+	if r.opts.strict {
+		return r.warnOfGaps(ctx, namespace)
+	}
+	return nil
+}
+
+// warnOfGaps only warns, because an empty layer or a file without a schema may be intended.
+func (r *checkRun) warnOfGaps(ctx context.Context, namespace string) error {
+	warnings, err := r.checkers[namespace].Gaps(ctx, r.mergeInput(namespace))
+	if err != nil {
+		return fmt.Errorf("the layers of namespace %s were not checked: %w", namespace, err)
+	}
+	for _, warning := range warnings {
+		r.env.WarnOnce(warning)
+	}
 	return nil
 }
 

@@ -184,3 +184,43 @@ func TestDiffEnvironments(t *testing.T) {
 	wantDiff("--from-channel prod --to-layer app/staging/ -o json", `{"key":"app.yaml","change":"modified","hidden":true}`+"\n")
 	wantDiff(layers+" --reveal", fields+"deleted motd\n- hello\n")
 }
+
+func TestPatchWarnsOfBrokenMerge(t *testing.T) {
+	g := newShop(t)
+	g.want("put shop app/base/app.json - --type application/json", `{"pool": 8}`, 0, "")
+	g.want("put shop app/staging/app.json - --type application/json", `{"pool": 4}`, 0, "")
+	g.want("access set shop -", `{"mode": "enforced", "rules": [
+		{"who": ["token:app"], "may": ["read"], "keys": ["app/base/"]},
+		{"who": ["token:app"], "may": ["read", "write"], "keys": ["app/staging/"]}]}`, 0, "")
+	for _, name := range []string{"app.yaml", "app.json"} {
+		line := "patch shop app/staging/" + name + " - --if-match * --client-token-file app"
+		g.want(line, `{"pool": -1}`, 0, `breaks its schema after the merge at "/pool"`)
+		g.wantSilence(line, `{"pool": 1}`)
+	}
+}
+
+func TestCheckStrictWarnsOfMisspellings(t *testing.T) {
+	g := newShop(t)
+	g.wantSilence("check shop config --prefix app/ --strict", "")
+	g.wantSilence("check shop config/prod --prefix app/prod/ --strict", "")
+	g.want("check shop config --strict", "", 0, "no schema of namespace shop applies")
+	g.want("check shpo config --prefix app/ --strict", "", 0, "no schema of namespace shpo applies")
+	g.save("config/prod/app.yml", "pool: 0")
+	g.want("check shop config --prefix app/ --strict", "", 0, `no schema applies to key "app/prod/app.yml"`)
+
+	set := shopResource("ConfigSet", `prefix: app/prod/, data: {app.yaml: "pool: 1"}`)
+	channel := shopResource("ConfigChannel", "layers: [app/base/, app/prd/]")
+	g.want("check shop - --strict", set+channel, 0, `layer "app/prd/" has no keys`)
+}
+
+func TestCheckStrictValidatesOnlyWholeStacks(t *testing.T) {
+	g := newShop(t)
+	g.want("channel set shop eu --layer app/base/ --layer app/prod/ --layer app/eu/", "", 0, "")
+	g.save("config/prod/app.yaml", "pool: 0")
+	const line = "check shop config --prefix app/ --strict"
+	g.want(line, "", exitUsage, "/pool")
+	g.want("put shop app/eu/app.yaml -", "pool: 2", 0, "")
+	g.wantSilence(line, "")
+	g.want("channel set shop prod --layer app/base/ --layer app/prod/", "", 0, "")
+	g.want(line, "", exitUsage, "/pool")
+}

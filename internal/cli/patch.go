@@ -3,10 +3,12 @@ package cli
 import (
 	"context"
 	"errors"
+	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/schemacheck"
 	"github.com/conclave-dev/conclave/internal/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -65,8 +67,33 @@ func runPatch(ctx context.Context, env *command.Env, opts *patchOptions) error {
 		}
 		revision, err := w.Patch(w.Ctx, opts.namespace, opts.key, patch, opts.PatchOptions)
 		if errors.Is(err, client.CodeNotPatchable) {
-			return patchFile(env, w, opts, patch, err)
+			revision, err = patchFile(env, w, opts, patch, err)
+		}
+		if err == nil && !opts.DryRun {
+			warnOfBrokenMerge(env, w, opts.namespace, opts.key)
 		}
 		return revision, err
 	})
+}
+
+// warnOfBrokenMerge warns if a stored overlay breaks the schema of its base. The write has
+// succeeded, so it ignores errors.
+func warnOfBrokenMerge(env *command.Env, w command.Conn, namespace, key string) {
+	if !strings.Contains(key, "/") { // An overlay is in a folder.
+		return
+	}
+	entry, err := w.Get(w.Ctx, namespace, key, client.ReadOptions{})
+	if err != nil {
+		return
+	}
+	put := client.Operation{Op: client.OpPut, Key: key, Value: entry.Value, Type: entry.Type}
+	result, err := w.Check(w.Ctx, client.Txn{Namespace: namespace, Then: []client.Operation{put}})
+	if err != nil {
+		return
+	}
+	for _, finding := range result.Findings {
+		if strings.HasPrefix(finding.Message, schemacheck.OverlayFinding) {
+			env.WarnOnce(finding.String())
+		}
+	}
 }

@@ -79,10 +79,12 @@ type environment struct {
 	start sync.Once
 	err   error
 
-	env     *envtest.Environment
-	scheme  *runtime.Scheme
-	admin   client.Client
-	members *fakeMembers
+	env    *envtest.Environment
+	scheme *runtime.Scheme
+	admin  client.Client
+	// operator has the chart's permissions, and records which of them are used.
+	operator *rest.Config
+	members  *fakeMembers
 	// certificates are those that members have shown, by the name they were called.
 	certificates sync.Map
 	writes       atomic.Int64
@@ -114,6 +116,7 @@ func (e *environment) run() error {
 	}
 	operator := e.operatorConfig(operatorAccount)
 	operator.Wrap(func(next http.RoundTripper) http.RoundTripper { return countWrites{next, e} })
+	e.operator = operator
 	ctx, cancel := context.WithCancel(context.Background())
 	e.stopping = cancel
 	var err error

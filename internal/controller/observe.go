@@ -132,7 +132,7 @@ func (r *Reconciler) observeThrough(ctx context.Context, key types.NamespacedNam
 		return nil, err
 	}
 	r.observeWarnings(ctx, observed)
-	r.observeLostNodes(ctx, observed)
+	r.observeStrandedVolumes(ctx, observed)
 	observed.Zones = r.zones.current(ctx, r.Live, observed)
 	r.memory.recall(observed)
 	r.watchers.update(observed, access)

@@ -5,13 +5,11 @@ import (
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
-	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func TestUpgradeSlotTakenSinceObservation(t *testing.T) {
@@ -43,26 +41,5 @@ func TestUpgradeSlotTakenSinceObservation(t *testing.T) {
 	c.must(c.get(&set, c.name))
 	if got := set.Spec.Template.Spec.Containers[0].Image; got != r.DefaultImage {
 		t.Errorf("got image %s, want %s", got, r.DefaultImage)
-	}
-}
-
-func TestObserveLostNodes(t *testing.T) {
-	tier.CI(t)
-	e := apiServer(t)
-	o := observeSettled(t)
-	for member, taint := range map[string]string{"cfg-0": "maintenance", "cfg-1": corev1.TaintNodeUnreachable, "cfg-2": ""} {
-		node := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: "of-" + member}}
-		o.Claims["data-"+member].Annotations["volume.kubernetes.io/selected-node"] = node.Name
-		o.Pods[member].Status.Conditions = []corev1.PodCondition{{Type: corev1.PodScheduled, Status: corev1.ConditionFalse}}
-		if taint != "" {
-			node.Spec.Taints = []corev1.Taint{{Key: taint, Effect: corev1.TaintEffectNoSchedule}}
-			noError(t, e.admin.Create(t.Context(), node))
-			defer e.admin.Delete(t.Context(), node)
-		}
-	}
-	r := &Reconciler{Live: e.admin}
-	r.observeLostNodes(t.Context(), o)
-	if got := o.LostNodes; got["of-cfg-0"] || !got["of-cfg-1"] || !got["of-cfg-2"] {
-		t.Errorf("got lost nodes %v, want of-cfg-1 and of-cfg-2", got)
 	}
 }

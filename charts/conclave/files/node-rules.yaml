@@ -3,3 +3,7 @@
 - apiGroups: [""]
   resources: [nodes]
   verbs: [list]
+# A volume's node affinity shows whether a Pending member can ever return to its data.
+- apiGroups: [""]
+  resources: [persistentvolumes]
+  verbs: [get]

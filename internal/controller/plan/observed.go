@@ -63,8 +63,8 @@ type Observed struct {
 	KeySecret KeySecret
 	// Zones are the nodes' zones.
 	Zones Zones
-	// LostNodes is true for each VolumeNode that is gone or unreachable.
-	LostNodes map[string]bool
+	// StrandedVolumes is true for each member whose UnscheduledVolume no reachable node can use.
+	StrandedVolumes map[string]bool
 	// UpgradeSlots paces the upgrade to a new default image.
 	UpgradeSlots UpgradeSlots
 	// Bundles is set if BundleNamespaces lists any.

@@ -101,9 +101,9 @@ var (
 // and can't return to the volume's node.
 //
 // The scheduler gives one reason for each node, and doesn't say which node has the volume. So a taint
-// or a selector may be what keeps the pod from its volume, unless that node is known to be lost.
+// or a selector may be what keeps the pod from its volume, unless all the volume's nodes are lost.
 func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
-	ignoresPlacement := p.o.LostNodes[p.o.VolumeNode(pod.Name)] && !p.hasUnprovenTemplate(pod)
+	ignoresPlacement := p.o.StrandedVolumes[pod.Name]
 	pinned := false
 	for _, rejection := range schedulerRejections(pod) {
 		switch {
@@ -125,17 +125,14 @@ func schedulerRejections(pod *corev1.Pod) []string {
 	return strings.Split(reasons, ", ")
 }
 
-// annotationSelectedNode is the scheduler's record of the node for which a PVC was provisioned.
-const annotationSelectedNode = "volume.kubernetes.io/selected-node"
-
-// VolumeNode returns the node for which an unschedulable member's volume was provisioned. It returns
-// "" if that is unknown, and for any other member.
-func (o *Observed) VolumeNode(member string) string {
+// UnscheduledVolume returns the name of an unschedulable member's PersistentVolume. It returns ""
+// if the PVC is unbound, and for any other member.
+func (o *Observed) UnscheduledVolume(member string) string {
 	pod, claim := o.Pods[member], o.claimOf(member)
 	if pod == nil || claim == nil || !isUnschedulable(pod) {
 		return ""
 	}
-	return claim.Annotations[annotationSelectedNode]
+	return claim.Spec.VolumeName
 }
 
 func containsAny(text string, parts []string) bool {

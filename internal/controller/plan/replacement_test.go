@@ -52,8 +52,7 @@ func TestReplacementOfUnschedulablePod(t *testing.T) {
 	} {
 		t.Run(test.reasons, func(t *testing.T) {
 			w := settledAt(t, 3)
-			w.claimOf("cfg-1").Annotations[annotationSelectedNode] = "node1"
-			w.LostNodes = map[string]bool{"node1": test.nodeLost}
+			w.StrandedVolumes = map[string]bool{"cfg-1": test.nodeLost}
 			w.unschedule("cfg-1", test.reasons)
 			w.expectReplacement(test.replaced)
 		})

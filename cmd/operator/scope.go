@@ -39,7 +39,7 @@ func awaitScope(ctx context.Context, prober *namespaces.Prober, healthAddress st
 		server := &http.Server{Handler: routes, ReadHeaderTimeout: probeInterval}
 		go func() { _ = server.Serve(listener) }()
 		defer func() { _ = server.Close() }()
-		defer listener.Close() // Serve may not have taken the listener yet.
+		defer func() { _ = listener.Close() }() // Serve may not have taken the listener yet.
 	}
 	for {
 		scope, err := prober.Probe(ctx)

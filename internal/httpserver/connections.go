@@ -78,7 +78,14 @@ func (c *Connections) Open() (open int, displaced uint64) {
 func (c *Connections) Idle() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.idle.Len() + c.fresh.Len() + c.resting.Len()
+	idle := 0
+	for one := range c.open {
+		// A connection stays in its list when a request begins.
+		if one.place != nil && !one.busy.Load() {
+			idle++
+		}
+	}
+	return idle
 }
 
 // changed is told by a server what state a connection is in. It has a request from

@@ -17,9 +17,9 @@ const (
 	// dataDirCheckInterval is how often an idle node checks that its data directory still exists.
 	dataDirCheckInterval = 2 * time.Second
 
-	dataDirDeletedCause  = "its data directory was deleted"
-	dataDirDeletedRemedy = "Don't restart this node yet: its memory may hold the last copy of the store. " +
-		"First run conclave backup save FILE --consistency local. " +
+	dataDirDeletedCause  = "its data directory was deleted; take a backup before you restart it"
+	dataDirDeletedRemedy = "This node's memory may hold the last copy of the store. " +
+		"First run conclave backup save FILE --consistency local, with all members in --ops. " +
 		"Then replace the member, or restore the backup if no quorum is left"
 )
 

@@ -36,6 +36,7 @@ func saveCommand(b *backups) *cobra.Command {
 		Short:   "Save a backup and read it back",
 		Long: `Save a backup of the whole store from the first node in --ops that can send one.
 It holds every write that was acknowledged before the command began.
+With --consistency local and an admin token, the node with the newest state goes first.
 
 The backup counts only after it was read back. An existing file is never replaced.
 The location - writes to standard output. A backup in a pipe can't be read back.
@@ -62,6 +63,9 @@ func runSave(ctx context.Context, j *job, opts *saveOptions) (admin.BackupResult
 	}
 	if err := j.prepareNodes(ctx); err != nil {
 		return admin.BackupResult{}, err
+	}
+	if opts.consistency == "local" {
+		j.preferNewestNode(ctx)
 	}
 	return j.save(ctx, opts)
 }

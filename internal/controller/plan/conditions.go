@@ -177,6 +177,9 @@ func available(o *Observed, plan Plan) metav1.Condition {
 		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "no member can start, because %s", keysLacking(o).Message)
 	case !plan.identity.bootstrapped:
 		return told(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s", describeMissingFounders(o, plan.identity.members), describeRefusal(o))
+	case !running && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
+		return told(metav1.ConditionFalse, v1.ReasonNoMemberRuns,
+			"no pod is running, and the operator is paused; set spec.reconcilePolicy to Managed to start the cluster")
 	case !running:
 		return told(metav1.ConditionFalse, v1.ReasonNoMemberRuns, "no pod is running; see the MembersReady condition")
 	case ActiveRecovery(o.Cluster) != nil:

@@ -143,7 +143,7 @@ func (a *Authenticator) bearer(t *trust, c *connection, header string, policy *a
 	if t.adminError != "" && !strings.HasPrefix(token, access.TokenPrefix) {
 		return anonymous, fail(NoKeys, "this node can't read its admin token file; its log names the problem")
 	}
-	return anonymous, fail(UnknownToken, "the token is unknown or was removed; create one with conclave access token create")
+	return anonymous, fail(UnknownToken, "the token is unknown or was removed; create one with conclave access token create, or read the current admin token")
 }
 
 func (a *Authenticator) refusesPlaintext(t *trust) bool {

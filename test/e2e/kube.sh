@@ -106,14 +106,25 @@ prepare_release_rows() {
 	mkdir "$CONCLAVE_RELEASED_CHARTS"
 	for release in $releases; do
 		version=${release%=*} commit=${release#*=}
-		is_selected "upgrade from $version" || continue
+		is_selected "upgrade from $version" || is_selected "paced upgrade from $version" ||
+			is_selected "downgrade to $version" || continue
 		git cat-file -e "$commit" 2>/dev/null || continue # The row reports that a shallow clone lacks the commit.
 		built=$release_cache/$version-$(go env GOARCH)
 		[ -d "$built" ] || build_release "$version" "$commit" "$built"
 		ln -s "$(realpath "$built")" "$CONCLAVE_RELEASED_CHARTS/$version"
 		bin/kube load "conclave:$version" "$built"/*.tar
 		bin/kube image "conclave-shell:$version" "$built/conclave=/conclave" $shell
+		if is_selected "downgrade to $version"; then load_unversioned "$version" "$built"/*.tar; fi
 	done
+}
+
+# load_unversioned VERSION ARCHIVE loads a release's image under a tag that is no version number.
+load_unversioned() {
+	mkdir "$work/image-$1"
+	tar -xf "$2" -C "$work/image-$1"
+	sed -i "s/conclave:$1/conclave:unversioned-$1/" "$work/image-$1/manifest.json"
+	tar -cf "$work/image-$1.tar" -C "$work/image-$1" .
+	bin/kube load "conclave:unversioned-$1" "$work/image-$1.tar"
 }
 
 is_selected() {

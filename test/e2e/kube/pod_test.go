@@ -24,6 +24,14 @@ const authoritiesDir = "/etc/conclave"
 // pod meets the restricted Pod Security Standard, as its namespace demands.
 func (s *story) startPod(t *testing.T, name, image, node string, restart corev1.RestartPolicy, command ...string) {
 	t.Helper()
+	s.startClientOf(t, sampleCluster, name, image, node, restart, command...)
+}
+
+// startClientOf is startPod for any RaftCluster.
+func (s *story) startClientOf(
+	t *testing.T, cluster, name, image, node string, restart corev1.RestartPolicy, command ...string,
+) {
+	t.Helper()
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Namespace: storyNamespace, Name: name, Labels: map[string]string{"app.kubernetes.io/name": "e2e"}},
 		Spec: corev1.PodSpec{
@@ -39,7 +47,7 @@ func (s *story) startPod(t *testing.T, name, image, node string, restart corev1.
 				Name:            "main",
 				Image:           image,
 				ImagePullPolicy: corev1.PullIfNotPresent,
-				Command:         slices.Insert(command, 1, "--endpoint="+storyEndpoint),
+				Command:         slices.Insert(command, 1, "--endpoint=https://"+cluster+":8443"),
 				Env:             []corev1.EnvVar{{Name: "CONCLAVE_CA", Value: authoritiesDir + "/ca.crt"}},
 				VolumeMounts:    []corev1.VolumeMount{{Name: "authorities", MountPath: authoritiesDir, ReadOnly: true}},
 				// Without a request, a busy node starves the pod and its calls time out.
@@ -51,7 +59,7 @@ func (s *story) startPod(t *testing.T, name, image, node string, restart corev1.
 				},
 			}},
 			Volumes: []corev1.Volume{{Name: "authorities", VolumeSource: corev1.VolumeSource{ConfigMap: &corev1.ConfigMapVolumeSource{
-				LocalObjectReference: corev1.LocalObjectReference{Name: sampleCluster + "-ca"},
+				LocalObjectReference: corev1.LocalObjectReference{Name: cluster + "-ca"},
 			}}}},
 		},
 	}

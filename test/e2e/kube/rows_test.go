@@ -50,6 +50,7 @@ const (
 // together have a list in the file that tells them.
 var rows = slices.Concat(
 	upgradeRows,
+	pacingRows,
 	[]row{
 		{name: "follow the README", tier: tier.CI, needs: nothing, tell: (*story).followReadme},
 		{name: "install the chart", tier: tier.Long, needs: nothing, tell: (*story).installChart},

@@ -128,6 +128,14 @@ func (s *story) upgradeDuringRollout(t *testing.T, from releases.Release) {
 
 // installRelease starts a release with its applications, and delivers one change.
 func (s *story) installRelease(t *testing.T, from releases.Release) *installation {
+	u := s.prepareRelease(t, from)
+	u.install()
+	u.change("welcome") // The Deployment now has a restart annotation of the release.
+	return u
+}
+
+// prepareRelease finds a release's chart, and empties the Kubernetes when the test ends.
+func (s *story) prepareRelease(t *testing.T, from releases.Release) *installation {
 	u := &installation{site: &site{story: s, t: t, namespace: storyNamespace, keys: []string{newKey()}}, from: from, source: from.Source(t)}
 	u.chart = fmt.Sprintf("%s/%s/conclave-%[2]s.tgz", os.Getenv(variableReleasedCharts), from.Version)
 	if _, err := os.Stat(u.chart); err != nil {
@@ -141,8 +149,6 @@ func (s *story) installRelease(t *testing.T, from releases.Release) *installatio
 		s.cleanUp(t)
 		s.createNamespaces(t)
 	})
-	u.install()
-	u.change("welcome") // The Deployment now has a restart annotation of the release.
 	return u
 }
 

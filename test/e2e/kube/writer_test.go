@@ -31,6 +31,8 @@ const notablePause = 200 * time.Millisecond
 type witness struct {
 	*story
 	name string
+	// target is the RaftCluster that it writes to.
+	target string
 }
 
 // startWitness starts a writer on a node, or on any when that is empty, and
@@ -40,7 +42,7 @@ func (s *story) startWitness(t *testing.T, name, node string, flags ...string) *
 	command := append([]string{"/writer", "--namespace=" + witnessNamespace, "--name=" + name}, flags...)
 	s.startPod(t, name, s.writerImage, node, corev1.RestartPolicyNever, command...)
 	s.awaitPhase(t, name, corev1.PodRunning)
-	w := &witness{s, name}
+	w := &witness{s, name, sampleCluster}
 	w.awaitWrites(t, enoughWrites)
 	return w
 }
@@ -85,7 +87,7 @@ func (w *witness) stop(t *testing.T) *history.History {
 		t.Fatalf("the writer's history: %v", err)
 	}
 	told := len(h.Operations)
-	pods, err := w.pods(t.Context(), sampleCluster)
+	pods, err := w.pods(t.Context(), w.target)
 	if err != nil || len(pods) == 0 {
 		t.Fatalf("%d pods, %v", len(pods), err)
 	}

@@ -1,0 +1,232 @@
+package kube
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"slices"
+	"testing"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	releases "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// pacingRows need a Kubernetes without the CRDs, and leave it so.
+var pacingRows = []row{{
+	name: "paced upgrade from 0.5.0", tier: tier.Release, needs: aWriter | cables, tell: (*story).paceUpgrade,
+	must: "Five clusters upgrade two at a time, across a restart of the operator. Waiting clusters restart nothing. No write fails.",
+}, {
+	name: "downgrade to 0.5.0", tier: tier.Release, needs: cables, tell: (*story).holdDowngrade,
+	must: "The operator holds an image that lacks the feature level. A pinned cluster survives `helm rollback`. An unpinned one heals with the next upgrade.",
+}}
+
+const (
+	maxConcurrent = 2
+	pacingTimeout = 20 * time.Minute
+	// samplePause keeps the twenty requests of each sample from starving the API server.
+	samplePause = 500 * time.Millisecond
+)
+
+// smallCluster has long timeouts, so that fifteen members on one machine cause no elections.
+const smallCluster = `
+apiVersion: conclave.dev/v1
+kind: RaftCluster
+metadata: {name: %s}
+spec:
+  replicas: 3
+  raft: {heartbeatIntervalMilliseconds: 300, electionTimeoutMinMilliseconds: 2000, electionTimeoutMaxMilliseconds: 4000}
+  pod: {resources: {requests: {cpu: 50m, memory: 64Mi}, limits: {memory: 512Mi}}}
+`
+
+// clusterSnapshot is what a waiting cluster must keep.
+type clusterSnapshot struct{ pods, config, template, image string }
+
+// snapshot reads the StatefulSet last. If it has the old image, the rest was read before the upgrade.
+func (u *installation) snapshot(name string) clusterSnapshot {
+	var snapshot clusterSnapshot
+	pods, err := u.pods(u.t.Context(), name)
+	u.must(err)
+	for _, pod := range pods {
+		for _, container := range pod.Status.ContainerStatuses {
+			snapshot.pods += fmt.Sprintln(pod.UID, container.ContainerID, pod.DeletionTimestamp != nil)
+		}
+	}
+	var config corev1.ConfigMap
+	u.must(u.client.Get(u.t.Context(), client.ObjectKey{Namespace: u.namespace, Name: name + "-config"}, &config))
+	snapshot.config = fmt.Sprint(config.Data)
+	var set appsv1.StatefulSet
+	u.must(u.client.Get(u.t.Context(), client.ObjectKey{Namespace: u.namespace, Name: name}, &set))
+	snapshot.template = set.Spec.Template.String()
+	snapshot.image = set.Spec.Template.Spec.Containers[0].Image
+	return snapshot
+}
+
+func (u *installation) expectSnapshot(name string, want clusterSnapshot) {
+	u.t.Helper()
+	if got := u.snapshot(name); got != want {
+		u.t.Fatalf("cluster %s:\n got %+v\nwant %+v", name, got, want)
+	}
+}
+
+// readyReason returns the reason of Ready, or "" if the status is about an earlier spec.
+func (u *installation) readyReason(name string) string {
+	cluster, err := u.cluster(u.t.Context(), name)
+	u.must(err)
+	ready := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionReady)
+	if ready == nil || ready.ObservedGeneration != cluster.Generation {
+		return ""
+	}
+	return ready.Reason
+}
+
+// runsImage reports whether all three pods of a cluster are Ready with an image.
+func (u *installation) runsImage(name, image string) bool {
+	pods, err := u.pods(u.t.Context(), name)
+	u.must(err)
+	return len(pods) == 3 && !slices.ContainsFunc(pods, func(pod corev1.Pod) bool {
+		return !podReady(&pod) || pod.Spec.Containers[0].Image != image
+	})
+}
+
+func (u *installation) awaitImage(name, image, reason string) {
+	u.t.Helper()
+	u.await(u.t, name+" to be "+reason+" with "+image, siteTimeout, func(context.Context) (bool, any) {
+		got := u.readyReason(name)
+		return got == reason && u.runsImage(name, image), got
+	})
+}
+
+func (u *installation) helm(args ...string) {
+	u.t.Helper()
+	u.run(u.t, "helm", append(args, "--namespace", operatorNamespace, "--wait", "--timeout", "100s")...)
+}
+
+func (u *installation) upgradeOperator() {
+	u.t.Helper()
+	_, tag, _ := splitImage(u.image)
+	values := fmt.Sprintf("image.tag=%s,upgrade.maxConcurrent=%d", tag, maxConcurrent)
+	u.helm("upgrade", release, os.Getenv(variableChart), "--reset-then-reuse-values", "--set", values)
+}
+
+func (s *story) paceUpgrade(t *testing.T) {
+	u := s.prepareRelease(t, releases.V050)
+	u.helm("install", release, u.chart)
+	names := []string{sampleCluster, "two", "three", "four", "five"}
+	for _, name := range names {
+		u.applyAll(fmt.Sprintf(smallCluster, name))
+	}
+	before := map[string]clusterSnapshot{}
+	var writers []*witness
+	for _, name := range names {
+		u.awaitImage(name, "conclave:"+u.from.Version, v1.ReasonAllGood)
+		w := &witness{story: s, name: "writer-" + name, target: name}
+		s.startClientOf(t, name, w.name, s.writerImage, "", corev1.RestartPolicyNever,
+			"/writer", "--name="+w.name, "--workers=1", "--pause=50ms", "--attempts=2", "--timeout=5s")
+		writers = append(writers, w)
+	}
+	for _, w := range writers {
+		w.awaitWrites(t, enoughWrites)
+		w.mark(t, "asked")
+		before[w.target] = u.snapshot(w.target)
+	}
+
+	began := time.Now()
+	u.upgradeOperator()
+	u.watchPace(before)
+	s.settled("helm upgrade -> five clusters upgraded", began)
+	total := *s.now
+	for _, w := range writers {
+		u.awaitImage(w.target, u.image, v1.ReasonAllGood)
+		s.wantNoneFailed(t, "paced upgrade of "+w.target, w.stop(t))
+		total.pause = max(total.pause, s.now.pause)
+		total.writes += s.now.writes
+	}
+	*s.now = total
+}
+
+// watchPace samples the clusters until all run the new image. It restarts the operator once, while
+// every slot is taken.
+func (u *installation) watchPace(before map[string]clusterSnapshot) {
+	finished, saidPending := map[string]bool{}, map[string]bool{}
+	peak := 0
+	u.await(u.t, "all clusters to be upgraded", pacingTimeout, func(context.Context) (bool, any) {
+		time.Sleep(samplePause)
+		var started []string
+		for name, want := range before {
+			switch got := u.snapshot(name); {
+			case got.image != want.image:
+				started = append(started, name)
+			case got != want:
+				u.t.Fatalf("waiting cluster %s:\n got %+v\nwant %+v", name, got, want)
+			case u.readyReason(name) == v1.ReasonUpgradePending:
+				saidPending[name] = true
+			}
+		}
+		// Ends are read after starts, so a slot that passes on between the reads counts once.
+		for _, name := range started {
+			if u.runsImage(name, u.image) {
+				finished[name] = true
+			}
+		}
+		upgrading := len(started) - len(finished)
+		if upgrading == maxConcurrent && peak < maxConcurrent {
+			u.run(u.t, "kubectl", "--namespace", operatorNamespace, "delete", "pod", "--all", "--wait=false")
+		}
+		peak = max(peak, upgrading)
+		return len(finished) == len(before), fmt.Sprint("started ", started, ", finished ", finished)
+	})
+	u.measured("most clusters upgrading at a time", peak)
+	if peak != maxConcurrent {
+		u.t.Errorf("got %d clusters upgrading at a time, want %d", peak, maxConcurrent)
+	}
+	if want := len(before) - maxConcurrent; len(saidPending) < want {
+		u.t.Errorf("got UpgradePending from %v, want it from at least %d clusters", saidPending, want)
+	}
+}
+
+// holdDowngrade follows the section Downgrade of docs/operate/upgrade.md, with a store at a level
+// that the release lacks.
+func (s *story) holdDowngrade(t *testing.T) {
+	u := s.prepareRelease(t, releases.V050)
+	u.helm("install", release, u.chart)
+	u.upgradeOperator()
+	u.applyAll(fmt.Sprintf(smallCluster, sampleCluster))
+	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
+	s.inPod(t, "put", "put", "app", "greeting", "--value", "kept")
+	claims, err := s.objects(t.Context(), sampleCluster, claimKind)
+	u.must(err)
+	setImage := func(image, reason string) {
+		u.patch(`{"image": {"reference": "` + image + `"}}`)
+		u.awaitImage(sampleCluster, u.image, reason)
+	}
+
+	setImage("conclave:unversioned-"+u.from.Version, v1.ReasonDowngradeHeld) // One member tries it.
+	before := u.snapshot(sampleCluster)
+	setImage("conclave:"+u.from.Version, v1.ReasonDowngradeHeld)
+	u.expectSnapshot(sampleCluster, before)
+
+	setImage(u.image, v1.ReasonAllGood)
+	u.helm("rollback", release, "1")
+	s.await(t, "the older operator to apply the StatefulSet", siteTimeout, func(context.Context) (bool, any) {
+		got := u.ctl("get", "statefulset/cfg", `--output=jsonpath={.metadata.annotations.conclave\.dev/image}`)
+		return got == "", got
+	})
+	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
+	u.expectSnapshot(sampleCluster, before)
+
+	u.patch(`{"image": {"reference": null}}`)
+	u.awaitField("raftcluster/cfg", ".status.members[*].version", u.from.Version)
+	u.upgradeOperator()
+	u.awaitImage(sampleCluster, u.image, v1.ReasonAllGood)
+	s.checkClaims(t, claims)
+	if got := s.inPod(t, "get", "get", "app", "greeting"); got != "kept" {
+		t.Errorf("got the value %q, want kept", got)
+	}
+}

@@ -254,3 +254,17 @@ func TestIdleMemberSavesCommitIndexOnce(t *testing.T) {
 		}
 	}
 }
+
+// The transport may hold a request for votes until the member is back, long after the election.
+func TestForkedVoteReplyKeepsLeader(t *testing.T) {
+	for _, kind := range []raft.MessageKind{raft.KindPreVote, raft.KindRequestVote} {
+		for _, from := range []raft.MemberID{1, 2} {
+			c := forkCase{lostElections: 4, lostWrites: 1, newWrites: 3}.restore(t)
+			c.queue = append(c.queue, raft.Message{Kind: kind, From: from, To: 3, Term: 2})
+			c.run(300)
+			if got := c.core(3).Parked(); got != raft.ParkForked {
+				t.Errorf("after a late %v of member %d: Parked() = %q, want a fork", kind, from, got)
+			}
+		}
+	}
+}

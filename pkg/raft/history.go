@@ -228,6 +228,15 @@ func (r *Raft) repairFork(p *progress, m *Message) {
 	r.heal(p)
 }
 
+// isLateVoteReply reports whether m belongs to an election that already has a winner. Its later term
+// must not depose that leader, because the sender may be forked and would win the next election. The
+// leader learns the term from the reply to its next heartbeat, which stepSuspectedFork can check.
+func (r *Raft) isLateVoteReply(m *Message) bool {
+	isVoteReply := m.Kind == KindPreVoteReply || m.Kind == KindRequestVoteReply
+	hasLeader := r.role == Leader || (r.role == Follower && r.leader != NoMember)
+	return r.checksHistory() && isVoteReply && hasLeader
+}
+
 // stepSuspectedFork handles a reply from a later term whose committed entry this leader lacks, and
 // reports whether m is one. If the leader stepped down now, a forked member could win the election.
 //

@@ -240,6 +240,9 @@ func (r *Raft) answerOldTerm(m *Message) {
 // meetNewerTerm applies the rule for a term above one's own (section 5.1) and
 // tells whether the message is to be handled further.
 func (r *Raft) meetNewerTerm(m *Message) bool {
+	if r.isLateVoteReply(m) {
+		return false
+	}
 	switch m.Kind {
 	case KindPreVote:
 		// It asks about a term that nobody is in yet.

@@ -41,15 +41,21 @@ func (c *trio) fill(through int) {
 	}
 }
 
-// aside moves the directory away in which a node keeps snapshots, so that it can take
-// none in, and returns what puts it back.
+// aside replaces a node's snapshot directory by a file, so that the node can store no snapshot.
+// Without the file, the node would take its data directory for deleted.
 func (c *trio) aside(i int) (back func()) {
 	c.t.Helper()
 	dir := filepath.Join(c.dir(i), "snapshots")
 	if err := os.Rename(dir, dir+".away"); err != nil {
 		c.t.Fatal(err)
 	}
+	if err := os.WriteFile(dir, nil, 0o600); err != nil {
+		c.t.Fatal(err)
+	}
 	return func() {
+		if err := os.Remove(dir); err != nil {
+			c.t.Fatal(err)
+		}
 		if err := os.Rename(dir+".away", dir); err != nil {
 			c.t.Fatal(err)
 		}

@@ -66,7 +66,10 @@ func runInScope(ctx context.Context, mgr manager.Manager, prober *namespaces.Pro
 	klog.Background().Info("Restarting, because the permitted namespaces have changed")
 	cancel()
 	select {
-	case <-stopped:
+	case err := <-stopped:
+		if err != nil {
+			klog.Background().Error(err, "Could not stop the controllers cleanly")
+		}
 	case <-time.After(stopTimeout):
 	}
 	return errScopeChanged

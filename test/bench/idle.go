@@ -13,7 +13,17 @@ func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
 	if err := fill(ctx, d, 0, fleetKeys, valueOf(256)); err != nil {
 		return measurement{}, err
 	}
-	return load{warm: p.warm, long: idleTime, begun: p.begun}.run(ctx, d)
+	time.Sleep(p.warm)
+	if p.begun != nil {
+		p.begun()
+	}
+	before, err := d.processes().cpu()
+	if err != nil {
+		return measurement{}, err
+	}
+	time.Sleep(idleTime)
+	after, err := d.processes().cpu()
+	return measurement{Took: idleTime, CPU: after - before}, err
 }
 
 // millicoresPerMember returns the mean CPU use of one member.

@@ -55,7 +55,7 @@ func (l *logSettings) followLevel(ctx context.Context, path string, logger *slog
 	}
 }
 
-// readLogLevel returns the log level of a configuration file, or the default if it has none.
+// readLogLevel returns the log level of a configuration file, or the default level.
 func readLogLevel(path string) (slog.Level, error) {
 	text, err := readConfigText(path)
 	if err != nil {

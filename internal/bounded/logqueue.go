@@ -18,7 +18,7 @@ const (
 	logFlushTimeout = time.Second
 )
 
-// LogQueue protects a program from a log output that nobody reads. It queues lines while the
+// LogQueue protects a program from a blocked log output. It queues lines while the
 // output blocks, and drops and counts the lines that exceed its limit. It is safe for concurrent use.
 type LogQueue struct {
 	out io.Writer

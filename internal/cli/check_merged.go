@@ -47,7 +47,7 @@ func (r *checkRun) warnOfGaps(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// mergeInput returns what the whole input changes in a namespace.
+// mergeInput returns the whole input's changes to a namespace.
 func (r *checkRun) mergeInput(namespace string) schemacheck.Input {
 	in := schemacheck.Input{Parts: map[string]document.Part{}}
 	for i, set := range r.input.Sets {

@@ -12,8 +12,8 @@ import (
 const keepGood = 3
 
 // Prune deletes the backups of saved's cluster that are older than saved by more
-// than keep. It spares the newest keepGood intact ones, any with a higher revision than saved,
-// and those of another cluster with the same ID. An error doesn't affect saved.
+// than keep. It keeps the newest keepGood intact backups, any with a higher revision than saved,
+// and backups of another cluster with the same ID. An error doesn't affect saved.
 func (r *Repository) Prune(ctx context.Context, saved Entry, keep time.Duration) (deleted int, err error) {
 	backups, leftovers, err := r.scan(ctx, saved.ClusterID)
 	if err != nil {

@@ -72,7 +72,7 @@ linters:
     generated: strict
     rules:
       # main prints and exits; that is what it is for. A test may run as a process of its own.
-      - {path: ^cmd/|^test/(e2e/writer|gray|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo]}
+      - {path: ^cmd/|^examples/|^test/(e2e/writer|gray|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo]}
       # A test may drop the body and the error of what it isn't about, and wants exactly this error.
       - {path: _test\.go$, linters: [bodyclose, errcheck, errorlint]}
       # Readers return io.EOF itself, never wrapped; so says package io.

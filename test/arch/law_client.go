@@ -54,6 +54,10 @@ var clientSide = Law{
 		May:   []string{"std", "./pkg/client", "./internal/httpserver", "./internal/exchange", "./internal/remedy"},
 		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}), "the adapter stores nothing and judges no rights"}},
 	},
+	"examples/go": {
+		May:   []string{"std", "./pkg/client"},
+		Never: []Ban{{[]string{"./internal/..."}, "users copy it into their own modules"}},
+	},
 	"cmd/conclave": {
 		May:   []string{"os", "./internal/buildinfo", "./internal/cli", "golang.org/x/crypto/x509roots/fallback"},
 		Never: []Ban{{commands, "commands belong in internal/cli, where tests can run them"}},

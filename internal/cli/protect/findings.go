@@ -58,6 +58,10 @@ func workloadNotes(w *workload, f Finding) (notes []string) {
 	for _, checksum := range w.otherChecksums() {
 		notes = append(notes, "it keeps the "+checksum+", which restarts the pods when it changes")
 	}
+	if w.whyUpdateIsManual() != "" {
+		return append(notes, "it gives no verdict, so a change that no other workload tries waits for "+
+			"conclave rollout promote; if it stays that way, pass its ConfigMaps to --skip")
+	}
 	if len(f.Checksums) == 0 && w.reloaderAnnotation() == "" {
 		notes = append(notes, "each change will now restart its pods, even if the program reloads its files")
 	}

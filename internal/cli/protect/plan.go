@@ -324,7 +324,7 @@ func (p *planner) planWorkload(w *workload) {
 	finding := Finding{Object: w.String(), Protection: WithTrial}
 	finding.Checksums, finding.KeptChecksums = p.chooseChecksums(w)
 	finding.Notes = workloadNotes(w, finding)
-	finding.Reason = cmp.Or(w.whyNoTrial(), w.whyNoSharing(p.accessModes))
+	finding.Reason = cmp.Or(w.whyUpdateIsManual(), w.whyNoTrial(), w.whyNoSharing(p.accessModes))
 	if finding.Reason != "" {
 		finding.Protection = WithoutTrial
 	}

@@ -86,9 +86,6 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{withClaim("ReadWriteOnce", "1", "true"), protected},
 		{withClaim("ReadWriteOnce", "2", "false"), protected},
 		{edited("replicas: 2", "replicas: 0"), protected},
-		{edited("replicas: 2", "paused: true"), "it is paused"},
-		{edited("replicas: 2", "updateStrategy: {type: OnDelete}"), "OnDelete"},
-		{edited("replicas: 2", "updateStrategy: {rollingUpdate: {partition: 1}}"), "partition"},
 		{edited("apps/", "batch/", "Deployment", "Job"), "Job/web: not protected"},
 
 		{edited("a: b", ""), protected},
@@ -130,6 +127,30 @@ func TestPlanWithoutReplicas(t *testing.T) {
 	legacy.Legacy = true
 	if got, want := outcome(input, legacy), "not protected, because it has no replicas"; !strings.Contains(got, want) {
 		t.Errorf("for a legacy folder, got %s, want %s", got, want)
+	}
+}
+
+// manualUpdates maps each field that stops a rolling update to the reason in its finding.
+var manualUpdates = map[string]string{
+	"paused: true":                                    "it is paused",
+	"updateStrategy: {type: OnDelete}":                "its strategy is OnDelete",
+	"updateStrategy: {rollingUpdate: {partition: 1}}": "its update has a partition",
+}
+
+func TestPlanWithManualUpdate(t *testing.T) {
+	legacy := settings
+	legacy.Legacy = true
+	for field, reason := range manualUpdates {
+		input := edited("replicas: 2", field)
+		plan, err := planOf(input, settings)
+		must(t, err)
+		want := "protected without a trial, because " + reason + "\n  it gives no verdict"
+		if got := plan.Findings[0].String(); !strings.Contains(got, want) {
+			t.Errorf("got %s, want %s", got, want)
+		}
+		if got, want := outcome(input, legacy), "not protected, because "+reason; !strings.Contains(got, want) {
+			t.Errorf("for a legacy folder, got %s, want %s", got, want)
+		}
 	}
 }
 

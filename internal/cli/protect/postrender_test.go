@@ -111,14 +111,26 @@ func TestPostRenderChangedValue(t *testing.T) {
 }
 
 func TestPostRenderScaledToZero(t *testing.T) {
-	scale := strings.NewReplacer("replicas: 2", "replicas: 0").Replace
+	checkOnlyFieldChanges(t, "replicas: 0")
+}
+
+func TestPostRenderManualUpdate(t *testing.T) {
+	for field := range manualUpdates {
+		checkOnlyFieldChanges(t, field)
+	}
+}
+
+// checkOnlyFieldChanges checks that a field of a workload's spec changes nothing else in the output.
+func checkOnlyFieldChanges(t *testing.T, field string) {
+	t.Helper()
+	setField := strings.NewReplacer("replicas: 2", field).Replace
 	output := func(input string) string { return string(bytes.Join(postRender(t, input), nil)) }
 	for _, input := range []string{
 		small,
 		edited("name: web", "name: web, namespace: pay"),
 		small + "---\n" + edited("web", "worker", "replicas: 2", "replicas: 1"),
 	} {
-		if got, want := output(scale(input)), scale(output(input)); got != want {
+		if got, want := output(setField(input)), setField(output(input)); got != want {
 			t.Errorf("got:\n%s\nwant:\n%s", got, want)
 		}
 	}

@@ -166,10 +166,11 @@ func (w *workload) hasReadinessProbe() bool {
 
 func (w *workload) isScaledToZero() bool { return w.Spec.Replicas != nil && *w.Spec.Replicas == 0 }
 
-// whyNoVerdict says why the workload's pods can't judge a change, or returns "".
-// Scaling to zero is no such reason, except in a legacy folder: it would move the workload out.
+// whyNoVerdict says why the workload's pods can never judge a change, or returns "".
+// Zero replicas and manual updates count only in a legacy folder. A chart value switches them on
+// and off, and must not move the workload out of protection.
 func (w *workload) whyNoVerdict(s Settings) string {
-	switch spec := &w.Spec; {
+	switch {
 	case w.Kind == "Job" || w.Kind == "CronJob":
 		return "a Job can't judge a change"
 	case w.Kind == "Rollout":
@@ -178,10 +179,19 @@ func (w *workload) whyNoVerdict(s Settings) string {
 		return "it is a hook"
 	case w.Metadata.Name == "":
 		return "it has no fixed name"
-	case spec.Paused:
-		return "it is paused"
 	case s.Legacy && w.isScaledToZero():
 		return "it has no replicas"
+	case s.Legacy:
+		return w.whyUpdateIsManual()
+	}
+	return ""
+}
+
+// whyUpdateIsManual says why Kubernetes won't replace all pods after a change of the template, or returns "".
+func (w *workload) whyUpdateIsManual() string {
+	switch spec := &w.Spec; {
+	case spec.Paused:
+		return "it is paused"
 	case spec.UpdateStrategy.Type == "OnDelete":
 		return "its strategy is OnDelete"
 	case spec.UpdateStrategy.RollingUpdate.Partition > 0:

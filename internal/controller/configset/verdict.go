@@ -94,7 +94,11 @@ func withdrawnForGood(status *v1.ConfigChannelStatus) bool {
 	case store.RolloutWithdrawn:
 		return r.Retry > 0 || r.NextRetryTime == nil
 	case store.RolloutRunning:
-		return r.Retry > 1 // The verdict stands until a later retry completes.
+		// The verdict stands until a reader has accepted a later retry, so that Stalled doesn't flap.
+		// The channel's reason then changes from Withdrawn to Progressing.
+		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
+		isAccepted := ready != nil && ready.Reason == v1.ReasonProgressing
+		return r.Retry > 1 && !isAccepted
 	case store.RolloutUndone:
 		return true
 	default:

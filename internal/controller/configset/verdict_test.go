@@ -57,6 +57,22 @@ func TestTheVerdictFollowsTheChannel(t *testing.T) {
 	}
 }
 
+func TestVerdictDuringLaterRetry(t *testing.T) {
+	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+	for channelReason, want := range map[string]string{
+		v1.ReasonWithdrawn:        v1.ReasonKeysWithdrawn,
+		v1.ReasonStoreUnavailable: v1.ReasonKeysWithdrawn,
+		v1.ReasonProgressing:      v1.ReasonDelivering,
+	} {
+		d := delivery{channel: new(v1.ConfigChannel), seen: true, inCandidate: true}
+		d.channel.Status.Rollout = &v1.ChannelRollout{State: "running", Retry: 2}
+		d.channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: channelReason}}
+		if got := judge(set, configsync.Why{Reason: v1.ReasonSynced}, d).Reason; got != want {
+			t.Errorf("the channel has the reason %s: got %s, want %s", channelReason, got, want)
+		}
+	}
+}
+
 func TestOnlyAGenerationsFirstContentStalls(t *testing.T) {
 	set := new(v1.ConfigSet)
 	for i, pass := range []struct {

@@ -129,17 +129,21 @@ func TestBrokenLinksAreFound(t *testing.T) {
 	}
 }
 
-// TestReadmeLinksToEveryPage keeps every section of the manual one link from the README.
-func TestReadmeLinksToEveryPage(t *testing.T) {
+// TestIndexLinksToEveryPage keeps every page of the manual within two links of the README.
+func TestIndexLinksToEveryPage(t *testing.T) {
+	const index = "docs/README.md"
+	if !strings.Contains(readPage(t, "README.md"), "]("+index+")") {
+		t.Errorf("README.md has no link to %s", index)
+	}
 	manual, err := fs.Glob(os.DirFS("../.."), "docs/*.md")
 	if err != nil || len(manual) == 0 {
 		t.Fatalf("found no pages: %v", err)
 	}
 	inParts, _ := fs.Glob(os.DirFS("../.."), "docs/*/*.md") // only a bad pattern fails
-	readme := readPage(t, "README.md")
+	linked := linksOf(index, readPage(t, index))
 	for _, page := range append(manual, inParts...) {
-		if !strings.Contains(readme, "]("+page) {
-			t.Errorf("README.md has no link to %s; add it to the table of pages", page)
+		if page != index && !slices.Contains(linked, page) {
+			t.Errorf("%s has no link to %s; add one", index, page)
 		}
 	}
 }

@@ -156,8 +156,8 @@ func TestTheAdapterGivesTheListedAnswers(t *testing.T) {
 	}
 	for _, d := range different {
 		r.check(d.exchange)
-		if !strings.Contains(readFile("../../../docs/use/consul.md"), "\n| "+d.row) {
-			t.Errorf("docs/use/consul.md doesn't list the difference %q", d.row)
+		if !strings.Contains(readFile("../../../docs/reference/consul.md"), "\n| "+d.row) {
+			t.Errorf("docs/reference/consul.md doesn't list the difference %q", d.row)
 		}
 	}
 	for path, want := range map[string]string{"agent/self": `200 "Datacenter":"dc1"`, "status/leader": `200 "a"`, "catalog/services": "200 {}"} {

@@ -6,12 +6,14 @@
 # openssl for docs/operate/tls.md, buildah for the image, the mkfs tools for power cuts, and the rest for test/kube.
 PACKAGES := gcc libc6-dev curl openssl buildah e2fsprogs xfsprogs btrfs-progs runc iproute2 nftables util-linux mount procps strace
 # Programs that tests run beside Conclave. An installed one is left alone.
-PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v java >/dev/null || echo default-jdk-headless)
+PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v javac >/dev/null || echo default-jdk-headless)
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
 PACKAGES += $(shell command -v prometheus >/dev/null || echo prometheus)
 PACKAGES += $(shell PATH=$$PATH:/usr/sbin command -v nginx >/dev/null || echo nginx)
 # The Python client of test/e2e/consul.
 PACKAGES += python3-consul
+# The linters of the Python example.
+PACKAGES += flake8 mypy
 # The console's tools and browser, and the fonts that its layout checks measure.
 PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium fonts-inter fonts-jetbrains-mono
 
@@ -37,7 +39,7 @@ packages-except = $(filter-out $(call list-packages,$(1)),$(call list-packages,.
 test: bin/runner ## check the source, and run the short tests; needs only Go
 	@$(PHASES) fmt-check lint vet-darwin fresh unit short-process
 ci: bin/runner ## also test races, the console, faults and Kubernetes (Linux, root, Debian packages)
-	@$(PHASES) test console-lint ci-race ci-packages ci-process ci-console ci-kube
+	@$(PHASES) test console-lint examples-lint ci-race ci-packages ci-process ci-console ci-kube
 
 AREAS := raft store node client operator race process gray consul console kube demos
 AREA  ?= $(AREAS)
@@ -51,7 +53,7 @@ test-long: bin/runner ## run the long tests (as make ci); AREA=raft picks one of
 RESUME ?= $(shell (git rev-parse 'HEAD^{tree}' && git diff HEAD) | git hash-object --stdin | cut -c 1-12)
 release-check: bin/runner ## run every test in its full form, strictly (many hours); a second call runs what hasn't passed
 	@echo "Passed phases are noted in bin/release-check/$(RESUME)."
-	@STRICT=1 $(PHASES) -done 'bin/release-check/$(RESUME)' test console-lint $(addprefix release-,$(AREAS)) \
+	@STRICT=1 $(PHASES) -done 'bin/release-check/$(RESUME)' test console-lint examples-lint $(addprefix release-,$(AREAS)) \
 		release-signin release-bench fuzz
 
 # Quicker than a tier.
@@ -64,7 +66,7 @@ quick: fmt-check bin/runner ## lint the packages that differ from BASE=HEAD, and
 		&& { test -z "$$changed" || $(TOOL) golangci-lint run --allow-parallel-runners $$changed; } \
 		&& CONCLAVE_TIER=short bin/runner test -vet=off -short -- ./test/arch $$tested
 check: bin/runner ## run all linters, the console's too, and the short tests except those of processes
-	@$(PHASES) fmt-check lint console-lint fresh unit
+	@$(PHASES) fmt-check lint console-lint examples-lint fresh unit
 
 # What the phases share.
 
@@ -110,6 +112,16 @@ console-lint:
 endif
 console-test: $(CONSOLE_TOOLS) ## test the console in Chromium against real nodes
 	$(call console,$(CONSOLE_FILES))
+
+# lint-with runs the command $(3) if the program $(1) works. Otherwise it reports a skip that names the Debian package $(2).
+lint-with = if $(1) --version >/dev/null 2>&1; then set -x; $(3); else $(call skip,$@: needs $(1) (Debian: $(2))); fi
+# make lint covers the Go example.
+.PHONY: examples-lint
+examples-lint: $(if $(shell command -v npm),$(JS_TOOLS))
+	@$(call lint-with,flake8,flake8,flake8 --max-line-length 120 examples)
+	@$(call lint-with,mypy,mypy,mypy --strict --cache-dir bin/examples/mypy examples/*.py)
+	@$(call lint-with,npm,nodejs npm,$(NPM) run lint-examples && $(NPM) run types-examples)
+	@$(call lint-with,javac,default-jdk-headless,javac --release 17 -Xlint:all -Werror -d bin/examples examples/*.java)
 
 # The phases of make test.
 

@@ -24,5 +24,5 @@ export default [
         (property) => ({ property, message: 'Build elements with lib/dom.js, so that text stays text.' }))],
     },
   },
-  { files: ['test/**/*.js'], languageOptions: { globals: globals.node } },
+  { files: ['test/**/*.js', 'examples/*.mjs'], languageOptions: { globals: globals.node } },
 ];

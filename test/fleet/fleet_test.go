@@ -18,11 +18,18 @@ var (
 	first = flag.Uint64("first", 1, "the first of them")
 	seed  = flag.Uint64("seed", 0, "play only this seed, and print its events")
 	stop  = flag.Bool("stop-at-first-failure", false, "don't play the remaining seeds")
+	slow  = flag.Bool("slow-pods", false, "simulate fleet.SlowPods, with which some seeds break a promise")
 )
 
 func TestSeeds(t *testing.T) {
+	pods := fleet.QuickPods
+	replay := "go test ./test/fleet -run TestSeeds"
+	if *slow {
+		pods = fleet.SlowPods
+		replay += " -slow-pods"
+	}
 	if *seed != 0 {
-		report := fleet.Run(*seed, os.Stdout)
+		report := fleet.Run(*seed, pods, os.Stdout)
 		t.Logf("%+v", report.Outcome)
 		if report.Failure != "" {
 			t.Fatal(report.Failure)
@@ -33,13 +40,13 @@ func TestSeeds(t *testing.T) {
 	all := outcomes{}
 	var luckyTwins []uint64
 	for seed := *first; seed < *first+*seeds; seed++ {
-		report := fleet.Run(seed, nil)
+		report := fleet.Run(seed, pods, nil)
 		all[report.Outcome] = append(all[report.Outcome], seed)
 		if report.LuckyTwin && report.Failure == "" {
 			luckyTwins = append(luckyTwins, seed)
 		}
 		if report.Failure != "" {
-			t.Errorf("FAILED seed=%d: %s\nreplay: go test ./test/fleet -run TestSeeds -seed %[1]d", seed, report.Failure)
+			t.Errorf("FAILED seed=%d: %s\nreplay: %s -seed %[1]d", seed, report.Failure, replay)
 			if *stop {
 				return
 			}
@@ -74,7 +81,7 @@ func TestRareSeeds(t *testing.T) {
 		32194: "the only reader hangs on both releases",
 		39670: "a retry begins during the way back",
 	} {
-		if failure := fleet.RunWithPlainPods(seed).Failure; failure != "" {
+		if failure := fleet.Run(seed, fleet.PlainPods, nil).Failure; failure != "" {
 			t.Errorf("seed %d, in which %s: %s", seed, story, failure)
 		}
 	}
@@ -141,8 +148,8 @@ func (all outcomes) String() string {
 func TestASeedRepeats(t *testing.T) {
 	for seed := range uint64(20) {
 		var once, again strings.Builder
-		fleet.Run(seed, &once)
-		fleet.Run(seed, &again)
+		fleet.Run(seed, fleet.SlowPods, &once)
+		fleet.Run(seed, fleet.SlowPods, &again)
 		if once.String() != again.String() {
 			t.Errorf("seed %d gave other events the second time", seed)
 		}

@@ -96,7 +96,7 @@ func catchBySeeds(t *testing.T, run *exec.Cmd, budget int) {
 	t.Logf("%s", catch[0])
 	seed, err := strconv.ParseUint(string(catch[1]), 10, 64)
 	must(t, err)
-	if fleet.Run(seed, nil).Failure != "" {
+	if fleet.Run(seed, fleet.QuickPods, nil).Failure != "" {
 		t.Errorf("seed %d fails without the bug too", seed)
 	}
 }

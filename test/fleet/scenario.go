@@ -56,8 +56,8 @@ func (s *scenario) showsWithinBake() bool { return s.change == badForAll || s.ch
 
 func (s *scenario) comesWithImage() bool { return s.change == cure || s.change == renamed }
 
-// setUp chooses the scenario. stages is the random source for chooseStartStages, or nil.
-func (w *world) setUp(stages *rand.Rand) {
+// setUp chooses the scenario. stages is the random source for chooseStartStages.
+func (w *world) setUp(stages *rand.Rand, pods Pods) {
 	w.family = oneOf(w, MixedFleet, DemandingWorkload)
 	w.revokedAt = never
 	policy := w.choosePolicy()
@@ -71,8 +71,8 @@ func (w *world) setUp(stages *rand.Rand) {
 	} else {
 		w.chooseDemandingWorkload()
 	}
-	if stages != nil {
-		w.chooseStartStages(stages)
+	if pods != PlainPods {
+		w.chooseStartStages(stages, pods)
 	}
 	for _, a := range w.apps {
 		a.deploy()

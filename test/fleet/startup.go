@@ -9,13 +9,18 @@ import (
 // This file models what an export's pod may pass on its way to being available: an init container,
 // a readiness gate, and minReadySeconds.
 
-const (
-	gateName = "example.com/registered"
-	// longestStage is also a program's longest startup.
-	longestStage = 8
-	// longestStart limits the time until a pod is ready. Slower pods break the 90 s of promise 6:
-	// a rescue takes about 35 s, and three starts in a row.
-	longestStart = 18
+const gateName = "example.com/registered"
+
+// Pods has the most seconds that a seed may choose for each stage, and for the whole start of a pod.
+type Pods struct{ init, gate, minReady, start int }
+
+var (
+	// PlainPods have no init containers, readiness gates or minReadySeconds.
+	PlainPods = Pods{}
+	// QuickPods leave time for a rescue within the 90 s of promise 6. It takes about 35 s, and three starts in a row.
+	QuickPods = Pods{init: 8, gate: 8, minReady: 8, start: 18}
+	// SlowPods take up to 43 s to get ready, and 30 s more to be available.
+	SlowPods = Pods{init: 20, gate: 15, minReady: 30, start: 43}
 )
 
 // startStages describes those stages. The zero value has none.
@@ -33,22 +38,22 @@ type startStages struct {
 
 // chooseStartStages gives each export its stages, and sometimes a lost node or a new build.
 // It has its own random source, so that a seed's other choices are the same without it.
-func (w *world) chooseStartStages(random *rand.Rand) {
+func (w *world) chooseStartStages(random *rand.Rand, longest Pods) {
 	oneIn := func(n int) bool { return random.IntN(n) == 0 }
 	for _, a := range w.apps {
 		if a.kind != export {
 			continue
 		}
 		if oneIn(4) {
-			a.initSeconds = 1 + random.IntN(longestStage)
+			a.initSeconds = 1 + random.IntN(longest.init)
 			a.initChecks = oneIn(2)
 			a.forgetsInitRuns = oneIn(2)
 		}
 		if oneIn(4) {
-			a.gateSeconds = min(1+random.IntN(longestStage), longestStart-a.initSeconds-a.startup)
+			a.gateSeconds = min(1+random.IntN(longest.gate), longest.start-a.initSeconds-a.startup)
 		}
 		if oneIn(4) {
-			a.minReadySeconds = 1 + random.IntN(longestStage)
+			a.minReadySeconds = 1 + random.IntN(longest.minReady)
 		}
 		// A lost node's containers stand still here, which would stretch the runs of a habit.
 		if a.gateSeconds > 0 && a.habit == noHabit && w.change == good && oneIn(2) {

@@ -48,16 +48,9 @@ type world struct {
 }
 
 // Run simulates one seed. trace may be nil.
-func Run(seed uint64, trace io.Writer) Report {
-	return run(seed, trace, rand.New(rand.NewPCG(seed, 8)))
-}
-
-// RunWithPlainPods is Run without init containers, readiness gates and minReadySeconds.
-func RunWithPlainPods(seed uint64) Report { return run(seed, nil, nil) }
-
-func run(seed uint64, trace io.Writer, stages *rand.Rand) Report {
+func Run(seed uint64, pods Pods, trace io.Writer) Report {
 	w := &world{random: rand.New(rand.NewPCG(seed, 7)), trace: trace, events: map[int][]func(){}}
-	w.setUp(stages)
+	w.setUp(rand.New(rand.NewPCG(seed, 8)), pods)
 	w.play()
 	outcome := w.outcome()
 	if w.anyApp((*app).putsRetryOff) {

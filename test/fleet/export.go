@@ -135,7 +135,7 @@ func (g *group) observeObjects() {
 func (g *group) askChannel(in *trial.Input) {
 	offered := noVersion
 	for i, m := range g.members {
-		if m.verdict.State == "" {
+		if m.verdict.State == "" || !trial.MayRepeat(m.verdict, m.resource.Name, in.Workloads) {
 			m.verdict = trial.Greeting(in)
 		}
 		reply := g.report(m)

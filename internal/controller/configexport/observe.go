@@ -66,7 +66,7 @@ func (p *pass) observe(ctx context.Context, g *group) error {
 	if active := g.active(); len(active) > 0 && g.reports(active[0]) {
 		greeting := trial.Greeting(g.trialSetup())
 		for _, o := range active {
-			p.askChannel(ctx, o, greeting)
+			p.askChannel(ctx, g, o, greeting)
 		}
 	}
 	p.readContents(ctx, g)

@@ -9,6 +9,7 @@ import (
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -86,15 +87,15 @@ func (all *readers) sendLastReport(ctx context.Context, export client.ObjectKey,
 }
 
 // askChannel learns what the channel gives the export. The only way to ask is a report, so it
-// repeats the verdict of the last pass, or sends the greeting if that has expired.
-func (p *pass) askChannel(ctx context.Context, o *observed, greeting store.Verdict) {
+// repeats the verdict of the last pass, or sends the greeting if that verdict is outdated.
+func (p *pass) askChannel(ctx context.Context, g *group, o *observed, greeting store.Verdict) {
 	l := p.link(o)
 	spec := &o.export.Spec
 	request := fmt.Sprint(spec.Cluster, spec.Source.Namespace, renderOptions(spec))
 	l.reader = p.readers.join(ctx, o.key(), request, l.source)
 	l.reader.level = int(o.level)
 	o.rollout.refusals = l.reader.refusals
-	if o.now.Before(l.reader.expires) {
+	if o.now.Before(l.reader.expires) && trial.MayRepeat(l.reader.verdict, o.export.Name, g.workloads) {
 		o.rollout.sent = l.reader.verdict
 	} else {
 		o.rollout.sent = greeting

@@ -12,6 +12,8 @@ const (
 	earlyExit = 10 * time.Second
 	// drainTime is how long a reader must keep saying that it leaves to show that it drains.
 	drainTime = 5 * time.Second
+	// scaleUpLag is how long after a rollout's start an export may not yet have seen a scale-up from the same commit.
+	scaleUpLag = 5 * time.Second
 )
 
 // health is how a reader does on one release.
@@ -102,6 +104,12 @@ func (r *reader) allowsTrial() bool {
 
 // hasNoReplicas reports whether the reader is an export whose workloads are scaled to zero.
 func (r *reader) hasNoReplicas() bool { return r.row.History.NoReplicas && r.standing == left }
+
+// staysWithoutReplicas reports whether an export has said so recently, and after the change.
+// An earlier report would let a workload that scales up with the change get the candidate untried.
+func (d *decider) staysWithoutReplicas(r *reader) bool {
+	return r.hasNoReplicas() && !d.isSilent(r) && r.seen >= d.timers.rolloutSince+scaleUpLag
+}
 
 // update says whether the reader is an export whose workloads have the candidate.
 func (r *reader) update() readertable.Update {

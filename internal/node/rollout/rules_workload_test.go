@@ -20,6 +20,17 @@ func scaleToZero(export *pod) {
 	onCandidate(drains, export)
 }
 
+// startAfterScaleToZero starts a rollout under a leader that has long known an export without replicas.
+func (s *scene) startAfterScaleToZero() (export *pod) {
+	export = s.addExport("shop")
+	scaleToZero(export)
+	s.comparing = true
+	s.run(refill)
+	s.comparing = false
+	s.channel.Rollout.Start++
+	return export
+}
+
 func deleteExport(export *pod) {
 	export.facts.Deleted = true
 	onStable(drains, export)
@@ -38,7 +49,7 @@ func (s *scene) interrupt(export *pod, wait string, d time.Duration) {
 }
 
 var replicaRules = []rule{
-	{"if no reader has replicas, the rollout completes at once", func(s *scene) {
+	{"if no reader has replicas, the rollout completes untried", func(s *scene) {
 		scaleToZero(s.addExport("shop"))
 		s.run(refill)
 	}, untried},
@@ -58,6 +69,22 @@ var replicaRules = []rule{
 		s.comparing = false
 		s.tick()
 	}, "step 0: a reader whose document would change; shop-0 has left"},
+	{"a report of no replicas from before the change completes nothing", func(s *scene) {
+		s.startAfterScaleToZero().quiet = true
+		s.run(bake)
+	}, "step 0: a reader whose document would change; shop-0 last reported no replicas"},
+	{"a later one does", func(s *scene) {
+		s.startAfterScaleToZero()
+		s.run(6 * time.Second)
+	}, untried},
+	{"a workload that scales up with the change tries it", func(s *scene) {
+		export := s.startAfterScaleToZero()
+		s.run(3 * time.Second)
+		export.facts.NoReplicas = false
+		onStable(works, export)
+		onCandidate(rejects, export)
+		s.finish()
+	}, shopRejected},
 	{"a document without replicas holds no step, and the result names it", func(s *scene) {
 		s.add("web", 2)
 		scaleToZero(s.addExport("shop"))

@@ -19,6 +19,8 @@ func (d *decider) beginRollout() *config.Channel {
 		return d.wait("a silent reader whose document would change")
 	case d.all.withoutReplicas > 0 && d.isRetry():
 		return d.wait("a workload with replicas to try the candidate again; scale one up, or promote the rollout")
+	case len(d.readers) > 0 && d.readers[0].hasNoReplicas() && !d.isSilent(&d.readers[0]):
+		return d.wait("a reader whose document would change; " + d.readers[0].name() + " last reported no replicas")
 	case len(d.readers) > 0: // It may be restarting, and would get the candidate untried.
 		return d.wait("a reader whose document would change; " + d.readers[0].name() + " has left")
 	case len(d.documents) > 0:

@@ -119,7 +119,7 @@ func (d *decider) countExport(r *reader, t *tally) {
 		t.deleted++
 	case d.isSilent(r) && r.presence != departed:
 		t.silentExport = r
-	case !d.isSilent(r) && r.hasNoReplicas():
+	case d.staysWithoutReplicas(r):
 		t.withoutReplicas++
 	}
 }

@@ -15,6 +15,8 @@ type Timers struct {
 	tableStart, tableSince time.Time
 	rollout, step          uint64
 
+	// rolloutSince is when this leader first saw the rollout.
+	rolloutSince time.Duration
 	// stepSince is when the step began. No bake starts before it.
 	stepSince time.Duration
 	// heldAt is when silence last held the step. No bake starts before it either.
@@ -42,7 +44,7 @@ type Timers struct {
 func (t Timers) continued(r *config.Rollout, readers *readertable.Readers, now time.Duration) Timers {
 	if t.rollout != r.Start || !t.tableStart.Equal(readers.Start) {
 		// A report can be older than the table, so resumedAt lies before every row.
-		t = Timers{tableStart: readers.Start, rollout: r.Start, resumedAt: -readertable.ForgetAfter}
+		t = Timers{tableStart: readers.Start, rollout: r.Start, rolloutSince: now, resumedAt: -readertable.ForgetAfter}
 	}
 	if !t.tableSince.Equal(readers.Since) { // The table is new, or has lost reports.
 		t.tableSince = readers.Since

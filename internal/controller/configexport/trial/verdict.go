@@ -35,6 +35,18 @@ func Greeting(in *Input) store.Verdict {
 	return d.withGroupFacts(v)
 }
 
+// MayRepeat reports whether a member may open a pass with its last verdict, instead of the greeting.
+// After a scale-up, repeating "no replicas" would complete a rollout untried.
+func MayRepeat(last store.Verdict, member string, workloads []Workload) bool {
+	m := Member{Name: member}
+	return !last.Facts.NoReplicas || haveNoReplicas(m.ownWorkloads(workloads))
+}
+
+// ownWorkloads returns those of a group's workloads that the member restarts.
+func (m *Member) ownWorkloads(all []Workload) []Workload {
+	return slices.DeleteFunc(slices.Clone(all), func(w Workload) bool { return !m.restarts(&w) })
+}
+
 func leaving(workloads []Workload) store.Verdict {
 	return store.Verdict{State: store.ReaderLeaving, Facts: store.ReaderFacts{NoReplicas: haveNoReplicas(workloads)}}
 }
@@ -54,7 +66,7 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 	switch {
 	case hasCandidate && d.rejectsCandidate():
 	case !slices.ContainsFunc(d.judges, m.restarts):
-		v = leaving(slices.DeleteFunc(slices.Clone(d.in.Workloads), func(w Workload) bool { return !m.restarts(&w) }))
+		v = leaving(m.ownWorkloads(d.in.Workloads))
 	case d.release != "" && !hasCandidate: // The group's verdict isn't about this member's document.
 		v = store.Verdict{State: store.ReaderAccepted, Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update}}
 		if d.memory.FailsOnStable || m.Document.Candidate {

@@ -73,7 +73,7 @@ func (d *decider) planStep() *config.Channel {
 		return d.beginRollout()
 	}
 	if d.skipsToLastStep() {
-		return d.beginStep(len(d.channel.Steps()))
+		return d.beginLastStep()
 	}
 	changed := d.updateTriers()
 	if !changed {

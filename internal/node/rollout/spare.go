@@ -41,11 +41,17 @@ func (d *decider) spareReaders() {
 	}
 	suspects := slices.Concat(listed.suspects, added.suspects)
 	if !d.heardFromAll() { // A suspect that the table lacks may still be there.
-		unlisted := slices.DeleteFunc(suspects, func(hash uint64) bool { return slices.Contains(d.fleet.Suspects, hash) })
-		suspects = slices.Concat(d.fleet.Suspects, unlisted)
+		suspects = slices.Concat(d.unheardSuspects(), suspects)
 	}
 	d.fleet.Suspects = recordedList(suspects)
 	d.fleet.Retries = recordedList(slices.Concat(listed.retries, added.retries))
+}
+
+// unheardSuspects returns the listed suspects that the table lacks.
+func (d *decider) unheardSuspects() []uint64 {
+	return slices.DeleteFunc(slices.Clone(d.fleet.Suspects), func(hash uint64) bool {
+		return d.anyReader(func(r *reader) bool { return r.hash == hash })
+	})
 }
 
 // belongsToSuspects holds from a new reader's failure until it leaves, or fails on the stable release.

@@ -14,7 +14,7 @@ func (d *decider) beginRollout() *config.Channel {
 	case d.all.triable > 0:
 		return d.beginStep(1)
 	case d.all.nobodyAllowsTrial():
-		return d.beginStep(len(d.channel.Steps()))
+		return d.beginLastStep()
 	case d.anyReader((*reader).isMissing):
 		return d.wait("a silent reader whose document would change")
 	case d.all.withoutReplicas > 0 && d.isRetry():
@@ -130,6 +130,15 @@ func (d *decider) needsSecondHalf() bool {
 		return r.isExport() && r.reports() && (lacksTrial || onlyStep)
 	}
 	return slices.ContainsFunc(d.documents, isDue) || d.anyReader(exportAwaitsIt)
+}
+
+// beginLastStep skips the earlier steps. If "1" is the only step, the last is its second half.
+func (d *decider) beginLastStep() *config.Channel {
+	last := len(d.channel.Steps())
+	if last == 1 && d.hasTwoHalves() {
+		d.fleet.Wide = true
+	}
+	return d.beginStep(last)
 }
 
 // beginStep selects the readers of a step, which counts from 1.

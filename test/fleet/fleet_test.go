@@ -87,6 +87,22 @@ func TestRareSeeds(t *testing.T) {
 	}
 }
 
+// TestRareSeedsWithStartStages is TestRareSeeds for pods with init containers, readiness gates and minReadySeconds.
+func TestRareSeedsWithStartStages(t *testing.T) {
+	for seed, story := range map[uint64]string{
+		4167:   "a waived trial finds room, and fails like the stable content",
+		500335: "an export without a trial waits for a sick reader in the only step",
+		700984: "a sick suspect is replaced just after an election",
+		701738: "an agent of 0.3.0 rejects the retry in an outage",
+		709213: "a trial pod crashes just after its start, while the operator is down",
+		717603: "the next commit comes while the only old pod stops",
+	} {
+		if failure := fleet.Run(seed, fleet.QuickPods, nil).Failure; failure != "" {
+			t.Errorf("seed %d, in which %s: %s", seed, story, failure)
+		}
+	}
+}
+
 // checkRates keeps the limits of the promises from becoming the common case.
 func checkRates(t *testing.T, all outcomes) {
 	for _, rate := range []struct {

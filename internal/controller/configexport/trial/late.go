@@ -47,7 +47,7 @@ func (d *decider) downAfterReturn(w *Workload) fault {
 // startLimit returns how long a pod of such a workload may take to get ready. It may only be slow.
 // A trial makes a needless retry harmless. Without one, the pod must be far slower than its predecessors.
 func (d *decider) startLimit(w *Workload, p *Pod) time.Duration {
-	usual := time.Duration(d.memory.StartSeconds) * time.Second
+	usual := d.usualStart()
 	candidateFailedToo := d.memory.ReturnTime != nil
 	switch {
 	case d.allowsTrial(w):
@@ -56,6 +56,11 @@ func (d *decider) startLimit(w *Workload, p *Pod) time.Duration {
 		return d.advice.Timeout
 	}
 	return max(2*usual, unreadyLimit)
+}
+
+// usualStart returns the recorded slowestStart, or 0.
+func (d *decider) usualStart() time.Duration {
+	return time.Duration(d.memory.StartSeconds) * time.Second
 }
 
 // slowestStart returns the seconds that the ready pods of workloads without a trial needed at most.

@@ -160,6 +160,7 @@ func TestRulesOfTheUpdate(t *testing.T) {
 	one := func(l life) step { return updated(l, good, good) }
 	tolerant := func(s *scene) { s.advice().TolerancePercent = 34 }
 	rolledBack := func(s *scene) { s.workload().Links["web"] = Link{Undone: true} }
+	slow := func(int) Pod { return Pod{Started: at(-100), Ready: true, Since: at(-80)} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
 	failsOnBoth := func(s *scene) {
 		s.own, s.updated = []life{dead}, []life{dead, dead, dead}
@@ -193,6 +194,9 @@ func TestRulesOfTheUpdate(t *testing.T) {
 		{"a long one lets new keys through", steps{one(lacking(Node)), until(50)}, "update=blocked & CandidateBlocked"},
 		{"so does an outage", steps{updated(neverReady), until(50)}, "update=blocked"},
 		{"but not a pod that has just started", steps{updated(), until(44), updated(hangsFrom(45)), until(50)}, "update=shared"},
+		{"nor an old pod that is still stopping", steps{updated(), until(50)}, "update=shared"},
+		{"nor a start that is as slow as usual", steps{allOwn(slow), updated(hangsFrom(25)), until(54)}, "update=shared"},
+		{"until it takes 10 s longer", steps{allOwn(slow), updated(hangsFrom(25)), until(55)}, "update=blocked"},
 		{"a rollback is a person's withdrawal", steps{rolledBack, one(healthy), until(5)}, "cause=person"},
 		{"failing on both contents is no evidence", steps{failsOnBoth, until(130)}, "phase=Updating & update=blocked & stable=failed"},
 		{"the stable content returns after 2 minutes", steps{failsOnBoth, until(140)}, "phase=Trial & in turn"},

@@ -296,7 +296,8 @@ func (r *run) working() (names []string) {
 // onlyStumbled reports whether a pod failed at its start, and has recovered while the operator was down.
 func (r *run) onlyStumbled(name string) bool {
 	return slices.ContainsFunc(r.pods, func(t tracked) bool {
-		endedEarly := func(e Exit) bool { return e.runTime() < holdTime }
+		untilReady := t.readySince().Sub(t.Started) // The failed run needed about as long.
+		endedEarly := func(e Exit) bool { return e.runTime()-untilReady < holdTime }
 		return t.Name == name && t.state == works && slices.ContainsFunc(t.Exits, endedEarly)
 	})
 }

@@ -26,7 +26,7 @@ type update struct {
 	working  []string
 	wanted   int
 	starting int
-	// young counts the pods that have only just begun their first start.
+	// young counts the pods whose first start hasn't yet taken holdTime longer than usual.
 	young int
 	// recovering counts the pods that have failed beyond the tolerance, and don't work yet.
 	recovering int
@@ -92,6 +92,9 @@ func (d *decider) continueTrials() *run {
 		if _, exists := d.in.Trials[d.trialName(w)]; !exists || !d.allowsTrial(w) {
 			continue
 		}
+		if d.isUntriedRescue(w) {
+			continue // A waived trial that finds room now may fail just as the stable content does.
+		}
 		r := d.updateRun(w)
 		if len(d.failedPods(r.name)) > 0 {
 			return r
@@ -119,7 +122,7 @@ func (d *decider) rollback() fault {
 func (d *decider) watchWorkload(u *update, w *Workload) {
 	d.learnInRescue(w, w.Pods)
 	pods := d.newPods(w)
-	u.addPods(w, pods, d.standardFor(w))
+	u.addPods(w, pods, d.standardFor(w), d.usualStart())
 	d.plan.Stuck = append(d.plan.Stuck, d.stuckPods(w, pods)...)
 	if d.isUntriedRescue(w) {
 		forgiven := forgiveUnproven(pods)
@@ -141,7 +144,7 @@ func (d *decider) newPods(w *Workload) (pods []tracked) {
 }
 
 // addPods adds a workload and its new pods to the sum.
-func (u *update) addPods(w *Workload, pods []tracked, s standard) {
+func (u *update) addPods(w *Workload, pods []tracked, s standard, usualStart time.Duration) {
 	working := 0
 	for i := range pods {
 		t := &pods[i]
@@ -152,7 +155,7 @@ func (u *update) addPods(w *Workload, pods []tracked, s standard) {
 		case starting:
 			u.starting++
 		}
-		if t.state == starting && len(t.Exits) == 0 && s.now.Sub(t.Started) < holdTime {
+		if t.state == starting && len(t.Exits) == 0 && s.now.Sub(t.Started) < holdTime+usualStart {
 			u.young++
 		}
 		if t.history.Lapses > 1 && t.history.Failures == 0 {
@@ -325,7 +328,9 @@ func (d *decider) awaitUpdate(u *update) {
 	default:
 		d.wait(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.", d.release, d.memory.Progress.Ready, u.wanted)
 	}
-	if u.down && len(u.working) == 0 && u.young == 0 && stalledFor >= stallTime {
+	// An update without a new pod only waits for an old one to stop.
+	looksBroken := u.young == 0 && (!idle || d.memory.FailsOnStable)
+	if u.down && len(u.working) == 0 && looksBroken && stalledFor >= stallTime {
 		d.verdict.Facts.Update = store.UpdateBlocked // No working pod would lose the candidate, and the next keys may be the fix.
 	}
 }

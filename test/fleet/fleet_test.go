@@ -96,6 +96,8 @@ func TestRareSeedsWithStartStages(t *testing.T) {
 		701738: "an agent of 0.3.0 rejects the retry in an outage",
 		709213: "a trial pod crashes just after its start, while the operator is down",
 		717603: "the next commit comes while the only old pod stops",
+		914367: "a trial without room loses its offer, and gets it back",
+		919592: "a workload without room scales to zero and back",
 	} {
 		if failure := fleet.Run(seed, fleet.QuickPods, nil).Failure; failure != "" {
 			t.Errorf("seed %d, in which %s: %s", seed, story, failure)

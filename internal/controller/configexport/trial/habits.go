@@ -90,7 +90,11 @@ func (h habits) cover(p *Pod, e *Exit) bool {
 	}
 	return slices.ContainsFunc(h, func(habit v1.ExportHabit) bool {
 		oftenEnough := habit.Recurs || e.Count <= min(habit.Exits, maxStumbles)
-		return oftenEnough && resembles(&habit, e.Container, e.Code, int64(e.runTime().Seconds()))
+		runSeconds := int64(e.runTime().Seconds())
+		if habit.Recurs && e.Code == 0 {
+			runSeconds = min(runSeconds, habit.RunSeconds) // A worker that ends by design may take longer.
+		}
+		return oftenEnough && resembles(&habit, e.Container, e.Code, runSeconds)
 	})
 }
 

@@ -66,6 +66,9 @@ func (d *decider) usualStart() time.Duration {
 // slowestStart returns the seconds that the ready pods of workloads without a trial needed at most.
 // If a restart hides that time, the recorded one stands. An outage voids it, since a slow start may have been its cause.
 func (d *decider) slowestStart() (seconds int64) {
+	if len(d.judges) == 0 {
+		return d.memory.StartSeconds // A scale-up from zero will need it.
+	}
 	for _, w := range d.judges {
 		for _, p := range d.stablePods(w) {
 			switch {

@@ -59,6 +59,9 @@ func (d *decider) refreshMemory() {
 	case id == 0:
 		d.forgetRollout()
 	case len(d.affected) == 0, isShared(m.Phase) && !mayShare:
+		if m.Phase == v1.ExportTrial && !m.NoTrial {
+			m.Shortages = nil // No trial looks for room until the next offer, so that time doesn't count.
+		}
 		d.forgetAttempt()
 	case isShared(m.Phase) && someMemberLags:
 		m.Phase = v1.ExportTrial

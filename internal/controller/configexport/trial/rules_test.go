@@ -39,6 +39,7 @@ func TestRulesOfHabits(t *testing.T) {
 	looped := allOwn(healthy.stumblesAt(-999, -997, -995, -993, -991, -989))
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
+	long := readyFrom(0).exits(95, 0, 1, true)
 	noProbe := readyFrom(0).exits(2, 1, 1, true).exits(5, 1, 10, true).exits(17, 1, 20, true)
 	down, stumbler := allOwn(neverReady.loopsAt(0, 4).diesAt(8)), neverReady.stumblesAt(3)
 	crasher := readyFrom(2).stumblesAt(40)
@@ -58,6 +59,7 @@ func TestRulesOfHabits(t *testing.T) {
 		{"unless a stable pod recovered from the same", steps{stumbled, tried(neverReady.stumblesAt(3)), until(66)}, "phase=Updating"},
 		{"it needs the same code", steps{stumbled, tried(neverReady.exits(3, 2, 1, true)), until(5)}, "phase=Rejected"},
 		{"a similar run time", steps{stumbled, tried(readyFrom(2).stumblesAt(12)), until(13)}, "phase=Rejected"},
+		{"but a worker may run longer", steps{worker, noTrial, updated(long, long, long), until(110)}, "state=accepted"},
 		{"as many restarts", steps{stumbled, tried(neverReady.stumblesAt(3, 6)), until(7)}, "phase=Rejected"},
 		{"and a recovery", steps{own(neverReady.diesAt(1), healthy, healthy), tried(neverReady.diesAt(3)), until(4)}, "phase=Rejected"},
 		{"three exits without readiness can be a habit", steps{looped, tried(neverReady.loopsAt(1, 5, 9)), until(20)}, "phase=Trial & state=applying"},
@@ -213,6 +215,7 @@ func TestRulesOfRoom(t *testing.T) {
 	noReplicas := func(s *scene) { s.workload().Replicas = 0 }
 	runsUnready := func(int) Pod { return Pod{Started: at(10), Since: at(10), Unready: []string{"app"}} }
 	twoPods := func(s *scene) { s.member().TrialPods = 2 }
+	selected := func(s *scene) { s.member().Document.Candidate = true }
 	deselected := func(s *scene) { s.member().Document.Candidate = false }
 	checkRows(t, nil, []row{
 		{"a trial waits for room", steps{oneDown, full, until(100)}, "CandidateBlocked & After 1m40s without room & !trial=none"},
@@ -220,6 +223,7 @@ func TestRulesOfRoom(t *testing.T) {
 		{"and asks for the last step", steps{oneDown, firstStep, full, until(101), deselected, until(110)}, "trial=none"},
 		{"room that comes by then is used", steps{oneDown, firstStep, full, until(110), tried(neverReady), lastStep, until(120)}, "phase=Trial & trialPods=1"},
 		{"a pod that has run starts that time again", steps{oneDown, full, until(10), tried(runsUnready), until(90), full, until(150)}, "phase=Trial & !trial=none"},
+		{"so does a new offer", steps{oneDown, full, until(10), deselected, until(90), selected, until(150)}, "phase=Trial"},
 		{"not if the update needs room too", steps{full, until(300)}, "CandidateBlocked & raise its maxUnavailable"},
 		{"not with requireTrial", steps{oneDown, requireTrial, full, until(300)}, "requireTrial keeps it waiting"},
 		{"not in a retry", steps{oneDown, retry, full, until(300)}, "A retry needs a trial"},
@@ -319,6 +323,18 @@ func TestHabitMayExpireAfterIncident(t *testing.T) {
 		if got := HabitMayExpire(&s.member().Memory); got != want {
 			t.Errorf("%d s after a run of 20 s: HabitMayExpire = %t, want %t", second, got, want)
 		}
+	}
+}
+
+func TestTheUsualStartOutlastsAScaleToZero(t *testing.T) {
+	s := newScene()
+	for _, apply := range (steps{atRest, noTrial, allOwn(readyFrom(7)), until(10)}) {
+		apply(s)
+	}
+	s.workload().Replicas = 0
+	s.pass()
+	if got := s.member().Memory.StartSeconds; got != 7 {
+		t.Errorf("startSeconds is %d, want 7", got)
 	}
 }
 

@@ -1,6 +1,6 @@
 // Package exchange reads and writes keys in file formats. It writes JSON lines,
 // directories and ConfigMaps. It reads those, Consul and etcd exports, .env and
-// .properties files, and nested JSON or YAML. docs/use/import.md describes each.
+// .properties files, and nested JSON or YAML. docs/reference/files.md describes each.
 //
 // It promises that exported values read back byte for byte, and that every key,
 // media type and value size in a Source is valid for a node. An error names the

@@ -158,7 +158,8 @@ type ExportRetention struct {
 	WhenDeleted RetentionPolicy `json:"whenDeleted,omitempty"`
 
 	// ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
-	// ConfigExport, and Kubernetes deletes it with the last of them. Until one exists, whenDeleted applies.
+	// ConfigExport, and Kubernetes deletes it once the ConfigExport and all of those workloads are gone.
+	// Until a workload exists, whenDeleted applies.
 	// +optional
 	OwnedByWorkloads bool `json:"ownedByWorkloads,omitempty"`
 }

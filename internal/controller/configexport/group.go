@@ -43,7 +43,19 @@ func (g *group) cutOff() *observed {
 }
 
 // reports says whether a member is a reader of its channel.
-func (g *group) reports(o *observed) bool { return trial.Reports(g.workloads, int(o.level)) }
+func (g *group) reports(o *observed) bool {
+	return trial.Reports(g.workloads, int(o.level)) || g.copyAwaitsManualUpdate()
+}
+
+// copyAwaitsManualUpdate reports whether an export with spec.copyOf has a workload that is paused, or has
+// OnDelete or a partition. The group then keeps reporting, so that the leader holds a change that nobody
+// can try. It also stays Ready, or Helm would fail the upgrade that pauses the workload.
+func (g *group) copyAwaitsManualUpdate() bool {
+	isManual := func(w *trial.Workload) bool { return w.Replicas > 0 && w.NoVerdict != "" }
+	return slices.ContainsFunc(g.members, func(o *observed) bool {
+		return o.export.Spec.CopyOf != "" && g.anyWorkloadOf(o, isManual)
+	})
+}
 
 // offeredRelease returns the candidate that the channel offers any active member, or "".
 func (g *group) offeredRelease() string {

@@ -192,6 +192,22 @@ func TestCopyEmptiedByRollout(t *testing.T) {
 	f.require(f.count("TrialStarted") == 1, "want a trial of the empty content")
 }
 
+func TestCopyOfPausedDeployment(t *testing.T) {
+	f := newCopyFixture(t)
+	f.deployment().Spec.Paused = true
+	f.advance(bake)
+	f.expect()
+	f.require(strings.Contains(f.ready(), "because it is paused"), "want the pause named in Ready")
+	_, reports := f.controller.readers.byExport.Load(client.ObjectKeyFromObject(f.export()))
+	f.require(reports, "want reports during the pause")
+	f.rollOut("better")
+	f.require(len(f.history) == 0 && f.candidate == "better", "want the change to wait")
+	f.deployment().Spec.Paused = false
+	f.advance(6 * bake)
+	f.expect("better")
+	f.require(f.count("TrialStarted") == 1, "want a trial after the pause")
+}
+
 func TestCopyOfDroppedOriginal(t *testing.T) {
 	f := newCopyFixture(t)
 	f.dropOriginal()

@@ -12,6 +12,7 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -62,8 +63,12 @@ func (o *observed) withOwners(object client.Object) client.Object {
 		object = o.retained(object)
 		// A workload that has left spec.restart stays an owner, because its pods may still use the object.
 		for _, name := range workloads {
-			addOwner(object, name.Kind, o.workloads[name].object)
+			workload := o.workloads[name].object
+			addOwner(object, workloadKind(name.Kind, workload), workload)
 		}
+		// A deploy tool that renames the only workload deletes it before the new one is an owner.
+		// Without this reference, Kubernetes would then delete the object.
+		addOwner(object, v1.GroupVersion.WithKind(v1.KindConfigExport), o.export)
 		return object
 	}
 	object = copyOf(object)
@@ -79,20 +84,24 @@ func (o *observed) withOwners(object client.Object) client.Object {
 	return object
 }
 
-// addOwner makes a workload one of an object's owners, but not its controller.
-func addOwner(object client.Object, kind string, workload client.Object) {
-	owners := object.GetOwnerReferences()
-	if slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool { return owner.UID == workload.GetUID() }) {
-		return
-	}
+func workloadKind(kind string, workload client.Object) schema.GroupVersionKind {
 	version := workload.GetObjectKind().GroupVersionKind().GroupVersion()
 	if version.Empty() { // Typed objects lack it.
 		version = appsv1.SchemeGroupVersion
 	}
-	owner := metav1.OwnerReference{
-		APIVersion: version.String(), Kind: kind, Name: workload.GetName(), UID: workload.GetUID(),
+	return version.WithKind(kind)
+}
+
+// addOwner gives an object another owner, which isn't its controller.
+func addOwner(object client.Object, kind schema.GroupVersionKind, owner client.Object) {
+	references := object.GetOwnerReferences()
+	if slices.ContainsFunc(references, func(r metav1.OwnerReference) bool { return r.UID == owner.GetUID() }) {
+		return
 	}
-	object.SetOwnerReferences(append(owners, owner))
+	reference := metav1.OwnerReference{
+		APIVersion: kind.GroupVersion().String(), Kind: kind.Kind, Name: owner.GetName(), UID: owner.GetUID(),
+	}
+	object.SetOwnerReferences(append(references, reference))
 }
 
 // updateOwners corrects the owners of a group's objects. It is separate from the write of the content,

@@ -3,6 +3,7 @@ package configexport
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -96,23 +97,27 @@ func TestRetainedObjectNeedsLabel(t *testing.T) {
 
 func TestCopyOwnedByWorkloads(t *testing.T) {
 	f := newCopyFixture(t)
-	expectOwner := func(want client.Object) {
+	refersTo := func(r metav1.OwnerReference, owner client.Object) bool {
+		return r.UID == owner.GetUID() && r.Kind == kindOf(owner)
+	}
+	expectOwners := func(want ...client.Object) {
 		t.Helper()
 		f.advance(tick)
 		got := f.objectOf(f.export()).GetOwnerReferences()
-		if len(got) != 1 || got[0].UID != want.GetUID() || got[0].Kind != kindOf(want) {
-			t.Fatalf("got the owners %v, want %s", got, keyOf(want))
+		if !slices.EqualFunc(got, want, refersTo) {
+			t.Fatalf("got the owners %v, want %v", got, want)
 		}
 	}
 	deployment := f.deployment()
 	f.install(noKeys, "good")
 	delete(f.objects, f.workload)
 	f.export().Spec.Retention.OwnedByWorkloads = true
-	expectOwner(f.export())
+	expectOwners(f.export())
 	f.add(deployment)
-	expectOwner(deployment)
+	expectOwners(deployment, f.export()) // The export keeps the copy while its only workload is renamed.
 	f.objectOf(f.export()).SetOwnerReferences(nil)
-	expectOwner(deployment)
+	expectOwners(deployment, f.export())
+	f.require(metav1.GetControllerOf(f.objectOf(f.export())) == nil, "want no controller, so that a new export adopts it")
 }
 
 func TestCopiesInheritLabels(t *testing.T) {

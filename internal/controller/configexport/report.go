@@ -97,7 +97,8 @@ func (g *group) readyWithRollout(rollout *rolloutDecision, delivered configsync.
 	synced := delivered.Reason == v1.ReasonSynced
 	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
 	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Judges() })
-	unprotected := rollout.noEffect != "" || (rollout.mode == on && hasReplicas && !givesVerdict)
+	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
+	unprotected := rollout.noEffect != "" || (rollout.mode == on && lacksVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):
 		return configsync.Because(rollout.plan.Reason, "%s", rollout.plan.Message)

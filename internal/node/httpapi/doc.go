@@ -18,29 +18,15 @@
 //
 // # Files
 //
-//	handler.go, options.go  Handler, its options, draining
-//	route.go, needs.go      the route table, and the rights that each route needs
-//	guard.go                starts and ends a request's gate.Call
-//	hosts.go, console.go    host names, cross-origin writes, the console's paths
-//	query.go, json.go       query parameters and JSON bodies
-//	etag.go, ifmatch.go     entity tags and conditions
-//	idempotency.go, poll.go the Idempotency-Key header; wait and Prefer
-//	representation.go       Accept, and a key's JSON envelope
-//	headers.go, document.go reply headers; JSON replies sent in pieces
-//	gzip.go, stream.go      compressed and streamed listings
-//	errors.go, remedies.go  error replies
-//	watch.go, events.go     watches and their events
-//	watch_stale.go          how a stale or starting member ends a watch
-//	hedge.go, forwarded.go  a slow read's race with a peer; the peer's side
-//	stale_if_error.go       the Cache-Control header
-//	encodings.go            the cache of encoded events
-//	parked.go               polls and watches that wait outside the server
-//
-// Each other file serves the routes of its name, such as kv.go, render.go and txn.go.
+//	handler*.go    Handler, and what all routes share: authorization, hedged reads and long polls
+//	request_*.go   read a request: its host, query, headers, body and required permissions
+//	response_*.go  write a response: its headers, JSON, events, compression and errors
+//	routes.go      the route table
+//	routes_*.go    one family of routes each: routes_kv.go serves /v1/kv
 //
 // # Adding a route
 //
-// docs/ARCHITECTURE.md has the steps. Tests fail while the table in route.go,
+// docs/ARCHITECTURE.md has the steps. Tests fail while the table in routes.go,
 // openapi.json and the replies differ.
 //
 // The node calls Handler.Drain before it stops the server, and Handler.End afterwards,

@@ -8,7 +8,6 @@ import (
 	"net/http"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -179,67 +178,4 @@ func (h *Handler) deleteNamespaceSettings(w http.ResponseWriter, r *http.Request
 	setStanding(w.Header(), written(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
-}
-
-// usageBody is what the store holds, beside what it may.
-type usageBody struct {
-	Keys  int   `json:"keys"`
-	Bytes int64 `json:"bytes"`
-	// QuotaBytes is what Bytes may come to.
-	QuotaBytes        int64                  `json:"quotaBytes"`
-	HistoryBytes      int64                  `json:"historyBytes"`
-	HistoryQuotaBytes int64                  `json:"historyQuotaBytes"`
-	OldestRevision    uint64                 `json:"oldestRevision"`
-	IdempotencyKeys   int                    `json:"idempotencyKeys"`
-	History           *[]client.HistoryShare `json:"history,omitempty"`
-}
-
-// namespaceUsageBody is what a namespace holds, beside what it may.
-type namespaceUsageBody struct {
-	Namespace string `json:"namespace"`
-	Keys      int    `json:"keys"`
-	Bytes     int64  `json:"bytes"`
-	// QuotaBytes is absent where only the store's quota holds.
-	QuotaBytes int64                `json:"quotaBytes,omitempty"`
-	Schemas    int                  `json:"schemas"`
-	History    *client.HistoryShare `json:"history,omitempty"`
-}
-
-// getUsage serves GET of /v1/usage.
-func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) error {
-	history, err := flag(to.query, "history")
-	if err != nil {
-		return err
-	}
-	view, standing, err := viewFor(r, to)
-	if err != nil {
-		return fmt.Errorf("get usage: %w", err)
-	}
-	body := usageBody{
-		Keys: view.Keys, Bytes: view.LiveBytes, QuotaBytes: view.Settings.QuotaBytes, HistoryBytes: view.HistoryBytes,
-		HistoryQuotaBytes: view.Settings.HistoryBytes, OldestRevision: view.Oldest(), IdempotencyKeys: view.KeptResults,
-	}
-	if history {
-		shares := largestShares(view, to)
-		body.History = &shares
-	}
-	return writeJSON(w, standing, body)
-}
-
-// getNamespaceUsage serves GET of /v1/usage/{namespace}.
-func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to target) error {
-	history, err := flag(to.query, "history")
-	if err != nil {
-		return err
-	}
-	view, standing, err := viewFor(r, to)
-	if err != nil {
-		return fmt.Errorf("get the usage of %s: %w", to.namespace, err)
-	}
-	body := usageOf(view.Namespace(to.namespace))
-	if history {
-		share := shareOf(view, to.namespace)
-		body.History = &share
-	}
-	return writeJSON(w, standing, body)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -56,7 +57,7 @@ type problemBody struct {
 	// CurrentETag is what a failed precondition met.
 	CurrentETag string `json:"currentETag,omitempty"`
 	// Errors are what is wrong with a value, or values, by a schema.
-	Errors []violation `json:"errors,omitempty"`
+	Errors []client.Violation `json:"errors,omitempty"`
 	// OldestRevision is the oldest that can be read at, after one that can't.
 	OldestRevision uint64 `json:"oldestRevision,omitempty"`
 	Revision       uint64 `json:"revision"`

@@ -5,27 +5,8 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 )
-
-type checkReply struct {
-	Revision uint64        `json:"revision"`
-	Accepted bool          `json:"accepted"`
-	Changed  int           `json:"changed"`
-	Findings []findingBody `json:"findings"`
-	More     bool          `json:"more,omitempty"`
-}
-
-type findingBody struct {
-	Kind      string `json:"kind"`
-	Severity  string `json:"severity"`
-	Key       string `json:"key,omitempty"`
-	OtherKey  string `json:"otherKey,omitempty"`
-	Line      int    `json:"line,omitempty"`
-	Column    int    `json:"column,omitempty"`
-	Pointer   string `json:"pointer,omitempty"`
-	ConfigSet string `json:"configSet,omitempty"`
-	Message   string `json:"message"`
-}
 
 // postCheck serves /v1/check, the dry run of a transaction.
 func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) error {
@@ -44,9 +25,12 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return problem.Harmless(err)
 	}
-	reply := checkReply{Revision: standing.Revision, Accepted: found.Accepted, Changed: len(found.Changed), Findings: []findingBody{}, More: found.More}
+	reply := client.CheckResult{
+		Revision: standing.Revision, Accepted: found.Accepted, Changed: len(found.Changed),
+		Findings: []client.Finding{}, More: found.More,
+	}
 	for _, f := range found.Findings {
-		body := findingBody{
+		body := client.Finding{
 			Kind: string(f.Kind), Severity: "error", Key: f.Key, OtherKey: f.OtherKey,
 			Line: f.Line, Column: f.Column, Pointer: f.Pointer, Message: f.Message,
 		}

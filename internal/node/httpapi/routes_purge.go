@@ -5,38 +5,21 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // The states of a member's disk after a purge.
 const (
-	DiskRewritten   = "rewritten"
-	DiskRewriting   = "rewriting"
-	DiskLeftovers   = "leftovers"
-	DiskOutdated    = "outdated"
-	DiskUnreachable = "unreachable"
+	DiskRewritten   = client.DiskRewritten
+	DiskRewriting   = client.DiskRewriting
+	DiskLeftovers   = client.DiskLeftovers
+	DiskOutdated    = client.DiskOutdated
+	DiskUnreachable = client.DiskUnreachable
 )
 
 // PurgedDisk is what one member says about its disk.
-type PurgedDisk struct {
-	Name  string `json:"name"`
-	State string `json:"state"`
-	// Detail is the rewrite's last error, or the directories to delete.
-	Detail string `json:"detail,omitempty"`
-}
-
-type purgeBody struct {
-	Revision uint64 `json:"revision"`
-	Floor    uint64 `json:"floor"`
-}
-
-type purgeStatusBody struct {
-	// Revision is at least config.View.PurgeOf.
-	Revision uint64       `json:"revision"`
-	Floor    uint64       `json:"floor"`
-	Complete bool         `json:"complete"`
-	Members  []PurgedDisk `json:"members"`
-}
+type PurgedDisk = client.PurgedDisk
 
 // postPurge serves POST of /v1/purge/{namespace}.
 func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) error {
@@ -44,13 +27,13 @@ func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, written(result), purgeBody{Revision: result.Revision, Floor: result.Current})
+	return writeJSON(w, written(result), client.PurgeResult{Revision: result.Revision, Floor: result.Current})
 }
 
 // getPurge serves GET of /v1/purge/{namespace}.
 func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) error {
 	view, standing, err := viewFor(r, to)
-	body := purgeStatusBody{Members: []PurgedDisk{}}
+	body := client.PurgeStatus{Members: []PurgedDisk{}}
 	if err == nil {
 		body.Revision, body.Floor = view.PurgeOf(to.namespace), view.Floor(to.namespace)
 	}

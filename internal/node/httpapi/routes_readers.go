@@ -18,6 +18,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -104,16 +105,7 @@ type readersBody struct {
 	Matching   int                       `json:"matching"`
 	Readers    []readerBody              `json:"readers"`
 	Next       string                    `json:"next,omitempty"`
-	Documents  []documentReaders         `json:"documents,omitempty"`
-}
-
-type documentReaders struct {
-	Name           string `json:"name"`
-	Readers        int    `json:"readers"`
-	Working        int    `json:"working"`
-	Failing        int    `json:"failing"`
-	FailingExports int    `json:"failingExports,omitempty"`
-	Rescued        int    `json:"rescued,omitempty"`
+	Documents  []client.DocumentReaders  `json:"documents,omitempty"`
 }
 
 type readerBody struct {
@@ -178,7 +170,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	}
 	for _, d := range page.Documents {
 		if mayRead(to.call, d.Request) {
-			body.Documents = append(body.Documents, documentReaders{d.Request.Name(), d.Readers, d.Working, d.Failing, d.FailingExports, d.Rescued})
+			body.Documents = append(body.Documents, client.DocumentReaders{d.Request.Name(), d.Readers, d.Working, d.Failing, d.FailingExports, d.Rescued})
 		}
 	}
 	if page.Next != nil {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -172,25 +173,20 @@ func (h *Handler) deleteSchema(w http.ResponseWriter, r *http.Request, to target
 	return nil
 }
 
-// violation is one way in which a value doesn't satisfy a schema.
-type violation struct {
-	// Key is that of the value, where the request had no value of its own.
-	Key           string `json:"key,omitempty"`
-	Pointer       string `json:"pointer"`
-	SchemaPointer string `json:"schemaPointer"`
-	Message       string `json:"message"`
-}
-
 // violations returns what an error says of values and schemas, nil when nothing.
-func violations(err error) (list []violation) {
+func violations(err error) (list []client.Violation) {
 	if wrong := (*config.SchemaError)(nil); errors.As(err, &wrong) {
 		for _, v := range wrong.Violations {
-			list = append(list, violation{Pointer: v.InstancePointer, SchemaPointer: v.SchemaPointer, Message: v.Message})
+			list = append(list, client.Violation{
+				Pointer: v.InstancePointer, SchemaPointer: v.SchemaPointer, Message: v.Message,
+			})
 		}
 	}
 	if offending := (*config.OffendingError)(nil); errors.As(err, &offending) {
 		for _, k := range offending.Keys {
-			list = append(list, violation{Key: k.Key, Pointer: k.InstancePointer, SchemaPointer: k.SchemaPointer, Message: k.Message})
+			list = append(list, client.Violation{
+				Key: k.Key, Pointer: k.InstancePointer, SchemaPointer: k.SchemaPointer, Message: k.Message,
+			})
 		}
 	}
 	return list

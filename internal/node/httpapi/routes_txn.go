@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -120,15 +121,6 @@ func (b *txnBody) txn() (config.Txn, error) {
 	return txn, nil
 }
 
-// txnResult tells what one operation wrote or found. Revision is absent where
-// there is nothing: a key that is absent or was deleted. After a get what was found
-// follows as entry, as far as it has room in the reply and is still known.
-type txnResult struct {
-	Op       string `json:"op"`
-	Key      string `json:"key"`
-	Revision uint64 `json:"revision,omitempty"`
-}
-
 // admitTxn decodes a transaction, and admits the call for its keys.
 func admitTxn(ctx context.Context, call *gate.Call, data []byte) (body txnBody, txn config.Txn, err error) {
 	if err := decodeBody(data, &body); err != nil {
@@ -181,7 +173,8 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	d.value(result.Txn.Succeeded)
 	d.revision("revision", result.Revision)
 	d.each("results", len(done), func(i int) {
-		d.open(txnResult{Op: done[i].Op, Key: done[i].Key, Revision: result.Txn.Operations[i].Revision})
+		d.open(client.OperationResult{Op: done[i].Op, Key: done[i].Key, Revision: result.Txn.Operations[i].Revision})
+		// A get also returns its entry, if the entry is still known and fits the response.
 		if e := entries[i]; e != nil && done[i].Op == "get" {
 			size += len(e.Value)
 			if size <= maxTxnReplyBytes {

@@ -2,8 +2,10 @@ package plan
 
 import (
 	"slices"
+	"strings"
 	"time"
 
+	"github.com/robfig/cron/v3"
 	batchv1 "k8s.io/api/batch/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -112,4 +114,18 @@ func backupVerdict(o *Observed) verdict {
 		return verdictf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s", stamp, last.Warning)
 	}
 	return verdictf(v1.ReasonBackupSucceeded, "the last backup was taken at %s", stamp)
+}
+
+// nextRun returns a CronJob schedule's first run after a time, or the zero time if the
+// schedule is invalid or never runs. Kubernetes runs the schedule, with the same parser.
+// The operator reads it only to notice that backups have stopped.
+func nextRun(schedule string, after time.Time) time.Time {
+	if strings.Contains(schedule, "TZ=") { // Kubernetes refuses it, and the parser would read zone files.
+		return time.Time{}
+	}
+	parsed, err := cron.ParseStandard(schedule)
+	if err != nil {
+		return time.Time{}
+	}
+	return parsed.Next(after.UTC())
 }

@@ -6,24 +6,16 @@
 // this. Only the new certificates from [NextSecrets] are random. internal/controller
 // observes, calls this package and takes the step.
 //
-//	plan.go                                              the order of all decisions
-//	observed.go, pod.go, view.go, stale.go               the input, and facts derived from it
-//	steps.go                                             the output
-//	identity.go, adoption.go, copy.go                    which cluster the objects belong to
-//	desired.go, refusal.go, certificates.go, budget.go   owned objects
-//	bundles.go                                           the CA's copies in other namespaces
-//	membership.go, operation.go, joining.go, service.go  scaling and member replacement
-//	replacement.go                                       whether a new volume would help a member
-//	rollout.go, handover.go, blocked.go                  rolling updates
-//	upgrade.go, downgrade.go                             which image the members run
-//	recovery.go                                          recovery from quorum loss
-//	claims.go, expansion.go, ownership.go,
-//	storageclass.go, existing_claims.go                  volumes
-//	store.go, capacity.go                                the store's settings and limits
-//	access.go, issuer.go, keyring.go                     the access mode and token signing keys
-//	backup.go, schedule.go, restore*.go, jobs.go         backups and restores
-//	status.go, conditions.go, steady.go, versions.go,
-//	quorum.go, events.go                                 what users see
+//	plan.go, steps.go               the order of all decisions, and the steps that they return
+//	observed*.go                    the input, and what it shows about pods and members
+//	cluster_identity.go             which Raft cluster the objects belong to
+//	objects*.go, tls_*.go           owned objects and certificates
+//	membership*.go, recovery.go     scaling, member replacement and recovery from quorum loss
+//	rolling_update*.go, upgrade.go  pod restarts, and which image the members run
+//	volumes*.go                     PVCs
+//	store_*.go, access_*.go         the store's settings, limits, encryption and access control
+//	backup*.go, restore*.go         backups and restores
+//	status*.go                      what users see
 //
 // # Adding a step
 //

@@ -15,6 +15,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
@@ -275,4 +276,101 @@ func ownedByStatefulSet(claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
 		return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
 	})
+}
+
+// isOrphan reports whether an object has the cluster's labels and no owner. Backup
+// tools such as Velero restore objects that way.
+func isOrphan(cluster *v1.RaftCluster, object Object) bool {
+	labels := object.GetLabels()
+	return len(object.GetOwnerReferences()) == 0 &&
+		labels[v1.LabelCluster] == cluster.Name && labels[resources.LabelManagedBy] == resources.ManagedBy
+}
+
+// planAdoption adopts all orphans or none.
+func planAdoption(o *Observed, orphans []Object) *obstacle {
+	if problem := adoptionProblem(o); problem != "" {
+		return stalled(v1.ReasonNameConflict,
+			"the operator can't adopt the objects of an earlier cluster: %s. Restore the volume claims that belong to them. %s. "+
+				"Delete the objects only if you don't need their CA and tokens: %s",
+			problem, adoptionAdvice, describeAll(orphans))
+	}
+	adopting := waiting(v1.ReasonAdoptingObjects, "adopting objects that have no owner: %s", describeAll(orphans))
+	adopting.remedy = AdoptObjects{orphans}
+	return adopting
+}
+
+// adoptionProblem is empty if the volume claims carry one cluster ID and no object
+// carries another. Only the ConfigMap and the StatefulSet have an ID.
+func adoptionProblem(o *Observed) string {
+	ids := map[string][]string{}
+	note := func(object Object) {
+		if id := object.GetAnnotations()[v1.AnnotationClusterID]; id != "" {
+			ids[id] = append(ids[id], Describe(object))
+		}
+	}
+	for _, name := range memberClaims(o) {
+		if claim := o.Claims[name]; !isRetained(claim) && !belongsToEarlier(o.Cluster, claim) {
+			note(claim)
+		}
+	}
+	if len(ids) == 0 {
+		return "no volume claim carries a cluster ID"
+	}
+	for _, key := range sortedNames(o.Owned) {
+		note(o.Owned[key])
+	}
+	if len(ids) > 1 {
+		return fmt.Sprintf("the cluster IDs differ (%s)", describeIDs(ids))
+	}
+	return ""
+}
+
+// holdCopy stops all membership changes in a cluster whose volumes were copied from
+// another namespace. Its log still holds the original's addresses, so any member
+// that it adds would dial the original. A recovery that the spec asks for goes
+// ahead: it gives the copy a cluster ID and addresses of its own.
+func (p Plan) holdCopy(o *Observed) Plan {
+	origin := copiedFrom(o, p.identity.clusterID)
+	recovering := ActiveRecovery(o.Cluster) != nil || p.move.Reason == v1.ReasonRecoveringQuorum || p.move.Reason == v1.ReasonRecoveryBlocked
+	alone := len(p.view.voters()) == 1
+	if origin == "" || recovering || alone && p.move.stable { // a single member dials nobody
+		return p
+	}
+	remedy := "To make it a separate cluster, set spec.recovery.quorumLoss.survivor to the member with the newest log (see Available) " +
+		"and confirmClusterID to " + p.identity.clusterID
+	if p.view.leader != nil { // a recovery is refused while there is a leader
+		remedy = "Its membership can't change. Keep spec.replicas as it was, or export the data and import it into a new RaftCluster"
+	}
+	p.move = move{operation: o.Cluster.Status.Operation, stalled: true, verdict: verdictf(v1.ReasonCopiedFromNamespace,
+		"the volumes in namespace %s are a copy, and their membership has the addresses of namespace %s. %s", o.Cluster.Namespace, origin, remedy)}
+	p.rollout.handOver = move{}
+	return p
+}
+
+// copiedFrom returns the other namespace in which a member's log places the whole
+// membership, or "".
+func copiedFrom(o *Observed, clusterID string) string {
+	for _, name := range sortedNames(o.Reports) {
+		status := o.Reports[name].Status
+		if status == nil || status.ClusterID != clusterID || len(status.Members) == 0 {
+			continue
+		}
+		origin := namespaceOf(o.Cluster.Name, status.Members[0])
+		elsewhere := func(member admin.Member) bool { return namespaceOf(o.Cluster.Name, member) != origin }
+		if origin != "" && origin != o.Cluster.Namespace && !slices.ContainsFunc(status.Members, elsewhere) {
+			return origin
+		}
+	}
+	return ""
+}
+
+// namespaceOf returns the namespace in a member's address, or "" if the address
+// is not that of a member's pod.
+func namespaceOf(cluster string, member admin.Member) string {
+	rest, isPod := strings.CutPrefix(member.Address, member.Name+"."+resources.PeersServiceName(cluster)+".")
+	namespace, _, isService := strings.Cut(rest, ".svc")
+	if !isPod || !isService {
+		return ""
+	}
+	return namespace
 }

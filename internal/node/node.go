@@ -17,6 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/clientport"
 	"github.com/conclave-dev/conclave/internal/node/forward"
 	"github.com/conclave-dev/conclave/internal/node/peers"
+	"github.com/conclave-dev/conclave/internal/node/rollout/driver"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -51,9 +52,7 @@ type node struct {
 	surveyor   *surveyor
 	settings   *storeSettings
 	floor      *accessFloor
-	leader     *leaderCalls
-	readers    *readers
-	rollouts   *rollouts
+	rollouts   *driver.Driver
 	memory     *memoryBudget
 	metrics    *metrics
 	staleness  *staleness.Monitor
@@ -140,8 +139,6 @@ func (n *node) prepare() (err error) {
 	n.purges = &purges{state: n.state, logger: o.Logger, surveyor: n.surveyor, turn: make(chan struct{}, 1)}
 	n.surveyor.purges = n.purges
 	n.surveyor.forkBackups = n.forkBackupPaths
-	n.leader = newLeaderCalls(n.replicator, n.network)
-	n.readers = newReaders(o, n.leader)
 	n.settings = &storeSettings{options: o, state: n.state, replicator: n.replicator, surveyor: n.surveyor, setUp: make(chan struct{})}
 	n.store, err = config.NewStore(n.state, n.replicator, config.StoreOptions{
 		MaxWatches: n.ports.MaxWatches(), Ready: n.servable, Parked: n.replicator.checkParked,
@@ -151,7 +148,7 @@ func (n *node) prepare() (err error) {
 		return err
 	}
 	n.settings.store = n.store
-	n.rollouts = n.newRollouts()
+	n.rollouts = n.newRolloutDriver()
 	n.floor = &accessFloor{options: o, state: n.state, store: n.store, replicator: n.replicator, settings: n.settings, ports: n.ports}
 	ops, err := n.newOperationsAPI() // It refuses a bad token file, which Open would only log.
 	if err != nil {

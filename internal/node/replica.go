@@ -78,8 +78,7 @@ func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running 
 	g.Go(func() error { n.watchRemoval(ctx, running); return nil })
 	g.Go(func() error { n.expireHold(ctx); return nil })
 	g.Go(func() error { n.maintainSettings(ctx); return nil })
-	g.Go(func() error { n.readers.run(ctx); return nil })
-	g.Go(func() error { n.rollouts.run(ctx); return nil })
+	g.Go(func() error { n.rollouts.Run(ctx); return nil })
 	g.Go(func() error {
 		n.encryption.keepCurrent(ctx, func(failed func(error)) bool { return n.rewrite(ctx, running, n.encryption.refresh, failed) })
 		return nil

@@ -42,7 +42,8 @@ func (n *node) clientAPIOptions() httpapi.Options {
 		Store: n.store, Cluster: clusterView{n}, Settings: n.settings, Hosts: hosts, Logger: n.options.Logger,
 		MaxBodyBytes: budgets.BodyBytes, MaxReplyBytes: budgets.ReplyBytes, MaxEventBytes: budgets.EventBytes,
 		Console: web, InitialAccessMode: n.options.InitialAccessMode,
-		Hold: n.readersHeld, Readers: n.readers, Rollouts: n.rollouts, Disks: n.purges.disks, Survey: n.surveyor.surveyNow,
+		Hold: n.readersHeld, Readers: n.rollouts.Readers(), Rollouts: n.rollouts.Rollouts(),
+		Disks: n.purges.disks, Survey: n.surveyor.surveyNow,
 		ClusterID: n.options.ClusterInEffect(),
 		Staleness: n.staleness.Signal(), Forwarder: n.forwarder,
 	}

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/rollout/driver"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
@@ -78,11 +79,11 @@ func (s *surveyor) requestReport(ctx context.Context, m raft.Member, own wire.Bo
 func (s *surveyor) exchangeReport(ctx context.Context, id raft.MemberID) (wire.Bootstrap, error) {
 	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
 	defer cancel()
-	reply, err := s.network.Transport.Exchange(ctx, id, []byte{byte(callSurvey)})
+	reply, err := s.network.Transport.Exchange(ctx, id, []byte{byte(driver.CallSurvey)})
 	if err != nil {
 		return wire.Bootstrap{}, err
 	}
-	body, succeeded := bytes.CutPrefix(reply, []byte{replyOK})
+	body, succeeded := bytes.CutPrefix(reply, []byte{driver.ReplyOK})
 	if !succeeded {
 		return wire.Bootstrap{}, errors.New("the member refused the survey")
 	}
@@ -95,13 +96,13 @@ func (s *surveyor) exchangeReport(ctx context.Context, id raft.MemberID) (wire.B
 
 // answerExchange implements transport.Options.Exchange.
 func (n *node) answerExchange(ctx context.Context, from raft.MemberID, request []byte) []byte {
-	if !bytes.HasPrefix(request, []byte{byte(callSurvey)}) {
-		return n.leader.answer(ctx, from, request)
+	if !bytes.HasPrefix(request, []byte{byte(driver.CallSurvey)}) {
+		return n.rollouts.Answer(ctx, from, request)
 	}
 	frame := n.surveyor.presentation()
-	reply := bytes.NewBuffer([]byte{replyOK})
+	reply := bytes.NewBuffer([]byte{driver.ReplyOK})
 	if err := wire.NewWriter(reply).WriteBootstrap(&frame); err != nil {
-		return append([]byte{replyFailed}, err.Error()...)
+		return append([]byte{driver.ReplyFailed}, err.Error()...)
 	}
 	return reply.Bytes()
 }

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"cmp"
@@ -10,11 +10,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
-
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node/gate"
-	"github.com/conclave-dev/conclave/internal/node/metric"
 	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -32,19 +29,16 @@ const (
 	lookInterval = 200 * time.Millisecond
 	// compareBudget limits the renders of one round, so that they can't delay a withdrawal for long.
 	compareBudget = 500 * time.Millisecond
-	// maxConditions limits the series of conclave_channel_condition.
-	maxConditions = 100
 )
 
 // rollouts moves the channels while this member leads.
 type rollouts struct {
-	store   *config.Store
-	readers *readers
-	calls   *leaderCalls
-	logger  *slog.Logger
-	compare func(context.Context, *config.View, *config.Channel, *readertable.Request) (rollout.Effect, error)
-	// explain returns why compare found a request broken.
-	explain func(context.Context, *config.View, *config.Channel, *readertable.Request) string
+	store        *config.Store
+	readers      *readers
+	calls        *leaderCalls
+	logger       *slog.Logger
+	renderer     Renderer
+	writeTimeout time.Duration
 
 	mu sync.Mutex
 	// running holds the rollouts by their starting revision. It is empty on a follower.
@@ -65,19 +59,16 @@ type runningRollout struct {
 	progress *rollout.Progress
 }
 
-func (n *node) newRollouts() *rollouts {
-	r := &rollouts{store: n.store, readers: n.readers, calls: n.leader, logger: n.options.Logger, running: map[uint64]*runningRollout{}}
-	r.compare = func(ctx context.Context, view *config.View, c *config.Channel, request *readertable.Request) (rollout.Effect, error) {
-		return n.ports.API.Compare(ctx, view, c, request)
+func newRollouts(o *Options, calls *leaderCalls, readers *readers) *rollouts {
+	r := &rollouts{
+		store: o.Store, readers: readers, calls: calls, logger: o.Logger, renderer: o.Renderer,
+		writeTimeout: o.WriteTimeout, running: map[uint64]*runningRollout{},
 	}
-	r.explain = func(ctx context.Context, view *config.View, c *config.Channel, request *readertable.Request) string {
-		return n.ports.API.RenderFailure(ctx, view, c, request)
-	}
-	handleCall(n.leader, callProgress, func(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
+	handleCall(calls, callProgress, func(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
 		r.with(start, func(one *runningRollout) { progress = one.progress })
 		return progress, nil
 	})
-	handleCall(n.leader, callPass, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
+	handleCall(calls, callPass, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
 		r.with(p.Start, func(one *runningRollout) {
 			if p.Step >= one.passes[p.Check].Step {
 				one.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
@@ -85,7 +76,7 @@ func (n *node) newRollouts() *rollouts {
 		})
 		return struct{}{}, nil
 	})
-	handleCall(n.leader, callPending, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
+	handleCall(calls, callPending, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
 		r.with(p.Start, func(one *runningRollout) {
 			pass := one.passes[p.Check]
 			pass.Pending = time.Now()
@@ -129,7 +120,7 @@ func (r *rollouts) with(start uint64, use func(*runningRollout)) *runningRollout
 func (r *rollouts) run(ctx context.Context) {
 	for bounded.Sleep(ctx, lookInterval) {
 		view, seen := r.store.Current(), map[uint64]bool{}
-		if r.calls.replicator.leads() && view.Settings.FeatureLevel >= config.ChannelLevel {
+		if r.calls.leads() && view.Settings.FeatureLevel >= config.ChannelLevel {
 			comparing, cancel := context.WithTimeout(ctx, compareBudget)
 			for namespace, c := range view.AllChannels {
 				if c.Rollout.State == config.RolloutRunning {
@@ -199,14 +190,14 @@ func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollou
 		effect, compared := known[*request]
 		if !compared {
 			var err error
-			if effect, err = r.compare(ctx, view, in.Channel, request); err != nil {
+			if effect, err = r.renderer.Compare(ctx, view, in.Channel, request); err != nil {
 				in.Comparing = true
 				continue
 			}
 		}
 		kept[*request], in.Effects[request] = effect, effect
 		if effect == rollout.Broken {
-			in.RenderFailures[request] = r.explain(ctx, view, in.Channel, request)
+			in.RenderFailures[request] = r.renderer.RenderFailure(ctx, view, in.Channel, request)
 		}
 	}
 	return kept
@@ -215,9 +206,9 @@ func (r *rollouts) addEffects(ctx context.Context, view *config.View, in *rollou
 // propose writes a decision, and reports whether it was applied. The read barrier stops a
 // deposed leader, whose proposal the new leader would otherwise accept.
 func (r *rollouts) propose(ctx context.Context, namespace string, old, next *config.Channel) bool {
-	ctx, cancel := context.WithTimeout(ctx, ownWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, r.writeTimeout)
 	defer cancel()
-	if _, _, err := r.store.View(ctx, config.ReadOptions{}); err != nil || !r.calls.replicator.leads() {
+	if _, _, err := r.store.View(ctx, config.ReadOptions{}); err != nil || !r.calls.leads() {
 		return false
 	}
 	log := r.logger.With("namespace", namespace, "channel", old.Name, "release", old.Rollout.Release.Name)
@@ -237,36 +228,4 @@ func (r *rollouts) propose(ctx context.Context, namespace string, old, next *con
 		log.Info("rollout step began", "step", now.Step, "readers", now.Expected)
 	}
 	return err == nil
-}
-
-var (
-	runningRolloutsSample   = metric.Gauge("conclave_rollouts_running", "Channels whose rollout is running.")
-	overdueRolloutsSample   = metric.Gauge("conclave_rollouts_overdue", "Running rollouts that are older than all their steps may take.")
-	withdrawnRolloutsSample = metric.Gauge("conclave_rollouts_withdrawn", "Channels whose last rollout was withdrawn in the past 15 minutes.")
-	channelConditionSample  = metric.Gauge("conclave_channel_condition", "1 for each channel that is withdrawn, overdue, halted or held; at most 100 series.",
-		"store_namespace", "channel", "condition")
-)
-
-// collectRollouts counts the channels of a view. Every member reports the same numbers,
-// so a change of leader loses no withdrawal.
-func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Time) {
-	var running, overdue, withdrawn float64
-	series := 0
-	for namespace, c := range view.AllChannels {
-		is := func(condition string, holds bool) float64 {
-			if holds && series < maxConditions {
-				series++
-				channelConditionSample.Emit(ch, 1, namespace, c.Name, condition)
-			}
-			return metric.Bool(holds)
-		}
-		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
-		overdue += is("overdue", rollout.Overdue(c, now))
-		withdrawn += is("withdrawn", rollout.RecentlyWithdrawn(c, now))
-		is("halted", c.Fleet.Halted != "")
-		is("held", c.Held != "")
-	}
-	runningRolloutsSample.Emit(ch, running)
-	overdueRolloutsSample.Emit(ch, overdue)
-	withdrawnRolloutsSample.Emit(ch, withdrawn)
 }

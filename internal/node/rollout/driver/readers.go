@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"cmp"
@@ -43,8 +43,8 @@ type readers struct {
 }
 
 func newReaders(o *Options, calls *leaderCalls) *readers {
-	r := &readers{calls: calls, maxBytes: cmp.Or(o.budgets().ReaderBytes, defaultReaderBytes)}
-	r.outbox = readertable.NewOutbox(uint32(randomNumber()), r.maxBytes/8)
+	r := &readers{calls: calls, maxBytes: cmp.Or(o.ReaderBytes, defaultReaderBytes)}
+	r.outbox = readertable.NewOutbox(o.OutboxID, r.maxBytes/8)
 	handleCall(calls, callReports, func(_ context.Context, b readertable.Batch) (struct{}, error) {
 		return struct{}{}, r.withTable(func(t *readertable.Table, now time.Time) { t.Add(&b, now) })
 	})
@@ -59,11 +59,11 @@ func newReaders(o *Options, calls *leaderCalls) *readers {
 func (r *readers) withTable(use func(*readertable.Table, time.Time)) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !r.calls.replicator.leads() {
+	if !r.calls.leads() {
 		r.table = nil
 		return errNotLeader
 	}
-	now, changes := time.Now(), r.calls.replicator.replica.Load().LeaderChanges()
+	now, changes := time.Now(), r.calls.member.LeaderChanges()
 	if r.table == nil || changes != r.changes || now.Sub(r.used) > stallLimit {
 		r.table, r.changes = readertable.NewTable(r.maxBytes, now), changes
 	}
@@ -135,17 +135,17 @@ func (r *readers) flush(ctx context.Context) error {
 // pingMembers keeps the table incomplete while a member is too old to forward reports.
 // An unreachable member keeps its last result: the readers of a dead one move elsewhere.
 func (r *readers) pingMembers(ctx context.Context) {
-	replicator := r.calls.replicator
+	self := r.calls.member
 	for old := map[raft.MemberID]bool{}; bounded.SleepAligned(ctx, pingInterval); {
-		if !replicator.leads() {
+		if !r.calls.leads() {
 			continue
 		}
-		members := replicator.members()
+		members := self.Members()
 		errs := make([]error, len(members))
 		var pings sync.WaitGroup
 		for i, m := range members {
-			if m.ID != replicator.self.ID {
-				pings.Go(func() { _, errs[i] = r.calls.network.Transport.Exchange(ctx, m.ID, []byte{byte(callPing)}) })
+			if m.ID != self.ID() {
+				pings.Go(func() { _, errs[i] = self.Exchange(ctx, m.ID, []byte{byte(callPing)}) })
 			}
 		}
 		pings.Wait()

@@ -1,4 +1,4 @@
-package node
+package driver
 
 import (
 	"context"
@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/transport"
@@ -19,18 +18,18 @@ import (
 type callKind byte
 
 const (
-	// A follower answers only callPing and callSurvey.
+	// A follower answers only callPing and CallSurvey.
 	callPing    callKind = 1
 	callReports callKind = 2
 	callReaders callKind = 3
-	// The reply to callSurvey holds a wire.Bootstrap frame instead of JSON.
-	callSurvey callKind = 4
+	// CallSurvey is answered by internal/node, with a wire.Bootstrap frame instead of JSON.
+	CallSurvey callKind = 4
 )
 
 // The first byte of a reply. JSON or an error's text follows it.
 const (
-	replyOK     = 0
-	replyFailed = 1
+	ReplyOK     = 0
+	ReplyFailed = 1
 )
 
 const (
@@ -47,18 +46,23 @@ var errNotLeader = errors.New("this member is not the leader")
 
 // leaderCalls carries calls from any member to the leader, outside the log.
 type leaderCalls struct {
-	replicator *replicator
-	network    *peers.Network
-	questions  chan struct{}
+	member    Member
+	questions chan struct{}
 	// handlers is complete before the transport starts.
 	handlers map[callKind]func(context.Context, []byte) (any, error)
 }
 
-func newLeaderCalls(r *replicator, w *peers.Network) *leaderCalls {
+func newLeaderCalls(member Member) *leaderCalls {
 	return &leaderCalls{
-		replicator: r, network: w, questions: make(chan struct{}, maxQuestions),
+		member: member, questions: make(chan struct{}, maxQuestions),
 		handlers: map[callKind]func(context.Context, []byte) (any, error){},
 	}
+}
+
+// leads reports whether this member is the leader.
+func (c *leaderCalls) leads() bool {
+	leader := c.member.Leader()
+	return leader != raft.NoMember && leader == c.member.ID()
 }
 
 // handleCall sets the function that answers one kind of call on the leader. It may get a
@@ -81,9 +85,9 @@ func (c *leaderCalls) answer(ctx context.Context, _ raft.MemberID, request []byt
 		body, err = json.Marshal(result)
 	}
 	if err != nil {
-		return append([]byte{replyFailed}, err.Error()...)
+		return append([]byte{ReplyFailed}, err.Error()...)
 	}
-	return append([]byte{replyOK}, body...)
+	return append([]byte{ReplyOK}, body...)
 }
 
 func (c *leaderCalls) dispatch(ctx context.Context, request []byte) (any, error) {
@@ -94,7 +98,7 @@ func (c *leaderCalls) dispatch(ctx context.Context, request []byte) (any, error)
 	if handle == nil {
 		return nil, fmt.Errorf("the leader doesn't know calls of kind %d; upgrade it", request[0])
 	}
-	if !c.replicator.leads() {
+	if !c.leads() {
 		return nil, errNotLeader
 	}
 	return handle(ctx, request[1:])
@@ -102,8 +106,7 @@ func (c *leaderCalls) dispatch(ctx context.Context, request []byte) (any, error)
 
 // call makes one attempt at the current leader.
 func (c *leaderCalls) call(ctx context.Context, kind callKind, question, answer any) error {
-	running := c.replicator.replica.Load()
-	if running == nil || running.Leader() == raft.NoMember {
+	if c.member.Leader() == raft.NoMember {
 		return errors.New("no leader is elected")
 	}
 	body, err := json.Marshal(question)
@@ -112,12 +115,12 @@ func (c *leaderCalls) call(ctx context.Context, kind callKind, question, answer 
 	}
 	request := append([]byte{byte(kind)}, body...)
 	var reply []byte
-	if leader := running.Leader(); leader == c.replicator.self.ID {
+	if leader := c.member.Leader(); leader == c.member.ID() {
 		reply = c.answer(ctx, leader, request)
-	} else if reply, err = c.network.Transport.Exchange(ctx, leader, request); err != nil {
+	} else if reply, err = c.member.Exchange(ctx, leader, request); err != nil {
 		return err
 	}
-	if len(reply) == 0 || reply[0] != replyOK {
+	if len(reply) == 0 || reply[0] != ReplyOK {
 		return fmt.Errorf("the leader answered: %s", reply[min(1, len(reply)):])
 	}
 	return json.Unmarshal(reply[1:], answer)

@@ -1,0 +1,46 @@
+package node
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// maxConditions limits the series of conclave_channel_condition.
+const maxConditions = 100
+
+var (
+	runningRolloutsSample   = metric.Gauge("conclave_rollouts_running", "Channels whose rollout is running.")
+	overdueRolloutsSample   = metric.Gauge("conclave_rollouts_overdue", "Running rollouts that are older than all their steps may take.")
+	withdrawnRolloutsSample = metric.Gauge("conclave_rollouts_withdrawn", "Channels whose last rollout was withdrawn in the past 15 minutes.")
+	channelConditionSample  = metric.Gauge("conclave_channel_condition", "1 for each channel that is withdrawn, overdue, halted or held; at most 100 series.",
+		"store_namespace", "channel", "condition")
+)
+
+// collectRollouts counts the channels of a view. Every member reports the same numbers,
+// so a change of leader loses no withdrawal.
+func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Time) {
+	var running, overdue, withdrawn float64
+	series := 0
+	for namespace, c := range view.AllChannels {
+		is := func(condition string, holds bool) float64 {
+			if holds && series < maxConditions {
+				series++
+				channelConditionSample.Emit(ch, 1, namespace, c.Name, condition)
+			}
+			return metric.Bool(holds)
+		}
+		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
+		overdue += is("overdue", rollout.Overdue(c, now))
+		withdrawn += is("withdrawn", rollout.RecentlyWithdrawn(c, now))
+		is("halted", c.Fleet.Halted != "")
+		is("held", c.Held != "")
+	}
+	runningRolloutsSample.Emit(ch, running)
+	overdueRolloutsSample.Emit(ch, overdue)
+	withdrawnRolloutsSample.Emit(ch, withdrawn)
+}

@@ -20,7 +20,7 @@ import (
 //   - the last entry, once the log has been idle for a period.
 //
 // The chained hash is free, and has a short period. The checksum reads the whole state
-// (checksum.go), and has a long one.
+// (state_checksum.go), and has a long one.
 
 const (
 	// hashInterval is the most entries between two compared hashes. At its multiples, the hash

@@ -170,7 +170,10 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	}
 	for _, d := range page.Documents {
 		if mayRead(to.call, d.Request) {
-			body.Documents = append(body.Documents, client.DocumentReaders{d.Request.Name(), d.Readers, d.Working, d.Failing, d.FailingExports, d.Rescued})
+			body.Documents = append(body.Documents, client.DocumentReaders{
+				Name: d.Request.Name(), Readers: d.Readers, Working: d.Working,
+				Failing: d.Failing, FailingExports: d.FailingExports, Rescued: d.Rescued,
+			})
 		}
 	}
 	if page.Next != nil {

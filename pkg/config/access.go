@@ -5,10 +5,9 @@ import (
 	"fmt"
 
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
-
-// SensitiveLevel is the feature level that adds sensitive prefixes.
-const SensitiveLevel = 5
 
 // SetAccess replaces an access document as one revision, which changes no key.
 // It needs AccessLevel, or SensitiveLevel if the document has sensitive prefixes.
@@ -22,15 +21,6 @@ type SetAccess struct {
 	If Precondition
 }
 
-// accessFields is a SetAccess in the log. Append only.
-type accessFields struct {
-	Namespace string
-	// Document is the result of encodeAccess, or empty for a removal.
-	Document   []byte
-	IfKind     preconditionKind
-	IfRevision uint64
-}
-
 // Encode checks the change and returns it as a command that is exempt from
 // access races, like the result of View.Exempt.
 func (a *SetAccess) Encode() ([]byte, error) {
@@ -38,44 +28,33 @@ func (a *SetAccess) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return permit{exempt: true}.around(command)
+	return logcmd.Permit{Exempt: true}.Wrap(command)
 }
 
-func (a *SetAccess) command() ([]byte, *accessFields, error) {
-	fields := &accessFields{Namespace: a.Namespace, IfKind: a.If.kind, IfRevision: a.If.number}
+func (a *SetAccess) command() ([]byte, *logcmd.SetAccess, error) {
+	fields := &logcmd.SetAccess{Namespace: a.Namespace, IfKind: model.KindOf(a.If), IfRevision: model.OperandOf(a.If)}
 	if a.Document != nil {
 		if err := a.Document.Check(a.Namespace); err != nil {
-			return nil, nil, invalid("access document", "%v", err)
+			return nil, nil, model.Invalidf("access document", "%v", err)
 		}
-		fields.Document = encodeAccess(a.Document)
-		stored, err := decodeAccess(fields.Document, FeatureLevel)
+		fields.Document = logcmd.EncodeAccess(a.Document)
+		stored, err := logcmd.DecodeAccess(fields.Document, FeatureLevel)
 		if err != nil {
 			return nil, nil, err
 		}
 		// In UTC, a time may fall outside the years that JSON can show.
-		if err := stored.document.Check(a.Namespace); err != nil {
-			return nil, nil, invalid("access document", "with its times in UTC: %v", err)
+		if err := stored.Document.Check(a.Namespace); err != nil {
+			return nil, nil, model.Invalidf("access document", "with its times in UTC: %v", err)
 		}
 	}
-	if err := fields.check(); err != nil {
+	if err := fields.Check(); err != nil {
 		return nil, nil, err
 	}
-	command, err := encodeCommand(kindSetAccess, fields, len(fields.Document))
+	command, err := logcmd.Encode(logcmd.KindSetAccess, fields, len(fields.Document))
 	if err == nil && (a.Document == nil || len(a.Document.Sensitive) == 0) {
 		command[1] = 1 // Members of 0.2.0 can read it.
 	}
 	return command, fields, err
-}
-
-func (f *accessFields) check() error {
-	if f.Namespace != "" {
-		if err := CheckNamespace(f.Namespace); err != nil {
-			return err
-		}
-	} else if len(f.Document) == 0 {
-		return invalid("access document", "the store's document can't be removed; replace it")
-	}
-	return checkCondition(f.IfKind)
 }
 
 // SetAccess replaces or removes an access document, also when the quota, disk or
@@ -89,7 +68,7 @@ func (s *Store) SetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	result, err := s.submit(ctx, guard{namespace: a.Namespace}, command, freesSpace, nil)
+	result, err := s.submit(ctx, logcmd.WriteMeta{Namespace: a.Namespace}, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("set access of %s: %w", a.subject(), err)
 	}
@@ -107,11 +86,11 @@ func (s *Store) TrySetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	}
 	view, _, err := s.allowedView(ctx)
 	if err == nil {
-		err = checkLevel(command, view.Settings.FeatureLevel)
+		err = logcmd.CheckLevel(command, view.Settings.FeatureLevel)
 	}
 	var result Result
 	if err == nil {
-		result, _ = view.access.try(fields, view.Revision, view.Settings.FeatureLevel)
+		result, _ = view.access.Evaluate(fields, view.Revision, view.Settings.FeatureLevel)
 		err = result.Err()
 	}
 	if err != nil {
@@ -128,13 +107,13 @@ func (a *SetAccess) subject() string {
 }
 
 // Access returns the policy of all access documents. It is never nil.
-func (v *View) Access() *access.Policy { return v.access.policy }
+func (v *View) Access() *access.Policy { return v.access.Policy }
 
 // AccessDocument returns the document of a namespace, or of the store for "", and
 // its revision. It returns nil and 0 if there is none. The document is read-only.
 func (v *View) AccessDocument(namespace string) (*access.Document, uint64) {
-	d := v.access.get(namespace)
-	return d.document, d.revision
+	d := v.access.Get(namespace)
+	return d.Document, d.Revision
 }
 
 // Current returns the newest local view. Unlike View, it doesn't check that the
@@ -144,3 +123,28 @@ func (s *Store) Current() *View { return s.state.View() }
 // AccessChanged returns a channel that the next access change or restore closes.
 // To miss no change, call it before Current.
 func (s *Store) AccessChanged() <-chan struct{} { return *s.state.accessChanged.Load() }
+
+// checkPeople returns ErrFeatureLevel if the document needs a higher level than the store's. d may be nil.
+func (s *Store) checkPeople(ctx context.Context, d *access.Document) error {
+	reached := func() bool { return s.state.View().Settings.FeatureLevel >= PeopleLevel }
+	if d == nil || reached() || !d.NamesPeople() {
+		return nil
+	}
+	if err := s.awaitSetup(ctx); err != nil {
+		return err
+	}
+	// Another member may have just raised the level.
+	if err := s.catchUp(ctx); err != nil || reached() {
+		return err
+	}
+	return fmt.Errorf("%w: the subjects person: and team: need level %[2]d; upgrade all members, then run conclave settings set --feature-level %[2]d",
+		ErrFeatureLevel, PeopleLevel)
+}
+
+// Limits of all namespaces' access documents together. The store's document
+// counts against neither.
+const (
+	MaxAccessDocuments = model.MaxAccessDocuments // 4096
+	// MaxAccessBytes counts memory, which is several times the size of the JSON.
+	MaxAccessBytes = model.MaxAccessBytes // 8 << 20
+)

@@ -2,176 +2,94 @@ package config
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"math"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
 // Limits of channels. Apply depends on them.
 const (
 	// MaxChannels is the number of channels in one namespace below ManyChannelsLevel; see ChannelLimit.
-	MaxChannels = 32
+	MaxChannels = model.MaxChannels // 32
 	// MaxChannelNameBytes also limits the name of a check.
-	MaxChannelNameBytes = 63
+	MaxChannelNameBytes = channel.MaxChannelNameBytes // 63
 	// MaxChannelItems limits a policy's steps, its checks, its reporters and its approvers.
-	MaxChannelItems = 8
+	MaxChannelItems = channel.MaxChannelItems // 8
 	// MaxReaderNameBytes limits Rollout.First.
-	MaxReaderNameBytes = 256
+	MaxReaderNameBytes = channel.MaxReaderNameBytes // 256
 	// MaxRolloutReasonBytes limits Rollout.Reason and Rollout.Message.
-	MaxRolloutReasonBytes = 512
+	MaxRolloutReasonBytes = channel.MaxRolloutReasonBytes // 512
 )
 
 var (
 	// ErrNoChannel means that the namespace has no channel of that name.
 	ErrNoChannel = errors.New("no such channel")
 	// ErrReleaseInUse means that a channel serves the release. Nothing was applied.
-	ErrReleaseInUse = errors.New("a channel serves the release; move or delete the channel first")
+	ErrReleaseInUse = model.ErrReleaseInUse
 )
 
 // Channel names the release that the readers of a prefix get. A channel from a View
 // is read-only: change a copy, and replace its lists instead of editing them.
-type Channel struct {
-	Name string
-	// Revision is the channel's last change. Apply sets it.
-	Revision uint64
-	Policy   ChannelPolicy
-	// Stable is the release of all readers that don't get the candidate. It is zero before
-	// the first rollout. Previous was stable before it, and may have been deleted.
-	Stable, Previous ReleaseRef
-	// StableSince is the revision that last changed Stable, or 0. Apply sets it.
-	StableSince uint64
-	// Rollout is the running or last rollout. It is zero before the first.
-	Rollout Rollout
-
-	// The other fields need FleetLevel.
-
-	// Held, unless empty, says why the channel serves no reader.
-	Held string
-	// StableThrough is a revision after the stable release's at which the keys had the same values, or 0.
-	StableThrough uint64
-	// Fleet belongs to Rollout.
-	Fleet Fleet
-	// Attempt belongs to Rollout too, and needs RetryLevel.
-	Attempt Attempt
-}
+//
+// It has a Name, a Policy, and the Revision of its last change. Stable is the release of readers
+// without the candidate, since revision StableSince; the keys had the same values at StableThrough.
+// Previous was stable before. Rollout, Fleet and Attempt describe the running or last rollout.
+// Held, unless empty, says why the channel serves no reader. Its methods are Serves, Guarded,
+// AwaitsApproval and Steps.
+type Channel = channel.Channel
 
 // ReleaseRef identifies a release. A name alone doesn't, because it can be reused.
-type ReleaseRef struct {
-	Name           string
-	CreateRevision uint64
-}
-
-// Ref returns the release's identity.
-func (r *Release) Ref() ReleaseRef { return ReleaseRef{r.Name, r.CreateRevision} }
+//
+// Its fields are the release's Name and CreateRevision.
+type ReleaseRef = channel.ReleaseRef
 
 // RolloutState says whether a rollout runs, or how it ended. The numbers are stored.
-type RolloutState uint8
+type RolloutState = channel.RolloutState
 
 // The states of a rollout.
 const (
-	RolloutNone RolloutState = iota
-	RolloutRunning
-	RolloutCompleted
-	RolloutWithdrawn
+	RolloutNone      = channel.RolloutNone      // 0
+	RolloutRunning   = channel.RolloutRunning   // 1
+	RolloutCompleted = channel.RolloutCompleted // 2
+	RolloutWithdrawn = channel.RolloutWithdrawn // 3
 	// RolloutUndone means that the channel returned to its previous release afterwards.
-	RolloutUndone
+	RolloutUndone = channel.RolloutUndone // 4
 )
 
-// String returns the state's name in the HTTP API.
-func (s RolloutState) String() string {
-	return [...]string{"none", "running", "completed", "withdrawn", "undone", "unknown"}[min(s, RolloutUndone+1)]
-}
-
 // CutAll is the Rollout.Cut that selects every reader.
-const CutAll = math.MaxInt64 + 1
+const CutAll = channel.CutAll // 9223372036854775808
 
 // Rollout moves the readers of a channel to a release.
-type Rollout struct {
-	State RolloutState
-	// Release is the candidate while the rollout runs.
-	Release ReleaseRef
-	// Start is the revision that started the rollout, and identifies it. If it is 0, Apply
-	// sets it, StartMillis and Starter from the write.
-	Start, StartMillis uint64
-	Starter            string
-	// EndMillis is the time of the rollout's end. If it is 0 then, Apply sets it.
-	EndMillis uint64
-	// Step counts from 1. At 0, no reader has the candidate yet.
-	Step uint64
-	// First names a reader that gets the candidate, and Replaced counts its predecessors.
-	First    string
-	Replaced uint64
-	// Cut selects the other readers of the candidate; see Selects.
-	Cut uint64
-	// Expected is the number of readers that the step selected when it began.
-	Expected uint64
-	// Reason says why the rollout ended.
-	Reason string
-	// Message is the starter's comment.
-	Message string
-	// Now skips the steps once the rollout is approved.
-	Now bool
-	// ApprovedBy is the approver of Release. ApprovedMillis is the time at which the wait
-	// for approval ended, or 0. Apply sets it.
-	ApprovedBy     string
-	ApprovedMillis uint64
-}
-
-// Hash returns a reader's place in the order of a rollout. It is below CutAll.
-func (r *Rollout) Hash(reader string) uint64 {
-	var room [8 + MaxReaderNameBytes]byte
-	sum := sha256.Sum256(append(binary.BigEndian.AppendUint64(room[:0], r.Start), reader...))
-	return binary.BigEndian.Uint64(sum[:]) >> 1
-}
-
-// Selects reports whether First and Cut give a reader the candidate. A reader without a name
-// never gets it. Channel.Fleet adds and removes single readers.
-func (r *Rollout) Selects(reader string) bool {
-	return r.State == RolloutRunning && reader != "" && (reader == r.First || r.Cut > 0 && r.Hash(reader) < r.Cut)
-}
-
-// Serves reports whether a release is the channel's stable release or candidate.
-func (c *Channel) Serves(release string) bool {
-	return c.Stable.Name == release || c.Rollout.State == RolloutRunning && c.Rollout.Release.Name == release
-}
-
-// Guarded reports whether the channel's rollouts need approval. A nil channel isn't guarded.
-func (c *Channel) Guarded() bool { return c != nil && len(c.Policy.Approvers) > 0 }
-
-// AwaitsApproval reports whether a running rollout lacks the approval that it needs.
-// Apply refuses such a record if it gives any reader the candidate.
-func (c *Channel) AwaitsApproval() bool {
-	return c.Guarded() && c.Rollout.State == RolloutRunning && c.Rollout.ApprovedBy == ""
-}
+//
+// Release is the candidate. Start is the revision that began the rollout, with StartMillis, Starter
+// and Message. State, EndMillis and Reason say how it ended. Step counts from 1, and began with
+// Expected readers. The method Selects reports whether a reader gets the candidate: it is First, or
+// its Hash is below Cut. Replaced counts First's predecessors. ApprovedBy and ApprovedMillis record
+// the approval, after which Now skips the steps.
+type Rollout = channel.Rollout
 
 // Channels returns the channels of a namespace, sorted by name. The list is read-only.
-func (v *View) Channels(namespace string) []*Channel { return v.space(namespace).allChannels() }
+func (v *View) Channels(namespace string) []*Channel { return v.space(namespace).AllChannels() }
 
 // Channel returns a channel, or nil.
 func (v *View) Channel(namespace, name string) *Channel {
-	_, c := v.space(namespace).channel(name)
+	_, c := v.space(namespace).Channel(name)
 	return c
 }
 
 // AllChannels yields every channel with its namespace, sorted by both.
 func (v *View) AllChannels(yield func(namespace string, c *Channel) bool) {
-	for name, sp := range v.spaces.Scan {
-		for _, c := range sp.channels {
-			if !yield(name, c) {
-				return
-			}
-		}
-	}
+	mvcc.ScanChannels(v.spaces, yield)
 }
 
 // WatchChannel selects the changes of one channel, and no key.
-func WatchChannel(namespace, name string) Scope { return WatchKey(channelTopics(namespace), name) }
-
-// channelTopics is the pseudo-namespace in which a channel announces its changes. No
-// namespace has a slash, so a step wakes no reader of keys.
-func channelTopics(namespace string) string { return namespace + "/channels" }
+func WatchChannel(namespace, name string) Scope {
+	return WatchKey(channel.WatchNamespace(namespace), name)
+}
 
 // SetChannel replaces or removes a channel as one revision, which changes no key. It
 // needs ChannelLevel, and a later level for the fields of that level.
@@ -185,21 +103,21 @@ type SetChannel struct {
 
 // Encode checks the request and returns it as a command.
 func (s *SetChannel) Encode() ([]byte, error) {
-	fields := channelFields{Namespace: s.Namespace, Name: s.Name, IfRevision: s.IfRevision}
+	fields := logcmd.SetChannel{Namespace: s.Namespace, Name: s.Name, IfRevision: s.IfRevision}
 	if s.Channel != nil {
 		if err := s.Channel.Policy.Check(); err != nil {
 			return nil, err
 		}
-		fields.Record = encodeChannel(s.Channel)
+		fields.Record = channel.Encode(s.Channel)
 	}
-	if err := fields.check(); err != nil {
+	if err := fields.Check(); err != nil {
 		return nil, err
 	}
-	command, err := encodeCommand(kindSetChannel, &fields, len(fields.Record))
+	command, err := logcmd.Encode(logcmd.KindSetChannel, &fields, len(fields.Record))
 	if err != nil {
 		return nil, err
 	}
-	switch s.Channel.level() { // Older members can read the oldest layout that holds the record.
+	switch channel.RequiredLevel(s.Channel) { // Older members can read the oldest layout that holds the record.
 	case ChannelLevel:
 		command[1] = 1
 	case FleetLevel:
@@ -220,10 +138,10 @@ func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, erro
 		return Result{}, err
 	}
 	effect := freesSpace
-	if change.Channel.bytes() > s.Current().Channel(change.Namespace, change.Name).bytes() {
+	if channel.QuotaBytes(change.Channel) > channel.QuotaBytes(s.Current().Channel(change.Namespace, change.Name)) {
 		effect = addsData
 	}
-	result, err := s.submit(ctx, guard{namespace: change.Namespace}, command, effect, nil)
+	result, err := s.submit(ctx, logcmd.WriteMeta{Namespace: change.Namespace}, command, effect, nil)
 	switch result.Outcome {
 	case OutcomeTooMany:
 		err = &namespaceFullError{items: "channels", limit: ChannelLimit, level: s.Current().Settings.FeatureLevel}
@@ -240,3 +158,133 @@ func (s *Store) SetChannel(ctx context.Context, change SetChannel) (Result, erro
 	}
 	return result, nil
 }
+
+// Step is the share of readers that get the candidate, in percent, or StepOne.
+type Step = channel.Step
+
+// StepOne is the step that gives the candidate to one reader.
+const StepOne = channel.StepOne // 0
+
+// ParseStep reads "1" or a percentage such as "10%".
+func ParseStep(text string) (Step, error) { return channel.ParseStep(text) }
+
+// ChannelPolicy says how a channel's rollouts proceed. It stores durations in whole milliseconds.
+//
+// Prefix, or only its Layers, is what rolls out. Steps are growing shares of readers. A step waits
+// up to Timeout for them to accept, lasts for Bake, and must pass all Checks. A reader fails after
+// Silence without a report, and TolerancePercent of them may fail. If set, only Reporters' reports
+// count, and one of Approvers must approve each rollout. Its methods are Check, Equal, Prefixes and
+// Covers.
+type ChannelPolicy = channel.Policy
+
+// DefaultChannelPolicy returns the policy of a channel that sets only its prefix.
+func DefaultChannelPolicy(prefix string) ChannelPolicy { return channel.DefaultPolicy(prefix) }
+
+// CheckChannelName returns an InvalidError unless s has 1 to 63 ASCII letters, digits,
+// '.', '_' or '-', and starts with a letter or digit.
+func CheckChannelName(s string) error { return channel.CheckName(s) }
+
+// Limits of a Fleet. Apply depends on them.
+const (
+	// MaxRolloutDocuments is 64 documents, and one entry for all others.
+	MaxRolloutDocuments = channel.MaxRolloutDocuments // 65
+	// MaxDocumentNameBytes limits RolloutDocument.Name.
+	MaxDocumentNameBytes = channel.MaxDocumentNameBytes // 64
+	// MaxSparedReaders limits Fleet.Suspects and Fleet.Retries.
+	MaxSparedReaders = channel.MaxSparedReaders // 32
+)
+
+// Fleet is what a rollout records about its documents and single readers. A reader appears
+// as its Rollout.Hash, and 0 means none.
+//
+// Documents are those that the candidate changes, and Wide is set once each is tried. Steps replace
+// an edited policy's steps. Round rises to end polls. Halted and HaltedBy say why and by which
+// document the rollout halted, and EndedBy who ended it. Suspects and Retries failed on the
+// candidate and get the stable release. The method Equal compares two.
+type Fleet = channel.Fleet
+
+// RolloutDocument is a document that the candidate changes.
+//
+// It has an ID and a Name. The readers Trier and Rescuer get the candidate early, and Exits counts
+// readers that ended on getting it. The flags Several, Passed, Ended, Dropped, Rescued and Awaited
+// record its progress.
+type RolloutDocument = channel.RolloutDocument
+
+// WithdrawalCause says what a withdrawal shows about the change. The words are stored.
+//
+// It is a string with the methods Valid and AllowsRetry.
+type WithdrawalCause = channel.WithdrawalCause
+
+// The causes of a withdrawal. Below RetryLevel, it has none.
+const (
+	// CauseNeverWorked means that a trial pod failed before it had worked.
+	CauseNeverWorked = channel.CauseNeverWorked // "never-worked"
+	// CauseInconclusive means that the failure may have nothing to do with the change.
+	CauseInconclusive = channel.CauseInconclusive // "inconclusive"
+	// CauseEvidence is any other failure of a reader or check.
+	CauseEvidence = channel.CauseEvidence // "evidence"
+	// CausePerson means that somebody took the change back.
+	CausePerson = channel.CausePerson // "person"
+)
+
+// RetryKind says why a withdrawn release is tried again. The words are stored.
+//
+// It is a string with the method Valid.
+type RetryKind = channel.RetryKind
+
+const (
+	// RetryScheduled follows a withdrawal after a pause.
+	RetryScheduled = channel.RetryScheduled // "scheduled"
+	// RetryOutage means that readers fail on the stable release.
+	RetryOutage = channel.RetryOutage // "outage"
+)
+
+// Attempt relates a rollout to those before and after it.
+//
+// Retry and ScheduledRetries say whether it tries a withdrawn release again, and Accepted whether a
+// reader then worked. Reverts marks a return to the previous values, and Shared a candidate that an
+// export's workloads have. Cause and Failed say why, and by which document, it stopped.
+type Attempt = channel.Attempt
+
+// FailedDocument names a RolloutDocument. The zero value is none.
+//
+// It has the document's ID and Name. InTrial is set if a trial pod failed.
+type FailedDocument = channel.FailedDocument
+
+// MaxLayers limits the layers of a channel or release. Apply depends on it.
+const MaxLayers = model.MaxLayers // 16
+
+// LayerList is layers joined by newlines. A slice would make Release and MakeRelease incomparable.
+//
+// JoinLayers makes one, and its method List splits it.
+type LayerList = model.LayerList
+
+// JoinLayers returns the LayerList of layers.
+func JoinLayers(layers []string) LayerList { return model.JoinLayers(layers) }
+
+// ChannelLimit returns the number of channels that one namespace holds at a feature level.
+func ChannelLimit(level uint64) int { return model.ChannelLimit(level) }
+
+// ReleaseLimit returns the number of releases that one namespace holds at a feature level.
+func ReleaseLimit(level uint64) int { return model.ReleaseLimit(level) }
+
+// namespaceFullError is an ErrTooMany that names the limit.
+type namespaceFullError struct {
+	// items is "channels" or "releases".
+	items string
+	limit func(level uint64) int
+	level uint64
+}
+
+func (e *namespaceFullError) Error() string {
+	text := fmt.Sprintf("the namespace has its limit of %d %s; delete one", e.limit(e.level), e.items)
+	if e.level < ManyChannelsLevel {
+		text += fmt.Sprintf(", or raise the feature level to %d, which allows %d", ManyChannelsLevel, e.limit(ManyChannelsLevel))
+	}
+	return text
+}
+
+func (*namespaceFullError) Unwrap() error { return ErrTooMany }
+
+// WatchChannels selects the changes of all channels of a namespace, and no key.
+func WatchChannels(namespace string) Scope { return WatchPrefix(channel.WatchNamespace(namespace), "") }

@@ -254,19 +254,3 @@ func TestEveryKindOfChangeReadsBackAndTakesNoExtraMemory(t *testing.T) {
 		}
 	}
 }
-
-func FuzzEditsRebuildTheValue(f *testing.F) {
-	f.Add([]byte("new"), uint16(100), uint16(200), uint16(500))
-	f.Add([]byte{}, uint16(3000), uint16(10), uint16(20))
-	f.Add(make([]byte, 700), uint16(0), uint16(0), uint16(5000))
-	text := []byte(prose(rand.New(rand.NewPCG(1, 1)), 4000))
-	f.Fuzz(func(t *testing.T, added []byte, from, to, limit uint16) {
-		base := slices.Concat(text, added[:len(added)/2])
-		value := slices.Concat(base[:int(from)%len(base)], added, base[int(to)%len(base):])
-		edits, ok := config.FindEdits(base, value, int(limit))
-		if ok && (len(edits) > int(limit) || !bytes.Equal(config.AppendEdited(nil, base, edits), value)) {
-			t.Errorf("the edits %q are too long, or give another value", edits)
-		}
-		config.AppendEdited(nil, base, added) // Damaged edits must not panic.
-	})
-}

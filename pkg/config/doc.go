@@ -38,48 +38,22 @@
 // internal/node drives State from the log and connects Store to consensus.
 // internal/node/httpapi serves Store to clients.
 //
+// # Layers
+//
+// This package serves requests, with internal/notify and internal/barrier. Below them lie
+// the deterministic layers machine, logcmd, mvcc, channel, codec and model. Each imports
+// only later ones. Plain data is declared there, and aliased here.
+//
 // # Files
 //
-// A write passes through store.go, write.go, the log, apply.go and commit.go.
-//
-//	store, replicator            Store, its write methods, its link to the log
-//	write                        the write path: authorize, reserve, validate, propose
-//	authority, permit            authorizing a write; that decision in the log
-//	access*, authors             access documents; the table of authors
-//	release*                     named copies of a prefix, which outlive history
-//	channel*                     the release that each reader of a prefix gets
-//	admission, turns             memory checks before a write; limits on bulk work
-//	kept_share                   each namespace's share of the kept answers
-//	dryrun, inspect*             writes without effect; what they would break
-//	reason, revert               a write's message; undoing one revision
-//	validate, schemacache        checking values against attached schemas
-//	documents                    the link to package document
-//	read, consistency            reads and their consistency levels
-//	bounded, readbatcher         read barriers shared by concurrent reads
-//	list, search, cursor         pages of keys
-//	past, diff                   reads of history; differences
-//	unchanged                    whether a prefix has changed since a revision
-//	watch, follow, hub           waiting readers and change streams
-//	place                        each namespace's share of the waiting readers
-//	key, value, entry            names, values and their limits
-//	command*, codec, feature     commands and their table, their encoding, feature levels
-//	precondition, txn, rollback  conditions and multi-key commands
-//	txn_limit                    the size of a transaction at each feature level
-//	attach, settings             commands for schemas and settings
-//	state, space, packed, view   State, a namespace, an entry in memory, View
-//	apply, commit, result        applying one command
-//	once                         deduplication of proposals
-//	idempotency, fingerprint     deduplication of client retries
-//	history, journal, block      past revisions
-//	delta*                       old versions of a large value, as edits of an earlier one
-//	timeline, activity           revisions by namespace and by time
-//	event*                       what a revision did to a channel, a schema or rules
-//	floor, history_share         where a namespace's history starts; its size
-//	retention, cleanup, purge    pruning
-//	scrub                        detecting corrupted memory
-//	snapshot, *_snapshot         writing snapshots
-//	sections                     snapshot and scrub parts that feature levels add
-//	restore*                     reading snapshots
-//	recover, reopen              skipping revisions after a recovery or a restored backup
-//	errors                       errors, and whether the write was applied
+//	store, replicator, state, view  Store and its link to the log; State; View
+//	entry, result, errors, feature  plain values, errors and feature levels
+//	command*                        writes of keys, and maintenance
+//	write*, semaphore               the write path: authorize, admit, validate, propose
+//	dryrun*                         writes without effect
+//	read*, history*                 reads of the present and of the past
+//	watch*                          waiting readers and change streams
+//	access, settings, schema*       the rules of the store and its namespaces
+//	release, channel                named copies of a prefix, and who gets which
+//	documents                       the link to package document
 package config

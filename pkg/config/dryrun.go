@@ -3,6 +3,11 @@ package config
 import (
 	"context"
 	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
 // TryPut is a dry run of Put. It checks the request, schemas, precondition and quotas
@@ -20,7 +25,7 @@ func (s *Store) TryPut(ctx context.Context, p Put) (Result, error) {
 	if err != nil {
 		return Result{}, fmt.Errorf("dry run of put %s/%s: %w", p.Namespace, p.Key, err)
 	}
-	if err = s.memory.check(view, int64(len(p.Key)+len(p.Value))+writeOverheadBytes); err == nil {
+	if err = s.memory.check(view, int64(len(p.Key)+len(p.Value))+model.WriteOverheadBytes); err == nil {
 		_, err = s.validate(ctx, view, p.Namespace, p.values())
 	}
 	if err != nil {
@@ -34,20 +39,20 @@ func (s *Store) TryPut(ctx context.Context, p Put) (Result, error) {
 }
 
 // tryPut is State.put without its effect.
-func (v *View) tryPut(f *putFields) Result {
+func (v *View) tryPut(f *logcmd.Put) Result {
 	result := Result{Revision: v.Revision}
 	sp := v.space(f.Namespace)
-	old := sp.get(f.Key)
+	old := sp.Get(f.Key)
 	next := &Entry{Key: f.Key, Value: f.Value, MediaType: f.MediaType, CreateRevision: v.Revision + 1, Version: 1}
 	if old != nil {
 		result.Current = old.ModRevision
 		next.CreateRevision, next.Version = old.CreateRevision, old.Version+1
 	}
-	if !(Precondition{f.IfKind, f.IfRevision}).holds(old) {
+	if !model.Holds(model.NewPrecondition(f.IfKind, f.IfRevision), old) {
 		result.Outcome = OutcomeConflict
 		return result
 	}
-	result.Outcome = v.Settings.admit(sp, v.LiveBytes, sp.growth(write{old: old, next: next}))
+	result.Outcome = mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(mvcc.Write{Old: old, Next: next}))
 	if result.Outcome == OutcomeApplied {
 		result.Changes = 1
 		result.CreateRevision, result.Version = next.CreateRevision, next.Version
@@ -83,7 +88,7 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 	}
 	var result Result
 	if err == nil {
-		result = view.tryRollback(&fields, findRelease(view.Releases(r.Namespace), r.ToRelease))
+		result = view.tryRollback(&fields, mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease))
 		err = result.Err()
 	}
 	if err != nil {
@@ -94,14 +99,14 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 
 // tryRollback is State.rollback without its effect, to a revision that the view
 // can be read at.
-func (v *View) tryRollback(f *rollbackFields, release *Release) Result {
+func (v *View) tryRollback(f *logcmd.Rollback, release *Release) Result {
 	result := Result{Revision: v.Revision}
 	sp := v.space(f.Namespace)
-	result.Outcome, result.Current = sp.asSeen(f, &v.journal, v.Revision)
+	result.Outcome, result.Current = machine.CheckRollbackBase(sp, f, &v.journal, v.Revision)
 	if result.Outcome != OutcomeApplied {
 		return result
 	}
-	writes, ok := sp.backTo(f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
+	writes, ok := machine.RollbackWrites(sp, f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return &Entry{Key: now.Key}
 		}
@@ -111,9 +116,51 @@ func (v *View) tryRollback(f *rollbackFields, release *Release) Result {
 		result.Outcome = OutcomeTooLarge
 		return result
 	}
-	result.Outcome = v.Settings.admit(sp, v.LiveBytes, sp.growth(writes...))
+	result.Outcome = mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(writes...))
 	if result.Outcome == OutcomeApplied {
 		result.Changes = uint32(len(writes)) // at most MaxRevisionChanges
 	}
 	return result
+}
+
+// TryAttachSchema is a dry run of AttachSchema. It checks the schema, the stored values, the
+// precondition and the number of schemas against a linear read. The real write may still fail.
+func (s *Store) TryAttachSchema(ctx context.Context, a AttachSchema) (Result, error) {
+	if _, _, err := a.command(); err != nil {
+		return Result{}, err
+	}
+	schema, err := CompileSchema(a.Document)
+	if err != nil {
+		return Result{}, err
+	}
+	result, err := s.tryAttachSchema(ctx, a, schema)
+	if err != nil {
+		return result, fmt.Errorf("dry run of attaching a schema to %s/%s: %w", a.Namespace, a.Prefix, err)
+	}
+	return result, nil
+}
+
+func (s *Store) tryAttachSchema(ctx context.Context, a AttachSchema, schema *Schema) (Result, error) {
+	view, _, err := s.allowedView(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := s.checkDialect(ctx, schema); err != nil {
+		return Result{}, err
+	}
+	if err := s.offending(ctx, schema, view.valuesSince(nil, a.Namespace, a.Prefix)); err != nil {
+		return Result{}, err
+	}
+	result := Result{Revision: view.Revision, Outcome: OutcomeApplied}
+	old := view.Schema(a.Namespace, a.Prefix)
+	if old != nil {
+		result.Current = old.Revision
+	}
+	switch {
+	case !a.If.Allows(result.Current):
+		result.Outcome = OutcomeConflict
+	case old == nil && len(view.Schemas(a.Namespace)) >= MaxSchemas:
+		result.Outcome = OutcomeTooMany
+	}
+	return result, result.Err()
 }

@@ -1,58 +1,81 @@
 package config
 
+import (
+	"mime"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
 // Entry is a key at one revision: a value, or a tombstone if the revision deleted the key.
 // Entries are shared and read-only, including Value.
-type Entry struct {
-	Key   string
-	Value []byte
-	// MediaType is kept as the writer gave it.
-	MediaType string
-	// CreateRevision is the revision that created the key, ModRevision the one
-	// that last wrote it.
-	CreateRevision uint64
-	ModRevision    uint64
-	// Version counts the writes of the key, from 1 at its creation. A tombstone has version 0
-	// and no value, and its ModRevision is the deletion.
-	Version uint64
-	// TimeMillis is the leader's wall clock at the write, in Unix milliseconds. It is
-	// informational.
-	TimeMillis uint64
-	// Author made the write. It is empty for anonymous writes and below AccessLevel.
-	Author string
-}
+//
+// It has a Key, a Value and a MediaType. CreateRevision created the key. Author wrote this version
+// at ModRevision and TimeMillis. Version counts the writes since creation, from 1. The method
+// Deleted reports a tombstone, whose Version is 0.
+type Entry = model.Entry
 
-// Deleted reports whether the entry is a tombstone. Only history has tombstones.
-func (e *Entry) Deleted() bool { return e.Version == 0 }
-
-// revision returns the ModRevision, and 0 for an absent key.
-func (e *Entry) revision() uint64 {
-	if e == nil {
-		return 0
-	}
-	return e.ModRevision
-}
-
-// size returns the length of the value, and 0 for an absent key.
-func (e *Entry) size() int {
+// valueBytes returns the length of the value, and 0 for an absent key.
+func valueBytes(e *Entry) int {
 	if e == nil {
 		return 0
 	}
 	return len(e.Value)
 }
 
-// maxRevision bounds revisions: beyond 2^53 a reader that keeps JSON numbers in
-// floating point would confuse two of them.
-const maxRevision = 1 << 53
-
-// entryOverheadBytes and namespaceOverheadBytes are charged beside the bytes
-// of names and values, so that a multitude of tiny keys or namespaces can't
-// take many times the memory that the limit allows.
+// Limits of names, in bytes.
 const (
-	entryOverheadBytes     = 128
-	namespaceOverheadBytes = 1024
+	MaxNamespaceBytes = model.MaxNamespaceBytes // 63
+	MaxKeyBytes       = model.MaxKeyBytes       // 512
 )
 
-// chargeBytes is the entry's weight in every limit that counts bytes.
-func (e *Entry) chargeBytes() int64 {
-	return int64(len(e.Key)+len(e.Value)+len(e.MediaType)) + entryOverheadBytes
+// CheckNamespace returns an InvalidError unless s is a DNS label: 1 to 63 of
+// a-z, 0-9 and '-', with no '-' at either end.
+func CheckNamespace(s string) error { return model.CheckNamespace(s) }
+
+// CheckKey returns an InvalidError unless s is a key: 1 to 512 bytes of UTF-8
+// in segments separated by '/', none of them empty, "." or "..", and without
+// control characters. Keys are compared byte by byte; nothing is normalised.
+//
+// Apply and Restore check by it too, so it must stay what it was: a stricter rule
+// would refuse what the log and the snapshots hold, and members of different
+// versions would differ. A rule for new writes alone belongs in Put.Encode.
+func CheckKey(s string) error { return model.CheckKey(s) }
+
+// CheckPrefix returns an InvalidError unless some valid key starts with s. The empty
+// prefix is valid.
+func CheckPrefix(s string) error { return model.CheckPrefix(s) }
+
+const (
+	// MaxValueBytes is the size of the largest value: 2 MiB.
+	MaxValueBytes = model.MaxValueBytes // 2 << 20
+	// MaxMediaTypeBytes is the length of the longest media type, parameters
+	// included.
+	MaxMediaTypeBytes = model.MaxMediaTypeBytes // 255
+	// DefaultMediaType is the media type of a value that was written without one.
+	DefaultMediaType = model.DefaultMediaType // "application/octet-stream"
+)
+
+// mediaTypeOr returns the media type, or the default for none.
+func mediaTypeOr(mediaType string) string {
+	if mediaType == "" {
+		return DefaultMediaType
+	}
+	return mediaType
+}
+
+// CheckMediaType returns an InvalidError unless s is a media type such as
+// "text/plain; charset=utf-8".
+func CheckMediaType(s string) error {
+	if err := model.CheckMediaTypeBytes(s); err != nil {
+		return err
+	}
+	name, _, err := mime.ParseMediaType(s)
+	if err != nil {
+		return model.Invalidf("media type", "%q: %v", s, err)
+	}
+	if !strings.Contains(name, "/") {
+		return model.Invalidf("media type", "%q has no subtype, as in \"text/plain\"", s)
+	}
+	return nil
 }

@@ -2,9 +2,9 @@ package config
 
 import (
 	"errors"
-	"fmt"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // What a caller of Store may meet. Each says what became of a write; callers
@@ -12,47 +12,46 @@ import (
 var (
 	// ErrInvalid means that the request can never succeed. An InvalidError names the wrong
 	// part. Nothing was applied.
-	ErrInvalid = document.ErrInvalid
+	ErrInvalid = model.ErrInvalid
 	// ErrTooLarge means that a value or command exceeds its limit. Nothing was applied.
-	ErrTooLarge = document.ErrTooLarge
+	ErrTooLarge = model.ErrTooLarge
 	// ErrNotFound means that there was nothing to delete. Nothing was applied.
-	ErrNotFound = errors.New("no such key")
+	ErrNotFound = model.ErrNotFound
 	// ErrConflict means that a precondition failed. A ConflictError has the key's revision.
 	// Nothing was applied.
-	ErrConflict = errors.New("precondition failed")
+	ErrConflict = model.ErrConflict
 	// ErrQuota means that the write would exceed the quota of its namespace or of the store.
 	// The message says which. Nothing was applied. Deletes never get it.
-	ErrQuota = errors.New("quota exceeded")
+	ErrQuota = model.ErrQuota
 	// ErrIdempotencyFull means that the store can't keep another result for an idempotency
 	// key. Nothing was applied. Retry after older results have expired.
-	ErrIdempotencyFull = errors.New("too many idempotency keys in use")
+	ErrIdempotencyFull = model.ErrIdempotencyFull
 	// ErrIdempotencyReused means that a different write used the idempotency key within its
 	// window. Nothing was applied.
-	ErrIdempotencyReused = errors.New("idempotency key belongs to another write")
+	ErrIdempotencyReused = model.ErrIdempotencyReused
 	// ErrTooMany means that namespace settings, schemas or releases have reached their maximum
 	// number. Nothing was applied.
-	ErrTooMany = errors.New("too many schemas or namespaces with settings")
+	ErrTooMany = model.ErrTooMany
 	// ErrFeatureLevel means that the write needs a higher feature level, or would lower the
 	// store's. Nothing was applied.
-	ErrFeatureLevel = errors.New("feature level")
+	ErrFeatureLevel = model.ErrFeatureLevel
 	// ErrPruned means that history lacks the requested revision. A PrunedError has the oldest
 	// readable one.
-	ErrPruned = errors.New("revision is pruned")
+	ErrPruned = model.ErrPruned
 	// ErrFutureRevision means that the store hasn't reached the requested revision.
-	ErrFutureRevision = errors.New("revision not reached")
+	ErrFutureRevision = model.ErrFutureRevision
 	// ErrSchema means that a value violates a schema of its prefix. A SchemaError says where.
 	// Nothing was applied.
 	ErrSchema = document.ErrSchema
 	// ErrSchemaRace means that each validation was outdated before the write was applied,
 	// because schemas or values changed. Nothing was applied. Retry.
-	ErrSchemaRace = errors.New("schemas or values changed during validation")
+	ErrSchemaRace = model.ErrSchemaRace
 	// ErrAccessRace means that the access rules changed during each attempt of the write.
 	// Nothing was applied. It is an ErrOverloaded.
-	ErrAccessRace = fmt.Errorf("%w: the access rules kept changing during the write; retry", ErrOverloaded)
+	ErrAccessRace = model.ErrAccessRace
 	// ErrAccessFull means that a namespace's access document doesn't fit. Nothing was applied.
 	// It is an ErrQuota.
-	ErrAccessFull = fmt.Errorf("%w: namespaces may have %d access documents with %d MiB of memory in all; "+
-		"shorten or remove one, or use the store's document", ErrQuota, MaxAccessDocuments, MaxAccessBytes>>20)
+	ErrAccessFull = model.ErrAccessFull
 	// ErrRender means that the entries can't be rendered in the requested format. A
 	// RenderError names the keys.
 	ErrRender = document.ErrRender
@@ -61,7 +60,7 @@ var (
 	// soon.
 	ErrNoLeader = errors.New("no leader")
 	// ErrOverloaded means that a queue is full. Nothing was applied. Retry later.
-	ErrOverloaded = errors.New("overloaded")
+	ErrOverloaded = model.ErrOverloaded
 	// ErrDiskFull means that the leader, or too many members, lack disk space for the write.
 	// Nothing was applied. Deletes get it only if there is no space at all.
 	ErrDiskFull = errors.New("disk full")
@@ -73,14 +72,14 @@ var (
 	ErrStopping = errors.New("stopping")
 	// ErrParked means that this member serves nothing, because it can't apply the log or its
 	// state differs from the majority's. Nothing was applied. Retry at another member.
-	ErrParked = errors.New("parked")
+	ErrParked = model.ErrParked
 	// ErrNotReady means that this member hasn't joined its cluster, or hasn't caught up since
 	// it started. Its state may be older than what it served before. Retry soon, or at another
 	// member.
 	ErrNotReady = errors.New("not ready")
 	// ErrOutcomeUnknown means that a write got no result in time. It may have been applied, or
 	// may be applied later. Store never sends it again.
-	ErrOutcomeUnknown = errors.New("outcome unknown")
+	ErrOutcomeUnknown = model.ErrOutcomeUnknown
 	// ErrNotCaughtUp means that a read timed out waiting for fresh state.
 	ErrNotCaughtUp = errors.New("not caught up")
 	// ErrTooStale means that the local state may be older than a bounded read allows, and that
@@ -91,53 +90,27 @@ var (
 
 	// ErrMalformedCommand means that a command in the log can't be decoded. Every member skips
 	// it. Store never proposes such a command.
-	ErrMalformedCommand = errors.New("malformed command")
+	ErrMalformedCommand = model.ErrMalformedCommand
 	// ErrUnknownCommand means that the log has a command that only a newer program knows. This
 	// member must stop applying the log; see State.Fault.
-	ErrUnknownCommand = errors.New("unknown command")
+	ErrUnknownCommand = model.ErrUnknownCommand
 	// ErrBadSnapshot means that a snapshot is damaged, truncated or in an unknown format. The
 	// state is unchanged.
-	ErrBadSnapshot = errors.New("bad snapshot")
+	ErrBadSnapshot = model.ErrBadSnapshot
 )
 
-// InvalidError says which part of a request is wrong and why. It is an ErrInvalid.
-type InvalidError = document.InvalidError
+// InvalidError says which part of a request is wrong and why. It is an
+// ErrInvalid. It quotes names, never values.
+//
+// What is the part, as in "key" or "cursor", and Reason says why.
+type InvalidError = model.InvalidError
 
 // ConflictError describes a failed precondition. It is an ErrConflict.
-type ConflictError struct {
-	// Current is the key's modification revision, 0 when the key is absent.
-	Current uint64
-	// Revision is the store's revision at that moment.
-	Revision uint64
-}
-
-func (e *ConflictError) Error() string {
-	if e.Current == 0 {
-		return fmt.Sprintf("%v: it does not exist at revision %d", ErrConflict, e.Revision)
-	}
-	return fmt.Sprintf("%[1]v: it was last written at revision %[3]d, and the store is at revision %[2]d", ErrConflict, e.Revision, e.Current)
-}
-
-// Is makes errors.Is(err, ErrConflict) hold.
-func (e *ConflictError) Is(target error) bool { return target == ErrConflict }
+//
+// Current is the key's modification revision, or 0 if it is absent. Revision is the store's.
+type ConflictError = model.ConflictError
 
 // PrunedError says where history starts. It is an ErrPruned.
-type PrunedError struct {
-	// Revision is the requested revision, or 0 if unknown. Oldest is the oldest readable one.
-	Revision, Oldest uint64
-}
-
-func (e *PrunedError) Error() string {
-	if e.Revision == 0 {
-		return fmt.Sprintf("%v: history starts at revision %d", ErrPruned, e.Oldest)
-	}
-	return fmt.Sprintf("%v: requested revision %d, but history starts at revision %d", ErrPruned, e.Revision, e.Oldest)
-}
-
-// Is makes errors.Is(err, ErrPruned) hold.
-func (e *PrunedError) Is(target error) bool { return target == ErrPruned }
-
-// futureRevision is an ErrFutureRevision with both revisions.
-func futureRevision(asked, reached uint64) error {
-	return fmt.Errorf("%w: requested revision %d, but this member is at revision %d", ErrFutureRevision, asked, reached)
-}
+//
+// Revision is the requested revision, or 0 if unknown. Oldest is the oldest readable one.
+type PrunedError = model.PrunedError

@@ -4,131 +4,104 @@ import (
 	"crypto/sha512"
 	"fmt"
 	"weak"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
 // NewStateWithQuota returns an empty state whose quota is small enough for a
 // test to fill.
 func NewStateWithQuota(bytes int64) *State {
-	return NewStateWithLimits(bytes, defaultHistoryAgeMillis, defaultHistoryRevisions, defaultHistoryBytes)
+	return NewStateWithLimits(bytes, model.DefaultHistoryAgeMillis, model.DefaultHistoryRevisions,
+		model.DefaultHistoryBytes)
 }
 
 // NewStateWithLimits returns an empty state with limits of its quota and its
 // history that are small enough for a test to reach.
 func NewStateWithLimits(quota int64, ageMillis, revisions uint64, historyBytes int64) *State {
 	s := NewState()
-	s.settings.QuotaBytes, s.settings.HistoryBytes = quota, historyBytes
-	s.settings.HistoryAgeMillis, s.settings.HistoryRevisions = ageMillis, revisions
+	s.internals().Settings.QuotaBytes, s.internals().Settings.HistoryBytes = quota, historyBytes
+	s.internals().Settings.HistoryAgeMillis, s.internals().Settings.HistoryRevisions = ageMillis, revisions
 	return s
 }
 
 // RunAnotherVersion makes the state hash as a program of another HashVersion may.
 func (s *State) RunAnotherVersion() {
-	s.hasher, s.hashVersion = sha512.New512_256(), HashVersion+1
+	machine.SetHasherForTest(s.machine, sha512.New512_256(), HashVersion+1)
 }
 
 // PruneSteps is how many changes an index that adds nothing prunes at most.
-const PruneSteps = pruneSteps
+const PruneSteps = mvcc.PruneSteps
 
 // PurgeSteps is PruneSteps during a purge, and MaxFloors the most floors.
 const (
-	PurgeSteps = purgeSteps
-	MaxFloors  = maxFloors
+	PurgeSteps = machine.PurgeSteps
+	MaxFloors  = mvcc.MaxFloors
 )
 
 // MaxChangeSteps is how much a rollback looks at, and MaxPageSteps how much that
 // it doesn't show a page passes over.
 const (
-	MaxChangeSteps = maxChangeSteps
+	MaxChangeSteps = model.MaxChangeSteps
 	MaxPageSteps   = maxPageSteps
 )
 
 // ChangeListMax is the number of changes that the hub tells apart.
-const ChangeListMax = changeListMax
+const ChangeListMax = model.MaxListedChanges
 
 // Topics returns how many scopes are watched, for tests that look for leaks.
-func (s *Store) Topics() int {
-	h := &s.state.hub
-	h.topicsMu.Lock()
-	defer h.topicsMu.Unlock()
-	n := len(h.keys)
-	for _, p := range h.prefixes {
-		n += len(p.topics)
-	}
-	if h.all != nil {
-		n++
-	}
-	return n
-}
+func (s *Store) Topics() int { return s.state.hub.Topics() }
 
 // DemandLevel makes puts of the layout that is written now demand a feature
 // level until the test ends.
 func DemandLevel(t interface{ Cleanup(func()) }, level uint64) {
-	layouts := commands[kindPut].layouts
+	layouts := logcmd.Table[logcmd.KindPut].Layouts
 	newest := &layouts[len(layouts)-1]
-	before := newest.level
-	newest.level = level
-	t.Cleanup(func() { newest.level = before })
-}
-
-// Counters are what a state counts as it goes on.
-type Counters struct {
-	AccessBytes, AuthorBytes                        int64
-	AuthorUses                                      []uint64
-	Keys, Configured, KeptResults                   int
-	Bytes, SchemaBytes, HistoryBytes, KeptBytes     int64
-	NamespaceKeys, NamespaceResults, NamespaceOlder map[string]int
-	NamespaceBytes                                  map[string]int64
+	before := newest.Level
+	newest.Level = level
+	t.Cleanup(func() { newest.Level = before })
 }
 
 // CountersOf returns those of a state.
-func CountersOf(s *State) Counters {
-	c := Counters{
-		Keys: s.keys, Configured: s.configured, KeptResults: len(s.kept.byName),
-		Bytes: s.bytes, SchemaBytes: s.schemaBytes, HistoryBytes: s.history.bytes, KeptBytes: s.kept.bytes,
-		NamespaceKeys: map[string]int{}, NamespaceResults: s.kept.counts, NamespaceOlder: map[string]int{}, NamespaceBytes: map[string]int64{},
-	}
-	s.spaces.Scan(func(name string, sp *space) bool {
-		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] = sp.entries.Len(), sp.deleted.Len(), sp.bytes
-		return true
-	})
-	c.AccessBytes, c.AuthorBytes = s.access.bytes, s.authors.bytes
-	for _, a := range s.authors.names.Values() {
-		c.AuthorUses = append(c.AuthorUses, a.uses)
-	}
-	return c
-}
+func CountersOf(s *State) Counters { return machine.CountersForTest(s.machine) }
+
+type Counters = machine.Counters
 
 // DamageChannel flips a bit in the first channel of a namespace.
-func DamageChannel(s *State, namespace string) { s.space(namespace).channels[0].Rollout.Cut ^= 1 }
+func DamageChannel(s *State, namespace string) {
+	s.internals().Namespace(namespace).Channels[0].Rollout.Cut ^= 1
+}
 
 // DamageSettings flips a bit in the settings of a state, and DamageNamespace in
 // those of a namespace.
-func DamageSettings(s *State) { s.settings.HistoryBytes ^= 1 << 20 }
+func DamageSettings(s *State) { s.internals().Settings.HistoryBytes ^= 1 << 20 }
 
-func DamageNamespace(s *State, name string) { s.space(name).settings.QuotaBytes ^= 1 << 20 }
+func DamageNamespace(s *State, name string) {
+	s.internals().Namespace(name).Settings.QuotaBytes ^= 1 << 20
+}
 
 // DamageTombstone flips a bit in the tombstone of a key and DamageRevision in a revision,
 // DamageChange puts the changes of a revision into another namespace, and DamageKey gives its
 // first one another key.
 func DamageTombstone(s *State, namespace, key string) {
-	tombstone, _ := s.space(namespace).deleted.Get(key)
+	tombstone, _ := s.internals().Namespace(namespace).Tombstones.Get(key)
 	tombstone[len(tombstone)-3] ^= 1 // the time
 }
 
-func DamageRevision(s *State, number uint64) { past(s, number).timeMillis ^= 1 }
+func DamageRevision(s *State, number uint64) { past(s, number).TimeMillis ^= 1 }
 
 func DamageChange(s *State, number uint64, namespace string) {
-	r := past(s, number)
-	r.namespaceAt = r.in.name(namespace)
+	mvcc.CorruptNamespaceForTest(past(s, number), namespace)
 }
 
 func DamageKey(s *State, number uint64) {
-	r := past(s, number)
-	r.in.keys[r.first] += "x"
+	mvcc.CorruptKeyForTest(past(s, number))
 }
 
-func past(s *State, number uint64) pastRevision {
-	r, ok := s.history.journal.get(number)
+func past(s *State, number uint64) mvcc.Revision {
+	r, ok := s.internals().History.Journal.Get(number)
 	if !ok {
 		panic(fmt.Sprintf("no revision %d", number))
 	}
@@ -136,51 +109,51 @@ func past(s *State, number uint64) pastRevision {
 }
 
 // SetLevel gives a state a feature level, as a program that knows it would.
-func SetLevel(s *State, level uint64) { s.settings.FeatureLevel = level }
+func SetLevel(s *State, level uint64) { s.internals().Settings.FeatureLevel = level }
 
 // MaxConfiguredNamespaces is how many namespaces may have settings.
-const MaxConfiguredNamespaces = maxConfiguredSpaces
+const MaxConfiguredNamespaces = machine.MaxConfiguredNamespaces
 
 // FollowSteps is how many changes a follower looks at in one go.
 const FollowSteps = followSteps
 
 // Validated puts the guard of its namespace around a command, of what a view has.
 func Validated(command []byte, v *View, never bool) []byte {
-	fields, err := decodeCommand(command, nil, FeatureLevel, FeatureLevel)
+	fields, err := logcmd.Decode(command, nil, FeatureLevel, FeatureLevel)
 	if err != nil {
 		panic(err)
 	}
 	var namespace string
-	var g guard
+	var g logcmd.WriteMeta
 	switch f := fields.(type) {
-	case *putFields:
+	case *logcmd.Put:
 		namespace = f.Namespace
-	case *deleteFields:
+	case *logcmd.Delete:
 		namespace = f.Namespace
-	case *txnFields:
+	case *logcmd.Txn:
 		namespace = f.Namespace
-	case *rollbackFields:
+	case *logcmd.Rollback:
 		namespace = f.Namespace
-	case *attachFields:
-		g.namespace, g.validated = f.Namespace, v.Revision
-	case *detachFields:
+	case *logcmd.AttachSchema:
+		g.Namespace, g.Validated = f.Namespace, v.Revision
+	case *logcmd.DetachSchema:
 		namespace = f.Namespace
-	case *guardedFields:
-		g.idempotency, command, namespace = f.Idempotency, f.Command, f.Namespace
-		copy(g.fingerprint[:], f.Fingerprint)
-		if commandKind(command[0]) == kindAttachSchema {
-			g.namespace, g.validated, namespace = namespace, v.Revision, ""
+	case *logcmd.WithMeta:
+		g.Idempotency, command, namespace = f.Idempotency, f.Command, f.Namespace
+		copy(g.Fingerprint[:], f.Fingerprint)
+		if logcmd.Kind(command[0]) == logcmd.KindAttachSchema {
+			g.Namespace, g.Validated, namespace = namespace, v.Revision, ""
 		}
 	default:
 		return command
 	}
 	if namespace != "" {
-		g.namespace, g.validated = namespace, schemasOf(v.space(namespace))
+		g.Namespace, g.Validated = namespace, mvcc.SchemaRevisionOf(v.space(namespace))
 	}
 	if never {
-		g.validated = neverValidated
+		g.Validated = logcmd.NeverValidated
 	}
-	command, err = g.around(command)
+	command, err = g.Wrap(command)
 	if err != nil {
 		panic(err)
 	}
@@ -190,18 +163,18 @@ func Validated(command []byte, v *View, never bool) []byte {
 // Permitted gives a command the permit of an author, decided at a view. With a
 // nil view the command is exempt.
 func Permitted(command []byte, author string, v *View) []byte {
-	fields, err := decodeCommand(command, nil, FeatureLevel, FeatureLevel)
+	fields, err := logcmd.Decode(command, nil, FeatureLevel, FeatureLevel)
 	if err != nil {
 		panic(err)
 	}
-	if f, ok := fields.(*permittedFields); ok {
+	if f, ok := fields.(*logcmd.WithPermit); ok {
 		return Permitted(f.Command, author, v)
 	}
-	p := permit{author: author, exempt: v == nil}
-	if namespace, _ := fields.ruledBy(); v != nil {
-		p.basis = v.access.basis(commandKind(command[0]), namespace)
+	p := logcmd.Permit{Author: author, Exempt: v == nil}
+	if namespace, _ := fields.AccessScope(); v != nil {
+		p.Basis = v.access.Basis(logcmd.Kind(command[0]), namespace)
 	}
-	if command, err = p.around(command); err != nil {
+	if command, err = p.Wrap(command); err != nil {
 		panic(err)
 	}
 	return command
@@ -209,29 +182,29 @@ func Permitted(command []byte, author string, v *View) []byte {
 
 // DamageAccess changes the last access document.
 func DamageAccess(s *State) {
-	_, d, _ := s.access.documents.Max()
-	d.encoded = "\x01" + d.encoded[1:]
+	_, d, _ := s.internals().Access.Documents.Max()
+	d.Encoded = "\x01" + d.Encoded[1:]
 }
 
 // DamageAuthor changes the last author's name.
 func DamageAuthor(s *State) {
-	_, a, _ := s.authors.names.Max()
-	a.name = "x" + a.name[1:]
+	_, a, _ := s.internals().Authors.Names.Max()
+	a.Name = "x" + a.Name[1:]
 }
 
 // CommandOfBlock returns the compressed command with an S2 block.
 func CommandOfBlock(block []byte) []byte {
-	command, err := encodeCommand(kindCompressed, &compressedFields{block}, len(block))
+	command, err := logcmd.Encode(logcmd.KindCompressed, &logcmd.Compressed{Block: block}, len(block))
 	if err != nil {
 		panic(err)
 	}
 	return command
 }
 
-func deltas(s *State) (all []*delta) {
-	for r := range s.history.journal.from(0) {
-		for place := range r.changes {
-			if d := r.replaced(place).delta; d != nil {
+func deltas(s *State) (all []*mvcc.Delta) {
+	for r := range s.internals().History.Journal.From(0) {
+		for place := range r.Changes {
+			if d := r.Replaced(place).Delta; d != nil {
 				all = append(all, d)
 			}
 		}
@@ -246,7 +219,8 @@ func Deltas(s *State) int { return len(deltas(s)) }
 func WatchDeltas(s *State) func() int {
 	var parts []weak.Pointer[byte]
 	for _, d := range deltas(s) {
-		parts = append(parts, weak.Make(&d.base[0]), weak.Make(&d.edits[0]))
+		base, edits := mvcc.DeltaBuffersForTest(d)
+		parts = append(parts, weak.Make(&base[0]), weak.Make(&edits[0]))
 	}
 	return func() (kept int) {
 		for _, part := range parts {
@@ -258,8 +232,4 @@ func WatchDeltas(s *State) func() int {
 	}
 }
 
-// The two directions of a delta's edits.
-var (
-	FindEdits    = findEdits
-	AppendEdited = appendEdited
-)
+func (s *State) internals() machine.Internals { return machine.InternalsForTest(s.machine) }

@@ -3,40 +3,59 @@ package config
 import (
 	"context"
 	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // FeatureLevel is the newest feature level that this program knows. A release
 // that adds a command, or a layout of one, that the release before it can't read
 // raises it; members of both can run together until the store's own level is
 // raised through its settings.
-const FeatureLevel = 8
-
-// ChannelLevel is the feature level that adds channels.
-const ChannelLevel = 5
-
-// FloorLevel is the feature level that adds history floors and purges.
-const FloorLevel = 5
-
-// ReleaseLevel is the feature level that adds releases and large transactions.
-const ReleaseLevel = 4
+const FeatureLevel = model.FeatureLevel
 
 // AccessLevel is the feature level that adds access documents and authors.
-const AccessLevel = 3
+const AccessLevel = model.AccessLevel // 3
 
-// dialectsLevel allows schemas of drafts other than 2020-12. A member that knows only
-// level 1 can't compile them, and would refuse every write under their prefixes.
-const dialectsLevel = 2
+// ReleaseLevel is the feature level that adds releases and large transactions.
+const ReleaseLevel = model.ReleaseLevel // 4
 
-// checkLevel returns ErrFeatureLevel when an encoded command needs a higher level
-// than the store's.
-func checkLevel(command []byte, level uint64) error {
-	if needed := commands[command[0]].layouts[command[1]-1].level; needed > level {
-		return fmt.Errorf("%w: the command needs level %d, but the store is at level %d; upgrade all members, "+
-			"then raise featureLevel in the settings",
-			ErrFeatureLevel, needed, level)
-	}
-	return nil
-}
+// ChannelLevel is the feature level that adds channels.
+const ChannelLevel = model.ChannelLevel // 5
+
+// FloorLevel is the feature level that adds history floors and purges.
+const FloorLevel = model.FloorLevel // 5
+
+// SensitiveLevel is the feature level that adds sensitive prefixes.
+const SensitiveLevel = model.SensitiveLevel // 5
+
+// PeopleLevel is the feature level from which access documents may name people and teams.
+// Older members would ignore teams, and refuse to edit such a document.
+const PeopleLevel = model.PeopleLevel // 5
+
+// ReasonLevel is the feature level that adds a reason to any write, and Revert.
+const ReasonLevel = model.ReasonLevel // 5
+
+// FleetLevel is the feature level that adds Channel.Held, Channel.StableThrough and Channel.Fleet.
+const FleetLevel = model.FleetLevel // 6
+
+// CompressionLevel is the feature level from which a Store compresses large commands.
+const CompressionLevel = model.CompressionLevel // 6
+
+// EventLevel is the feature level from which history keeps events.
+const EventLevel = model.EventLevel // 6
+
+// RetryLevel is the feature level that adds Channel.Attempt and RolloutDocument.Awaited.
+const RetryLevel = model.RetryLevel // 7
+
+// ManyChannelsLevel is the feature level from which a namespace holds more channels and releases.
+const ManyChannelsLevel = model.ManyChannelsLevel // 7
+
+// PolicyEventLevel is the feature level from which a change of a channel's policy is an event.
+const PolicyEventLevel = model.PolicyEventLevel // 7
+
+// LayersLevel is the feature level that adds the layers of channels and releases.
+const LayersLevel = model.LayersLevel // 8
 
 // awaitSetup returns once a new store has its first level and settings.
 func (s *Store) awaitSetup(ctx context.Context) error {
@@ -48,7 +67,9 @@ func (s *Store) awaitSetup(ctx context.Context) error {
 
 // checkDialect returns ErrFeatureLevel if the schema needs a higher level than the store's.
 func (s *Store) checkDialect(ctx context.Context, schema *Schema) error {
-	allowed := func() bool { return !schema.OtherDialect() || s.state.View().Settings.FeatureLevel >= dialectsLevel }
+	allowed := func() bool {
+		return !schema.OtherDialect() || s.state.View().Settings.FeatureLevel >= model.DialectsLevel
+	}
 	if allowed() {
 		return nil
 	}
@@ -57,15 +78,8 @@ func (s *Store) checkDialect(ctx context.Context, schema *Schema) error {
 		return err
 	}
 	return fmt.Errorf("%w: this $schema needs level %[2]d; use draft 2020-12, or upgrade all members and set featureLevel "+
-		"(conclave settings set --feature-level %[2]d), after which older releases can't run the store", ErrFeatureLevel, dialectsLevel)
-}
-
-// NewStateUpTo is NewState with maxLevel in place of FeatureLevel. It lets tests
-// run members that know different levels in one process.
-func NewStateUpTo(maxLevel uint64) *State {
-	s := NewState()
-	s.maxLevel = max(maxLevel, firstFeatureLevel)
-	return s
+		"(conclave settings set --feature-level %[2]d), after which older releases can't run the store",
+		ErrFeatureLevel, model.DialectsLevel)
 }
 
 // FirstLevel raises the feature level of a store at revision 0 and takes no
@@ -76,41 +90,11 @@ type FirstLevel struct {
 	Level uint64
 }
 
-// firstLevelFields is a FirstLevel in the log. Append only.
-type firstLevelFields struct {
-	Level uint64
-}
-
 // Encode checks the level and returns the command.
 func (l *FirstLevel) Encode() ([]byte, error) {
-	fields := firstLevelFields{Level: l.Level}
-	if err := fields.check(); err != nil {
+	fields := logcmd.FirstLevel{Level: l.Level}
+	if err := fields.Check(); err != nil {
 		return nil, err
 	}
-	return encodeCommand(kindFirstLevel, &fields, 0)
-}
-
-func (f *firstLevelFields) check() error {
-	if f.Level <= firstFeatureLevel {
-		return invalid("settings", "the first feature level is %d and must be at least 2", f.Level)
-	}
-	return nil
-}
-
-func (s *State) firstLevel(f *firstLevelFields) Result {
-	switch {
-	case s.revision != 0:
-		return Result{Outcome: OutcomeConflict, Revision: s.revision}
-	case f.Level > s.maxLevel:
-		s.fault = s.unknownLevel(f.Level)
-		return Result{Outcome: OutcomeUnknownCommand}
-	}
-	s.settings.FeatureLevel = max(s.settings.FeatureLevel, f.Level)
-	return Result{Outcome: OutcomeApplied}
-}
-
-// unknownLevel returns the fault of a state that is told to go beyond maxLevel.
-func (s *State) unknownLevel(level uint64) error {
-	return fmt.Errorf("apply index %d: %w: it raises the feature level to %d, but this version supports up to %d; upgrade this member",
-		s.index+1, ErrUnknownCommand, level, s.maxLevel)
+	return logcmd.Encode(logcmd.KindFirstLevel, &fields, 0)
 }

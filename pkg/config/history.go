@@ -1,9 +1,13 @@
 package config
 
 import (
-	"cmp"
+	"bytes"
 	"iter"
 	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
 // Change is what a revision did to one key.
@@ -40,13 +44,15 @@ func (r *Revision) Changes() iter.Seq[Change] {
 }
 
 // revision returns a revision with those of its changes whose keys have a prefix.
-func (v *View) revision(r pastRevision, prefix string) *Revision {
-	told := &Revision{Number: r.number, TimeMillis: r.timeMillis, Reason: writersReason(r.reason()), namespace: r.namespace()}
-	told.Author = authorName(v.journal.authors, r.author)
+func (v *View) revision(r mvcc.Revision, prefix string) *Revision {
+	told := &Revision{
+		Number: r.Number, TimeMillis: r.TimeMillis, Reason: machine.DecodeReason(r.Reason()), namespace: r.Namespace(),
+	}
+	told.Author = mvcc.AuthorName(v.journal.Authors, r.Author)
 	sp := v.space(told.namespace)
-	for place := range r.changes {
-		if key := r.key(place); strings.HasPrefix(key, prefix) {
-			told.changes = append(told.changes, Reference{key, sp.made(&v.journal, r, place), v.journal.authors})
+	for place := range r.Changes {
+		if key := r.Key(place); strings.HasPrefix(key, prefix) {
+			told.changes = append(told.changes, Reference{key, sp.Written(&v.journal, r, place), v.journal.Authors})
 		}
 	}
 	return told
@@ -54,96 +60,188 @@ func (v *View) revision(r pastRevision, prefix string) *Revision {
 
 const (
 	// MaxRevisionChanges limits the keys that one revision changes.
-	MaxRevisionChanges = 10_000
+	MaxRevisionChanges = model.MaxRevisionChanges // 10000
 	// MaxRevisionBytes limits the size of their keys, values and overhead.
-	MaxRevisionBytes = 8 << 20
+	MaxRevisionBytes = model.MaxRevisionBytes // 8 << 20
 	// MaxReasonBytes is the length of the longest reason of a revision.
-	MaxReasonBytes = 1024
+	MaxReasonBytes = model.MaxReasonBytes // 1024
 )
 
-// What history is charged beside the entries that are no longer live, so that
-// its limit in bytes bounds the memory that it takes.
-const (
-	revisionOverheadBytes = 192
-	changeOverheadBytes   = 64
-)
+// Oldest returns the oldest revision at which every namespace can be read. History after
+// it is complete. Floor may be lower.
+func (v *View) Oldest() uint64 { return max(v.oldest, v.highestFloor) }
 
-// chargeBytes is what a change adds to its revision's weight in the limit of history:
-// that of what it replaced, and that of its own tombstone.
-func (c *packedChange) chargeBytes() int64 {
-	bytes := int64(changeOverheadBytes)
-	if c.before != nil {
-		bytes += c.before.chargeBytes(c.key)
-	}
-	if c.made != nil && c.made.deleted() {
-		bytes += c.made.chargeBytes(c.key)
-	}
-	return bytes
+// CheckRevision returns nil when every namespace can be read at a revision, and
+// otherwise a PrunedError or an ErrFutureRevision.
+func (v *View) CheckRevision(revision uint64) error { return v.checkFrom(v.Oldest(), revision) }
+
+// CheckRevisionIn is CheckRevision for one namespace.
+func (v *View) CheckRevisionIn(namespace string, revision uint64) error {
+	return v.checkFrom(v.Floor(namespace), revision)
 }
 
-// history is what the state remembers of before: the revisions after each namespace's
-// floor, each with what it replaced. So a namespace can be read at its floor and later.
-type history struct {
-	// journal also holds revisions up to a floor that prune hasn't got to yet.
-	journal journal
-	// oldest is the floor of all namespaces, and floors holds those that are higher.
-	oldest uint64
-	floors floorTable
-	bytes  int64
-	shares shareTable
-	purge  purgeProgress
-	// ageMillis is the sum of ElapsedMillis of all indexes: a clock that only
-	// grows, and that all members read alike.
-	ageMillis uint64
+func (v *View) checkFrom(floor, revision uint64) error {
+	return v.journal.CheckReadable(v.oldest, v.Revision, floor, revision)
 }
 
-// record adds the newest revision to the journal, with the weight of its changes.
-func (s *State) record(r *packedRevision) {
-	r.number, r.timeMillis, r.ageMillis = s.revision, s.turn.stamp.TimeMillis, s.history.ageMillis
-	if len(r.changes) == 0 && s.settings.FeatureLevel >= FloorLevel {
-		r.namespace = s.turn.namespace
+// GetAt returns the entry that a key had at a revision, or nil when it was
+// absent. Its errors are those of CheckRevisionIn.
+func (v *View) GetAt(namespace, key string, revision uint64) (*Entry, error) {
+	if err := mvcc.CheckReleaseKey(v.pinned, namespace, key); err != nil {
+		return nil, err
 	}
-	r.reason = cmp.Or(r.reason, s.turn.reason)
-	r.bytes += revisionOverheadBytes + int64(len(r.reason))
-	r.author = s.authorID()
-	s.authors.retain(r.author)
-	s.history.push(r)
-	s.turn.added += r.bytes
+	if err := v.CheckRevisionIn(namespace, revision); err != nil {
+		return nil, err
+	}
+	return v.space(namespace).At(&v.journal, key, revision), nil
 }
 
-// push adds a revision to the journal and to its namespace's share.
-func (h *history) push(r *packedRevision) {
-	h.journal.push(r)
-	h.bytes += r.bytes
-	if previous := h.shares.add(r); previous != 0 {
-		last, _ := h.journal.get(previous)
-		last.following = r.number
+// Scan yields the entries under a prefix at a revision, in byte order of their keys. Its
+// errors are those of CheckRevisionIn.
+func (v *View) Scan(namespace, prefix string, revision uint64) (iter.Seq[*Entry], error) {
+	references, err := v.References(namespace, prefix, revision)
+	if err != nil {
+		return nil, err
+	}
+	return func(yield func(*Entry) bool) {
+		for r := range references {
+			if !yield(r.Entry()) {
+				return
+			}
+		}
+	}, nil
+}
+
+// Reference points to an entry of the store. It takes 48 bytes, less than an Entry, and
+// shares the rest with the store.
+type Reference struct {
+	key     string
+	entry   mvcc.PackedEntry
+	authors *mvcc.AuthorNames
+}
+
+// Entry returns the entry.
+func (r Reference) Entry() *Entry { return r.entry.Entry(r.key, r.authors) }
+
+// Same reports whether two references point to the same entry.
+func (r Reference) Same(other Reference) bool {
+	return r.key == other.key && bytes.Equal(r.entry, other.entry)
+}
+
+// References is like Scan, but yields references.
+func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[Reference], error) {
+	if err := mvcc.CheckReleasePrefix(v.pinned, namespace, prefix); err != nil {
+		return nil, err
+	}
+	if err := v.CheckRevisionIn(namespace, revision); err != nil {
+		return nil, err
+	}
+	return func(yield func(Reference) bool) {
+		v.ascend(namespace, prefix, revision, func(key string, p mvcc.PackedEntry) bool {
+			return strings.HasPrefix(key, prefix) && (p == nil || yield(Reference{key, p, v.journal.Authors}))
+		})
+	}, nil
+}
+
+// Revisions yields the revisions after the given one, oldest first. Its errors are those
+// of CheckRevision, because the successor of a pruned revision is unknown.
+func (v *View) Revisions(after uint64) (iter.Seq[*Revision], error) {
+	if err := v.CheckRevision(after); err != nil {
+		return nil, err
+	}
+	return func(yield func(*Revision) bool) {
+		for r := range v.journal.From(after + 1) {
+			if !yield(v.revision(r, "")) {
+				return
+			}
+		}
+	}, nil
+}
+
+// RevisionAt returns a revision with all its changes, or nil if history lacks it.
+func (v *View) RevisionAt(number uint64) *Revision {
+	if r, ok := v.journal.Get(number); ok && number > v.Floor(r.Namespace()) {
+		return v.revision(r, "")
+	}
+	return nil
+}
+
+// ReasonAt returns the reason of a revision, or "" if it has none or is pruned.
+// Unlike RevisionAt, it costs the same however many keys the revision changed.
+func (v *View) ReasonAt(number uint64) string {
+	if r, ok := v.journal.Get(number); ok && number > v.Floor(r.Namespace()) {
+		return machine.DecodeReason(r.Reason())
+	}
+	return ""
+}
+
+// TimeMillisAt returns Revision.TimeMillis of a revision, or 0 if history lacks it.
+// A number and its time identify a revision across stores, which reuse numbers.
+func (v *View) TimeMillisAt(number uint64) uint64 {
+	if r, ok := v.journal.Get(number); ok {
+		return r.TimeMillis
+	}
+	return 0
+}
+
+// History yields the entries of a key up to a revision, newest first, including
+// tombstones. The last one is the key's entry at the namespace's floor.
+func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		sp := v.space(namespace)
+		if sp == nil {
+			return
+		}
+		floor := v.Floor(namespace)
+		for p := sp.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
+			e := p.Entry(key, v.journal.Authors)
+			if e.ModRevision > upTo || e.Deleted() && e.ModRevision <= floor || !yield(e) || e.ModRevision <= floor {
+				return
+			}
+		}
 	}
 }
 
-// remove undoes push for the first revision of a namespace. r is invalid afterwards.
-func (h *history) remove(r pastRevision) {
-	h.bytes -= r.bytes
-	h.shares.remove(r)
-	if r.following == 0 || r.following > h.floors.get(r.namespace()) {
-		h.purge.pending.Delete(r.namespace())
+// ascend visits the keys of a namespace from one on, each with the entry that it
+// had at a revision. At an earlier revision than the view's it also visits, with
+// a nil entry, keys that were absent then, so that the visitor can count them.
+func (v *View) ascend(namespace, from string, revision uint64, visit func(key string, p mvcc.PackedEntry) bool) {
+	sp := v.space(namespace)
+	if sp == nil {
+		return
 	}
-	h.journal.remove(r)
+	if revision == v.Revision {
+		sp.Entries.Ascend(from, visit)
+		return
+	}
+	for key := range sp.Keys(from) {
+		if !visit(key, sp.PackedAt(&v.journal, key, revision)) {
+			return
+		}
+	}
 }
 
-// bury keeps the tombstone of a key that is no longer live.
-func (c *contents) bury(sp *space, key string, tombstone packedEntry) {
-	if sp.deleted.Len() == 0 {
-		c.history.bytes += namespaceOverheadBytes
+// Floor returns the oldest revision at which a namespace can be read. Its history after
+// that revision is complete.
+func (v *View) Floor(namespace string) uint64 {
+	if v.floors == nil {
+		return v.oldest
 	}
-	sp.deleted.Set(key, tombstone)
+	floor, _ := v.floors.Get(namespace)
+	return max(v.oldest, floor)
 }
 
-// unbury forgets the tombstone of a key and returns it, nil if there is none.
-func (c *contents) unbury(sp *space, key string) packedEntry {
-	tombstone, there := sp.deleted.Delete(key)
-	if there && sp.deleted.Len() == 0 {
-		c.history.bytes -= namespaceOverheadBytes
+// HistoryBytesOf returns a namespace's part of HistoryBytes.
+func (v *View) HistoryBytesOf(namespace string) int64 {
+	share, _ := v.shares.Get(namespace)
+	return share.Bytes
+}
+
+// HistoryShares yields each namespace that has history with its HistoryBytesOf, sorted by name.
+func (v *View) HistoryShares() iter.Seq2[string, int64] {
+	return func(yield func(string, int64) bool) {
+		v.shares.Scan(func(namespace string, share mvcc.HistoryShare) bool {
+			return namespace == "" || yield(namespace, share.Bytes)
+		})
 	}
-	return tombstone
 }

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
 // Get reads one key. An absent key gives a nil entry and no error.
@@ -23,7 +26,7 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 	o.ReleaseNamespace = namespace
 	view, standing, err := s.View(ctx, o)
 	if err == nil {
-		err = view.pinned.checkKey(namespace, key)
+		err = mvcc.CheckReleaseKey(view.pinned, namespace, key)
 	}
 	if err != nil {
 		return nil, Standing{}, fmt.Errorf("get %s/%s: %w", namespace, key, err)
@@ -31,7 +34,7 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 	if o.At == 0 {
 		return view.Get(namespace, key), standing, nil
 	}
-	return view.space(namespace).at(&view.journal, key, o.At), standing, nil
+	return view.space(namespace).At(&view.journal, key, o.At), standing, nil
 }
 
 // List reads one page of a namespace's keys. Its errors are those of Get.
@@ -49,9 +52,10 @@ func (s *Store) List(ctx context.Context, namespace string, list ListOptions, o 
 			return Page{}, Standing{}, err
 		}
 		if o.At != 0 && o.At != cursor.Revision {
-			return Page{}, Standing{}, invalid("cursor", "it belongs to a listing at revision %d, not %d", cursor.Revision, o.At)
+			return Page{}, Standing{}, model.Invalidf("cursor", "it belongs to a listing at revision %d, not %d",
+				cursor.Revision, o.At)
 		}
-		from, o.At = after(cursor.Last), cursor.Revision
+		from, o.At = model.NextKey(cursor.Last), cursor.Revision
 	}
 	page, standing, err := s.page(ctx, namespace, list, from, o)
 	if err != nil {
@@ -77,7 +81,7 @@ func (s *Store) page(ctx context.Context, namespace string, list ListOptions, fr
 		view, err = view.forRead(o)
 	}
 	if err == nil {
-		err = view.pinned.checkPrefix(namespace, list.Prefix)
+		err = mvcc.CheckReleasePrefix(view.pinned, namespace, list.Prefix)
 	}
 	if err == nil {
 		standing, err = asOf(view, standing, o)
@@ -205,8 +209,8 @@ func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration, hedge He
 	if timeout == 0 {
 		return s.barrier(ctx)
 	}
-	if p := s.linearReads.join(timeout); p != nil {
-		return lateRead(p.await(ctx, hedge))
+	if p := s.linearReads.Join(timeout); p != nil {
+		return lateRead(p.Await(ctx, hedge))
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -309,6 +313,51 @@ func lateRead(err error) error {
 	}
 	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled) {
 		return fmt.Errorf("%w: %w", ErrNotCaughtUp, err)
+	}
+	return err
+}
+
+// awaitFreshness returns once the local state holds everything that was
+// acknowledged up to bound before the call. Mostly it does at once. Otherwise
+// one barrier serves all who wait; those for whom it began too early, or whose
+// first reader left, pass another together. Its error is ErrTooStale.
+func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
+	oldest := int64(s.now().Sub(s.made) - bound)
+	for !s.freshSince(oldest) {
+		err := context.Cause(ctx)
+		if err == nil {
+			err = s.shareBarrier(ctx)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: max-staleness is %v, and the leader did not confirm a newer state: %w", ErrTooStale, bound, err)
+		}
+	}
+	return nil
+}
+
+// freshSince tells whether a barrier succeeded that began at or after a moment,
+// in nanoseconds since the store was made.
+func (s *Store) freshSince(nanos int64) bool {
+	fresh := s.freshNanos.Load()
+	return fresh >= 0 && fresh >= nanos
+}
+
+// shareBarrier passes a barrier or waits for the one under way.
+func (s *Store) shareBarrier(ctx context.Context) error {
+	p, first := s.renewing.Join()
+	if !first {
+		select {
+		case <-p.Done:
+			return p.Err
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+	err := s.barrier(ctx)
+	if ctx.Err() != nil {
+		s.renewing.Finish(nil)
+	} else {
+		s.renewing.Finish(err)
 	}
 	return err
 }

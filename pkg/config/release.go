@@ -1,41 +1,44 @@
 package config
 
 import (
-	"cmp"
 	"context"
-	"errors"
 	"fmt"
+
+	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
+
+// Release is what a prefix held at a revision. It is read-only, and doesn't
+// depend on history.
+//
+// It has a Name and a Prefix. Layers, unless empty, are the only folders of Prefix that it holds.
+// Revision is that of the content. Author made the release at CreateRevision and TimeMillis. The
+// methods Keys and Bytes measure it, Ref identifies it, and CanServe checks it against a channel's
+// policy.
+type Release = mvcc.Release
 
 // Limits of releases. One release holds at most MaxRevisionChanges keys and
 // MaxRevisionBytes, so that one revision can restore it.
 const (
 	// MaxReleases is the number of releases in one namespace below ManyChannelsLevel; see ReleaseLimit.
-	MaxReleases         = 100
-	MaxReleaseNameBytes = 128
+	MaxReleases         = model.MaxReleases         // 100
+	MaxReleaseNameBytes = model.MaxReleaseNameBytes // 128
 )
 
 var (
 	// ErrNoRelease means that the namespace has no release of that name. Nothing was applied.
-	ErrNoRelease = errors.New("no such release")
+	ErrNoRelease = model.ErrNoRelease
 	// ErrReleaseExists means that the name is taken. Nothing was applied.
-	ErrReleaseExists = errors.New("the release exists and never changes; choose another name")
+	ErrReleaseExists = model.ErrReleaseExists
 )
 
 // CheckReleaseName returns an InvalidError unless s has 1 to 128 ASCII letters,
 // digits, '.', '_' or '-', and starts with a letter or digit.
-func CheckReleaseName(s string) error {
-	if s == "" || len(s) > MaxReleaseNameBytes {
-		return invalid("release", "its name has %d bytes and must have 1 to %d", len(s), MaxReleaseNameBytes)
-	}
-	for i, c := range s {
-		alphanumeric := c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9'
-		if !alphanumeric && (i == 0 || c != '.' && c != '_' && c != '-') {
-			return invalid("release", "%q at byte %d of its name: use letters and digits, and after the first also '.', '_' and '-'", c, i)
-		}
-	}
-	return nil
-}
+func CheckReleaseName(s string) error { return model.CheckReleaseName(s) }
 
 // MakeRelease names what a prefix holds at a revision. It takes one revision,
 // which changes no key. It needs ReleaseLevel.
@@ -61,93 +64,47 @@ type DeleteRelease struct {
 	Idempotency string
 }
 
-// makeReleaseFields is a MakeRelease in the log. Append only.
-type makeReleaseFields struct {
-	Namespace, Name, Prefix string
-	Revision                uint64
-	Layers                  LayerList
-}
-
-// makeReleaseFieldsV1 is the layout without layers, which members below LayersLevel can read.
-type makeReleaseFieldsV1 struct {
-	Namespace, Name, Prefix string
-	Revision                uint64
-}
-
-// deleteReleaseFields is a DeleteRelease in the log. Append only.
-type deleteReleaseFields struct {
-	Namespace, Name, Within string
-}
-
 // Encode checks the request and returns it as a command.
-func (m *MakeRelease) Encode() ([]byte, error) { return encodeGuarded(m.command()) }
+func (m *MakeRelease) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(m.command()) }
 
-func (m *MakeRelease) command() ([]byte, guard, error) {
-	fields := &makeReleaseFields{m.Namespace, m.Name, m.Prefix, m.Revision, m.Layers}
-	command, g, err := releaseCommand(kindMakeRelease, m.Idempotency, fields)
+func (m *MakeRelease) command() ([]byte, logcmd.WriteMeta, error) {
+	fields := &logcmd.MakeRelease{
+		Namespace: m.Namespace, Name: m.Name, Prefix: m.Prefix, Revision: m.Revision, Layers: m.Layers,
+	}
+	command, g, err := releaseCommand(logcmd.KindMakeRelease, m.Idempotency, fields)
 	if err != nil || m.Layers != "" {
 		return command, g, err
 	}
-	header := []byte{byte(kindMakeRelease), 1}
-	command, err = appendEncoded(header, &makeReleaseFieldsV1{m.Namespace, m.Name, m.Prefix, m.Revision})
+	header := []byte{byte(logcmd.KindMakeRelease), 1}
+	command, err = codec.AppendMsgpack(header, &logcmd.MakeReleaseV1{
+		Namespace: m.Namespace, Name: m.Name, Prefix: m.Prefix, Revision: m.Revision,
+	})
 	return command, g, err
 }
 
 // Encode checks the request and returns it as a command.
-func (d *DeleteRelease) Encode() ([]byte, error) { return encodeGuarded(d.command()) }
+func (d *DeleteRelease) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(d.command()) }
 
-func (d *DeleteRelease) command() ([]byte, guard, error) {
-	return releaseCommand(kindDeleteRelease, d.Idempotency, &deleteReleaseFields{d.Namespace, d.Name, d.Within})
+func (d *DeleteRelease) command() ([]byte, logcmd.WriteMeta, error) {
+	return releaseCommand(logcmd.KindDeleteRelease, d.Idempotency, &logcmd.DeleteRelease{
+		Namespace: d.Namespace, Name: d.Name, Within: d.Within,
+	})
 }
 
 type releaseCommandFields interface {
-	commandFields
-	described
+	logcmd.Command
+	logcmd.Fingerprinted
 }
 
-func releaseCommand(kind commandKind, idempotency string, fields releaseCommandFields) ([]byte, guard, error) {
-	if err := fields.check(); err != nil {
-		return nil, guard{}, err
+func releaseCommand(
+	kind logcmd.Kind, idempotency string, fields releaseCommandFields,
+) ([]byte, logcmd.WriteMeta, error) {
+	if err := fields.Check(); err != nil {
+		return nil, logcmd.WriteMeta{}, err
 	}
-	namespace, _ := fields.ruledBy()
-	command, err := encodeCommand(kind, fields, 0)
-	return command, newGuard(namespace, idempotency, kind, fields), err
-}
-
-func checkRelease(namespace, name, prefix string) error {
-	if err := CheckNamespace(namespace); err != nil {
-		return err
-	}
-	if err := CheckReleaseName(name); err != nil {
-		return err
-	}
-	return CheckPrefix(prefix)
-}
-
-func (f *makeReleaseFields) check() error {
-	if f.Revision > maxRevision {
-		return invalid("revision", "%d is above the highest possible revision", f.Revision)
-	}
-	return cmp.Or(checkRelease(f.Namespace, f.Name, f.Prefix), checkLayers("release", f.Prefix, f.Layers.List()))
-}
-
-func (f *deleteReleaseFields) check() error { return checkRelease(f.Namespace, f.Name, f.Within) }
-
-func (f *makeReleaseFields) ruledBy() (string, bool)   { return f.Namespace, true }
-func (f *deleteReleaseFields) ruledBy() (string, bool) { return f.Namespace, true }
-
-func (f *makeReleaseFields) describe(sum fingerprint) {
-	sum.text(f.Name)
-	sum.text(f.Prefix)
-	sum.number(f.Revision)
-	if f.Layers != "" { // A release without layers keeps its fingerprint.
-		sum.text(string(f.Layers))
-	}
-}
-
-func (f *deleteReleaseFields) describe(sum fingerprint) {
-	sum.text(f.Name)
-	sum.text(f.Within)
+	namespace, _ := fields.AccessScope()
+	command, err := logcmd.Encode(kind, fields, 0)
+	return command, logcmd.NewWriteMeta(namespace, idempotency, kind, fields), err
 }
 
 // MakeRelease makes a release. Errors: ErrReleaseExists, ErrNotFound for a prefix
@@ -168,14 +125,15 @@ func (s *Store) MakeRelease(ctx context.Context, m MakeRelease) (Result, error) 
 	case OutcomePruned:
 		err = &PrunedError{Revision: m.Revision, Oldest: result.Current}
 	case OutcomeFutureRevision:
-		err = futureRevision(m.Revision, result.Revision)
+		err = model.FutureRevisionError(m.Revision, result.Revision)
 	case OutcomeQuota, OutcomeNamespaceQuota:
 		err = fmt.Errorf("%w: each release counts as a full copy of its keys, so deleting an old one makes room", err)
 	case OutcomeTooMany:
 		err = &namespaceFullError{items: "releases", limit: ReleaseLimit, level: s.Current().Settings.FeatureLevel}
 	case OutcomeTooLarge:
 		err = fmt.Errorf("%w: a release holds at most %d keys and %d bytes, and scans at most %d keys and later changes; "+
-			"use a narrower prefix or a newer revision", ErrTooLarge, MaxRevisionChanges, MaxRevisionBytes, maxChangeSteps)
+			"use a narrower prefix or a newer revision", ErrTooLarge, MaxRevisionChanges, MaxRevisionBytes,
+			model.MaxChangeSteps)
 	default:
 	}
 	if err != nil {
@@ -196,4 +154,75 @@ func (s *Store) DeleteRelease(ctx context.Context, d DeleteRelease) (Result, err
 		return result, fmt.Errorf("delete release %s of %s: %w", d.Name, d.Namespace, err)
 	}
 	return result, nil
+}
+
+// Releases returns the releases of a namespace, oldest first. The list is read-only.
+func (v *View) Releases(namespace string) []*Release { return v.space(namespace).AllReleases() }
+
+// Release returns a release. Errors: ErrNoRelease and ErrInvalid.
+func (v *View) Release(namespace, name string) (*Release, error) {
+	if err := model.CheckRelease(namespace, name, ""); err != nil {
+		return nil, err
+	}
+	if r := mvcc.FindRelease(v.Releases(namespace), name); r != nil {
+		return r, nil
+	}
+	return nil, fmt.Errorf("%w: %s in namespace %s", ErrNoRelease, name, namespace)
+}
+
+// AtRelease returns a view whose only keys and only revision are those of a release.
+// Access rules and settings stay those of v. GetAt, Scan and References refuse
+// what is outside the release. Its errors are those of Release.
+func (v *View) AtRelease(namespace, name string) (*View, error) {
+	r, err := v.Release(namespace, name)
+	if err != nil {
+		return nil, err
+	}
+	pinned := *v
+	pinned.unpinned = v
+	pinned.pinned, pinned.Revision, pinned.oldest = r, r.Revision, r.Revision
+	pinned.floors, pinned.highestFloor = nil, 0
+	pinned.journal = mvcc.Journal{Authors: v.journal.Authors}
+	pinned.spaces = new(btree.Map[string, *mvcc.Namespace])
+	pinned.spaces.Set(namespace, mvcc.ReleaseContent(r))
+	return &pinned, nil
+}
+
+// Pinned returns the release of a view from AtRelease, and otherwise nil.
+func (v *View) Pinned() *Release { return v.pinned }
+
+// forRead applies ReadOptions.Release.
+func (v *View) forRead(o ReadOptions) (*View, error) {
+	if o.Release == "" {
+		return v, nil
+	}
+	v, err := v.AtRelease(o.ReleaseNamespace, o.Release)
+	if err != nil {
+		return nil, err
+	}
+	return v, checkReleaseRevision(v.pinned, o.At)
+}
+
+// checkReleaseRevision refuses a later page of a release that was deleted and made again.
+func checkReleaseRevision(r *Release, expected uint64) error {
+	if expected != 0 && expected != r.Revision {
+		return model.Invalidf("release", "%s is of revision %d, not %d; read it again from the start", r.Name,
+			r.Revision, expected)
+	}
+	return nil
+}
+
+// side returns the keys and the revision of one side of a comparison.
+func (v *View) side(namespace, prefix, release string, revision uint64) (*mvcc.Namespace, uint64, error) {
+	if release == "" {
+		return v.space(namespace), revision, v.CheckRevisionIn(namespace, revision)
+	}
+	r, err := v.Release(namespace, release)
+	if err == nil {
+		err = mvcc.CheckReleasePrefix(r, namespace, prefix)
+	}
+	if err != nil {
+		return nil, 0, err
+	}
+	return mvcc.ReleaseContent(r), r.Revision, checkReleaseRevision(r, revision)
 }

@@ -8,18 +8,18 @@ import (
 
 func TestSkippedRevisionsStayPrunedThroughSnapshotsAndPruning(t *testing.T) {
 	s := NewState()
-	s.settings.HistoryBytes = 4 << 10
+	s.internals().Settings.HistoryBytes = 4 << 10
 	issued, skipped := map[uint64]byte{}, []uint64{}
 	for step := range byte(40) {
 		if step == 3 || step == 6 {
-			last := s.revision
+			last := s.View().Revision
 			if err := s.Reopen(1); err != nil {
 				t.Fatal(err)
 			}
-			issued[s.revision], skipped = step-1, append(skipped, last+1, s.revision-1)
+			issued[s.View().Revision], skipped = step-1, append(skipped, last+1, s.View().Revision-1)
 		}
 		command, _ := (&Put{Namespace: "a", Key: "k", Value: []byte{step}}).Encode()
-		issued[s.Apply(s.index+1, Stamp{}, Origin{}, command).Revision] = step
+		issued[s.Apply(s.View().Index+1, Stamp{}, Origin{}, command).Revision] = step
 		var snapshot bytes.Buffer
 		_, err := s.Snapshot().WriteTo(&snapshot)
 		if err := errors.Join(err, s.Restore(&snapshot)); err != nil {

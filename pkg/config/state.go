@@ -1,123 +1,32 @@
 package config
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
-	"hash"
+	"io"
 	"sync/atomic"
 
-	"github.com/tidwall/btree"
+	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
+	"github.com/conclave-dev/conclave/pkg/config/internal/notify"
 )
 
 // State is the deterministic machine that the log drives. One goroutine calls
 // Apply, Publish, Snapshot and Restore; View, Fault and watches may be used by
 // any. A State starts no goroutine and reads no clock.
 type State struct {
-	contents
-	// maxLevel is the newest feature level that the state accepts.
-	maxLevel uint64
-
-	// touched names the namespaces that changed since the last Publish, and
-	// changes the keys.
-	touched map[string]struct{}
-	changes changeList
-	turn    turn
-
-	hasher hash.Hash
-	// scratch is used by chain and the scrubber alone, again and again, and room by the
-	// value of one put after the other, and plain by one decompressed command after the other.
-	scratch []byte
-	room    []byte
-	plain   []byte
-	fault   error
-	// setBacks counts the restores that led to an earlier index.
-	setBacks uint64
-	// restores counts the snapshots that replaced the state.
-	restores uint64
-	// corrections counts those in the place of a wrong state.
-	corrections uint64
-	view        atomic.Pointer[View]
-	hub         hub
+	machine *machine.Machine
+	view    atomic.Pointer[View]
+	hub     notify.Hub
 	// accessChanged is closed and replaced when a new policy is published.
 	accessChanged atomic.Pointer[chan struct{}]
 }
 
-// contents is all that the log determines: what a snapshot holds and a restore
-// replaces.
-type contents struct {
-	index    uint64
-	revision uint64
-	hash     Hash
-	// hashVersion is the HashVersion of all who made the hash, 0 when they had several.
-	hashVersion uint32
-	bytes       int64
-	keys        int
-	settings    Settings
-	// settingsRevision is the revision that last changed settings, 0 before the
-	// first, and configured the number of namespaces that have settings.
-	settingsRevision uint64
-	configured       int
-	// schemaBytes is what all schemas count together.
-	schemaBytes int64
-	// spaces holds the namespaces that have anything, now or within history.
-	spaces  btree.Map[string, *space]
-	history history
-	scrub   scrubCursor
-	// sessions holds what is remembered of members that propose.
-	sessions map[uint64]*session
-	// kept holds what writes with an idempotency key came to.
-	kept keptResults
-	// frozen holds what of spaces was published.
-	frozen btree.Map[string, *space]
-
-	authors authorTable
-	access  accessSet
-	// frozenAccess is the published copy of access, or nil after a change.
-	frozenAccess *accessView
-}
-
-// space returns the content of a namespace, nil when it has none.
-func (c *contents) space(name string) *space {
-	sp, _ := c.spaces.Get(name)
-	return sp
-}
-
-// Stamp is the time at which the leader appended a log entry.
-type Stamp struct {
-	// TimeMillis is the leader's wall clock, in Unix milliseconds. Apply stores it, and never
-	// depends on it.
-	TimeMillis uint64
-	// ElapsedMillis is the time since the leader's previous entry, by a monotonic clock. The
-	// age of history is the sum of these times.
-	ElapsedMillis uint64
-}
-
-// turn is what belongs to the index that is being applied.
-type turn struct {
-	stamp Stamp
-	// namespace is that of the command, or empty.
-	namespace string
-	// added is how many bytes it added to history.
-	added int64
-	// validated is what guard says of the command, 0 without one.
-	validated uint64
-	permit
-	// reason is the writer's, for the revision.
-	reason string
-	// wrapped is true inside a guard or permit, and compressed inside a compressed command.
-	wrapped, compressed bool
-}
-
 // NewState returns an empty state at index 0.
-func NewState() *State {
-	s := &State{
-		contents: contents{hashVersion: HashVersion, settings: initialSettings, sessions: map[uint64]*session{}, kept: newKeptResults()},
-		touched:  map[string]struct{}{},
-		hasher:   sha256.New(),
-		maxLevel: FeatureLevel,
-	}
-	s.hub.init()
+func NewState() *State { return NewStateUpTo(FeatureLevel) }
+
+// NewStateUpTo is NewState with maxLevel in place of FeatureLevel. It lets tests
+// run members that know different levels in one process.
+func NewStateUpTo(maxLevel uint64) *State {
+	s := &State{machine: machine.New(maxLevel)}
+	s.hub.Init()
 	s.publish()
 	return s
 }
@@ -130,32 +39,31 @@ func NewState() *State {
 // first. Later copies change nothing and return its result, or OutcomeForgotten once no
 // caller can be waiting for it.
 func (s *State) Apply(index uint64, stamp Stamp, from Origin, command []byte) Result {
-	if s.fault != nil {
-		return Result{Outcome: OutcomeUnknownCommand, Revision: s.revision}
-	}
-	if index != s.index+1 {
-		panic(fmt.Sprintf("config: index %d applied after %d", index, s.index))
-	}
-	s.turn = turn{stamp: stamp}
-	// A change that follows a long silence is not as old as the silence.
-	s.history.ageMillis += stamp.ElapsedMillis
-	s.kept.expire(s.history.ageMillis, s.settings.IdempotencyWindowMillis)
-	result := Result{Revision: s.revision}
-	if len(command) > 0 {
-		result = s.executeOnce(index, from, command)
-	}
-	if s.fault == nil {
-		s.index = index
-		s.prune()
-		s.chain(from, command, result)
-	}
-	return result
+	return s.machine.Apply(index, stamp, from, command)
 }
 
 // Publish makes the applied commands visible to readers and wakes watches. Call it after
 // each batch and before returning its results, so that a writer can read its own write.
 // Its cost doesn't depend on the number of keys or readers.
 func (s *State) Publish() { s.publish() }
+
+// publish makes the machine's state the current view, wakes its watchers, and returns it.
+func (s *State) publish() machine.Frozen {
+	frozen := s.machine.Freeze()
+	old := s.view.Swap(newView(&frozen))
+	if old == nil || old.access != frozen.Access {
+		s.announceAccess()
+	}
+	s.hub.Announce(s.machine.PendingChanges(), frozen.Revision)
+	return frozen
+}
+
+// announceAccess wakes the callers of AccessChanged. It follows the view's publication.
+func (s *State) announceAccess() {
+	if old := s.accessChanged.Swap(new(make(chan struct{}))); old != nil {
+		close(*old)
+	}
+}
 
 // View returns the last published view.
 func (s *State) View() *View { return s.view.Load() }
@@ -166,62 +74,107 @@ func (s *State) View() *View { return s.view.Load() }
 // member must stop serving. A program that knows the command can start from the same log.
 func (s *State) Fault() error { return s.view.Load().fault }
 
-// publish builds the next view from the spaces that were touched.
-func (s *State) publish() {
-	for name := range s.touched {
-		if sp := s.space(name); sp != nil {
-			s.frozen.Set(name, sp.freeze())
-		} else {
-			s.frozen.Delete(name)
-		}
+// Restore replaces the state with the snapshot in r, wakes all watches and clears a fault.
+// After an error the state is unchanged. The error is an ErrBadSnapshot, unless reading r
+// failed.
+func (s *State) Restore(r io.Reader) error { return s.restore(r, false) }
+
+// Correct is Restore for a state that was found to be wrong. Its followers may have seen
+// wrong data, so each gets a PrunedError and must start again.
+func (s *State) Correct(r io.Reader) error { return s.restore(r, true) }
+
+func (s *State) restore(r io.Reader, wrong bool) error {
+	rewound, err := s.machine.Restore(r, wrong)
+	if err != nil {
+		return err
 	}
-	clear(s.touched)
-	view := &View{
-		Index: s.index, Revision: s.revision, Hash: s.hash, HashVersion: s.hashVersion, LiveBytes: s.bytes, Keys: s.keys,
-		HistoryBytes: s.history.bytes, Settings: s.settings, SettingsRevision: s.settingsRevision, KeptResults: s.kept.byIndex.Len(), oldest: s.history.oldest,
-		KeptBytes: s.kept.bytes, keptShares: s.kept.freezeShares(), SchemaBytes: s.schemaBytes,
-		spaces: s.frozen.Copy(), journal: s.history.journal.freeze(), fault: s.fault, setBacks: s.setBacks, corrections: s.corrections,
+	if wrong || rewound {
+		s.hub.ResetProgress()
 	}
-	view.restores = s.restores
-	view.floors, view.highestFloor = s.history.floors.byName.Copy(), s.history.highestFloor()
-	view.shares, view.Purged = s.history.shares.byName.Copy(), s.history.purge.Purged
-	view.cleanupMillis = s.cleanupMillis()
-	view.journal.authors, view.AuthorBytes = s.authors.freeze(), s.authors.bytes
-	accessChanged := s.frozenAccess == nil
-	if accessChanged {
-		s.frozenAccess = s.access.freeze()
-	}
-	view.access, view.AccessRevision, view.AccessBytes = s.frozenAccess, s.access.revision, s.access.bytes
-	s.view.Store(view)
-	if accessChanged {
-		s.announceAccess()
-	}
-	s.hub.announce(&s.changes, s.revision)
+	s.publish()
+	return nil
 }
 
-// chain adds an index to the hash.
-func (s *State) chain(from Origin, command []byte, result Result) {
-	numbers := s.scratch[:0]
-	for _, n := range [17]uint64{
-		s.index, result.verdict(), result.Revision, result.Current,
-		result.CreateRevision, result.Version, uint64(s.bytes),
-		from.Member, from.Boot, from.Sequence, from.Answered,
-		s.turn.stamp.TimeMillis, s.history.ageMillis,
-		s.history.oldest, uint64(s.history.bytes),
-		uint64(s.kept.byIndex.Len()), uint64(s.kept.bytes),
-	} {
-		numbers = binary.BigEndian.AppendUint64(numbers, n)
-	}
-	s.scratch = numbers
-	s.hasher.Reset()
-	s.hasher.Write(s.hash[:])
-	s.hasher.Write(numbers)
-	if result.Txn != nil {
-		s.hasher.Write(result.Txn.encode(nil))
-	}
-	s.hasher.Write(command)
-	if s.index%ScrubInterval == 0 {
-		s.scrubSlice()
-	}
-	s.hasher.Sum(s.hash[:0])
+// Discard frees the state's contents before a Restore or Correct, for a member
+// whose memory can't hold two states. Until that call succeeds, the state has a
+// Fault and serves nothing.
+func (s *State) Discard() {
+	s.machine.Discard()
+	s.publish()
 }
+
+// Reopen turns a state that was loaded from a backup into the start of a new
+// cluster. Like Recover, it moves the revision far ahead of any that the old
+// cluster issued. Unlike Recover, it keeps the history. The skipped revisions
+// count as pruned, and a follower that reaches them must read the state again.
+//
+// The new revision grows by one for each microsecond of timeMicros. No cluster writes
+// that fast, so two restores of one backup issue different revisions.
+//
+// Reopen is no command. Call it before the new cluster's first snapshot.
+func (s *State) Reopen(timeMicros uint64) error {
+	if err := s.machine.Reopen(timeMicros); err != nil {
+		return err
+	}
+	s.publish()
+	return nil
+}
+
+// Snapshot is a frozen state. It can be written while the State applies further commands.
+type Snapshot struct {
+	view     *View
+	contents machine.Snapshot
+}
+
+// Snapshot publishes the state and freezes it. Its cost doesn't depend on the number of
+// keys. It copies the results that the state keeps for proposers.
+func (s *State) Snapshot() *Snapshot {
+	frozen := s.publish()
+	return &Snapshot{view: s.View(), contents: s.machine.Snapshot(frozen)}
+}
+
+// View returns the state that the snapshot holds.
+func (s *Snapshot) View() *View { return s.view }
+
+// Index is the last index of the log that the snapshot includes.
+func (s *Snapshot) Index() uint64 { return s.view.Index }
+
+// WriteTo writes the snapshot in the format that State.Restore reads. It fails for a state
+// with a Fault, which lacks an index that its log counts as applied.
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) { return s.contents.WriteTo(w) }
+
+// Stamp is the time at which the leader appended a log entry.
+//
+// TimeMillis is the leader's wall clock, which Apply only stores. ElapsedMillis is the monotonic
+// time since the leader's previous entry, by which history ages.
+type Stamp = machine.Stamp
+
+// Origin identifies a proposal. If the log holds several copies of a proposal, Apply
+// executes only the first. A command with the zero Origin is executed each time.
+//
+// Member is the proposer, Boot identifies its start, and Sequence counts its proposals. The
+// proposer waits for no result up to Answered.
+type Origin = machine.Origin
+
+const (
+	// MaxUnanswered limits the pending proposals of one member.
+	MaxUnanswered = machine.MaxUnanswered // 8192
+	// MaxSessions is how many proposers the state remembers. A cluster has far fewer members,
+	// so most of them are former ones.
+	MaxSessions = machine.MaxSessions // 256
+)
+
+// ScrubInterval is the number of log indexes between scrub steps. Each step adds a slice
+// of the state's contents to the hash.
+const ScrubInterval = machine.ScrubInterval // 1024
+
+// HashVersion identifies how a state's hash is computed. Raise it with any change that
+// gives the same log another hash, whether in the hash's inputs or in a command's effect.
+// Members of different versions then don't report each other as wrong during a rolling
+// upgrade.
+//
+// Hashes are chained, and members start from snapshots of different indexes. So a state
+// that a program of another version began has no comparable hash; see View.HashVersion.
+// The release that raises the number must restart the chain at an index that all members
+// share, such as a change of the feature level.
+const HashVersion = machine.HashVersion // 2

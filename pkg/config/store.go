@@ -7,6 +7,10 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/barrier"
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
 // DefaultMaxWatches is the default of StoreOptions.MaxWatches.
@@ -53,9 +57,9 @@ type Store struct {
 	made       time.Time
 	freshNanos atomic.Int64
 	// renewing is the barrier that bounded reads share.
-	renewing sharedBarrier
+	renewing barrier.Shared
 	// linearReads batches the barriers of linear reads.
-	linearReads readBatcher
+	linearReads barrier.Batcher
 	// schemas are those that were used last to validate values.
 	schemas SchemaCache
 	// searches and bulkWrites limit the calls that cost far more than their requests.
@@ -83,7 +87,7 @@ func NewStore(state *State, replicator Replicator, o StoreOptions) (*Store, erro
 	}
 	s.beforeFirstWrite = o.BeforeFirstWrite
 	s.memory.MemoryOptions, s.schemas.maxBytes = o.Memory, int(o.Memory.MaxCachedSchemaBytes)
-	s.linearReads.pass = s.barrier
+	s.linearReads.Barrier = s.barrier
 	s.searches, s.bulkWrites = make(turns, MaxSearches), make(turns, MaxBulkWrites)
 	s.made = s.now()
 	s.freshNanos.Store(int64(NeverFresh))
@@ -93,13 +97,13 @@ func NewStore(state *State, replicator Replicator, o StoreOptions) (*Store, erro
 // Run delivers changes to watches until ctx ends. Run it in one goroutine while the store
 // is in use. It always returns nil.
 func (s *Store) Run(ctx context.Context) error {
-	s.state.hub.run(ctx)
+	s.state.hub.Run(ctx)
 	return nil
 }
 
 // Deliver delivers the published changes to watches. A single-threaded owner calls it
 // instead of Run.
-func (s *Store) Deliver() { s.state.hub.deliver() }
+func (s *Store) Deliver() { s.state.hub.Deliver() }
 
 // Put writes a value. A nil error means that it is durable on a majority and
 // that every later linear read, and every read of this member, sees it.
@@ -147,7 +151,7 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 		return Result{}, nil, err
 	}
 	result, err := s.submit(ctx, g, command, spaceEffect(t.freesSpace()), s.validation(ctx, t.Namespace, t.values()))
-	if command[1] == largeTxnLayout && errors.Is(err, ErrFeatureLevel) {
+	if command[1] == logcmd.LargeTxnLayout && errors.Is(err, ErrFeatureLevel) {
 		_, err = t.Encode() // It names the lower limit, as an ErrInvalid like any other.
 	}
 	if err != nil {
@@ -161,11 +165,12 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 	entries := make([]*Entry, len(operations))
 	for i, done := range result.Txn.Operations {
 		entry := view.Get(t.Namespace, operations[i].Key)
-		if entry.revision() != done.Revision {
+		if model.ModRevisionOf(entry) != done.Revision {
 			// Somebody has written to it since.
-			entry = view.space(t.Namespace).at(&view.journal, operations[i].Key, max(done.Revision, view.Floor(t.Namespace)))
+			entry = view.space(t.Namespace).At(&view.journal, operations[i].Key,
+				max(done.Revision, view.Floor(t.Namespace)))
 		}
-		if entry.revision() == done.Revision {
+		if model.ModRevisionOf(entry) == done.Revision {
 			entries[i] = entry
 		}
 	}

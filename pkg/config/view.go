@@ -4,11 +4,16 @@ import (
 	"iter"
 
 	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
 // Hash covers all commands and their results up to an index. Members at the same index
 // have the same hash, unless one of them is wrong.
-type Hash [32]byte
+//
+// It is an array of 32 bytes.
+type Hash = machine.Hash
 
 // View is the state after one index of the log. It never changes, and is safe for
 // concurrent use for as long as it is held.
@@ -43,13 +48,13 @@ type View struct {
 	// Purged is the last purge.
 	Purged Purged
 
-	access  *accessView
-	spaces  *btree.Map[string, *space]
-	journal journal
+	access  *machine.AccessView
+	spaces  *btree.Map[string, *mvcc.Namespace]
+	journal mvcc.Journal
 	// oldest is the floor of all namespaces. floors holds higher ones, and may be nil.
 	oldest, highestFloor uint64
 	floors               *btree.Map[string, uint64]
-	shares               *btree.Map[string, historyShare]
+	shares               *btree.Map[string, mvcc.HistoryShare]
 	// keptShares is each namespace's part of KeptBytes.
 	keptShares *btree.Map[string, int64]
 	// pinned is the release of a view from AtRelease.
@@ -68,13 +73,47 @@ type View struct {
 	corrections uint64
 }
 
+func newView(f *machine.Frozen) *View {
+	return &View{
+		Index:            f.Index,
+		Revision:         f.Revision,
+		Hash:             f.Hash,
+		HashVersion:      f.HashVersion,
+		LiveBytes:        f.LiveBytes,
+		Keys:             f.Keys,
+		HistoryBytes:     f.HistoryBytes,
+		Settings:         f.Settings,
+		SettingsRevision: f.SettingsRevision,
+		KeptResults:      f.KeptResults,
+		KeptBytes:        f.KeptBytes,
+		SchemaBytes:      f.SchemaBytes,
+		AccessRevision:   f.AccessRevision,
+		AccessBytes:      f.AccessBytes,
+		AuthorBytes:      f.AuthorBytes,
+		Purged:           f.Purged,
+		access:           f.Access,
+		spaces:           f.Namespaces,
+		journal:          f.Journal,
+		oldest:           f.Oldest,
+		highestFloor:     f.HighestFloor,
+		floors:           f.Floors,
+		shares:           f.HistoryShares,
+		keptShares:       f.IdempotencyShares,
+		cleanupMillis:    f.CleanupMillis,
+		fault:            f.Fault,
+		setBacks:         f.Rewinds,
+		restores:         f.Restores,
+		corrections:      f.Corrections,
+	}
+}
+
 // Get returns the entry of a key, or nil when the key is absent.
 func (v *View) Get(namespace, key string) *Entry {
-	return v.space(namespace).getWithAuthor(key, v.journal.authors)
+	return v.space(namespace).GetWithAuthor(key, v.journal.Authors)
 }
 
 // space returns the content of a namespace, nil when it has none.
-func (v *View) space(namespace string) *space {
+func (v *View) space(namespace string) *mvcc.Namespace {
 	s, _ := v.spaces.Get(namespace)
 	return s
 }
@@ -101,8 +140,9 @@ func (v *View) Namespace(name string) Namespace {
 		return Namespace{Name: name}
 	}
 	return Namespace{
-		Name: name, Keys: sp.entries.Len(), Bytes: sp.bytes, Settings: sp.settings, SettingsRevision: sp.settingsRevision,
-		Schemas: len(sp.schemas),
+		Name: name, Keys: sp.Entries.Len(), Bytes: sp.Bytes, Settings: sp.Settings,
+		SettingsRevision: sp.SettingsRevision,
+		Schemas:          len(sp.Schemas),
 	}
 }
 
@@ -112,7 +152,7 @@ func (v *View) Namespaces() iter.Seq[Namespace] { return v.NamespacesFrom("") }
 // NamespacesFrom is Namespaces without the names that sort before first.
 func (v *View) NamespacesFrom(first string) iter.Seq[Namespace] {
 	return func(yield func(Namespace) bool) {
-		v.spaces.Ascend(first, func(name string, _ *space) bool { return yield(v.Namespace(name)) })
+		v.spaces.Ascend(first, func(name string, _ *mvcc.Namespace) bool { return yield(v.Namespace(name)) })
 	}
 }
 
@@ -120,13 +160,13 @@ func (v *View) NamespacesFrom(first string) iter.Seq[Namespace] {
 // read-only.
 func (v *View) Schemas(namespace string) []*AttachedSchema {
 	if sp := v.space(namespace); sp != nil {
-		return sp.schemas
+		return sp.Schemas
 	}
 	return nil
 }
 
 // Schema returns the schema that is attached to exactly this prefix, or nil.
 func (v *View) Schema(namespace, prefix string) *AttachedSchema {
-	_, attached := v.space(namespace).schema(prefix)
+	_, attached := v.space(namespace).Schema(prefix)
 	return attached
 }

@@ -1,30 +1,24 @@
 package config
 
-import "fmt"
+import (
+	"fmt"
 
-// Scope selects the keys of a watch.
-type Scope struct {
-	kind      scopeKind
-	namespace string
-	name      string // key or prefix
-}
-
-type scopeKind uint8
-
-const (
-	scopeAll scopeKind = iota
-	scopeKey
-	scopePrefix
+	"github.com/conclave-dev/conclave/pkg/config/internal/notify"
 )
 
+// Scope selects the keys of a watch.
+//
+// WatchAll, WatchKey, WatchPrefix, WatchChannel and WatchChannels make one.
+type Scope = notify.Scope
+
 // WatchAll selects every key of every namespace. It is the zero Scope.
-func WatchAll() Scope { return Scope{} }
+func WatchAll() Scope { return notify.WatchAll() }
 
 // WatchKey selects one key, which need not exist.
-func WatchKey(namespace, key string) Scope { return Scope{scopeKey, namespace, key} }
+func WatchKey(namespace, key string) Scope { return notify.WatchKey(namespace, key) }
 
 // WatchPrefix selects the keys of a namespace that start with prefix, which may be empty.
-func WatchPrefix(namespace, prefix string) Scope { return Scope{scopePrefix, namespace, prefix} }
+func WatchPrefix(namespace, prefix string) Scope { return notify.WatchPrefix(namespace, prefix) }
 
 // Watch signals the first change in its scopes. Open a watch, read, and wait on
 // Changed if the result isn't new. After a change, close the watch and start again.
@@ -36,15 +30,9 @@ type Watch struct {
 	changed chan struct{}
 	// first starts the list of scopes. A watch with one scope uses its topic's channel.
 	// With more, it has a channel of its own, which the hub closes under topicsMu.
-	first subscription
+	first notify.Subscription
 	// placed is set if a Place counts the watch against the limit.
 	placed bool
-}
-
-type subscription struct {
-	scope Scope
-	topic *topic
-	next  *subscription
 }
 
 // Watch opens a watch of one scope. It returns ErrTooManyWatches at
@@ -67,17 +55,17 @@ func (s *Store) WatchAny(scope Scope, others ...Scope) (*Watch, error) {
 
 func (s *Store) openWatch(scope Scope, others []Scope) *Watch {
 	hub, w := &s.state.hub, &Watch{store: s}
-	hub.watches.Add(watchesFor(1 + len(others)))
+	hub.Watches.Add(watchesFor(1 + len(others)))
 	if len(others) == 0 {
-		w.first = subscription{scope: scope, topic: hub.subscribe(scope)}
-		w.changed = w.first.topic.changed
+		w.first = notify.Subscription{Scope: scope, Topic: hub.Subscribe(scope)}
+		w.changed = w.first.Topic.Changed
 		return w
 	}
 	w.changed = make(chan struct{})
-	w.first = hub.listen(scope, w.changed)
+	w.first = hub.Listen(scope, w.changed)
 	for _, other := range others {
-		one := hub.listen(other, w.changed)
-		one.next, w.first.next = w.first.next, &one
+		one := hub.Listen(other, w.changed)
+		one.Next, w.first.Next = w.first.Next, &one
 	}
 	return w
 }
@@ -99,27 +87,27 @@ func (w *Watch) Changed() <-chan struct{} { return w.changed }
 // watch. The caller must call stop once, before Close. WatchAny is simpler to use.
 func (w *Watch) Also(scope Scope) (changed <-chan struct{}, stop func()) {
 	hub := &w.store.state.hub
-	t := hub.subscribe(scope)
-	return t.changed, func() { hub.release(scope, t) }
+	t := hub.Subscribe(scope)
+	return t.Changed, func() { hub.Unsubscribe(scope, t) }
 }
 
 // Close releases the watch. Call it exactly once.
 func (w *Watch) Close() {
 	hub, scopes := &w.store.state.hub, 0
-	for one := &w.first; one != nil; one = one.next {
+	for one := &w.first; one != nil; one = one.Next {
 		scopes++
-		if w.first.next == nil {
-			hub.release(one.scope, one.topic)
+		if w.first.Next == nil {
+			hub.Unsubscribe(one.Scope, one.Topic)
 		} else {
-			hub.unlisten(*one, w.changed)
+			hub.Unlisten(*one, w.changed)
 		}
 	}
-	hub.watches.Add(-watchesFor(scopes))
+	hub.Watches.Add(-watchesFor(scopes))
 	if !w.placed {
 		w.store.unplaced.Add(-watchesFor(scopes))
 	}
-	w.first = subscription{}
+	w.first = notify.Subscription{}
 }
 
 // Watching returns the number of open watches, including followers and waiting reads.
-func (s *Store) Watching() int64 { return s.state.hub.watches.Load() }
+func (s *Store) Watching() int64 { return s.state.hub.Watches.Load() }

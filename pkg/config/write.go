@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 )
 
 // spaceEffect says whether a write is still accepted when disk or memory is low.
@@ -18,9 +20,9 @@ const (
 
 // submit runs submitOnce until the access rules stay the same from the decision to Apply.
 func (s *Store) submit(
-	ctx context.Context, g guard, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
+	ctx context.Context, g logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
-	if commands[command[0]].bulk {
+	if logcmd.Table[command[0]].Bulk {
 		if !s.bulkWrites.take(ctx) {
 			return Result{}, errNoBulkTurn
 		}
@@ -49,31 +51,31 @@ func (s *Store) submit(
 // violation is final only after this member has caught up once, because it may lag
 // behind a schema change that was acknowledged before the call.
 func (s *Store) submitOnce(
-	ctx context.Context, g guard, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
+	ctx context.Context, g logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
 	var reserved, answerBytes int64
 	defer func() {
 		s.memory.done(reserved)
-		s.memory.answerDone(g.namespace, answerBytes)
+		s.memory.answerDone(g.Namespace, answerBytes)
 	}()
 	for attempt := 1; ; attempt++ {
 		caughtUp := attempt > 1
 
 		// 1. Authorize.
-		view, p, err := s.decide(ctx, g.namespace, command)
+		view, p, err := s.decide(ctx, g.Namespace, command)
 		if err != nil {
 			return Result{}, err
 		}
 
 		// 2. Reserve memory.
-		if attempt == 1 && g.idempotency != "" {
+		if attempt == 1 && g.Idempotency != "" {
 			answerBytes = s.memory.admitAnswer(view, g, command)
 			if answerBytes == 0 {
 				return s.repeatAnswer(ctx, p, g, command, effect)
 			}
 		}
 		if attempt == 1 && effect == addsData {
-			growth := growthOf(command) + int64(len(authorityOf(ctx).Reason))
+			growth := logcmd.MaxGrowth(command) + int64(len(authorityOf(ctx).Reason))
 			if err := s.memory.admit(view, growth); err != nil {
 				return Result{}, err
 			}
@@ -83,13 +85,13 @@ func (s *Store) submitOnce(
 		// 3. Validate.
 		var refusal error
 		if validate != nil {
-			g.validated, refusal = validate(view)
+			g.Validated, refusal = validate(view)
 		}
 		switch {
 		case refusal == nil:
-		case !errors.Is(refusal, ErrSchema), caughtUp && g.idempotency == "":
+		case !errors.Is(refusal, ErrSchema), caughtUp && g.Idempotency == "":
 			return Result{}, refusal
-		case g.idempotency == "":
+		case g.Idempotency == "":
 			if err := s.catchUp(ctx); err != nil {
 				return Result{}, err
 			}
@@ -97,7 +99,7 @@ func (s *Store) submitOnce(
 		default:
 			// This may be the retry of a write that passed earlier schemas. Apply then
 			// returns its kept result. It refuses any other write with this guard.
-			g.validated = neverValidated
+			g.Validated = logcmd.NeverValidated
 		}
 
 		// 4. Propose. After a race, the local state has the schemas that won it.
@@ -113,11 +115,13 @@ func (s *Store) submitOnce(
 
 // repeatAnswer handles a keyed write when no new answer can be kept. A retry gets
 // its first answer. Apply refuses any other write with this guard.
-func (s *Store) repeatAnswer(ctx context.Context, p permit, g guard, command []byte, effect spaceEffect) (Result, error) {
-	g.validated = neverValidated
+func (s *Store) repeatAnswer(
+	ctx context.Context, p logcmd.Permit, g logcmd.WriteMeta, command []byte, effect spaceEffect,
+) (Result, error) {
+	g.Validated = logcmd.NeverValidated
 	result, err := s.propose(ctx, p, g, command, effect)
 	if errors.Is(err, ErrSchemaRace) {
-		return Result{}, s.memory.refuseKey(s.state.View(), g.namespace)
+		return Result{}, s.memory.refuseKey(s.state.View(), g.Namespace)
 	}
 	return result, err
 }
@@ -135,19 +139,21 @@ func (s *Store) catchUp(ctx context.Context) error {
 // notApplied are the errors of a Replicator that mean: certainly not applied.
 var notApplied = []error{ErrNoLeader, ErrOverloaded, ErrStopping, ErrTooLarge, ErrDiskFull, ErrMemoryFull, ErrParked}
 
-func (s *Store) propose(ctx context.Context, p permit, g guard, command []byte, effect spaceEffect) (Result, error) {
+func (s *Store) propose(
+	ctx context.Context, p logcmd.Permit, g logcmd.WriteMeta, command []byte, effect spaceEffect,
+) (Result, error) {
 	if err := s.state.Fault(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrParked, err)
 	}
-	command, err := g.around(command)
+	command, err := g.Wrap(command)
 	if err == nil {
 		command, err = Because(authorityOf(ctx).Reason, command)
 	}
 	if err == nil {
-		command, err = p.around(command)
+		command, err = p.Wrap(command)
 	}
 	if err == nil {
-		command, err = compress(command, s.state.View().Settings.FeatureLevel)
+		command, err = logcmd.Compress(command, s.state.View().Settings.FeatureLevel)
 	}
 	if err != nil {
 		return Result{}, err

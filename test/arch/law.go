@@ -7,6 +7,7 @@ var (
 	network    = []string{"net/..."}
 	badger     = []string{"github.com/dgraph-io/badger/..."}
 	msgpack    = []string{"github.com/hashicorp/go-msgpack/..."}
+	btree      = []string{"github.com/tidwall/btree"}
 	kubernetes = []string{"k8s.io/...", "sigs.k8s.io/..."}
 	prometheus = []string{"github.com/prometheus/..."}
 	yaml       = []string{"go.yaml.in/yaml/v3"}
@@ -33,7 +34,7 @@ const (
 
 // ThisLaw is the import law of this module. A row may be loosened when the reason
 // beside its ban has become untrue, never to make a build pass.
-var ThisLaw = join(dataPlane, clientSide, controlPlane, proof)
+var ThisLaw = join(dataPlane, storeLayers, clientSide, controlPlane, proof)
 
 // ThisReach is what these packages must not reach at any distance. The standard
 // library's fmt itself needs sync, time and os, so those are left to the direct
@@ -44,6 +45,7 @@ var ThisReach = []Reach{
 		{project, "the algorithm stands alone; the others import it"},
 		{slices.Concat(network, []string{"context", "log/..."}), "the algorithm does no IO and waits for nothing"},
 	}},
+	{"pkg/config/internal/machine", []Ban{{valueParsers, noParser}}}, // It imports every layer below it.
 	{"cmd/node", []Ban{{kubernetes, notKube}, {[]string{"github.com/minio/..."}, "members never hold a bucket's keys"}}},
 	{"cmd/conclave", []Ban{{badger, remoteOnly}, {consensus, remoteOnly}}},
 	{"cmd/operator", []Ban{{badger, remoteOnly}, {consensus, remoteOnly}}},

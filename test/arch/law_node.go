@@ -52,7 +52,7 @@ var dataPlane = Law{
 	},
 	"internal/oidc": {May: []string{"std", "./internal/admin"}},
 	"pkg/config": {
-		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "github.com/tidwall/btree", "github.com/klauspost/compress/s2"}, msgpack, goroutines),
+		May: slices.Concat([]string{"std", "./pkg/access", "./pkg/config/document", "./pkg/config/internal/..."}, btree, goroutines),
 		Never: []Ban{
 			{consensus, notConsensus},
 			{[]string{"net/http/..."}, "the meaning of a request belongs in internal/node/httpapi"},

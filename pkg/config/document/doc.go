@@ -16,4 +16,16 @@
 //
 // The schema library was chosen because its hooks allow counting steps. The YAML
 // library exposes nodes, which allows limiting aliases and keeping digits.
+//
+// # Files
+//
+//	decode*            JSON and YAML as plain values
+//	check*             mistakes in a value that is being written
+//	schema*            JSON Schemas
+//	render*            many keys as one document
+//	merge*             layers of keys, and merge patches
+//	file*              layers of files, keeping order and comments
+//	revert*            three-way merge of fields; internal/threeway merges the text
+//	summary            what changed between two values
+//	workspace, errors  memory limits; errors
 package document

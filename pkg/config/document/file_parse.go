@@ -1,8 +1,6 @@
 package document
 
-import (
-	"bytes"
-)
+import "bytes"
 
 // parser reads one source into sections.
 type parser struct {

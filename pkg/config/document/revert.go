@@ -2,10 +2,13 @@ package document
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 )
 
 const (
@@ -16,12 +19,6 @@ const (
 	// matchBytes is the memory of one node while the items of lists are matched.
 	matchBytes = 2 * nodeBytes
 )
-
-// A revert works on three versions of a file: then is the one before the revision, made is
-// what the revision wrote, and now is the current one.
-type versions[T any] struct{ then, made, now T }
-
-func (v versions[T]) all() []T { return []T{v.then, v.made, v.now} }
 
 var (
 	errRevertSize    = fmt.Errorf("a version has more than %d KiB, which is too much to merge", MaxRevertBytes>>10)
@@ -48,7 +45,7 @@ func (w *Workspace) Revert(then, made, now Part) (merged []byte) {
 // its content or its name, never by its position. Other texts merge by lines, and the result
 // must parse if now does.
 func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
-	parts := versions[Part]{then, made, now}
+	parts := threeway.Versions[Part]{Then: then, Made: made, Now: now}
 	result := now
 	if made.MediaType == now.MediaType {
 		result.MediaType = then.MediaType
@@ -60,7 +57,9 @@ func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
 		workspace: w,
 		parts:     parts,
 		readAs:    now,
-		texts:     versions[string]{withFinalNewline(then), withFinalNewline(made), withFinalNewline(now)},
+		texts: threeway.Versions[string]{
+			Then: withFinalNewline(then), Made: withFinalNewline(made), Now: withFinalNewline(now),
+		},
 	}
 	if formatOf(now) == "" { // A later upload may have lost the media type.
 		r.readAs = made
@@ -74,8 +73,8 @@ func (w *Workspace) MergeRevert(then, made, now Part) (Part, error) {
 }
 
 // checkMergeable refuses versions whose bytes can't stand together in a text of one media type.
-func (w *Workspace) checkMergeable(parts versions[Part], mediaType string) error {
-	for _, p := range parts.all() {
+func (w *Workspace) checkMergeable(parts threeway.Versions[Part], mediaType string) error {
+	for _, p := range parts.All() {
 		if len(p.Value) > MaxRevertBytes {
 			return errRevertSize
 		}
@@ -98,11 +97,11 @@ func (w *Workspace) checkMergeable(parts versions[Part], mediaType string) error
 // fileRevert is the state of one MergeRevert.
 type fileRevert struct {
 	workspace *Workspace
-	parts     versions[Part]
+	parts     threeway.Versions[Part]
 	// readAs has the key and the media type with which each version is parsed.
 	readAs Part
 	// texts end in a newline, so that the last line is like any other.
-	texts versions[string]
+	texts threeway.Versions[string]
 	// keepsAliases is set within mergeAsWritten.
 	keepsAliases bool
 }
@@ -112,8 +111,8 @@ func (r *fileRevert) merge() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if slices.Contains(trees.all(), nil) {
-		return r.mergeByLines(trees.now != nil)
+	if slices.Contains(trees.All(), nil) {
+		return r.mergeByLines(trees.Now != nil)
 	}
 	merged, refusal := r.mergeByFields(trees)
 	if refusal == nil || !r.mayHaveAliases() {
@@ -126,11 +125,11 @@ func (r *fileRevert) merge() ([]byte, error) {
 	return merged, nil
 }
 
-func (r *fileRevert) parseVersions() (versions[*node], error) {
-	then, thenErr := r.parse(r.parts.then.Value)
-	made, madeErr := r.parse(r.parts.made.Value)
-	now, nowErr := r.parse(r.parts.now.Value)
-	return versions[*node]{then, made, now}, errors.Join(thenErr, madeErr, nowErr)
+func (r *fileRevert) parseVersions() (threeway.Versions[*node], error) {
+	then, thenErr := r.parse(r.parts.Then.Value)
+	made, madeErr := r.parse(r.parts.Made.Value)
+	now, nowErr := r.parse(r.parts.Now.Value)
+	return threeway.Versions[*node]{Then: then, Made: made, Now: now}, errors.Join(thenErr, madeErr, nowErr)
 }
 
 // parse returns a text's documents as a list, or nil if it has no format or a syntax error.
@@ -158,12 +157,12 @@ func (r *fileRevert) parse(text []byte) (*node, error) {
 }
 
 func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
-	if slices.ContainsFunc(r.texts.all(), func(text string) bool { return strings.Contains(text, "\x00") }) {
+	if slices.ContainsFunc(r.texts.All(), func(text string) bool { return strings.Contains(text, "\x00") }) {
 		return nil, errRevertBinary
 	}
 	var text string
 	err := r.workspace.Run(r.textBytes(), func() (err error) {
-		text, err = mergeLines(r.texts)
+		text, err = threeway.MergeLines(r.texts)
 		return err
 	})
 	if err != nil {
@@ -182,9 +181,9 @@ func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 
 // mergeByFields computes the fields that the result must have. Writing them out would lose
 // comments and layout, so it returns the first merge of the texts that has those fields.
-func (r *fileRevert) mergeByFields(trees versions[*node]) ([]byte, error) {
+func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, error) {
 	var wanted []*node
-	var places linePlaces
+	var places threeway.LineMap
 	size := r.textBytes() + bytesToMatch(trees)
 	err := r.workspace.Run(size, func() error {
 		for _, fields := range []fieldRevert{{laterFirst: false}, {laterFirst: true}} {
@@ -194,13 +193,13 @@ func (r *fileRevert) mergeByFields(trees versions[*node]) ([]byte, error) {
 			}
 			wanted = append(wanted, documents)
 		}
-		places = placesOf(trees.made, trees.now)
+		places = lineMapOf(trees.Made, trees.Now)
 		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	for _, attempt := range textMerges(formatOf(r.readAs), places) {
+	for _, attempt := range threeway.Strategies(formatOf(r.readAs) == JSON, places) {
 		var text string
 		var merges bool
 		err := r.workspace.Run(r.textBytes(), func() error {
@@ -222,26 +221,26 @@ func (r *fileRevert) mergeByFields(trees versions[*node]) ([]byte, error) {
 			return merged, nil
 		}
 	}
-	undoneAlready := !sameValue(trees.then, trees.made) && sameValue(wanted[0], trees.now)
+	undoneAlready := !sameValue(trees.Then, trees.Made) && sameValue(wanted[0], trees.Now)
 	if undoneAlready {
-		return r.parts.now.Value, nil
+		return r.parts.Now.Value, nil
 	}
 	return nil, errRevertLayout
 }
 
-func bytesToMatch(trees versions[*node]) int64 {
-	return matchBytes * (trees.then.count() + trees.made.count() + trees.now.count())
+func bytesToMatch(trees threeway.Versions[*node]) int64 {
+	return matchBytes * (trees.Then.count() + trees.Made.count() + trees.Now.count())
 }
 
 func (r *fileRevert) textBytes() int64 {
-	return pieceBytes * int64(len(r.texts.then)+len(r.texts.made)+len(r.texts.now))
+	return pieceBytes * int64(len(r.texts.Then)+len(r.texts.Made)+len(r.texts.Now))
 }
 
 // finish gives a merged text the ending of now, unless the revision made that ending.
 func (r *fileRevert) finish(text string) []byte {
-	newline := hasFinalNewline(r.parts.now)
-	if newline == hasFinalNewline(r.parts.made) {
-		newline = hasFinalNewline(r.parts.then)
+	newline := hasFinalNewline(r.parts.Now)
+	if newline == hasFinalNewline(r.parts.Made) {
+		newline = hasFinalNewline(r.parts.Then)
 	}
 	if !newline {
 		text = strings.TrimSuffix(text, "\n")
@@ -257,4 +256,78 @@ func withFinalNewline(p Part) string {
 		return string(p.Value)
 	}
 	return string(p.Value) + "\n"
+}
+
+// With its aliases expanded, one change of a YAML anchor looks like a change of every field that
+// uses it. It then conflicts with each later change that adds or removes such a field.
+
+// aliasTag marks a text that is the name of an alias. No YAML tag looks like it.
+const aliasTag = "*"
+
+func (r *fileRevert) mayHaveAliases() bool {
+	hasStar := func(text string) bool { return strings.Contains(text, "*") }
+	return formatOf(r.readAs) == YAML && slices.ContainsFunc(r.texts.All(), hasStar)
+}
+
+// mergeAsWritten merges with each alias as a value of its own. It checks the result against the expanded versions.
+func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, error) {
+	written := *r
+	written.keepsAliases = true
+	trees, err := written.parseVersions()
+	if err != nil {
+		return nil, err
+	}
+	if slices.Contains(trees.All(), nil) {
+		return nil, errors.New("an object has several merge keys")
+	}
+	merged, err := written.mergeByFields(trees)
+	if err != nil {
+		return nil, err
+	}
+	got, err := r.parse(merged)
+	if err != nil {
+		return nil, err
+	}
+	if got == nil {
+		return nil, errRevertLayout
+	}
+	return merged, r.workspace.Run(bytesToMatch(expanded), func() error {
+		if !followsAnchors(threeway.Versions[*node]{Then: soleRoot(expanded.Then), Made: soleRoot(expanded.Made),
+			Now: soleRoot(expanded.Now)}, soleRoot(got)) {
+			return errRevertLayout
+		}
+		return nil
+	})
+}
+
+// soleRoot returns a file's only document, or else the list of its documents.
+func soleRoot(documents *node) *node {
+	if len(documents.children) == 1 {
+		return documents.children[0]
+	}
+	return documents
+}
+
+// followsAnchors reports whether got is the revert of an expanded field. An object that one of the
+// two changes added or removed may follow its anchors. Any other field must revert as it does without aliases.
+func followsAnchors(v threeway.Versions[*node], got *node) bool {
+	addedLater := v.Then == nil && v.Made == nil
+	addedByRevision := v.Then == nil && got == nil
+	removedLater := v.Made != nil && v.Now == nil && got == nil
+	restored := v.Made == nil && v.Now == nil && got != nil
+	isObject := cmp.Or(v.Now, v.Made, v.Then).kind == kindObject
+	if isObject && (addedLater || addedByRevision || removedLater || restored) {
+		return true
+	}
+	if got == nil || got.kind != kindObject || !allOfKind(v, kindObject) {
+		want, err := fieldRevert{}.value("", v)
+		return err == nil && sameValue(want, got)
+	}
+	for _, name := range namesInAny(v) {
+		if !followsAnchors(threeway.Versions[*node]{Then: v.Then.member(name), Made: v.Made.member(name),
+			Now: v.Now.member(name)}, got.member(name)) {
+			return false
+		}
+	}
+	return true
 }

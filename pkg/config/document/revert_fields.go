@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 )
 
 // fieldRevert computes the fields of a reverted file. They have then's value wherever then and
@@ -19,22 +21,24 @@ type fieldRevert struct {
 // documentsPath stands in errors for the list of a file's documents.
 const documentsPath = "documents"
 
-func (f fieldRevert) documents(v versions[*node]) (*node, error) {
+func (f fieldRevert) documents(v threeway.Versions[*node]) (*node, error) {
 	hasOtherCount := func(list *node) bool { return len(list.children) != 1 }
-	if slices.ContainsFunc(v.all(), hasOtherCount) {
+	if slices.ContainsFunc(v.All(), hasOtherCount) {
 		return f.value(documentsPath, v)
 	}
-	root, err := f.value("", versions[*node]{v.then.children[0], v.made.children[0], v.now.children[0]})
-	return v.now.withChildren([]*node{root}), err
+	root, err := f.value("", threeway.Versions[*node]{
+		Then: v.Then.children[0], Made: v.Made.children[0], Now: v.Now.children[0],
+	})
+	return v.Now.withChildren([]*node{root}), err
 }
 
-func (f fieldRevert) value(path string, v versions[*node]) (*node, error) {
+func (f fieldRevert) value(path string, v threeway.Versions[*node]) (*node, error) {
 	switch {
-	case sameValue(v.then, v.made):
-		return v.now, nil
-	case sameValue(v.now, v.made), sameValue(v.now, v.then):
-		return v.then, nil
-	case v.now == nil:
+	case sameValue(v.Then, v.Made):
+		return v.Now, nil
+	case sameValue(v.Now, v.Made), sameValue(v.Now, v.Then):
+		return v.Then, nil
+	case v.Now == nil:
 		return nil, fmt.Errorf("%s was removed since", describeField(path))
 	case allOfKind(v, kindObject):
 		return f.object(path, v)
@@ -47,28 +51,32 @@ func (f fieldRevert) value(path string, v versions[*node]) (*node, error) {
 }
 
 // revertText merges a text of several lines, such as a script in a YAML block.
-func revertText(path string, v versions[*node]) (*node, error) {
-	text, err := mergeLines(versions[string]{v.then.text + "\n", v.made.text + "\n", v.now.text + "\n"})
+func revertText(path string, v threeway.Versions[*node]) (*node, error) {
+	text, err := threeway.MergeLines(threeway.Versions[string]{
+		Then: v.Then.text + "\n", Made: v.Made.text + "\n", Now: v.Now.text + "\n",
+	})
 	if err != nil {
 		return nil, changedSince(path)
 	}
-	return &node{kind: kindString, name: v.now.name, tag: v.now.tag, text: strings.TrimSuffix(text, "\n")}, nil
+	return &node{kind: kindString, name: v.Now.name, tag: v.Now.tag, text: strings.TrimSuffix(text, "\n")}, nil
 }
 
-func allOfKind(v versions[*node], kind nodeKind) bool {
-	for _, n := range v.all() {
-		if n == nil || n.kind != kind || n.tag != v.now.tag {
+func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
+	for _, n := range v.All() {
+		if n == nil || n.kind != kind || n.tag != v.Now.tag {
 			return false
 		}
 	}
 	return true
 }
 
-func (f fieldRevert) object(path string, v versions[*node]) (*node, error) {
-	then, made, now := v.then.members(), v.made.members(), v.now.members()
+func (f fieldRevert) object(path string, v threeway.Versions[*node]) (*node, error) {
+	then, made, now := v.Then.members(), v.Made.members(), v.Now.members()
 	var members []*node
 	for _, name := range namesInAny(v) {
-		member, err := f.value(memberPath(path, name), versions[*node]{then[name], made[name], now[name]})
+		member, err := f.value(memberPath(path, name), threeway.Versions[*node]{
+			Then: then[name], Made: made[name], Now: now[name],
+		})
 		if err != nil {
 			return nil, err
 		}
@@ -76,13 +84,13 @@ func (f fieldRevert) object(path string, v versions[*node]) (*node, error) {
 			members = append(members, member)
 		}
 	}
-	result := v.now.withChildren(members)
+	result := v.Now.withChildren(members)
 	return result, f.checkNumberedItems(path, v, result)
 }
 
 // namesInAny returns the sorted names of the members that any version of an object has.
-func namesInAny(v versions[*node]) (names []string) {
-	for _, member := range slices.Concat(v.then.children, v.made.children, v.now.children) {
+func namesInAny(v threeway.Versions[*node]) (names []string) {
+	for _, member := range slices.Concat(v.Then.children, v.Made.children, v.Now.children) {
 		names = append(names, member.name)
 	}
 	slices.Sort(names)
@@ -124,4 +132,36 @@ func (n *node) members() map[string]*node {
 		members[child.name] = child
 	}
 	return members
+}
+
+// lineMapOf takes two lists of documents.
+func lineMapOf(made, now *node) threeway.LineMap {
+	if len(made.children) == 1 && len(now.children) == 1 {
+		made, now = made.children[0], now.children[0]
+	}
+	places := threeway.LineMap{}
+	mapLines(places, made, now)
+	return places
+}
+
+func mapLines(p threeway.LineMap, made, now *node) {
+	if made.line > 0 {
+		p[int(made.line)-1] = int(now.line) - 1
+	}
+	switch {
+	case made.kind != now.kind:
+	case made.kind == kindObject:
+		members := now.members()
+		for _, member := range made.children {
+			if partner := members[member.name]; partner != nil {
+				mapLines(p, member, partner)
+			}
+		}
+	case made.kind == kindList:
+		for i, j := range pairItems(made.children, now.children).next {
+			if j != threeway.NoMatch {
+				mapLines(p, made.children[i], now.children[j])
+			}
+		}
+	}
 }

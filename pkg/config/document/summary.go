@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"fmt"
 	"hash/maphash"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -281,4 +282,192 @@ func shortLine(text string) string {
 		return strconv.Quote(text)
 	}
 	return text
+}
+
+// compareItems names a removed item by its old place, and any other by its new one.
+func (s *Summary) compareItems(path string, old, next []*node) {
+	seed := maphash.MakeSeed()
+	oldHashes := hashItems(seed, old)
+	nextHashes := hashItems(seed, next)
+	comparePair := func(i, j int) {
+		switch {
+		case j == absent:
+			s.compare(fmt.Sprintf("%s[%d]", path, i), old[i], nil)
+		case i == absent:
+			s.compare(fmt.Sprintf("%s[%d]", path, j), nil, next[j])
+		default:
+			s.compare(fmt.Sprintf("%s[%d]", path, j), old[i], next[j])
+		}
+	}
+	origins := originsOfItems(oldHashes, nextHashes)
+	kept := slices.DeleteFunc(slices.Clone(origins), func(i int) bool { return i == absent })
+	if slices.IsSorted(kept) || repeatsAnItem(oldHashes) || repeatsAnItem(nextHashes) {
+		align(oldHashes, nextHashes, comparePair)
+		return
+	}
+	// Items moved, so pairs by position would show edits that nobody made.
+	s.addFirstSwap(path, old, kept)
+	for i, j := range originsOfItems(nextHashes, oldHashes) {
+		if j == absent {
+			comparePair(i, absent)
+		}
+	}
+	for j, i := range origins {
+		comparePair(i, j)
+	}
+}
+
+func hashItems(seed maphash.Seed, items []*node) []uint64 {
+	hashes := make([]uint64, len(items))
+	for i, item := range items {
+		hashes[i] = item.hash(seed)
+	}
+	return hashes
+}
+
+func repeatsAnItem(hashes []uint64) bool {
+	distinct := slices.Compact(slices.Sorted(slices.Values(hashes)))
+	return len(distinct) < len(hashes)
+}
+
+// originsOfItems returns, for each item of next, the place of an equal item in old, or absent.
+func originsOfItems(old, next []uint64) []int {
+	places := make(map[uint64]int, len(old))
+	for i, hash := range old {
+		places[hash] = i
+	}
+	origins := make([]int, len(next))
+	for j, hash := range next {
+		i, found := places[hash]
+		if !found {
+			i = absent
+		}
+		origins[j] = i
+	}
+	return origins
+}
+
+// addFirstSwap shows the first two items that changed their order. kept has the old places
+// of the remaining items, in their new order.
+func (s *Summary) addFirstSwap(path string, old []*node, kept []int) {
+	for n := 1; n < len(kept); n++ {
+		first, second := kept[n], kept[n-1]
+		if first > second {
+			continue
+		}
+		a, b := *old[first].brief(), *old[second].brief()
+		if a == b {
+			a, b = fmt.Sprintf("item %d", first), fmt.Sprintf("item %d", second)
+		}
+		s.addTexts(path+"[order]", a+" before "+b, b+" before "+a)
+		return
+	}
+}
+
+// excerptLead is how much of their common start two long texts keep before their first difference.
+const excerptLead = 20
+
+// distinguish returns two different texts as short lines that look different too.
+func distinguish(old, next string) (string, string) {
+	common := 0
+	for common < min(len(old), len(next)) && old[common] == next[common] {
+		common++
+	}
+	start := 0
+	if max(len(old), len(next)) > shortTextBytes && common > shortTextBytes/2 {
+		start = common - excerptLead
+		for start > 0 && !utf8.RuneStart(old[start]) {
+			start--
+		}
+	}
+	quote := func(text string) string { return text }
+	switch {
+	case lookAlike(old, next):
+		quote = strconv.QuoteToASCII
+	case strings.ContainsFunc(old+next, unicode.IsControl), !utf8.ValidString(old), !utf8.ValidString(next), onlyBlanksDiffer(old, next):
+		quote = strconv.Quote
+	}
+	return quote(excerpt(old, start)), quote(excerpt(next, start))
+}
+
+// excerpt returns up to shortTextBytes of a text, from an offset on. Dots mark what it leaves out.
+func excerpt(text string, start int) string {
+	end := min(len(text), start+shortTextBytes)
+	for end < len(text) && end > start && !utf8.RuneStart(text[end]) {
+		end--
+	}
+	part := text[start:end]
+	if start > 0 {
+		part = "..." + part
+	}
+	if end < len(text) {
+		part += "..."
+	}
+	return part
+}
+
+func onlyBlanksDiffer(old, next string) bool {
+	return strings.Join(strings.Fields(old), " ") == strings.Join(strings.Fields(next), " ")
+}
+
+// lookAlike reports whether two texts differ only in a separate accent, or in letters of
+// different alphabets, such as the Latin and the Cyrillic a.
+func lookAlike(old, next string) bool {
+	a, b := []rune(old), []rune(next)
+	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
+		a, b = a[1:], b[1:]
+	}
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
+	}
+	isAccent := func(r rune) bool { return unicode.Is(unicode.Mn, r) }
+	if len(a)+len(b) <= 3 && strings.ContainsFunc(string(a)+string(b), isAccent) {
+		return true
+	}
+	if len(a) != len(b) || len(a) == 0 {
+		return false
+	}
+	for i := range a {
+		otherAlphabet := unicode.IsLetter(a[i]) && unicode.IsLetter(b[i]) && unicode.Is(unicode.Latin, a[i]) != unicode.Is(unicode.Latin, b[i])
+		if a[i] != b[i] && !otherAlphabet {
+			return false
+		}
+	}
+	return true
+}
+
+// absent stands for the place of an item that one of two lists lacks.
+const absent = -1
+
+// align calls pair with the places of the items that correspond in two lists. It takes linear
+// time. Lists of the same length correspond by place, because their items were most likely edited.
+func align[T comparable](old, next []T, pair func(i, j int)) {
+	oldRest, nextRest := map[T]int{}, map[T]int{}
+	for _, item := range old {
+		oldRest[item]++
+	}
+	for _, item := range next {
+		nextRest[item]++
+	}
+	i, j := 0, 0
+	for i < len(old) || j < len(next) {
+		surplus := (len(old) - i) - (len(next) - j)
+		same := i < len(old) && j < len(next) && old[i] == next[j]
+		switch {
+		case surplus > 0 && !same && (j == len(next) || oldRest[next[j]] > 0):
+			pair(i, absent)
+			oldRest[old[i]]--
+			i++
+		case surplus < 0 && !same && (i == len(old) || nextRest[old[i]] > 0):
+			pair(absent, j)
+			nextRest[next[j]]--
+			j++
+		default:
+			pair(i, j)
+			oldRest[old[i]]--
+			nextRest[next[j]]--
+			i++
+			j++
+		}
+	}
 }

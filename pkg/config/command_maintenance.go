@@ -1,0 +1,132 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// Purge removes a namespace's history: its replaced and deleted values, and the reasons of
+// its revisions. It takes a revision, and changes no key and no release. It needs FloorLevel.
+//
+// Reads lose that history at once. The state drops it over the next indexes. The log and
+// older snapshots hold it until their owner replaces them; see View.Purged.
+type Purge struct {
+	Namespace string
+}
+
+// Encode checks the purge and returns it as a command.
+func (p *Purge) Encode() ([]byte, error) {
+	fields := logcmd.Purge{Namespace: p.Namespace}
+	if err := fields.Check(); err != nil {
+		return nil, err
+	}
+	return logcmd.Encode(logcmd.KindPurge, &fields, 0)
+}
+
+// Purged describes the store's last purge, of any namespace. It is zero before the first.
+//
+// Revision began it, and Index is the log index at which it ended, or 0. The method Pending reports
+// whether it still runs.
+type Purged = mvcc.Purged
+
+// PurgeOf returns a revision at or after a namespace's last purge, and at most that of the
+// store's last one. Later writes and other namespaces' purges don't keep moving it. It is
+// 0 if the namespace has lost no history, or the store was never purged.
+func (v *View) PurgeOf(namespace string) uint64 {
+	floor := v.Floor(namespace)
+	switch share, ok := v.shares.Get(namespace); {
+	case !ok || floor == 0:
+		return min(v.Purged.Revision, floor)
+	case share.First > floor: // A purge leaves no earlier revision of its namespace.
+		return min(v.Purged.Revision, share.First)
+	}
+	return v.Purged.Revision
+}
+
+// LastRemoval returns the last revision at which a namespace may have lost text that history
+// doesn't show: a release, a schema, access rules, a channel's record, or pruned history. The
+// files hold that text until a purge at or after that revision.
+func (v *View) LastRemoval(namespace string) uint64 {
+	last := v.Floor(namespace)
+	share, ok := v.shares.Get(namespace)
+	if !ok {
+		return last
+	}
+	releases := v.space(namespace).AllReleases()
+	for r := range v.journal.From(share.First) {
+		if r.Number > share.Last {
+			break
+		}
+		made := func(release *Release) bool { return release.CreateRevision == r.Number }
+		if r.Changes == 0 && r.Namespace() == namespace && !slices.ContainsFunc(releases, made) {
+			last = max(last, r.Number)
+		}
+	}
+	return last
+}
+
+// Purge removes a namespace's history. Result.Current is its new floor. After success, no
+// snapshot of a linear read's state holds that history. Errors: those of Put. After
+// ErrOutcomeUnknown, call it again.
+func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
+	command, err := p.Encode()
+	if err != nil {
+		return Result{}, err
+	}
+	result, err := s.submit(ctx, logcmd.WriteMeta{Namespace: p.Namespace}, command, freesSpace, nil)
+	if err != nil {
+		return result, fmt.Errorf("purge %s: %w", p.Namespace, err)
+	}
+	cleanup, err := Cleanup{}.Encode()
+	for err == nil && s.state.View().Purged.Pending() {
+		if _, err = s.replicator.Propose(ctx, cleanup, true); err == nil {
+			err = s.state.Fault()
+		}
+	}
+	if err != nil {
+		//nolint:errorlint // The cause would say that nothing was applied.
+		return Result{}, fmt.Errorf("purge %s: %w: revision %d began it, and it continues in the background; repeat it to see its end: %v",
+			p.Namespace, ErrOutcomeUnknown, result.Revision, err)
+	}
+	return result, nil
+}
+
+// Cleanup is a command that changes no key and takes no revision. Like every log
+// entry, it prunes some history and drops some expired idempotent answers. Its
+// outcome is always OutcomeConflict.
+type Cleanup struct{}
+
+// Encode returns a delete on condition of a revision that no store reaches, which
+// every release applies alike.
+func (Cleanup) Encode() ([]byte, error) {
+	return logcmd.Encode(logcmd.KindDelete, &logcmd.Cleanup, 0)
+}
+
+// NeedsCleanup reports whether a Cleanup frees memory if the leader appends it
+// idle after the view's last entry.
+func (v *View) NeedsCleanup(idle time.Duration) bool {
+	return uint64(max(idle.Milliseconds(), 0)) >= v.cleanupMillis
+}
+
+// Recover is the command that a forced recovery writes into the log. It moves the revision
+// far beyond those of the lost writes, so that the store doesn't issue them again. It
+// changes no key, and history starts again at the new revision. Clients can't send it.
+type Recover struct {
+	// TimeMicros is the time of the recovery, in Unix microseconds. The new revision is at
+	// least this number.
+	TimeMicros uint64
+}
+
+// Encode checks the recovery and returns it as a command.
+func (r *Recover) Encode() ([]byte, error) {
+	fields := logcmd.Recover{TimeMicros: r.TimeMicros}
+	if err := fields.Check(); err != nil {
+		return nil, err
+	}
+	return logcmd.Encode(logcmd.KindRecover, &fields, 0)
+}

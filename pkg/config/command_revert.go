@@ -1,0 +1,253 @@
+package config
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// maxConflictKeys limits the keys that the error of a revert names.
+const maxConflictKeys = 5
+
+// Revert undoes one revision, as a new revision. Each key that the revision changed gets
+// back what it had before. If one of them no longer has what the revision wrote, the revert
+// fails with ErrConflict and changes nothing. It needs ReasonLevel.
+type Revert struct {
+	Namespace string
+	Revision  uint64
+	// Idempotency is as in Put.
+	Idempotency string
+}
+
+// Encode checks the revert and returns it as a command.
+func (r *Revert) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(r.command()) }
+
+func (r *Revert) command() ([]byte, logcmd.WriteMeta, error) {
+	fields := logcmd.Revert{Namespace: r.Namespace, Revision: r.Revision}
+	if err := fields.Check(); err != nil {
+		return nil, logcmd.WriteMeta{}, err
+	}
+	command, err := logcmd.Encode(logcmd.KindRevert, &fields, 0)
+	return command, logcmd.NewWriteMeta(r.Namespace, r.Idempotency, logcmd.KindRevert, &fields), err
+}
+
+// Undo is what a revert does to one key.
+//
+// Now is the current entry of Key, and Then the one to restore; nil means absent. Conflict is set
+// if the key has changed since. Store.MergeConflicts then sets Merged, or says in Refusal why it
+// can't.
+type Undo = mvcc.Undo
+
+var errRevertTooLarge = fmt.Errorf("%w: it would restore more than %d bytes; roll back one prefix at a time", ErrTooLarge, MaxRevisionBytes)
+
+// RevertPlan is what a revert would do.
+type RevertPlan struct {
+	// TimeMillis, Author and Reason are those of the revision to undo.
+	TimeMillis     uint64
+	Author, Reason string
+	// Keys are all keys of that revision.
+	Keys []string
+	// Undos starts with the conflicts. Conflicts counts them.
+	Undos     []Undo
+	Conflicts int
+}
+
+// PlanRevert returns what a revert would do. Errors: a PrunedError, and an InvalidError if
+// the revision changed no key of the namespace.
+func (v *View) PlanRevert(revert Revert) (RevertPlan, error) {
+	if err := (&logcmd.Revert{Namespace: revert.Namespace, Revision: revert.Revision}).Check(); err != nil {
+		return RevertPlan{}, err
+	}
+	if floor := v.Floor(revert.Namespace); revert.Revision <= floor {
+		return RevertPlan{}, &PrunedError{Revision: revert.Revision - 1, Oldest: floor}
+	}
+	r, ok := v.journal.Get(revert.Revision)
+	if !ok || r.Changes == 0 || r.Namespace() != revert.Namespace {
+		return RevertPlan{}, model.Invalidf("revision",
+			"%d changed no key of namespace %s; list its revisions with conclave log %[2]s", revert.Revision,
+			revert.Namespace)
+	}
+	plan := RevertPlan{
+		TimeMillis: r.TimeMillis, Author: mvcc.AuthorName(v.journal.Authors, r.Author), Reason: r.Reason(),
+	}
+	for place := range r.Changes {
+		plan.Keys = append(plan.Keys, r.Key(place))
+	}
+	var clean []Undo
+	for _, u := range v.space(revert.Namespace).Undos(&v.journal, r) {
+		if u.Conflict {
+			plan.Undos = append(plan.Undos, u)
+		} else {
+			clean = append(clean, u)
+		}
+	}
+	plan.Conflicts, plan.Undos = len(plan.Undos), append(plan.Undos, clean...)
+	return plan, nil
+}
+
+// values are the entries that the revert restores.
+func (p *RevertPlan) values() iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		for _, u := range p.Undos {
+			if u.Then != nil && !yield(u.Then) {
+				return
+			}
+		}
+	}
+}
+
+// Revert undoes a revision. It validates the restored values against the current schemas.
+// Success means the same as for Put. Errors: ErrConflict, which names the keys, ErrPruned,
+// ErrTooLarge, an InvalidError as from PlanRevert, and those of Put.
+func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
+	command, g, err := r.command()
+	if err != nil {
+		return Result{}, err
+	}
+	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+		if v.Revision < r.Revision { // This member may lag.
+			if err := s.catchUp(ctx); err != nil {
+				return 0, err
+			}
+			v = s.Current()
+		}
+		plan, err := v.PlanRevert(r)
+		if err != nil && !errors.Is(err, ErrPruned) { // A retry may still get its first answer.
+			return 0, err
+		}
+		return s.validate(ctx, v, r.Namespace, plan.values())
+	})
+	switch result.Outcome {
+	case OutcomeConflict:
+		plan, _ := s.Current().PlanRevert(r) // Without a plan, the error names no key.
+		err = &revertConflict{plan.describeConflicts(), err}
+	case OutcomePruned:
+		err = &PrunedError{Revision: r.Revision - 1, Oldest: result.Current}
+	case OutcomeTooLarge:
+		err = errRevertTooLarge
+	default:
+	}
+	if err != nil {
+		return result, fmt.Errorf("revert revision %d of %s: %w", r.Revision, r.Namespace, err)
+	}
+	return result, nil
+}
+
+// CheckRevert returns the error that the size, the schemas or the quotas of a view would
+// give a revert. It checks nothing if the plan has conflicts.
+func (s *Store) CheckRevert(ctx context.Context, v *View, namespace string, plan RevertPlan) error {
+	if plan.Conflicts > 0 {
+		return nil
+	}
+	if mvcc.ExceedsRevisionBytes(plan.Undos) {
+		return errRevertTooLarge
+	}
+	if _, err := s.validate(ctx, v, namespace, plan.values()); err != nil {
+		return err
+	}
+	writes := make([]mvcc.Write, len(plan.Undos))
+	for i, u := range plan.Undos {
+		writes[i] = mvcc.Write{Old: u.Now, Next: mvcc.UndoTarget(u)}
+	}
+	sp := v.space(namespace)
+	return Result{Outcome: mvcc.CheckQuota(&v.Settings, sp, v.LiveBytes, sp.Growth(writes...))}.Err()
+}
+
+// revertConflict is a ConflictError that names keys.
+type revertConflict struct {
+	keys  string
+	cause error
+}
+
+func (e *revertConflict) Error() string {
+	return e.keys + "; nothing was written"
+}
+
+func (e *revertConflict) Unwrap() error { return e.cause }
+
+func (p *RevertPlan) describeConflicts() string {
+	var parts []string
+	for _, u := range p.Undos[:min(p.Conflicts, maxConflictKeys)] {
+		if u.Now == nil {
+			parts = append(parts, fmt.Sprintf("key %q was deleted since", u.Key))
+		} else {
+			parts = append(parts, fmt.Sprintf("key %q changed since, at revision %d", u.Key, u.Now.ModRevision))
+		}
+	}
+	if more := p.Conflicts - len(parts); more > 0 {
+		parts = append(parts, fmt.Sprintf("%d more changed too", more))
+	}
+	return cmp.Or(strings.Join(parts, "; "), "a key changed since")
+}
+
+// maxMergedKeys is the most conflicts that a revert merges.
+const maxMergedKeys = 16
+
+var (
+	errTooManyToMerge = fmt.Errorf("a revert merges at most %d keys", maxMergedKeys)
+	errUndoneAlready  = errors.New("a later change undid the revision")
+)
+
+// MergeConflicts sets Undo.Merged for each conflict of a view's plan that merges and passes
+// the schemas, and Undo.Refusal for the others. It merges nothing in a plan with more than
+// 16 conflicts, or in one that would then change nothing.
+func (s *Store) MergeConflicts(ctx context.Context, v *View, revert Revert, plan RevertPlan) {
+	conflicts := plan.Undos[:plan.Conflicts]
+	if len(conflicts) > maxMergedKeys {
+		refuseAll(conflicts, errTooManyToMerge)
+		return
+	}
+	for i := range conflicts {
+		merged, err := s.mergeConflict(ctx, v, revert, conflicts[i])
+		if err != nil {
+			conflicts[i].Refusal = err.Error()
+		}
+		conflicts[i].Merged = merged
+	}
+	hasWork := func(u Undo) bool { return u.Merged == nil || !model.SameContent(u.Merged, u.Now) }
+	if !slices.ContainsFunc(plan.Undos, hasWork) {
+		refuseAll(conflicts, errUndoneAlready)
+	}
+}
+
+func refuseAll(conflicts []Undo, cause error) {
+	for i := range conflicts {
+		conflicts[i].Merged = nil
+		conflicts[i].Refusal = cause.Error()
+	}
+}
+
+// mergeConflict returns the key's entry without the revision's change.
+func (s *Store) mergeConflict(ctx context.Context, v *View, revert Revert, u Undo) (*Entry, error) {
+	made, _ := v.GetAt(revert.Namespace, u.Key, revert.Revision) // The plan shows that history has it.
+	switch {
+	case ctx.Err() != nil:
+		return nil, errors.New("the merge ran out of time")
+	case u.Now == nil:
+		return nil, errors.New("the key was deleted since")
+	case model.SameContent(u.Now, u.Then):
+		return u.Now, nil
+	case u.Then == nil:
+		return nil, errors.New("the revision created the key, and deleting it would lose the later change")
+	case made == nil:
+		return nil, errors.New("the revision deleted the key, and it was created again")
+	}
+	part, err := s.Workspace().MergeRevert(partOf(u.Then), partOf(made), partOf(u.Now))
+	if err != nil {
+		return nil, err
+	}
+	merged := *u.Now
+	merged.Value, merged.MediaType = part.Value, part.MediaType
+	if _, err := s.validate(ctx, v, revert.Namespace, slices.Values([]*Entry{&merged})); err != nil {
+		return nil, fmt.Errorf("the merged value is refused: %w", err)
+	}
+	return &merged, nil
+}

@@ -1,0 +1,132 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"iter"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// Rollback restores the keys under a prefix to an earlier revision, as a new revision. It
+// puts back changed and deleted keys, deletes newer ones, and keeps history.
+//
+// It fails with ErrTooLarge if the change exceeds MaxRevisionChanges or MaxRevisionBytes.
+// It also does if the store has had more than 65,536 changes since then, and the prefix
+// has more than 65,536 keys, live or in history.
+type Rollback struct {
+	Namespace string
+	// Prefix may be empty, for the whole namespace.
+	Prefix string
+	// To is the revision to restore. It must be within history.
+	To uint64
+	// ToRelease replaces To with a release, which must cover Prefix.
+	ToRelease string
+	// From is the revision at which the caller reviewed the diff. It is at least To. If a key
+	// under the prefix has changed since, the rollback fails with ErrConflict. 0 skips this
+	// check.
+	From uint64
+	// Reason is kept with the revision: up to MaxReasonBytes of UTF-8 without
+	// control characters.
+	Reason string
+	// Idempotency is as in Put.
+	Idempotency string
+}
+
+// Encode checks the rollback and returns it as a command. It returns an
+// InvalidError when it can never succeed.
+func (r *Rollback) Encode() ([]byte, error) { return logcmd.EncodeWithMeta(r.command()) }
+
+func (r *Rollback) command() ([]byte, logcmd.WriteMeta, error) {
+	if r.ToRelease != "" {
+		return nil, logcmd.WriteMeta{}, model.Invalidf("release",
+			"a rollback to a release depends on the state; use Store.Rollback")
+	}
+	fields := r.fields()
+	if err := fields.Check(); err != nil {
+		return nil, logcmd.WriteMeta{}, err
+	}
+	command, err := logcmd.Encode(logcmd.KindRollback, &fields, len(r.Prefix)+len(r.Reason))
+	return command, logcmd.NewWriteMeta(r.Namespace, r.Idempotency, logcmd.KindRollback, &fields), err
+}
+
+func (r *Rollback) fields() logcmd.Rollback {
+	return logcmd.Rollback{Namespace: r.Namespace, Prefix: r.Prefix, To: r.To, Reason: r.Reason, From: r.From}
+}
+
+func (r *Rollback) releaseFields() *logcmd.ReleaseRollback {
+	return &logcmd.ReleaseRollback{
+		Namespace: r.Namespace, Prefix: r.Prefix, Release: r.ToRelease, Reason: r.Reason, From: r.From,
+	}
+}
+
+// Check returns an InvalidError if the rollback can never succeed.
+func (r *Rollback) Check() error {
+	switch {
+	case r.ToRelease == "":
+		_, err := r.Encode()
+		return err
+	case r.To != 0:
+		return model.Invalidf("release", "roll back to a revision or to a release, not both")
+	default:
+		return r.releaseFields().Check()
+	}
+}
+
+// valuesToRestore yields the entries under a prefix that differ from the live
+// ones. A nil release has none.
+func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
+	return func(yield func(*Entry) bool) {
+		if r == nil {
+			return
+		}
+		live := v.space(mvcc.ReleaseContent(r).Name)
+		for key := range mvcc.UnionOfKeys(prefix, "", &mvcc.ReleaseContent(r).Entries) {
+			if e := mvcc.ReleaseContent(r).Get(key); !model.SameContent(e, live.Get(key)) && !yield(e) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Store) rollbackToRelease(ctx context.Context, r Rollback) (Result, error) {
+	if err := r.Check(); err != nil {
+		return Result{}, err
+	}
+	view, _, err := s.allowedView(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	// Without the release the command is still proposed: a retry gets its kept answer.
+	fields, release := r.releaseFields(), mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease)
+	if release != nil {
+		fields.CreateRevision = release.CreateRevision
+	}
+	if err := mvcc.CheckReleasePrefix(release, r.Namespace, r.Prefix); err != nil {
+		return Result{}, err
+	}
+	command, g, err := releaseCommand(logcmd.KindReleaseRollback, r.Idempotency, fields)
+	if err != nil {
+		return Result{}, err
+	}
+	result, err := s.submit(ctx, g, command, addsData, func(v *View) (uint64, error) {
+		return s.validate(ctx, v, r.Namespace, valuesToRestore(release, v, r.Prefix))
+	})
+	if result.Outcome == OutcomeConflict {
+		err = fmt.Errorf("a key has changed since revision %d: %w", r.From, err)
+	}
+	if err != nil {
+		return result, fmt.Errorf("rollback of %s/%s to %s: %w", r.Namespace, r.Prefix, r.target(), err)
+	}
+	return result, nil
+}
+
+// target names the revision or release in errors.
+func (r *Rollback) target() string {
+	if r.ToRelease != "" {
+		return "release " + r.ToRelease
+	}
+	return fmt.Sprint(r.To)
+}

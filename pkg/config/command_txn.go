@@ -1,0 +1,134 @@
+package config
+
+import (
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// MaxTxnOperations limits a transaction's conditions, and its operations in Then and Else
+// together, below ReleaseLevel. See TxnLimit.
+const MaxTxnOperations = model.MaxTxnOperations // 128
+
+// Txn is a flat transaction in one namespace. It applies Then or Else as one revision, or
+// nothing.
+type Txn struct {
+	Namespace string
+	// If holds when all its conditions hold. An empty list holds.
+	If []Condition
+	// Then runs if If holds, and Else if it doesn't. Without Else, a failed condition gives
+	// ErrConflict. Each branch may name a key only once, so the order of its operations
+	// doesn't matter.
+	Then []Operation
+	Else []Operation
+	// Idempotency is as in Put.
+	Idempotency string
+}
+
+// Condition is a precondition on a key.
+type Condition struct {
+	Key string
+	Is  Precondition
+}
+
+// OperationKind is stored in the log, so a number never changes its meaning.
+type OperationKind = logcmd.OperationKind
+
+const (
+	// OperationPut writes a value.
+	OperationPut = logcmd.OperationPut // 1
+	// OperationDelete removes a key. An absent key is no error.
+	OperationDelete = logcmd.OperationDelete // 2
+	// OperationGet reads a key.
+	OperationGet = logcmd.OperationGet // 3
+)
+
+// Operation is one step of a transaction.
+type Operation struct {
+	Kind OperationKind
+	Key  string
+	// Value and MediaType are as in Put, and empty in other operations.
+	Value     []byte
+	MediaType string
+}
+
+// TxnResult is what a transaction did. It is read-only.
+//
+// Succeeded reports whether If held; otherwise Failed is the index of the first failed condition.
+// Operations has a result for each executed operation.
+type TxnResult = model.TxnResult
+
+// OperationResult identifies the entry that an operation wrote or found. It is zero for an
+// absent key, and after a delete.
+//
+// Its fields are the entry's Revision, CreateRevision and Version.
+type OperationResult = model.OperationResult
+
+// Encode checks the transaction and returns it as a command. It returns an
+// InvalidError or ErrTooLarge when it can never succeed. The command is valid at
+// every feature level, so MaxTxnOperations applies.
+func (t *Txn) Encode() ([]byte, error) { return t.EncodeAt(model.FirstFeatureLevel) }
+
+func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
+	fields := logcmd.Txn{Namespace: t.Namespace}
+	for _, c := range t.If {
+		fields.If = append(fields.If, logcmd.Condition{
+			Key: c.Key, Kind: model.KindOf(c.Is), Number: model.OperandOf(c.Is),
+		})
+	}
+	variable := 0
+	for _, branch := range []struct {
+		from []Operation
+		to   *[]logcmd.Operation
+	}{{t.Then, &fields.Then}, {t.Else, &fields.Else}} {
+		for _, o := range branch.from {
+			f := logcmd.Operation(o)
+			if f.Kind == OperationPut && f.MediaType == "" {
+				f.MediaType = DefaultMediaType
+			}
+			*branch.to = append(*branch.to, f)
+			variable += len(f.Key) + len(f.Value) + len(f.MediaType)
+		}
+	}
+	if err := fields.CheckSize(level); err != nil {
+		return nil, logcmd.WriteMeta{}, err
+	}
+	if err := fields.Check(); err != nil {
+		return nil, logcmd.WriteMeta{}, err
+	}
+	if variable > MaxCommandBytes {
+		return nil, logcmd.WriteMeta{}, logcmd.TooLargeError(variable) // Nothing is made of what may be sixty times that.
+	}
+	for _, o := range slices.Concat(fields.Then, fields.Else) {
+		if o.Kind != OperationPut {
+			continue
+		}
+		if err := CheckMediaType(o.MediaType); err != nil {
+			return nil, logcmd.WriteMeta{}, err
+		}
+	}
+	command, err := logcmd.Encode(logcmd.KindTxn, &fields,
+		variable+len(fields.If)*64+(len(fields.Then)+len(fields.Else))*16)
+	if err != nil {
+		return nil, logcmd.WriteMeta{}, err
+	}
+	command[1] = fields.Layout()
+	return command, logcmd.NewWriteMeta(t.Namespace, t.Idempotency, logcmd.KindTxn, &fields), nil
+}
+
+// freesSpace tells whether the transaction can add no bytes.
+func (t *Txn) freesSpace() bool {
+	puts := func(o Operation) bool { return o.Kind == OperationPut }
+	return !slices.ContainsFunc(t.Then, puts) && !slices.ContainsFunc(t.Else, puts)
+}
+
+// MaxLargeTxnOperations replaces MaxTxnOperations from ReleaseLevel on.
+const MaxLargeTxnOperations = model.MaxLargeTxnOperations // 1000
+
+// TxnLimit returns how many operations, and how many conditions, a transaction
+// may have at a feature level.
+func TxnLimit(level uint64) int { return model.TxnLimit(level) }
+
+// EncodeAt is Encode for a store that has reached a feature level.
+func (t *Txn) EncodeAt(level uint64) ([]byte, error) { return logcmd.EncodeWithMeta(t.command(level)) }

@@ -1,0 +1,261 @@
+package document
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"regexp"
+	"sort"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+)
+
+// columnSearchBytes limits the YAML text that is parsed again to find an error's column.
+const columnSearchBytes = 32 << 10
+
+// CheckSyntax returns a *DecodeError if a value doesn't parse. It reads a JSON or YAML media
+// type as Render does, and any other value by its name, as RenderFile does.
+func (w *Workspace) CheckSyntax(p Part) error {
+	of := syntaxOf(p.MediaType)
+	if of == syntaxOther {
+		if formatOf(p) == "" {
+			return nil
+		}
+		return w.newFile().parse(&p)
+	}
+	text, err := w.toUTF8(p.Value, p.MediaType)
+	if err != nil {
+		return err
+	}
+	return w.Run(decodeBytes(text, of), func() error {
+		_, err := decodeText(text, p.MediaType)
+		refusal, ok := errors.AsType[*DecodeError](err)
+		switch {
+		case !ok:
+			return err
+		case of == syntaxJSON:
+			return locateJSON(refusal, text)
+		}
+		return explainYAML(refusal, text)
+	})
+}
+
+// CheckFile returns a RenderError if RenderFile can't parse a source. Unlike CheckSyntax, it
+// accepts what only a render with a key can read, such as comments in JSON.
+func (w *Workspace) CheckFile(source Part) error {
+	if formatOf(source) == "" {
+		return nil
+	}
+	return unreadable(&source, w.checkAsFile(source))
+}
+
+func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, notes: new(warnings)} }
+
+// locateJSON moves a syntax error to the first character that the grammar refuses.
+func locateJSON(refusal *DecodeError, text []byte) error {
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
+	if !ok || !strings.HasPrefix(refusal.Reason, "invalid JSON") {
+		return refusal
+	}
+	before := text[:min(max(int(syntax.Offset)-1, 0), len(text))]
+	return &DecodeError{
+		Line: 1 + bytes.Count(before, []byte("\n")), Column: columnAfter(before),
+		Reason: cmp.Or(pastedCause(text[len(before):]), "invalid JSON; check its commas, quotes and brackets"),
+	}
+}
+
+// columnAfter returns the column of the character that follows text.
+func columnAfter(text []byte) int {
+	return 1 + utf8.RuneCount(text[bytes.LastIndexByte(text, '\n')+1:])
+}
+
+// yamlColumn returns the column of a syntax error in the line text[start:end], or 0. The
+// library reports none, so a binary search finds the shortest text with the same error.
+func yamlColumn(text []byte, start, end int) int {
+	if end > columnSearchBytes {
+		return 0
+	}
+	whole := firstYAMLError(text[:end])
+	if errors.Is(whole, io.EOF) {
+		return 0
+	}
+	var ends []int
+	for at := start + 1; at <= end; at++ {
+		if at == end || utf8.RuneStart(text[at]) {
+			ends = append(ends, at)
+		}
+	}
+	return min(len(ends), 1+sort.Search(len(ends), func(i int) bool { return firstYAMLError(text[:ends[i]]).Error() == whole.Error() }))
+}
+
+var pointerUnescapes = strings.NewReplacer("~1", "/", "~0", "~")
+
+// Lines returns the line of each violation in a value, or zeros if the value doesn't parse.
+func (w *Workspace) Lines(p Part, violations []Violation) []int {
+	lines, file := make([]int, len(violations)), w.newFile()
+	if syntaxOf(p.MediaType) == syntaxOther || file.parse(&p) != nil || len(file.sections) != 1 {
+		return lines
+	}
+	for i, v := range violations {
+		at := file.sections[0].root
+		for _, token := range strings.Split(v.InstancePointer, "/")[1:] {
+			child := at.child(pointerUnescapes.Replace(token))
+			if child == nil { // A long pointer is clipped.
+				break
+			}
+			at = child
+		}
+		lines[i] = int(at.line)
+	}
+	return lines
+}
+
+// child returns the member or item that a token of a JSON pointer names, or nil.
+func (n *node) child(token string) *node {
+	if n.kind != kindList {
+		return n.member(token)
+	}
+	if i, err := strconv.Atoi(token); err == nil && i >= 0 && i < len(n.children) {
+		return n.children[i]
+	}
+	return nil
+}
+
+// WrittenBroken is part of a node's warning of a Mistake in a written value. A client that has
+// checked the value itself can tell the warning by it.
+const WrittenBroken = "was written, but doesn't parse as"
+
+// PlainlyParses reports, without a parser's memory, whether a value needs no search for a Mistake.
+func PlainlyParses(p Part) bool {
+	format := formatOf(p)
+	return format == "" || format == JSON && json.Valid(p.Value)
+}
+
+// Mistake returns why a file doesn't parse in the format of its media type, or else of its
+// name. It accepts whatever some render can read, such as comments in JSON. It also returns
+// nil if the workspace has no memory for the check.
+func (w *Workspace) Mistake(p Part) *DecodeError {
+	if PlainlyParses(p) {
+		return nil
+	}
+	mistake, _ := errors.AsType[*DecodeError](w.checkAsFile(p))
+	return mistake
+}
+
+// checkAsFile parses a value as RenderFile does. In YAML and properties it also refuses a pasted
+// space before or after a name, which is a syntax error in the other formats.
+func (w *Workspace) checkAsFile(p Part) error {
+	// SOPS wraps a format that it doesn't know in JSON.
+	if hasEnvelope(p.Value) || IsEncrypted(p.Value) && json.Valid(p.Value) {
+		return nil
+	}
+	file := w.newFile()
+	if err := file.parse(&p); err != nil {
+		return err
+	}
+	if format := formatOf(p); format != YAML && format != Properties {
+		return nil
+	}
+	if field := file.pastedName(); field != nil {
+		return badLine(int(field.line), warnPastedName)
+	}
+	return nil
+}
+
+// commentedJSON matches the names of JSON files whose programs accept comments, trailing commas and a byte order mark.
+var commentedJSON = regexp.MustCompile(`(?i)\.jsonc$|(^|/)(appsettings|launchSettings|[tj]sconfig|\.?devcontainer|\.eslintrc|\.vscode/)[^/]*\.json$`)
+
+// AllowsComments reports whether a value is JSON with a name whose program accepts comments.
+func AllowsComments(p Part) bool {
+	return formatOf(p) == JSON && !IsEmptyFile(p) && commentedJSON.MatchString(p.Key)
+}
+
+// CheckWrite returns a *DecodeError if the reader of a value couldn't parse it. A key with a
+// file's name may have what only its program understands, such as a YAML tag. Other keys are
+// read in a render of their folder, so CheckSyntax decides.
+func (w *Workspace) CheckWrite(p Part) error {
+	isStrictJSON := IsJSON(p.MediaType) && !AllowsComments(p)
+	if formatByName(p.Key) == "" || isStrictJSON {
+		return w.CheckSyntax(p)
+	}
+	err := w.checkAsFile(p)
+	if errors.Is(err, errRenderTooLarge) {
+		return badDocument("with its aliases expanded, it has more than %d bytes", MaxRenderBytes)
+	}
+	return err
+}
+
+// pastedCause returns the cause of a syntax error whose text starts with a character that
+// word processors and web pages insert, or "".
+func pastedCause(rest []byte) string {
+	r, _ := utf8.DecodeRune(rest)
+	switch {
+	case r < utf8.RuneSelf:
+		return ""
+	case r == '\u00a0':
+		return "a no-break space (U+00A0); use a plain space"
+	case unicode.IsSpace(r), unicode.Is(unicode.Cf, r):
+		return fmt.Sprintf("the invisible character %U; remove it", r)
+	case unicode.Is(unicode.Quotation_Mark, r):
+		return "a typographic quote; use a straight one"
+	}
+	return ""
+}
+
+// pastedSpaces look like a space or like nothing, but parsers take them for letters.
+const pastedSpaces = "\u00a0\u2002\u2003\u2007\u2009\u200b\u202f\u2060\u3000\ufeff"
+
+const warnPastedName = "a no-break space or an invisible character is part of the name, so the line sets another field; use plain spaces"
+
+// pastedName returns the first field under n whose name starts or ends with a pasted space, or nil.
+func (n *node) pastedName() *node {
+	for _, child := range n.children {
+		visible := strings.Trim(child.name, pastedSpaces)
+		isQuoted := child.extra != nil && child.extra.key != nil && child.extra.key.Style != 0
+		if visible != "" && visible != child.name && !isQuoted {
+			return child
+		}
+		if found := child.pastedName(); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// pastedName returns the first such field of all sources, or nil.
+func (f *fileMerge) pastedName() *node {
+	for _, s := range f.sections {
+		if found := s.root.pastedName(); found != nil {
+			return found
+		}
+	}
+	return nil
+}
+
+// checkPastedNames is the check of names for a render that doesn't parse its values as files.
+func (w *Workspace) checkPastedNames(p Part, notes *warnings) {
+	if syntaxOf(p.MediaType) == syntaxOther || !bytes.ContainsAny(p.Value, pastedSpaces) {
+		return
+	}
+	file := w.newFile()
+	if file.parse(&p) != nil {
+		return // The render reports it.
+	}
+	if field := file.pastedName(); field != nil {
+		notes.addAt(p.Key, int(field.line), warnPastedName)
+	}
+}
+
+// lookalike returns what the keys share that a person takes for the same one.
+func lookalike(name string) string {
+	name = relaxed(strings.Trim(name, " "+pastedSpaces))
+	if stem, isShort := strings.CutSuffix(name, ".yml"); isShort {
+		return stem + ".yaml"
+	}
+	return name
+}

@@ -1,0 +1,155 @@
+package document
+
+import (
+	"regexp"
+	"strings"
+	"unicode"
+
+	"github.com/conclave-dev/conclave/internal/flatfile"
+)
+
+const (
+	warnEarlyUse = "this uses a variable that a later line overrides, and gets the new value; repeat this line in the later source"
+	warnExport   = "the result has no export; run set -a before a shell reads it"
+	warnDialects = "bash, Node.js and python-dotenv read this value differently; put it in single quotes, without ${ or backslashes, or use the format dotenv"
+	warnSpace    = "readers disagree on white space in this value; quote the value"
+	warnNewText  = "this text replaces a boolean or number; write true, false or digits"
+)
+
+var (
+	// disputedValue matches quoted values on which Node.js and python-dotenv disagree.
+	disputedValue = regexp.MustCompile("^[ \t]*(?:`|'[^']*(?:\\$\\{|\\\\[\\\\']|'\\\\)|\"[^\"]*\\\\)")
+	// shellValue matches the other values that a shell changes, in double quotes or none.
+	shellValue = regexp.MustCompile("^[ \t]*(?:~|\"[^\"]*(?:`|\\$[^ \"])|(?:[^ \t'\"#][^#]*)?(?:[\\\\`]|\\$[^ ]|:~)|[^ \t'\"#][^#]*['\"])")
+)
+
+// checkVariables warns of the values from .env files that their readers may take differently.
+func (f *fileMerge) checkVariables(n *node) {
+	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~") {
+		warned := false
+		reader := flatfile.Reader{Assign: func(flatfile.Assignment) error { return nil }, Warn: func(_ int, cause string) {
+			f.warn(n, cause)
+			warned = true
+		}}
+		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned &&
+			(disputedValue.MatchString(n.spelling) || !f.noShell && shellValue.MatchString(n.spelling)) {
+			f.warn(n, warnDialects)
+		}
+	}
+	for child := range n.present() {
+		if child.indexed && n.kind == kindObject && child.from.format == Dotenv && lineFormats[f.options.Format] == nil {
+			f.warn(child, "this item belongs to no whole list, so its index becomes a name; write every item from 0")
+		}
+		f.checkVariables(child)
+	}
+}
+
+// uses reports whether a reader would expand a matching variable in an assignment.
+func (n *node) uses(matches func(name string) bool) bool {
+	_, text, found := strings.Cut(n.text, "$")
+	if !found || strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${") { // python-dotenv ignores the quotes.
+		return false
+	}
+	for rest := range strings.SplitSeq(text, "$") {
+		rest = strings.TrimPrefix(rest, "{")
+		after := strings.TrimLeftFunc(rest, func(r rune) bool { return r == '_' || unicode.IsLetter(r) || unicode.IsDigit(r) })
+		if matches(rest[:len(rest)-len(after)]) {
+			return true
+		}
+	}
+	return false
+}
+
+// orderVariables merges .env files whose variables use each other. An assignment takes the
+// place of the one that it overrides, unless it uses that one or a later one. It returns
+// nil if every assignment keeps that place, as in any other merge.
+func (f *fileMerge) orderVariables() (lines []*node) {
+	places, moved := map[string]int{}, false
+	for _, s := range f.sections {
+		if s.exported && !f.noShell && len(f.sections) > 1 {
+			f.warn(s.root, warnExport)
+		}
+		for _, a := range s.root.children {
+			at, known := places[a.name]
+			if known && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
+				continue // The same value again changes nothing for the lines that use it.
+			}
+			if known && a.uses(func(name string) bool { return places[name] >= at }) && f.corrects(a, fixReference) {
+				known, moved = false, true
+			}
+			if !known {
+				lines = append(lines, nil)
+				at = len(lines) // Places count from 1.
+			}
+			lines[at-1], places[a.name] = a, at
+		}
+	}
+	f.checkEarlyUses(lines)
+	if !moved {
+		return nil
+	}
+	return lines
+}
+
+// checkEarlyUses warns of a line that reads a value which the sources assign only after it.
+func (f *fileMerge) checkEarlyUses(lines []*node) {
+	above := map[string]*node{}
+	for _, line := range lines {
+		if line.uses(func(name string) bool { return above[name] != nil && above[name].order > line.order }) {
+			f.warn(line, warnEarlyUse)
+		}
+		above[line.name] = line
+	}
+}
+
+// writeVariables writes the result of orderVariables.
+func (f *fileMerge) writeVariables(lines []*node) ([]byte, error) {
+	out := &limitedBuffer{}
+	for _, line := range lines {
+		out.add(line.name, "=", line.spelling, "\n")
+		f.notes.checkVariable(line.from.part.Key, line.name, Dotenv)
+	}
+	if out.full {
+		return nil, errRenderTooLarge
+	}
+	return out.Bytes(), nil
+}
+
+// Variable is an environment variable.
+type Variable struct{ Name, Value string }
+
+// ParseEnv returns the variables of a document that Render made in the format Env.
+// Like Render, it refuses names that shells and loaders reserve, such as PATH and
+// LD_PRELOAD. Its error is a *DecodeError.
+func ParseEnv(document []byte) ([]Variable, error) {
+	var variables []Variable
+	for text, line := string(document), 1; text != ""; line++ {
+		name, quoted, _ := strings.Cut(text, "=")
+		value, rest, ok := cutQuoted(quoted)
+		if !ok || name == "" || variableName(name, true) != name || strings.Contains(value, "\x00") {
+			return nil, badLine(line, "expected NAME='value', as the format env writes it")
+		}
+		if IsReserved(name) {
+			return nil, badLine(line, "shells reserve the variable %s; rename its key", clip(name))
+		}
+		variables = append(variables, Variable{name, value})
+		text, line = rest, line+strings.Count(value, "\n")
+	}
+	return variables, nil
+}
+
+// IsReserved reports whether the format Env refuses a variable's name.
+func IsReserved(name string) bool { return isShells(name) }
+
+// cutQuoted reverses the quoting of envLine, up to the end of the assignment.
+func cutQuoted(text string) (value, rest string, ok bool) {
+	var pieces []string
+	for rest, ok = strings.CutPrefix(text, "'"); ok; rest, ok = strings.CutPrefix(rest, `\''`) {
+		value, rest, _ = strings.Cut(rest, "'")
+		pieces = append(pieces, value)
+		if after, ends := strings.CutPrefix(rest, "\n"); ends {
+			return strings.Join(pieces, "'"), after, true
+		}
+	}
+	return "", "", false
+}

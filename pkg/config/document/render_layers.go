@@ -1,0 +1,171 @@
+package document
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// MaxOverlays is the number of layers that may follow the base.
+const MaxOverlays = 8
+
+// Layer is the keys under one prefix.
+type Layer struct {
+	// Prefix is removed from every key.
+	Prefix string
+	Parts  []Part
+}
+
+// nameLayers removes the prefixes, and checks the limits for all layers together.
+func (w *Workspace) nameLayers(layers []Layer) ([][]namedPart, error) {
+	if len(layers) > 1+MaxOverlays {
+		return nil, invalid("overlay", "there are %d overlays; the limit is %d", len(layers)-1, MaxOverlays)
+	}
+	named, total := make([][]namedPart, len(layers)), 0
+	for i, layer := range layers {
+		if err := w.Run(int64(len(layer.Parts))*itemBytes, func() (err error) {
+			named[i], err = cutPrefix(layer.Parts, layer.Prefix, &total)
+			return err
+		}); err != nil {
+			return nil, err
+		}
+		if i > 0 {
+			named[i] = slices.DeleteFunc(named[i], isBlankYAML)
+		}
+	}
+	return named, nil
+}
+
+// isBlankYAML reports whether a value has only comments and document markers. It
+// decodes to null, but commenting out an overlay must not delete the base's value.
+func isBlankYAML(part namedPart) bool {
+	if !IsYAML(part.MediaType) {
+		return false
+	}
+	text := part.Value
+	if from, encoded := encodingOf(text, part.MediaType); from != nil {
+		text, _ = convert(from, encoded) // Invalid bytes stay content.
+	}
+	for line := range bytes.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
+		if bytes.HasPrefix(line, []byte("---")) || bytes.HasPrefix(line, []byte("...")) {
+			line = line[3:]
+		}
+		line = bytes.TrimLeft(line, " \t")
+		if len(line) > 0 && line[0] != '#' {
+			return false
+		}
+	}
+	return true
+}
+
+// renderNested nests each layer and applies the overlays to the base as merge patches.
+func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, judge *judge) ([]byte, error) {
+	var root any
+	var origins []origin
+	nodes, overlaid := 0, map[string]string{}
+	for i, parts := range layers {
+		if err := w.convertParts(parts); err != nil {
+			return nil, err
+		}
+		tree, err := w.nest(parts, &nodes, judge.notes)
+		if err != nil {
+			return nil, err
+		}
+		if o.Explain {
+			origins = append(origins, rootOrigin(tree, parts))
+		}
+		if w.Schemas != nil {
+			judge.overlaid(layers[:i], tree, overlaid)
+		}
+		if i == 0 {
+			root = tree
+		} else if root, err = w.patch(root, tree); err != nil {
+			return nil, err
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(overlaid)) {
+		if value, present := lookUp(root, name); present {
+			if err := judge.check(overlaid[name], value); err != nil {
+				return nil, err
+			}
+		}
+	}
+	if o.Explain {
+		return w.explain(treeFields(root, origins))
+	}
+	return w.encode(root, o.Format)
+}
+
+// patch is mergePatch within the workspace. It may copy each object of change.
+func (w *Workspace) patch(target, change any) (merged any, err error) {
+	err = w.Run(copyBytes(change), func() error {
+		merged = mergePatch(target, change)
+		return nil
+	})
+	return merged, err
+}
+
+func copyBytes(change any) (size int64) {
+	object, ok := change.(map[string]any)
+	if !ok {
+		return 0
+	}
+	for _, member := range object {
+		size += itemBytes + copyBytes(member)
+	}
+	return size + objectBytes
+}
+
+// Coverage is what a render asked for, and what it found.
+type Coverage struct {
+	Prefix   string
+	Overlays []string
+	// Files are the requested keys, relative to each layer.
+	Files []string
+	// Counts has the number of keys found in each layer, the base first.
+	Counts []int
+	// Sources are the stored keys that Files found.
+	Sources []string
+}
+
+// Warnings names each layer and file that adds nothing to the render. Nodes of 0.4.0 and
+// earlier don't send these warnings, so a client derives the same lines from the reply.
+func (c Coverage) Warnings() (lines []string) {
+	lack := "matches no key"
+	if len(c.Files) > 0 {
+		lack = "has none of the requested files"
+	}
+	for i, layer := range append([]string{c.Prefix}, c.Overlays...) {
+		isEmpty := i < len(c.Counts) && c.Counts[i] == 0
+		switch {
+		case i == 0 && isEmpty:
+			lines = append(lines, fmt.Sprintf("prefix %s %s; check its spelling and the namespace", quoteKey(layer), lack))
+		case isEmpty:
+			lines = append(lines, fmt.Sprintf("overlay %s %s; %s", quoteKey(layer), lack, spellingRemedy("overlay", layer)))
+		case i > 0 && strings.TrimSuffix(layer, "/") == strings.TrimSuffix(c.Prefix, "/"):
+			lines = append(lines, fmt.Sprintf("overlay %s is the base itself; name another prefix, or remove it", quoteKey(layer)))
+		}
+	}
+	for _, file := range c.Files {
+		if !c.found(file) {
+			lines = append(lines, fmt.Sprintf("key %s is in no layer; %s", quoteKey(file), spellingRemedy("key", file)))
+		}
+	}
+	return lines
+}
+
+// found reports whether any layer has a file.
+func (c Coverage) found(file string) bool {
+	return slices.ContainsFunc(append([]string{c.Prefix}, c.Overlays...), func(layer string) bool {
+		return slices.Contains(c.Sources, layer+file) || slices.Contains(c.Sources, layer+"/"+file)
+	})
+}
+
+func spellingRemedy(parameter, value string) string {
+	if strings.Contains(value, ",") {
+		return "a comma doesn't separate names, so repeat " + parameter + " for each"
+	}
+	return "check its spelling"
+}

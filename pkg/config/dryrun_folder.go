@@ -1,0 +1,148 @@
+package config
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// inspectedKeys limits the stored keys that a dry run visits for its folders' sizes and
+// variable names.
+const inspectedKeys = 2000
+
+// folderInspection finds the renders that writes would break. It parses no stored value.
+type folderInspection struct {
+	view      *View
+	namespace string
+	workspace *document.Workspace
+	writes    []mvcc.Write
+	// next holds the written entries and tombstones, by key.
+	next    map[string]*Entry
+	visited int
+}
+
+func (s *Store) inspectFolders(v *View, namespace string, writes []mvcc.Write, in *Inspection) {
+	f := folderInspection{view: v, namespace: namespace, workspace: s.Workspace(), writes: writes, next: map[string]*Entry{}}
+	for _, w := range writes {
+		f.next[w.Next.Key] = w.Next
+	}
+	// A folder is checked once, for its first new key, or else for its first changed one.
+	checked := map[string]bool{}
+	for _, created := range []bool{true, false} {
+		for _, w := range writes {
+			if w.Next.Deleted() || (w.Old == nil) != created {
+				continue
+			}
+			key := w.Next.Key
+			if created {
+				f.checkNesting(key, in)
+			}
+			if folder := folderOf(key); !checked[folder] {
+				checked[folder] = true
+				f.checkFolder(key, created, in)
+			}
+		}
+	}
+}
+
+// exists reports whether a key is live after the writes.
+func (f *folderInspection) exists(key string) bool {
+	if e, written := f.next[key]; written {
+		return !e.Deleted()
+	}
+	return f.view.space(f.namespace).Get(key) != nil
+}
+
+// checkNesting finds keys above and below a new key.
+func (f *folderInspection) checkNesting(key string, in *Inspection) {
+	add := func(other, leaf, below string) {
+		in.Add(Finding{Kind: FindingRender, Key: key, OtherKey: other, Message: fmt.Sprintf(
+			"%q would be both a value and the parent of %q; rename one of them (JSON and YAML renders of %s would fail)",
+			leaf, below, describeFolder(folderOf(leaf)))})
+	}
+	for end := range len(key) {
+		if key[end] == '/' && f.exists(key[:end]) {
+			add(key[:end], key[:end], key)
+			break
+		}
+	}
+	f.view.ascend(f.namespace, key+"/", f.view.Revision, func(below string, _ mvcc.PackedEntry) bool {
+		if !strings.HasPrefix(below, key+"/") {
+			return false
+		}
+		remains := f.exists(below)
+		if remains {
+			add(below, key, below)
+		}
+		return !remains
+	})
+}
+
+// checkFolder checks the size and the variable names of a key's folder. It reports only
+// what the writes break.
+func (f *folderInspection) checkFolder(key string, created bool, in *Inspection) {
+	folder := folderOf(key)
+	before, size, whole := f.storedNames(folder)
+	if !whole {
+		if created {
+			in.Add(Finding{Kind: FindingUnchecked, Warning: true, Key: key, Message: fmt.Sprintf(
+				"the size and variable names of %s were not checked: a dry run visits at most %d keys", describeFolder(folder), inspectedKeys)})
+		}
+		return
+	}
+	after, growth := slices.DeleteFunc(slices.Clone(before), func(p document.Part) bool { return f.next[p.Key] != nil }), 0
+	for _, w := range f.writes {
+		if !strings.HasPrefix(w.Next.Key, folder) {
+			continue
+		}
+		growth += valueBytes(w.Next) - valueBytes(w.Old)
+		if !w.Next.Deleted() {
+			after = append(after, document.Part{Key: w.Next.Key})
+		}
+	}
+	if size <= MaxRenderBytes && size+growth > MaxRenderBytes {
+		in.Add(Finding{Kind: FindingRender, Key: key, Message: fmt.Sprintf(
+			"the values of %s would exceed %d bytes; move some to another folder (all its renders would fail)", describeFolder(folder), MaxRenderBytes)})
+	}
+	if !created {
+		return
+	}
+	if failure := f.renderNames(after, folder); failure != nil && f.renderNames(before, folder) == nil {
+		keys := slices.Clone(failure.Keys)
+		if f.next[keys[0]] == nil {
+			slices.Reverse(keys)
+		}
+		finding := Finding{Kind: FindingRender, Warning: true, Key: keys[0], Message: fmt.Sprintf(
+			"%s (env renders of %s would fail)", strings.TrimPrefix(failure.Error(), ErrRender.Error()+": "), describeFolder(folder))}
+		if len(keys) > 1 {
+			finding.OtherKey = keys[1]
+		}
+		in.Add(finding)
+	}
+}
+
+// storedNames returns a folder's keys without values, and the size of the values.
+func (f *folderInspection) storedNames(folder string) (parts []document.Part, size int, whole bool) {
+	whole = true
+	f.view.ascend(f.namespace, folder, f.view.Revision, func(key string, p mvcc.PackedEntry) bool {
+		if !strings.HasPrefix(key, folder) {
+			return false
+		}
+		f.visited++
+		whole = f.visited <= inspectedKeys
+		stored, _ := p.Unpack()
+		parts, size = append(parts, document.Part{Key: key}), size+len(stored.Value)
+		return whole
+	})
+	return parts, size, whole
+}
+
+func (f *folderInspection) renderNames(parts []document.Part, folder string) *RenderError {
+	_, err := f.workspace.Render(parts, document.RenderOptions{Prefix: folder, Format: document.Env})
+	failure, _ := errors.AsType[*RenderError](err)
+	return failure
+}

@@ -1,0 +1,258 @@
+package config
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/machine"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+const (
+	// MaxActivityKeys limits the changes that an ActiveRevision lists.
+	MaxActivityKeys = 20
+	// accessSteps is how many of a page's steps one call of Readable takes.
+	accessSteps = 4
+)
+
+// ActivityOptions selects a page of activity. Empty fields select everything.
+type ActivityOptions struct {
+	Namespace, Prefix, Author string
+	// Since and Until bound the revisions' times, both included.
+	Since, Until time.Time
+	// After and Before bound their numbers, both excluded.
+	After, Before uint64
+	// Limit is 1 to MaxTimelineLimit. 0 means 50.
+	Limit int
+	// Readable reports whether the caller may read a key. The empty key stands for the whole
+	// namespace, and the empty namespace for the store. Nil allows everything.
+	Readable func(namespace, key string) bool
+	// Caller is the caller's name as an author.
+	Caller string
+	// Visible reports whether the caller may see an event. Nil leaves all events out.
+	Visible func(namespace string, e Event) bool
+	// Kinds, unless empty, keeps only events of these kinds, and writes of keys if it has "keys".
+	Kinds []string
+	// WithoutValues leaves Value out of the changes' entries. Otherwise one page may hold all
+	// values of history.
+	WithoutValues bool
+}
+
+// Activity is a page of revisions, newest first.
+type Activity struct {
+	Revisions []ActiveRevision
+	// Next is the next page's Before, or 0 at the end. A short or empty page may have one.
+	Next uint64
+	// Floor is set if history may have lost revisions that the options select. None is above it.
+	Floor uint64
+}
+
+// ActiveRevision is the part of a revision that the options select.
+type ActiveRevision struct {
+	Number, TimeMillis        uint64
+	Namespace, Author, Reason string
+	// Changes holds the first MaxActivityKeys changes. Changed counts all.
+	Changes []Difference
+	Changed int
+	Event   Event
+}
+
+// Activity returns revisions of all namespaces, with the keys that the caller may read.
+// A revision without keys or a visible event appears only if it has a reason, and only to
+// its author and to readers of its whole namespace. A page takes a bounded number of
+// steps. The only error is ErrInvalid.
+func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
+	if o.Namespace != "" {
+		err = CheckNamespace(o.Namespace)
+	}
+	if err := cmp.Or(err, CheckPrefix(o.Prefix)); err != nil {
+		return page, err
+	}
+	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
+		return page, model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
+	}
+	after, before := o.After, cmp.Or(o.Before, v.Revision+1)
+	if !o.Since.IsZero() {
+		after = max(after, v.lastRevisionBy(o.Since.Add(-time.Nanosecond)))
+	}
+	if !o.Until.IsZero() {
+		before = min(before, v.lastRevisionBy(o.Until)+1)
+	}
+	floor := v.Oldest()
+	if o.Namespace != "" {
+		floor = v.Floor(o.Namespace)
+	}
+	if after < floor {
+		page.Floor = floor
+	}
+	scan := activityScan{view: v, ActivityOptions: o, whole: map[string]bool{}}
+	size := 0
+	for r := range v.journal.Between(after, before) {
+		if scan.steps >= timelineSteps {
+			page.Next = r.Number + 1
+			break
+		}
+		active, shown := scan.visit(r)
+		if !shown {
+			continue
+		}
+		if len(page.Revisions) == cmp.Or(o.Limit, defaultTimelineLimit) || size >= timelineBytes {
+			page.Next = r.Number + 1
+			break
+		}
+		page.Revisions = append(page.Revisions, active)
+		for _, c := range active.Changes {
+			size += len(c.Key)
+		}
+	}
+	return page, nil
+}
+
+// activityScan is the state of one page.
+type activityScan struct {
+	ActivityOptions
+	view  *View
+	steps int
+	// whole records for each namespace whether the caller may read all of it.
+	whole map[string]bool
+}
+
+func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, shown bool) {
+	s.steps++
+	namespace := r.Namespace()
+	if s.Namespace != "" && namespace != s.Namespace || r.Number <= s.view.Floor(namespace) {
+		return active, false
+	}
+	active = ActiveRevision{
+		Number: r.Number, TimeMillis: r.TimeMillis, Namespace: namespace,
+		Author: mvcc.AuthorName(s.view.journal.Authors, r.Author), Reason: machine.DecodeReason(r.Reason()),
+	}
+	if s.Author != "" && active.Author != s.Author {
+		return active, false
+	}
+	whole, known := s.whole[namespace]
+	if !known {
+		whole = s.readable(namespace, "")
+		s.whole[namespace] = whole
+	}
+	if r.Changes == 0 {
+		if e := machine.DecodeEvent(r.Reason()); s.selects(namespace, e) {
+			active.Event = e
+			return active, true
+		}
+		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 && (whole || s.Caller != "" && active.Author == s.Caller)
+	}
+	if !s.wants("keys") {
+		return active, false
+	}
+	s.steps += r.Changes
+	for place := range r.Changes {
+		key := r.Key(place)
+		if !strings.HasPrefix(key, s.Prefix) || !whole && !s.readable(namespace, key) {
+			continue
+		}
+		active.Changed++
+		if active.Changed <= MaxActivityKeys {
+			active.Changes = append(active.Changes, s.view.change(r, place, !s.WithoutValues))
+		}
+	}
+	return active, active.Changed > 0
+}
+
+// change returns the two sides of a change, with or without their values.
+func (v *View) change(r mvcc.Revision, place int, values bool) Difference {
+	key := r.Key(place)
+	side := func(stored mvcc.Version) *Entry {
+		if stored.Head == nil || stored.Head.Deleted() {
+			return nil
+		}
+		if values {
+			return stored.Materialize().Entry(key, v.journal.Authors)
+		}
+		e := stored.Head.Entry(key, v.journal.Authors)
+		e.Value = nil
+		return e
+	}
+	made := v.space(r.Namespace()).WrittenVersion(&v.journal, r, place)
+	return Difference{Key: key, Before: side(r.Replaced(place)), After: side(made)}
+}
+
+func (s *activityScan) wants(kind string) bool {
+	return len(s.Kinds) == 0 || slices.Contains(s.Kinds, kind)
+}
+
+// selects reports whether an event belongs on the page. One of its prefixes must overlap the options'.
+func (s *activityScan) selects(namespace string, e Event) bool {
+	s.steps += accessSteps
+	overlaps := func(prefix string) bool { return model.PrefixesOverlap(prefix, s.Prefix) }
+	return s.Visible != nil && slices.ContainsFunc(e.Kinds, s.wants) &&
+		slices.ContainsFunc(e.Prefixes(), overlaps) && s.Visible(namespace, e)
+}
+
+func (s *activityScan) readable(namespace, key string) bool {
+	s.steps += accessSteps
+	return s.Readable == nil || s.Readable(namespace, key)
+}
+
+// Summarizer returns a function that describes differences. Its calls share one budget.
+func (s *Store) Summarizer() func(Difference) Summary {
+	summarizer := &document.Summarizer{Workspace: s.Workspace()}
+	part := func(e *Entry) *document.Part {
+		if e == nil {
+			return nil
+		}
+		return new(partOf(e))
+	}
+	return func(d Difference) Summary { return summarizer.Summarize(part(d.Before), part(d.After)) }
+}
+
+// ActivitySummarizer is Summarizer for the changes on a view's page of activity, which need no
+// values. Each call reads the values of one change, unless they are too large for a summary.
+func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) Summary {
+	summarize := s.Summarizer()
+	return func(revision uint64, d Difference) Summary {
+		r, ok := v.journal.Get(revision)
+		if !ok {
+			return Summary{}
+		}
+		place := r.IndexOf(d.Key)
+		if place < 0 {
+			return Summary{}
+		}
+		made := v.space(r.Namespace()).WrittenVersion(&v.journal, r, place)
+		large := max(r.Replaced(place).ValueBytes(), made.ValueBytes()) > document.MaxSummaryValueBytes
+		retyped := d.Before != nil && d.After != nil && d.Before.MediaType != d.After.MediaType
+		if large && !retyped {
+			return Summary{}
+		}
+		return summarize(v.change(r, place, true))
+	}
+}
+
+// RevisionIn returns a revision at which a namespace reads as it did at a time, by the
+// leaders' clocks. It is 0 before the first write. It returns ErrPruned if the
+// namespace's history starts later.
+func (v *View) RevisionIn(namespace string, t time.Time) (uint64, error) {
+	revision := v.lastRevisionBy(t)
+	if floor := v.Floor(namespace); revision < floor {
+		return 0, fmt.Errorf("%w: the history of %s doesn't reach %s; name a later time, or a revision from %d on",
+			ErrPruned, namespace, t.UTC().Format(time.RFC3339), floor)
+	}
+	return revision, nil
+}
+
+// Event is what a revision did to a channel, a schema or access rules. Apply derives it
+// from the command. History stores it after the revision's reason, so whatever prunes or
+// purges the reason removes the event too.
+//
+// Kinds has one or more of started, retried, waiting, approved, completed, withdrawn, undone,
+// halted, held and policy, or else schema or access. Channel, Prefix and Layers say where; see the
+// method Prefixes. Rollout is the revision that started the rollout of Release, and Stable the
+// stable release afterwards. Cause says why, and Policy how the policy changed.
+type Event = channel.Event

@@ -1,0 +1,175 @@
+package config
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// DiffOptions selects the two sides of a diff, and a page of it.
+type DiffOptions struct {
+	// Prefix limits the diff to keys that start with it.
+	Prefix string
+	// From and To are revisions that the view can be read at, in any order.
+	From, To uint64
+	// FromRelease and ToRelease name a release for that side. Its revision must then
+	// be 0 or the release's.
+	FromRelease, ToRelease string
+	// Limit is the number of differences on a page, 1 to MaxListLimit; 0 means
+	// DefaultListLimit. A page also ends before its values exceed MaxValueBytes
+	// together, but holds at least one.
+	Limit int
+	// After is Next of the previous page.
+	After string
+}
+
+// Difference is a key whose value or media type differs between two revisions.
+type Difference struct {
+	Key string
+	// Before is the entry at From, and After the entry at To. Each is nil if the key was
+	// absent at that revision.
+	Before, After *Entry
+}
+
+// DiffPage is a page of differences, in byte order of the keys. An empty page may have a
+// next one.
+type DiffPage struct {
+	// From and To are the revisions of the two sides.
+	From, To    uint64
+	Differences []Difference
+	// Next is the last key that was compared, empty at the end.
+	Next string
+}
+
+// Diff compares a namespace at two revisions. Its errors are ErrInvalid, ErrNoRelease and
+// those of CheckRevisionIn.
+func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
+	if err := o.check(namespace); err != nil {
+		return DiffPage{}, err
+	}
+	left, from, err := v.side(namespace, o.Prefix, o.FromRelease, o.From)
+	if err != nil {
+		return DiffPage{}, err
+	}
+	right, to, err := v.side(namespace, o.Prefix, o.ToRelease, o.To)
+	if err != nil {
+		return DiffPage{}, err
+	}
+	if o.Limit == 0 {
+		o.Limit = DefaultListLimit
+	}
+	page := DiffPage{From: from, To: to}
+	size, same, last := 0, 0, o.After
+	var keys iter.Seq[string]
+	if o.FromRelease == "" && o.ToRelease == "" {
+		keys = left.DiffCandidates(&v.journal, o.Prefix, model.NextKey(o.After), min(from, to), max(from, to),
+			MaxListLimit)
+	} else {
+		keys = mvcc.UnionOfKeys(o.Prefix, model.NextKey(o.After), &left.Entries, &left.Tombstones, &right.Entries,
+			&right.Tombstones)
+	}
+	for key := range keys {
+		d := Difference{Key: key, Before: left.At(&v.journal, key, from), After: right.At(&v.journal, key, to)}
+		if model.SameContent(d.Before, d.After) {
+			same++
+		} else {
+			size += valueBytes(d.Before) + valueBytes(d.After)
+			if n := len(page.Differences); n == o.Limit || n > 0 && size > maxPageValueBytes {
+				page.Next = last
+				break
+			}
+			page.Differences = append(page.Differences, d)
+		}
+		last = key
+		if same == maxPageSteps {
+			page.Next = last
+			break
+		}
+	}
+	return page, nil
+}
+
+func (o *DiffOptions) check(namespace string) error {
+	if err := CheckNamespace(namespace); err != nil {
+		return err
+	}
+	if err := CheckPrefix(o.Prefix); err != nil {
+		return err
+	}
+	if o.Limit < 0 || o.Limit > MaxListLimit {
+		return model.Invalidf("limit", "%d is outside 1 to %d", o.Limit, MaxListLimit)
+	}
+	return nil
+}
+
+// Generation counts the snapshots that replaced this member's state. Within one
+// generation, a revision always has the same keys.
+func (v *View) Generation() uint64 { return v.restores }
+
+// A journal step costs a fraction of a visit to a key.
+const (
+	minJournalSteps    = 4096
+	journalStepsPerKey = 4
+)
+
+// Unchanged reports whether the prefixes have the same entries as at an earlier
+// revision of the view's generation. keys are their key counts then. If keys is nil,
+// the result may be false although nothing changed.
+//
+// It reads the journal since that revision. It visits the keys only if that part
+// of the journal is pruned, or longer than the visit.
+func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since uint64) bool {
+	steps := minJournalSteps
+	for _, n := range keys {
+		steps += journalStepsPerKey * n
+	}
+	if changed, known := v.journalChanges(namespace, prefixes, since, steps); known {
+		return !changed
+	}
+	for i, n := range keys {
+		if !v.hasOnlyOlder(namespace, prefixes[i], n, since) {
+			return false
+		}
+	}
+	return keys != nil
+}
+
+func (v *View) journalChanges(namespace string, prefixes []string, since uint64, steps int) (changed, known bool) {
+	if since < v.Floor(namespace) {
+		return false, false
+	}
+	for r := range v.journal.From(since + 1) {
+		steps--
+		if steps < 0 {
+			return false, false
+		}
+		if r.Changes == 0 || r.Namespace() != namespace {
+			continue
+		}
+		for place := range r.Changes {
+			key := r.Key(place)
+			if slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(key, prefix) }) {
+				return true, true
+			}
+		}
+		steps -= r.Changes
+	}
+	return false, true
+}
+
+// hasOnlyOlder reports whether a prefix has that many keys, and none written after a revision.
+func (v *View) hasOnlyOlder(namespace, prefix string, keys int, revision uint64) bool {
+	older := true
+	v.ascend(namespace, prefix, v.Revision, func(key string, p mvcc.PackedEntry) bool {
+		if !strings.HasPrefix(key, prefix) {
+			return false
+		}
+		keys--
+		older = p.ModRevision() <= revision
+		return older
+	})
+	return older && keys == 0
+}

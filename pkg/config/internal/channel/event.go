@@ -1,0 +1,173 @@
+package channel
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// Event is what a revision did to a channel, a schema or access rules. Apply derives it
+// from the command. History stores it after the revision's reason, so whatever prunes or
+// purges the reason removes the event too.
+type Event struct {
+	// Kinds has one or more of started, retried, waiting, approved, completed, withdrawn, undone, halted,
+	// held and policy, or else schema or access. It is empty if the revision has no event.
+	Kinds []string
+	// Prefix is the channel's or the schema's.
+	Prefix, Channel string
+	// Release is the rollout's, or the one that an undo took away. Stable is the channel's afterwards.
+	Release, Stable string
+	// Rollout is the revision that started the rollout.
+	Rollout uint64
+	// Cause is the starter's message, or why the rollout ended or stopped.
+	Cause string
+	// Policy says how the channel's policy changed, as in "bake 5m -> 1s". It goes with the kind policy.
+	Policy string
+	// Layers are the channel's layers at that revision.
+	Layers []string
+}
+
+// RolloutEvent compares a channel's records, before Apply stamps the next one. Either may be nil.
+func RolloutEvent(old, next *Channel, revision uint64) Event {
+	if next == nil {
+		return Event{}
+	}
+	old = cmp.Or(old, &Channel{})
+	was, r := &old.Rollout, &next.Rollout
+	started := r.State != RolloutNone && r.Start == 0
+	if started && r.Release == old.Stable && was.State != RolloutRunning && old.Held == "" {
+		return Event{} // Every reader has the release already.
+	}
+	e := Event{Prefix: next.Policy.Prefix, Channel: next.Name, Release: r.Release.Name, Stable: next.Stable.Name, Rollout: cmp.Or(r.Start, revision)}
+	add := func(happened bool, kind, cause string) {
+		if happened {
+			e.Kinds, e.Cause = append(e.Kinds, kind), cmp.Or(e.Cause, cause)
+		}
+	}
+	add(started, "started", r.Message)
+	add(started && next.Attempt.Retry != "", "retried", "")
+	add(started && next.AwaitsApproval(), "waiting", "")
+	add(!started && r.ApprovedBy != was.ApprovedBy, "approved", "")
+	add(r.State > RolloutRunning && (started || r.State != was.State), r.State.String(), r.Reason)
+	add(next.Fleet.Halted != "" && old.Fleet.Halted == "", "halted", next.Fleet.Halted)
+	add(next.Held != "" && old.Held == "", "held", next.Held)
+	if r.State == RolloutUndone {
+		e.Release = old.Stable.Name
+	}
+	return e
+}
+
+const (
+	PolicyEventKind = "policy"
+	// policyTextBytes limits each prefix and each list of names in Event.Policy.
+	policyTextBytes = 200
+)
+
+// WithPolicyChange adds to an event how a channel's policy changed. Either record may be nil.
+// History stores the text and the state hash covers it, so another wording needs a feature level.
+func WithPolicyChange(e Event, old, next *Channel) Event {
+	channel := next
+	switch {
+	case old == nil && next == nil:
+	case old == nil:
+		defaults := DefaultPolicy(next.Policy.Prefix)
+		changes := slices.Insert(policyChanges(&defaults, &next.Policy, newValue), 0, "created")
+		e.Policy = strings.Join(changes, "; ")
+	case next == nil:
+		channel = old
+		e.Policy = "deleted"
+	default:
+		e.Policy = strings.Join(policyChanges(&old.Policy, &next.Policy, bothValues), "; ")
+	}
+	if e.Policy == "" {
+		return e
+	}
+	if len(e.Kinds) == 0 { // The event is about no rollout.
+		e = Event{Prefix: channel.Policy.Prefix, Channel: channel.Name, Policy: e.Policy}
+	}
+	e.Kinds = append(e.Kinds, PolicyEventKind)
+	return e
+}
+
+func newValue(_, next string) string { return next }
+
+func bothValues(old, next string) string { return old + " -> " + next }
+
+// policyChanges returns a phrase for each field that differs. The order of names means nothing.
+func policyChanges(old, next *Policy, show func(old, next string) string) (changes []string) {
+	value := func(field, old, next string) {
+		if old != next {
+			changes = append(changes, field+" "+show(clipPolicyText(old), clipPolicyText(next)))
+		}
+	}
+	value("prefix", `"`+old.Prefix+`"`, `"`+next.Prefix+`"`)
+	value("layers", layersText(old.Layers), layersText(next.Layers))
+	value("steps", stepsText(old.Steps), stepsText(next.Steps))
+	value("bake", durationText(old.Bake), durationText(next.Bake))
+	value("timeout", durationText(old.Timeout), durationText(next.Timeout))
+	value("silence", durationText(old.Silence), durationText(next.Silence))
+	value("tolerance", fmt.Sprintf("%d%%", old.TolerancePercent), fmt.Sprintf("%d%%", next.TolerancePercent))
+	return slices.Concat(changes,
+		namesOnlyIn(next.Checks, old.Checks, "added checks "),
+		namesOnlyIn(old.Checks, next.Checks, "removed checks "),
+		namesOnlyIn(next.Reporters, old.Reporters, "added reporters "),
+		namesOnlyIn(old.Reporters, next.Reporters, "removed reporters "),
+		namesOnlyIn(next.Approvers, old.Approvers, "added approvers "),
+		namesOnlyIn(old.Approvers, next.Approvers, "removed approvers "),
+	)
+}
+
+// namesOnlyIn returns one phrase with the names that the other list lacks, or none.
+func namesOnlyIn(names, others []string, label string) []string {
+	only := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return slices.Contains(others, name) })
+	if len(only) == 0 {
+		return nil
+	}
+	return []string{label + clipPolicyText(strings.Join(only, ", "))}
+}
+
+func layersText(layers []string) string {
+	if len(layers) == 0 {
+		return "none"
+	}
+	return strings.Join(layers, " + ")
+}
+
+func stepsText(steps []Step) string {
+	texts := make([]string, len(steps))
+	for i, step := range steps {
+		texts[i] = step.String()
+	}
+	return strings.Join(texts, ",")
+}
+
+// durationText uses the largest unit that gives a whole number.
+func durationText(d time.Duration) string {
+	unit, name := time.Millisecond, "ms"
+	switch {
+	case d >= time.Hour && d%time.Hour == 0:
+		unit, name = time.Hour, "h"
+	case d >= time.Minute && d%time.Minute == 0:
+		unit, name = time.Minute, "m"
+	case d%time.Second == 0:
+		unit, name = time.Second, "s"
+	}
+	return strconv.FormatInt(int64(d/unit), 10) + name
+}
+
+// clipPolicyText leaves out the middle of a long text.
+func clipPolicyText(text string) string {
+	if len(text) <= policyTextBytes {
+		return text
+	}
+	const half = policyTextBytes / 2
+	return strings.ToValidUTF8(text[:half]+"..."+text[len(text)-half:], "")
+}
+
+// Prefixes returns the layers of an event's channel, or else the event's prefix.
+func (e *Event) Prefixes() []string { return model.LayersOrPrefix(e.Layers, e.Prefix) }

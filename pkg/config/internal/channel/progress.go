@@ -1,0 +1,135 @@
+package channel
+
+import "slices"
+
+// Limits of a Fleet. Apply depends on them.
+const (
+	// MaxRolloutDocuments is 64 documents, and one entry for all others.
+	MaxRolloutDocuments = 65
+	// MaxDocumentNameBytes limits RolloutDocument.Name.
+	MaxDocumentNameBytes = 64
+	// MaxSparedReaders limits Fleet.Suspects and Fleet.Retries.
+	MaxSparedReaders = 32
+)
+
+// Fleet is what a rollout records about its documents and single readers. A reader appears
+// as its Rollout.Hash, and 0 means none.
+type Fleet struct {
+	// Steps replace the policy's steps, if those were edited during the rollout.
+	Steps []Step
+	// Wide is set from the second half of step "1", which tries each document.
+	Wide bool
+	// Round rises to end the polls of the candidate's readers.
+	Round uint64
+	// Halted says why only readers that fail on the stable release get the candidate.
+	// HaltedBy is the document whose reader failed, or 0 for a check.
+	Halted   string
+	HaltedBy uint64
+	// EndedBy is who ended the rollout by a request.
+	EndedBy string
+	// Suspects and Retries failed on the candidate, and get the stable release to show
+	// whether they work there. Suspects are new. Retries failed on the stable release before.
+	Suspects, Retries []uint64
+	Documents         []RolloutDocument
+}
+
+// RolloutDocument is a document that the candidate changes.
+type RolloutDocument struct {
+	ID   uint64
+	Name string
+	// Trier and Rescuer get the candidate outside the step's share. Rescuer fails on the stable release.
+	Trier, Rescuer uint64
+	// Exits counts the readers that ended right after they got the candidate.
+	Exits uint64
+	// Several is set once the document had two readers.
+	Several bool
+	// Passed is set once a reader has accepted the candidate for a whole bake.
+	Passed bool
+	// Ended is set once a reader has ended on the candidate. The document is then never dropped.
+	Ended bool
+	// Dropped is set while the rollout goes on without the document, which has no working reader.
+	Dropped bool
+	// Rescued gives the candidate to every reader that says that it fails on the stable release.
+	Rescued bool
+	// Awaited is set while an export, or a reader with the candidate, hasn't said that it leaves.
+	// The rollout then waits for the document, also under a leader that never heard from it.
+	// It needs RetryLevel.
+	Awaited bool
+}
+
+// Steps returns the steps of the running or last rollout.
+func (c *Channel) Steps() []Step {
+	if len(c.Fleet.Steps) > 0 {
+		return c.Fleet.Steps
+	}
+	return c.Policy.Steps
+}
+
+// Equal reports whether two records are the same.
+func (f *Fleet) Equal(other *Fleet) bool {
+	return f.Wide == other.Wide && f.Round == other.Round && f.Halted == other.Halted && f.HaltedBy == other.HaltedBy &&
+		f.EndedBy == other.EndedBy && slices.Equal(f.Steps, other.Steps) && slices.Equal(f.Suspects, other.Suspects) &&
+		slices.Equal(f.Retries, other.Retries) && slices.Equal(f.Documents, other.Documents)
+}
+
+// WithdrawalCause says what a withdrawal shows about the change. The words are stored.
+type WithdrawalCause string
+
+// The causes of a withdrawal. Below RetryLevel, it has none.
+const (
+	// CauseNeverWorked means that a trial pod failed before it had worked.
+	CauseNeverWorked WithdrawalCause = "never-worked"
+	// CauseInconclusive means that the failure may have nothing to do with the change.
+	CauseInconclusive WithdrawalCause = "inconclusive"
+	// CauseEvidence is any other failure of a reader or check.
+	CauseEvidence WithdrawalCause = "evidence"
+	// CausePerson means that somebody took the change back.
+	CausePerson WithdrawalCause = "person"
+)
+
+// AllowsRetry reports whether a release that was withdrawn with the cause may be tried again.
+func (c WithdrawalCause) AllowsRetry() bool {
+	return c == CauseNeverWorked || c == CauseInconclusive || c == CauseEvidence
+}
+
+// Valid reports whether the cause is empty or known.
+func (c WithdrawalCause) Valid() bool { return c == "" || c == CausePerson || c.AllowsRetry() }
+
+// RetryKind says why a withdrawn release is tried again. The words are stored.
+type RetryKind string
+
+const (
+	// RetryScheduled follows a withdrawal after a pause.
+	RetryScheduled RetryKind = "scheduled"
+	// RetryOutage means that readers fail on the stable release.
+	RetryOutage RetryKind = "outage"
+)
+
+// Valid reports whether the kind is empty or known.
+func (k RetryKind) Valid() bool { return k == "" || k == RetryScheduled || k == RetryOutage }
+
+// Attempt relates a rollout to those before and after it.
+type Attempt struct {
+	// Retry is set if the rollout tries a withdrawn release again. ScheduledRetries counts the
+	// release's retries of the kind RetryScheduled, including this one.
+	Retry            RetryKind
+	ScheduledRetries uint64
+	// Accepted is set once a reader has worked on the candidate of a retry.
+	Accepted bool
+	// Reverts is set if the candidate has the values of the previous release, and gets short bakes.
+	Reverts bool
+	// Shared is set while an export's workloads have the candidate, and no update is blocked.
+	Shared bool
+	// Cause is that of the rollout's withdrawal or halt.
+	Cause WithdrawalCause
+	// Failed is the last document whose reader stopped the release. A retry inherits it.
+	Failed FailedDocument
+}
+
+// FailedDocument names a RolloutDocument. The zero value is none.
+type FailedDocument struct {
+	ID   uint64
+	Name string
+	// InTrial is set if a trial pod failed.
+	InTrial bool
+}

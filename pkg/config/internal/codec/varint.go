@@ -1,0 +1,66 @@
+package codec
+
+import "encoding/binary"
+
+// Reader reads numbers, as binary.AppendUvarint writes them, and byte strings with their
+// length in front.
+type Reader struct {
+	Rest []byte
+	// Malformed tells that something was missing.
+	Malformed bool
+}
+
+// Uvarint reads an unsigned varint. On bad input it returns 0 and sets Malformed.
+func (f *Reader) Uvarint() uint64 {
+	if len(f.Rest) > 0 && f.Rest[0] < 0x80 { // as most are
+		n := f.Rest[0]
+		f.Rest = f.Rest[1:]
+		return uint64(n)
+	}
+	n, length := binary.Uvarint(f.Rest)
+	if length <= 0 {
+		f.Rest, f.Malformed = nil, true
+		return 0
+	}
+	f.Rest = f.Rest[length:]
+	return n
+}
+
+// Bytes reads a length and that many bytes, without copying them. On bad input it sets Malformed.
+func (f *Reader) Bytes() []byte {
+	length := f.Uvarint()
+	if length > uint64(len(f.Rest)) {
+		f.Rest, f.Malformed = nil, true
+		return nil
+	}
+	b := f.Rest[:length]
+	f.Rest = f.Rest[length:]
+	return b
+}
+
+// AppendText appends a text with its length in front.
+func AppendText(out []byte, text string) []byte {
+	return append(binary.AppendUvarint(out, uint64(len(text))), text...)
+}
+
+// AppendUvarints appends each number as an unsigned varint.
+func AppendUvarints(out []byte, numbers ...uint64) []byte {
+	for _, n := range numbers {
+		out = binary.AppendUvarint(out, n)
+	}
+	return out
+}
+
+// AppendList appends the length of list, and then each element.
+func AppendList[T any](out []byte, list []T, element func([]byte, T) []byte) []byte {
+	out = binary.AppendUvarint(out, uint64(len(list)))
+	for _, e := range list {
+		out = element(out, e)
+	}
+	return out
+}
+
+// AppendTexts appends a list of strings.
+func AppendTexts[S ~string](out []byte, names []S) []byte {
+	return AppendList(out, names, func(out []byte, name S) []byte { return AppendText(out, string(name)) })
+}

@@ -1,0 +1,55 @@
+package logcmd
+
+import (
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// This file defines the stored form of a channel; see docs/contribute/formats.md.
+
+// SetChannel is a SetChannel in the log. Append only.
+type SetChannel struct {
+	Namespace, Name string
+	IfRevision      uint64
+	// Record is empty to remove the channel.
+	Record []byte
+}
+
+// Check implements Command.
+func (f *SetChannel) Check() error {
+	_, err := f.Channel()
+	return err
+}
+
+// AccessScope implements Command.
+func (f *SetChannel) AccessScope() (string, bool) { return f.Namespace, true }
+
+// Channel returns the checked record with IfRevision as its revision, or nil for a removal.
+func (f *SetChannel) Channel() (*channel.Channel, error) {
+	if err := model.CheckNamespace(f.Namespace); err != nil {
+		return nil, err
+	}
+	if err := channel.CheckName(f.Name); err != nil {
+		return nil, err
+	}
+	if len(f.Record) == 0 {
+		if f.IfRevision == 0 {
+			return nil, model.Invalidf("channel", "a removal needs the channel's revision")
+		}
+		return nil, nil
+	}
+	c, err := channel.Decode(f.Record)
+	if err != nil {
+		return nil, err
+	}
+	c.Name, c.Revision = f.Name, f.IfRevision
+	return c, nil
+}
+
+// checkLayout refuses the fields of a later level than the command's, as that level's members do.
+func (f *SetChannel) checkLayout(level uint64) error {
+	if c, _ := f.Channel(); level < channel.RequiredLevel(c) {
+		return model.Invalidf("channel", "its record needs feature level %d", channel.RequiredLevel(c))
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package logcmd
+
+import (
+	"fmt"
+	"sync"
+
+	"github.com/klauspost/compress/s2"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// compressFromBytes is the size of the smallest command that a Store compresses.
+const compressFromBytes = 4 << 10
+
+// Compressed is a command in the log as an S2 block. The proposer compresses once, so the
+// network, the log and the hashes of every member get fewer bytes. Append only.
+type Compressed struct {
+	Block []byte
+}
+
+var compressBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Compress wraps a large command, if the level allows it and a quarter is saved.
+func Compress(command []byte, level uint64) ([]byte, error) {
+	if level < model.CompressionLevel || len(command) < compressFromBytes {
+		return command, nil
+	}
+	block := compressBuffers.Get().(*[]byte)
+	defer compressBuffers.Put(block)
+	*block = s2.Encode((*block)[:cap(*block)], command)
+	if len(*block) > len(command)/4*3 {
+		return command, nil
+	}
+	return Encode(KindCompressed, &Compressed{*block}, len(*block))
+}
+
+// PlainBytes returns the size of a command after decompression. Use it to limit the work or
+// memory of applying a log.
+func PlainBytes(command []byte) int {
+	// The block follows the header, an array of one element, and a bin 8, 16 or 32.
+	const bin, bin8 = commandHeaderBytes + 1, 0xc4
+	if len(command) <= bin || Kind(command[0]) != KindCompressed || command[bin]-bin8 > 2 {
+		return len(command)
+	}
+	size, _ := s2.DecodedLen(command[min(bin+1+1<<(command[bin]-bin8), len(command)):]) // 0 if it is malformed
+	return max(min(size, model.MaxCommandBytes), len(command))
+}
+
+// Check implements Command.
+func (f *Compressed) Check() error {
+	size, err := s2.DecodedLen(f.Block)
+	if err != nil {
+		return fmt.Errorf("decompress: %w", err)
+	}
+	if size > model.MaxCommandBytes {
+		return TooLargeError(size)
+	}
+	return nil
+}
+
+// AccessScope implements Command.
+func (f *Compressed) AccessScope() (string, bool) { return "", false }

@@ -1,0 +1,64 @@
+package logcmd
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// Encode encodes fields in the newest layout of their kind. variable is
+// the number of bytes in long fields, to make room for all at once.
+func Encode(kind Kind, fields any, variable int) ([]byte, error) {
+	const fixed = 128 // headers, namespace and numbers
+	buf := make([]byte, commandHeaderBytes, fixed+variable)
+	buf[0], buf[1] = byte(kind), byte(len(Table[kind].Layouts))
+	buf, err := codec.AppendMsgpack(buf, fields)
+	if err != nil {
+		return nil, err
+	}
+	if len(buf) > model.MaxCommandBytes {
+		return nil, TooLargeError(len(buf))
+	}
+	return buf, nil
+}
+
+// TooLargeError returns the ErrTooLarge for a command of that many bytes.
+func TooLargeError(bytes int) error {
+	return fmt.Errorf("%w: the command has %d bytes; the limit is %d", model.ErrTooLarge, bytes, model.MaxCommandBytes)
+}
+
+// Decode returns the fields of the command that data holds, checked. The value of a put may lie in room.
+// Its error is ErrUnknownCommand or ErrMalformedCommand. A command above the store's level is
+// unknown, as it is to the older members.
+func Decode(data, room []byte, level, maxLevel uint64) (Command, error) {
+	if len(data) < commandHeaderBytes || len(data) > model.MaxCommandBytes {
+		return nil, fmt.Errorf("%w: it has %d bytes", model.ErrMalformedCommand, len(data))
+	}
+	kind, version := Kind(data[0]), int(data[1])
+	row := &Table[kind]
+	if version == 0 || version > len(row.Layouts) || kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel ||
+		row.Layouts[version-1].Level > level {
+		return nil, fmt.Errorf("%w: kind %d, version %d", model.ErrUnknownCommand, kind, version)
+	}
+	fields, layout, array := row.New(), row.Layouts[version-1], data[commandHeaderBytes:]
+	if put, ok := fields.(*Put); ok {
+		put.Value = room[:0]
+	}
+	var err error
+	if txn, ok := fields.(*Txn); ok {
+		err = txn.decode(array, layout.length, layout.Level)
+	} else {
+		err = codec.DecodeFields(array, layout.length, fields)
+	}
+	if set, ok := fields.(*SetChannel); ok && err == nil {
+		err = set.checkLayout(layout.Level)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrMalformedCommand, err)
+	}
+	if err := fields.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", model.ErrMalformedCommand, err)
+	}
+	return fields, nil
+}

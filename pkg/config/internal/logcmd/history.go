@@ -1,0 +1,78 @@
+package logcmd
+
+import "github.com/conclave-dev/conclave/pkg/config/internal/model"
+
+// Rollback is a rollback in the log. Append only.
+type Rollback struct {
+	Namespace string
+	Prefix    string
+	To        uint64
+	Reason    string
+	From      uint64
+}
+
+// Check implements Command.
+func (f *Rollback) Check() error {
+	if err := model.CheckNamespace(f.Namespace); err != nil {
+		return err
+	}
+	if err := model.CheckPrefix(f.Prefix); err != nil {
+		return err
+	}
+	if f.To > model.MaxRevision {
+		return model.Invalidf("revision", "%d is above the highest possible revision", f.To)
+	}
+	if f.From != 0 && f.From < f.To {
+		return model.Invalidf("revision", "from (%d) must not be lower than to (%d)", f.From, f.To)
+	}
+	return model.CheckReason(f.Reason)
+}
+
+// AccessScope implements Command.
+func (f *Rollback) AccessScope() (string, bool) { return f.Namespace, true }
+
+// Revert is a revert in the log. Append only.
+type Revert struct {
+	Namespace string
+	Revision  uint64
+}
+
+// Check implements Command.
+func (f *Revert) Check() error {
+	if f.Revision == 0 || f.Revision > model.MaxRevision {
+		return model.Invalidf("revision", "%d is outside 1 to %d", f.Revision, uint64(model.MaxRevision))
+	}
+	return model.CheckNamespace(f.Namespace)
+}
+
+// AccessScope implements Command.
+func (f *Revert) AccessScope() (string, bool) { return f.Namespace, true }
+
+func (f *Revert) describe(sum fingerprint) { sum.number(f.Revision) }
+
+// Purge is a purge in the log. Append only.
+type Purge struct {
+	Namespace string
+}
+
+// Check implements Command.
+func (f *Purge) Check() error { return model.CheckNamespace(f.Namespace) }
+
+// AccessScope implements Command.
+func (f *Purge) AccessScope() (string, bool) { return f.Namespace, true }
+
+// Recover is a recovery in the log. Append only.
+type Recover struct {
+	TimeMicros uint64
+}
+
+// Check implements Command.
+func (f *Recover) Check() error {
+	if f.TimeMicros == 0 || f.TimeMicros > model.MaxRevision/2 {
+		return model.Invalidf("time", "the clock (%d microseconds since 1970) is out of range for a recovery; set the system time", f.TimeMicros)
+	}
+	return nil
+}
+
+// AccessScope implements Command.
+func (f *Recover) AccessScope() (string, bool) { return "", false }

@@ -1,0 +1,57 @@
+package logcmd
+
+import "github.com/conclave-dev/conclave/pkg/config/internal/model"
+
+// AttachSchema is a schema in the log. Append only.
+type AttachSchema struct {
+	Namespace  string
+	Prefix     string
+	Document   []byte
+	IfKind     model.PreconditionKind
+	IfRevision uint64
+}
+
+// DetachSchema is the end of a schema in the log. Append only.
+type DetachSchema struct {
+	Namespace  string
+	Prefix     string
+	IfKind     model.PreconditionKind
+	IfRevision uint64
+}
+
+// Check doesn't look into the document: what the library of one release accepts,
+// that of another may not.
+func (f *AttachSchema) Check() error {
+	if err := CheckSchemaTarget(f.Namespace, f.Prefix, f.IfKind); err != nil {
+		return err
+	}
+	return CheckSchemaBytes(f.Document)
+}
+
+// AccessScope implements Command.
+func (f *AttachSchema) AccessScope() (string, bool) { return f.Namespace, true }
+
+// Check implements Command.
+func (f *DetachSchema) Check() error { return CheckSchemaTarget(f.Namespace, f.Prefix, f.IfKind) }
+
+// AccessScope implements Command.
+func (f *DetachSchema) AccessScope() (string, bool) { return f.Namespace, true }
+
+// CheckSchemaTarget checks the namespace, prefix and precondition of a schema command.
+func CheckSchemaTarget(namespace, prefix string, condition model.PreconditionKind) error {
+	if err := model.CheckNamespace(namespace); err != nil {
+		return err
+	}
+	if err := model.CheckPrefix(prefix); err != nil {
+		return err
+	}
+	return checkCondition(condition)
+}
+
+// CheckSchemaBytes checks the size of a schema.
+func CheckSchemaBytes(document []byte) error {
+	if len(document) == 0 || len(document) > model.MaxSchemaBytes {
+		return model.Invalidf("schema", "it has %d bytes and must have 1 to %d", len(document), model.MaxSchemaBytes)
+	}
+	return nil
+}

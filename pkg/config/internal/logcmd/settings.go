@@ -1,0 +1,93 @@
+package logcmd
+
+import "github.com/conclave-dev/conclave/pkg/config/internal/model"
+
+// Bounds of settings. Apply holds commands to them too, so they can only change
+// with the feature level.
+const (
+	minSettingBytes       = 1 << 20
+	maxSettingBytes       = 64 << 30
+	maxHistoryAgeMillis   = 10 * 365 * 24 * 60 * 60 * 1000
+	maxHistoryRevisions   = 10_000_000
+	minIdempotencyMillis  = model.DefaultIdempotencyWindowMillis
+	maxIdempotencyMillis  = 24 * 60 * 60 * 1000
+	minNamespaceQuota     = model.NamespaceOverheadBytes
+	UnchangedFeatureLevel = 0
+)
+
+// PutSettings are settings in the log, without defaults: what is 0 there is
+// kept as it is. Append only.
+type PutSettings struct {
+	QuotaBytes              int64
+	HistoryAgeMillis        uint64
+	HistoryRevisions        uint64
+	HistoryBytes            int64
+	IdempotencyWindowMillis uint64
+	FeatureLevel            uint64
+	IfKind                  model.PreconditionKind
+	IfRevision              uint64
+}
+
+// PutNamespaceSettings are settings of a namespace in the log. Append only.
+type PutNamespaceSettings struct {
+	Namespace  string
+	QuotaBytes int64
+	IfKind     model.PreconditionKind
+	IfRevision uint64
+}
+
+// Check doesn't look at the feature level: what this program doesn't know,
+// another may.
+func (f *PutSettings) Check() error {
+	for _, bound := range []struct {
+		name             string
+		value, low, high uint64
+	}{
+		{"quotaBytes", uint64(f.QuotaBytes), minSettingBytes, maxSettingBytes},
+		{"historyAgeMillis", f.HistoryAgeMillis, 1, maxHistoryAgeMillis},
+		{"historyRevisions", f.HistoryRevisions, 1, maxHistoryRevisions},
+		{"historyBytes", uint64(f.HistoryBytes), minSettingBytes, maxSettingBytes},
+		{"idempotencyWindowMillis", f.IdempotencyWindowMillis, minIdempotencyMillis, maxIdempotencyMillis},
+	} {
+		// A negative number is far beyond each upper bound.
+		if bound.value < bound.low || bound.value > bound.high {
+			return model.Invalidf("settings", "%s is %d and must be %d to %d", bound.name, int64(bound.value),
+				bound.low, bound.high)
+		}
+	}
+	return checkCondition(f.IfKind)
+}
+
+// AccessScope implements Command.
+func (f *PutSettings) AccessScope() (string, bool) { return "", true }
+
+// Check implements Command.
+func (f *PutNamespaceSettings) Check() error {
+	if err := model.CheckNamespace(f.Namespace); err != nil {
+		return err
+	}
+	if f.QuotaBytes != 0 && (f.QuotaBytes < minNamespaceQuota || f.QuotaBytes > maxSettingBytes) {
+		return model.Invalidf("settings", "quotaBytes is %d and must be %d to %d, or 0 for none",
+			f.QuotaBytes, int64(minNamespaceQuota), int64(maxSettingBytes))
+	}
+	return checkCondition(f.IfKind)
+}
+
+// AccessScope implements Command.
+func (f *PutNamespaceSettings) AccessScope() (string, bool) { return f.Namespace, true }
+
+// FirstLevel is a FirstLevel in the log. Append only.
+type FirstLevel struct {
+	Level uint64
+}
+
+// Check implements Command.
+func (f *FirstLevel) Check() error {
+	if f.Level <= model.FirstFeatureLevel {
+		return model.Invalidf("settings", "the first feature level is %d and must be at least 2", f.Level)
+	}
+	return nil
+}
+
+// AccessScope implements Command.
+func (f *FirstLevel) AccessScope() (string, bool) { return "", false }

@@ -1,0 +1,146 @@
+package logcmd
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// Kind identifies a command. A command is encoded as
+//
+//	kind (1 byte) | version of the kind's layout (1 byte) | msgpack array
+//
+// Fields are only ever appended to an array, and every time the layout's
+// version grows. A member that doesn't know a kind or version can tell, instead
+// of taking a new command for an old one.
+type Kind uint8
+
+const (
+	KindPut                  Kind = 1
+	KindDelete               Kind = 2
+	KindRecover              Kind = 3
+	KindTxn                  Kind = 4
+	KindRollback             Kind = 5
+	KindPutSettings          Kind = 6
+	KindPutNamespaceSettings Kind = 7
+	KindWithMeta             Kind = 8
+	KindAttachSchema         Kind = 9
+	KindDetachSchema         Kind = 10
+	KindFirstLevel           Kind = 11
+	KindWithPermit           Kind = 12
+	KindSetAccess            Kind = 13
+	KindMakeRelease          Kind = 14
+	KindDeleteRelease        Kind = 15
+	KindReleaseRollback      Kind = 16
+	KindSetChannel           Kind = 17
+	KindPurge                Kind = 20
+	KindWithReason           Kind = 24
+	KindRevert               Kind = 25
+	KindCompressed           Kind = 32
+)
+
+// commandHeaderBytes is what stands before the array.
+const commandHeaderBytes = 2
+
+// A Row says how a kind of command is decoded and admitted.
+type Row struct {
+	// New returns an empty command to decode into.
+	New func() Command
+	// Layouts holds version 1, 2 and so on.
+	Layouts []Layout
+	// Bulk is set if the command may change a whole revision's worth of keys. Such commands take turns.
+	Bulk bool
+}
+
+// A Layout is one version of a kind.
+type Layout struct {
+	// length is the number of array elements.
+	length int
+	// Level is the feature level from which the log may hold the layout.
+	Level uint64
+	// growth is what the command may add to the state, beyond its own size and one write.
+	growth int64
+}
+
+// Table has a row for each kind of command. A new command needs a kind, a row, and the
+// methods of Command.
+var Table = [256]Row{
+	KindPut:     {New: empty[Put], Layouts: []Layout{{6, 1, 0}}},
+	KindDelete:  {New: empty[Delete], Layouts: []Layout{{4, 1, 0}}},
+	KindRecover: {New: empty[Recover], Layouts: []Layout{{1, 1, 0}}},
+	KindTxn: {
+		New: empty[Txn], Layouts: []Layout{
+			{4, 1, 0}, {4, model.ReleaseLevel, (model.MaxLargeTxnOperations - 1) * model.WriteOverheadBytes},
+		},
+	},
+	KindRollback: {
+		New: empty[Rollback], Layouts: []Layout{
+			{4, 1, model.MaxRevisionBytes}, {5, 1, model.MaxRevisionBytes},
+		}, Bulk: true,
+	},
+	KindPutSettings:          {New: empty[PutSettings], Layouts: []Layout{{8, 1, 0}}},
+	KindPutNamespaceSettings: {New: empty[PutNamespaceSettings], Layouts: []Layout{{4, 1, 0}}},
+	KindWithMeta:             {New: empty[WithMeta], Layouts: []Layout{{5, 1, 0}}},
+	KindAttachSchema:         {New: empty[AttachSchema], Layouts: []Layout{{5, 1, 0}}},
+	KindDetachSchema:         {New: empty[DetachSchema], Layouts: []Layout{{4, 1, 0}}},
+	KindFirstLevel:           {New: empty[FirstLevel], Layouts: []Layout{{1, 1, 0}}},
+	KindWithPermit:           {New: empty[WithPermit], Layouts: []Layout{{5, model.AccessLevel, 0}}},
+	KindSetAccess:            {New: empty[SetAccess], Layouts: []Layout{{4, model.AccessLevel, 0}, {4, model.SensitiveLevel, 0}}}, // 2 has sensitive prefixes
+	KindMakeRelease:          {New: empty[MakeRelease], Layouts: makeReleaseLayouts, Bulk: true},
+	KindDeleteRelease:        {New: empty[DeleteRelease], Layouts: []Layout{{3, model.ReleaseLevel, 0}}},
+	KindReleaseRollback: {
+		New: empty[ReleaseRollback], Layouts: []Layout{{6, model.ReleaseLevel, model.MaxRevisionBytes}}, Bulk: true,
+	},
+	KindSetChannel: {New: empty[SetChannel], Layouts: setChannelLayouts},
+	KindPurge:      {New: empty[Purge], Layouts: []Layout{{1, model.FloorLevel, 0}}},
+	KindWithReason: {New: empty[WithReason], Layouts: []Layout{{2, model.ReasonLevel, 0}}},
+	KindRevert: {
+		New: empty[Revert], Layouts: []Layout{{2, model.ReasonLevel, model.MaxRevisionBytes}}, Bulk: true,
+	},
+	KindCompressed: {New: empty[Compressed], Layouts: []Layout{{1, model.CompressionLevel, 0}}},
+}
+
+var makeReleaseLayouts = []Layout{
+	{4, model.ReleaseLevel, model.MaxRevisionBytes + model.ReleaseOverheadBytes + model.MaxAuthorBytes},
+	{5, model.LayersLevel, model.MaxRevisionBytes + model.ReleaseOverheadBytes + model.MaxAuthorBytes},
+}
+
+var setChannelLayouts = []Layout{
+	{4, model.ChannelLevel, channel.OverheadBytes},
+	{4, model.FleetLevel, channel.OverheadBytes},
+	{4, model.RetryLevel, channel.OverheadBytes},
+	{4, model.LayersLevel, channel.OverheadBytes},
+}
+
+// Command is a decoded command.
+type Command interface {
+	Check() error
+	// AccessScope returns the namespace whose rules decide the command, or "" for the
+	// store. It returns false if no rules do.
+	AccessScope() (namespace string, ruled bool)
+}
+
+func empty[F any, P interface {
+	*F
+	Command
+}]() Command {
+	return P(new(F))
+}
+
+// CheckLevel returns ErrFeatureLevel when an encoded command needs a higher level
+// than the store's.
+func CheckLevel(command []byte, level uint64) error {
+	if needed := Table[command[0]].Layouts[command[1]-1].Level; needed > level {
+		return fmt.Errorf("%w: the command needs level %d, but the store is at level %d; upgrade all members, "+
+			"then raise featureLevel in the settings",
+			model.ErrFeatureLevel, needed, level)
+	}
+	return nil
+}
+
+// MaxGrowth estimates how much a command adds to the state.
+func MaxGrowth(command []byte) int64 {
+	row := &Table[command[0]]
+	return int64(len(command)) + model.WriteOverheadBytes + row.Layouts[command[1]-1].growth
+}

@@ -1,0 +1,118 @@
+package machine
+
+import (
+	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// AccessSet holds the access documents by namespace. The store's is at "".
+type AccessSet struct {
+	Documents btree.Map[string, *logcmd.StoredAccess]
+	// revision is the last change of any document.
+	revision uint64
+	bytes    int64
+}
+
+// AccessView is a published AccessSet.
+type AccessView struct {
+	AccessSet
+	Policy *access.Policy
+}
+
+// Get returns the zero value for an absent document.
+func (a *AccessSet) Get(namespace string) logcmd.StoredAccess {
+	if d, ok := a.Documents.Get(namespace); ok {
+		return *d
+	}
+	return logcmd.StoredAccess{}
+}
+
+// set replaces a document. Nil removes it.
+func (a *AccessSet) set(namespace string, d *logcmd.StoredAccess) {
+	a.bytes -= a.Get(namespace).Bytes
+	if d == nil {
+		a.Documents.Delete(namespace)
+		return
+	}
+	a.Documents.Set(namespace, d)
+	a.bytes += d.Bytes
+}
+
+// fits reports whether the limits allow set.
+func (a *AccessSet) fits(namespace string, d *logcmd.StoredAccess) bool {
+	if namespace == "" || d == nil {
+		return true
+	}
+	others, bytes := a.Documents.Len(), a.bytes
+	for _, excluded := range [...]logcmd.StoredAccess{a.Get(""), a.Get(namespace)} {
+		if excluded.Revision != 0 {
+			others, bytes = others-1, bytes-excluded.Bytes
+		}
+	}
+	return others < model.MaxAccessDocuments && bytes+d.Bytes <= model.MaxAccessBytes
+}
+
+// Evaluate returns the result of a change at a revision, without making it.
+func (a *AccessSet) Evaluate(f *logcmd.SetAccess, revision, level uint64) (model.Result, *logcmd.StoredAccess) {
+	result := model.Result{Outcome: model.OutcomeApplied, Revision: revision, Current: a.Get(f.Namespace).Revision}
+	var next *logcmd.StoredAccess
+	var err error
+	if len(f.Document) > 0 {
+		next, err = logcmd.DecodeAccess(f.Document, level)
+	}
+	switch {
+	case err != nil:
+		result.Outcome = model.OutcomeMalformed
+	case !model.NewPrecondition(f.IfKind, f.IfRevision).Allows(result.Current):
+		result.Outcome = model.OutcomeConflict
+	case next == nil && result.Current == 0:
+		result.Outcome = model.OutcomeNotFound
+	case !a.fits(f.Namespace, next):
+		result.Outcome = model.OutcomeAccessFull
+	}
+	return result, next
+}
+
+func (m *Machine) setAccess(f *logcmd.SetAccess) model.Result {
+	result, next := m.access.Evaluate(f, m.revision, m.settings.FeatureLevel)
+	if result.Outcome != model.OutcomeApplied {
+		return result
+	}
+	m.note(channel.Event{Kinds: []string{"access"}})
+	m.mark()
+	if next != nil {
+		next.Revision = m.revision
+	}
+	m.access.set(f.Namespace, next)
+	m.access.revision, m.frozenAccess = m.revision, nil
+	result.Revision = m.revision
+	return result
+}
+
+// freeze builds the policy. Publish calls it only after a change.
+func (a *AccessSet) freeze() *AccessView {
+	documents := make(map[string]*access.Document, a.Documents.Len())
+	a.Documents.Scan(func(namespace string, d *logcmd.StoredAccess) bool {
+		documents[namespace] = d.Document
+		return true
+	})
+	return &AccessView{AccessSet{*a.Documents.Copy(), a.revision, a.bytes}, access.NewPolicy(documents)}
+}
+
+// Basis returns the current basis for a kind of write in a namespace.
+func (a *AccessSet) Basis(kind logcmd.Kind, namespace string) logcmd.AccessBasis {
+	b := logcmd.AccessBasis{Store: a.Get("").Revision}
+	if kind == logcmd.KindPutSettings {
+		a.Documents.Scan(func(_ string, d *logcmd.StoredAccess) bool {
+			b.Scope = max(b.Scope, d.Strictness)
+			return true
+		})
+	} else if namespace != "" {
+		b.Scope = a.Get(namespace).Revision
+	}
+	return b
+}

@@ -1,0 +1,163 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"iter"
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// rollback carries a rollback out. Result.Current is the oldest revision that
+// could be gone back to when To is pruned.
+func (m *Machine) rollback(f *logcmd.Rollback) model.Result {
+	result := model.Result{Outcome: model.OutcomeApplied, Revision: m.revision}
+	switch {
+	case f.To < m.history.Floor(f.Namespace):
+		result.Outcome, result.Current = model.OutcomePruned, m.history.Floor(f.Namespace)
+		return result
+	case max(f.From, f.To) > m.revision:
+		result.Outcome = model.OutcomeFutureRevision
+		return result
+	}
+	return m.writeBack(f, nil)
+}
+
+// writeBack restores the keys from a release, or from f.To if that is nil.
+func (m *Machine) writeBack(f *logcmd.Rollback, release *mvcc.Release) model.Result {
+	result := model.Result{Revision: m.revision}
+	sp := m.space(f.Namespace)
+	result.Outcome, result.Current = CheckRollbackBase(sp, f, &m.history.Journal, m.revision)
+	if result.Outcome != model.OutcomeApplied {
+		return result
+	}
+	writes, ok := RollbackWrites(sp, f, release, &m.history.Journal, m.revision,
+		func(now, then *model.Entry) *model.Entry {
+			if then == nil {
+				return m.tombstone(now)
+			}
+			return m.successor(now, then.Key, then.Value, then.MediaType)
+		})
+	if !ok {
+		result.Outcome = model.OutcomeTooLarge
+		return result
+	}
+	result.Outcome = m.offer(f.Namespace, f.Reason, writes...)
+	if result.Outcome == model.OutcomeApplied {
+		result.Revision, result.Changes = m.revision, uint32(len(writes))
+	}
+	return result
+}
+
+// CheckRollbackBase is OutcomeApplied when the keys of a rollback read as they did at the
+// revision that it was decided at, and otherwise why not, with the revision of the
+// first that doesn't.
+func CheckRollbackBase(
+	s *mvcc.Namespace, f *logcmd.Rollback, j *mvcc.Journal, revision uint64,
+) (is model.Outcome, current uint64) {
+	if f.From == 0 {
+		return model.OutcomeApplied, 0
+	}
+	steps := 0
+	for key := range s.DiffCandidates(j, f.Prefix, f.Prefix, f.From, revision, model.MaxChangeSteps) {
+		steps++
+		if steps > model.MaxChangeSteps {
+			return model.OutcomeTooLarge, 0
+		}
+		if now := s.Get(key); !model.SameContent(now, s.At(j, key, f.From)) {
+			return model.OutcomeConflict, model.ModRevisionOf(now)
+		}
+	}
+	return model.OutcomeApplied, 0
+}
+
+// RollbackWrites returns the writes that take the keys of a rollback back, each with what
+// next makes of the live entry and the one to put back, nil for none; and not ok
+// when they are more than one revision takes.
+func RollbackWrites(
+	s *mvcc.Namespace,
+	f *logcmd.Rollback, release *mvcc.Release, j *mvcc.Journal, revision uint64,
+	next func(now, then *model.Entry) *model.Entry,
+) (writes []mvcc.Write, ok bool) {
+	var keys iter.Seq[string]
+	source, to := s, f.To
+	if release == nil {
+		keys = s.DiffCandidates(j, f.Prefix, f.Prefix, to, revision, model.MaxChangeSteps)
+	} else {
+		source, to = mvcc.ReleaseContent(release), release.Revision
+		keys = mvcc.UnionOfKeys(f.Prefix, "", &s.Entries, &source.Entries)
+	}
+	steps, size := 0, int64(0)
+	for key := range keys {
+		steps++
+		if steps > model.MaxChangeSteps {
+			return nil, false
+		}
+		now, then := s.Get(key), source.At(j, key, to)
+		if model.SameContent(now, then) {
+			continue
+		}
+		w := mvcc.Write{Old: now, Next: next(now, then)}
+		writes = append(writes, w)
+		size += model.EntryBytes(w.Next)
+		if len(writes) > model.MaxRevisionChanges || size > model.MaxRevisionBytes {
+			return nil, false
+		}
+	}
+	return writes, true
+}
+
+func (m *Machine) rollbackToRelease(f *logcmd.ReleaseRollback) model.Result {
+	r := mvcc.FindRelease(m.space(f.Namespace).AllReleases(), f.Release)
+	if r == nil || r.CreateRevision != f.CreateRevision || mvcc.CheckReleasePrefix(r, f.Namespace, f.Prefix) != nil {
+		return model.Result{Outcome: model.OutcomeNoRelease, Revision: m.revision}
+	}
+	if result := m.checkRevision(f.Namespace, f.From); f.From != 0 && result.Outcome != model.OutcomeApplied {
+		return result
+	}
+	result := m.writeBack(f.AsRollback(), r)
+	if result.Outcome == model.OutcomeApplied {
+		result.Current = r.Revision
+	}
+	return result
+}
+
+// revert applies a revert. With OutcomeConflict, Result.Current is the first changed key's revision.
+func (m *Machine) revert(f *logcmd.Revert) model.Result {
+	result := model.Result{Revision: m.revision}
+	if floor := m.history.Floor(f.Namespace); f.Revision <= floor {
+		result.Outcome, result.Current = model.OutcomePruned, floor
+		return result
+	}
+	r, ok := m.history.Journal.Get(f.Revision)
+	if !ok || r.Changes == 0 || r.Namespace() != f.Namespace {
+		result.Outcome = model.OutcomeNotFound
+		return result
+	}
+	undos := m.space(f.Namespace).Undos(&m.history.Journal, r)
+	if at := slices.IndexFunc(undos, func(u mvcc.Undo) bool { return u.Conflict }); at >= 0 {
+		result.Outcome, result.Current = model.OutcomeConflict, model.ModRevisionOf(undos[at].Now)
+		return result
+	}
+	if mvcc.ExceedsRevisionBytes(undos) {
+		result.Outcome = model.OutcomeTooLarge
+		return result
+	}
+	writes := make([]mvcc.Write, len(undos))
+	for i, u := range undos {
+		if u.Then == nil {
+			writes[i] = mvcc.Write{Old: u.Now, Next: m.tombstone(u.Now)}
+		} else {
+			writes[i] = mvcc.Write{Old: u.Now, Next: m.successor(u.Now, u.Key, u.Then.Value, u.Then.MediaType)}
+		}
+	}
+	reason := cmp.Or(m.turn.reason, fmt.Sprintf("revert of revision %d", f.Revision))
+	result.Outcome = m.offer(f.Namespace, reason, writes...)
+	if result.Outcome == model.OutcomeApplied {
+		result.Revision, result.Changes = m.revision, uint32(len(writes)) // at most MaxRevisionChanges
+	}
+	return result
+}

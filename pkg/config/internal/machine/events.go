@@ -1,0 +1,68 @@
+package machine
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+const (
+	// eventSeparator precedes each stored field of an event. No reason, name or prefix has it.
+	eventSeparator = "\x00"
+	// maxEventBytes is more than all fields of an event at their limits.
+	maxEventBytes = 4096 + model.MaxLayers*(model.MaxKeyBytes+1)
+)
+
+// note attaches an event to the next revision.
+func (m *Machine) note(e channel.Event) {
+	if len(e.Kinds) == 0 || m.settings.FeatureLevel < model.EventLevel {
+		return
+	}
+	prefixAndLayers := strings.Join(slices.Concat([]string{e.Prefix}, e.Layers), model.LayerSeparator)
+	fields := []string{
+		m.turn.reason, strings.Join(e.Kinds, " "), prefixAndLayers, e.Channel, e.Release, e.Stable,
+		strconv.FormatUint(e.Rollout, 10), e.Cause,
+	}
+	if e.Policy != "" {
+		fields = append(fields, e.Policy)
+	}
+	m.turn.reason = strings.Join(fields, eventSeparator)
+}
+
+// noteChannel attaches the event of a channel's change to the next revision.
+func (m *Machine) noteChannel(old, next *channel.Channel) {
+	e := channel.RolloutEvent(old, next, m.revision)
+	if m.settings.FeatureLevel >= model.PolicyEventLevel {
+		e = channel.WithPolicyChange(e, old, next)
+	}
+	e.Layers = cmp.Or(next, old).Policy.Layers
+	m.note(e)
+}
+
+// DecodeReason returns a stored reason without its event.
+func DecodeReason(stored string) string {
+	reason, _, _ := strings.Cut(stored, eventSeparator)
+	return reason
+}
+
+// DecodeEvent returns the event of a stored reason.
+func DecodeEvent(stored string) channel.Event {
+	f := strings.SplitN(stored, eventSeparator, 8)
+	if len(f) < 8 {
+		return channel.Event{}
+	}
+	rollout, _ := strconv.ParseUint(f[6], 10, 64) // note wrote it.
+	prefix, layers, _ := strings.Cut(f[2], model.LayerSeparator)
+	e := channel.Event{
+		Kinds: strings.Fields(f[1]), Prefix: prefix, Layers: model.LayerList(layers).List(), Channel: f[3],
+		Release: f[4], Stable: f[5], Rollout: rollout, Cause: f[7],
+	}
+	if slices.Contains(e.Kinds, channel.PolicyEventKind) {
+		e.Cause, e.Policy, _ = strings.Cut(e.Cause, eventSeparator)
+	}
+	return e
+}

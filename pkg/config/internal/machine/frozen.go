@@ -1,0 +1,91 @@
+package machine
+
+import (
+	"math"
+
+	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// Frozen is the immutable state after one index. config.View wraps it, and describes its fields.
+type Frozen struct {
+	Index                    uint64
+	Revision                 uint64
+	Hash                     Hash
+	HashVersion              uint32
+	LiveBytes                int64
+	Keys                     int
+	HistoryBytes             int64
+	Settings                 model.Settings
+	SettingsRevision         uint64
+	KeptResults              int
+	KeptBytes, SchemaBytes   int64
+	AccessRevision           uint64
+	AccessBytes, AuthorBytes int64
+	Purged                   mvcc.Purged
+
+	Access               *AccessView
+	Namespaces           *btree.Map[string, *mvcc.Namespace]
+	Journal              mvcc.Journal
+	Oldest, HighestFloor uint64
+	Floors               *btree.Map[string, uint64]
+	HistoryShares        *btree.Map[string, mvcc.HistoryShare]
+	IdempotencyShares    *btree.Map[string, int64]
+	CleanupMillis        uint64
+	Fault                error
+	Rewinds              uint64
+	Restores             uint64
+	Corrections          uint64
+}
+
+func (f *Frozen) allChannels(yield func(string, *channel.Channel) bool) {
+	mvcc.ScanChannels(f.Namespaces, yield)
+}
+
+// Freeze returns an immutable copy of the state. It copies only the namespaces that changed.
+func (m *Machine) Freeze() Frozen {
+	for name := range m.touched {
+		if sp := m.space(name); sp != nil {
+			m.frozen.Set(name, sp.Freeze())
+		} else {
+			m.frozen.Delete(name)
+		}
+	}
+	clear(m.touched)
+	view := Frozen{
+		Index: m.index, Revision: m.revision, Hash: m.hash, HashVersion: m.hashVersion, LiveBytes: m.bytes,
+		Keys:         m.keys,
+		HistoryBytes: m.history.Bytes, Settings: m.settings, SettingsRevision: m.settingsRevision,
+		KeptResults: m.kept.byIndex.Len(), Oldest: m.history.Oldest,
+		KeptBytes: m.kept.bytes, IdempotencyShares: m.kept.freezeShares(), SchemaBytes: m.schemaBytes,
+		Namespaces: m.frozen.Copy(), Journal: m.history.Journal.Freeze(), Fault: m.fault, Rewinds: m.setBacks,
+		Corrections: m.corrections,
+	}
+	view.Restores = m.restores
+	view.Floors, view.HighestFloor = m.history.Floors.ByName.Copy(), m.history.HighestFloor()
+	view.HistoryShares, view.Purged = m.history.Shares.ByName.Copy(), m.history.Purge.Purged
+	view.CleanupMillis = m.cleanupMillis()
+	view.Journal.Authors, view.AuthorBytes = m.authors.Freeze(), m.authors.Bytes
+	if m.frozenAccess == nil {
+		m.frozenAccess = m.access.freeze()
+	}
+	view.Access, view.AccessRevision, view.AccessBytes = m.frozenAccess, m.access.revision, m.access.bytes
+	return view
+}
+
+// cleanupMillis returns 0 if pruning is unfinished. Otherwise it returns the time
+// until the oldest kept answer expires, or the maximum if there is none.
+func (m *Machine) cleanupMillis() uint64 {
+	if _, _, unfinished := m.surplus(); unfinished {
+		return 0
+	}
+	_, oldest, ok := m.kept.byIndex.Min()
+	if !ok {
+		return math.MaxUint64
+	}
+	expiry := oldest.ageMillis + m.settings.IdempotencyWindowMillis + 1
+	return expiry - min(expiry, m.history.AgeMillis)
+}

@@ -1,0 +1,47 @@
+package machine
+
+import (
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+func (m *Machine) recover(f *logcmd.Recover) model.Result {
+	next := max(m.revision+mvcc.RevisionGap, f.TimeMicros)
+	if next > model.MaxRevision {
+		// Millions of recoveries have used up all the numbers there are.
+		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
+	}
+	m.revision = next
+	// What other members did under the numbers in between, nobody knows.
+	m.history.Oldest = next
+	m.changes.Overflow() // Nobody's last revision is the newest any more.
+	return model.Result{Outcome: model.OutcomeApplied, Revision: m.revision}
+}
+
+// Reopen skips the revisions that a backup's old cluster may have issued; see config.State.Reopen.
+func (m *Machine) Reopen(timeMicros uint64) error {
+	if err := (&logcmd.Recover{TimeMicros: timeMicros}).Check(); err != nil {
+		return err
+	}
+	next := max(m.revision+mvcc.RevisionGap+m.idleMicros(timeMicros), timeMicros)
+	if next > model.MaxRevision {
+		return model.Invalidf("revision", "%d leaves no room for a new cluster's revisions", m.revision)
+	}
+	m.revision = next
+	m.index++
+	m.turn = turn{stamp: Stamp{TimeMillis: timeMicros / 1000}}
+	m.record(&mvcc.PackedRevision{Reason: mvcc.ReopenReason})
+	clear(m.sessions)
+	m.changes.Overflow()
+	return nil
+}
+
+// idleMicros returns the time since the last revision. If that is unknown, it returns
+// another number that grows with the clock.
+func (m *Machine) idleMicros(nowMicros uint64) uint64 {
+	if last, ok := m.history.Journal.Get(m.revision); ok && last.TimeMillis != 0 && last.TimeMillis <= nowMicros/1000 {
+		return nowMicros - last.TimeMillis*1000
+	}
+	return nowMicros % mvcc.RevisionGap
+}

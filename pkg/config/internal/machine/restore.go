@@ -1,0 +1,239 @@
+package machine
+
+import (
+	"bufio"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// errDiscarded is the fault of a state between Discard and the next restore.
+var errDiscarded = errors.New("this member is loading a snapshot; retry, or ask another member")
+
+// Discard frees the machine's contents. The machine has a fault until the next Restore.
+func (m *Machine) Discard() {
+	m.contents = contents{
+		index: m.index, revision: m.revision, hash: m.hash, hashVersion: m.hashVersion,
+		settings: m.settings, settingsRevision: m.settingsRevision, history: mvcc.History{Oldest: m.revision},
+		access: m.access, frozenAccess: m.frozenAccess, // An empty policy would allow everything.
+	}
+	m.fault = errDiscarded
+}
+
+// Restore replaces the contents with the snapshot in r, and reports whether the index went back.
+// wrong says that the old contents had diverged. After an error the machine is unchanged.
+func (m *Machine) Restore(r io.Reader, wrong bool) (rewound bool, err error) {
+	in := &frameReader{from: bufio.NewReaderSize(r, 64<<10), maxLevel: m.maxLevel}
+	restored, err := in.contents()
+	if err != nil {
+		return false, fmt.Errorf("restore: %w", err)
+	}
+	rewound = restored.index < m.index
+	if rewound {
+		m.setBacks++
+	}
+	if wrong {
+		m.corrections++
+	}
+	m.restores++
+	m.contents = *restored
+	m.fault = nil
+	clear(m.touched)
+	m.spaces.Scan(func(name string, _ *mvcc.Namespace) bool {
+		m.touched[name] = struct{}{}
+		return true
+	})
+	m.changes.Overflow()
+	return rewound, nil
+}
+
+// frameReader reads a snapshot and checks it on the way.
+type frameReader struct {
+	from     *bufio.Reader
+	checksum uint32
+	maxLevel uint64
+	// The others are used by one frame after the other.
+	prelude [framePreludeBytes]byte
+	payload []byte
+	// revisions are those of the journal, oldest first, until link puts them there.
+	revisions []*mvcc.PackedRevision
+	// unclaimed holds the releases of namespaces that were not read yet.
+	unclaimed map[string][]*mvcc.Release
+	// unclaimedChannels holds their channels.
+	unclaimedChannels map[string][]*channel.Channel
+}
+
+// contents reads the whole snapshot.
+func (r *frameReader) contents() (*contents, error) {
+	magic := make([]byte, len(snapshotMagic))
+	if err := r.raw(magic); err != nil {
+		return nil, err
+	}
+	if string(magic) != snapshotMagic {
+		return nil, fmt.Errorf("%w: it begins with %q instead of %q", model.ErrBadSnapshot, magic, snapshotMagic)
+	}
+	c := &contents{sessions: map[uint64]*session{}, kept: newKeptResults()}
+	if err := r.header(c); err != nil {
+		return nil, err
+	}
+	if err := r.sections(c); err != nil {
+		return nil, err
+	}
+	// The loop ends: every turn reads a frame, and input is finite.
+	for previous, member := "", uint64(0); ; {
+		before := r.checksum
+		kind, fields, err := r.frame()
+		if err != nil {
+			return nil, err
+		}
+		switch journal := len(r.revisions); {
+		case kind == frameSession && previous == "" && journal == 0 && c.kept.byIndex.Len() == 0:
+			if member, err = r.session(c, member, fields); err != nil {
+				return nil, err
+			}
+		case kind == frameKept && previous == "" && journal == 0:
+			if err := r.kept(c, fields); err != nil {
+				return nil, err
+			}
+		case kind == frameNamespace && journal == 0:
+			if previous, err = r.space(c, previous, fields); err != nil {
+				return nil, err
+			}
+		case kind == frameRevision:
+			if err := r.revision(c, fields); err != nil {
+				return nil, err
+			}
+		case kind == frameEnd:
+			return c, r.end(c, before, fields)
+		default:
+			return nil, fmt.Errorf("%w: a frame of kind %q where another belongs", model.ErrBadSnapshot, kind)
+		}
+	}
+}
+
+func (r *frameReader) header(c *contents) error {
+	var header headerFields
+	if err := r.expect(frameHeader, &header); err != nil {
+		return err
+	}
+	if len(header.Hash) != len(c.hash) || header.Revision > model.MaxRevision || header.Oldest > header.Revision ||
+		header.FeatureLevel < model.FirstFeatureLevel ||
+		header.ScrubPart >= scrubPartsAt(header.FeatureLevel) && header.FeatureLevel <= r.maxLevel ||
+		len(header.ScrubNamespace) > model.MaxNamespaceBytes || len(header.ScrubKey) > model.MaxKeyBytes {
+		return fmt.Errorf("%w: header of index %d, revisions %d to %d, feature level %d and a hash of %d bytes",
+			model.ErrBadSnapshot, header.Index, header.Oldest, header.Revision, header.FeatureLevel, len(header.Hash))
+	}
+	if header.FeatureLevel > r.maxLevel {
+		return fmt.Errorf("%w: it is of feature level %d, and %d is the newest that is known here; run a newer program",
+			model.ErrBadSnapshot, header.FeatureLevel, r.maxLevel)
+	}
+	c.index, c.revision = header.Index, header.Revision
+	c.history.AgeMillis, c.history.Oldest = header.AgeMillis, header.Oldest
+	c.scrub = scrubCursor{header.ScrubPart, header.ScrubNamespace, header.ScrubKey, header.ScrubAt}
+	copy(c.hash[:], header.Hash)
+	if header.HashVersion == HashVersion {
+		c.hashVersion = HashVersion
+	}
+	return r.settings(c, header.FeatureLevel)
+}
+
+// settings reads the settings of a store of a feature level.
+func (r *frameReader) settings(c *contents, level uint64) error {
+	var f settingsFrameFields
+	if err := r.expect(frameSettings, &f); err != nil {
+		return err
+	}
+	if f.Revision > c.revision || f.QuotaBytes < 0 || f.HistoryBytes < 0 {
+		return fmt.Errorf("%w: settings of revision %d of %d, quota %d and %d bytes of history",
+			model.ErrBadSnapshot, f.Revision, c.revision, f.QuotaBytes, f.HistoryBytes)
+	}
+	c.settings = model.Settings{
+		QuotaBytes: f.QuotaBytes, HistoryAgeMillis: f.HistoryAgeMillis, HistoryRevisions: f.HistoryRevisions,
+		HistoryBytes: f.HistoryBytes, IdempotencyWindowMillis: f.IdempotencyWindowMillis, FeatureLevel: level,
+	}
+	c.settingsRevision = f.Revision
+	return nil
+}
+
+// session reads a session and returns its member, which must come after
+// previous.
+func (r *frameReader) session(c *contents, previous uint64, fields []byte) (uint64, error) {
+	var f sessionFields
+	if err := decodeFrame(frameSession, fields, &f); err != nil {
+		return 0, err
+	}
+	if f.Member <= previous || f.Used == 0 || f.Used > c.index || len(c.sessions) == MaxSessions {
+		return 0, fmt.Errorf("%w: session %d of member %016x, used last at index %d of %d",
+			model.ErrBadSnapshot, len(c.sessions)+1, f.Member, f.Used, c.index)
+	}
+	one := &session{boot: f.Boot, answered: f.Answered, used: f.Used}
+	if err := one.decodeResults(f.Results); err != nil {
+		return 0, fmt.Errorf("session of member %016x: %w", f.Member, err)
+	}
+	if err := r.txnResults(one, f.Txns, c.settings.FeatureLevel); err != nil {
+		return 0, fmt.Errorf("session of member %016x: %w", f.Member, err)
+	}
+	c.sessions[f.Member] = one
+	return f.Member, nil
+}
+
+// expect reads a frame that must be of one kind.
+func (r *frameReader) expect(want frameKind, v any) error {
+	kind, fields, err := r.frame()
+	if err != nil {
+		return err
+	}
+	if kind != want {
+		return fmt.Errorf("%w: a frame of kind %q where %q belongs", model.ErrBadSnapshot, kind, want)
+	}
+	return decodeFrame(kind, fields, v)
+}
+
+// frame reads the next frame. Its array is valid until the next call.
+func (r *frameReader) frame() (frameKind, []byte, error) {
+	if err := r.raw(r.prelude[:]); err != nil {
+		return 0, nil, err
+	}
+	length := binary.BigEndian.Uint32(r.prelude[:4])
+	if length < 2 || length > maxFrameBytes {
+		return 0, nil, fmt.Errorf("%w: a frame of %d bytes", model.ErrBadSnapshot, length)
+	}
+	if int(length) > cap(r.payload) {
+		r.payload = make([]byte, length)
+	}
+	r.payload = r.payload[:length]
+	if err := r.raw(r.payload); err != nil {
+		return 0, nil, err
+	}
+	if sum := crc32.Checksum(r.payload, castagnoli); sum != binary.BigEndian.Uint32(r.prelude[4:]) {
+		return 0, nil, fmt.Errorf("%w: a frame of %d bytes has checksum %08x instead of %08x",
+			model.ErrBadSnapshot, length, sum, r.prelude[4:])
+	}
+	return frameKind(r.payload[0]), r.payload[1:], nil
+}
+
+// raw fills b. The end of the input in the middle of a snapshot is damage.
+func (r *frameReader) raw(b []byte) error {
+	if _, err := io.ReadFull(r.from, b); err != nil {
+		if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+			return fmt.Errorf("%w: it is cut short", model.ErrBadSnapshot)
+		}
+		return err
+	}
+	r.checksum = crc32.Update(r.checksum, castagnoli, b)
+	return nil
+}
+
+func decodeFrame(kind frameKind, fields []byte, v any) error {
+	if err := codec.DecodeFields(fields, frameFieldCounts[kind], v); err != nil {
+		return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
+	}
+	return nil
+}

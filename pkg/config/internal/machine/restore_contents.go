@@ -1,0 +1,155 @@
+package machine
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// space reads the entries of the namespace that fields announces and returns
+// its name, which must come after previous.
+func (r *frameReader) space(c *contents, previous string, fields []byte) (string, error) {
+	var announced namespaceFields
+	if err := decodeFrame(frameNamespace, fields, &announced); err != nil {
+		return "", err
+	}
+	if err := model.CheckNamespace(announced.Name); err != nil {
+		return "", fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
+	}
+	set := announced.SettingsRevision != 0
+	if announced.Name <= previous || announced.SettingsRevision > c.revision || set != (announced.QuotaBytes > 0) {
+		return "", fmt.Errorf("%w: namespace %q with %d keys and settings of revision %d follows %q",
+			model.ErrBadSnapshot, announced.Name, announced.Keys, announced.SettingsRevision, previous)
+	}
+	sp := mvcc.NewNamespace(announced.Name)
+	sp.Settings, sp.SettingsRevision = model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
+	if set {
+		c.configured++
+	}
+	if err := r.schemas(c, sp, announced.Schemas, announced.SchemaRevision); err != nil {
+		return "", err
+	}
+	if err := r.live(c, sp, announced.Keys); err != nil {
+		return "", err
+	}
+	r.claimReleases(sp)
+	r.claimChannels(sp)
+	c.spaces.Load(sp.Name, sp)
+	c.keys += sp.Entries.Len()
+	c.bytes += sp.Bytes
+	return sp.Name, nil
+}
+
+// live reads the live entries of a namespace.
+func (r *frameReader) live(c *contents, sp *mvcc.Namespace, keys uint64) error {
+	if keys > 0 {
+		sp.Bytes += model.NamespaceOverheadBytes
+	}
+	return r.entries(c, keys, c.revision, func(key string, entry mvcc.PackedEntry) error {
+		sp.Entries.Load(key, entry)
+		sp.Bytes += entry.QuotaBytes(key)
+		return nil
+	})
+}
+
+// entries reads sorted entries that were live at a revision.
+func (r *frameReader) entries(c *contents, keys, revision uint64, add func(string, mvcc.PackedEntry) error) error {
+	last := ""
+	for range keys {
+		kind, fields, err := r.frame()
+		if err != nil {
+			return err
+		}
+		key, entry, err := readEntry(fields, revision)
+		if err != nil {
+			return err
+		}
+		if kind != frameEntry || key <= last || entry == nil || entry.Deleted() {
+			return fmt.Errorf("%w: a frame of kind %q and key %q follows key %q", model.ErrBadSnapshot, kind, key, last)
+		}
+		if err := c.authors.RestoreUse(entry.Author()); err != nil {
+			return err
+		}
+		last = key
+		if err := add(key, bytes.Clone(entry)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// readEntry reads what appendEntry wrote, of a store at revision. The entry is a part of fields.
+func readEntry(fields []byte, revision uint64) (key string, entry mvcc.PackedEntry, err error) {
+	in := codec.Reader{Rest: fields}
+	key = string(in.Bytes())
+	if err := model.CheckKey(key); err != nil {
+		return "", nil, fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
+	}
+	if len(in.Rest) == 0 {
+		return key, nil, nil
+	}
+	entry = in.Rest
+	u, ok := entry.Unpack()
+	switch {
+	case !ok:
+	case u.Version == 0:
+		ok = u.CreateRevision == 0 && u.ModRevision > 0 && len(u.Value) == 0 && len(u.MediaType) == 0
+	default:
+		ok = u.CreateRevision > 0 && u.CreateRevision <= u.ModRevision && model.CheckValueSize(u.Value) == nil &&
+			(len(u.MediaType) == 0 || model.CheckMediaTypeBytes(string(u.MediaType)) == nil)
+	}
+	if !ok || u.ModRevision > revision || u.ChangeIndex >= model.MaxRevisionChanges {
+		return "", nil, fmt.Errorf("%w: key %q is created at %d, written at %d, version %d, with %d bytes in a store of revision %d",
+			model.ErrBadSnapshot, key, u.CreateRevision, u.ModRevision, u.Version, len(u.Value), revision)
+	}
+	return key, entry, nil
+}
+
+// end compares what was read with what the writer had; checksum is that of
+// everything before the end frame.
+func (r *frameReader) end(c *contents, checksum uint32, fields []byte) error {
+	var end endFields
+	if err := decodeFrame(frameEnd, fields, &end); err != nil {
+		return err
+	}
+	if err := r.link(c); err != nil {
+		return err
+	}
+	if err := c.authors.CheckUsed(); err != nil {
+		return err
+	}
+	if len(r.unclaimed)+len(r.unclaimedChannels) > 0 {
+		return fmt.Errorf("%w: %d namespaces with releases and %d with channels are missing", model.ErrBadSnapshot,
+			len(r.unclaimed), len(r.unclaimedChannels))
+	}
+	read := endFields{
+		Sessions: uint64(len(c.sessions)), Kept: uint64(c.kept.byIndex.Len()), Namespaces: uint64(c.spaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,
+		Revisions: uint64(c.history.Journal.Length), HistoryBytes: c.history.Bytes, Checksum: checksum,
+	}
+	var unused string
+	c.spaces.Scan(func(name string, sp *mvcc.Namespace) bool {
+		if sp.Empty() {
+			unused = name
+		}
+		return unused == ""
+	})
+	if unused != "" {
+		return fmt.Errorf("%w: namespace %q has nothing", model.ErrBadSnapshot, unused)
+	}
+	if read != end {
+		return fmt.Errorf("%w: it sums up to %+v and says %+v", model.ErrBadSnapshot, read, end)
+	}
+	switch _, err := r.from.ReadByte(); {
+	case err == nil:
+		return fmt.Errorf("%w: more follows its end", model.ErrBadSnapshot)
+	case errors.Is(err, io.EOF):
+		return nil
+	default:
+		return err
+	}
+}

@@ -1,0 +1,209 @@
+package machine
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// revision reads a revision of the journal with its changes.
+func (r *frameReader) revision(c *contents, fields []byte) error {
+	in := codec.Reader{Rest: fields}
+	number, timeMillis, ageMillis, reason := in.Uvarint(), in.Uvarint(), in.Uvarint(), string(in.Bytes())
+	namespace := string(in.Bytes())
+	sp, changes := c.space(namespace), in.Uvarint()
+	if sp != nil {
+		namespace = sp.Name // One copy of a name is enough.
+	}
+	placed := sp != nil
+	if changes == 0 {
+		placed = namespace == "" || c.settings.FeatureLevel >= model.FloorLevel &&
+			model.CheckNamespace(namespace) == nil
+	}
+	var author, last uint64
+	if len(in.Rest) > 0 {
+		author = in.Uvarint()
+		in.Malformed = in.Malformed || author == 0
+	}
+	if n := len(r.revisions); n > 0 {
+		last = r.revisions[n-1].Number
+	}
+	if in.Malformed || len(in.Rest) > 0 || number <= last || number > c.revision || ageMillis > c.history.AgeMillis ||
+		len(DecodeReason(reason)) > model.MaxReasonBytes || len(reason) > model.MaxReasonBytes+maxEventBytes ||
+		changes > model.MaxRevisionChanges || !placed {
+		return fmt.Errorf("%w: revision %d of age %d with %d changes follows revision %d in a store of revision %d and age %d",
+			model.ErrBadSnapshot, number, ageMillis, changes, last, c.revision, c.history.AgeMillis)
+	}
+	revision := &mvcc.PackedRevision{
+		Number: number, TimeMillis: timeMillis, AgeMillis: ageMillis, Reason: reason, Author: author,
+		Namespace: namespace,
+		Changes:   make([]mvcc.PackedChange, changes), Bytes: model.RevisionOverheadBytes + int64(len(reason)),
+	}
+	for place := range revision.Changes {
+		if err := r.change(c, revision, place); err != nil {
+			return err
+		}
+		if err := c.authors.RestoreUse(revision.Changes[place].Before.Author()); err != nil {
+			return err
+		}
+	}
+	r.revisions = append(r.revisions, revision)
+	return c.authors.RestoreUse(author)
+}
+
+// change reads a change of a revision. What it made is left out unless that is a
+// tombstone: link finds it.
+func (r *frameReader) change(c *contents, revision *mvcc.PackedRevision, place int) error {
+	kind, fields, err := r.frame()
+	if err != nil {
+		return err
+	}
+	key, before, err := readEntry(fields, revision.Number-1)
+	if err != nil {
+		return err
+	}
+	change := &revision.Changes[place]
+	change.Key, change.Before = key, before
+	switch {
+	case kind == framePut:
+	case kind == frameDelete && before != nil && !before.Deleted():
+		change.After = mvcc.Pack(&model.Entry{ModRevision: revision.Number, TimeMillis: revision.TimeMillis}, place,
+			revision.Author)
+		revision.Deletes = true
+	default:
+		return fmt.Errorf("%w: a frame of kind %q and key %q where a change of revision %d belongs",
+			model.ErrBadSnapshot, kind, key, revision.Number)
+	}
+	revision.Bytes += change.QuotaBytes()
+	kept := r.keep(c, revision.Namespace, before)
+	change.Before, change.Delta = kept.Head, kept.Delta
+	return nil
+}
+
+// keep is history.keep for an entry in the frame's buffer. It copies only what stays, so a
+// restore needs little more memory than its result.
+func (r *frameReader) keep(c *contents, namespace string, p mvcc.PackedEntry) mvcc.Version {
+	if c.history.MayHaveDelta(namespace, p) {
+		if v, ok := p.AsDelta(r.previous(p)); ok {
+			return v
+		}
+	}
+	return mvcc.Version{Head: bytes.Clone(p)}
+}
+
+// previous is journal.previous among the revisions that were read. link checks later that it has p's key.
+func (r *frameReader) previous(p mvcc.PackedEntry) mvcc.Version {
+	at, found := findRevision(r.revisions, p.ModRevision())
+	if !found || p.ChangeIndex() >= uint64(len(r.revisions[at].Changes)) {
+		return mvcc.Version{}
+	}
+	change := &r.revisions[at].Changes[p.ChangeIndex()]
+	return mvcc.Version{Head: change.Before, Delta: change.Delta}
+}
+
+// linker finds what the changes of a snapshot made: each entry, be it live or what a later
+// change replaced, names its revision and its place there.
+type linker struct {
+	*contents
+	revisions []*mvcc.PackedRevision
+	// replaced holds the changes whose tombstones a later change replaced.
+	replaced map[*mvcc.PackedChange]struct{}
+}
+
+// link completes the changes and puts the revisions into the journal. All that could have
+// come of a change is known when it is looked at, from the newest back.
+func (r *frameReader) link(c *contents) error {
+	l := linker{contents: c, revisions: r.revisions, replaced: map[*mvcc.PackedChange]struct{}{}}
+	var err error
+	c.spaces.Scan(func(_ string, sp *mvcc.Namespace) bool {
+		sp.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
+			err = l.link(sp, key, p)
+			return err == nil
+		})
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	for _, revision := range slices.Backward(r.revisions) {
+		sp := c.space(revision.Namespace)
+		for at := range revision.Changes {
+			change := &revision.Changes[at]
+			if err = l.settle(sp, change); err == nil {
+				err = l.link(sp, change.Key, change.Before)
+			}
+			if err != nil {
+				return fmt.Errorf("%w, before revision %d", err, revision.Number)
+			}
+		}
+	}
+	for i, revision := range r.revisions {
+		r.revisions[i] = nil // The journal copies small entries, and the originals become garbage.
+		c.history.Push(revision)
+	}
+	c.history.Journal.Seal() // Only the tail keeps what its changes made, and that may lack values here.
+	return c.history.ResumePurges()
+}
+
+// link gives an entry of a key to the change that made it, if that is in the journal.
+func (l *linker) link(sp *mvcc.Namespace, key string, p mvcc.PackedEntry) error {
+	if p == nil || len(l.revisions) == 0 || p.ModRevision() < l.revisions[0].Number {
+		return nil
+	}
+	u, _ := p.Unpack()
+	at, found := findRevision(l.revisions, u.ModRevision)
+	if !found && u.ModRevision <= l.history.Floors.Get(sp.Name) {
+		return nil
+	}
+	if !found || u.ChangeIndex >= uint64(len(l.revisions[at].Changes)) || l.revisions[at].Namespace != sp.Name ||
+		l.revisions[at].Author != u.Author {
+		return fmt.Errorf("%w: no change %d of revision %d made key %q", model.ErrBadSnapshot, u.ChangeIndex,
+			u.ModRevision, key)
+	}
+	change := &l.revisions[at].Changes[u.ChangeIndex]
+	_, replaced := l.replaced[change]
+	switch {
+	case change.Key != key, replaced, u.Version > 0 && change.After != nil, u.Version == 0 &&
+		!bytes.Equal(change.After, p):
+		return fmt.Errorf("%w: change %d of revision %d, of key %q, didn't make an entry of key %q",
+			model.ErrBadSnapshot, u.ChangeIndex, u.ModRevision, change.Key, key)
+	case u.Version == 0:
+		l.replaced[change] = struct{}{}
+	}
+	change.Key, change.After = key, p // One copy of a key is enough.
+	return nil
+}
+
+// findRevision returns where a revision is. Nearly always no number is missing.
+func findRevision(revisions []*mvcc.PackedRevision, number uint64) (at int, found bool) {
+	if len(revisions) == 0 {
+		return 0, false
+	}
+	if at := number - revisions[0].Number; at < uint64(len(revisions)) && revisions[at].Number == number {
+		return int(at), true
+	}
+	return slices.BinarySearchFunc(revisions, number,
+		func(r *mvcc.PackedRevision, n uint64) int { return cmp.Compare(r.Number, n) })
+}
+
+// settle looks at a change to which all later entries were given.
+func (l *linker) settle(sp *mvcc.Namespace, change *mvcc.PackedChange) error {
+	if change.After == nil {
+		return fmt.Errorf("%w: nothing is left of a put of key %q", model.ErrBadSnapshot, change.Key)
+	}
+	if _, replaced := l.replaced[change]; replaced || !change.After.Deleted() {
+		return nil
+	}
+	_, live := sp.Entries.Get(change.Key)
+	_, deleted := sp.Tombstones.Get(change.Key)
+	if live || deleted {
+		return fmt.Errorf("%w: key %q was deleted, and later changes don't know", model.ErrBadSnapshot, change.Key)
+	}
+	l.bury(sp, change.Key, change.After)
+	return nil
+}

@@ -1,0 +1,348 @@
+package machine
+
+import (
+	"bufio"
+	"encoding/binary"
+	"fmt"
+	"hash/crc32"
+	"io"
+
+	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// A snapshot is
+//
+//	magic (8 bytes, the last one the version of the format)
+//	header frame
+//	settings frame
+//	the sections of the store's feature level
+//	for each member that proposed, in order of their IDs: a session frame, then a frame for each
+//		result of a transaction in order of sequences
+//	for each result that is kept for an idempotency key, in the order in which they were made: a frame
+//	for each namespace in order: a namespace frame, then a frame for each schema in order of prefixes, and one for each live entry in order of keys
+//	for each revision of the journal in order: a revision frame, then one for each of its changes, with what the key was before
+//	end frame
+//
+// and a frame is
+//
+//	length of payload (4 bytes) | CRC-32C of payload (4 bytes) | payload: kind (1 byte), fields
+//
+// with numbers in network order. The fields are a msgpack array but for entries, revisions and
+// changes, of which there are very many: see appendEntry and appendRevision. The same state gives the same bytes.
+const snapshotMagic = "cnclave\x07"
+
+// frameKind tells what a frame's payload holds.
+type frameKind byte
+
+const (
+	frameHeader    frameKind = 'H'
+	frameSettings  frameKind = 'G'
+	frameSection   frameKind = 'X'
+	frameAccess    frameKind = 'A'
+	frameAuthor    frameKind = 'U'
+	frameRelease   frameKind = 'L'
+	frameLayers    frameKind = 'Y'
+	frameChannel   frameKind = 'M'
+	framePurge     frameKind = 'Q'
+	frameFloor     frameKind = 'F'
+	frameSession   frameKind = 'S'
+	frameTxnResult frameKind = 'T'
+	frameKept      frameKind = 'K'
+	frameNamespace frameKind = 'N'
+	frameSchema    frameKind = 'C'
+	frameEntry     frameKind = 'E'
+	frameRevision  frameKind = 'R'
+	framePut       frameKind = 'P'
+	frameDelete    frameKind = 'D'
+	frameEnd       frameKind = 'Z'
+)
+
+const (
+	// framePreludeBytes is what stands before a frame's payload.
+	framePreludeBytes = 8
+	// maxFrameBytes bounds a payload: the largest entry, with room for the numbers.
+	maxFrameBytes = model.MaxValueBytes + model.MaxKeyBytes + model.MaxMediaTypeBytes + 1024
+)
+
+// The arrays of the frames. Any change needs a new version of the format.
+type (
+	headerFields struct {
+		Index    uint64
+		Revision uint64
+		Hash     []byte
+		// FeatureLevel stands here so that a program that is too old for what
+		// follows stops before it.
+		FeatureLevel uint64
+		// AgeMillis is the clock of history, Oldest where history begins.
+		AgeMillis uint64
+		Oldest    uint64
+		// Where the scrub goes on.
+		ScrubPart      uint64
+		ScrubNamespace string
+		ScrubKey       string
+		ScrubAt        uint64
+		// HashVersion is that of Hash, 0 for several.
+		HashVersion uint32
+	}
+	settingsFrameFields struct {
+		Revision                uint64
+		QuotaBytes              int64
+		HistoryAgeMillis        uint64
+		HistoryRevisions        uint64
+		HistoryBytes            int64
+		IdempotencyWindowMillis uint64
+	}
+	sessionFields struct {
+		Member   uint64
+		Boot     uint64
+		Answered uint64
+		Used     uint64
+		// Results is what encodeResults returns.
+		Results []byte
+		// Txns is the number of results of transactions that follow.
+		Txns uint64
+	}
+	txnResultFields struct {
+		Sequence uint64
+		// Result is what TxnResult.encode returns.
+		Result []byte
+	}
+	namespaceFields struct {
+		Name string
+		// Keys is the number of live entries.
+		Keys uint64
+		// QuotaBytes and SettingsRevision are 0 without settings.
+		QuotaBytes       int64
+		SettingsRevision uint64
+		// Schemas is the number of schemas, SchemaRevision what last changed them.
+		Schemas        uint64
+		SchemaRevision uint64
+	}
+	endFields struct {
+		Sessions   uint64
+		Kept       uint64
+		Namespaces uint64
+		Keys       uint64
+		Bytes      int64
+		// Revisions and HistoryBytes sum up history.
+		Revisions    uint64
+		HistoryBytes int64
+		// Checksum is the CRC-32C of everything before this frame, so that
+		// whole frames can't be missing or in another order.
+		Checksum uint32
+	}
+)
+
+// frameFieldCounts are the lengths of those arrays.
+var frameFieldCounts = map[frameKind]int{
+	frameHeader: 11, frameSettings: 6, frameSession: 6, frameTxnResult: 2, frameKept: 11, frameNamespace: 6, frameSchema: 4, frameEnd: 8,
+	frameSection: 2, frameAccess: 3, frameAuthor: 2, frameRelease: 8, frameChannel: 4, framePurge: 1, frameFloor: 2,
+	frameLayers: 1,
+}
+
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
+
+// Snapshot is a Frozen and the rest of the replicated state, which readers don't need.
+type Snapshot struct {
+	view      Frozen
+	ageMillis uint64
+	scrub     scrubCursor
+	sessions  []frozenSession
+	kept      *btree.Map[uint64, *keptResult]
+}
+
+// Snapshot completes view to a snapshot. The machine must be unchanged since Freeze returned view.
+func (m *Machine) Snapshot(view Frozen) Snapshot {
+	return Snapshot{
+		view: view, ageMillis: m.history.AgeMillis, scrub: m.scrub,
+		sessions: m.freezeSessions(), kept: m.kept.byIndex.Copy(),
+	}
+}
+
+// WriteTo writes the snapshot in the format that Restore reads. It fails if the machine had a fault.
+func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
+	if s.view.Fault != nil {
+		return 0, fmt.Errorf("write snapshot: %w", s.view.Fault)
+	}
+	out := &frameWriter{to: bufio.NewWriterSize(w, 64<<10)}
+	err := s.write(out)
+	if err == nil {
+		err = out.to.Flush()
+	}
+	if err != nil {
+		return out.written - int64(out.to.Buffered()), fmt.Errorf("write snapshot of index %d: %w", s.view.Index, err)
+	}
+	return out.written, nil
+}
+
+func (s *Snapshot) write(out *frameWriter) error {
+	if err := out.raw([]byte(snapshotMagic)); err != nil {
+		return err
+	}
+	if err := out.frame(frameHeader, &headerFields{
+		Index: s.view.Index, Revision: s.view.Revision, Hash: s.view.Hash[:],
+		FeatureLevel: s.view.Settings.FeatureLevel, AgeMillis: s.ageMillis, Oldest: s.view.Oldest,
+		ScrubPart: s.scrub.part, ScrubNamespace: s.scrub.namespace, ScrubKey: s.scrub.key, ScrubAt: s.scrub.at,
+		HashVersion: s.view.HashVersion,
+	}); err != nil {
+		return err
+	}
+	set := &s.view.Settings
+	if err := out.frame(frameSettings, &settingsFrameFields{
+		Revision: s.view.SettingsRevision, QuotaBytes: set.QuotaBytes, HistoryAgeMillis: set.HistoryAgeMillis,
+		HistoryRevisions: set.HistoryRevisions, HistoryBytes: set.HistoryBytes, IdempotencyWindowMillis: set.IdempotencyWindowMillis,
+	}); err != nil {
+		return err
+	}
+	if err := s.writeSections(out); err != nil {
+		return err
+	}
+	if err := s.writeSessions(out); err != nil {
+		return err
+	}
+	if err := s.writeKept(out); err != nil {
+		return err
+	}
+	end := endFields{
+		Sessions: uint64(len(s.sessions)), Kept: uint64(s.kept.Len()), Namespaces: uint64(s.view.Namespaces.Len()),
+		Keys: uint64(s.view.Keys), Bytes: s.view.LiveBytes,
+		Revisions: uint64(s.view.Journal.Length), HistoryBytes: s.view.HistoryBytes,
+	}
+	var err error
+	s.view.Namespaces.Scan(func(_ string, sp *mvcc.Namespace) bool {
+		err = out.space(sp)
+		return err == nil
+	})
+	if err != nil {
+		return err
+	}
+	if err := s.writeJournal(out); err != nil {
+		return err
+	}
+	end.Checksum = out.checksum
+	return out.frame(frameEnd, &end)
+}
+
+// writeSessions writes what is kept of members that propose.
+func (s *Snapshot) writeSessions(out *frameWriter) error {
+	for i := range s.sessions {
+		one := &s.sessions[i]
+		results, txns := one.encodeResults()
+		if err := out.frame(frameSession, &sessionFields{
+			Member: one.member, Boot: one.boot, Answered: one.answered, Used: one.used, Results: results, Txns: uint64(len(txns)),
+		}); err != nil {
+			return err
+		}
+		for i := range txns {
+			if err := out.frame(frameTxnResult, &txns[i]); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// writeJournal writes the revisions, each with what it replaced. What it made stands
+// elsewhere: among the live entries, or as what a later one replaced.
+func (s *Snapshot) writeJournal(out *frameWriter) error {
+	for r := range s.view.Journal.From(0) {
+		if err := out.payload(appendRevision(out.begin(frameRevision), r)); err != nil {
+			return err
+		}
+		for place := range r.Changes {
+			kind := framePut
+			if r.Deleted(place) {
+				kind = frameDelete
+			}
+			payload := codec.AppendText(out.begin(kind), r.Key(place))
+			payload = r.Replaced(place).AppendTo(payload) // Joining would allocate all of history.
+			if err := out.payload(payload); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// appendRevision appends a revision without its changes:
+//
+//	Number | TimeMillis | AgeMillis | length of Reason | Reason | length of Namespace | Namespace | number of changes | author, unless 0
+func appendRevision(out []byte, r mvcc.Revision) []byte {
+	for _, n := range [...]uint64{r.Number, r.TimeMillis, r.AgeMillis} {
+		out = binary.AppendUvarint(out, n)
+	}
+	out = binary.AppendUvarint(codec.AppendText(codec.AppendText(out, r.Reason()), r.Namespace()), uint64(r.Changes))
+	if r.Author != 0 {
+		out = binary.AppendUvarint(out, r.Author)
+	}
+	return out
+}
+
+// appendEntry appends a live entry, or what a change replaced, nil for nothing:
+//
+//	length of Key | Key | packedEntry
+func appendEntry(out []byte, key string, p mvcc.PackedEntry) []byte {
+	return append(codec.AppendText(out, key), p...)
+}
+
+// frameWriter writes frames and sums them up.
+type frameWriter struct {
+	to       *bufio.Writer
+	written  int64
+	checksum uint32
+	// The others are used by one frame after the other.
+	prelude [framePreludeBytes]byte
+	buffer  []byte
+}
+
+func (w *frameWriter) space(sp *mvcc.Namespace) error {
+	fields := namespaceFields{Name: sp.Name, Keys: uint64(sp.Entries.Len()),
+		QuotaBytes: sp.Settings.QuotaBytes, SettingsRevision: sp.SettingsRevision,
+		Schemas: uint64(len(sp.Schemas)), SchemaRevision: sp.SchemaRevision}
+	if err := w.frame(frameNamespace, &fields); err != nil {
+		return err
+	}
+	err := w.schemas(sp)
+	if err != nil {
+		return err
+	}
+	sp.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
+		err = w.payload(appendEntry(w.begin(frameEntry), key, p))
+		return err == nil
+	})
+	return err
+}
+
+// frame writes a frame whose fields are an array.
+func (w *frameWriter) frame(kind frameKind, fields any) error {
+	payload, err := codec.AppendMsgpack(w.begin(kind), fields)
+	if err != nil {
+		return err
+	}
+	return w.payload(payload)
+}
+
+// begin returns an empty payload of a kind, to be appended to.
+func (w *frameWriter) begin(kind frameKind) []byte { return append(w.buffer[:0], byte(kind)) }
+
+// payload writes the frame of a payload.
+func (w *frameWriter) payload(payload []byte) error {
+	w.buffer = payload
+	binary.BigEndian.PutUint32(w.prelude[:4], uint32(len(payload))) // at most maxFrameBytes
+	binary.BigEndian.PutUint32(w.prelude[4:], crc32.Checksum(payload, castagnoli))
+	if err := w.raw(w.prelude[:]); err != nil {
+		return err
+	}
+	return w.raw(payload)
+}
+
+func (w *frameWriter) raw(b []byte) error {
+	n, err := w.to.Write(b)
+	w.written += int64(n)
+	w.checksum = crc32.Update(w.checksum, castagnoli, b)
+	return err
+}

@@ -1,0 +1,67 @@
+package machine
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// accessFrameFields is the frame of an access document.
+type accessFrameFields struct {
+	Namespace string
+	Revision  uint64
+	Document  []byte
+}
+
+func (s *Snapshot) writeAccess(out *frameWriter) error {
+	a := s.view.Access
+	err := out.frame(frameSection, &sectionFields{Frames: uint64(a.Documents.Len()), Revision: a.revision})
+	if err != nil {
+		return err
+	}
+	a.Documents.Scan(func(namespace string, d *logcmd.StoredAccess) bool {
+		err = out.frame(frameAccess, &accessFrameFields{namespace, d.Revision, []byte(d.Encoded)})
+		return err == nil
+	})
+	return err
+}
+
+func (r *frameReader) access(c *contents, section sectionFields) error {
+	c.access.revision = section.Revision
+	for range section.Frames {
+		var f accessFrameFields
+		if err := r.expect(frameAccess, &f); err != nil {
+			return err
+		}
+		d, err := logcmd.DecodeAccess(f.Document, c.settings.FeatureLevel)
+		if err == nil && f.Namespace != "" {
+			err = model.CheckNamespace(f.Namespace)
+		}
+		if err != nil {
+			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
+		}
+		last, _, follows := c.access.Documents.Max()
+		if follows && f.Namespace <= last || f.Revision == 0 || f.Revision > section.Revision || !c.access.fits(f.Namespace, d) {
+			return fmt.Errorf("%w: the access document of %q, revision %d of %d, is out of order or over the limits",
+				model.ErrBadSnapshot, f.Namespace, f.Revision, section.Revision)
+		}
+		d.Revision = f.Revision
+		c.access.set(f.Namespace, d)
+	}
+	return nil
+}
+
+// accessDocuments hashes the documents. The cursor's at is 1 after the first.
+func (b *scrubber) accessDocuments() {
+	from := b.scrub.namespace
+	if b.scrub.at != 0 {
+		from += "\x00"
+	}
+	b.numbers(b.access.revision, uint64(b.access.bytes))
+	b.access.Documents.Ascend(from, func(namespace string, d *logcmd.StoredAccess) bool {
+		b.numbers(d.Revision)
+		b.texts(namespace, d.Encoded)
+		return b.took(scrubCursor{namespace: namespace, at: 1}, len(d.Encoded))
+	})
+}

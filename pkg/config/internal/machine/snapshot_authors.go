@@ -1,0 +1,57 @@
+package machine
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// authorFields is the frame of an author.
+type authorFields struct {
+	ID   uint64
+	Name string
+}
+
+func (s *Snapshot) writeAuthors(out *frameWriter) error {
+	names := s.view.Journal.Authors
+	if names == nil {
+		return out.frame(frameSection, &sectionFields{})
+	}
+	err := out.frame(frameSection, &sectionFields{Frames: uint64(names.Len())})
+	if err != nil {
+		return err
+	}
+	names.Scan(func(id uint64, a *mvcc.Author) bool {
+		err = out.frame(frameAuthor, &authorFields{id, a.Name})
+		return err == nil
+	})
+	return err
+}
+
+func (r *frameReader) authors(c *contents, section sectionFields) error {
+	if section.Revision != 0 {
+		return fmt.Errorf("%w: the authors have revision %d instead of 0", model.ErrBadSnapshot, section.Revision)
+	}
+	for range section.Frames {
+		var f authorFields
+		if err := r.expect(frameAuthor, &f); err != nil {
+			return err
+		}
+		last, _, _ := c.authors.Names.Max()
+		if f.ID <= last || f.ID > mvcc.MaxAuthorID || f.Name == "" || len(f.Name) > model.MaxAuthorBytes ||
+			c.authors.Ids[f.Name] != 0 {
+			return fmt.Errorf("%w: author %d, %.80q, follows author %d", model.ErrBadSnapshot, f.ID, f.Name, last)
+		}
+		c.authors.Add(f.ID, f.Name)
+	}
+	return nil
+}
+
+func (b *scrubber) authorNames() {
+	b.authors.Names.Ascend(b.scrub.at+1, func(id uint64, a *mvcc.Author) bool {
+		b.numbers(id, a.Uses)
+		b.texts(a.Name)
+		return b.took(scrubCursor{at: id}, len(a.Name))
+	})
+}

@@ -1,0 +1,162 @@
+package machine
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// releaseFrameFields is the frame of a release. Its entries follow.
+type releaseFrameFields struct {
+	Namespace, Name, Prefix              string
+	Revision, CreateRevision, TimeMillis uint64
+	Author                               string
+	Keys                                 uint64
+}
+
+// layersFrameFields precedes the frame of a release that has layers.
+type layersFrameFields struct {
+	Layers model.LayerList
+}
+
+func (s *Snapshot) writeReleases(out *frameWriter) error {
+	var all []*mvcc.Release
+	for _, sp := range s.view.Namespaces.Scan {
+		all = append(all, sp.Releases...)
+	}
+	if err := out.frame(frameSection, &sectionFields{Frames: uint64(len(all))}); err != nil {
+		return err
+	}
+	for _, r := range all {
+		if r.Layers != "" {
+			if err := out.frame(frameLayers, &layersFrameFields{r.Layers}); err != nil {
+				return err
+			}
+		}
+		fields := releaseFrameFields{
+			mvcc.ReleaseContent(r).Name, r.Name, r.Prefix, r.Revision, r.CreateRevision, r.TimeMillis, r.Author,
+			uint64(r.Keys()),
+		}
+		if err := out.frame(frameRelease, &fields); err != nil {
+			return err
+		}
+		for key, p := range mvcc.ReleaseContent(r).Entries.Scan {
+			if err := out.payload(appendEntry(out.begin(frameEntry), key, p)); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// releases reads the section. Each namespace claims its releases later.
+func (r *frameReader) releases(c *contents, section sectionFields) error {
+	if section.Revision != 0 {
+		return fmt.Errorf("%w: the releases have revision %d instead of 0", model.ErrBadSnapshot, section.Revision)
+	}
+	r.unclaimed = map[string][]*mvcc.Release{}
+	var last releaseFrameFields
+	for range section.Frames {
+		var f releaseFrameFields
+		layers, err := r.releaseFrames(c.settings.FeatureLevel, &f)
+		if err != nil {
+			return err
+		}
+		err = cmp.Or(model.CheckRelease(f.Namespace, f.Name, f.Prefix),
+			model.CheckLayers("release", f.Prefix, layers.List()))
+		if err != nil {
+			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
+		}
+		others := r.unclaimed[f.Namespace]
+		ordered := f.Namespace > last.Namespace || f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision
+		if !ordered || f.Revision >= f.CreateRevision || f.CreateRevision > c.revision || f.Keys == 0 ||
+			len(f.Author) > model.MaxAuthorBytes || len(others) == model.ReleaseLimit(c.settings.FeatureLevel) ||
+			mvcc.FindRelease(others, f.Name) != nil {
+			return fmt.Errorf("%w: release %s of %s, made at revision %d of %d, is out of order or over the limits",
+				model.ErrBadSnapshot, f.Name, f.Namespace, f.CreateRevision, c.revision)
+		}
+		release := mvcc.NewRelease(f.Namespace, mvcc.Release{
+			Name: f.Name, Prefix: f.Prefix, Revision: f.Revision, CreateRevision: f.CreateRevision,
+			TimeMillis: f.TimeMillis, Author: f.Author, Layers: layers,
+		})
+		if err := r.releaseEntries(c, release, f.Keys); err != nil {
+			return fmt.Errorf("release %s of %s: %w", f.Name, f.Namespace, err)
+		}
+		r.unclaimed[f.Namespace], last = append(others, release), f
+	}
+	return nil
+}
+
+// releaseFrames reads a release's frame into f, and returns the layers that precede it.
+func (r *frameReader) releaseFrames(level uint64, f *releaseFrameFields) (model.LayerList, error) {
+	kind, fields, err := r.frame()
+	switch {
+	case err != nil:
+		return "", err
+	case kind == frameRelease:
+		return "", decodeFrame(kind, fields, f)
+	case kind != frameLayers || level < model.LayersLevel:
+		return "", fmt.Errorf("%w: a frame of kind %q where %q belongs", model.ErrBadSnapshot, kind, frameRelease)
+	}
+	var first layersFrameFields
+	if err := decodeFrame(kind, fields, &first); err != nil {
+		return "", err
+	}
+	if first.Layers == "" {
+		return "", fmt.Errorf("%w: a release's frame of layers is empty", model.ErrBadSnapshot)
+	}
+	return first.Layers, r.expect(frameRelease, f)
+}
+
+func (r *frameReader) releaseEntries(c *contents, release *mvcc.Release, keys uint64) error {
+	return r.entries(c, keys, release.Revision, func(key string, entry mvcc.PackedEntry) error {
+		if !mvcc.ReleaseCovers(release, key) || !mvcc.AddToRelease(release, key, entry) {
+			return fmt.Errorf("%w: key %q is outside the prefix or over the limits", model.ErrBadSnapshot, key)
+		}
+		return nil
+	})
+}
+
+func (r *frameReader) claimReleases(sp *mvcc.Namespace) {
+	sp.Releases = r.unclaimed[sp.Name]
+	delete(r.unclaimed, sp.Name)
+	for _, release := range sp.Releases {
+		sp.Bytes += release.Bytes()
+	}
+}
+
+// releases hashes the releases. The cursor's at is the CreateRevision of the
+// release that holds its key, or the highest number after a whole namespace.
+func (b *scrubber) releases() {
+	from := b.scrub
+	b.spaces.Ascend(from.namespace, func(name string, sp *mvcc.Namespace) bool {
+		for _, r := range sp.Releases {
+			switch {
+			case name != from.namespace || r.CreateRevision > from.at:
+				b.numbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
+				b.texts(name, r.Name, r.Prefix, r.Author)
+				if r.Layers != "" {
+					b.texts(string(r.Layers))
+				}
+				b.releaseEntries(r, "")
+			case r.CreateRevision == from.at:
+				b.releaseEntries(r, model.NextKey(from.key))
+			}
+			if !b.more() {
+				return false
+			}
+		}
+		return b.took(scrubCursor{namespace: name, at: math.MaxUint64}, 0)
+	})
+}
+
+func (b *scrubber) releaseEntries(r *mvcc.Release, from string) {
+	mvcc.ReleaseContent(r).Entries.Ascend(from, func(key string, p mvcc.PackedEntry) bool {
+		b.texts(key)
+		b.bytes(p)
+		return b.took(scrubCursor{namespace: mvcc.ReleaseContent(r).Name, key: key, at: r.CreateRevision}, len(p))
+	})
+}

@@ -1,0 +1,196 @@
+package machine
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// sessionResultBytes is one result in a snapshot: its sequence, verdict and the
+// other numbers of Result, eight bytes each.
+const sessionResultBytes = 48
+
+// encodeResults writes the known results in the order of their sequences,
+// without what transactions tell of their operations. It also returns those.
+func (o *session) encodeResults() (out []byte, txns []txnResultFields) {
+	for i := range uint64(len(o.results)) {
+		at := o.answered + 1 + i
+		r := o.result(at)
+		if r.Outcome == model.OutcomeNothing {
+			continue
+		}
+		for _, n := range [6]uint64{at, packOutcome(r), r.Revision, r.Current, r.CreateRevision, r.Version} {
+			out = binary.BigEndian.AppendUint64(out, n)
+		}
+		if r.Txn != nil {
+			txns = append(txns, txnResultFields{Sequence: at, Result: encodeTxnResult(r.Txn, nil)})
+		}
+	}
+	return out, txns
+}
+
+// decodeResults reads what encodeResults wrote, and accepts nothing else.
+func (o *session) decodeResults(data []byte) error {
+	if len(data)%sessionResultBytes != 0 || len(data) > MaxUnanswered*sessionResultBytes {
+		return fmt.Errorf("%w: %d bytes of results", model.ErrBadSnapshot, len(data))
+	}
+	last := o.answered
+	for ; len(data) > 0; data = data[sessionResultBytes:] {
+		var n [6]uint64
+		for i := range n {
+			n[i] = binary.BigEndian.Uint64(data[8*i:])
+		}
+		r := model.Result{
+			Outcome: model.Outcome(n[1]), Changes: uint32(n[1] >> 8), Revision: n[2], Current: n[3],
+			CreateRevision: n[4], Version: n[5],
+		}
+		if n[0] <= last || n[0]-o.answered > MaxUnanswered || packOutcome(r) != n[1] || !isStorable(r.Outcome) {
+			return fmt.Errorf("%w: a result %d of sequence %d after %d", model.ErrBadSnapshot, n[1], n[0], last)
+		}
+		last = n[0]
+		o.keep(n[0], r)
+	}
+	return nil
+}
+
+// isStorable tells whether sessions keep results of the outcome.
+func isStorable(o model.Outcome) bool {
+	return o > model.OutcomeNothing && o <= model.LastOutcome && o != model.OutcomeUnknownCommand &&
+		o != model.OutcomeForgotten
+}
+
+// encodeTxnResult appends whether the transaction succeeded and which condition failed,
+// in two bytes, and then the numbers of each operation, eight bytes each. The high
+// bits of the condition are above the flag in the first byte.
+func encodeTxnResult(t *model.TxnResult, out []byte) []byte {
+	succeeded := byte(0)
+	if t.Succeeded {
+		succeeded = 1
+	}
+	out = append(out, succeeded|byte(t.Failed>>8)<<1, byte(t.Failed))
+	for _, o := range t.Operations {
+		for _, n := range [3]uint64{o.Revision, o.CreateRevision, o.Version} {
+			out = binary.BigEndian.AppendUint64(out, n)
+		}
+	}
+	return out
+}
+
+// decodeTxnResult reads what encode wrote, and accepts nothing else.
+func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
+	const head, each = 2, 24
+	if len(data) < head || (len(data)-head)%each != 0 || len(data) > head+each*model.TxnLimit(level) {
+		return nil, fmt.Errorf("%w: a transaction's result of %d bytes", model.ErrBadSnapshot, len(data))
+	}
+	t := &model.TxnResult{Succeeded: data[0]&1 == 1, Failed: int(data[0]>>1)<<8 | int(data[1])}
+	if t.Failed >= model.TxnLimit(level) || t.Succeeded && t.Failed != 0 {
+		return nil, fmt.Errorf("%w: a transaction's result names condition %d", model.ErrBadSnapshot, t.Failed)
+	}
+	t.Operations = slices.Grow(t.Operations, len(data)/each) // Spare capacity would not be charged.
+	for data = data[head:]; len(data) > 0; data = data[each:] {
+		t.Operations = append(t.Operations, model.OperationResult{
+			Revision: binary.BigEndian.Uint64(data), CreateRevision: binary.BigEndian.Uint64(data[8:]),
+			Version: binary.BigEndian.Uint64(data[16:]),
+		})
+	}
+	return t, nil
+}
+
+// txnResults reads the results of a session's transactions.
+func (r *frameReader) txnResults(o *session, count, level uint64) error {
+	last := o.answered
+	for range count {
+		var f txnResultFields
+		if err := r.expect(frameTxnResult, &f); err != nil {
+			return err
+		}
+		if f.Sequence <= last || o.result(f.Sequence).Outcome == model.OutcomeNothing {
+			return fmt.Errorf("%w: a transaction's result of sequence %d after %d", model.ErrBadSnapshot, f.Sequence,
+				last)
+		}
+		last = f.Sequence
+		txn, err := decodeTxnResult(f.Result, level)
+		if err != nil {
+			return err
+		}
+		o.results[f.Sequence%uint64(len(o.results))].Txn = txn
+	}
+	return nil
+}
+
+// packOutcome is the outcome with the number of changes, as the hash and snapshots
+// have them.
+func packOutcome(r model.Result) uint64 { return uint64(r.Outcome) | uint64(r.Changes)<<8 }
+
+// keptFields is a frame of a result that is kept for an idempotency key.
+type keptFields struct {
+	Index          uint64
+	AgeMillis      uint64
+	Namespace      string
+	Key            string
+	Fingerprint    []byte
+	Verdict        uint64
+	Revision       uint64
+	Current        uint64
+	CreateRevision uint64
+	Version        uint64
+	// Txn is what TxnResult.encode returns, nil of other commands.
+	Txn []byte
+}
+
+// writeKept writes the results in the order in which they were made.
+func (s *Snapshot) writeKept(out *frameWriter) (err error) {
+	s.kept.Scan(func(index uint64, k *keptResult) bool {
+		r := &k.result
+		fields := keptFields{
+			Index: index, AgeMillis: k.ageMillis, Namespace: k.name.namespace, Key: k.name.key, Fingerprint: k.fingerprint[:],
+			Verdict: packOutcome(*r), Revision: r.Revision, Current: r.Current, CreateRevision: r.CreateRevision,
+			Version: r.Version,
+		}
+		if r.Txn != nil {
+			fields.Txn = encodeTxnResult(r.Txn, nil)
+		}
+		err = out.frame(frameKept, &fields)
+		return err == nil
+	})
+	return err
+}
+
+// kept reads a result that is kept for an idempotency key.
+func (r *frameReader) kept(c *contents, fields []byte) error {
+	var f keptFields
+	if err := decodeFrame(frameKept, fields, &f); err != nil {
+		return err
+	}
+	if err := errors.Join(model.CheckNamespace(f.Namespace), model.CheckIdempotencyKey(f.Key)); err != nil {
+		return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
+	}
+	k := &keptResult{index: f.Index, ageMillis: f.AgeMillis, name: keptName{f.Namespace, f.Key}, result: model.Result{
+		Outcome: model.Outcome(f.Verdict), Changes: uint32(f.Verdict >> 8),
+		Revision: f.Revision, Current: f.Current, CreateRevision: f.CreateRevision, Version: f.Version,
+	}}
+	var last keptResult
+	if _, before, ok := c.kept.byIndex.Max(); ok {
+		last = *before
+	}
+	if f.Index <= last.index || f.Index > c.index || f.AgeMillis < last.ageMillis ||
+		f.AgeMillis > c.history.AgeMillis ||
+		len(f.Fingerprint) != sha256.Size || packOutcome(k.result) != f.Verdict || !isFinal(k.result.Outcome) ||
+		c.kept.byName[k.name] != nil || c.kept.full(f.Namespace) {
+		return fmt.Errorf("%w: a result %d of index %d and age %d, kept for a key of %q, follows index %d and age %d",
+			model.ErrBadSnapshot, f.Verdict, f.Index, f.AgeMillis, f.Namespace, last.index, last.ageMillis)
+	}
+	copy(k.fingerprint[:], f.Fingerprint)
+	if f.Txn != nil {
+		var err error
+		if k.result.Txn, err = decodeTxnResult(f.Txn, c.settings.FeatureLevel); err != nil {
+			return err
+		}
+	}
+	c.kept.add(k)
+	return nil
+}

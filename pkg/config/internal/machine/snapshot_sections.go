@@ -1,0 +1,71 @@
+package machine
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// section is a part of the state that a feature level adds. From that level on,
+// snapshots hold it after the settings, and each scrub round ends with it.
+type section struct {
+	level uint64
+	// write writes a section frame and the frames that it announces.
+	write func(*Snapshot, *frameWriter) error
+	read  func(*frameReader, *contents, sectionFields) error
+	scrub func(*scrubber)
+}
+
+// sections is ordered by level. Append only.
+var sections = []section{
+	{model.AccessLevel, (*Snapshot).writeAccess, (*frameReader).access, (*scrubber).accessDocuments},
+	{model.AccessLevel, (*Snapshot).writeAuthors, (*frameReader).authors, (*scrubber).authorNames},
+	{model.ReleaseLevel, (*Snapshot).writeReleases, (*frameReader).releases, (*scrubber).releases},
+	{model.ChannelLevel, (*Snapshot).writeChannels, (*frameReader).channels, (*scrubber).channels},
+	{model.FloorLevel, (*Snapshot).writeFloors, (*frameReader).floors, (*scrubber).floors},
+}
+
+// sectionFields is the frame that starts a section.
+type sectionFields struct {
+	Frames uint64
+	// Revision is the section's last change, or 0 if the section doesn't record it.
+	Revision uint64
+}
+
+// sectionsAt returns the sections of a store at a feature level.
+func sectionsAt(level uint64) []section {
+	n := 0
+	for n < len(sections) && sections[n].level <= level {
+		n++
+	}
+	return sections[:n]
+}
+
+// scrubPartsAt returns the number of parts in a scrub round.
+func scrubPartsAt(level uint64) uint64 { return scrubSections + uint64(len(sectionsAt(level))) }
+
+func (s *Snapshot) writeSections(out *frameWriter) error {
+	for _, one := range sectionsAt(s.view.Settings.FeatureLevel) {
+		if err := one.write(s, out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *frameReader) sections(c *contents) error {
+	for i, one := range sectionsAt(c.settings.FeatureLevel) {
+		var f sectionFields
+		if err := r.expect(frameSection, &f); err != nil {
+			return err
+		}
+		if f.Revision > c.revision {
+			return fmt.Errorf("%w: section %d has revision %d in a store of revision %d", model.ErrBadSnapshot, i,
+				f.Revision, c.revision)
+		}
+		if err := one.read(r, c, f); err != nil {
+			return err
+		}
+	}
+	return nil
+}

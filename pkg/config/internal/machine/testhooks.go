@@ -1,0 +1,59 @@
+package machine
+
+import (
+	"hash"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+)
+
+// Internals points into a machine, so that a test can lower a limit or corrupt memory.
+type Internals struct {
+	Settings  *model.Settings
+	History   *mvcc.History
+	Authors   *mvcc.AuthorTable
+	Access    *AccessSet
+	Namespace func(name string) *mvcc.Namespace
+}
+
+// InternalsForTest returns the mutable parts of m.
+func InternalsForTest(m *Machine) Internals {
+	return Internals{
+		Settings: &m.settings, History: &m.history, Authors: &m.authors, Access: &m.access, Namespace: m.space,
+	}
+}
+
+// SetHasherForTest makes m hash like a program of another HashVersion.
+func SetHasherForTest(m *Machine, hasher hash.Hash, version uint32) {
+	m.hasher = hasher
+	m.hashVersion = version
+}
+
+// Counters are what a state counts as it goes on.
+type Counters struct {
+	AccessBytes, AuthorBytes                        int64
+	AuthorUses                                      []uint64
+	Keys, Configured, KeptResults                   int
+	Bytes, SchemaBytes, HistoryBytes, KeptBytes     int64
+	NamespaceKeys, NamespaceResults, NamespaceOlder map[string]int
+	NamespaceBytes                                  map[string]int64
+}
+
+// CountersForTest returns the counters of m.
+func CountersForTest(m *Machine) Counters {
+	c := Counters{
+		Keys: m.keys, Configured: m.configured, KeptResults: len(m.kept.byName),
+		Bytes: m.bytes, SchemaBytes: m.schemaBytes, HistoryBytes: m.history.Bytes, KeptBytes: m.kept.bytes,
+		NamespaceKeys: map[string]int{}, NamespaceResults: m.kept.counts, NamespaceOlder: map[string]int{},
+		NamespaceBytes: map[string]int64{},
+	}
+	m.spaces.Scan(func(name string, sp *mvcc.Namespace) bool {
+		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] = sp.Entries.Len(), sp.Tombstones.Len(), sp.Bytes
+		return true
+	})
+	c.AccessBytes, c.AuthorBytes = m.access.bytes, m.authors.Bytes
+	for _, a := range m.authors.Names.Values() {
+		c.AuthorUses = append(c.AuthorUses, a.Uses)
+	}
+	return c
+}

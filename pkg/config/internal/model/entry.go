@@ -1,0 +1,96 @@
+package model
+
+import (
+	"bytes"
+	"fmt"
+)
+
+// Entry is a key at one revision: a value, or a tombstone if the revision deleted the key.
+// Entries are shared and read-only, including Value.
+type Entry struct {
+	Key   string
+	Value []byte
+	// MediaType is kept as the writer gave it.
+	MediaType string
+	// CreateRevision is the revision that created the key, ModRevision the one
+	// that last wrote it.
+	CreateRevision uint64
+	ModRevision    uint64
+	// Version counts the writes of the key, from 1 at its creation. A tombstone has version 0
+	// and no value, and its ModRevision is the deletion.
+	Version uint64
+	// TimeMillis is the leader's wall clock at the write, in Unix milliseconds. It is
+	// informational.
+	TimeMillis uint64
+	// Author made the write. It is empty for anonymous writes and below AccessLevel.
+	Author string
+}
+
+// Deleted reports whether the entry is a tombstone. Only history has tombstones.
+func (e *Entry) Deleted() bool { return e.Version == 0 }
+
+// ModRevisionOf returns the ModRevision, and 0 for an absent key.
+func ModRevisionOf(e *Entry) uint64 {
+	if e == nil {
+		return 0
+	}
+	return e.ModRevision
+}
+
+// MaxRevision bounds revisions: beyond 2^53 a reader that keeps JSON numbers in
+// floating point would confuse two of them.
+const MaxRevision = 1 << 53
+
+// EntryOverheadBytes and NamespaceOverheadBytes are charged beside the bytes
+// of names and values, so that a multitude of tiny keys or namespaces can't
+// take many times the memory that the limit allows.
+const (
+	EntryOverheadBytes     = 128
+	NamespaceOverheadBytes = 1024
+)
+
+// EntryBytes is the entry's weight in every limit that counts bytes.
+func EntryBytes(e *Entry) int64 {
+	return int64(len(e.Key)+len(e.Value)+len(e.MediaType)) + EntryOverheadBytes
+}
+
+// SameContent tells whether two entries, nil for an absent key, read the same.
+func SameContent(a, b *Entry) bool {
+	if a == nil || b == nil {
+		return a == b
+	}
+	return a == b || a.MediaType == b.MediaType && bytes.Equal(a.Value, b.Value)
+}
+
+const (
+	// MaxValueBytes is the size of the largest value: 2 MiB.
+	MaxValueBytes = 2 << 20
+	// MaxMediaTypeBytes is the length of the longest media type, parameters
+	// included.
+	MaxMediaTypeBytes = 255
+	// DefaultMediaType is the media type of a value that was written without one.
+	DefaultMediaType = "application/octet-stream"
+)
+
+// CheckMediaTypeBytes is the part of CheckMediaType that Apply repeats. It is
+// ours alone: a change of the standard library's parser between two releases
+// must not make members disagree about one command.
+func CheckMediaTypeBytes(s string) error {
+	if s == "" || len(s) > MaxMediaTypeBytes {
+		return Invalidf("media type", "it has %d bytes and must have 1 to %d", len(s), MaxMediaTypeBytes)
+	}
+	for i := range len(s) {
+		if s[i] < ' ' || s[i] > '~' {
+			return Invalidf("media type", "byte %d (0x%02x) is not printable ASCII", i, s[i])
+		}
+	}
+	return nil
+}
+
+// CheckValueSize returns ErrTooLarge for a value over MaxValueBytes.
+func CheckValueSize(value []byte) error {
+	if len(value) > MaxValueBytes {
+		return fmt.Errorf("%w: the value has %d bytes; the limit is %d", ErrTooLarge, len(value), MaxValueBytes)
+	}
+	return nil
+}

@@ -1,0 +1,64 @@
+package model
+
+// FeatureLevel is the newest feature level that this program knows. A release
+// that adds a command, or a layout of one, that the release before it can't read
+// raises it; members of both can run together until the store's own level is
+// raised through its settings.
+const FeatureLevel = 8
+
+// FirstFeatureLevel is the level of an empty state.
+const FirstFeatureLevel = 1
+
+// DialectsLevel allows schemas of drafts other than 2020-12. A member that knows only
+// level 1 can't compile them, and would refuse every write under their prefixes.
+const DialectsLevel = 2
+
+// AccessLevel is the feature level that adds access documents and authors.
+const AccessLevel = 3
+
+// ReleaseLevel is the feature level that adds releases and large transactions.
+const ReleaseLevel = 4
+
+// ChannelLevel is the feature level that adds channels.
+const ChannelLevel = 5
+
+// FloorLevel is the feature level that adds history floors and purges.
+const FloorLevel = 5
+
+// SensitiveLevel is the feature level that adds sensitive prefixes.
+const SensitiveLevel = 5
+
+// PeopleLevel is the feature level from which access documents may name people and teams.
+// Older members would ignore teams, and refuse to edit such a document.
+const PeopleLevel = 5
+
+// ReasonLevel is the feature level that adds a reason to any write, and Revert.
+const ReasonLevel = 5
+
+// IdempotencyShareLevel is the feature level from which namespaces have shares. Below it, one
+// namespace may fill all the room, as in 0.2.0.
+const IdempotencyShareLevel = 5
+
+// FleetLevel is the feature level that adds Channel.Held, Channel.StableThrough and Channel.Fleet.
+const FleetLevel = 6
+
+// CompressionLevel is the feature level from which a Store compresses large commands.
+const CompressionLevel = 6
+
+// EventLevel is the feature level from which history keeps events.
+const EventLevel = 6
+
+// ScrubResetLevel is the feature level from which a purge also clears the scrub's cursor.
+const ScrubResetLevel = 6
+
+// RetryLevel is the feature level that adds Channel.Attempt and RolloutDocument.Awaited.
+const RetryLevel = 7
+
+// ManyChannelsLevel is the feature level from which a namespace holds more channels and releases.
+const ManyChannelsLevel = 7
+
+// PolicyEventLevel is the feature level from which a change of a channel's policy is an event.
+const PolicyEventLevel = 7
+
+// LayersLevel is the feature level that adds the layers of channels and releases.
+const LayersLevel = 8

@@ -1,0 +1,95 @@
+package model
+
+// MaxCommandBytes is the size of the largest encoded command: 4 MiB.
+const MaxCommandBytes = 4 << 20
+
+const (
+	// MaxRevisionChanges limits the keys that one revision changes.
+	MaxRevisionChanges = 10_000
+	// MaxRevisionBytes limits the size of their keys, values and overhead.
+	MaxRevisionBytes = 8 << 20
+	// MaxReasonBytes is the length of the longest reason of a revision.
+	MaxReasonBytes = 1024
+)
+
+// What history is charged beside the entries that are no longer live, so that
+// its limit in bytes bounds the memory that it takes.
+const (
+	RevisionOverheadBytes = 192
+	ChangeOverheadBytes   = 64
+)
+
+// WriteOverheadBytes is what a write adds beside its key and value.
+const WriteOverheadBytes = EntryOverheadBytes + ChangeOverheadBytes + RevisionOverheadBytes
+
+// MaxChangeSteps is how many changes in the journal, and after them how many keys
+// of the namespace, a rollback looks at to find what has changed; beyond both it
+// is too large. Apply does nothing else meanwhile.
+const MaxChangeSteps = 1 << 16
+
+// MaxAuthorBytes is the length of the longest author.
+const MaxAuthorBytes = 512
+
+// Limits of all namespaces' access documents together. The store's document
+// counts against neither.
+const (
+	MaxAccessDocuments = 4096
+	// MaxAccessBytes counts memory, which is several times the size of the JSON.
+	MaxAccessBytes = 8 << 20
+)
+
+// MaxReleases is the number of releases in one namespace below ManyChannelsLevel; see ReleaseLimit.
+const MaxReleases = 100
+
+// ReleaseOverheadBytes is what a release counts beside its entries and texts. It
+// includes a namespace's overhead, because a release keeps its namespace alive.
+const ReleaseOverheadBytes = 2048
+
+// MaxChannels is the number of channels in one namespace below ManyChannelsLevel; see ChannelLimit.
+const MaxChannels = 32
+
+// The limits of one namespace from ManyChannelsLevel on. Apply depends on them.
+const (
+	manyChannels = 256
+	// manyReleases holds five for each channel, and leaves room for those that people name.
+	manyReleases = 1500
+)
+
+// ChannelLimit returns the number of channels that one namespace holds at a feature level.
+func ChannelLimit(level uint64) int {
+	if level < ManyChannelsLevel {
+		return MaxChannels
+	}
+	return manyChannels
+}
+
+// ReleaseLimit returns the number of releases that one namespace holds at a feature level.
+func ReleaseLimit(level uint64) int {
+	if level < ManyChannelsLevel {
+		return MaxReleases
+	}
+	return manyReleases
+}
+
+// MaxTxnOperations limits a transaction's conditions, and its operations in Then and Else
+// together, below ReleaseLevel. See TxnLimit.
+const MaxTxnOperations = 128
+
+// MaxLargeTxnOperations replaces MaxTxnOperations from ReleaseLevel on.
+const MaxLargeTxnOperations = 1000
+
+// TxnLimit returns how many operations, and how many conditions, a transaction
+// may have at a feature level.
+func TxnLimit(level uint64) int {
+	if level >= ReleaseLevel {
+		return MaxLargeTxnOperations
+	}
+	return MaxTxnOperations
+}
+
+const (
+	// MaxSchemaBytes is the size of the largest schema.
+	MaxSchemaBytes = 256 << 10
+	// MaxSchemas is how many schemas a namespace may have.
+	MaxSchemas = 256
+)

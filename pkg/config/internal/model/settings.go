@@ -1,0 +1,55 @@
+package model
+
+// Settings are the limits of the whole store. They are replicated, and no member's flag
+// overrides them. In PutSettings, a field that is 0 gets its default.
+type Settings struct {
+	// QuotaBytes limits all live keys and values. Above it, writes that add bytes fail, and
+	// deletes still work. Default 256 MiB, range 1 MiB to 64 GiB.
+	QuotaBytes int64
+	// HistoryAgeMillis and HistoryRevisions control pruning by age. A revision is pruned if it
+	// is older than HistoryAgeMillis and history has more than HistoryRevisions. Defaults 7
+	// days and 10,000, at most ten years and ten million.
+	HistoryAgeMillis uint64
+	HistoryRevisions uint64
+	// HistoryBytes limits history. Above it, the oldest revisions are pruned, whatever their
+	// age: from FloorLevel on, those of the namespace that holds most.
+	// Default 256 MiB, range 1 MiB to 64 GiB.
+	HistoryBytes int64
+	// IdempotencyWindowMillis is how long the store keeps the result of a write with an
+	// idempotency key. Default and minimum 10 minutes, at most a day.
+	IdempotencyWindowMillis uint64
+	// FeatureLevel selects the commands that the store accepts. It can only rise, from 1 to
+	// the constant FeatureLevel, and 0 leaves it unchanged. Raise it only when every member's
+	// program knows the level: any other member stops applying the log.
+	FeatureLevel uint64
+}
+
+const (
+	DefaultQuotaBytes              = 256 << 20
+	DefaultHistoryAgeMillis        = 7 * 24 * 60 * 60 * 1000
+	DefaultHistoryRevisions        = 10_000
+	DefaultHistoryBytes            = 256 << 20
+	DefaultIdempotencyWindowMillis = 10 * 60 * 1000
+)
+
+// InitialSettings are those of an empty store. They are the same in every
+// release: members of two of them may read one log from its beginning.
+var InitialSettings = Settings{
+	QuotaBytes: DefaultQuotaBytes, HistoryAgeMillis: DefaultHistoryAgeMillis, HistoryRevisions: DefaultHistoryRevisions,
+	HistoryBytes: DefaultHistoryBytes, IdempotencyWindowMillis: DefaultIdempotencyWindowMillis,
+	FeatureLevel: FirstFeatureLevel,
+}
+
+// NamespaceSettings are the limits of one namespace. The zero value means no settings.
+type NamespaceSettings struct {
+	// QuotaBytes limits the namespace's live keys and values, from 1 KiB to 64 GiB. With 0,
+	// only the store's quota applies.
+	QuotaBytes int64
+}
+
+// SetDefault sets a field to value if it is 0.
+func SetDefault[N int64 | uint64](field *N, value N) {
+	if *field == 0 {
+		*field = value
+	}
+}

@@ -1,0 +1,130 @@
+package mvcc
+
+import (
+	"bytes"
+	"sync"
+	"unsafe"
+	"weak"
+)
+
+const (
+	// deltaFromBytes is the size of the smallest entry that can have a delta, or be its base.
+	deltaFromBytes = 4 << 10
+	// A delta takes at most one part in deltaDivisor of its value. Its base is at most that much larger.
+	deltaDivisor = 4
+)
+
+// Version is an entry as history keeps it. The zero value is no entry.
+type Version struct {
+	// Head is the entry. It lacks the value if delta is set.
+	Head  PackedEntry
+	Delta *Delta
+}
+
+// Delta is a large value as edits of its base, an earlier version of the key that is kept
+// whole. Deltas form no chains, so every read takes one step. A base stays in memory until
+// its last delta is pruned.
+//
+// Only this process's memory depends on deltas: snapshots, hashes and limits see whole entries.
+type Delta struct {
+	run
+	edits      []byte
+	valueBytes int
+
+	// joined points to the whole entry while any reader holds it. All readers share that copy,
+	// and the limits count every version in full. So they have counted the copy already.
+	mu     sync.Mutex
+	joined weak.Pointer[byte]
+}
+
+// run is a base and its deltas so far. versions and bytes count both.
+type run struct {
+	base            []byte
+	versions, bytes int
+}
+
+// run returns the run that the key's next version can join. It has no base if the version is small.
+func (v Version) run() run {
+	if v.Delta != nil {
+		return v.Delta.run
+	}
+	if len(v.Head) < deltaFromBytes {
+		return run{}
+	}
+	u, _ := v.Head.Unpack()
+	return run{base: u.Value, versions: 1, bytes: len(u.Value)}
+}
+
+// AsDelta returns an entry as a delta, if that saves memory. previous is the key's version
+// before it. The result shares no memory with p.
+func (p PackedEntry) AsDelta(previous Version) (Version, bool) {
+	r := previous.run()
+	if r.base == nil {
+		return Version{}, false
+	}
+	u, _ := p.Unpack()
+	share := len(u.Value) / deltaDivisor
+	if len(r.base) > len(u.Value)+share {
+		return Version{}, false
+	}
+	// Edits add up. Once they cost more than the run's average, a new base is cheaper.
+	edits, ok := findEdits(r.base, u.Value, min(share, r.bytes/r.versions))
+	if !ok {
+		return Version{}, false
+	}
+	r.versions++
+	r.bytes += len(edits)
+	head := bytes.Clone(p[:len(p)-len(u.Value)])
+	return Version{head, &Delta{run: r, edits: edits, valueBytes: len(u.Value)}}, true
+}
+
+// MayHaveDelta reports whether an entry is large, and its previous version is above the
+// namespace's floor. A delta must not keep a purged value in memory.
+func (h *History) MayHaveDelta(namespace string, p PackedEntry) bool {
+	return len(p) >= deltaFromBytes && p.ModRevision() > h.Floor(namespace)
+}
+
+// Compact returns an entry that was just replaced as a version.
+func (h *History) Compact(namespace string, p PackedEntry) Version {
+	if h.MayHaveDelta(namespace, p) {
+		if v, ok := p.AsDelta(h.Journal.previous(p)); ok {
+			return v
+		}
+	}
+	return Version{Head: p}
+}
+
+// ValueBytes returns the length of the value.
+func (v Version) ValueBytes() int {
+	if v.Delta != nil {
+		return v.Delta.valueBytes
+	}
+	u, _ := v.Head.Unpack()
+	return len(u.Value)
+}
+
+// Materialize returns the entry with its value.
+func (v Version) Materialize() PackedEntry {
+	d := v.Delta
+	if d == nil {
+		return v.Head
+	}
+	size := len(v.Head) + d.valueBytes
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if first := d.joined.Value(); first != nil {
+		return unsafe.Slice(first, size)
+	}
+	p := v.AppendTo(make([]byte, 0, size))
+	d.joined = weak.Make(&p[0])
+	return p
+}
+
+// AppendTo appends the whole entry.
+func (v Version) AppendTo(out []byte) []byte {
+	out = append(out, v.Head...)
+	if v.Delta == nil {
+		return out
+	}
+	return appendEdited(out, v.Delta.base, v.Delta.edits)
+}

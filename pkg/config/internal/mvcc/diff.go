@@ -1,0 +1,170 @@
+package mvcc
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// EntryTree maps keys to their entries.
+type EntryTree = btree.Map[string, PackedEntry]
+
+// UnionOfKeys yields each key of the trees under a prefix once, in byte order,
+// starting at from.
+func UnionOfKeys(prefix, from string, trees ...*EntryTree) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		cursors, valid := make([]btree.MapIter[string, PackedEntry], len(trees)), make([]bool, len(trees))
+		for i, tree := range trees {
+			cursors[i] = tree.Iter()
+			valid[i] = cursors[i].Seek(max(prefix, from))
+		}
+		for {
+			least := ""
+			for i := range cursors {
+				if valid[i] && (least == "" || cursors[i].Key() < least) {
+					least = cursors[i].Key()
+				}
+			}
+			if least == "" || !strings.HasPrefix(least, prefix) || !yield(least) {
+				return
+			}
+			for i := range cursors {
+				if valid[i] && cursors[i].Key() == least {
+					valid[i] = cursors[i].Next()
+				}
+			}
+		}
+	}
+}
+
+// Keys walks, in byte order, over the keys from one on that are live or were within
+// history.
+func (s *Namespace) Keys(from string) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		live, deleted := s.Entries.Iter(), s.Tombstones.Iter()
+		isLive, isDeleted := live.Seek(from), deleted.Seek(from)
+		for isLive || isDeleted {
+			var key string
+			if isLive && (!isDeleted || live.Key() < deleted.Key()) {
+				key, isLive = live.Key(), live.Next()
+			} else {
+				key, isDeleted = deleted.Key(), deleted.Next()
+			}
+			if !yield(key) {
+				return
+			}
+		}
+	}
+}
+
+// DiffCandidates yields keys under a prefix in byte order, starting at from. They include
+// all that differ between two revisions. It takes them from the journal if that names
+// at most most of them, and otherwise yields every key. So the start of a walk has a
+// bounded cost, which a paged caller pays for each page.
+func (s *Namespace) DiffCandidates(j *Journal, prefix, from string, after, upTo uint64, most int) iter.Seq[string] {
+	if s == nil {
+		return func(func(string) bool) {}
+	}
+	if keys, all := changedKeys(j, s.Name, prefix, from, after, upTo, most); all {
+		return slices.Values(keys)
+	}
+	return func(yield func(string) bool) {
+		for key := range s.Keys(max(prefix, from)) {
+			if !strings.HasPrefix(key, prefix) || !yield(key) {
+				return
+			}
+		}
+	}
+}
+
+// changedKeys returns the sorted keys under a prefix, starting at from, that the
+// revisions in (after, upTo] changed. It returns false if it finds more than most, or
+// if those revisions have more than model.MaxChangeSteps changes in all namespaces.
+func changedKeys(j *Journal, namespace, prefix, from string, after, upTo uint64, most int) (keys []string, all bool) {
+	seen := map[string]struct{}{}
+	steps := 0
+	for r := range j.From(after + 1) {
+		if r.Number > upTo {
+			break
+		}
+		steps += max(1, r.Changes)
+		if steps > model.MaxChangeSteps {
+			return nil, false
+		}
+		if r.Namespace() != namespace {
+			continue
+		}
+		for place := range r.Changes {
+			if key := r.Key(place); key >= from && strings.HasPrefix(key, prefix) {
+				seen[key] = struct{}{}
+			}
+			if len(seen) > most {
+				return nil, false
+			}
+		}
+	}
+	keys = make([]string, 0, len(seen))
+	for key := range seen {
+		keys = append(keys, key)
+	}
+	slices.Sort(keys)
+	return keys, true
+}
+
+// Undo is what a revert does to one key.
+type Undo struct {
+	Key string
+	// Now is the live entry, and Then the one to restore. Nil stands for an absent key.
+	Now, Then *model.Entry
+	// Conflict reports that Now differs from what the revision wrote.
+	Conflict bool
+	// Merged is Now without the revision's change, or nil. Store.MergeConflicts sets it.
+	Merged *model.Entry
+	// Refusal says why Store.MergeConflicts didn't merge a conflict.
+	Refusal string
+}
+
+// Undos leaves out the keys that the revision wrote without changing their content.
+func (s *Namespace) Undos(j *Journal, r Revision) (undos []Undo) {
+	for place := range r.Changes {
+		key := r.Key(place)
+		then, made := s.sides(j, r, place)
+		now := s.GetWithAuthor(key, j.Authors)
+		if !model.SameContent(then, made) {
+			undos = append(undos, Undo{Key: key, Now: now, Then: then, Conflict: !model.SameContent(now, made)})
+		}
+	}
+	return undos
+}
+
+// sides returns a key's entries before and after a change. Nil stands for an absent key.
+func (s *Namespace) sides(j *Journal, r Revision, place int) (before, after *model.Entry) {
+	live := func(p PackedEntry) *model.Entry {
+		if p == nil || p.Deleted() {
+			return nil
+		}
+		return p.Entry(r.Key(place), j.Authors)
+	}
+	return live(r.Before(place)), live(s.Written(j, r, place))
+}
+
+// UndoTarget returns the entry to restore, or a tombstone.
+func UndoTarget(u Undo) *model.Entry {
+	if u.Then == nil {
+		return &model.Entry{Key: u.Key}
+	}
+	return u.Then
+}
+
+// ExceedsRevisionBytes reports whether the undos restore more than model.MaxRevisionBytes.
+func ExceedsRevisionBytes(undos []Undo) bool {
+	size := int64(0)
+	for _, u := range undos {
+		size += model.EntryBytes(UndoTarget(u))
+	}
+	return size > model.MaxRevisionBytes
+}

@@ -1,0 +1,59 @@
+package mvcc
+
+import "github.com/tidwall/btree"
+
+// PruneSteps is how many changes each index prunes at most, if it added nothing: to the
+// end of the revision that has the last of them.
+const PruneSteps = 256
+
+// MaxFloors limits the namespaces with a floor of their own. Above it, the lowest floor
+// becomes that of all namespaces.
+const MaxFloors = 10_000
+
+// FloorTable holds the namespaces' own floors. Each is a revision of its namespace, so
+// no two are equal.
+type FloorTable struct {
+	ByName     btree.Map[string, uint64]
+	ByRevision btree.Map[uint64, string]
+}
+
+// Get returns a namespace's own floor, or 0.
+func (t *FloorTable) Get(namespace string) uint64 {
+	floor, _ := t.ByName.Get(namespace)
+	return floor
+}
+
+// Raise sets the floor of a namespace.
+func (t *FloorTable) Raise(namespace string, floor uint64) {
+	if old, had := t.ByName.Set(namespace, floor); had {
+		t.ByRevision.Delete(old)
+	}
+	t.ByRevision.Set(floor, namespace)
+}
+
+// Floor returns the oldest revision at which a namespace can be read.
+func (h *History) Floor(namespace string) uint64 { return max(h.Oldest, h.Floors.Get(namespace)) }
+
+// HighestFloor returns the oldest revision at which every namespace can be read.
+func (h *History) HighestFloor() uint64 {
+	floor, _, _ := h.Floors.ByRevision.Max()
+	return max(h.Oldest, floor)
+}
+
+// ForgetFloors drops some floors that oldest has passed, and keeps the rest within MaxFloors.
+func (h *History) ForgetFloors() {
+	if first, ok := h.Journal.First(); ok && first.Number <= h.Oldest {
+		return // A purge may still need its floor to find its end.
+	}
+	for range PruneSteps {
+		floor, namespace, ok := h.Floors.ByRevision.Min()
+		if !ok || floor > h.Oldest {
+			if h.Floors.ByName.Len() > MaxFloors {
+				h.Oldest = floor
+			}
+			return
+		}
+		h.Floors.ByRevision.Delete(floor)
+		h.Floors.ByName.Delete(namespace)
+	}
+}

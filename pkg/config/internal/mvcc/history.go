@@ -1,0 +1,126 @@
+package mvcc
+
+import (
+	"fmt"
+
+	"github.com/tidwall/btree"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// History is what the state remembers of before: the revisions after each namespace's
+// floor, each with what it replaced. So a namespace can be read at its floor and later.
+type History struct {
+	// Journal also holds revisions up to a floor that prune hasn't got to yet.
+	Journal Journal
+	// Oldest is the floor of all namespaces, and Floors holds those that are higher.
+	Oldest uint64
+	Floors FloorTable
+	Bytes  int64
+	Shares ShareTable
+	Purge  PurgeProgress
+	// AgeMillis is the sum of ElapsedMillis of all indexes: a clock that only
+	// grows, and that all members read alike.
+	AgeMillis uint64
+}
+
+// Push adds a revision to the journal and to its namespace's share.
+func (h *History) Push(r *PackedRevision) {
+	h.Journal.push(r)
+	h.Bytes += r.Bytes
+	if previous := h.Shares.add(r); previous != 0 {
+		last, _ := h.Journal.Get(previous)
+		last.following = r.Number
+	}
+}
+
+// Remove undoes push for the first revision of a namespace. r is invalid afterwards.
+func (h *History) Remove(r Revision) {
+	h.Bytes -= r.bytes
+	h.Shares.remove(r)
+	if r.following == 0 || r.following > h.Floors.Get(r.Namespace()) {
+		h.Purge.Namespaces.Delete(r.Namespace())
+	}
+	h.Journal.remove(r)
+}
+
+// HistoryShare is one namespace's part of the journal. The revisions that belong to no
+// namespace have a share with the empty name.
+type HistoryShare struct {
+	namespace string
+	Bytes     int64
+	// First and Last are its revisions at both ends. blockRevision.following links them.
+	First, Last uint64
+}
+
+// ShareTable holds the shares. It follows from the journal, so snapshots omit it.
+type ShareTable struct {
+	ByName btree.Map[string, HistoryShare]
+	BySize *btree.BTreeG[HistoryShare]
+}
+
+// smallerShare orders shares by size. Of two equal ones, that with the older revision is larger.
+func smallerShare(a, b HistoryShare) bool {
+	return a.Bytes < b.Bytes || a.Bytes == b.Bytes && a.First > b.First
+}
+
+// add counts a new revision, and returns its namespace's previous one, or 0.
+func (t *ShareTable) add(r *PackedRevision) (previous uint64) {
+	old, _ := t.ByName.Get(r.Namespace)
+	next := HistoryShare{r.Namespace, old.Bytes + r.Bytes, old.First, r.Number}
+	model.SetDefault(&next.First, r.Number)
+	t.replace(old, next)
+	return old.Last
+}
+
+// remove stops counting the first revision of a namespace.
+func (t *ShareTable) remove(r Revision) {
+	old, _ := t.ByName.Get(r.Namespace())
+	t.replace(old, HistoryShare{old.namespace, old.Bytes - r.bytes, r.following, old.Last})
+}
+
+func (t *ShareTable) replace(old, next HistoryShare) {
+	if t.BySize == nil {
+		t.BySize = btree.NewBTreeGOptions(smallerShare, btree.Options{NoLocks: true})
+	}
+	t.BySize.Delete(old)
+	if next.First == 0 {
+		t.ByName.Delete(next.namespace)
+		return
+	}
+	t.ByName.Set(next.namespace, next)
+	t.BySize.Set(next)
+}
+
+// Purged describes the store's last purge, of any namespace. It is zero before the first.
+type Purged struct {
+	// Revision is the purge's own.
+	Revision uint64
+	// Index is the first log index whose snapshot lacks all purged history. It is 0 while the
+	// state still holds some.
+	Index uint64
+}
+
+// Pending reports whether the state still holds purged history.
+func (p Purged) Pending() bool { return p.Revision != 0 && p.Index == 0 }
+
+// PurgeProgress is the last purge, and the namespaces that it still has to prune.
+type PurgeProgress struct {
+	Purged
+	// Namespaces names the namespaces that still have revisions up to their own floors.
+	Namespaces btree.Set[string]
+}
+
+// ResumePurges finds the pending namespaces of a restored state.
+func (h *History) ResumePurges() error {
+	for namespace, floor := range h.Floors.ByName.Scan {
+		if share, ok := h.Shares.ByName.Get(namespace); ok && share.First <= floor {
+			h.Purge.Namespaces.Insert(namespace)
+		}
+	}
+	if h.Purge.Namespaces.Len() > 0 && !h.Purge.Pending() {
+		return fmt.Errorf("%w: %d namespaces have revisions below their floors", model.ErrBadSnapshot,
+			h.Purge.Namespaces.Len())
+	}
+	return nil
+}

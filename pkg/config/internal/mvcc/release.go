@@ -1,0 +1,131 @@
+package mvcc
+
+import (
+	"iter"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// Release is what a prefix held at a revision. It is read-only, and doesn't
+// depend on history.
+type Release struct {
+	Name, Prefix string
+	// Revision is that of the content. CreateRevision made the release.
+	Revision, CreateRevision uint64
+	// TimeMillis and Author are those of CreateRevision.
+	TimeMillis uint64
+	Author     string
+	// Layers, unless empty, are the only folders within Prefix that the release holds.
+	Layers model.LayerList
+
+	// content has only a name, live entries and their bytes.
+	content *Namespace
+}
+
+// NewRelease returns a release of a namespace with the fields of r, and no entries yet.
+func NewRelease(namespace string, r Release) *Release {
+	r.content = NewNamespace(namespace)
+	return &r
+}
+
+// ReleaseContent returns the entries of a release.
+func ReleaseContent(r *Release) *Namespace { return r.content }
+
+// Keys returns the number of keys in the release.
+func (r *Release) Keys() int { return r.content.Entries.Len() }
+
+// Bytes returns what the release counts towards the quotas: a full copy. It shares
+// values with the live keys, but only until they change or a snapshot is loaded.
+func (r *Release) Bytes() int64 {
+	return r.content.Bytes + model.ReleaseOverheadBytes + int64(len(r.Name)+len(r.Prefix)+len(r.Author)+len(r.Layers))
+}
+
+// AddToRelease appends an entry to a new release and reports whether the limits hold.
+func AddToRelease(r *Release, key string, p PackedEntry) bool {
+	r.content.Entries.Load(key, p)
+	r.content.Bytes += p.QuotaBytes(key)
+	return r.Keys() <= model.MaxRevisionChanges && r.content.Bytes <= model.MaxRevisionBytes
+}
+
+// FindRelease returns the release with that name, or nil.
+func FindRelease(releases []*Release, name string) *Release {
+	for _, r := range releases {
+		if r.Name == name {
+			return r
+		}
+	}
+	return nil
+}
+
+// AllReleases returns the releases, oldest first. A nil space has none.
+func (s *Namespace) AllReleases() []*Release {
+	if s == nil {
+		return nil
+	}
+	return s.Releases
+}
+
+// CoveredKeys yields each key of the trees that lies within the release once, in byte order.
+func CoveredKeys(r *Release, trees []*EntryTree) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, prefix := range slices.Sorted(slices.Values(r.prefixes())) {
+			for key := range UnionOfKeys(prefix, "", trees...) {
+				if !yield(key) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (r *Release) prefixes() []string { return model.LayersOrPrefix(r.Layers.List(), r.Prefix) }
+
+// ReleaseCovers reports whether a key or a whole prefix lies within the release.
+func ReleaseCovers(r *Release, name string) bool { return model.HasAnyPrefix(name, r.prefixes()) }
+
+// CanServe reports whether a release holds every prefix that a channel rolls out.
+func (r *Release) CanServe(policy *channel.Policy) bool {
+	for _, prefix := range policy.Prefixes() {
+		if !ReleaseCovers(r, prefix) {
+			return false
+		}
+	}
+	// A release of a narrower prefix could be deleted by callers without permissions on the channel.
+	return strings.HasPrefix(policy.Prefix, r.Prefix)
+}
+
+// CheckReleaseKey refuses a key outside the release. A nil release covers everything.
+func CheckReleaseKey(r *Release, namespace, key string) error {
+	if r == nil || (namespace == r.content.Name && ReleaseCovers(r, key)) {
+		return nil
+	}
+	if r.Layers != "" {
+		return model.Invalidf("release", "%q is outside release %s of namespace %s; stay within one of the release's layers",
+			namespace+"/"+key, r.Name, r.content.Name)
+	}
+	return model.Invalidf("release", "%q is outside release %s of namespace %s; stay within the release's prefix",
+		namespace+"/"+key, r.Name, r.content.Name)
+}
+
+// CheckReleasePrefix is checkKey for a prefix. It names the release's prefix or layers only to a
+// caller who asked for more, and so has rights on it.
+func CheckReleasePrefix(r *Release, namespace, prefix string) error {
+	err := CheckReleaseKey(r, namespace, prefix)
+	if err == nil || namespace != r.content.Name || !strings.HasPrefix(r.Prefix, prefix) {
+		return err
+	}
+	if r.Layers != "" {
+		return model.Invalidf("release", "%s holds only the layers %q; ask for one of them at a time, instead of the prefix %q",
+			r.Name, r.Layers.List(), prefix)
+	}
+	return model.Invalidf("release", "%s holds only the prefix %q; ask for that prefix instead of %q", r.Name, r.Prefix,
+		prefix)
+}
+
+// Ref returns the release's identity.
+func (r *Release) Ref() channel.ReleaseRef {
+	return channel.ReleaseRef{Name: r.Name, CreateRevision: r.CreateRevision}
+}

@@ -1,0 +1,346 @@
+package notify
+
+import (
+	"context"
+	"sync"
+	"sync/atomic"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+// Hub tells watches of changes. Between Apply and those who wait stands one
+// goroutine (run), so however many there are, Apply only notes which keys
+// changed.
+type Hub struct {
+	// Watches counts the open ones. Nothing is noted while there are none.
+	Watches atomic.Int64
+	// wake holds a token while there is something to deliver.
+	wake chan struct{}
+	// delivering is held while deliver works on batch, which is empty otherwise.
+	delivering sync.Mutex
+	batch      model.ChangeList
+	// Delivered is the revision up to which every watch that was open was told.
+	Delivered atomic.Uint64
+
+	pendingMu sync.Mutex
+	pending   model.ChangeList
+	// pendingUpTo is the revision of the last of them.
+	pendingUpTo uint64
+
+	topicsMu sync.Mutex
+	keys     map[model.ChangedKey]*Topic
+	prefixes map[string]*prefixTopics // by namespace
+	all      *Topic
+}
+
+// Topic is what watches of one scope share: a channel that is closed at the
+// first change. One close wakes them all; who waits on subscribes again.
+type Topic struct {
+	Changed chan struct{}
+	// UnchangedUpTo is the revision up to which nothing had changed in scope, once changed is closed.
+	UnchangedUpTo uint64
+	// refs counts the watches that hold the topic, under topicsMu.
+	refs int
+	// listeners are the channels of watches with several scopes, under topicsMu.
+	listeners map[chan struct{}]struct{}
+}
+
+// Fired tells whether the topic's first change has come.
+func (t *Topic) Fired() bool {
+	select {
+	case <-t.Changed:
+		return true
+	default:
+		return false
+	}
+}
+
+func newTopic() *Topic { return &Topic{Changed: make(chan struct{})} }
+
+// prefixTopics are the watched prefixes of one namespace.
+type prefixTopics struct {
+	topics map[string]*Topic
+	// lengths counts the topics by the length of their prefix, so that a
+	// changed key is looked up once for each length in use.
+	lengths map[int]int
+}
+
+// Init prepares a zero Hub for use.
+func (h *Hub) Init() {
+	h.wake = make(chan struct{}, 1)
+	h.keys = map[model.ChangedKey]*Topic{}
+	h.prefixes = map[string]*prefixTopics{}
+}
+
+// Announce takes the changes of one publication, which ends at a revision. It is called after the view
+// was published; a watch is counted before it reads the view. So either the
+// watch sees the new view or announce sees the watch.
+func (h *Hub) Announce(changes *model.ChangeList, upTo uint64) {
+	if changes.Empty() {
+		return
+	}
+	if h.Watches.Load() == 0 {
+		changes.Reset()
+		return
+	}
+	h.pendingMu.Lock()
+	changes.MoveTo(&h.pending)
+	h.pendingUpTo = upTo
+	h.pendingMu.Unlock()
+	select {
+	case h.wake <- struct{}{}:
+	default: // run will come round anyway
+	}
+}
+
+// Run delivers until ctx ends.
+func (h *Hub) Run(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-h.wake:
+			h.Deliver()
+		}
+	}
+}
+
+// Deliver wakes those whose keys changed.
+func (h *Hub) Deliver() {
+	h.delivering.Lock()
+	defer h.delivering.Unlock()
+	h.pendingMu.Lock()
+	h.batch, h.pending = h.pending, h.batch
+	upTo := h.pendingUpTo
+	h.pendingMu.Unlock()
+	quietUpTo := h.Delivered.Load()
+	hit := h.detach(&h.batch)
+	for _, t := range hit {
+		t.UnchangedUpTo = quietUpTo
+		close(t.Changed)
+	}
+	h.wakeListeners(hit)
+	h.Delivered.Store(upTo)
+	h.batch.Reset()
+}
+
+// ResetProgress comes before the publication of a state that may be behind the one before it, whose
+// revisions say nothing of what is still to come.
+func (h *Hub) ResetProgress() {
+	h.delivering.Lock()
+	defer h.delivering.Unlock()
+	h.pendingMu.Lock()
+	h.pendingUpTo = 0
+	h.pendingMu.Unlock()
+	h.Delivered.Store(0)
+}
+
+// detach takes the topics that a batch of changes concerns out of the tables.
+func (h *Hub) detach(batch *model.ChangeList) []*Topic {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	var hit []*Topic
+	if h.all != nil {
+		hit = append(hit, h.all)
+		h.all = nil
+	}
+	if batch.Overflowed {
+		return append(hit, h.detachEverything()...)
+	}
+	for _, c := range batch.Keys {
+		if t := h.keys[c]; t != nil {
+			hit = append(hit, t)
+			delete(h.keys, c)
+		}
+		if p := h.prefixes[c.Namespace]; p != nil {
+			hit = append(hit, p.detach(c.Key)...)
+			h.dropIfEmpty(c.Namespace, p)
+		}
+	}
+	return hit
+}
+
+func (h *Hub) detachEverything() []*Topic {
+	var hit []*Topic
+	for _, t := range h.keys {
+		hit = append(hit, t)
+	}
+	for _, p := range h.prefixes {
+		for _, t := range p.topics {
+			hit = append(hit, t)
+		}
+	}
+	clear(h.keys)
+	clear(h.prefixes)
+	return hit
+}
+
+// detach takes out the topics of all prefixes of key.
+func (p *prefixTopics) detach(key string) []*Topic {
+	var hit []*Topic
+	for length := range p.lengths {
+		if length > len(key) {
+			continue
+		}
+		if t := p.topics[key[:length]]; t != nil {
+			hit = append(hit, t)
+			p.remove(key[:length])
+		}
+	}
+	return hit
+}
+
+func (p *prefixTopics) remove(prefix string) {
+	delete(p.topics, prefix)
+	p.lengths[len(prefix)]--
+	if p.lengths[len(prefix)] == 0 {
+		delete(p.lengths, len(prefix))
+	}
+}
+
+func (h *Hub) dropIfEmpty(namespace string, p *prefixTopics) {
+	if len(p.topics) == 0 {
+		delete(h.prefixes, namespace)
+	}
+}
+
+// Subscribe returns the topic of a scope, made when nobody had it.
+func (h *Hub) Subscribe(scope Scope) *Topic {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	return h.subscribeLocked(scope)
+}
+
+func (h *Hub) subscribeLocked(scope Scope) *Topic {
+	t := h.lookUp(scope)
+	t.refs++
+	return t
+}
+
+// Listen is subscribe for a watch with several scopes. The first of its topics to
+// fire closes changed.
+func (h *Hub) Listen(scope Scope, changed chan struct{}) Subscription {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	t := h.subscribeLocked(scope)
+	if t.listeners == nil {
+		t.listeners = map[chan struct{}]struct{}{}
+	}
+	t.listeners[changed] = struct{}{}
+	return Subscription{Scope: scope, Topic: t}
+}
+
+// Unlisten undoes listen.
+func (h *Hub) Unlisten(s Subscription, changed chan struct{}) {
+	h.topicsMu.Lock()
+	delete(s.Topic.listeners, changed)
+	h.topicsMu.Unlock()
+	h.Unsubscribe(s.Scope, s.Topic)
+}
+
+func (h *Hub) wakeListeners(fired []*Topic) {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	for _, t := range fired {
+		for changed := range t.listeners {
+			select {
+			case <-changed:
+			default:
+				close(changed)
+			}
+		}
+	}
+}
+
+// Resubscribe is release and subscribe in one, for a topic that has fired and so is in
+// no table any more.
+func (h *Hub) Resubscribe(scope Scope, fired *Topic) *Topic {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	fired.refs--
+	return h.subscribeLocked(scope)
+}
+
+func (h *Hub) lookUp(scope Scope) *Topic {
+	switch scope.kind {
+	case scopeAll:
+		if h.all == nil {
+			h.all = newTopic()
+		}
+		return h.all
+	case scopeKey:
+		at := model.ChangedKey{Namespace: scope.namespace, Key: scope.name}
+		t := h.keys[at]
+		if t == nil {
+			t = newTopic()
+			h.keys[at] = t
+		}
+		return t
+	default:
+		return h.lookUpPrefix(scope.namespace, scope.name)
+	}
+}
+
+func (h *Hub) lookUpPrefix(namespace, prefix string) *Topic {
+	p := h.prefixes[namespace]
+	if p == nil {
+		p = &prefixTopics{topics: map[string]*Topic{}, lengths: map[int]int{}}
+		h.prefixes[namespace] = p
+	}
+	t := p.topics[prefix]
+	if t == nil {
+		t = newTopic()
+		p.topics[prefix] = t
+		p.lengths[len(prefix)]++
+	}
+	return t
+}
+
+// Unsubscribe gives a subscription back. The last one takes the topic out of the
+// tables, unless a change did that before.
+func (h *Hub) Unsubscribe(scope Scope, t *Topic) {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	t.refs--
+	if t.refs > 0 {
+		return
+	}
+	switch scope.kind {
+	case scopeAll:
+		if h.all == t {
+			h.all = nil
+		}
+	case scopeKey:
+		at := model.ChangedKey{Namespace: scope.namespace, Key: scope.name}
+		if h.keys[at] == t {
+			delete(h.keys, at)
+		}
+	default:
+		p := h.prefixes[scope.namespace]
+		if p != nil && p.topics[scope.name] == t {
+			p.remove(scope.name)
+			h.dropIfEmpty(scope.namespace, p)
+		}
+	}
+}
+
+// Topics returns how many scopes are watched.
+func (h *Hub) Topics() int {
+	h.topicsMu.Lock()
+	defer h.topicsMu.Unlock()
+	n := len(h.keys)
+	for _, p := range h.prefixes {
+		n += len(p.topics)
+	}
+	if h.all != nil {
+		n++
+	}
+	return n
+}
+
+// Subscription links a watch to one topic. A watch's subscriptions form a list.
+type Subscription struct {
+	Scope Scope
+	Topic *Topic
+	Next  *Subscription
+}

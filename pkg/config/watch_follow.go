@@ -1,0 +1,194 @@
+package config
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
+	"github.com/conclave-dev/conclave/pkg/config/internal/notify"
+)
+
+// followSteps is how many changes one Next looks at before it comes back.
+const followSteps = 20_000
+
+// Follower streams the changes under a prefix of a namespace. It returns each revision
+// that changes a key there, once and in order, with only its changes under the prefix.
+//
+// Call Next until it returns nil, wait for Changed, and repeat. Use a Follower from one
+// goroutine at a time.
+//
+// A Follower holds only a cursor, and reads revisions from the newest View. A slow one
+// takes no memory and delays nobody. It fails once history is pruned beyond its cursor.
+type Follower struct {
+	store *Store
+	scope Scope
+	// cursor is the last revision that needs no telling.
+	cursor uint64
+	// corrections is that of the views that it reads.
+	corrections uint64
+	// topic is what wakes the follower, nil before the first Next.
+	topic *notify.Topic
+	// atEnd: the journal was read to its end, while topic was held.
+	atEnd bool
+	// foreign is set if the cursor belongs to another store.
+	foreign bool
+	// placed is set if a Place counts the follower against the limit.
+	placed bool
+}
+
+// Follow returns a follower of the revisions after from. The prefix may be empty. from may
+// be a cursor of any member of this store, even of one that is ahead. A follower counts as
+// a watch. Errors: ErrInvalid, ErrTooManyWatches.
+func (s *Store) Follow(namespace, prefix string, from uint64) (*Follower, error) {
+	f, err := s.newFollower(namespace, prefix, from)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.takeWatches(1); err != nil {
+		return nil, fmt.Errorf("follow %s/%s: %w", namespace, prefix, err)
+	}
+	s.state.hub.Watches.Add(1)
+	return f, nil
+}
+
+func (s *Store) newFollower(namespace, prefix string, from uint64) (*Follower, error) {
+	if err := CheckNamespace(namespace); err != nil {
+		return nil, err
+	}
+	if err := CheckPrefix(prefix); err != nil {
+		return nil, err
+	}
+	if from > model.MaxRevision {
+		return nil, model.Invalidf("revision", "%d is above the highest possible revision", from)
+	}
+	return &Follower{store: s, scope: WatchPrefix(namespace, prefix), cursor: from, corrections: s.state.View().corrections}, nil
+}
+
+// Cursor returns the revision from which a new follower continues this one without loss.
+// When Next finds nothing, the cursor also passes revisions outside the scope.
+func (f *Follower) Cursor() uint64 { return f.cursor }
+
+// Corrections counts the calls of State.Correct before the follower was made. Followers
+// with the same count see the same content for a revision.
+func (f *Follower) Corrections() uint64 { return f.corrections }
+
+// Continues reports whether the follower continues a view that was taken before it was
+// made. It is false if State.Correct replaced the state in between.
+func (f *Follower) Continues(view *View) bool { return f.corrections == view.corrections }
+
+// Verify checks a cursor that came from a client, who may have got it from a store
+// that was since deleted. If the cursor isn't of this store, Next returns a PrunedError.
+//
+// Call it before Next. If the local state is behind the cursor, pass the view of a
+// linear read. timeMillis is View.TimeMillisAt of the cursor, or 0 if unknown. Without
+// it, Verify can't notice another store that has already passed the cursor.
+func (f *Follower) Verify(view *View, timeMillis uint64) {
+	here := view.TimeMillisAt(f.cursor)
+	f.foreign = f.cursor > view.Revision || timeMillis != 0 && here != 0 && here != timeMillis
+}
+
+// Next returns the next revision with its changes in scope, and never waits. whole reports
+// that the prefix excluded none of its changes. If the revision is nil, wait for Changed.
+//
+// Next returns a PrunedError if history no longer has what follows the cursor, if the
+// state was found to be wrong, or if Verify rejected the cursor. It returns ErrParked if
+// the state can't follow the log.
+func (f *Follower) Next() (r *Revision, whole bool, err error) {
+	hub := &f.store.state.hub
+	// Loaded before the look at the topic, which fires first.
+	delivered := hub.Delivered.Load()
+	switch {
+	case f.topic == nil:
+		f.topic = hub.Subscribe(f.scope)
+	case f.topic.Fired():
+		if f.atEnd {
+			f.cursor = max(f.cursor, f.topic.UnchangedUpTo)
+		}
+		f.topic = hub.Resubscribe(f.scope, f.topic)
+	case f.atEnd:
+		f.cursor = max(f.cursor, delivered)
+	}
+	f.atEnd = false
+	view := f.store.state.View()
+	switch err := f.store.refusal(view); {
+	case view.fault != nil:
+		return nil, false, err // up to there it was right
+	case err != nil, !f.Continues(view), f.foreign:
+		return nil, false, &PrunedError{Oldest: view.Floor(notify.NamespaceOf(f.scope))}
+	}
+	return f.read(view)
+}
+
+// read is Next in a view that is newer than the subscription.
+func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
+	from := min(f.cursor, view.Revision)
+	if err := view.CheckRevisionIn(notify.NamespaceOf(f.scope), from); err != nil {
+		return nil, false, err
+	}
+	steps := 0
+	for r := range view.journal.From(from + 1) {
+		if steps >= followSteps {
+			return nil, false, nil
+		}
+		if r.Number-f.cursor >= mvcc.RevisionGap && r.EndsGap() { // The store was restored here; see Reopen.
+			return nil, false, &PrunedError{Oldest: r.Number}
+		}
+		f.cursor = r.Number
+		found, whole = view.within(r, notify.NamespaceOf(f.scope), notify.PrefixOf(f.scope))
+		if found != nil {
+			return found, whole, nil
+		}
+		steps += max(1, r.Changes)
+	}
+	f.cursor = max(f.cursor, view.Revision)
+	f.atEnd = true
+	return nil, false, nil
+}
+
+// alwaysChanged is the channel of a follower that has more to read.
+var alwaysChanged = func() chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
+
+// Changed is closed when Next may find more. Call it again after each Next. Delivery needs
+// Store.Run.
+func (f *Follower) Changed() <-chan struct{} {
+	if !f.atEnd {
+		return alwaysChanged
+	}
+	return f.topic.Changed
+}
+
+// Close releases the follower. Call it exactly once.
+func (f *Follower) Close() {
+	if f.topic != nil {
+		f.store.state.hub.Unsubscribe(f.scope, f.topic)
+		f.topic = nil
+	}
+	f.store.state.hub.Watches.Add(-1)
+	if !f.placed {
+		f.store.unplaced.Add(-1)
+	}
+}
+
+// within returns a revision with only those of its changes that are in a
+// namespace under a prefix, nil if none is. whole tells that none of the namespace is
+// left out.
+func (v *View) within(r mvcc.Revision, namespace, prefix string) (part *Revision, whole bool) {
+	if r.Namespace() != namespace {
+		return nil, false
+	}
+	inside := 0
+	for place := range r.Changes {
+		if strings.HasPrefix(r.Key(place), prefix) {
+			inside++
+		}
+	}
+	if inside == 0 {
+		return nil, false
+	}
+	return v.revision(r, prefix), inside == r.Changes
+}

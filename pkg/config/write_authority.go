@@ -1,0 +1,145 @@
+package config
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
+
+const (
+	// accessAttempts is how often a write is decided while its rules keep changing.
+	accessAttempts = 5
+	// recheckTimeout bounds the read barrier before a refusal becomes final.
+	recheckTimeout = time.Second
+)
+
+// Authority says who writes and whether they may.
+type Authority struct {
+	// Author is recorded with the revision from AccessLevel on. It has at most
+	// MaxAuthorBytes, and is empty for an anonymous caller.
+	Author string
+	// Reason is recorded with the revision, unless it is empty. It must pass CheckReason, and
+	// needs ReasonLevel.
+	Reason string
+	// Allow is called before each proposal and dry run, and its error refuses the
+	// write. It may rely on the store's document and on that of the write's
+	// namespace. For the store's settings it may also rely on the strictest mode.
+	// Nil allows everything.
+	Allow func(*View) error
+}
+
+type authorityKey struct{}
+
+// WithAuthority returns a context under which each write of a Store uses a.
+func WithAuthority(ctx context.Context, a Authority) context.Context {
+	return context.WithValue(ctx, authorityKey{}, a)
+}
+
+func authorityOf(ctx context.Context) Authority {
+	a, _ := ctx.Value(authorityKey{}).(Authority)
+	return a
+}
+
+func (a Authority) allow(v *View) error {
+	if a.Allow != nil {
+		if err := a.Allow(v); err != nil {
+			return err
+		}
+	}
+	return a.checkLevel(v)
+}
+
+// decide returns a view that allows a command, and the permit from that view.
+// This member may lag behind a grant or a raised feature level, so it looks at a
+// refusal again after a read barrier.
+func (s *Store) decide(ctx context.Context, namespace string, command []byte) (*View, logcmd.Permit, error) {
+	if err := s.awaitSetup(ctx); err != nil {
+		return nil, logcmd.Permit{}, err
+	}
+	a := authorityOf(ctx)
+	for final := false; ; final = true {
+		view := s.state.View()
+		if view.fault != nil {
+			return nil, logcmd.Permit{}, s.refusal(view)
+		}
+		err := a.allow(view)
+		if err == nil {
+			err = logcmd.CheckLevel(command, view.Settings.FeatureLevel)
+		}
+		if err == nil {
+			return view, a.permit(view, logcmd.Kind(command[0]), namespace), nil
+		}
+		if final || !s.catchUpBriefly(ctx) {
+			return nil, logcmd.Permit{}, err
+		}
+	}
+}
+
+func (a Authority) permit(v *View, kind logcmd.Kind, namespace string) logcmd.Permit {
+	switch {
+	case v.Settings.FeatureLevel < AccessLevel:
+		return logcmd.Permit{}
+	case a.Allow == nil:
+		return logcmd.Permit{Author: a.Author, Exempt: v.AccessRevision != 0}
+	default:
+		return logcmd.Permit{Author: a.Author, Basis: v.access.Basis(kind, namespace)}
+	}
+}
+
+// catchUpBriefly reports whether a read barrier passed within recheckTimeout.
+func (s *Store) catchUpBriefly(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, recheckTimeout)
+	defer cancel()
+	return s.LeaderKnown() && s.barrier(ctx) == nil
+}
+
+// allowedView returns the view of a linear read if it allows a dry run.
+func (s *Store) allowedView(ctx context.Context) (*View, Standing, error) {
+	view, standing, err := s.View(ctx, ReadOptions{})
+	if err == nil {
+		err = authorityOf(ctx).allow(view)
+	}
+	return view, standing, err
+}
+
+// Exempt prepares the result of an Encode method for a proposal that bypasses
+// Store. Without it, a write that an access document covers has OutcomeAccessRace.
+// A write that overlaps the store's first access change still may.
+func (v *View) Exempt(command []byte) ([]byte, error) {
+	if len(command) > 0 && logcmd.Kind(command[0]) == logcmd.KindWithPermit {
+		return command, nil
+	}
+	return logcmd.Permit{Exempt: v.AccessRevision != 0}.Wrap(command)
+}
+
+// CheckReason returns an InvalidError unless s has at most MaxReasonBytes of UTF-8 and no
+// control characters.
+func CheckReason(s string) error { return model.CheckReason(s) }
+
+// Because adds a reason to the result of an Encode method. Unless the reason is empty, the
+// command then needs ReasonLevel. A Store takes the reason from Authority.
+func Because(reason string, command []byte) ([]byte, error) {
+	if reason == "" {
+		return command, nil
+	}
+	fields := logcmd.WithReason{Reason: reason, Command: command}
+	if err := fields.Check(); err != nil {
+		return nil, err
+	}
+	return logcmd.Encode(logcmd.KindWithReason, &fields, len(reason)+len(command))
+}
+
+// logcmd.CheckLevel returns ErrFeatureLevel if the store can't keep the reason.
+func (a Authority) checkLevel(v *View) error {
+	if a.Reason == "" || v.Settings.FeatureLevel >= ReasonLevel {
+		return nil
+	}
+	return fmt.Errorf("%w: a reason needs level %[2]d, but the store is at level %d; omit the reason, or upgrade all members "+
+		"and run conclave settings set --feature-level %[2]d", ErrFeatureLevel, ReasonLevel, v.Settings.FeatureLevel)
+}
+
+// MaxAuthorBytes is the length of the longest author.
+const MaxAuthorBytes = model.MaxAuthorBytes // 512

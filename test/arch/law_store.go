@@ -1,0 +1,69 @@
+package arch
+
+import "slices"
+
+const (
+	deterministic = "the same log must give the same state on every member"
+	noParser      = "Apply parses no value, so that a library update can't make members diverge"
+)
+
+// valueParsers lacks mime, which msgpack links through net/rpc. No layer may import it: see pureStd.
+var valueParsers = slices.Concat(yaml, []string{
+	"./pkg/config/document/...", "github.com/santhosh-tekuri/...", "github.com/pelletier/...",
+	"github.com/magiconair/...", "golang.org/x/text/...",
+})
+
+// pureStd is the standard library without clocks, locks, contexts, randomness, system calls and parsers.
+var pureStd = []string{
+	"bufio", "bytes", "cmp", "crypto/sha256", "encoding/binary", "errors", "fmt", "hash", "hash/crc32", "io", "iter",
+	"maps", "math", "math/bits", "slices", "sort", "strconv", "strings", "unicode/...",
+}
+
+// storeLayers holds the packages below pkg/config, lowest first. Each imports only earlier ones.
+var storeLayers = Law{
+	"pkg/config/internal/model": {May: pureStd},
+	"pkg/config/internal/codec": {
+		May:       slices.Concat(pureStd, layers("model"), msgpack, []string{"sync"}),
+		NeverUses: []NameBan{onlyPools},
+	},
+	"pkg/config/internal/channel": {
+		May:       slices.Concat(pureStd, layers("model", "codec"), []string{"./pkg/access", "time"}),
+		NeverUses: []NameBan{onlyTimeValues},
+	},
+	"pkg/config/internal/mvcc": {
+		// Readers share the journal's blocks with the writer, and cache the values that they rebuild from deltas.
+		May: slices.Concat(pureStd, layers("model", "codec", "channel"), btree, []string{"sync/...", "unsafe", "weak"}),
+	},
+	"pkg/config/internal/logcmd": {
+		May: slices.Concat(pureStd, layers("model", "codec", "channel"),
+			[]string{"./pkg/access", "github.com/klauspost/compress/s2", "sync", "time"}),
+		NeverUses: []NameBan{onlyPools, onlyTimeValues},
+	},
+	"pkg/config/internal/machine": {
+		May: slices.Concat(pureStd, layers("model", "codec", "channel", "mvcc", "logcmd"), btree,
+			[]string{"./pkg/access", "github.com/klauspost/compress/s2"}),
+		Never: []Ban{{[]string{"time", "sync/...", "context"}, deterministic}},
+	},
+	"pkg/config/internal/barrier": {May: []string{"context", "runtime", "sync", "time"}},
+	"pkg/config/internal/notify":  {May: slices.Concat(layers("model"), []string{"context", "sync/..."})},
+
+	"pkg/config/document/internal/threeway": {
+		May: slices.Concat(pureStd, []string{"regexp", "github.com/aymanbagabas/go-udiff/lcs"}),
+	},
+	"pkg/config/document/...": {May: slices.Concat(layers("model"), []string{"./pkg/config/document/internal/..."})},
+}
+
+// A deterministic layer may store a time and reuse a buffer. It may not read a clock or wait.
+var (
+	onlyTimeValues = NameBan{"time", "Now|Since|Until|Sleep|After.*|Tick|New.*|Local|LoadLocation.*", deterministic}
+	onlyPools      = NameBan{"sync", ".*Mutex|.*Cond|Once.*|WaitGroup|Map", deterministic}
+)
+
+// layers returns the import paths of layers of pkg/config.
+func layers(names ...string) []string {
+	paths := make([]string, len(names))
+	for i, name := range names {
+		paths[i] = "./pkg/config/internal/" + name
+	}
+	return paths
+}

@@ -26,7 +26,7 @@ updates:
       - /test/kube/components/helm
       - /test/kube/components/hyperkube
       - /test/kube/components/pause
-      - /test/s3/server
+      - /test/harness/s3/server
       - /tools
     schedule: {interval: monthly}
     allow:

@@ -160,7 +160,7 @@ $(addprefix release-,$(AREAS) signin bench): export CONCLAVE_TIER = release
 .PHONY: $(foreach area,$(AREAS),$(call in-both,$(area))) release-signin release-bench
 
 RAFT_PACKAGES     := ./pkg/raft/... ./test/sim/...
-STORE_PACKAGES    := ./pkg/config/... ./pkg/access/... ./test/readers/... ./test/compat/...
+STORE_PACKAGES    := ./pkg/config/... ./pkg/access/... ./test/frameworks/... ./test/compat/...
 NODE_PACKAGES     := ./cmd/node/... ./internal/node/... ./internal/httpserver/... ./internal/pki/... ./test/fleet/...
 OPERATOR_PACKAGES := ./cmd/operator/... ./internal/controller/...
 # The client's area takes every package that no other area has.
@@ -180,7 +180,7 @@ $(call in-both,operator): bin/runner $(KUBE)
 	@$(with-assets) $(GOTEST) -timeout $(TIMEOUT) -- $(OPERATOR_PACKAGES)
 
 # The race runs take all shipped packages but these. test/arch checks that none of them starts a goroutine.
-NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/exchange internal/sizing internal/textfile
+NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/atomicfile internal/format/exchange internal/sizing internal/format/textfile
 NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources
 NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial
 NO_GOROUTINES += internal/controller/configexport/stamp internal/controller/configexport internal/controller/configset

@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // maxConfigBytes bounds the configuration file.

@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/promql"
+	"github.com/conclave-dev/conclave/test/harness/promql"
 )
 
 func TestStalenessMetric(t *testing.T) {

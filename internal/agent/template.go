@@ -14,7 +14,7 @@ import (
 	"text/template"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -9,7 +9,7 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // maxIdentityFileBytes bounds what is read of an identity file.

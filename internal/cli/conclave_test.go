@@ -16,7 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 )
 
 // asProgram is set for a test binary that is to be the program itself.

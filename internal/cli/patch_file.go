@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/filepatch"
+	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )

@@ -7,7 +7,7 @@ import (
 	"os"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )

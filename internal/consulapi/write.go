@@ -9,7 +9,7 @@ import (
 	"strconv"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

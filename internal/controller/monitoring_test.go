@@ -20,7 +20,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	"github.com/conclave-dev/conclave/test/promql"
+	"github.com/conclave-dev/conclave/test/harness/promql"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/promql"
+	"github.com/conclave-dev/conclave/test/harness/promql"
 )
 
 func TestDashboardAndAlertsQueryWhatNodesExport(t *testing.T) {

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -18,16 +18,16 @@ var clientSide = Law{
 		May:   []string{"std"},
 		Never: []Ban{{slices.Concat(consensus, ownConfig, nodeWing), remoteOnly}},
 	},
-	"internal/exchange": {
-		May: slices.Concat([]string{"std", "./pkg/client", "./pkg/config/document", "./internal/textfile",
-			"github.com/go-json-experiment/json/jsontext", "./internal/flatfile"}, yaml),
+	"internal/format/exchange": {
+		May: slices.Concat([]string{"std", "./pkg/client", "./pkg/config/document", "./internal/format/textfile",
+			"github.com/go-json-experiment/json/jsontext", "./internal/format/flatfile"}, yaml),
 		Never: []Ban{{commands, "file formats know no command line, so that the operator can use them too"}, {consensus, remoteOnly}},
 	},
-	"internal/filepatch": {
-		May:   slices.Concat([]string{"std", "./pkg/config/document", "./internal/flatfile", "./internal/textfile"}, yaml),
+	"internal/format/filepatch": {
+		May:   slices.Concat([]string{"std", "./pkg/config/document", "./internal/format/flatfile", "./internal/format/textfile"}, yaml),
 		Never: []Ban{{network, "it edits bytes; its caller reads and writes the key"}},
 	},
-	"internal/cli": {May: []string{"./internal/filepatch"}},
+	"internal/cli": {May: []string{"./internal/format/filepatch"}},
 	"pkg/atomicfile": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "pkg/client imports it, so it must stay a leaf"}},
@@ -46,12 +46,12 @@ var clientSide = Law{
 	},
 	"internal/agent/verdict": {May: []string{"cmp", "time", "./pkg/client"}},
 	"internal/agent": {
-		May: []string{"std", "./internal/agent/verdict", "./pkg/atomicfile", "./internal/httpserver", "./internal/textfile", "./pkg/client", "./pkg/config/document",
+		May: []string{"std", "./internal/agent/verdict", "./pkg/atomicfile", "./internal/httpserver", "./internal/format/textfile", "./pkg/client", "./pkg/config/document",
 			"go.yaml.in/yaml/v3", "golang.org/x/sys/unix", "github.com/go-task/slim-sprig/v3"},
 		Never: []Ban{{kubernetes, "the agent runs anywhere, in little memory"}},
 	},
 	"internal/consulapi": {
-		May:   []string{"std", "./pkg/client", "./internal/httpserver", "./internal/exchange", "./internal/remedy"},
+		May:   []string{"std", "./pkg/client", "./internal/httpserver", "./internal/format/exchange", "./internal/remedy"},
 		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "./pkg/access"}), "the adapter stores nothing and judges no rights"}},
 	},
 	"examples/go": {
@@ -64,7 +64,7 @@ var clientSide = Law{
 	},
 	"internal/cli/...": {
 		May: slices.Concat([]string{"std", "./internal/cli/...", "./internal/admin", "./internal/agent", "./internal/backup/...", "./internal/consulapi",
-			"./internal/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing", "./internal/textfile", "./pkg/access", "./pkg/atomicfile",
+			"./internal/format/exchange", "./internal/oidc", "./internal/remedy", "./internal/sizing", "./internal/format/textfile", "./pkg/access", "./pkg/atomicfile",
 			"./pkg/client", "./pkg/config/document", "golang.org/x/term", "github.com/aymanbagabas/go-udiff/...", "github.com/go-json-experiment/json/jsontext"}, commands),
 		Never: []Ban{{kubernetes, "it runs the user's kubectl, which keeps the binary small"}, {nodeWing, remoteOnly}},
 	},

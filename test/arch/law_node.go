@@ -62,10 +62,10 @@ var dataPlane = Law{
 	},
 	"pkg/config/document": {
 		May: slices.Concat([]string{"std", "github.com/santhosh-tekuri/jsonschema/...", "golang.org/x/text/encoding/...",
-			"github.com/pelletier/go-toml/v2/...", "github.com/aymanbagabas/go-udiff/lcs", "./internal/flatfile", "./internal/textfile"}, yaml, goroutines),
+			"github.com/pelletier/go-toml/v2/...", "github.com/aymanbagabas/go-udiff/lcs", "./internal/format/flatfile", "./internal/format/textfile"}, yaml, goroutines),
 		Never: []Ban{{slices.Concat(consensus, []string{"./pkg/config", "net/http/..."}), "it holds pure functions of values, shared by the store and the command line"}},
 	},
-	"internal/flatfile": {
+	"internal/format/flatfile": {
 		May:   []string{"std", "github.com/magiconair/properties"},
 		Never: []Ban{{project, "import and renders share it"}},
 	},
@@ -77,7 +77,7 @@ var dataPlane = Law{
 		May:   []string{"std"},
 		Never: []Ban{{slices.Concat(nodeWing, []string{"./internal/controller/..."}), "certificates are read alike by nodes and by the operator, which share nothing else"}},
 	},
-	"internal/textfile": {
+	"internal/format/textfile": {
 		May:   slices.Concat([]string{"std", "golang.org/x/text/encoding/..."}, yaml),
 		Never: []Ban{{project, "the command line and nodes both use it, and it knows only text"}},
 	},
@@ -86,7 +86,7 @@ var dataPlane = Law{
 		Never: []Ban{{project, "nodes and the operator compute sizes alike, and share no other code for it"}},
 	},
 	"internal/backup": {
-		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip", "./internal/textfile"},
+		May:   []string{"std", "./pkg/config", "filippo.io/age", "github.com/klauspost/compress/gzip", "./internal/format/textfile"},
 		Never: []Ban{{slices.Concat(consensus, network), "it is a file format that nodes and the command line share"}},
 	},
 	"internal/raftscript": {
@@ -95,7 +95,7 @@ var dataPlane = Law{
 	},
 	"internal/node/...": {
 		May: slices.Concat([]string{"std", "./internal/node/...", "./pkg/access", "./pkg/atomicfile", "./pkg/config/...", "./internal/admin", "./internal/httpserver",
-			"./internal/pki", "./internal/remedy", "./internal/sizing", "./internal/textfile"}, goroutines),
+			"./internal/pki", "./internal/remedy", "./internal/sizing", "./internal/format/textfile"}, goroutines),
 		Never: []Ban{{kubernetes, notKube}, {badger, oneStorage}, {[]string{"./internal/node/identity/identitytest"}, "it is for tests"}},
 	},
 	"internal/node": {May: slices.Concat([]string{"./pkg/raft", "./pkg/raft/wire", "./pkg/raft/badgerlog", "./pkg/raft/transport", "./pkg/raft/replica",
@@ -122,8 +122,8 @@ var dataPlane = Law{
 	"internal/node/opsapi":   {May: slices.Concat([]string{"github.com/go-json-experiment/json/..."}, prometheus)},
 	"internal/node/peers":    {May: []string{"./pkg/raft", "./pkg/raft/replica", "./pkg/raft/transport", "./pkg/raft/wire"}},
 	"internal/node/problem":  {Never: []Ban{{network, "it classifies errors; internal/node/httpapi encodes them"}}},
-	"internal/node/readertable": {
-		Never:     []Ban{{network, "it keeps reports; internal/node sends them"}, {[]string{"./internal/node/rollout"}, "the decision reads the table"}},
+	"internal/node/rollout/readertable": {
+		Never:     []Ban{{network, "it keeps reports; rollout/driver sends them"}, {[]string{"./internal/node/rollout"}, "the decision reads the table"}},
 		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
 	},
 	"internal/node/rendercache": {
@@ -131,15 +131,22 @@ var dataPlane = Law{
 		Never: []Ban{{network, "it keeps documents; internal/node/httpapi sends them"}},
 	},
 	"internal/node/rollout": {
-		Never:     []Ban{{network, "it decides; internal/node sends the reports and proposes the result"}},
+		Never:     []Ban{{network, "it decides; rollout/driver sends the reports and proposes the result"}},
 		NeverUses: []NameBan{{"time", "Now|Since|Until|Sleep", "callers pass the time, so that tests can explore the decision"}},
+	},
+	"internal/node/rollout/driver": {
+		May: []string{"./pkg/raft", "./pkg/raft/transport"},
+		Never: []Ban{{
+			slices.Concat(network, []string{"./internal/node/peers", "./pkg/raft/replica"}),
+			"it reaches the replica and the peers only through its Member interface",
+		}},
 	},
 	"internal/node/tour": {
 		May:   []string{"./internal/raftscript", "./pkg/raft", "./pkg/raft/testdata/scenes"},
 		Never: []Ban{{slices.Concat(ownConfig, []string{"./pkg/raft/replica"}), "a visitor must not reach the real cluster"}},
 	},
 	"cmd/node": {
-		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/node/memory", "./internal/sizing", "./internal/textfile",
+		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/node", "./internal/pki", "./internal/node/memory", "./internal/sizing", "./internal/format/textfile",
 			"./internal/backup", "golang.org/x/crypto/x509roots/fallback"},
 			commands, yaml, goroutines), // dev runs three nodes
 		Never: []Ban{{kubernetes, notKube}},

@@ -5,7 +5,7 @@ import "slices"
 // configKind is the rule for the controllers that read and write a store's keys.
 var configKind = Rule{
 	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client", "./pkg/config/document", "./internal/controller/configsync",
-		"./internal/controller/resources", "./internal/exchange", "./internal/pki"}, kubernetes, prometheus),
+		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki"}, kubernetes, prometheus),
 	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 }
 

@@ -25,7 +25,7 @@ var proof = Law{
 	},
 	"test/fleet": {
 		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision", "./internal/controller/configexport/trial",
-			"./internal/controller/configexport/stamp", "./internal/node/readertable", "./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
+			"./internal/controller/configexport/stamp", "./internal/node/rollout/readertable", "./internal/node/rollout", "./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{{network, "a simulated fleet meets nothing that isn't simulated"}},
 	},
 	"test/e2e": {
@@ -57,7 +57,7 @@ var proof = Law{
 			"golang.org/x/sys/unix"},
 		Never: []Ban{{slices.Concat(consensus, badger, nodeWing), "a benchmark sees what a user sees"}},
 	},
-	"test/readers": {
+	"test/frameworks": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only tests"}},
 	},
@@ -78,7 +78,7 @@ var proof = Law{
 		May:   []string{"std", "./test/tier"},
 		Never: []Ban{{product, "it must report on a product that doesn't compile"}},
 	},
-	"test/s3": {
+	"test/harness/s3": {
 		May:   []string{"std", "./test/tier"},
 		Never: []Ban{{product, "it only builds and starts an S3 server"}},
 	},
@@ -86,7 +86,7 @@ var proof = Law{
 		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},
 		Never: []Ban{{[]string{"./internal/node/identity"}, "the tests of that package import it"}},
 	},
-	"test/promql": {
+	"test/harness/promql": {
 		May:   []string{"std", "sigs.k8s.io/yaml"},
 		Never: []Ban{{project, "it reads queries, and the tests of node and operator import it"}},
 	},

@@ -99,7 +99,7 @@ prepare_release_rows() {
 	bin/kube image --user 65532:65532 conclave-next:e2e bin/next/node=/node bin/conclave=/conclave
 	export CONCLAVE_NEXT_IMAGE=conclave-next:e2e
 	# The S3 server's first build needs the network, which the test lacks.
-	go -C test/s3/server mod download
+	go -C test/harness/s3/server mod download
 	if is_selected "compare with Reloader"; then load_reloader; fi
 
 	export CONCLAVE_RELEASED_CHARTS="$work/released"

@@ -3,7 +3,7 @@ package fleet
 import (
 	"fmt"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
 // kind is how an app's pods get their document.

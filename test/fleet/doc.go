@@ -1,7 +1,7 @@
 // Package fleet simulates rollouts in a fleet whose pods come, go and crash. One seed drives every
 // choice, and a simulated clock ticks once a second. Reports may be late, repeated or out of order.
 //
-// It runs the real table of readers (internal/node/readertable), the decision and choice
+// It runs the real table of readers (internal/node/rollout/readertable), the decision and choice
 // (internal/node/rollout), the agent's verdicts (internal/agent/verdict), and the decisions of
 // the ConfigChannel and the ConfigExport. Follow, scripts and agents of 0.3.0 are the agent's
 // verdicts with less memory and fewer facts.

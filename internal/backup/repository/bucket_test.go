@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/harness/s3"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

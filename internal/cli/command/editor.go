@@ -9,7 +9,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 )
 
 // RunEditor writes value to file, runs the editor on it, and returns the result.

@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/exchange"
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // Limits of the files that hold credentials.

@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
-	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 )
 
 // configSet is the part of a ConfigSet that wait needs.

@@ -13,7 +13,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // The files of a folder. Each has a template of its name.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
-	"github.com/conclave-dev/conclave/internal/exchange"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

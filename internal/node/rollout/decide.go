@@ -3,7 +3,7 @@ package rollout
 import (
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

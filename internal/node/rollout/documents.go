@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

@@ -3,8 +3,8 @@ package rollout_test
 import (
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 

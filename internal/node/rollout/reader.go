@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
 const (

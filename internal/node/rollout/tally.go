@@ -3,7 +3,7 @@ package rollout
 import (
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/readertable"
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 )
 
 // tally counts the readers of one document, or of all.

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/flatfile"
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // MaxFileKeys is the number of keys that one render may name.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/conclave-dev/conclave/internal/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"unicode"
 )
 
-// Warnings of merges whose result a framework reads unlike the sources. test/readers
+// Warnings of merges whose result a framework reads unlike the sources. test/frameworks
 // compares them with the frameworks.
 const (
 	unmerged           = ", or deliver the files unmerged"

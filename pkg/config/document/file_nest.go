@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
 const (

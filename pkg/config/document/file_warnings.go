@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // Warnings of files that are valid, but probably don't say what their author meant.

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
 // lineFormats are the formats with one assignment per key. An error completes a

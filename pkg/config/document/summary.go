@@ -11,7 +11,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/textfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 const (

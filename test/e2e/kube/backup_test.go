@@ -10,7 +10,7 @@ import (
 	"filippo.io/age"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/harness/s3"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

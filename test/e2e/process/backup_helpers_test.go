@@ -16,7 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/test/harness"
-	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/harness/s3"
 )
 
 const (

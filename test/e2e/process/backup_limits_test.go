@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/sizing"
-	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/harness/s3"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

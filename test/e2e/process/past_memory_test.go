@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/harness/s3"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/conclave-dev/conclave/test/s3"
+	"github.com/conclave-dev/conclave/test/harness/s3"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 

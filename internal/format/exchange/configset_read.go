@@ -1,0 +1,231 @@
+package exchange
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+)
+
+// DeclaredSet is a ConfigSet with the keys of its ConfigMaps.
+type DeclaredSet struct {
+	Name string
+	// Namespace is the store namespace. It is empty if the manifest names no namespace.
+	Namespace, Prefix string
+	// Items have media types, and keys relative to Prefix.
+	// They lack the keys of spec.secretData, whose values only the operator reads.
+	Items []Item
+	// Err is why the operator would write no key. Items is empty then.
+	Err error
+}
+
+// object is any Kubernetes manifest, with the fields that ConfigSets and ConfigMaps need undecoded.
+type object struct {
+	APIVersion string `yaml:"apiVersion"`
+	Kind       string
+	Metadata   struct {
+		Name, Namespace string
+		GenerateName    string `yaml:"generateName"`
+	}
+	Spec, Data yaml.Node
+	BinaryData yaml.Node `yaml:"binaryData"`
+	Items      yaml.Node
+	Other      map[string]yaml.Node `yaml:",inline"`
+}
+
+// declaredSpec is the spec of a ConfigSet.
+type declaredSpec struct {
+	Namespace, Prefix string
+	Data              yaml.Node
+	BinaryData        yaml.Node `yaml:"binaryData"`
+	DataFrom          []struct {
+		ConfigMapName string `yaml:"configMapName"`
+		Prefix        string
+		Optional      bool
+	} `yaml:"dataFrom"`
+	SecretData map[string]struct {
+		Name, Key string
+		Other     map[string]yaml.Node `yaml:",inline"`
+	} `yaml:"secretData"`
+	MediaTypes map[string]string `yaml:"mediaTypes"`
+}
+
+// Resources are the resources among Kubernetes manifests that declare or read keys.
+type Resources struct {
+	Sets      []DeclaredSet
+	Consumers []Consumer
+}
+
+// ReadResources reads manifests, such as the output of kubectl kustomize or helm template.
+// The ConfigMaps of each ConfigSet must be among them.
+func ReadResources(data []byte, name string) (found Resources, err error) {
+	objects, err := readObjects(data, name)
+	if err != nil {
+		return found, err
+	}
+	configMaps := map[string][]*object{}
+	for _, o := range objects {
+		if o.Kind == "ConfigMap" && o.APIVersion == "v1" {
+			configMaps[o.Metadata.Name] = append(configMaps[o.Metadata.Name], o)
+		}
+	}
+	for _, o := range objects {
+		if o.isConsumer() {
+			found.Consumers = append(found.Consumers, readConsumer(o))
+		}
+		if o.Kind != "ConfigSet" {
+			continue
+		}
+		var spec declaredSpec
+		set := DeclaredSet{Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName)}
+		if err := o.checkResource(); err != nil {
+			set.Err = err
+		} else if err := o.Spec.Decode(&spec); err != nil {
+			set.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
+		} else {
+			set.Items, set.Err = spec.items(o.Metadata.Namespace, configMaps)
+		}
+		set.Namespace, set.Prefix = cmp.Or(spec.Namespace, o.Metadata.Namespace), spec.Prefix
+		found.Sets = append(found.Sets, set)
+	}
+	return found, nil
+}
+
+var subdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+
+// checkName applies the API server's rule.
+func (o *object) checkName() error {
+	switch name := o.Metadata.Name; {
+	case name == "" && o.Metadata.GenerateName == "":
+		return errors.New("metadata.name is missing; add it, or check its indentation")
+	case name != "" && (len(name) > 253 || !subdomain.MatchString(name)):
+		return errors.New("metadata.name is invalid; use at most 253 of a-z, 0-9, and inner '-' and '.'")
+	}
+	return nil
+}
+
+// readObjects reads YAML or JSON documents, and the items of lists.
+func readObjects(data []byte, name string) (objects []*object, err error) {
+	if data, err = textfile.Decode(name, data); err != nil {
+		return nil, err
+	}
+	documents := yaml.NewDecoder(bytes.NewReader(data))
+	for number := 1; len(objects) <= manifestsMax; number++ {
+		var node yaml.Node
+		found, items := new(object), []*object(nil)
+		if err = documents.Decode(&node); errors.Is(err, io.EOF) {
+			return objects, nil
+		} else if err == nil {
+			if err := prepareMappings(&node); err != nil {
+				return nil, fmt.Errorf("%s, document %d: %w", name, number, err)
+			}
+			err = node.Decode(found)
+		}
+		if err == nil && strings.HasSuffix(found.Kind, "List") {
+			err = found.Items.Decode(&items)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s, document %d: not a Kubernetes manifest: %w", name, number, redactYAMLError(err))
+		}
+		objects = append(append(objects, found), slices.DeleteFunc(items, func(item *object) bool { return item == nil })...)
+	}
+	return nil, fmt.Errorf("%s has more than %d manifests; check it in parts", name, manifestsMax)
+}
+
+// items applies the rules of the API server, the operator and the store to the keys.
+func (spec *declaredSpec) items(namespace string, configMaps map[string][]*object) ([]Item, error) {
+	if !strings.HasSuffix(spec.Prefix, "/") {
+		return nil, errors.New("spec.prefix must end in /, such as app/")
+	}
+	origins, err := spec.origins(namespace, configMaps)
+	if err != nil {
+		return nil, err
+	}
+	items, err := MergeConfigData(origins, spec.MediaTypes)
+	if err != nil {
+		return nil, err
+	}
+	checked := newSource(spec.Prefix)
+	for _, item := range items {
+		if err := checked.add(item); err != nil {
+			return nil, errors.New(strings.Replace(err.Error(), "--prefix", "spec.prefix", 1))
+		}
+	}
+	switch {
+	case len(items) == 0:
+		return nil, errors.New("it declares no key; set spec.data or spec.dataFrom")
+	case checked.Bytes > configMapBytesMax:
+		return nil, fmt.Errorf("its keys and values have %d bytes, and the limit is %d; split the prefix", checked.Bytes, configMapBytesMax)
+	}
+	return slices.DeleteFunc(items, func(item Item) bool { return item.Origin == SecretOrigin }), nil
+}
+
+// origins returns the data of the spec and of its ConfigMaps, and the keys of its Secrets.
+func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*object) ([]ConfigData, error) {
+	own, err := decodeConfigData("the spec", "", &spec.Data, &spec.BinaryData)
+	if err != nil {
+		return nil, err
+	}
+	origins := []ConfigData{own}
+	for n, source := range spec.DataFrom {
+		if source.ConfigMapName == "" || (source.Prefix != "" && !strings.HasSuffix(source.Prefix, "/")) {
+			return nil, fmt.Errorf("spec.dataFrom[%d] takes only a configMapName, optional, and a prefix that ends in /; correct it", n)
+		}
+		// A manifest without a namespace gets that of kubectl apply.
+		named := configMaps[source.ConfigMapName]
+		at := slices.IndexFunc(named, func(o *object) bool {
+			return o.Metadata.Namespace == namespace || o.Metadata.Namespace == "" || namespace == ""
+		})
+		if at < 0 && source.Optional {
+			continue
+		}
+		if at < 0 {
+			return nil, fmt.Errorf("ConfigMap %s of spec.dataFrom is not in the input; add it, "+
+				"or Conclave's kustomize component if its name has gained a hash", source.ConfigMapName)
+		}
+		data, err := decodeConfigData("ConfigMap "+source.ConfigMapName, source.Prefix, &named[at].Data, &named[at].BinaryData)
+		if err != nil {
+			return nil, err
+		}
+		isEmpty := len(data.Data)+len(data.BinaryData) == 0
+		if !isEmpty || !source.Optional {
+			origins = append(origins, data)
+		}
+	}
+	secret := ConfigData{Origin: SecretOrigin, Data: map[string]string{}}
+	for _, key := range slices.Sorted(maps.Keys(spec.SecretData)) {
+		if entry := spec.SecretData[key]; len(entry.Other) > 0 || entry.Name == "" || entry.Key == "" {
+			return nil, fmt.Errorf("spec.secretData[%q] takes exactly the name of a Secret and a key; correct it", shorten(key))
+		}
+		secret.Data[key] = ""
+	}
+	if len(secret.Data) > 0 {
+		origins = append(origins, secret)
+	}
+	return origins, nil
+}
+
+func decodeConfigData(origin, prefix string, data, binaryData *yaml.Node) (ConfigData, error) {
+	var texts map[string]text
+	var binaries map[string]binary
+	if err := cmp.Or(data.Decode(&texts), binaryData.Decode(&binaries)); err != nil {
+		return ConfigData{}, fmt.Errorf("%s: %w", origin, redactYAMLError(err))
+	}
+	c := ConfigData{Origin: origin, Prefix: prefix, Data: map[string]string{}, BinaryData: map[string][]byte{}}
+	for key, value := range texts {
+		c.Data[key] = string(value)
+	}
+	for key, value := range binaries {
+		c.BinaryData[key] = value
+	}
+	return c, nil
+}

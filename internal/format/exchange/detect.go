@@ -1,0 +1,123 @@
+package exchange
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+var (
+	jsonStart     = regexp.MustCompile(`^(\{|\[\s*([{\]]|$))`)
+	manifestField = regexp.MustCompile(`(?m)(^|[{,]) *["']?apiVersion["']? *:`)
+	assignment    = regexp.MustCompile(`^[\pL\pN_.-]+[ \t]*=`)
+	envAssignment = regexp.MustCompile(`^(export[ \t]+\w+|[A-Z_][A-Z0-9_]*)[ \t]*=`)
+)
+
+// formatByName returns the format that a file name implies, or Auto. JSON lines
+// may have any name.
+func formatByName(name string, head []byte) Format {
+	base := strings.TrimSuffix(strings.ToLower(filepath.Base(name)), ".txt") // Notepad appends it
+	_, isDocument := TypeByExtension(base)
+	switch format := document.FileFormat(document.Part{Key: base}); {
+	case isDocument, jsonStart.Match(bytes.TrimLeftFunc(head, flatfile.IsBlank)):
+		return Auto
+	case format == document.Properties:
+		return Properties
+	case format == document.Dotenv, strings.Contains(base, ".env."): // also app.env.example
+		return Dotenv
+	}
+	return Auto
+}
+
+// detect returns the format of a file. It fails where a guess could change a value.
+func detect(text []byte, name string) (Format, error) {
+	if format := formatByName(name, text); format != Auto {
+		return format, nil
+	}
+	start := skipComments(text)
+	format := Auto
+	switch {
+	case len(start) == 0, envAssignment.Match(start):
+		format = Dotenv
+	case jsonStart.Match(start):
+		format = detectJSON(start)
+	case assignment.Match(start):
+		if !readsAlike(text) {
+			return "", fmt.Errorf("%s has NAME=value lines whose meaning depends on the format; add --format dotenv, env-file or properties", name)
+		}
+		format = Dotenv
+	case manifestField.Match(start):
+		format = ConfigMap
+	}
+	if format == Auto {
+		return "", fmt.Errorf("%s: unknown format; name it with --format (nested splits JSON or YAML into keys), or store the file as one value with conclave put", name)
+	}
+	return format, nil
+}
+
+// checkStart explains two leftovers of copied text that hide a file's format.
+func checkStart(text []byte, name string) error {
+	start := bytes.TrimLeftFunc(text, flatfile.IsBlank)
+	for marker, what := range map[string]string{"```": "a Markdown code fence", "//": "a // comment"} {
+		if bytes.HasPrefix(start, []byte(marker)) {
+			return fmt.Errorf("%s:%d: the file starts with %s; remove it", name, textfile.Line(text, len(text)-len(start)), what)
+		}
+	}
+	return nil
+}
+
+// skipComments returns text from its first line that is neither blank nor a comment.
+func skipComments(text []byte) []byte {
+	for {
+		text = bytes.TrimLeftFunc(text, flatfile.IsBlank)
+		if !bytes.HasPrefix(text, []byte("#")) {
+			return text
+		}
+		_, text, _ = bytes.Cut(text, []byte("\n"))
+	}
+}
+
+// present records that a JSON field exists, without a copy of its value.
+type present bool
+
+// UnmarshalJSON accepts any value.
+func (p *present) UnmarshalJSON([]byte) error {
+	*p = true
+	return nil
+}
+
+// detectJSON decides by the fields of the first object.
+func detectJSON(text []byte) Format {
+	var has struct{ Key, Text, Base64, Flags, Header, KVs, APIVersion present }
+	err := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("[")))).Decode(&has)
+	switch {
+	case err != nil && manifestField.Match(text[:min(len(text), 64)]): // YAML in flow style
+		return ConfigMap
+	case err != nil, bool(has.Text || has.Base64): // readLines explains the error
+		return Lines
+	case bool(has.Key && has.Flags):
+		return Consul
+	case bool(has.Key):
+		return Lines
+	case bool(has.APIVersion):
+		return ConfigMap
+	case bool(has.Header || has.KVs):
+		return Etcd
+	}
+	return Auto
+}
+
+// readsAlike reports whether text has the same keys and values as .env and as .properties.
+func readsAlike(text []byte) bool {
+	a, b := newSource(""), newSource("")
+	return len(text) <= maxTextBytes && a.readDotenv(text, "") == nil && b.readProperties(text, "") == nil &&
+		slices.EqualFunc(a.Items, b.Items, func(a, b Item) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
+}

@@ -1,0 +1,59 @@
+package exchange
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
+)
+
+func (s *Source) readDotenv(text []byte, name string) error {
+	s.warnIfEncrypted(text, name)
+	return placeError(s.flatReader(name).Dotenv(text), name)
+}
+
+func (s *Source) readEnvFile(text []byte, name string) error {
+	s.warnIfEncrypted(text, name)
+	return placeError(s.flatReader(name).EnvFile(text), name)
+}
+
+func (s *Source) readProperties(text []byte, name string) error {
+	reader := s.flatReader(name)
+	assign := reader.Assign
+	reader.Assign = func(a flatfile.Assignment) error {
+		if strings.Contains(a.Name, "/") {
+			s.note("render --format properties writes a dot for each slash in a name; to keep the slash, put the file whole and use render --key", a.Name)
+		}
+		return assign(a)
+	}
+	return placeError(reader.Properties(text), name)
+}
+
+// flatReader adds each assignment of the named file as a key.
+func (s *Source) flatReader(name string) flatfile.Reader {
+	at := func(line int) string { return fmt.Sprintf("%s:%d", name, line) }
+	return flatfile.Reader{
+		Assign: func(a flatfile.Assignment) error {
+			return s.set(Item{Key: a.Name, Value: []byte(a.Value), Origin: at(a.Line)})
+		},
+		NextDocument: func(separator flatfile.Separator) {
+			if separator.Spring {
+				s.warn(at(separator.Line), "Spring Boot starts another document here, but import merges them; use one file per profile")
+			}
+		},
+		Warn: func(line int, message string) { s.warn(at(line), message) },
+	}
+}
+
+// placeError adds the file's name to a syntax error.
+func placeError(err error, name string) error {
+	syntax, ok := errors.AsType[*flatfile.Error](err)
+	switch {
+	case !ok:
+		return err
+	case errors.Is(err, flatfile.ErrUnbalanced), errors.Is(err, flatfile.ErrUnclosed):
+		return fmt.Errorf("%s:%d: %w, or use --format env-file to keep quotes as text", name, syntax.Line, syntax.Cause)
+	}
+	return fmt.Errorf("%s:%d: %w", name, syntax.Line, syntax.Cause)
+}

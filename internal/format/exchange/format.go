@@ -1,0 +1,143 @@
+package exchange
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+)
+
+// Format is a way to keep keys outside the store.
+type Format string
+
+// The formats. Auto detects all but EnvFile and Nested.
+const (
+	Auto       Format = "auto"
+	Lines      Format = "lines"
+	Directory  Format = "directory"
+	ConfigMap  Format = "configmap"
+	Consul     Format = "consul"
+	Etcd       Format = "etcd"
+	Dotenv     Format = "dotenv"
+	EnvFile    Format = "env-file"
+	Properties Format = "properties"
+	Nested     Format = "nested"
+)
+
+// maxTextBytes limits the formats that people write by hand.
+const maxTextBytes = 64 << 20
+
+// maxFileBytes returns the size of the largest file of the format.
+func (f Format) maxFileBytes() int64 {
+	if f == Dotenv || f == EnvFile || f == Properties || f == Nested {
+		return maxTextBytes
+	}
+	return maxInputBytes
+}
+
+// parsers read UTF-8 text with LF line ends.
+var parsers = map[Format]func(s *Source, text []byte, name string) error{
+	Lines:      (*Source).readLines,
+	ConfigMap:  (*Source).readConfigMaps,
+	Consul:     (*Source).readConsul,
+	Etcd:       (*Source).readEtcd,
+	Dotenv:     (*Source).readDotenv,
+	EnvFile:    (*Source).readEnvFile,
+	Properties: (*Source).readProperties,
+	Nested:     (*Source).readNested,
+}
+
+// ReadPath reads a file or directory of keys that will be stored under prefix.
+// profiles select the documents of a file in the format Nested.
+func ReadPath(path string, format Format, prefix string, profiles ...string) (*Source, error) {
+	file, err := os.Open(path)
+	if err != nil {
+		return nil, fmt.Errorf("%w; name a readable file or directory, or - for standard input", err)
+	}
+	defer file.Close()
+	if info, err := file.Stat(); err != nil || !info.IsDir() {
+		return Read(file, path, format, prefix, profiles...)
+	}
+	if format != Auto && format != Directory {
+		return nil, fmt.Errorf("%s is a directory; import it with --format directory", path)
+	}
+	s := newSource(prefix)
+	if err := s.readDirectory(path); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// Read reads a file of keys that will be stored under prefix. The name appears in
+// messages, and helps Auto.
+func Read(r io.Reader, name string, format Format, prefix string, profiles ...string) (*Source, error) {
+	if format != Auto && parsers[format] == nil {
+		return nil, fmt.Errorf("%s is not a %s; omit --format to detect its format", name, format)
+	}
+	data, err := readInput(r, name, format)
+	if err != nil {
+		return nil, err
+	}
+	s := newSource(prefix)
+	s.profiles = profiles
+	if format == Properties || format == Auto && formatByName(name, data) == Properties {
+		if text, converted := flatfile.FromLatin1(data); converted {
+			data = text
+			s.note("not UTF-8, so read as ISO 8859-1 like Java", name)
+		}
+	}
+	text, err := textfile.Decode(name, data)
+	if err != nil {
+		return nil, err
+	}
+	if format == Nested {
+		text = withoutJSONComments(text, name)
+	}
+	if err := checkStart(text, name); err != nil {
+		return nil, err
+	}
+	s.detected = format == Auto
+	if s.detected {
+		if format, err = detect(text, name); err != nil {
+			return nil, err
+		}
+		s.Guessed = format == Dotenv && formatByName(name, text) == Auto
+	}
+	if int64(len(data)) > format.maxFileBytes() {
+		return nil, tooLarge(name, format.maxFileBytes())
+	}
+	if err := parsers[format](s, text, name); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// readInput reads a whole file. It refuses an oversized or plainly binary one after the first block.
+func readInput(r io.Reader, name string, format Format) ([]byte, error) {
+	buffered := bufio.NewReader(r)
+	head, err := buffered.Peek(buffered.Size())
+	if errors.Is(err, io.EOF) {
+		return head, nil // a terminal would block on another read
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read %s: %w", name, err)
+	}
+	if format == Auto {
+		format = formatByName(name, head)
+	}
+	if file, ok := r.(fs.File); ok {
+		if info, err := file.Stat(); err == nil && info.Size() > format.maxFileBytes() {
+			return nil, tooLarge(name, format.maxFileBytes())
+		}
+	}
+	if bytes.Contains(head, make([]byte, 8)) { // more zeros than UTF-32 text has in a row
+		return nil, fmt.Errorf("%s is a binary file; unpack it, or store it as one value with conclave put", name)
+	}
+	return readAll(buffered, name, format.maxFileBytes())
+}

@@ -1,0 +1,92 @@
+package exchange
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+const (
+	// A directory keeps media types in typesFile, a ConfigMap in typesAnnotation.
+	typesFile       = ".conclave-types.json"
+	typesAnnotation = "conclave.dev/media-types"
+	// annotationBytesMax is Kubernetes' limit for all annotations of an object.
+	annotationBytesMax = 256 << 10
+)
+
+const (
+	plainText = "text/plain; charset=utf-8"
+	jsonType  = "application/json"
+	yamlType  = "application/yaml"
+)
+
+// TypeByExtension returns the media type that a file name implies, in any letter case.
+func TypeByExtension(name string) (mediaType string, known bool) {
+	switch format, extension := document.FileFormat(document.Part{Key: name}), strings.ToLower(path.Ext(name)); {
+	case extension == ".txt":
+		return plainText, true
+	case format == document.YAML, format == document.JSON && extension != ".jsonc": // Comments aren't application/json.
+		return format.MediaType(), true
+	}
+	return "", false
+}
+
+// GuessType returns the media type for a new key whose source has none.
+func GuessType(key string, value []byte) string {
+	if mediaType, known := TypeByExtension(key); known {
+		return mediaType
+	}
+	if utf8.Valid(value) {
+		return plainText
+	}
+	return "application/octet-stream"
+}
+
+// mediaTypes maps keys to the media types that GuessType would get wrong.
+type mediaTypes map[string]string
+
+// record keeps an item's media type, unless an import guesses it.
+func (m *mediaTypes) record(i Item) {
+	if i.Type == GuessType(i.Key, i.Value) {
+		return
+	}
+	if *m == nil {
+		*m = mediaTypes{}
+	}
+	(*m)[i.Key] = i.Type
+}
+
+// readTypes parses the content of typesFile or typesAnnotation.
+func readTypes(text []byte, at string) (types mediaTypes, err error) {
+	if err := json.Unmarshal(text, &types); err != nil {
+		return nil, fmt.Errorf("%s: want an object that maps keys to media types: %w", at, RedactJSONError(err))
+	}
+	return types, nil
+}
+
+// readTypesFile reads a directory's typesFile, if it has one.
+func readTypesFile(root *os.Root, at string) (mediaTypes, error) {
+	file, err := root.Open(typesFile)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	text, err := readAll(file, at, maxInputBytes)
+	if err := errors.Join(err, file.Close()); err != nil {
+		return nil, err
+	}
+	if text, err = textfile.DecodeJSON(at, text); err != nil {
+		return nil, err
+	}
+	return readTypes(text, at)
+}

@@ -1,0 +1,60 @@
+package exchange
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// CheckKey returns the mistakes in the value of a key. Unless the media type is JSON or YAML,
+// the key's name decides the format. What matters only in a conversion is left to the render.
+// No warning names a field: the check runs before a node has said whether the key is sensitive.
+func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.Warning) {
+	file := document.Part{Key: key, MediaType: mediaType, Value: value}
+	if !document.AllowsComments(file) {
+		warnings = textfile.Check(value, mediaType) // It has the most exact causes.
+	}
+	if len(warnings) > 0 {
+		return warnings
+	}
+	if document.FileFormat(file) == document.YAML {
+		warnings = textfile.AmbiguousNumbers(value)
+	}
+	mistake, found := errors.AsType[*document.DecodeError](new(document.Workspace).CheckWrite(file))
+	if !found {
+		return warnings
+	}
+	effect := "render as JSON or YAML will refuse this value"
+	if HasSyntax(key, "") {
+		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))
+	}
+	return append(warnings, textfile.Warning{Line: max(1, mistake.Line), Message: effect + ": " + mistake.WithoutNames().Reason})
+}
+
+// HasSyntax reports whether CheckKey checks a key's value.
+func HasSyntax(key, mediaType string) bool {
+	return document.FileFormat(document.Part{Key: key, MediaType: mediaType}) != ""
+}
+
+// SkipNote says why a file with a mistake may be right for its program, and how to pass it.
+// It continues a sentence that starts with the file's name. It is "" for other files.
+func SkipNote(key string, value []byte, mediaType string) string {
+	text := bytes.TrimPrefix(value, []byte("\ufeff"))
+	file := document.Part{Key: key, MediaType: mediaType, Value: value}
+	isJSON := textfile.SyntaxOf(mediaType) == textfile.JSON
+	switch {
+	case isJSON && !document.AllowsComments(file) && !json.Valid(text) && json.Valid(document.StrictJSON(text)):
+		return "may keep its comments and trailing commas if its program accepts them; name it in --skip-syntax, and read it with --key or --to-dir"
+	case templateMark.Match(text) && new(document.Workspace).Mistake(file) != nil:
+		return "looks like a template; if its program expands it, name it in --skip-syntax"
+	}
+	return ""
+}
+
+// templateMark matches the start of an action in Go's templates, Jinja and ERB, or a Maven property.
+var templateMark = regexp.MustCompile(`\{\{|\{%|<%| @[\w.-]+@`)

@@ -1,0 +1,84 @@
+package exchange
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+func TestCheckKeyReportsWhatNodesRefuse(t *testing.T) {
+	deep := strings.Repeat("[", 65) + strings.Repeat("]", 65)
+	for _, value := range []string{"{{ x }}", "!Ref x", ".inf", "!!binary AA==", "{<<: 1}", "1.0e+999", "&a [*a]", deep} {
+		if got := CheckKey("k", []byte("a: 0755\nb: "+value), yamlType); len(got) != 2 || got[1].Line != 2 {
+			t.Errorf("%s: got %v, want a second warning, for line 2", value, got)
+		}
+	}
+	for _, value := range []string{"1e999", deep, "[1,]"} {
+		if got := CheckKey("k", []byte("\n"+value), jsonType); len(got) != 1 || got[0].Line != 2 {
+			t.Errorf("%s: got %v, want one warning for line 2", value, got)
+		}
+	}
+}
+
+func TestAnAmbiguityNamesTheNodesReading(t *testing.T) {
+	for scalar := range strings.FieldsSeq("yes NO 0755 089 0o17 0b11 -0x1F 1_000 1_0.5 22:22 1e3 2024-01-31") {
+		value, err := document.Decode([]byte(scalar), yamlType)
+		_, reading, found := strings.Cut(fmt.Sprint(textfile.AmbiguousScalars([]byte(scalar))), "Conclave reads it as ")
+		if err != nil || !found || (value == scalar) != strings.HasPrefix(reading, "a string") ||
+			scalar == "0755" && !strings.Contains(reading, fmt.Sprint("becomes ", value)) {
+			t.Errorf("%s is %#v (%v), but the warning says %q", scalar, value, err, reading)
+		}
+	}
+}
+
+func TestLostCharactersWarn(t *testing.T) {
+	for format, byCount := range map[Format][2][]string{
+		Properties: {
+			{`p=C\:\\Program Files\\new`, `p=Error:\n\tb\u00e9`, `p=http\://a`},
+			{`p=C:\Program Files\app`, `p=C:\new\tools`, `p=\d+`, `p=.\temp`, `p=C:\`},
+		},
+		Dotenv: {
+			{`P='C:\nginx'`, `P=C:\nginx`, `P="Error:\nb"`, `Q="a#b"`, `Q=a #b`},
+			{`P="C:\nginx"`, `P="opt\bin\nginx"`, `Q=a#b`},
+		},
+	} {
+		for want, lines := range byCount {
+			for _, line := range lines {
+				if got := mustRead(t, line, "f", format).Warnings; len(got) != want {
+					t.Errorf("%s: got %q, want %d warnings", line, got, want)
+				}
+			}
+		}
+	}
+}
+
+func TestAKeysNameIsEnoughToWarnOfAnOctalNumber(t *testing.T) {
+	for key, want := range map[string]int{"a.yaml": 1, "a.txt": 0} {
+		if got := CheckKey(key, []byte("mode: 0755\n"), "text/plain"); len(got) != want {
+			t.Errorf("%s: got %v, want %d warnings", key, got, want)
+		}
+	}
+}
+
+func TestWarningsOfAValueQuoteNothingOfIt(t *testing.T) {
+	for _, c := range []struct{ key, mediaType, value string }{
+		{"a.json", "", `{"hush": 1, "hush": 2}`},
+		{"a", jsonType, `{"hush": 1, "hush": 2}`},
+		{"a", jsonType, `{"a": hush}`},
+		{"a.yaml", "", "hush: 1\nhush: 2\n"},
+		{"a", yamlType, "hush: 1\nhush: 2\n"},
+		{"a", yamlType, "a: *hush\n"},
+		{"a.toml", "", "hush = 1\nhush = 2\n"},
+		{"a.toml", "", "a = hush\n"},
+		{".env", "", "hush it\n"},
+		{"a.properties", "", "hush=\\u12\n"},
+	} {
+		got := CheckKey(c.key, []byte(c.value), c.mediaType)
+		if len(got) != 1 || strings.Contains(got[0].Message, "hush") {
+			t.Errorf("%s %q: got %v", c.key, c.value, got)
+		}
+	}
+}

@@ -1,0 +1,285 @@
+package frameworks
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// These flags apply to TestRealReaders.
+var (
+	record  = flag.Bool("record", false, "rewrite testdata/answers")
+	ownSets = flag.String("own", "", "read the sets from `DIR`/READER.json instead of generating them")
+	keep    = flag.String("keep", "", "leave the sets and renders in this `directory`")
+)
+
+// realSets is the number of valid sets that each real reader judges.
+const realSets = 2000
+
+// recordedSets is the number of each reader's sets in testdata/answers.
+const recordedSets = 300
+
+type file struct{ Name, Text string }
+
+// A set is the sources of one render.
+type set struct {
+	Sources []file
+	// Beside are files that the program has in both cases, such as imports.
+	Beside             []file
+	Format             document.Format
+	Profile, Separator string
+	// Mode tells the reader how to load the files.
+	Mode string
+}
+
+func (s set) render(level uint64) (document.Result, error) {
+	var parts []document.Part
+	for _, source := range s.Sources {
+		parts = append(parts, document.Part{Key: source.Name, MediaType: "text/plain", Value: []byte(source.Text)})
+	}
+	return new(document.Workspace).RenderFile(parts, document.FileOptions{
+		Format: s.Format, Profile: s.Profile, Separator: s.Separator, KeepCase: s.Separator != "", FeatureLevel: level,
+	})
+}
+
+// A trial is a set with its render, and a reader's verdict.
+type trial struct {
+	set
+	result  document.Result
+	refusal error
+	// verdict is equal, differs, or invalid if the reader refuses the sources.
+	verdict, detail string
+}
+
+func (tr trial) digest() string {
+	return fmt.Sprintf("%.4x", sha256.Sum256(fmt.Appendf(nil, "%q%q", tr.set, tr.result.Bytes)))
+}
+
+func (tr trial) String() string {
+	text := fmt.Sprintf("format %q, profile %q: %s %s\n", tr.Format, tr.Profile, tr.verdict, tr.detail)
+	for _, source := range tr.Sources {
+		text += "== " + source.Name + "\n" + source.Text
+	}
+	return fmt.Sprintf("%s== render: %v %q\n%s", text, tr.refusal, tr.result.Warnings, tr.result.Bytes)
+}
+
+type reader struct {
+	name     string
+	generate func(dice) set
+	// run returns a line for each trial that writeTrials has put into dir: its verdict, a tab and details.
+	run func(t *testing.T, dir string, trials []trial) string
+}
+
+var readers = []reader{
+	{"spring-3.5", springSet, runJava("spring", spring3)},
+	{"spring-4", springSet, runJava("spring", spring4)},
+	{"smallrye", quarkusSet, runJava("smallrye", smallRye)},
+	{"dotnet", dotnetSet, runDotnet},
+	{"bash", dotenvSet("bash"), runBash},
+	{"python-dotenv", dotenvSet("python"), runPython},
+	{"node", dotenvSet("node"), runNode},
+	{"helm", helmSet, runHelm},
+}
+
+// generated returns the reader's first sets.
+func (r reader) generated(count int) (sets []set) {
+	for seed := range count {
+		sets = append(sets, r.generate(dice{rand.New(rand.NewPCG(uint64(seed), 1))}))
+	}
+	return sets
+}
+
+// setsToRun returns the sets for the real reader. With -own, a reader without a file has none.
+func (r reader) setsToRun(t *testing.T) (sets []set) {
+	if *ownSets == "" {
+		return r.generated(realSets * 11 / 10) // The reader refuses some.
+	}
+	text, err := os.ReadFile(filepath.Join(*ownSets, r.name+".json"))
+	if errors.Is(err, os.ErrNotExist) {
+		return nil
+	}
+	check(t, err)
+	check(t, json.Unmarshal(text, &sets))
+	return sets
+}
+
+func trialsOf(sets []set) (trials []trial) {
+	for _, s := range sets {
+		result, err := s.render(document.NewestCorrections)
+		trials = append(trials, trial{set: s, result: result, refusal: err})
+	}
+	return trials
+}
+
+func TestRendersMatchTheRecordedAnswers(t *testing.T) {
+	for _, r := range readers {
+		t.Run(r.name, func(t *testing.T) {
+			text, err := os.ReadFile(filepath.Join("testdata", "answers", r.name))
+			check(t, err)
+			trials, answers := trialsOf(r.generated(recordedSets)), strings.Split(string(text), "\n")
+			for i := range trials {
+				digest, verdict, _ := strings.Cut(answers[i], " ")
+				if trials[i].verdict = verdict; digest != trials[i].digest() {
+					t.Fatalf("set %d or its render has changed; if that is intended, see doc.go\n%s", i, trials[i])
+				}
+			}
+			judge(t, trials, len(trials))
+		})
+	}
+}
+
+func TestRealReaders(t *testing.T) {
+	tier.Release(t)
+	started := 0
+	for _, r := range readers {
+		sets := r.setsToRun(t)
+		if len(sets) == 0 {
+			continue
+		}
+		started++
+		t.Run(r.name, func(t *testing.T) {
+			trials, dir := trialsOf(sets), t.TempDir()
+			if *keep != "" {
+				dir = filepath.Join(*keep, r.name)
+			}
+			writeTrials(t, dir, trials)
+			lines := strings.Split(strings.TrimSuffix(r.run(t, dir, trials), "\n"), "\n")
+			if len(lines) != len(trials) {
+				t.Fatalf("got %d answers for %d sets: %.2000q", len(lines), len(trials), lines)
+			}
+			answers := ""
+			for i := range trials {
+				if trials[i].verdict, trials[i].detail, _ = strings.Cut(lines[i], "\t"); i < recordedSets {
+					answers += trials[i].digest() + " " + trials[i].verdict + "\n"
+				}
+			}
+			if *record {
+				writeFiles(t, filepath.Join("testdata", "answers"), file{r.name, answers})
+			}
+			valid, needless := judge(t, trials, realSets)
+			if valid < realSets && *ownSets == "" {
+				t.Errorf("the reader accepts only %d sets, want %d", valid, realSets)
+			}
+			if needless*20 > valid {
+				t.Errorf("%d of %d sets have a needless warning, want at most 5 %%", needless, valid)
+			}
+		})
+	}
+	if started == 0 {
+		t.Errorf("-own: %s has no sets; name each file after its reader, such as bash.json", *ownSets)
+	}
+}
+
+// hasPlace matches a message with a key, a line and a remedy.
+var hasPlace = regexp.MustCompile(`"[^"]+".* line \d+: .*; `)
+
+// judge counts the first valid trials, up to a limit, and those of them with a needless warning.
+func judge(t *testing.T, trials []trial, limit int) (valid, needless int) {
+	var equal, warned, refused, silent int
+	causes := map[string]int{}
+	for i, tr := range trials {
+		if tr.verdict == "invalid" || valid == limit {
+			if tr.verdict == "invalid" && *ownSets != "" {
+				t.Errorf("set %d is invalid: %s", i, tr.detail)
+			}
+			continue
+		}
+		switch valid++; {
+		case tr.refusal != nil:
+			refused++
+			if !errors.Is(tr.refusal, document.ErrRender) || !hasPlace.MatchString(tr.refusal.Error()) {
+				t.Errorf("set %d: the refusal lacks key, line or remedy\n%s", i, tr)
+			}
+		case tr.verdict == "equal" && tr.result.Warnings == nil:
+			equal++
+		case tr.verdict == "equal":
+			needless++
+			causes[regexp.MustCompile(`^key "[^"]*"|line \d+|\(and \d+ more\)|;.*`).ReplaceAllString(tr.result.Warnings[0], "")]++
+		case slices.ContainsFunc(tr.result.Warnings, hasPlace.MatchString):
+			warned++
+		default:
+			if silent++; silent <= 5 {
+				t.Errorf("set %d differs without a warning that has key, line and remedy\n%s", i, tr)
+			}
+		}
+	}
+	t.Logf("EVIDENCE %s: %d sets: %d equal, %d warned, %d refused, %d needless warnings, %d silent differences",
+		t.Name(), valid, equal, warned, refused, needless, silent)
+	t.Logf("needless warnings: %v", causes)
+	return valid, needless
+}
+
+func TestEveryCorrectionIsAnnouncedBelowItsLevel(t *testing.T) {
+	for level, wantKinds := range map[uint64]int{6: 6, 7: 2} {
+		kinds := map[string]int{}
+		for _, r := range readers {
+			for i, s := range r.generated(recordedSets) {
+				before, err := s.render(level - 1)
+				after, refusal := s.render(level)
+				if err != nil || refusal == nil && string(before.Bytes) == string(after.Bytes) {
+					continue
+				}
+				_, kind, announced := strings.Cut(strings.Join(before.Warnings, "\n"), fmt.Sprintf("from feature level %d, ", level))
+				if !announced {
+					t.Fatalf("%s, set %d changes unannounced at level %d from\n%s\n%s", r.name, i, level, before.Bytes, trial{set: s, result: after, refusal: refusal})
+				}
+				kinds[kind[:min(len(kind), 20)]]++
+			}
+		}
+		if len(kinds) < wantKinds {
+			t.Errorf("the sets cover only these corrections of level %d: %v", level, kinds)
+		}
+	}
+}
+
+// writeTrials writes N/sources/ and N/merged/ for each trial, and a line of index: N, profile,
+// mode, the render's name, and the sources' names, separated by |.
+func writeTrials(t *testing.T, dir string, trials []trial) {
+	var index strings.Builder
+	var sets []set
+	for i, tr := range trials {
+		name := tr.Sources[0].Name
+		if tr.Format.HasVariables() && tr.Format != document.Dotenv {
+			name = "variables"
+		} else if tr.Format == document.YAML || tr.Format == document.Properties {
+			name = "application." + string(tr.Format)
+		}
+		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "sources"), slices.Concat(tr.Sources, tr.Beside)...)
+		writeFiles(t, filepath.Join(dir, fmt.Sprint(i), "merged"), append([]file{{name, string(tr.result.Bytes)}}, tr.Beside...)...)
+		fmt.Fprintf(&index, "%d|%s|%s|%s", i, tr.Profile, tr.Mode, name)
+		for _, source := range tr.Sources {
+			index.WriteString("|" + source.Name)
+		}
+		index.WriteString("\n")
+		sets = append(sets, tr.set)
+	}
+	text, err := json.Marshal(sets)
+	check(t, err)
+	writeFiles(t, dir, file{"index", index.String()}, file{"sets.json", string(text)})
+}
+
+func writeFiles(t *testing.T, dir string, files ...file) {
+	check(t, os.MkdirAll(dir, 0o755))
+	for _, f := range files {
+		check(t, os.WriteFile(filepath.Join(dir, f.Name), []byte(f.Text), 0o644))
+	}
+}
+
+func check(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -41,6 +41,8 @@ linters:
           msg: only main ends the process; return an error
         - pattern: ^log\.(Fatal|Panic).*$
           msg: only main ends the process; return an error
+        - pattern: ^synctest\.Test$
+          msg: call bubble.Test, which works around a crash of the race detector
         - pattern: ^rand\.Seed$
           msg: randomness is injected where it has to be repeatable
     importas:
@@ -72,7 +74,8 @@ linters:
     generated: strict
     rules:
       # main prints and exits; that is what it is for. A test may run as a process of its own.
-      - {path: ^cmd/|^examples/|^test/(e2e/writer|gray|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo]}
+      - {path: ^cmd/|^examples/|^test/(e2e/writer|gray|tier/runner)/main\.go$|_test\.go$, linters: [forbidigo], text: "main|randomness"}
+      - {path: ^test/harness/bubble/, linters: [forbidigo]}
       # A test may drop the body and the error of what it isn't about, and wants exactly this error.
       - {path: _test\.go$, linters: [bodyclose, errcheck, errorlint]}
       # Readers return io.EOF itself, never wrapped; so says package io.

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func expectText(t *testing.T, name, want string) {
@@ -98,7 +99,7 @@ func TestAChangedTemplateIsReread(t *testing.T) {
 
 func TestSettleWaitsForABurstButNotForever(t *testing.T) {
 	out := t.TempDir() + "/out"
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, err := build(Options{To: out, Settle: time.Second})
 		must(t, err)
 		must(t, offer(t, a, "first"))

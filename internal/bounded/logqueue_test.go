@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // gatedOutput blocks until open is closed.
@@ -21,7 +23,7 @@ func (g *gatedOutput) Write(line []byte) (int, error) {
 }
 
 func TestLogQueueWritesBeforeReturning(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var out strings.Builder
 		fmt.Fprintln(NewLogQueue(&out), "line")
 		if got := out.String(); got != "line\n" {
@@ -31,7 +33,7 @@ func TestLogQueueWritesBeforeReturning(t *testing.T) {
 }
 
 func TestLogQueueDropsWhileBlocked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const lineBytes, surplus = 1024, 7
 		const kept = 1 + maxLogQueueBytes/lineBytes // The output holds the first line.
 		out := &gatedOutput{open: make(chan struct{})}

@@ -5,9 +5,9 @@ import (
 	"errors"
 	"slices"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestPollConsistencyWithoutQuorum(t *testing.T) {
@@ -15,7 +15,7 @@ func TestPollConsistencyWithoutQuorum(t *testing.T) {
 		false: {"", "", "", ""},
 		true:  {"", "", client.Session, ""},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var got []client.Consistency
 			await := func(ctx context.Context, o client.ReadOptions) error {
 				got = append(got, o.Consistency)

@@ -7,10 +7,10 @@ import (
 	"net"
 	"net/http"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // pipeListener hands out ends of pipes, and the other ends to a test.
@@ -57,7 +57,7 @@ func TestAListenerIsClosedWhileAConnectionWaitsForAPlace(t *testing.T) {
 }
 
 func TestNewConnectionsDoNotDisplaceEachOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		pipes, server := &pipeListener{others: make(chan net.Conn, 9)}, &http.Server{}
 		bounds := httpserver.NewConnections(2)
 		limited := bounds.Listen(server, pipes)
@@ -97,7 +97,7 @@ func TestSlowHandshakesAreAwaitedBelowTheLimit(t *testing.T) {
 		displaced uint64
 	}{"below the limit": {6, 5 * time.Second, 0}, "at the limit": {2, time.Second, 1}} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				pipes, server := &pipeListener{others: make(chan net.Conn, 3)}, &http.Server{TLSConfig: &tls.Config{MinVersion: tls.VersionTLS12}}
 				bounds := httpserver.NewConnectionsWithin(c.limit, 2)
 				limited := bounds.Listen(server, pipes)

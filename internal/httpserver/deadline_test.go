@@ -6,10 +6,11 @@ import (
 	"net/http"
 	"os"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"golang.org/x/net/nettest"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // connect returns both ends of a connection, the first as a server gets it.
@@ -49,7 +50,7 @@ func (c *counted) SetReadDeadline(time.Time) error {
 }
 
 func TestADeadlineIsSetOnceForManyRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		seen := &counted{}
 		reads := deadline{conn: seen}
 		for range 1000 { // in ten seconds
@@ -71,7 +72,7 @@ func TestADeadlineIsSetOnceForManyRequests(t *testing.T) {
 }
 
 func TestAnOperationIsHeldBackUntilItsDeadlineChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		reads := deadline{conn: &counted{}}
 		for _, step := range []struct {
 			name string
@@ -100,7 +101,7 @@ func TestAnOperationIsHeldBackUntilItsDeadlineChanges(t *testing.T) {
 }
 
 func TestAnOperationHasNearlyAllOfItsTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		seen := &counted{}
 		reads := deadline{conn: seen}
 		for _, step := range []struct {

@@ -3,8 +3,9 @@ package httpserver
 import (
 	"net"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // A pipe blocks every write, as a busy CPU can.
@@ -14,7 +15,7 @@ func TestOnlyALargeReplyThatTakesLongIsShed(t *testing.T) {
 		wait  time.Duration
 		shed  int
 	}{{300, time.Minute, 0}, {1 << 20, slowAfter / 2, 0}, {1 << 20, slowAfter, 1}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			server, _ := net.Pipe()
 			defer server.Close()
 			all := NewConnections(1)

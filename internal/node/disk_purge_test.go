@@ -5,11 +5,11 @@ import (
 	"errors"
 	"log/slog"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // forgetfulLog lacks the entries up to an index.
@@ -25,7 +25,7 @@ func (l *forgetfulLog) Forgot(index raft.Index) error {
 func (*forgetfulLog) Leftovers() ([]string, error) { return nil, nil }
 
 func TestConstantPurgesNeitherHideFinishedOnesNorOccupyTheDisk(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		log, index := &forgetfulLog{}, uint64(0)
 		p := &purges{state: config.NewState(), log: log, logger: slog.New(slog.DiscardHandler)}
 		apply := func(change interface{ Encode() ([]byte, error) }) uint64 {

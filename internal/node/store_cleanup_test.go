@@ -6,11 +6,11 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestAnIdleStorePrunesHistoryToALoweredLimit(t *testing.T) {
@@ -36,7 +36,7 @@ func TestAnIdleStorePrunesHistoryToALoweredLimit(t *testing.T) {
 }
 
 func TestAnIdleStoreFreesExpiredAnswersAndThenRests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		state, last := config.NewState(), time.Now()
 		apply := func(_ context.Context, c ownCommand) (bool, error) {
 			command, err := c.Encode()

@@ -13,10 +13,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // warningLog collects what OnWarning gets.
@@ -110,7 +110,7 @@ func clientOf(t *testing.T, warnings *warningLog, handle handlerTransport) *clie
 }
 
 func TestWithoutETagsTheClientPollsSlowly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var warnings warningLog
 		requests, change := 0, time.Now().Add(time.Minute)
 		c := clientOf(t, &warnings, func(w http.ResponseWriter, _ *http.Request) {

@@ -15,10 +15,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // within returns a context with a deadline of 5 s.
@@ -64,7 +64,7 @@ func TestOnlyTheFirstCallWaitsForASilentMember(t *testing.T) {
 		problem(w, 404, `"code":"key_not_found","outcome":"rejected"`)
 	}
 	for want, healthy := range map[error]http.HandlerFunc{nil: found, client.ErrNotFound: absent} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c := members{"a": after(time.Hour, found), "b": healthy}.client(t, client.Options{})
 			began := time.Now()
 			for range 3 {
@@ -79,7 +79,7 @@ func TestOnlyTheFirstCallWaitsForASilentMember(t *testing.T) {
 
 func TestASlowClusterHasTheWholeDeadlineAndGetsFewCopies(t *testing.T) {
 	for key, want := range map[string]int32{"": 1, "one": 3} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			var copies atomic.Int32
 			slow := func(w http.ResponseWriter, r *http.Request) {
 				copies.Add(1)
@@ -99,7 +99,7 @@ func TestARefusalDoesNotSpeakForACopyAtASilentMember(t *testing.T) {
 	}
 	for _, refusal := range []http.HandlerFunc{full, leaderless(0)} {
 		for delay, want := range map[time.Duration]error{3 * time.Second: nil, time.Hour: client.ErrOutcomeUnknown} {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := members{"a": after(delay, written), "b": refusal}.client(t, client.Options{})
 				if _, err := c.Put(within(t), "pay", "k", nil, client.PutOptions{IdempotencyKey: "one"}); !errors.Is(err, want) {
 					t.Errorf("first member answers after %v: Put = %v, want %v", delay, err, want)

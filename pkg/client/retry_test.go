@@ -14,10 +14,10 @@ import (
 	"sync/atomic"
 	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // members are the nodes of a cluster by host name, each a function. They are
@@ -143,7 +143,7 @@ func TestAnotherMemberIsAskedWhereTheOutcomeAllows(t *testing.T) {
 		}, false, false, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 				defer cancel()
 				store := members{"a": c.first, "b": written}.client(t, client.Options{})
@@ -178,7 +178,7 @@ func TestTheMemberThatAnsweredIsAskedFirst(t *testing.T) {
 }
 
 func TestAWriteThatNobodyAnswersEndsByItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var asks atomic.Int64
 		m := members{"a": func(_ http.ResponseWriter, r *http.Request) {
 			asks.Add(1)
@@ -194,7 +194,7 @@ func TestAWriteThatNobodyAnswersEndsByItself(t *testing.T) {
 }
 
 func TestPausesGrowWithinTheirLimitAndHonourRetryAfter(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		asks := 0
 		m := members{"a": func(w http.ResponseWriter, r *http.Request) {
 			asks++
@@ -227,7 +227,7 @@ func TestPausesGrowWithinTheirLimitAndHonourRetryAfter(t *testing.T) {
 }
 
 func TestAMemberThatClosesItsConnectionIsLeftWithoutThePauseItAsksFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		asks := 0
 		balanced := members{"a": func(w http.ResponseWriter, r *http.Request) {
 			if asks++; asks > 1 {
@@ -246,7 +246,7 @@ func TestAMemberThatClosesItsConnectionIsLeftWithoutThePauseItAsksFor(t *testing
 }
 
 func TestAPauseComesOnlyAfterAllMembersWereAsked(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var asked []string
 		refuse := func(w http.ResponseWriter, r *http.Request) {
 			asked = append(asked, r.URL.Host)
@@ -268,7 +268,7 @@ func TestAPauseComesOnlyAfterAllMembersWereAsked(t *testing.T) {
 }
 
 func TestAPauseThatLeavesNoTimeIsNotWaitedFor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
 		defer cancel()
 		began := time.Now()
@@ -280,7 +280,7 @@ func TestAPauseThatLeavesNoTimeIsNotWaitedFor(t *testing.T) {
 }
 
 func TestAnEndedContextEndsThePause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		began := time.Now()
 		time.AfterFunc(time.Second, cancel)
@@ -346,7 +346,7 @@ func TestAWriteThatOneNodeMayHaveAppliedStaysUnknownWhenTheOthersRefuseIt(t *tes
 		}, client.Rejected},
 	} {
 		t.Run(test.name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := members{
 					"a": func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
 					"b": func(w http.ResponseWriter, _ *http.Request) { test.refuse(w) },
@@ -365,7 +365,7 @@ func TestAWriteThatOneNodeMayHaveAppliedStaysUnknownWhenTheOthersRefuseIt(t *tes
 }
 
 func TestARollbackToARevisionToComeIsNotTriedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		asked := 0
 		c := members{"a": func(w http.ResponseWriter, _ *http.Request) {
 			asked++

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const staleBye = "event: bye\ndata: {\"reason\":\"too_stale\",\"reconnectAfterMs\":1900}\n\n"
@@ -46,7 +47,7 @@ func cutOff(w http.ResponseWriter, r *http.Request) {
 }
 
 func TestCacheStaleness(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		events := make(chan string)
 		defer close(events)
 		member := func(w http.ResponseWriter, _ *http.Request) {
@@ -84,7 +85,7 @@ func TestCacheStaleness(t *testing.T) {
 }
 
 func TestWatchBacksOffFromStaleMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var connections atomic.Int32
 		stale := func(w http.ResponseWriter, _ *http.Request) {
 			connections.Add(1)
@@ -192,7 +193,7 @@ func TestGetLeavesForwardingMember(t *testing.T) {
 }
 
 func TestStaleIfErrorOutlastsHedgesAndAttemptTimeout(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3100*time.Millisecond)
 		defer cancel()
 		c := members{"a": cutOff}.client(t, client.Options{AttemptTimeout: 200 * time.Millisecond})
@@ -209,7 +210,7 @@ func TestStaleIfErrorOutlastsHedgesAndAttemptTimeout(t *testing.T) {
 }
 
 func TestStaleIfErrorPrefersCurrentMember(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		current := func(w http.ResponseWriter, r *http.Request) {
 			w.Header().Set("Conclave-Revision", "6")
 			found(w, r)
@@ -252,7 +253,7 @@ func TestDeadlineKeepsLastResponse(t *testing.T) {
 		},
 	} {
 		for _, cluster := range []members{{"a": cutOff}, {"a": cutOff, "b": nil, "c": hangs}} {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), 9*time.Second)
 				defer cancel()
 				_, err := call(ctx, cluster.client(t, client.Options{}))
@@ -268,7 +269,7 @@ func TestDeadlineKeepsLastResponse(t *testing.T) {
 }
 
 func TestDeadlineStaysInErrorChain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		c := members{"a": leaderless(0), "b": hangs}.client(t, client.Options{Attempts: 2})

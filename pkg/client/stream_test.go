@@ -8,10 +8,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestARealServerStreamsAListingOfAnyLength(t *testing.T) {
@@ -170,7 +170,7 @@ func TestARealServerSaysWhatAnAnswerIsWorth(t *testing.T) {
 // are shorter than anybody's patience.
 func TestALineThatComesSlowlyIsNoSilence(t *testing.T) {
 	const pieces = 30
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		connections := 0
 		slow := func(w http.ResponseWriter, r *http.Request) {
 			connections++

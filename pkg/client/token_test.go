@@ -10,10 +10,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // tokenNode answers requests in turn, without a network, and records their tokens.
@@ -58,7 +58,7 @@ var (
 
 func TestTokenFileIsReadEachMinuteAndTheLastTokenStays(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "token")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		save := func(text string) {
 			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 				t.Fatal(err)
@@ -106,7 +106,7 @@ func TestWritesAfterADenial(t *testing.T) {
 		"unknown, then 401": {"ab", "k", unsure, tokenExpired, "aab", client.Unknown},
 		"redirect":          {"a", "", redirect, written, "a", client.Unknown},
 	} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c, n := withTokens(t, rotating(test.tokens), test.first, test.second)
 			_, err := c.Put(t.Context(), "pay", "k", nil, client.PutOptions{IdempotencyKey: test.key})
 			failure := new(client.Error)
@@ -128,7 +128,7 @@ func TestCacheOutlivesItsTokenButNotItsRight(t *testing.T) {
 	}
 	first := stream("", "event: sync\ndata: {\"revision\":4}", "expired")
 	second := stream("4", "event: change\nid: 5\ndata: "+`[{"op":"put","key":"k","revision":5,"by":"token:ci"}]`, "forbidden")
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, n := withTokens(t, rotating("aaab"), first, tokenExpired, tokenExpired, second, rightMissing)
 		cache := c.NewCache("pay", "")
 		err := cache.Run(t.Context())
@@ -152,7 +152,7 @@ func TestWatchAfterForbiddenBye(t *testing.T) {
 		fmt.Fprint(w, "event: sync\ndata: {\"revision\":4}\n\nevent: bye\ndata: {\"reason\":\"forbidden\"}\n\n")
 	}
 	for tokens, want := range map[string]string{"aa": "a", "abb": "ab", "abcc": "abc"} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c, n := withTokens(t, rotating(tokens), bye, bye, denies(401, client.CodeUnauthenticated, "unknown_token"))
 			err := c.NewCache("pay", "").Run(t.Context())
 			if !errors.Is(err, client.CodeForbidden) || n.tokens != want {
@@ -163,7 +163,7 @@ func TestWatchAfterForbiddenBye(t *testing.T) {
 }
 
 func TestTokenRotatesAfterReloadDuringPoll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var c *client.Client
 		slowDenial := func(w http.ResponseWriter, r *http.Request) {
 			if !r.URL.Query().Has("wait") || r.Header.Get("Authorization") == "Bearer b" {

@@ -10,10 +10,10 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // script answers watches one after the other: each plays the events of one
@@ -101,7 +101,7 @@ func tell(e *client.Event) string {
 // told, and returns them with what was asked and how long it took.
 func watched(t *testing.T, o client.WatchOptions, events int, connections ...string) (told, asked []string, took time.Duration, err error) {
 	t.Helper()
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &script{connections: connections}
 		began := time.Now()
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
@@ -195,7 +195,7 @@ func TestAWatchEndsWithAnErrorThatStays(t *testing.T) {
 }
 
 func TestACacheSurvivesTheLossOfAllMembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &script{connections: append([]string{"put a\nput b\n9 sync\n10 put c\n11 delete a\ncut"}, slices.Repeat([]string{"down"}, 100)...)}
 		store := members{"a": s.serve, "b": s.serve}.client(t, client.Options{})
 		cache := store.NewCache("pay", "")
@@ -228,7 +228,7 @@ func TestACacheSurvivesTheLossOfAllMembers(t *testing.T) {
 }
 
 func TestACacheKeepsTheOldStateUntilTheNewOneIsWhole(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &script{connections: []string{"put a\n9 sync\nresync\nhang", "put b\ncut", "put c\n99 sync\nhang"}}
 		store := members{"a": s.serve, "b": s.serve}.client(t, client.Options{})
 		cache := store.NewCache("pay", "")
@@ -259,7 +259,7 @@ func TestACacheKeepsTheOldStateUntilTheNewOneIsWhole(t *testing.T) {
 // TestACacheIsAsOldAsWhatItTells breaks off the state that comes anew, again and again:
 // what the cache tells meanwhile is the old one.
 func TestACacheIsAsOldAsWhatItTells(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		s := &script{connections: append([]string{"put a\n9 sync\nresync\nhang"}, slices.Repeat([]string{"put b\ncut"}, 1000)...)}
 		cache := members{"a": s.serve, "b": s.serve}.client(t, client.Options{}).NewCache("pay", "")
 		ctx, cancel := context.WithCancel(t.Context())

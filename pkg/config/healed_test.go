@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // TestWhoeverFollowsAHealedStateMissesNothing heals a member whose state had more
@@ -20,7 +21,7 @@ func TestWhoeverFollowsAHealedStateMissesNothing(t *testing.T) {
 		"it was ahead": func(s *config.State, right []byte) error { return s.Restore(bytes.NewReader(right)) },
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				store, fake := newStore(t, config.StoreOptions{})
 				run(t, store)
 				before, err := store.Follow("pay", "", 0)
@@ -99,7 +100,7 @@ func TestAWriteThatOnlyOthersCanApplyHasAnUnknownOutcome(t *testing.T) {
 }
 
 func TestAPageWaitsNoLongerThanAReadMay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ahead, aheadLog := newStore(t, config.StoreOptions{})
 		behind, _ := newStore(t, config.StoreOptions{})
 		aheadLog.apply(put("a", "1"), put("b", "1"))

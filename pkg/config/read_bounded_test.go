@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func bounded(d time.Duration) config.ReadOptions {
@@ -17,7 +18,7 @@ func bounded(d time.Duration) config.ReadOptions {
 }
 
 func TestABoundedReadAsksNobodyWithinItsBound(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(put("a", "1"))
 		barriers := 0
@@ -47,7 +48,7 @@ func TestABoundedReadAsksNobodyWithinItsBound(t *testing.T) {
 }
 
 func TestBoundedReadsThatWaitShareABarrier(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(put("a", "1"))
 		var barriers atomic.Int64
@@ -87,7 +88,7 @@ func TestBoundedReadsThatWaitShareABarrier(t *testing.T) {
 }
 
 func TestABoundedReadIsRefusedWhenItsAgeCannotBeRenewed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(put("a", "1"))
 		get := func(bound time.Duration) error {
@@ -116,7 +117,7 @@ func TestABoundedReadIsRefusedWhenItsAgeCannotBeRenewed(t *testing.T) {
 }
 
 func TestABarrierThatFailsFailsAllWhoShareIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		var barriers, refused atomic.Int64
 		fake.barrier = func(context.Context) error {
@@ -140,7 +141,7 @@ func TestABarrierThatFailsFailsAllWhoShareIt(t *testing.T) {
 }
 
 func TestAReaderWhoLeavesTakesNobodysBarrierAlong(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.barrier = func(ctx context.Context) error {
 			select {

@@ -6,10 +6,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // reader is a linear read that begins at a moment.
@@ -26,7 +26,7 @@ type reader struct {
 func read(t *testing.T, barrier time.Duration, readers []reader) int64 {
 	t.Helper()
 	var barriers atomic.Int64
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.barrier = func(ctx context.Context) error {
 			barriers.Add(1)

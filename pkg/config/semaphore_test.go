@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestThirdBulkWriteWaitsAndIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		fake.apply(put("a", "1"), put("a", "2"))
 		back, resume := config.Rollback{Namespace: "pay", To: 1}, make(chan struct{})
@@ -49,7 +50,7 @@ func TestThirdBulkWriteWaitsAndIsRefused(t *testing.T) {
 }
 
 func TestThirdSearchWaitsAndIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		resume := make(chan struct{})
 		// A linear search calls Ready only once it has its turn.
 		store, fake := newStore(t, config.StoreOptions{Ready: func() error { <-resume; return nil }})

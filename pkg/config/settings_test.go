@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func quota(namespace string, bytes int64) *config.PutNamespaceSettings {
@@ -304,7 +305,7 @@ func TestAFeatureLevelNeverFalls(t *testing.T) {
 
 // TestAReadWaitsForTheRevisionOfSettings as it does for one that changes keys.
 func TestAReadWaitsForTheRevisionOfSettings(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		done := make(chan error)

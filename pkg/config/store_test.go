@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestErrorsOfReplicationSayWhatBecameOfTheWrite(t *testing.T) {
@@ -83,7 +84,7 @@ func TestLinearReadsNeedABarrierAndLocalOnesDoNot(t *testing.T) {
 }
 
 func TestStalenessCountsFromTheBeginningOfTheLastBarrierThatSucceeded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		staleness := func() time.Duration { return store.Standing().Staleness }
 		if staleness() != config.NeverFresh {
@@ -117,7 +118,7 @@ func TestStalenessCountsFromTheBeginningOfTheLastBarrierThatSucceeded(t *testing
 
 func TestABarrierThatEndsDuringAReadSaysNothingOfItsAnswer(t *testing.T) {
 	for _, o := range []config.ReadOptions{{Level: config.Local}, {Level: config.Session}, bounded(time.Minute)} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			store, fake := newStore(t, config.StoreOptions{})
 			fake.apply(put("a", "1"))
 			if err := store.Refresh(t.Context()); err != nil {
@@ -145,7 +146,7 @@ func TestABarrierThatEndsDuringAReadSaysNothingOfItsAnswer(t *testing.T) {
 }
 
 func TestASessionReadWaitsUntilItsRevisionIsThere(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		fake.apply(put("a", "1"))
@@ -186,7 +187,7 @@ type unknownCommand struct{}
 func (unknownCommand) Encode() ([]byte, error) { return []byte{200, 1, 0x90}, nil }
 
 func TestASessionReadAtAMemberThatCannotProceedIsRefusedSoon(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var removed atomic.Bool
 		store, fake := newStore(t, config.StoreOptions{Ready: func() error {
 			if removed.Load() {
@@ -251,7 +252,7 @@ func TestSessionReadsBesideTheirWriteAreNotLeftWaiting(t *testing.T) {
 }
 
 func TestAPageIsNeverOlderThanTheOneBefore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ahead, aheadLog := newStore(t, config.StoreOptions{})
 		behind, behindLog := newStore(t, config.StoreOptions{})
 		run(t, behind)
@@ -399,7 +400,7 @@ func TestAReadAcrossAHealingTellsNothingOlder(t *testing.T) {
 // TestAReadThatWaitsIsToldThatTheMemberParks lets a read wait for a revision at a member
 // that parks.
 func TestAReadThatWaitsIsToldThatTheMemberParks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var parked atomic.Bool
 		store, fake := newStore(t, config.StoreOptions{Parked: func() error {
 			if parked.Load() {

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // follow returns a follower that the test closes at its end.
@@ -113,7 +114,7 @@ func (s scope) expected(t testing.TB, view *config.View) (told []string) {
 func TestAFollowerTellsEachRevisionInScopeOnceInOrderAndWhole(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				random := rand.New(rand.NewPCG(seed, 0))
 				store, fake := newStore(t, config.StoreOptions{})
 				run(t, store)
@@ -182,7 +183,7 @@ func TestARevisionIsWholeWhenTheNamespaceSeesNoMoreOfIt(t *testing.T) {
 }
 
 func TestAFollowerSleepsUntilItsScopeChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		f := follow(t, store, "pay", "a/", 0)
@@ -234,7 +235,7 @@ func newForgetfulStore(t *testing.T) (*config.Store, *fakeReplicator) {
 // TestAnIdleFollowerOutlivesThePruningOfWhatItDoesNotFollow asks now and then, as
 // a watch does for its bookmarks.
 func TestAnIdleFollowerOutlivesThePruningOfWhatItDoesNotFollow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newForgetfulStore(t)
 		idle, lost := follow(t, store, "pay", "a/", 0), follow(t, store, "pay", "", 0)
 		for range 20 {
@@ -257,7 +258,7 @@ func TestAnIdleFollowerOutlivesThePruningOfWhatItDoesNotFollow(t *testing.T) {
 }
 
 func TestAFollowerThatSleptWhileOthersWerePrunedIsToldWhatWokeIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newForgetfulStore(t)
 		f := follow(t, store, "pay", "a/", 0)
 		drain(t, f)
@@ -274,7 +275,7 @@ func TestAFollowerThatSleptWhileOthersWerePrunedIsToldWhatWokeIt(t *testing.T) {
 }
 
 func TestACursorThatIsNotReachedYetWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		f := follow(t, store, "pay", "", 2)
@@ -294,7 +295,7 @@ func TestACursorThatIsNotReachedYetWaits(t *testing.T) {
 }
 
 func TestACursorFromBeforeARecoveryIsPruned(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		fake.apply(put("a", "1"))
@@ -322,7 +323,7 @@ func TestACursorFromBeforeARecoveryIsPruned(t *testing.T) {
 }
 
 func TestAFollowerComesBackFromALongWayBehind(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		for i := range config.FollowSteps + 10 {

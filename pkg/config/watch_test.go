@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // open opens a watch that the test closes at its end.
@@ -53,7 +54,7 @@ func TestAWatchFiresForItsScopeAlone(t *testing.T) {
 		"other keys": {put("d", "1"), []string{"all", "namespace"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				store, fake := newStore(t, config.StoreOptions{})
 				run(t, store)
 				fake.apply(put("db/url", "1"))
@@ -79,7 +80,7 @@ func TestAWatchFiresForItsScopeAlone(t *testing.T) {
 }
 
 func TestMoreChangesThanAreToldApartWakeEverybody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		key, prefix := open(t, store, config.WatchKey("pay", "x")), open(t, store, config.WatchPrefix("other", "y"))
@@ -99,7 +100,7 @@ func TestMoreChangesThanAreToldApartWakeEverybody(t *testing.T) {
 }
 
 func TestARestoreWakesEverybody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		run(t, store)
 		snapshot := snapshot(t, filled(t).state)
@@ -196,7 +197,7 @@ func TestNoChangeIsEverMissed(t *testing.T) {
 
 // TestAWriterDoesNotWaitForDelivery applies while nothing delivers at all.
 func TestAWriterDoesNotWaitForDelivery(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := newStore(t, config.StoreOptions{})
 		watches := make([]*config.Watch, 0, 1000)
 		for range cap(watches) {

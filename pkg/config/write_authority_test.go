@@ -6,11 +6,11 @@ import (
 	"errors"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 var errForbidden = errors.New("forbidden")
@@ -130,7 +130,7 @@ func TestAWriteIsDecidedFiveTimesAtMost(t *testing.T) {
 }
 
 func TestARefusalIsCheckedAgainAfterABarrier(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		store, fake := preparedStore(t, 3)
 		fake.apply(grant("pay", "user:b"))
 		ctx, began := writer(t, "user:a", nil), time.Now()

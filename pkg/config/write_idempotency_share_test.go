@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const keptRoom = 64 << 10
@@ -94,7 +95,7 @@ func (h heldProposals) Propose(ctx context.Context, command []byte, freesSpace b
 }
 
 func TestABurstOfKeyedWritesStaysWithinItsShare(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, fake := newStore(t, config.StoreOptions{})
 		fake.apply(&config.FirstLevel{Level: 5})
 		held := heldProposals{fake, make(chan struct{}), new(sync.Mutex)}

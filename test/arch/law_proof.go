@@ -69,7 +69,8 @@ var proof = Law{
 		May:   []string{"std", "./test/tier"},
 		Never: []Ban{{product, "the release is built from its own source"}},
 	},
-	"test/harness": {May: []string{"std", "./pkg/config", "./test/tier"}},
+	"test/harness":        {May: []string{"std", "./pkg/config", "./test/tier"}},
+	"test/harness/bubble": {May: []string{"std", "./test/tier"}},
 	"test/tier": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "the tests of every package import it"}},

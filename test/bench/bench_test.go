@@ -5,8 +5,9 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestFailedOperationsAreCountedApart(t *testing.T) {
@@ -30,7 +31,7 @@ func TestFailedOperationsAreCountedApart(t *testing.T) {
 }
 
 func TestWhatWasDueCountsHoweverLateItIsDone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		stalled := false
 		l := load{clients: make([]client, 1), long: time.Second, rate: 10, do: func(context.Context, client, *rand.Rand) error {
 			if !stalled {

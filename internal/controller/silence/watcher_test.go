@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // fakeCluster responds to the long polls of its watcher.
@@ -65,7 +66,7 @@ func (c *fakeCluster) expectContact(t *testing.T, member string, want admin.Cont
 }
 
 func TestWatcherKeepsOnePollToLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := watchCluster(t)
 		c.responses.Store("a", ledBy("a", "heard, heard, heard"))
 		time.Sleep(time.Minute)
@@ -85,7 +86,7 @@ func TestWatcherKeepsOnePollToLeader(t *testing.T) {
 func TestWatcherFindsNextLeaderWithinSilenceLimit(t *testing.T) {
 	for name, oldLeader := range map[string]any{"stepped down": admin.Contacts{}, "vanished": errVanished} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := watchCluster(t)
 				c.responses.Store("a", ledBy("a", "heard, heard, heard"))
 				time.Sleep(time.Minute)
@@ -100,7 +101,7 @@ func TestWatcherFindsNextLeaderWithinSilenceLimit(t *testing.T) {
 }
 
 func TestWatcherCountsTimeFromLossOfLeader(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := watchCluster(t)
 		c.responses.Store("a", ledBy("a", "heard, heard, silent"))
 		time.Sleep(time.Minute)
@@ -114,7 +115,7 @@ func TestWatcherCountsTimeFromLossOfLeader(t *testing.T) {
 }
 
 func TestWatcherUsesFallbackForOldRelease(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := watchCluster(t)
 		for _, member := range []string{"a", "b", "c"} {
 			c.responses.Store(member, &admin.Problem{Status: 404})

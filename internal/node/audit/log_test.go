@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func entry(decision string, right access.Right, key string) Entry {
@@ -23,7 +24,7 @@ func entry(decision string, right access.Right, key string) Entry {
 // output runs a log on a fake clock while use runs.
 func output(t *testing.T, use func(*Log)) string {
 	var out bytes.Buffer
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		l := New(&out, "a")
 		ctx, stop := context.WithCancel(t.Context())
 		go l.Run(ctx)
@@ -80,7 +81,7 @@ func TestFloodIsCountedAndHidesNoChange(t *testing.T) {
 }
 
 func TestBlockedOrFailingOutputDelaysNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		reader, writer := io.Pipe()
 		l := New(writer, "a")
 		go l.Run(t.Context())

@@ -7,10 +7,10 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/pki"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // writeCertificate puts a certificate from a new CA of the given name into dir.
@@ -48,7 +48,7 @@ func wantIssuer(t *testing.T, server *tls.Config, serverName, want string) {
 }
 
 func TestServerCertificateFollowsNameAndFiles(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		o := &Options{Name: "cfg-0", ClientTLS: t.TempDir(), ServerTLS: t.TempDir(), Logger: slog.New(slog.DiscardHandler)}
 		writeCertificate(t, o.ClientTLS, "cluster", pki.Request{DNSNames: []string{"localhost"}})
 		all, err := openCertificates(o)

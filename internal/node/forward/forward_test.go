@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 type fakeMonitor struct{ current bool }
@@ -37,7 +38,7 @@ func connect(delay time.Duration, handled *atomic.Int64) (*Client, *Server) {
 }
 
 func TestSecureCredentialsNeedPeerTLS(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		for _, credentials := range []identity.ForwardedCredentials{{Secure: true}, {Certificates: [][]byte{{1}}}} {
 			for _, tls := range []struct{ client, server bool }{{false, true}, {true, false}, {true, true}} {
 				client, server := connect(0, new(atomic.Int64))
@@ -52,7 +53,7 @@ func TestSecureCredentialsNeedPeerTLS(t *testing.T) {
 }
 
 func TestClientBacksOffWhenAllAreSlow(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var handled atomic.Int64
 		client, _ := connect(time.Second, &handled)
 		client.Monitor = fakeMonitor{current: true}
@@ -68,7 +69,7 @@ func TestClientBacksOffWhenAllAreSlow(t *testing.T) {
 }
 
 func TestConcurrentReadsAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var handled atomic.Int64
 		client, _ := connect(time.Second, &handled)
 		for range maxPending {

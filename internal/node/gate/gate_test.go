@@ -3,7 +3,6 @@ package gate
 import (
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
@@ -11,6 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // The tests of internal/node/httpapi cover the gate through every route. These use it without HTTP.
@@ -54,7 +54,7 @@ func TestACallRefusesEverythingBeforeAdmit(t *testing.T) {
 }
 
 func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g, ctx := newGate(t), t.Context()
 		call := g.Begin(ctx, Request{})
 		if err := errors.Join(g.Enter(), call.Admit(ctx, []access.Need{{Right: access.Read, Namespace: "pay", Prefix: true}})); err != nil {
@@ -94,7 +94,7 @@ func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
 }
 
 func TestRevertsAboveTheLimitWaitAndAreRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		g, ctx, revert := newGate(t), t.Context(), config.Revert{Namespace: "pay", Revision: 1}
 		for range MaxReverts {
 			if err := g.enterRevert(ctx); err != nil {

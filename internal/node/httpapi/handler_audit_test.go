@@ -7,12 +7,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/audit"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // startAudit returns a function that returns the audit log since its last call.
@@ -47,7 +47,7 @@ func wantAudit(t *testing.T, log string, want ...string) {
 }
 
 func TestReportModeAuditsEveryUnmetNeed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t)
 		log := a.startAudit()
 		a.protect(access.Open)

@@ -5,11 +5,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const operatorToken = "operator-secret-for-the-tests-of-httpapi"
@@ -58,7 +58,7 @@ func TestOnlyTheOperatorAssertsAndOnlyWithinTheRules(t *testing.T) {
 }
 
 func TestAnAssertedWatchEndsWithItsRuleInOpenMode(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := managed(t, access.Open)
 		a.setAccess("pay", access.Document{Rules: []access.Rule{{Who: []string{"configexports:shop"}, May: []access.Right{access.Read}, Keys: []string{""}}}})
 		w := a.watch(t, as(operatorToken, getOf("/v1/watch/pay?from=1", "Conclave-Assert: configexports:shop")))

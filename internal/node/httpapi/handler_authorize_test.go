@@ -8,13 +8,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // specifiedRights states each route's rights independently of the route table.
@@ -56,7 +56,7 @@ func everyRoute(t *testing.T, test func(t *testing.T, q request, rights []access
 		for _, q.method = range row.Methods {
 			for _, q.target = range targets {
 				t.Run(q.method+" "+q.target, func(t *testing.T) {
-					synctest.Test(t, func(t *testing.T) { test(t, q, specifiedRights(q.method, row.Path)) })
+					bubble.Test(t, func(t *testing.T) { test(t, q, specifiedRights(q.method, row.Path)) })
 				})
 			}
 		}
@@ -260,7 +260,7 @@ func TestTheDecisionComesBeforeEveryCache(t *testing.T) {
 }
 
 func TestInvalidCredentialsAre401WithTheirCause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t)
 		q := getOf("/v1/kv/pay/a")
 		a.do(q).wantHeader(t, map[string]string{"WWW-Authenticate": `Bearer realm="conclave"`})
@@ -282,7 +282,7 @@ func TestInvalidCredentialsAre401WithTheirCause(t *testing.T) {
 }
 
 func TestRefusalsShareBarriersAndNeedNoQuorum(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t, access.Read)
 		refuse := func(rounds int) time.Duration {
 			start := time.Now()

@@ -6,12 +6,12 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // startWaits opens a waiting read of a key and one of a rendered prefix.
@@ -34,7 +34,7 @@ func wantEnded(t *testing.T, waits []*watching, status int) {
 func TestWatchesAndWaitsEndWithTheirRight(t *testing.T) {
 	for _, loss := range losses() {
 		for _, idle := range []bool{true, false} {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				a := guarded(t)
 				a.protect(loss.mode, access.Read)
 				w, waits := a.watch(t, as(appToken, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, appToken)
@@ -54,7 +54,7 @@ func TestWatchesAndWaitsEndWithTheirRight(t *testing.T) {
 }
 
 func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t, access.Read)
 		a.handler.BookmarkInterval = 10 * time.Hour
 		pod := a.issuer.Token(account)
@@ -74,7 +74,7 @@ func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {
 }
 
 func TestLongListingsEndWithTheirRight(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t, access.Read)
 		for i := range 10 {
 			a.put(fmt.Sprint("big/", i), n(100<<10))
@@ -118,7 +118,7 @@ func TestAWatchOnItsOwnConnectionKeepsItsCaller(t *testing.T) {
 }
 
 func TestIdleWatchesAndWaitsEndWithTheirSigningKey(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t, access.Read)
 		token := a.issuer.Token(account)
 		w, waits := a.watch(t, as(token, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, token)

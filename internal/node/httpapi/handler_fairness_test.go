@@ -6,14 +6,14 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestASecondTeamWaitsBesideOneThatHoldsEverySlot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(s *config.StoreOptions, _ *httpapi.Options) { s.MaxWatches = 4 })
 		const noisyPoll, absent = "/v1/kv/noisy/a?wait=60s", `If-None-Match: "0"`
 		a.put("a", "1")

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/forward"
@@ -15,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // onePeer is a forward.Monitor that knows one current peer, unless gone is set.
@@ -55,7 +55,7 @@ func newPair(t *testing.T) *pair {
 
 // withPair runs a test on a simulated clock.
 func withPair(t *testing.T, test func(*testing.T, *pair)) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		test(t, newPair(t))
 		time.Sleep(time.Minute) // Abandoned barriers run into their timeout.
 	})
@@ -200,7 +200,7 @@ func TestStaleIfErrorWithoutQuorum(t *testing.T) {
 }
 
 func TestStaleIfErrorNeedsKnownAge(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.fake.set(func(f *fakeReplicator) { f.cutOff = true })
 		a.do(getOf("/v1/kv/pay/a", "Cache-Control: stale-if-error=60")).wantProblem(t, 504, "not_caught_up")

@@ -4,7 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // taggedTargets are the resources that have entity tags.
@@ -107,7 +108,7 @@ func TestAcceptIsRankedByWeight(t *testing.T) {
 }
 
 func TestAnEventSourceWithAPrunedFromRecovers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
 		forget(a)

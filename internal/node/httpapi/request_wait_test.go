@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // polling is a request that waits, and its answer.
@@ -46,7 +47,7 @@ func TestAWaitingReadIsAnsweredByTheChange(t *testing.T) {
 		}, 404, "-", `"0"`},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				a := newAPI(t, nil)
 				a.put("a", "1")
 				p := a.poll(c.target, "If-None-Match: "+c.tag)
@@ -79,7 +80,7 @@ func TestAWaitingReadIgnoresOtherKeysAndEndsUnchanged(t *testing.T) {
 		"parameter goes first": {"/v1/kv/pay/a?wait=30s", []string{"Prefer: wait=60"}, 30 * time.Second, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				a := newAPI(t, nil)
 				a.put("a", "1")
 				p := a.poll(c.target, append(c.header, `If-None-Match: "1"`)...)
@@ -97,7 +98,7 @@ func TestAWaitingReadIgnoresOtherKeysAndEndsUnchanged(t *testing.T) {
 }
 
 func TestAReadThatHasSomethingNewDoesNotWait(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
 		for _, header := range [][]string{{`If-None-Match: "9"`}, {`If-None-Match: "0"`}, {"Prefer: wait=60"}} {
@@ -112,7 +113,7 @@ func TestAReadThatHasSomethingNewDoesNotWait(t *testing.T) {
 }
 
 func TestAWaitingReadOfAMemberThatIsCutOffDoesNotEndAsUnchanged(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
 		linear := a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`)
@@ -126,7 +127,7 @@ func TestAWaitingReadOfAMemberThatIsCutOffDoesNotEndAsUnchanged(t *testing.T) {
 }
 
 func TestDrainingEndsWaitingReadsSpreadOverTwoSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
 		var all []*polling
@@ -161,7 +162,7 @@ func TestDrainingEndsWaitingReadsSpreadOverTwoSeconds(t *testing.T) {
 }
 
 func TestMoreWaitingReadsThanAllowedAreTurnedAway(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(s *config.StoreOptions, _ *httpapi.Options) { s.MaxWatches = 2 })
 		a.put("a", "1")
 		first := a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`)
@@ -181,7 +182,7 @@ func TestMoreWaitingReadsThanAllowedAreTurnedAway(t *testing.T) {
 }
 
 func TestWaitingReadsTakeNoPlaceAmongTheRequestsBeingServed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxRequests = 1 })
 		a.put("a", "1")
 		var all []*polling

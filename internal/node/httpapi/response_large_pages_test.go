@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // unreadReply is a reply whose client reads nothing until resume is closed.
@@ -23,7 +24,7 @@ func (u unreadReply) Write(data []byte) (int, error) {
 }
 
 func TestUnreadLargePagesAreLimited(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, resume := newAPI(t, nil), make(chan struct{})
 		a.put("a", "1")
 		large := request{method: "GET", target: "/v1/diff/pay?from=0&limit=1000"}
@@ -43,7 +44,7 @@ func TestUnreadLargePagesAreLimited(t *testing.T) {
 }
 
 func TestUnreadPreviewsOfRevertsAreLimitedAndBlockNoRevert(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, resume := newAPI(t, nil), make(chan struct{})
 		defer close(resume)
 		withReasons(a)

@@ -10,12 +10,13 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // TestRendersThatWaitHoldABoundedAmountOfMemory asks for more documents of many keys
 // than there is room for lists of them, while none can be made.
 func TestRendersThatWaitHoldABoundedAmountOfMemory(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxDocuments = 1 })
 		long := strings.Repeat("a", 400)
 		for i := range 5000 {

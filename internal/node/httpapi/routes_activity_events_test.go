@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	sdk "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // events returns a caller's events, oldest first, as "kinds|author|reason|text".
@@ -97,7 +98,7 @@ func TestAnEventNeedsTheRightsOfWhatItDescribes(t *testing.T) {
 }
 
 func TestAnEventEndsAWaitAndNeedsItsFeatureLevel(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		r := newReview(t)
 		r.publish("1")
 		if got := r.events("admin", ""); got != "" {

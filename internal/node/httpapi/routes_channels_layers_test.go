@@ -7,11 +7,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const (
@@ -296,7 +296,7 @@ func (e environments) prodState() []any {
 }
 
 func TestLayersEveryRouteProtectsProd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		e := newEnvironments(t)
 		e.ok("admin", jsonPut("/v1/releases/pay/whole", "{}"))
 		for i, action := range []string{`"start","now":true`, `"start"`} {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const (
@@ -63,7 +64,7 @@ func TestOnlySelectedReadersGetTheCandidate(t *testing.T) {
 }
 
 func TestChannelWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := rollingOut(t)
 		poll := func(reader string) <-chan reply {
 			done, tag := make(chan reply, 1), a.do(getOf(liveRender, reader)).header.Get("ETag")

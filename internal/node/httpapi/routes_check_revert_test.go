@@ -13,6 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 	sdk "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func decoded[T any](t *testing.T, r reply) (body T) {
@@ -228,7 +229,7 @@ func TestActivitySummarizesValuesButNoSensitiveOnes(t *testing.T) {
 }
 
 func TestActivityWaitsForAChangeThatTheCallerMayRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t)
 		a.grant("db/", access.Read)
 		wait := func(query string) chan reply {

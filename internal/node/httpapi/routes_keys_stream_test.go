@@ -9,10 +9,10 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // streamed is a line of a stream: an entry or the end.
@@ -151,7 +151,7 @@ func TestAStreamShowsOneRevisionAndGathersNothing(t *testing.T) {
 }
 
 func TestAStreamGoesOnAsLongAsItsReaderTakesSomething(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.fill(1)
 		w, cut := a.stream(func(w *pieceWriter, _ []byte) error {
@@ -168,7 +168,7 @@ func TestAStreamGoesOnAsLongAsItsReaderTakesSomething(t *testing.T) {
 }
 
 func TestAStreamThatIsNotReadIsCutOffWithoutItsEnd(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.fill(10)
 		began := time.Now()

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // localReaders is a leader's table without the network.
@@ -69,7 +69,7 @@ func TestAVerdictCountsOnlyForTheCurrentDocument(t *testing.T) {
 }
 
 func TestAWaitReportsOnceAndEndsWithinThirtySeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.keepReaders()
 		a.put("a", "1")

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -175,7 +175,7 @@ func TestWritesElsewhereCauseNoRender(t *testing.T) {
 }
 
 func TestAChangeIsRenderedAndCompressedOnceFor5000Waiters(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		for i := range 2000 {
 			a.put(fmt.Sprint("base/", i), "1")
@@ -220,7 +220,7 @@ func TestADocumentMatchesItsRevisionDuringWrites(t *testing.T) {
 }
 
 func TestCachesAndWaitersKeepNoReplacedState(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.keepLittleHistory()
 		for i := range 8 {

@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const mergedFile = "/v1/render/pay?prefix=base&overlay=prod/&key=app.yaml"
@@ -41,7 +42,7 @@ func TestAKeyIsRenderedAsAFile(t *testing.T) {
 }
 
 func TestAReaderWaitsForAFileAndLearnsOfALostSource(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("prod/app.yaml.old", "a: 0\n")
 		got := a.do(getOf(mergedFile))

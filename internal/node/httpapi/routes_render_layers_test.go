@@ -9,6 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const layered = "/v1/render/pay?prefix=base/&overlay=prod/&overlay=eu/"
@@ -35,7 +36,7 @@ func TestLayersAreReadAtOneRevisionAndExplained(t *testing.T) {
 }
 
 func TestAWaitCoversEveryOverlayWithOneWatch(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) { o.MaxWatches = 1 })
 		target := "/v1/render/pay?prefix=" + strings.Join(strings.Split("012345678", ""), "&overlay=")
 		for layer := range 9 {
@@ -50,7 +51,7 @@ func TestAWaitCoversEveryOverlayWithOneWatch(t *testing.T) {
 }
 
 func TestEveryLayerNeedsRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := guarded(t)
 		allow := func(keys ...string) {
 			rules := appMay("", access.Read)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // remove deletes a key past the HTTP API.
@@ -128,7 +129,7 @@ func TestKeysThatCannotBeOneDocumentAreNamedWithoutTheirValues(t *testing.T) {
 }
 
 func TestAWaitingRenderIsAnsweredWhenItsBytesChange(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("api/a", "1")
 		tag := a.do(request{method: "GET", target: "/v1/render/pay?prefix=api/"}).header.Get("ETag")
@@ -159,7 +160,7 @@ func TestAWaitingRenderIsAnsweredWhenItsBytesChange(t *testing.T) {
 }
 
 func TestAWaitingRenderIsToldThatTheKeysAreNoDocumentAnyMore(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("api/a", "1")
 		tag := a.do(request{method: "GET", target: "/v1/render/pay?prefix=api/"}).header.Get("ETag")
@@ -173,7 +174,7 @@ func TestAWaitingRenderIsToldThatTheKeysAreNoDocumentAnyMore(t *testing.T) {
 // TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries: with no turn to be had,
 // a document that was made is served all the same, and no other.
 func TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxDocuments = 1 })
 		a.put("api/a", "1")
 		a.put("b", "1")

@@ -4,10 +4,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // withSecrets is an open store in which only token:app has rights, and pay/secrets/ is sensitive.
@@ -100,7 +100,7 @@ func TestSensitivePrefixesStayUntilTheyAreRemovedByName(t *testing.T) {
 }
 
 func TestAWatchOrWaitLearnsOfANewSensitivePrefixBeforeItsValues(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := withSecrets(t)
 		watch := getOf("/v1/watch/pay?prefix=app/&from=4")
 		known, anonymous := a.watch(t, as(appToken, watch)), a.watch(t, watch)

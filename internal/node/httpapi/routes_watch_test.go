@@ -13,12 +13,13 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
 	for _, accept := range []string{"text/event-stream; charset=utf-8", "application/x-ndjson"} {
 		t.Run(accept, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				a := newAPI(t, nil)
 				a.put("before", "1")
 				w := a.watch(t, request{target: "/v1/watch/pay", header: []string{"Accept: " + accept}})
@@ -47,7 +48,7 @@ func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
 }
 
 func TestAWatchIsFilteredByItsPrefixExactly(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		w := a.watch(t, request{target: "/v1/watch/pay?prefix=db/"})
 		other := a.watch(t, request{target: "/v1/watch/shop"})
@@ -60,7 +61,7 @@ func TestAWatchIsFilteredByItsPrefixExactly(t *testing.T) {
 }
 
 func TestAWatchResumesAfterACursor(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		for i := range 5 {
 			a.put("a", fmt.Sprint(i))
@@ -91,7 +92,7 @@ func TestAWatchResumesAfterACursor(t *testing.T) {
 }
 
 func TestTheInitialStateIsSentThenSyncThenWhatCameAfterIt(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("db/a", "1")
 		a.put("x", "1")
@@ -106,7 +107,7 @@ func TestTheInitialStateIsSentThenSyncThenWhatCameAfterIt(t *testing.T) {
 
 // TestTheInitialStateIsOfOneViewHoweverSlowlyItIsRead writes between the pieces.
 func TestTheInitialStateIsOfOneViewHoweverSlowlyItIsRead(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		for i := range 100 {
 			a.put(fmt.Sprintf("k%02d", i), strings.Repeat("v", 10<<10))
@@ -143,7 +144,7 @@ func TestTheInitialStateIsOfOneViewHoweverSlowlyItIsRead(t *testing.T) {
 }
 
 func TestAWatchTellsHowFarItHasCome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.BookmarkInterval = 10 * time.Second })
 		w := a.watch(t, request{target: "/v1/watch/pay?prefix=db/"})
 		w.want("bookmark 0")
@@ -166,7 +167,7 @@ func TestAWatchTellsHowFarItHasCome(t *testing.T) {
 }
 
 func TestAWatchWhoseCursorIsPrunedIsToldToResync(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
 		idle := a.watch(t, request{target: "/v1/watch/pay"})
@@ -188,7 +189,7 @@ func TestAWatchWhoseCursorIsPrunedIsToldToResync(t *testing.T) {
 }
 
 func TestADrainSendsWatchesAwayOneByOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		var watches []*watching
 		for range 100 {
@@ -222,7 +223,7 @@ func TestADrainSendsWatchesAwayOneByOne(t *testing.T) {
 }
 
 func TestAMemberThatCannotServeSaysBye(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		w := a.watch(t, request{target: "/v1/watch/pay"})
 		w.want("bookmark 0")
@@ -238,7 +239,7 @@ func TestAMemberThatCannotServeSaysBye(t *testing.T) {
 // TestWhoeverWatchesAStateThatIsOutvotedBeginsAnew whether the watch has more to tell or
 // not: what it told may never have been, so nobody may go on from there elsewhere.
 func TestWhoeverWatchesAStateThatIsOutvotedBeginsAnew(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var outvoted atomic.Bool
 		a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) {
 			o.Parked = func() error {
@@ -264,7 +265,7 @@ func TestWhoeverWatchesAStateThatIsOutvotedBeginsAnew(t *testing.T) {
 }
 
 func TestWhoeverResumesAtAHealedMemberGetsTheRightRevisions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a, right := newAPI(t, nil), newAPI(t, nil)
 		before := a.watch(t, request{target: "/v1/watch/pay"})
 		a.put("a", "wrong")
@@ -282,7 +283,7 @@ func TestWhoeverResumesAtAHealedMemberGetsTheRightRevisions(t *testing.T) {
 }
 
 func TestAStuckReaderIsDroppedAndASlowOneIsNot(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.WatchWriteTimeout = 20 * time.Second })
 		q := request{target: "/v1/watch/pay"}
 		stuck, slow, fast := a.watch(t, q), a.slowWatch(t, q, 19*time.Second), a.watch(t, q)
@@ -318,7 +319,7 @@ func TestAStuckReaderIsDroppedAndASlowOneIsNot(t *testing.T) {
 }
 
 func TestAnInitialStateMayNotTakeForEver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.fill(10)
 		w := a.slowWatch(t, request{target: "/v1/watch/pay?initial=1"}, 14*time.Second)
@@ -330,7 +331,7 @@ func TestAnInitialStateMayNotTakeForEver(t *testing.T) {
 }
 
 func TestLargeRevisionsAreSentInPieces(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxEventBytes = 1 << 20 })
 		w := a.watch(t, request{target: "/v1/watch/pay"})
 		a.put("gone", "1")
@@ -351,7 +352,7 @@ func TestLargeRevisionsAreSentInPieces(t *testing.T) {
 }
 
 func TestWatchesOfTheSameShareOneEncodingWithinTheLimit(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const limit = 128 << 10
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxEventBytes = limit })
 		var watches []*watching

@@ -21,6 +21,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func claim(name string, value any) func(map[string]any) {
@@ -195,7 +196,7 @@ func TestBrokenFileKeepsTheLastGoodKeys(t *testing.T) {
 }
 
 func TestMissingFileIsTheNodesFaultAndIsReadLater(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFixture(t, func(o *Options) { check(t, os.Remove(o.File)) })
 		go f.Run(t.Context())
 		r := bearing(f.issuer.Token(account))
@@ -227,7 +228,7 @@ func TestCacheIsBoundedAndAHitAllocatesNothing(t *testing.T) {
 }
 
 func TestOverloadSparesKnownTokens(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := newFixture(t)
 		known, fresh := bearing(f.issuer.Token(account)), bearing(f.issuer.Token(account))
 		f.accepts(known, checkout)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func (n *fakeNode) Contacts(ctx context.Context) (admin.Contacts, error) {
@@ -70,7 +71,7 @@ func TestContactsLongPollEnds(t *testing.T) {
 		"stuck loop": {func(n *fakeNode) { n.dead = context.DeadlineExceeded }, 11 * time.Second, "", "sent nothing"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				node := &fakeNode{status: admin.Status{Name: "a", Role: "Leader"}}
 				client := pipeClient(t, node)
 				began := time.Now()
@@ -96,7 +97,7 @@ func TestContactsLongPollEnds(t *testing.T) {
 }
 
 func TestContactsRefusesBadAndSurplusRequests(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		handler := port(t, options(t, &fakeNode{}))
 		expect := func(query, token string, want int) {
 			response, body := ask(handler, "GET", admin.ContactsPath+query, "Authorization: Bearer "+token)

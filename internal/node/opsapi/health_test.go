@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // expectHealth asks a health endpoint and compares the whole answer.
@@ -49,7 +51,7 @@ func TestReadinessSaysWhyNotAndWhetherALeaderIsKnown(t *testing.T) {
 
 // TestHealthWaitsForNoStatus has a node whose loop hangs, and answers no more.
 func TestHealthWaitsForNoStatus(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		node := &fakeNode{hung: make(chan struct{}), leader: true}
 		handler := port(t, options(t, node))
 		began := time.Now()
@@ -73,7 +75,7 @@ func TestQuorumIsAProbeThatGoesThrough(t *testing.T) {
 }
 
 func TestAProbeWithoutAnAnswerEndsAfterTwoSeconds(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		node := &fakeNode{probe: func(ctx context.Context) error {
 			<-ctx.Done()
 			return ctx.Err()
@@ -88,7 +90,7 @@ func TestAProbeWithoutAnAnswerEndsAfterTwoSeconds(t *testing.T) {
 }
 
 func TestAllWhoAskAtTheSameTimeShareOneProbe(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		answer := make(chan error)
 		node := &fakeNode{probe: func(ctx context.Context) error {
 			select {

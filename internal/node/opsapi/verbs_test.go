@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/opsapi"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // steward writes down what it is told to do.
@@ -195,7 +196,7 @@ func TestRequestsThatCannotBeReadReachNobody(t *testing.T) {
 }
 
 func TestVerbsAreBoundedInTimeAndNumber(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		node := &fakeNode{steward: steward{block: true}}
 		o := options(t, node)
 		o.VerbTimeout = 3 * time.Second

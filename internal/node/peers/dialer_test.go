@@ -9,6 +9,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // fakeNetwork is a network of names whose servers may fall silent. Connections
@@ -63,7 +65,7 @@ func reach(t *testing.T, d *dialer, address string) (time.Duration, error) {
 }
 
 func TestAPeerIsReachedWhileTheNameServersAreSilent(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:8401"}}
 		d := f.dialer()
 		ctx, stop := context.WithCancel(t.Context())
@@ -79,7 +81,7 @@ func TestAPeerIsReachedWhileTheNameServersAreSilent(t *testing.T) {
 }
 
 func TestAPeerThatMovedIsFoundAtItsNewAddress(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:8401", "10.0.0.9:8401"}}
 		d := f.dialer()
 		for _, address := range []string{"10.0.0.2", "10.0.0.9"} {
@@ -92,7 +94,7 @@ func TestAPeerThatMovedIsFoundAtItsNewAddress(t *testing.T) {
 }
 
 func TestAPeerThatMovedWhileTheNameServersWereSilentIsFoundOnceTheySpeak(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:8401"}}
 		d := f.dialer()
 		if _, err := reach(t, d, "b.svc:8401"); err != nil {
@@ -107,7 +109,7 @@ func TestAPeerThatMovedWhileTheNameServersWereSilentIsFoundOnceTheySpeak(t *test
 }
 
 func TestAnUnknownPeerIsLookedUpUntilTheTimeIsOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{silentUntil: time.Now().Add(time.Hour)}
 		if took, err := reach(t, f.dialer(), "b.svc:8401"); err == nil || took != 3*time.Second || f.asked < 3 {
 			t.Errorf("gave up after %v and %d lookups: %v", took, f.asked, err)
@@ -116,7 +118,7 @@ func TestAnUnknownPeerIsLookedUpUntilTheTimeIsOver(t *testing.T) {
 }
 
 func TestAnAnswerThatThereIsNoSuchHostIsTakenAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{}
 		took, err := reach(t, f.dialer(), "b.svc:8401")
 		failure := (*net.DNSError)(nil)
@@ -127,7 +129,7 @@ func TestAnAnswerThatThereIsNoSuchHostIsTakenAtOnce(t *testing.T) {
 }
 
 func TestEachAddressOfAPeerIsTried(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"fd00::2", "10.0.0.2"}}, up: []string{"10.0.0.2:8401"}}
 		if _, err := reach(t, f.dialer(), "b.svc:8401"); err != nil || !slices.Equal(f.dialled, []string{"[fd00::2]:8401", "10.0.0.2:8401"}) {
 			t.Errorf("dialled %v: %v", f.dialled, err)
@@ -143,7 +145,7 @@ func TestLiteralAddressesAreNotLookedUp(t *testing.T) {
 }
 
 func TestHostsThatAreNoPeersAnyMoreAreForgotten(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}, "c.svc": {"10.0.0.3"}}}
 		d := f.dialer()
 		var peers atomic.Pointer[[]string]
@@ -163,7 +165,7 @@ func TestHostsThatAreNoPeersAnyMoreAreForgotten(t *testing.T) {
 }
 
 func TestRefreshSkipsDialedHosts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:7"}}
 		d := f.dialer()
 		go d.refresh(t.Context(), func() []string { return []string{"b.svc"} })

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 const testDocumentBytes = 1 << 20
@@ -61,7 +61,7 @@ func TestOnlyStalledReadersWhoseMemoryIsNeededAreCut(t *testing.T) {
 		"nobody if all progress":   {[]reader{{"a", slow, false}, {"b", slow, false}}, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				cache := New(nil, nil, 0)
 				cache.limit = 2 * (testDocumentBytes + documentOverhead)
 				var cuts []<-chan struct{}
@@ -96,7 +96,7 @@ func TestOnlyStalledReadersWhoseMemoryIsNeededAreCut(t *testing.T) {
 }
 
 func TestADocumentThatCanNeverFitFailsAtOnceAndCutsNobody(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cache := New(nil, nil, 0)
 		cache.limit = 2 * testDocumentBytes
 		cut := sendTo(t, cache, "a", time.Hour)

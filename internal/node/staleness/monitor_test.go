@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 type fakeMember struct {
@@ -70,7 +72,7 @@ func startMonitor(t *testing.T) (*Monitor, *fakeMember) {
 }
 
 func TestMonitorStepsAsideOnlyWithProof(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		m, member := startMonitor(t)
 		after := func(wait time.Duration, phase Phase, unready bool) {
 			t.Helper()
@@ -100,7 +102,7 @@ func TestMonitorStepsAsideOnlyWithProof(t *testing.T) {
 }
 
 func TestMonitorRetriesBarrierAfterPause(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		_, member := startMonitor(t)
 		member.pausedUntil.Store(new(time.Now().Add(10100 * time.Millisecond)))
 		time.Sleep(time.Minute)

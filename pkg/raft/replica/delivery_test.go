@@ -4,11 +4,11 @@ import (
 	"context"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func hasLargeEntry(m *raft.Message) bool {
@@ -36,7 +36,7 @@ func TestALeaderStepsDownOnlyIfItsEntriesAreLost(t *testing.T) {
 		"slow follower disks": {saveTime: 12 * time.Second, commits: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c := startCluster(t, 3, nil)
 				defer c.close()
 				was := c.leader()

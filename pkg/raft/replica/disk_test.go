@@ -6,12 +6,12 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // gauged is a storage that tells how much room its disk has.
@@ -61,7 +61,7 @@ func startGauged(t *testing.T, size int) (*running, []*gauged) {
 const soon = 250 * time.Millisecond
 
 func TestLowSpaceRefusesWhatAddsBytesAndNothingElse(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 3)
 		leader := c.leader()
 		follower := c.replicas[(leader+1)%3]
@@ -88,7 +88,7 @@ func TestLowSpaceRefusesWhatAddsBytesAndNothingElse(t *testing.T) {
 }
 
 func TestAFullDiskIsReadFromAndNotWrittenTo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 1)
 		c.leader()
 		r := c.replicas[0]
@@ -116,7 +116,7 @@ func TestAFullDiskIsReadFromAndNotWrittenTo(t *testing.T) {
 }
 
 func TestAWriteThatFindsTheDiskFullIsTheLastOne(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 1)
 		c.leader()
 		r := c.replicas[0]
@@ -142,7 +142,7 @@ func TestAWriteThatFindsTheDiskFullIsTheLastOne(t *testing.T) {
 }
 
 func TestALeaderWithAFullDiskHandsOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 3)
 		was := c.leader()
 		if _, _, err := c.replicas[was].Propose(t.Context(), []byte("before")); err != nil {
@@ -166,7 +166,7 @@ func TestALeaderWithAFullDiskHandsOver(t *testing.T) {
 }
 
 func TestReadsGoOnWhenALeaderIsElectedOnFullDisks(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 3)
 		was := c.leader()
 		if _, _, err := c.replicas[was].Propose(t.Context(), []byte("before")); err != nil {
@@ -198,7 +198,7 @@ func TestReadsGoOnWhenALeaderIsElectedOnFullDisks(t *testing.T) {
 
 // On virtual time: the budget is 500 ms, and the rest is generous.
 func TestALeaderWhoseDiskHangsHandsOver(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		was := c.leader()
 		stall, release := rafttest.StallSave()

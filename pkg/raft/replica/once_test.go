@@ -9,6 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // onceMachine runs a machine that carries out each command once.
@@ -68,7 +69,7 @@ func TestForwardedProposalOutlivesTheLossOfMessages(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
 				c, machines := startOnce(t, 3, nil)
 				leader := c.leader()
 				follower := (leader + 1) % 3
@@ -94,7 +95,7 @@ func TestForwardedProposalOutlivesTheLossOfMessages(t *testing.T) {
 }
 
 func TestProposalsOutliveHandOvers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, machines := startOnce(t, 3, nil)
 		c.leader()
 		const proposals = 60
@@ -132,7 +133,7 @@ func TestProposalsOutliveHandOvers(t *testing.T) {
 // TestNoMoreIsUnderWayThanTheStateMachineRemembers lets a disk hang while more
 // proposals come than may be under way.
 func TestNoMoreIsUnderWayThanTheStateMachineRemembers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		const asked = raft.MaxUnanswered + 500
 		seen := &recorder{}
 		c := startCluster(t, 1, func(o *replica.Options) { o.StateMachine, o.MaxProposals = seen, asked })
@@ -171,7 +172,7 @@ func TestNoMoreIsUnderWayThanTheStateMachineRemembers(t *testing.T) {
 // TestRefusalOfASecondOfferIsNoProof lets a proposal get into the leader's log, where
 // it fills the uncommitted part, while nobody hears of it.
 func TestRefusalOfASecondOfferIsNoProof(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, machines := startOnce(t, 3, func(o *replica.Options) { o.Core.MaxUncommittedBytes = 100 })
 		leader := raft.MemberID(c.leader() + 1)
 		var told, refused int

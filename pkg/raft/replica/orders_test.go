@@ -11,10 +11,11 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestASnapshotThatWasAskedForHoldsAllThatWasApplied(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		member := c.replicas[0]
 		_, index, err := member.Propose(t.Context(), []byte("one"))
@@ -57,7 +58,7 @@ func (s *stuckSnapshots) SaveSnapshot(raft.SnapshotMeta, func(io.Writer) error) 
 }
 
 func TestASnapshotThatFailsOrTakesTooLongSaysSo(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		storage := &stuckSnapshots{release: make(chan error)}
 		c := startCluster(t, 1, func(o *replica.Options) {
 			storage.Storage = o.Storage
@@ -93,7 +94,7 @@ func TestASnapshotThatFailsOrTakesTooLongSaysSo(t *testing.T) {
 }
 
 func TestAChangeMeantForAnotherMembershipIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		leader := c.replicas[c.leader()]
 		must(t, awaitTerm(t, leader))
@@ -141,7 +142,7 @@ func awaitTerm(t *testing.T, leader *replica.Replica) error {
 }
 
 func TestElectionsTransfersAndQueuesAreCounted(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		old := c.leader()
 		must(t, awaitTerm(t, c.replicas[old]))
@@ -222,7 +223,7 @@ func TestChangeThatASnapshotPassedIsNotTakenForAnothers(t *testing.T) {
 // TestWhoAsksARemovedMemberIsToldThatNothingHappened asks it while it still knows the
 // leader, who leads on without it, and when it knows none any more.
 func TestWhoAsksARemovedMemberIsToldThatNothingHappened(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		leader := c.replicas[c.leader()]
 		must(t, awaitTerm(t, leader))
@@ -259,7 +260,7 @@ func (s slowDisk) Save(w *raft.Write) error {
 // TestNoWriteIsLeftWaitingByALeaderThatRemovesItself writes all the time: before the
 // removal, while the leader leads on without being a member, and after.
 func TestNoWriteIsLeftWaitingByALeaderThatRemovesItself(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, func(o *replica.Options) { o.Storage = slowDisk{o.Storage} })
 		at := c.leader()
 		leader := c.replicas[at]

@@ -16,6 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // compareEvery is the distance of the indexes at which checked machines are compared.
@@ -164,7 +165,7 @@ func (c *comparing) same(member, other int) {
 }
 
 func TestAParkedMemberServesNothingUntilItIsHealed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startComparing(t, 3)
 		defer c.close()
 		leader := c.leader()
@@ -201,7 +202,7 @@ func TestAParkedMemberServesNothingUntilItIsHealed(t *testing.T) {
 }
 
 func TestAParkedLeaderMakesWayAndWritesGoOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startComparing(t, 3)
 		defer c.close()
 		bad := c.leader()
@@ -234,7 +235,7 @@ func TestAParkedLeaderMakesWayAndWritesGoOn(t *testing.T) {
 }
 
 func TestAMemberWhoseStateIsStuckParksAndAsksForNothing(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startComparing(t, 3)
 		defer c.close()
 		leader := c.leader()
@@ -274,7 +275,7 @@ func (s slowSnapshots) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer
 // TestAMemberIsHealedWhileTheLogOutrunsTheSnapshots writes so fast that the members
 // compare their states several times while the leader writes one snapshot.
 func TestAMemberIsHealedWhileTheLogOutrunsTheSnapshots(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startComparing(t, 3, func(o *replica.Options) { o.Storage = slowSnapshots{o.Storage} })
 		defer c.close()
 		leader := c.leader()

@@ -6,12 +6,13 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // TestReplacedMembershipIsPublished has a new leader replace a configuration by
 // another one at the same index, both in one message.
 func TestReplacedMembershipIsPublished(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		c.network.setLose(func(*raft.Message) bool { return true })
 		first := c.replicas[0].Membership().Membership

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // trimming is a Trimmer whose snapshots take a second.
@@ -52,7 +53,7 @@ func startTrimming(t *testing.T) (*running, *replica.Replica, *trimming) {
 }
 
 func TestWritesWaitWhileSpaceIsFreed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c, r, disk := startTrimming(t)
 		defer c.close()
 		disk.frees.Store(true)
@@ -69,7 +70,7 @@ func TestWritesWaitWhileSpaceIsFreed(t *testing.T) {
 
 func TestAUselessSnapshotIsRepeatedOnlyAfterAChange(t *testing.T) {
 	for _, tc := range []struct{ fails, deletes bool }{{false, true}, {true, true}, {true, false}} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			c, r, disk := startTrimming(t)
 			defer c.close()
 			disk.fails.Store(tc.fails)
@@ -95,7 +96,7 @@ func TestAUselessSnapshotIsRepeatedOnlyAfterAChange(t *testing.T) {
 }
 
 func TestReceivedMessagesAreBoundedInBytes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var options replica.Options
 		c := startCluster(t, 1, func(o *replica.Options) { o.MaxReceivedBytes = 2500; options = *o })
 		large := raft.Message{Kind: raft.KindPropose, Proposals: []raft.Proposal{{Data: make([]byte, 1000)}}}

@@ -16,6 +16,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
@@ -173,7 +174,7 @@ func (c *running) close() []error {
 }
 
 func TestAnyReplicaAnswersWithItsOwnResult(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		for i, r := range c.replicas {
 			command := fmt.Sprintf("command at %d", i)
@@ -194,7 +195,7 @@ func TestAnyReplicaAnswersWithItsOwnResult(t *testing.T) {
 }
 
 func TestWithoutAQuorumNothingIsAnsweredAsDone(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		leader := c.replicas[c.leader()]
 		c.network.setLose(func(*raft.Message) bool { return true })
@@ -224,7 +225,7 @@ func TestWithoutAQuorumNothingIsAnsweredAsDone(t *testing.T) {
 }
 
 func TestStorageErrorEndsTheReplicaForGood(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, nil)
 		c.leader()
 		broken := errors.New("the disk is gone")
@@ -246,7 +247,7 @@ func TestStorageErrorEndsTheReplicaForGood(t *testing.T) {
 }
 
 func TestTooMuchIsRefusedAtOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 1, func(o *replica.Options) { o.MaxProposals = 4 })
 		c.leader()
 		if _, _, err := c.replicas[0].Propose(t.Context(), make([]byte, raft.DefaultMaxCommandBytes+1)); !errors.Is(err, replica.ErrTooLarge) {
@@ -285,7 +286,7 @@ func TestTooMuchIsRefusedAtOnce(t *testing.T) {
 }
 
 func TestClosingAnswersEveryoneWhoWaits(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		r := c.replicas[c.leader()]
 		c.network.setLose(func(*raft.Message) bool { return true })
@@ -311,7 +312,7 @@ func TestStopInGoodOrderKeepsTheCommitIndex(t *testing.T) {
 }
 
 func testStopKeepsCommitIndex(t *testing.T, idle time.Duration) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		_, index, err := c.replicas[c.leader()].Propose(t.Context(), []byte("the last one for a while"))
 		must(t, err)

@@ -4,10 +4,10 @@ import (
 	"errors"
 	"io"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // vast is a state machine whose state comes in pieces, each of which takes a
@@ -38,7 +38,7 @@ func (v *vast) Snapshot() func(io.Writer) error {
 }
 
 func TestASnapshotTakesAQuarterOfTheTime(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		state := &vast{pieces: 50}
 		c := startCluster(t, 1, func(o *replica.Options) { o.StateMachine = state })
 		defer c.close()
@@ -53,7 +53,7 @@ func TestASnapshotTakesAQuarterOfTheTime(t *testing.T) {
 }
 
 func TestAReplicaThatStopsGivesItsSnapshotUp(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		state := &vast{pieces: 1000}
 		c := startCluster(t, 1, func(o *replica.Options) { o.StateMachine = state })
 		_, _, err := c.replicas[0].Propose(t.Context(), []byte("x"))

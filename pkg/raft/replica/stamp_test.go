@@ -3,11 +3,11 @@ package replica_test
 import (
 	"sync"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // recorder is a state machine that keeps what it was given.
@@ -26,7 +26,7 @@ func (r *recorder) Apply(entries []raft.Entry) []any {
 }
 
 func TestEntriesBearTheTimeOfTheClockThatWasInjected(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		seen := &recorder{}
 		// A clock whose wall reading lies by ten years, as a badly set one does.
 		now := func() time.Time { return time.Now().AddDate(-10, 0, 0) }

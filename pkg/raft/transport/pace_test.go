@@ -4,12 +4,13 @@ import (
 	"context"
 	"errors"
 	"testing"
-	"testing/synctest"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestPaceKeepsTheRate(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newPace(1000)
 		begin := time.Now()
 		for range 11 {
@@ -26,7 +27,7 @@ func TestPaceKeepsTheRate(t *testing.T) {
 }
 
 func TestPaceDoesNotSaveUpWhatWasNotUsed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newPace(1000)
 		time.Sleep(time.Hour)
 		begin := time.Now()
@@ -42,7 +43,7 @@ func TestPaceDoesNotSaveUpWhatWasNotUsed(t *testing.T) {
 }
 
 func TestPaceEndsWithItsContext(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		p := newPace(1)
 		cause := errors.New("enough")
 		ctx, cancel := context.WithCancelCause(t.Context())
@@ -55,7 +56,7 @@ func TestPaceEndsWithItsContext(t *testing.T) {
 }
 
 func TestOccasionalLetsOneThroughEachSecondAndCountsTheRest(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		var o occasional
 		passed := 0
 		for range 25 {

@@ -93,7 +93,6 @@ func TestRareSeedsWithStartStages(t *testing.T) {
 		4167:   "a waived trial finds room, and fails like the stable content",
 		500335: "an export without a trial waits for a sick reader in the only step",
 		700984: "a sick suspect is replaced just after an election",
-		701738: "an agent of 0.3.0 rejects the retry in an outage",
 		709213: "a trial pod crashes just after its start, while the operator is down",
 		717603: "the next commit comes while the only old pod stops",
 		914367: "a trial without room loses its offer, and gets it back",

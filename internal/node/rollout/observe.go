@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
-	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // maxSuspectWait limits how long the leader expects a suspect back after it fell silent.
@@ -195,9 +194,6 @@ func (d *decider) baselineOf(r *reader) health {
 	if r.failure == rejected || r.failure == restarted {
 		before = r.row.History.StableAtFailure
 	}
-	if before == works && d.mayHideOutage(r) {
-		before = unknown
-	}
 	switch {
 	case before == works && r.failed() && !d.isListedSuspect(r):
 		return works
@@ -207,12 +203,6 @@ func (d *decider) baselineOf(r *reader) health {
 		return unknown
 	}
 	return d.healthOfSuspect(r)
-}
-
-// mayHideOutage reports whether a reader may fail on the stable release without saying so. An agent of 0.3.0
-// rejects a retry for its crash in the last try, and can't add that its saved copy crashes too.
-func (d *decider) mayHideOutage(r *reader) bool {
-	return d.attempt.Retry == config.RetryOutage && r.failure == rejected && !r.sendsFacts()
 }
 
 // healthOfSuspect returns how a reader does on the stable release that it got after its

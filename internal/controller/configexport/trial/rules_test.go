@@ -40,6 +40,8 @@ func TestRulesOfHabits(t *testing.T) {
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
 	long := readyFrom(0).exits(95, 0, 1, true)
+	unreadyWorker := neverReady.exits(21, 0, 1, false).exits(44, 0, 1, false).
+		exits(67, 0, 1, false).exits(90, 0, 1, false)
 	noProbe := readyFrom(0).exits(2, 1, 1, true).exits(5, 1, 10, true).exits(17, 1, 20, true)
 	down, stumbler := allOwn(neverReady.loopsAt(0, 4).diesAt(8)), neverReady.stumblesAt(3)
 	crasher := readyFrom(2).stumblesAt(40)
@@ -64,6 +66,7 @@ func TestRulesOfHabits(t *testing.T) {
 		{"and a recovery", steps{own(neverReady.diesAt(1), healthy, healthy), tried(neverReady.diesAt(3)), until(4)}, "phase=Rejected"},
 		{"three exits without readiness can be a habit", steps{looped, tried(neverReady.loopsAt(1, 5, 9)), until(20)}, "phase=Trial & state=applying"},
 		{"a fourth never is", steps{looped, tried(neverReady.loopsAt(1, 5, 9, 13)), until(20)}, "phase=Rejected"},
+		{"even if the habit recurs", steps{worker, until(0), allOwn(shifts), tried(unreadyWorker), until(91)}, "exited with code 0"},
 		{"a crash loop without a probe doesn't hold", steps{looped, revert, tried(noProbe), until(39)}, "phase=Trial & state=applying"},
 		{"a habit's back-off is not unready", steps{worker, tried(readyFrom(2).exits(25, 0, 40, true)), until(58)}, "phase=Trial & state=accepted"},
 		{"a habit doesn't restart the bake", steps{worker, tried(shifts), until(62)}, "phase=Updating"},

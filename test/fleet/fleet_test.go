@@ -97,6 +97,9 @@ func TestRareSeedsWithStartStages(t *testing.T) {
 		717603: "the next commit comes while the only old pod stops",
 		914367: "a trial without room loses its offer, and gets it back",
 		919592: "a workload without room scales to zero and back",
+		921016: "a retry begins just as a workload without a trial fails on the stable content",
+		924028: "a trial pod is ready twice, each time for less than 10 s",
+		928567: "a retry begins while a Recreate workload starts on the stable content",
 	} {
 		if failure := fleet.Run(seed, fleet.QuickPods, nil).Failure; failure != "" {
 			t.Errorf("seed %d, in which %s: %s", seed, story, failure)

@@ -55,6 +55,9 @@ func (t *tracked) trackBake(s standard) {
 	h := &t.history
 	last := t.lastExit()
 	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= holdTime
+	if workedUntilNow && last != nil && last.Started.After(h.WorkingTime.Time) {
+		workedUntilNow = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
+	}
 	h.Worked = h.Worked || workedUntilNow || t.isSteady(s.now)
 	justLapsed := t.state == starting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
 	if justLapsed && !s.habits.interrupt(t.Pod) {

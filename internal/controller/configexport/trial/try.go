@@ -231,6 +231,8 @@ func (d *decider) bake(runs []*run) {
 	case d.triesStableAgain():
 		d.wait(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)
+	case !rescue && slices.ContainsFunc(d.affected, d.awaitsBaseline):
+		d.wait(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
 	case allHeld && (d.advice.Last || rescue && d.advice.Rescue):
 		d.share(runs)
 	case len(working) == 0:
@@ -239,6 +241,23 @@ func (d *decider) bake(runs []*run) {
 		d.verdict.State = store.ReaderAccepted
 		d.say(v1.ReasonProgressing, "Release %s is on trial in %s.", d.release, strings.Join(working[:min(len(working), maxNamedPods)], ", "))
 	}
+}
+
+// awaitsBaseline reports whether a workload without a trial has only just started, or begun to fail, on
+// the stable content. An update now would stop its pods before they serve, or blame the candidate for
+// their failure. The wait for starting pods ends holdTime after their usual start time.
+func (d *decider) awaitsBaseline(w *Workload) bool {
+	pods := d.stablePods(w)
+	if d.allowsTrial(w) || len(pods) == 0 {
+		return false
+	}
+	if d.stable[w].failure.exists() {
+		return !d.memory.FailsOnStable // The failure is confirmed or gone within holdTime.
+	}
+	hasHadTime := func(p *Pod) bool {
+		return p.isSteady(d.now) || len(p.Exits) > 0 || d.now.Sub(p.Started) >= holdTime+d.usualStart()
+	}
+	return !slices.ContainsFunc(pods, hasHadTime)
 }
 
 // holdFor returns how long a workload's trial must hold before the update.

@@ -9,17 +9,18 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// kindAccess changes the access document of the namespace in Key. No history knows it.
+// kindAccess changes the access document of the namespace in Key. The history checker doesn't see it.
 const kindAccess history.Kind = "access"
 
-// decision is what a node knew when it allowed a write.
-type decision struct {
+// accessDecision records the state on which a node authorized a write.
+type accessDecision struct {
 	author string
 	// documents holds the revisions of the documents that cover the write.
 	documents map[string]uint64
 }
 
-// drawAccess makes up a change of the store's document, the keys' or an unrelated one.
+// drawAccess returns a random change to an access document: of the whole store, of the clients' namespace, or of
+// an unrelated namespace.
 func (c *client) drawAccess() *request {
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindAccess, Key: pick(c.w.random, "", namespace, "other")}}
 	if r.Key == "" || c.w.chance(0.7) {
@@ -28,7 +29,7 @@ func (c *client) drawAccess() *request {
 	return r
 }
 
-// setAccess returns the change. An empty value removes the document.
+// setAccess returns the command for a kindAccess request. An empty value removes the document.
 func (r *request) setAccess() config.SetAccess {
 	change := config.SetAccess{Namespace: r.Key}
 	if r.Value != "" {
@@ -37,7 +38,8 @@ func (r *request) setAccess() config.SetAccess {
 	return change
 }
 
-// encode returns the command that a Store makes from the node's state, however stale.
+// encode returns the command that a Store would propose, given the node's possibly stale state. A request that
+// needs a higher feature level is turned into a settings change.
 func (op *operation) encode() ([]byte, error) {
 	r, view := op.request, op.node.machine.View()
 	hasLevel := view.Settings.FeatureLevel >= config.AccessLevel
@@ -54,12 +56,13 @@ func (op *operation) encode() ([]byte, error) {
 	_, store := view.AccessDocument("")
 	_, own := view.AccessDocument(scope)
 	op.decided.documents = map[string]uint64{"": store, scope: own}
-	// A Store repeats a keyed write that lost its author below the level. Clients
-	// here don't, so their keyed writes have an author only once that can't happen.
+	// Below the access feature level, a write loses its author, and a Store then repeats it if it has an
+	// idempotency key. The simulated clients don't, so they give such a write an author only once the author
+	// can't be lost.
 	if hasLevel && (r.idempotency == "" || store != 0) {
 		op.decided.author = fmt.Sprint("user:", op.client.number)
 	}
-	var proposed capture
+	var proposed commandRecorder
 	s, err := config.NewStore(op.node.machine, &proposed, config.StoreOptions{})
 	if err != nil {
 		return nil, err
@@ -71,22 +74,23 @@ func (op *operation) encode() ([]byte, error) {
 	return proposed.command, nil
 }
 
-// capture is a replicator that only keeps the command.
-type capture struct {
+// commandRecorder is a replicator that records the proposed command and replicates nothing.
+type commandRecorder struct {
 	config.Replicator
 	command []byte
 }
 
-func (c *capture) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
+func (c *commandRecorder) Propose(_ context.Context, command []byte, _ bool) (config.Result, error) {
 	c.command = command
 	return config.Result{}, config.ErrOutcomeUnknown
 }
 
-// lostRace reports whether Apply refused the command for its outdated rules.
+// lostRace reports whether Apply refused the command because the access rules had changed since it was
+// authorized.
 func (op *operation) lostRace() bool { return op.result.Outcome == config.OutcomeAccessRace }
 
-// applyDecided applies a request unless a document that decided it has changed.
-func (m *model) applyDecided(r *request, d decision) config.Result {
+// applyDecided applies a request, unless an access document that authorized it has changed.
+func (m *model) applyDecided(r *request, d accessDecision) config.Result {
 	for name, revision := range d.documents {
 		if m.documents[name] != revision {
 			return config.Result{Outcome: config.OutcomeAccessRace, Revision: m.revision}

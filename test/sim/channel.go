@@ -9,8 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// kindSetChannel changes the channel named in Key, if its revision is Demand. Value is its
-// prefix. No history knows it.
+// kindSetChannel changes the channel named in Key, if its revision is Demand. Value is the channel's prefix. The
+// history checker doesn't see it.
 const kindSetChannel history.Kind = "set channel"
 
 // channel is one record in the model. A deleted channel has no stable release.
@@ -71,6 +71,7 @@ func (m *model) setChannel(r *request) config.Result {
 	return result
 }
 
+// serves reports whether a release is the stable release of any channel.
 func (m *model) serves(release string) bool {
 	for _, c := range m.channelsAt(m.revision) {
 		if c.stable.Name == release {

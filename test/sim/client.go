@@ -10,168 +10,171 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// namespace is where all keys of a run are.
+// namespace holds the keys that clients read and write.
 const namespace = "sim"
 
-// client does one operation after the other, at whichever node it likes.
+// client is a simulated client. It runs one operation at a time, on any node.
 type client struct {
 	w      *world
 	number int
-	// favourite is the node that it asks mostly.
-	favourite int
-	// known is what it last saw of each key.
-	known map[string]sight
-	now   *operation
-	done  []*operation
+	// preferredSlot is the index of the node that gets most of its requests.
+	preferredSlot int
+	// lastSeen holds the client's latest observation of each key.
+	lastSeen map[string]observation
+	// current is the operation in flight, or nil.
+	current *operation
+	// operations holds all operations that the client has started.
+	operations []*operation
 	// keyed are the newest requests with an idempotency key, which may be sent again.
 	keyed []*request
 }
 
-// sight is what a key held; revision 0 stands for no such key.
-type sight struct {
+// observation is a key's value and revision. Revision 0 means that the key doesn't exist.
+type observation struct {
 	value    string
 	revision uint64
 }
 
-// operation is a client's request as one node got it, and what became of that.
+// operation is one attempt to run a request on one node, with its result.
 type operation struct {
-	client  *client
-	request *request
-	node    *node
-	life    int
-	id      raft.RequestID
-	// asked is set once the node has the request, ended once the client has its
-	// answer or waits no longer.
-	asked, ended bool
-	command      []byte
-	decided      decision
-	// floor is what was committed when the operation began: whoever is told
-	// anything must be told at least that.
-	floor  raft.Index
-	record history.Operation
-	// appliedAt is the index of its command, 0 before it is applied anywhere,
-	// appliedTime when that was first, and result what it did.
-	appliedAt   raft.Index
+	client      *client
+	request     *request
+	node        *node
+	incarnation int
+	id          raft.RequestID
+	// submitted is set once the node has the request. ended is set once the client has a response or has stopped
+	// waiting.
+	submitted, ended bool
+	command          []byte
+	decided          accessDecision
+	// commitAtStart is the cluster's commit index when the operation began. A successful response must reflect
+	// at least this index.
+	commitAtStart raft.Index
+	record        history.Operation
+	// appliedAt is the log index of the command, or 0 until a node applies it.
+	appliedAt raft.Index
+	// appliedTime is when the command was first applied.
 	appliedTime time.Duration
 	result      config.Result
 }
 
 func newClient(w *world) *client {
-	return &client{w: w, number: len(w.clients) + 1, favourite: w.random.IntN(len(w.nodes)), known: map[string]sight{}}
+	return &client{w: w, number: len(w.clients) + 1, preferredSlot: w.random.IntN(len(w.nodes)), lastSeen: map[string]observation{}}
 }
 
-// pause waits and begins the next operation.
-func (c *client) pause() { c.w.after(c.w.about(c.w.options.Think), c.begin) }
+// scheduleNext starts the next operation after a random think time.
+func (c *client) scheduleNext() { c.w.after(c.w.about(c.w.options.Think), c.startNext) }
 
-func (c *client) begin() {
+// startNext picks a node, and sends it a new or repeated request. It does nothing after the safety phase.
+func (c *client) startNext() {
 	if c.w.healed {
 		return
 	}
-	n := c.w.nodes[c.favourite]
+	n := c.w.nodes[c.preferredSlot]
 	if n.loop == nil || c.w.random.IntN(6) == 0 {
-		n = c.w.running()
+		n = c.w.randomRunningNode()
 	}
 	if n == nil {
-		c.pause()
+		c.scheduleNext()
 		return
 	}
-	c.favourite = n.slot
-	r := c.again()
+	c.preferredSlot = n.slot
+	r := c.drawResend()
 	if r == nil {
-		r = c.draw()
+		r = c.drawRequest()
 	} else if c.w.chance(0.7) {
-		n = c.w.running()
+		n = c.w.randomRunningNode()
 	}
-	c.do(n, r)
+	c.startOperation(n, r)
 }
 
-// do begins an operation at a node.
-func (c *client) do(n *node, r *request) {
+// startOperation sends a request to a node and starts the timeout.
+func (c *client) startOperation(n *node, r *request) {
 	w := c.w
-	op := &operation{client: c, request: r, node: n, life: n.life, floor: w.oracle.commit(), record: r.Operation}
+	op := &operation{client: c, request: r, node: n, incarnation: n.incarnation, commitAtStart: w.oracle.commit(), record: r.Operation}
 	if len(r.attempts) > 0 {
 		w.count(Repetitions)
 	}
 	r.attempts = append(r.attempts, op)
 	op.record.Start = w.now
-	c.now = op
-	c.done = append(c.done, op)
+	c.current = op
+	c.operations = append(c.operations, op)
 	if r.Kind != history.Get {
 		var err error
 		op.command, err = op.encode()
 		n.must(err)
 		w.oracle.commands[&op.command[0]] = op
 	}
-	n.after(1, op.ask)
-	w.after(w.options.Patience, op.giveUp)
+	n.after(1, op.submit)
+	w.after(w.options.Patience, op.onTimeout)
 }
 
-// ask hands the request to the node.
-func (op *operation) ask() {
+// submit passes the request to the node's loop.
+func (op *operation) submit() {
 	if op.ended {
 		return
 	}
-	op.asked = true
-	op.client.w.trace.tell(traceAsked, op.node, "client %d asks: %v", op.client.number, op.request)
-	op.node.ask(func(id raft.RequestID) replica.Event {
+	op.submitted = true
+	op.client.w.trace.logf(traceRequest, op.node, "client %d asks: %v", op.client.number, op.request)
+	op.node.submit(func(id raft.RequestID) replica.Event {
 		op.id = id
 		if op.record.Kind == history.Get {
 			return replica.ReadAsked{ID: id}
 		}
 		return replica.Proposed{ID: id, Data: op.command, FreesSpace: op.record.Kind == history.Delete}
-	}, op.answered)
+	}, op.handleResponse)
 }
 
-// giveUp ends a client's patience: it withdraws, or leaves a node that says
-// nothing.
-func (op *operation) giveUp() {
+// onTimeout cancels the request. If the node can't process a cancellation, the operation ends with an unknown
+// outcome.
+func (op *operation) onTimeout() {
 	switch n := op.node; {
 	case op.ended:
-	case n.life == op.life && op.asked && !n.paused:
+	case n.incarnation == op.incarnation && op.submitted && !n.paused:
 		n.handle(replica.Cancelled{ID: op.id})
 	default:
-		op.lost("the node says nothing")
+		op.finishUnknown("the node says nothing")
 	}
 }
 
-// lost ends an operation without an answer.
-func (op *operation) lost(why string) {
+// finishUnknown ends an operation that got no response.
+func (op *operation) finishUnknown(reason string) {
 	if op.ended {
 		return
 	}
-	if op.node.pending != nil && op.node.life == op.life {
+	if op.node.pending != nil && op.node.incarnation == op.incarnation {
 		delete(op.node.pending, op.id)
 	}
-	op.finish(history.Unknown, why)
+	op.finish(history.Unknown, reason)
 }
 
-// dropRequests ends what waits for a node that is gone.
+// dropRequests ends the operations in flight on a node whose process has exited.
 func (w *world) dropRequests(n *node) {
 	for _, c := range w.clients {
-		if c.now != nil && c.now.node == n {
-			c.now.lost("the node is gone")
+		if c.current != nil && c.current.node == n {
+			c.current.finishUnknown("the node is gone")
 		}
 	}
 }
 
-// answered takes the node's answer.
-func (op *operation) answered(a replica.Answer) {
+// handleResponse checks the node's response and ends the operation.
+func (op *operation) handleResponse(a replica.Answer) {
 	switch {
 	case op.ended:
-	case op.doubted(a):
+	case op.discardIfTampered(a):
 	case errors.Is(a.Err, replica.ErrOutcomeUnknown):
 		op.finish(history.Unknown, a.Err.Error())
 	case a.Err != nil:
-		op.rejected(a.Err)
+		op.handleRejection(a.Err)
 	case op.record.Kind == history.Get:
-		op.read(a)
+		op.checkRead(a)
 	default:
-		op.written(a)
+		op.checkWrite(a)
 	}
 }
 
-// rejected takes the word that a request certainly has no effect.
-func (op *operation) rejected(err error) {
+// handleRejection ends an operation with an error that guarantees it had no effect, and checks that guarantee.
+func (op *operation) handleRejection(err error) {
 	w := op.client.w
 	if op.appliedAt != 0 {
 		w.fail("client %d was told %q by %v, but its command was applied at %d", op.client.number, err, op.node, op.appliedAt)
@@ -182,13 +185,12 @@ func (op *operation) rejected(err error) {
 	op.finish(history.Rejected, err.Error())
 }
 
-// read judges the answer of a read: it must see all that was committed anywhere
-// before it was asked for.
-func (op *operation) read(a replica.Answer) {
+// checkRead checks that a read sees everything that was committed before it began, and ends the operation.
+func (op *operation) checkRead(a replica.Answer) {
 	w, view := op.client.w, op.node.machine.View()
-	if a.Index < op.floor || view.Index < uint64(a.Index) {
+	if a.Index < op.commitAtStart || view.Index < uint64(a.Index) {
 		w.fail("a stale read: client %d reads at %v as of index %d, state %d; committed when it asked was %d",
-			op.client.number, op.node, a.Index, view.Index, op.floor)
+			op.client.number, op.node, a.Index, view.Index, op.commitAtStart)
 	}
 	if op.node.loop.Leader() != op.node.id {
 		w.count(ReadsElsewhere)
@@ -200,27 +202,27 @@ func (op *operation) read(a replica.Answer) {
 	op.finish(history.Done, "")
 }
 
-// written judges the answer of a write: the command must be committed where the
-// answer says, and must have done what it says.
-func (op *operation) written(a replica.Answer) {
+// checkWrite checks that a write was applied at the index and with the result that the response gives, and ends
+// the operation.
+func (op *operation) checkWrite(a replica.Answer) {
 	w := op.client.w
 	result, ok := a.Result.(config.Result)
 	if !ok || w.oracle.application(a.Index).operation != op || !sameResult(op.result, result) {
 		w.fail("client %d is told by %v that its write is entry %d with %s; applied it was at %d with %s",
 			op.client.number, op.node, a.Index, resultText(result), op.appliedAt, resultText(op.result))
 	}
-	if op.appliedAt <= op.floor {
-		w.fail("client %d is told by %v that its write is entry %d; when it asked, %d was committed", op.client.number, op.node, a.Index, op.floor)
+	if op.appliedAt <= op.commitAtStart {
+		w.fail("client %d is told by %v that its write is entry %d; when it asked, %d was committed", op.client.number, op.node, a.Index, op.commitAtStart)
 	}
 	if op.lostRace() {
 		w.count(AccessRaces)
 	}
-	op.describe(&op.record, result)
+	op.recordResult(&op.record, result)
 	op.finish(op.record.Outcome, "")
 }
 
-// describe puts a result into the history's words.
-func (op *operation) describe(o *history.Operation, r config.Result) {
+// recordResult translates the store's result into the fields of o.
+func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	switch r.Outcome {
 	case config.OutcomeApplied:
 		o.Outcome, o.Revision = history.Done, r.Revision
@@ -251,42 +253,42 @@ func (op *operation) describe(o *history.Operation, r config.Result) {
 	o.Txn, o.Standing = &t, r.Revision
 }
 
-// finish notes the outcome, and lets the client go on.
+// finish records the outcome and schedules the client's next operation.
 func (op *operation) finish(outcome history.Outcome, text string) {
 	c := op.client
 	w := c.w
 	op.ended = true
 	op.record.Outcome, op.record.Error, op.record.End = outcome, text, w.now
 	op.count()
-	w.trace.tell(traceAnswered, op.node, "client %d is told: %s %s, revision %d %s", c.number, op.record.Kind, outcome, op.record.Revision, text)
+	w.trace.logf(traceResponse, op.node, "client %d is told: %s %s, revision %d %s", c.number, op.record.Kind, outcome, op.record.Revision, text)
 	if outcome != history.Unknown && outcome != history.Rejected && !op.request.answered {
 		op.request.answered = true
-		op.learn()
+		op.updateLastSeen()
 	}
-	if c.now == op {
-		c.now = nil
-		c.pause()
+	if c.current == op {
+		c.current = nil
+		c.scheduleNext()
 	}
 }
 
-// learn lets the client know what it was told of keys.
-func (op *operation) learn() {
-	known, o := op.client.known, &op.record
+// updateLastSeen records the key states that the response revealed to the client.
+func (op *operation) updateLastSeen() {
+	known, o := op.client.lastSeen, &op.record
 	switch {
 	case o.Outcome != history.Done && o.Outcome != history.Absent, needsLevel(o.Kind):
 	case o.Kind == history.Delete:
-		known[o.Key] = sight{}
+		known[o.Key] = observation{}
 	case o.Kind != history.Txn:
-		known[o.Key] = sight{o.Value, o.Revision}
+		known[o.Key] = observation{o.Value, o.Revision}
 	default:
 		for i, s := range o.Txn.Branch() {
 			switch s.Kind {
 			case history.Get:
-				known[s.Key] = sight{o.Txn.Saw[i].Value, o.Txn.Saw[i].Revision}
+				known[s.Key] = observation{o.Txn.Saw[i].Value, o.Txn.Saw[i].Revision}
 			case history.Put:
-				known[s.Key] = sight{s.Value, o.Revision}
+				known[s.Key] = observation{s.Value, o.Revision}
 			default:
-				known[s.Key] = sight{}
+				known[s.Key] = observation{}
 			}
 		}
 	}

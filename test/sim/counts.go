@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Counter names something that is counted because a run in which it never
-// happens proves nothing about it.
+// Counter identifies a kind of event that the simulator counts. The counts show coverage: a run proves nothing
+// about an event that never happened in it.
 type Counter int
 
 // The counters.
@@ -105,7 +105,7 @@ var counterNames = [counters]string{
 // String is the counter's name.
 func (c Counter) String() string { return counterNames[c] }
 
-// Counts tells how often each thing happened.
+// Counts holds the value of every Counter.
 type Counts [counters]uint64
 
 func (w *world) count(c Counter) { w.counts[c]++ }
@@ -117,7 +117,7 @@ func (c *Counts) Add(other *Counts) {
 	}
 }
 
-// String tells all counts, separated by commas.
+// String lists all counts, separated by commas.
 func (c *Counts) String() string {
 	texts := make([]string, counters)
 	for i, n := range c {

@@ -39,6 +39,6 @@
 //
 // A run never reads a clock, opens a file or socket, or starts a goroutine. Only tests import the package.
 //
-// It doesn't simulate damaged bytes. It assumes that storage discards a torn transaction when it opens,
+// It doesn't simulate corrupt bytes. It assumes that storage discards a torn transaction when it opens,
 // which rafttest's conformance tests require. A write of several transactions may keep its first entries.
 package sim

@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// faultKind is one way in which something breaks.
+// faultKind is a kind of injected fault.
 type faultKind int
 
 const (
@@ -27,7 +27,7 @@ const (
 	faultForget
 	faultFull
 	faultWipe
-	// faultTamper is drawn apart from the others, and last here for that.
+	// faultTamper must come last, because drawFaults draws only the kinds before it.
 	faultTamper
 	faultKinds
 )
@@ -45,8 +45,8 @@ var faultCounters = [faultKinds]Counter{
 // String is the fault's name.
 func (k faultKind) String() string { return faultNames[k] }
 
-// planFault lets the next fault happen in a while.
-func (w *world) planFault() {
+// scheduleFault injects faults at random intervals until the safety phase ends.
+func (w *world) scheduleFault() {
 	if w.options.FaultEvery == 0 {
 		return
 	}
@@ -54,14 +54,14 @@ func (w *world) planFault() {
 		if w.healed {
 			return
 		}
-		w.breakSomething()
-		w.planFault()
+		w.injectRandomFault()
+		w.scheduleFault()
 	})
 }
 
-// breakSomething chooses a fault and a node. Leaders are chosen more often than
-// by chance, since most depends on them.
-func (w *world) breakSomething() {
+// injectRandomFault picks a fault by weight and injects it into a random node. It favours the leader, whose
+// failures matter most.
+func (w *world) injectRandomFault() {
 	total := 0
 	for _, weight := range w.options.Faults {
 		total += weight
@@ -72,7 +72,7 @@ func (w *world) breakSomething() {
 		chosen -= w.options.Faults[kind]
 		kind++
 	}
-	n := w.running()
+	n := w.randomRunningNode()
 	if leader := w.leader(); leader != nil && w.chance(0.3) {
 		n = leader
 	}
@@ -80,15 +80,15 @@ func (w *world) breakSomething() {
 		w.wipeSpare()
 		return
 	}
-	if n == nil || n.paused || kind == faultForget && !w.mayForget(n) {
+	if n == nil || n.paused || kind == faultForget && !w.mayLoseEntries(n) {
 		return
 	}
-	w.hurt(kind, n, w.about(2*w.options.Timeout()))
+	w.injectFault(kind, n, w.about(2*w.options.Timeout()))
 }
 
-// hurt does one fault to a running node, for a while.
-func (w *world) hurt(kind faultKind, n *node, d time.Duration) {
-	w.trace.tell(traceFault, n, "fault: %v for %v", kind, d)
+// injectFault injects a fault of duration d into a running node.
+func (w *world) injectFault(kind faultKind, n *node, d time.Duration) {
+	w.trace.logf(traceFault, n, "fault: %v for %v", kind, d)
 	w.count(faultCounters[kind])
 	switch kind {
 	case faultCrash:
@@ -98,7 +98,7 @@ func (w *world) hurt(kind faultKind, n *node, d time.Duration) {
 	case faultPause:
 		w.pause(n, d)
 	case faultIsolate:
-		w.cutOff(n, d)
+		w.isolate(n, d)
 	case faultSplit:
 		w.split(d)
 	case faultBridge:
@@ -118,9 +118,9 @@ func (w *world) hurt(kind faultKind, n *node, d time.Duration) {
 	case faultClock:
 		n.setClock()
 	case faultForget:
-		w.forget(n, d)
+		w.loseEntries(n, d)
 	case faultFull:
-		w.fill(n, d)
+		w.fillDisk(n, d)
 	case faultTamper:
 		w.tamper(n)
 	}
@@ -137,26 +137,26 @@ func (w *world) restart(n *node, d time.Duration) {
 }
 
 func (w *world) startLater(n *node, d time.Duration) {
-	life := n.life
+	incarnation := n.incarnation
 	w.after(d, func() {
-		if n.life == life && n.loop == nil {
+		if n.incarnation == incarnation && n.loop == nil {
 			n.start()
 		}
 	})
 }
 
-// pause is SIGSTOP: no tick is counted, and what arrives waits.
+// pause simulates SIGSTOP: the node counts no ticks, and its events wait until it resumes.
 func (w *world) pause(n *node, d time.Duration) {
 	n.paused = true
-	life := n.life
+	incarnation := n.incarnation
 	w.after(d, func() {
-		if n.life == life {
+		if n.incarnation == incarnation {
 			n.resume()
 		}
 	})
 }
 
-// split cuts the nodes in two parts.
+// split partitions the nodes into two random groups.
 func (w *world) split(d time.Duration) {
 	side := w.random.Uint64()
 	for a, one := range w.nodes {
@@ -168,7 +168,7 @@ func (w *world) split(d time.Duration) {
 	}
 }
 
-// bridge cuts the nodes in two parts that only one node can talk to both of.
+// bridge partitions the nodes into two random groups, but leaves n connected to both.
 func (w *world) bridge(n *node, d time.Duration) {
 	side := w.random.Uint64()
 	for a, one := range w.nodes {
@@ -180,7 +180,7 @@ func (w *world) bridge(n *node, d time.Duration) {
 	}
 }
 
-// oneWay cuts links in one direction each.
+// oneWay cuts a random subset of either the inbound or the outbound links of n.
 func (w *world) oneWay(n *node, d time.Duration) {
 	inwards := w.chance(0.5)
 	for _, other := range w.nodes {
@@ -194,11 +194,11 @@ func (w *world) oneWay(n *node, d time.Duration) {
 	}
 }
 
-// slowLinks delays what a node sends.
+// slowLinks delays the messages that a node sends.
 func (w *world) slowLinks(n *node, d time.Duration) {
 	for _, other := range w.nodes {
 		l := w.link(n, other)
-		l.slow, l.late, l.slowUntil = w.options.Timeout()*2, 0, w.now+d
+		l.extraJitter, l.extraDelay, l.slowUntil = w.options.Timeout()*2, 0, w.now+d
 	}
 }
 
@@ -215,24 +215,23 @@ func (w *world) slowApply(n *node, d time.Duration) {
 // burst gives a node many ticks at once, as after a pause that its clock has
 // counted.
 func (w *world) burst(n *node) {
-	life := n.life
+	incarnation := n.incarnation
 	for range 1 + w.random.IntN(2*w.options.ElectionTicksMax) {
-		if n.life == life {
+		if n.incarnation == incarnation {
 			n.tickOnce()
 		}
 	}
 }
 
-// wipeSpare gives an empty disk to a node that is no member as far as anyone
-// knows, so that nobody counts on what it held.
+// wipeSpare wipes the disk of one node that can't be a member, so that no quorum depends on the lost data.
 func (w *world) wipeSpare() {
 	first := w.random.IntN(len(w.nodes))
 	for i := range w.nodes {
 		n := w.nodes[(first+i)%len(w.nodes)]
-		if w.counted(n) {
+		if w.mayBeMember(n) {
 			continue
 		}
-		w.trace.tell(traceFault, n, "fault: wiped")
+		w.trace.logf(traceFault, n, "fault: wiped")
 		w.count(Wipes)
 		if n.loop != nil {
 			n.crash()
@@ -243,19 +242,19 @@ func (w *world) wipeSpare() {
 	}
 }
 
-// counted tells whether a node is a member in any configuration that may come
-// into force, on any disk or in any memory.
-func (w *world) counted(n *node) bool {
+// mayBeMember reports whether a node belongs to the newest committed configuration, or to a later one on any
+// node's disk or in its memory.
+func (w *world) mayBeMember(n *node) bool {
 	newest := w.oracle.memberships[len(w.oracle.memberships)-1]
-	counts := func(known raft.MembershipAt) bool {
+	includesNode := func(known raft.MembershipAt) bool {
 		_, member := known.Membership.Member(n.id)
 		return member && known.Index >= newest.Index
 	}
-	if counts(newest) {
+	if includesNode(newest) {
 		return true
 	}
 	for _, other := range w.nodes {
-		if slices.ContainsFunc(w.oracle.disks[other.id].memberships, counts) || other.loop != nil && counts(other.loop.Membership()) {
+		if slices.ContainsFunc(w.oracle.disks[other.id].memberships, includesNode) || other.loop != nil && includesNode(other.loop.Membership()) {
 			return true
 		}
 	}

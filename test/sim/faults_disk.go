@@ -8,16 +8,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// mayForget tells whether a disk may lose what it had acknowledged. In every
-// configuration that may come into force the members that have lost something must
-// stay a minority of each half: beyond that nobody could tell what was committed,
-// and a cluster rightly stands still.
-func (w *world) mayForget(n *node) bool {
-	for _, m := range w.memberships() {
+// mayLoseEntries reports whether the simulator may make n's disk lose acknowledged entries. Such disks must
+// remain a minority of each voter set, in every configuration that may take effect. Otherwise the committed
+// entries can't be determined, and the cluster is right to stop making progress.
+func (w *world) mayLoseEntries(n *node) bool {
+	for _, m := range w.possibleMemberships() {
 		for _, half := range [][]raft.MemberID{m.Voters, m.Outgoing} {
 			faulty := 0
 			for _, id := range half {
-				if id == n.id || w.oracle.disks[id].former != nil {
+				if id == n.id || w.oracle.disks[id].beforeLoss != nil {
 					faulty++
 				}
 			}
@@ -29,10 +28,9 @@ func (w *world) mayForget(n *node) bool {
 	return true
 }
 
-// memberships returns the configurations that may be in force now or come into
-// force: the newest committed one, and what lies or lay on a disk or in a memory
-// after it.
-func (w *world) memberships() []*raft.Membership {
+// possibleMemberships returns the configurations that are or may come into effect: the newest committed one, and
+// all later ones that are in a node's memory, on its disk, or among its lost entries.
+func (w *world) possibleMemberships() []*raft.Membership {
 	newest := &w.oracle.memberships[len(w.oracle.memberships)-1]
 	all := []*raft.Membership{&newest.Membership}
 	add := func(known *raft.MembershipAt) {
@@ -41,44 +39,44 @@ func (w *world) memberships() []*raft.Membership {
 		}
 	}
 	for _, n := range w.nodes {
-		for disk := w.oracle.disks[n.id]; disk != nil; disk = disk.former {
+		for disk := w.oracle.disks[n.id]; disk != nil; disk = disk.beforeLoss {
 			for i := range disk.memberships {
 				add(&disk.memberships[i])
 			}
 		}
 		if n.loop != nil {
-			told := n.loop.Membership()
-			add(&told)
+			active := n.loop.Membership()
+			add(&active)
 		}
 	}
 	return all
 }
 
-// ailing tells whether any disk has lost something that it has not got back.
-func (w *world) ailing() bool {
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return w.oracle.disks[n.id].former != nil })
+// hasFaultyDisk reports whether any disk has lost entries and not yet recovered them.
+func (w *world) hasFaultyDisk() bool {
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return w.oracle.disks[n.id].beforeLoss != nil })
 }
 
-// forget crashes a node, and its disk comes back without the end of its log, or
-// with the log of an earlier day.
-func (w *world) forget(n *node, d time.Duration) {
+// loseEntries crashes a node, and either removes the end of its log or replaces the log with an older copy. The
+// node restarts after d.
+func (w *world) loseEntries(n *node, d time.Duration) {
 	n.crash()
 	o, disk := &w.oracle, w.oracle.disks[n.id]
-	if disk.kept != nil && w.chance(0.3) {
+	if disk.oldCopy != nil && w.chance(0.3) {
 		n.must(n.disk.Forget())
-		o.forgot(n, disk.kept)
+		o.recordLoss(n, disk.oldCopy)
 	} else if last := disk.last(); last > n.base {
 		from := max(n.base+1, last-min(raft.Index(w.random.IntN(12)), last-n.base-1))
 		n.must(n.disk.LoseFrom(from))
 		rest := disk.clone()
-		rest.cut(from)
-		o.forgot(n, rest)
+		rest.truncate(from)
+		o.recordLoss(n, rest)
 	}
 	w.startLater(n, d)
 }
 
-// fill fills a node's disk up, to one of the marks.
-func (w *world) fill(n *node, d time.Duration) {
+// fillDisk makes a node's disk full or low on space, for duration d.
+func (w *world) fillDisk(n *node, d time.Duration) {
 	n.setSpace(pick(w.random, raft.SpaceLow, raft.SpaceFull, raft.SpaceFull))
 	disk := n.disk
 	w.after(d, func() {
@@ -88,8 +86,8 @@ func (w *world) fill(n *node, d time.Duration) {
 	})
 }
 
-// setSpace changes how much room the disk has. The storage finds out by itself,
-// whatever the process is doing.
+// setSpace sets the disk's free space. A running node learns of it after a short delay, because storage measures
+// space in the background.
 func (n *node) setSpace(space raft.Space) {
 	if n.space == space {
 		return

@@ -10,9 +10,9 @@ import (
 )
 
 const (
-	// kindPurge purges the namespace in Key, and kindFlood writes a large value to the
-	// namespace noisy. No history knows them.
+	// kindPurge purges the history of the namespace in Key. The history checker doesn't see it.
 	kindPurge history.Kind = "purge"
+	// kindFlood writes a large value to the namespace noisy. The history checker doesn't see it either.
 	kindFlood history.Kind = "flood"
 
 	noisy = "noisy"
@@ -23,7 +23,8 @@ const (
 
 var floodValue = make([]byte, floodHistoryBytes/4)
 
-// purge is a purge in the model. floor is the namespace's last change of a key before it.
+// purge is a purge in the model. A namespace's floor is its oldest readable revision. A purge must raise it to
+// at least floor, the revision of the namespace's last key change.
 type purge struct {
 	namespace       string
 	revision, floor uint64
@@ -51,7 +52,8 @@ func (r *request) writeFloor(ctx context.Context, s *config.Store) (config.Resul
 	return s.Put(ctx, config.Put{Namespace: noisy, Key: "k", Value: floodValue})
 }
 
-// purge leaves Result.Current to checkFloors, because the model doesn't prune by age.
+// purge applies a purge. It doesn't predict Result.Current, because the model doesn't prune by age. checkFloors
+// checks the floors instead.
 func (m *model) purge(r *request) config.Result {
 	p := purge{namespace: r.Key, revision: m.revision + 1}
 	if r.Key == namespace {
@@ -87,13 +89,14 @@ func (m *model) lastPurge(name string, revision uint64) (last purge) {
 	return last
 }
 
-// checkFloors demands that purged history is gone, that a flood evicts only its own, and
-// that the rest reads as in the model.
+// checkFloors checks that purged history is gone, that a flood evicts only its own namespace's history, and that
+// the remaining history matches the model.
 func (o *oracle) checkFloors(n *node, view *config.View) {
 	w, m := o.w, &o.model
 	if w.options.Floors == 0 {
 		return
 	}
+	// A namespace without writes has only the floor that pruning by age gives to all namespaces.
 	aged, floor := view.Floor("unused"), view.Floor(namespace)
 	own, other := m.lastPurge(namespace, view.Revision), m.lastPurge(noisy, view.Revision)
 	if kept := w.options.HistoryRevisions; aged > 0 && (kept == 0 || aged+kept > view.Revision) ||
@@ -104,7 +107,7 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 	for key := range m.keys {
 		for _, at := range []uint64{floor, (floor + view.Revision) / 2} {
 			want := m.at(key, at)
-			if got, err := view.GetAt(namespace, key, at); err != nil || (got == nil) != (want.version == 0) || got != nil && !want.is(got) {
+			if got, err := view.GetAt(namespace, key, at); err != nil || (got == nil) != (want.version == 0) || got != nil && !want.matches(got) {
 				w.fail("%v reads a key at revision %d, with floor %d, otherwise than the model", n, at, floor)
 			}
 		}

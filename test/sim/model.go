@@ -9,34 +9,34 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// model is the store as the contract has it, told by what clients meant to do and
-// not by their commands. It does what comes first in the log, and each result and
-// all that a watch tells is compared with it.
+// model is a reference implementation of the store. It applies the clients' requests, not their encoded
+// commands, in log order. The oracles compare every result and watch event with it.
 type model struct {
 	revision uint64
-	// keys holds what each key was made, in the order of revisions.
+	// keys holds each key's changes, oldest first.
 	keys map[string][]change
-	// revisions holds the changes of each revision, by its number less one.
+	// revisions holds the changes of revision r at index r-1.
 	revisions [][]change
-	// kept holds the writes that had an idempotency key and were carried out. No run
-	// is as long as they are kept at least.
-	kept map[string]*request
-	// configured is the revision of the settings.
-	configured uint64
+	// byIdempotencyKey holds the executed writes that had an idempotency key. They never expire, because every
+	// run is shorter than the store's minimum retention.
+	byIdempotencyKey map[string]*request
+	// settingsRevision is the revision of the last settings change.
+	settingsRevision uint64
 	// documents holds the revisions of the access documents.
 	documents map[string]uint64
-	// releases holds all that were ever made.
+	// releases holds all releases, including deleted ones.
 	releases []*release
 	// channels holds every record that a channel ever had, oldest first.
 	channels []channel
-	// purges holds all purges, and floods the revisions that wrote to the namespace noisy.
+	// purges holds all purges, oldest first.
 	purges []purge
+	// floods holds the revisions that wrote to the namespace noisy.
 	floods []uint64
-	// author made the current request.
+	// author is the author of the request being applied.
 	author string
 }
 
-// change is what a revision made of a key. Version 0 stands for no such key.
+// change is a key's state after a revision. Version 0 means that the key doesn't exist.
 type change struct {
 	key                       string
 	value, author             string
@@ -44,10 +44,10 @@ type change struct {
 }
 
 func newModel() model {
-	return model{keys: map[string][]change{}, kept: map[string]*request{}, documents: map[string]uint64{}}
+	return model{keys: map[string][]change{}, byIdempotencyKey: map[string]*request{}, documents: map[string]uint64{}}
 }
 
-// at returns what a key was at a revision.
+// at returns a key's last change up to a revision.
 func (m *model) at(key string, revision uint64) change {
 	all := m.keys[key]
 	for i := len(all) - 1; i >= 0; i-- {
@@ -58,8 +58,8 @@ func (m *model) at(key string, revision uint64) change {
 	return change{}
 }
 
-// found returns what a key is, with revision 0 if there is no such key.
-func (m *model) found(key string) change {
+// current returns a key's present state, or the zero value if the key doesn't exist.
+func (m *model) current(key string) change {
 	now := m.at(key, m.revision)
 	if now.version == 0 {
 		return change{}
@@ -67,16 +67,16 @@ func (m *model) found(key string) change {
 	return now
 }
 
-// put returns what a write makes of a key with the next revision.
+// put returns the change that a put would make at the next revision. It doesn't commit the change.
 func (m *model) put(key, value string) change {
 	next := change{key: key, value: value, revision: m.revision + 1, create: m.revision + 1, version: 1}
-	if now := m.found(key); now.version > 0 {
+	if now := m.current(key); now.version > 0 {
 		next.create, next.version = now.create, now.version+1
 	}
 	return next
 }
 
-// commit makes changes of the next revision.
+// commit records the changes as the next revision.
 func (m *model) commit(changes ...change) {
 	m.revision++
 	m.revisions = append(m.revisions, changes)
@@ -86,21 +86,21 @@ func (m *model) commit(changes ...change) {
 	}
 }
 
-// apply carries out what a client asked for and returns what comes of it.
+// apply executes a request, at most once for each idempotency key, and returns its result.
 func (m *model) apply(r *request) config.Result {
 	if r.idempotency == "" {
 		return m.execute(r)
 	}
-	first := m.kept[r.idempotency]
+	first := m.byIdempotencyKey[r.idempotency]
 	switch {
 	case first == nil:
-		r.first = m.execute(r)
-		m.kept[r.idempotency] = r
-		return r.first
+		r.firstResult = m.execute(r)
+		m.byIdempotencyKey[r.idempotency] = r
+		return r.firstResult
 	case first != r:
 		return config.Result{Outcome: config.OutcomeIdempotencyReused, Revision: m.revision}
 	default:
-		return r.first
+		return r.firstResult
 	}
 }
 
@@ -108,7 +108,7 @@ func (m *model) execute(r *request) config.Result {
 	if r.Kind == history.Txn {
 		return m.txn(r.Txn)
 	}
-	now := m.found(r.Key)
+	now := m.current(r.Key)
 	result := config.Result{Outcome: config.OutcomeApplied, Revision: m.revision + 1, Changes: 1, Current: now.revision}
 	switch {
 	case r.Kind == kindAccess:
@@ -125,7 +125,7 @@ func (m *model) execute(r *request) config.Result {
 		return m.flood()
 	case r.Kind == kindSettings:
 		m.commit()
-		result.Changes, result.Current, m.configured = 0, m.configured, m.revision
+		result.Changes, result.Current, m.settingsRevision = 0, m.settingsRevision, m.revision
 	case r.Kind == history.Swap && r.Demand != now.revision:
 		return config.Result{Outcome: config.OutcomeConflict, Revision: m.revision, Current: now.revision}
 	case r.Kind == history.Delete && now.version == 0:
@@ -140,9 +140,9 @@ func (m *model) execute(r *request) config.Result {
 	return result
 }
 
-// txn carries out one branch as a whole.
+// txn evaluates a transaction's conditions and executes one branch atomically.
 func (m *model) txn(t *history.Transaction) config.Result {
-	failed := slices.IndexFunc(t.If, func(c history.Condition) bool { return m.found(c.Key).revision != c.Revision })
+	failed := slices.IndexFunc(t.If, func(c history.Condition) bool { return m.current(c.Key).revision != c.Revision })
 	done := &config.TxnResult{Succeeded: failed < 0, Failed: max(failed, 0)}
 	result := config.Result{Outcome: config.OutcomeApplied, Revision: m.revision, Txn: done}
 	steps := t.Then
@@ -150,12 +150,12 @@ func (m *model) txn(t *history.Transaction) config.Result {
 		steps = t.Else
 	}
 	if len(steps) == 0 {
-		result.Outcome, result.Current = config.OutcomeConflict, m.found(t.If[failed].Key).revision
+		result.Outcome, result.Current = config.OutcomeConflict, m.current(t.If[failed].Key).revision
 		return result
 	}
 	var changes []change
 	for _, s := range steps {
-		now := m.found(s.Key)
+		now := m.current(s.Key)
 		switch {
 		case s.Kind == history.Put:
 			now = m.put(s.Key, s.Value)
@@ -173,8 +173,8 @@ func (m *model) txn(t *history.Transaction) config.Result {
 	return result
 }
 
-// next returns the first revision after another, and up to a last one, that
-// changes anything under a prefix, and what it changes there; 0 when there is none.
+// next returns the first revision in (after, last] that changes a key under prefix, and its changes under
+// prefix. It returns 0 if there is none.
 func (m *model) next(prefix string, after, last uint64) (revision uint64, changes []change) {
 	for revision = after + 1; revision <= min(last, m.revision); revision++ {
 		all := m.revisions[revision-1]
@@ -195,12 +195,12 @@ func (m *model) next(prefix string, after, last uint64) (revision uint64, change
 	return 0, nil
 }
 
-// is tells whether an entry is what a change made.
-func (c *change) is(e *config.Entry) bool {
+// matches reports whether an entry of the store equals the change.
+func (c *change) matches(e *config.Entry) bool {
 	return e.Key == c.key && e.ModRevision == c.revision && e.CreateRevision == c.create && e.Version == c.version && string(e.Value) == c.value && e.Author == c.author
 }
 
-// sameResult compares what two members, or a member and the model, say of a command.
+// sameResult reports whether two results are deeply equal.
 func sameResult(a, b config.Result) bool {
 	x, y := a.Txn, b.Txn
 	a.Txn, b.Txn = nil, nil
@@ -210,7 +210,7 @@ func sameResult(a, b config.Result) bool {
 	return x == nil || x.Succeeded == y.Succeeded && x.Failed == y.Failed && slices.Equal(x.Operations, y.Operations)
 }
 
-// resultText tells a result in one line.
+// resultText formats a result as one line.
 func resultText(r config.Result) string {
 	txn := r.Txn
 	r.Txn = nil

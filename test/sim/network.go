@@ -13,22 +13,23 @@ import (
 type link struct {
 	// cutUntil is when messages pass again.
 	cutUntil time.Duration
-	// slowUntil is when messages stop being delayed more than usual: by up to
-	// slow, and by late.
+	// slowUntil is when the extra delays below end.
 	slowUntil time.Duration
-	slow      time.Duration
-	late      time.Duration
-	// last is when the last message will arrive, for links that keep order.
-	last time.Duration
+	// extraJitter is the maximum random delay added to each message.
+	extraJitter time.Duration
+	// extraDelay is a fixed delay added to each message.
+	extraDelay time.Duration
+	// lastArrival is when the latest message will arrive. It is used only with Options.InOrder.
+	lastArrival time.Duration
 }
 
 func (w *world) link(from, to *node) *link { return &w.links[from.slot][to.slot] }
 
-// cut tells whether nothing passes from one node to another.
-func (w *world) cut(from, to *node) bool { return w.link(from, to).cutUntil > w.now }
+// isCut reports whether the link from one node to another drops all messages.
+func (w *world) isCut(from, to *node) bool { return w.link(from, to).cutUntil > w.now }
 
-// cutOff cuts all links between a node and the others for a while.
-func (w *world) cutOff(n *node, d time.Duration) {
+// isolate cuts all links between a node and the others for a while.
+func (w *world) isolate(n *node, d time.Duration) {
 	for _, other := range w.nodes {
 		if other != n {
 			w.cutLink(n, other, d)
@@ -47,20 +48,20 @@ func (w *world) cutLink(from, to *node, d time.Duration) {
 func (w *world) delay(l *link) time.Duration {
 	d := w.upTo(w.options.Delay)
 	if l.slowUntil > w.now {
-		d += l.late + w.upTo(l.slow)
+		d += l.extraDelay + w.upTo(l.extraJitter)
 	}
 	if w.chance(w.options.TailChance) && !w.healed {
 		d += w.upTo(w.options.TailDelay)
 	}
 	if w.options.InOrder {
-		d = max(d, l.last+1-w.now)
-		l.last = w.now + d
+		d = max(d, l.lastArrival+1-w.now)
+		l.lastArrival = w.now + d
 	}
 	return d
 }
 
-// send puts a message on its way, or loses it, or sends it twice. A Propose is
-// the one kind that transports never repeat.
+// send schedules a message's delivery, and may drop or duplicate it. It never duplicates a Propose, because real
+// transports don't.
 func (w *world) send(from *node, m *raft.Message) {
 	to := w.node(m.To)
 	w.trace.message(traceSent, from, m)
@@ -70,7 +71,7 @@ func (w *world) send(from *node, m *raft.Message) {
 	l := w.link(from, to)
 	copies := 1
 	switch {
-	case w.cut(from, to):
+	case w.isCut(from, to):
 		w.count(MessagesCut)
 		return
 	case w.healed:
@@ -86,9 +87,9 @@ func (w *world) send(from *node, m *raft.Message) {
 	}
 }
 
-// shorten takes entries from the end of an append, now and then. A leader may
-// always send fewer than it has, though ours mostly sends all, and what follows
-// looks as if it had overtaken the rest.
+// shorten sometimes removes entries from the end of an AppendEntries message. Raft allows a leader to send fewer
+// entries than it has, but the core rarely does. To the follower, the next append seems to have overtaken the
+// removed entries.
 func (w *world) shorten(m *raft.Message) *raft.Message {
 	if m.Kind != raft.KindAppendEntries || len(m.Entries) == 0 || w.healed || !w.chance(w.options.Shorten) {
 		return m
@@ -99,18 +100,18 @@ func (w *world) shorten(m *raft.Message) *raft.Message {
 	return &short
 }
 
-// deliver hands a message to its receiver, if it is still there.
+// deliver passes a message to its receiver. It drops the message if the receiver is down or the link is cut.
 func (w *world) deliver(m *raft.Message) {
 	from, to := w.node(m.From), w.node(m.To)
-	if from == nil || to == nil || to.loop == nil || w.cut(from, to) {
+	if from == nil || to == nil || to.loop == nil || w.isCut(from, to) {
 		w.trace.message(traceLost, to, m)
 		return
 	}
 	if to.paused {
-		if len(to.held) < maxHeld {
-			life := to.life
-			to.held = append(to.held, func() {
-				if to.life == life {
+		if len(to.deferred) < maxDeferred {
+			incarnation := to.incarnation
+			to.deferred = append(to.deferred, func() {
+				if to.incarnation == incarnation {
 					to.receive(m)
 				}
 			})
@@ -120,13 +121,12 @@ func (w *world) deliver(m *raft.Message) {
 	to.receive(m)
 }
 
-// maxHeld bounds what waits for a paused node, as a replica's queue does.
-const maxHeld = 4096
+// maxDeferred is the queue length at which a paused node drops messages. A real replica's queue is bounded too.
+const maxDeferred = 4096
 
 var errStreamBroken = errors.New("the stream broke")
 
-// stream carries a snapshot to its receiver, which takes a while and may fail
-// halfway, and the message after it.
+// stream transfers the sender's snapshot and then delivers m. The transfer takes time and may fail.
 func (w *world) stream(from *node, m raft.Message) {
 	w.count(Streams)
 	w.trace.message(traceSent, from, &m)
@@ -137,7 +137,7 @@ func (w *world) stream(from *node, m raft.Message) {
 	m.Snapshot = &meta
 	to, toLife := w.node(m.To), 0
 	if to != nil {
-		toLife = to.life
+		toLife = to.incarnation
 	}
 	ended := func(err error) {
 		if err != nil {
@@ -147,7 +147,7 @@ func (w *world) stream(from *node, m raft.Message) {
 	}
 	takes := w.upTo(w.options.Delay) * 4
 	arrive := func() error {
-		if w.node(m.To) != to || to.life != toLife || to.paused || to.space == raft.SpaceFull || w.cut(from, to) {
+		if w.node(m.To) != to || to.incarnation != toLife || to.paused || to.space == raft.SpaceFull || w.isCut(from, to) {
 			return errStreamBroken
 		}
 		if err := to.storage.ReceiveSnapshot(context.Background(), meta, file); err != nil {
@@ -157,14 +157,14 @@ func (w *world) stream(from *node, m raft.Message) {
 		return nil
 	}
 	switch {
-	case to == nil || to.loop == nil || w.cut(from, to):
+	case to == nil || to.loop == nil || w.isCut(from, to):
 		from.after(takes, func() { ended(errStreamBroken) })
 	case w.healed || !w.chance(w.options.FailStream):
 		from.after(takes, func() { ended(arrive()) })
 	default:
 		from.after(takes, func() { ended(errStreamBroken) })
 		if w.chance(0.5) {
-			// The sender has given up on what the receiver works off later.
+			// The sender sees a failure, but the receiver still processes the snapshot later.
 			to.after(takes+w.upTo(4*w.options.Timeout()), func() {
 				if arrive() == nil {
 					w.count(StreamsLate)

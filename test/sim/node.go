@@ -12,19 +12,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// idsPerGeneration separates the IDs that one place in the cluster has one after
-// the other: a wiped disk is a new member.
+// idsPerGeneration is added to a node's member ID whenever its disk is wiped, because a wiped node is a new
+// member. The ID modulo this number identifies the slot.
 const idsPerGeneration = 16
 
-// node is one place in the cluster: a disk, and a process while it runs.
+// node is a simulated machine: a disk and, while it is up, a process.
 type node struct {
 	w    *world
 	slot int
 	id   raft.MemberID
 	disk *rafttest.MemoryDisk
-	// life counts the starts and ends of the process; events of an earlier life
-	// don't reach a later one.
-	life int
+	// incarnation grows whenever the process starts or exits. Events scheduled for an earlier incarnation are
+	// dropped.
+	incarnation int
 
 	// loop is nil while the process is down.
 	loop    *replica.Loop
@@ -32,54 +32,63 @@ type node struct {
 	machine *config.State
 	store   *config.Store
 	boot    uint64
-	// writing is the write that the storage has and has not reported.
-	writing *raft.Write
-	works   []work
-	// working and gathering tell that an event of that kind is under way.
-	working   bool
-	gathering bool
-	// paused processes take no events in; held are those that wait.
+	// writing is the disk write in flight, or nil.
+	writing    *raft.Write
+	applyQueue []applyStep
+	// applying is set while a step of applyQueue is scheduled.
+	applying bool
+	// batching is set while the node collects more events before it runs their effects.
+	batching bool
+	// paused is set while the process is suspended.
 	paused bool
-	held   []func()
+	// deferred holds the events that arrived during the pause.
+	deferred []func()
 
-	// tick is the length of a tick by this node's clock, wall what its wall clock
-	// is ahead, and told the time that the loop knows. A stalled disk finishes
-	// nothing before stalledUntil, and diskSlow and applySlow are added to what
-	// each step takes.
-	tick         time.Duration
-	wall         time.Duration
-	told         uint64
+	// tick is the length of this node's tick, including clock skew.
+	tick time.Duration
+	// wallOffset is how far the node's wall clock is ahead of virtual time.
+	wallOffset time.Duration
+	// loopMillis is the time that was last reported to the loop.
+	loopMillis uint64
+	// stalledUntil is the time before which the disk completes no write.
 	stalledUntil time.Duration
-	diskSlow     time.Duration
-	applySlow    time.Duration
-	// space is how much room the disk has, and base where its log begins.
+	// diskSlow is added to the duration of each disk write.
+	diskSlow time.Duration
+	// applySlow is added to the duration of each apply step.
+	applySlow time.Duration
+	// space is the disk's level of free space.
 	space raft.Space
-	base  raft.Index
-	// delivered is the revision up to which watches were told, and delivering tells
-	// that they will be told more.
-	delivered  uint64
+	// base is the index after which the log begins.
+	base raft.Index
+	// delivered is the revision up to which watches have been notified.
+	delivered uint64
+	// delivering is set while the next notification is scheduled.
 	delivering bool
-	// tampering is set until the state is made wrong, tampered while it is. hashes are
-	// those that the loop has not heard of. cause is why the node was parked when it acted
-	// last, marked tells that it started so, shown is the last index whose state it served,
-	// and parkedReign counts ticks of a reign.
-	tampering   bool
-	tampered    bool
-	hashes      []raft.StateHash
-	cause       raft.ParkCause
-	marked      bool
-	shown       raft.Index
-	parkedReign int
-	// forked is set while the disk has a history that a restore has lost, and forkedState while the
-	// state machine has it.
-	forked      *forkedDisk
+	// tampering makes the node corrupt its state with the next command (see tamper.go).
+	tampering bool
+	// tampered is set while the state is corrupt.
+	tampered bool
+	// hashes holds the state hashes that haven't been reported to the loop yet.
+	hashes []raft.StateHash
+	// parkCause is why the node was parked (quarantined, serving nothing) at its last step.
+	parkCause raft.ParkCause
+	// startedParked is set if the node has been parked ever since it started.
+	startedParked bool
+	// servedIndex is the applied index at the last step at which the node wasn't parked.
+	servedIndex raft.Index
+	// parkedLeaderTicks counts the consecutive ticks for which the node has been a parked leader.
+	parkedLeaderTicks int
+	// forked is set while the disk holds a history that the cluster lost in a restore.
+	forked *forkedDisk
+	// forkedState is set while the state machine holds that history.
 	forkedState bool
-	// pending are the requests that wait for an answer. It is only looked up.
+	// pending holds the callbacks of the requests in flight. Don't iterate over it: map order isn't
+	// deterministic.
 	pending map[raft.RequestID]func(replica.Answer)
 }
 
-// work is one step of the state machine; view asks for a frozen view.
-type work struct {
+// applyStep is one task for the state machine. If view is set, the task is to freeze a view for a snapshot.
+type applyStep struct {
 	replica.ApplyWork
 	view bool
 }
@@ -113,7 +122,7 @@ func (n *node) String() string {
 	return fmt.Sprintf("n%d", n.slot+1)
 }
 
-// member is how the node stands in a membership.
+// member returns the node's record for a membership.
 func (n *node) member() raft.Member {
 	return raft.Member{ID: n.id, Name: fmt.Sprintf("n%d", n.slot+1), Address: fmt.Sprintf("n%d:8401", n.slot+1)}
 }
@@ -125,32 +134,33 @@ func (n *node) must(err error) {
 	}
 }
 
-// format makes a first write before the node ever runs.
+// format saves an initial write to the disk, before the node first starts.
 func (n *node) format(w *raft.Write) {
 	var err error
 	n.storage, err = n.disk.Open()
 	n.must(err)
 	n.must(n.storage.Save(w))
 	n.must(n.storage.Close())
-	n.w.oracle.saved(n, w)
+	n.w.oracle.checkSavedWrite(n, w)
 }
 
-// start runs the process on what the disk holds.
+// start starts the process from the state on the disk.
 func (n *node) start() {
 	w := n.w
 	if w.chance(0.3) {
+		// Save a copy of the log, to which loseEntries may revert the disk later.
 		n.must(n.disk.Keep())
-		w.oracle.disks[n.id].kept = w.oracle.disks[n.id].clone()
+		w.oracle.disks[n.id].oldCopy = w.oracle.disks[n.id].clone()
 	}
 	var err error
 	n.storage, err = n.disk.Open()
 	n.must(err)
 	n.forkedState = n.forked != nil
 	if n.forked == nil {
-		w.oracle.opened(n, &n.storage.State)
+		w.oracle.checkOpenedState(n, &n.storage.State)
 	}
 	n.base = n.storage.State.Base
-	n.life++
+	n.incarnation++
 	w.boots++
 	n.boot = w.boots
 	core := w.options.core()
@@ -166,7 +176,7 @@ func (n *node) start() {
 	})
 	n.must(err)
 	n.machine = config.NewState()
-	n.cause, n.marked = raft.ParkNone, n.storage.State.HardState.Parked
+	n.parkCause, n.startedParked = raft.ParkNone, n.storage.State.HardState.Parked
 	n.store, n.delivered, n.delivering = newStore(n), 0, false
 	n.pending = map[raft.RequestID]func(replica.Answer){}
 	if n.storage.State.Snapshot.Index > 0 {
@@ -174,11 +184,11 @@ func (n *node) start() {
 	}
 	w.trace.note(traceStarted, n, uint64(n.storage.State.HardState.Term), uint64(n.storage.State.Last), 0)
 	n.setClock()
-	life := n.life
+	incarnation := n.incarnation
 	var next func()
 	next = func() {
 		n.tickOnce()
-		if n.life == life {
+		if n.incarnation == incarnation {
 			n.after(n.tick, next)
 		}
 	}
@@ -188,11 +198,11 @@ func (n *node) start() {
 		n.loop.Handle(replica.HeadroomMeasured{Tight: seed%2 == 0})
 	}
 	n.loop.Handle(replica.SpaceMeasured{Space: n.space})
-	n.turn()
+	n.runEffects()
 }
 
 func (n *node) tickOnce() {
-	n.watchParking()
+	n.checkParkedLeader()
 	n.handle(replica.Tick{})
 }
 
@@ -202,26 +212,25 @@ func (n *node) setClock() {
 	if skew := n.w.options.Skew; skew > 0 && !n.w.healed {
 		n.tick = time.Duration(float64(n.tick) * (1 + skew*(2*n.w.random.Float64()-1)))
 	}
-	n.wall = n.w.upTo(time.Hour)
+	n.wallOffset = n.w.upTo(time.Hour)
 }
 
-// crash ends the process. A write under way is on the disk or it is not; one that
-// was not reported may be there all the same.
+// crash kills the process. A write in flight may be lost, or be saved wholly or partly without being reported.
 func (n *node) crash() {
 	if n.writing != nil && !n.blocked(n.writing) && n.w.chance(0.5) {
 		n.w.count(CrashesAfterWrite)
-		n.persist(n.torn(n.writing))
+		n.persist(n.maybeTear(n.writing))
 	} else if n.writing != nil {
 		n.w.count(CrashesBeforeWrite)
 	}
 	n.w.trace.note(traceCrashed, n, 0, 0, 0)
-	n.end()
+	n.clearProcess()
 	n.must(n.disk.Crash())
 }
 
-// torn is what a storage may keep of a write that it makes in several steps: all, or the
-// first of its entries.
-func (n *node) torn(w *raft.Write) *raft.Write {
+// maybeTear returns the part of a write that survives a crash: usually all of it, and sometimes only a prefix of
+// its entries, because storage may split a write into several steps.
+func (n *node) maybeTear(w *raft.Write) *raft.Write {
 	if len(w.Entries) == 0 || !n.w.chance(0.3) {
 		return w
 	}
@@ -232,82 +241,84 @@ func (n *node) torn(w *raft.Write) *raft.Write {
 	return &part
 }
 
-// stop ends the process in good order.
+// stop shuts the process down gracefully.
 func (n *node) stop() {
 	if n.writing != nil && !n.blocked(n.writing) {
 		n.persist(n.writing)
 	}
-	n.answer(n.loop.Abandon())
+	n.dispatchResponses(n.loop.Abandon())
 	if last := n.loop.LastWord(); last != nil {
-		n.w.oracle.planned(n, n.w.oracle.disks[n.id], last)
+		n.w.oracle.checkPlannedWrite(n, n.w.oracle.disks[n.id], last)
 		n.persist(last)
 	}
 	n.w.trace.note(traceStopped, n, 0, 0, 0)
-	n.end()
+	n.clearProcess()
 	n.must(n.storage.Close())
 }
 
-func (n *node) end() {
-	n.life++
-	n.loop, n.writing, n.works = nil, nil, nil
-	n.working, n.gathering, n.paused, n.held = false, false, false, nil
-	n.tampering, n.tampered, n.hashes, n.shown = false, false, nil, 0
+// clearProcess discards the volatile state of a process that has exited.
+func (n *node) clearProcess() {
+	n.incarnation++
+	n.loop, n.writing, n.applyQueue = nil, nil, nil
+	n.applying, n.batching, n.paused, n.deferred = false, false, false, nil
+	n.tampering, n.tampered, n.hashes, n.servedIndex = false, false, nil, 0
 	n.w.dropRequests(n)
 	n.pending = nil
-	n.w.oracle.ended(n)
+	n.w.oracle.dropPendingWrite(n)
 }
 
-// after runs a function in this life of the node.
+// after schedules run after d. It doesn't run if the process exits first.
 func (n *node) after(d time.Duration, run func()) {
-	n.w.queue.push(event{at: n.w.now + d, node: n, life: n.life, run: run})
+	n.w.queue.push(event{at: n.w.now + d, node: n, incarnation: n.incarnation, run: run})
 }
 
-// resume ends a pause: what has gathered arrives at once.
+// resume ends a pause and runs all deferred events at once.
 func (n *node) resume() {
 	if n.loop == nil || !n.paused {
 		return
 	}
-	n.w.trace.note(traceResumed, n, uint64(len(n.held)), 0, 0)
+	n.w.trace.note(traceResumed, n, uint64(len(n.deferred)), 0, 0)
 	n.paused = false
-	held, life := n.held, n.life
-	n.held = nil
-	for _, run := range held {
-		if n.life == life {
+	deferred, incarnation := n.deferred, n.incarnation
+	n.deferred = nil
+	for _, run := range deferred {
+		if n.incarnation == incarnation {
 			run()
 		}
 	}
 }
 
-// receive takes a message in.
+// receive passes a message to the loop.
 func (n *node) receive(m *raft.Message) {
 	n.w.count(MessagesDelivered)
 	n.w.trace.message(traceReceived, n, m)
 	n.handle(replica.Received{Message: *m})
 }
 
-// handle takes an event in, and acts at once or after some more.
+// handle passes an event to the loop. It runs the effects at once, or sometimes after a delay, so that they
+// cover several events.
 func (n *node) handle(e replica.Event) {
-	if now := uint64(n.w.now / time.Millisecond); now != n.told {
-		n.told = now
-		n.loop.Handle(replica.TimeIs{WallMillis: now + uint64(n.wall/time.Millisecond), MonotonicMillis: now})
+	if now := uint64(n.w.now / time.Millisecond); now != n.loopMillis {
+		n.loopMillis = now
+		n.loop.Handle(replica.TimeIs{WallMillis: now + uint64(n.wallOffset/time.Millisecond), MonotonicMillis: now})
 	}
 	n.loop.Handle(e)
-	if n.gathering {
+	if n.batching {
 		return
 	}
 	if n.w.options.Gather > 0 && n.w.chance(n.w.options.Gather) {
-		n.gathering = true
+		n.batching = true
 		n.after(n.w.upTo(n.w.options.Delay/4), func() {
-			n.gathering = false
-			n.turn()
+			n.batching = false
+			n.runEffects()
 		})
 		return
 	}
-	n.turn()
+	n.runEffects()
 }
 
-// turn does what the loop wants done.
-func (n *node) turn() {
+// runEffects takes the loop's pending effects, has the oracle check them, and executes them.
+func (n *node) runEffects() {
 	effects, err := n.loop.Effects()
 	if err != nil {
 		n.w.fail("%v can't go on: %v", n, err)
@@ -315,7 +326,7 @@ func (n *node) turn() {
 	if effects.Write != nil {
 		n.writing = effects.Write
 	}
-	n.w.oracle.acted(n, &effects)
+	n.w.oracle.checkEffects(n, &effects)
 	for i := range effects.Send {
 		n.w.send(n, &effects.Send[i])
 	}
@@ -326,10 +337,10 @@ func (n *node) turn() {
 		n.write(effects.Write)
 	}
 	for _, step := range effects.Apply {
-		n.works = append(n.works, work{ApplyWork: step})
+		n.applyQueue = append(n.applyQueue, applyStep{ApplyWork: step})
 	}
 	if effects.TakeSnapshot {
-		n.works = append(n.works, work{view: true})
+		n.applyQueue = append(n.applyQueue, applyStep{view: true})
 	}
 	if effects.SaveSnapshot != nil {
 		n.saveSnapshot(effects.SaveSnapshot)
@@ -340,27 +351,26 @@ func (n *node) turn() {
 	if effects.Trim {
 		n.trim()
 	}
-	n.workOn()
-	n.answer(effects.Answers)
+	n.scheduleApply()
+	n.dispatchResponses(effects.Answers)
 }
 
-// answer hands answers to who asked.
-func (n *node) answer(answers []replica.Answer) {
+// dispatchResponses passes each response to the callback of its request.
+func (n *node) dispatchResponses(answers []replica.Answer) {
 	for _, a := range answers {
-		if take := n.pending[a.ID]; take != nil {
+		if callback := n.pending[a.ID]; callback != nil {
 			delete(n.pending, a.ID)
-			take(a)
+			callback(a)
 		}
 	}
 }
 
-// ask hands a request to the loop; take gets the answer, unless the process ends
-// before.
-func (n *node) ask(make func(id raft.RequestID) replica.Event, take func(replica.Answer)) raft.RequestID {
+// submit passes a request to the loop. callback gets the response, unless the process exits first.
+func (n *node) submit(newEvent func(id raft.RequestID) replica.Event, callback func(replica.Answer)) raft.RequestID {
 	n.w.sequence++
 	id := raft.RequestID{Boot: n.boot, Sequence: 1<<63 | n.w.sequence}
-	n.pending[id] = take
-	n.handle(make(id))
+	n.pending[id] = callback
+	n.handle(newEvent(id))
 	return id
 }
 
@@ -374,10 +384,10 @@ func (n *node) restore(want raft.SnapshotMeta) {
 	}
 	n.must(n.machine.Restore(file))
 	n.tampered, n.hashes = false, nil
-	n.w.oracle.restored(n, meta.Index)
+	n.w.oracle.checkRestored(n, meta.Index)
 }
 
-// freeze returns the writer of a frozen view of the state machine.
+// freeze returns a function that writes a snapshot of the state machine as it is now.
 func (n *node) freeze() func(io.Writer) error {
 	snapshot := n.machine.Snapshot()
 	return func(out io.Writer) error {

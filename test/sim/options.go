@@ -11,19 +11,18 @@ import (
 // maxNodes bounds the nodes of a run, spare ones included.
 const maxNodes = 7
 
-// Options is what a seed draws before its run begins. They differ much from seed
-// to seed, because faults hide each other: what one setting never shows, another
-// shows at once.
+// Options are the parameters of a run, drawn from its seed. They vary widely between seeds, because faults mask
+// each other: a bug that one setting never exposes may show at once under another.
 type Options struct {
 	Seed uint64
-	// Voters begin as members, Spares with nothing on disk.
+	// Voters is the number of initial members.
 	Voters int
+	// Spares is the number of further nodes, which start with empty disks.
 	Spares int
 	// Duration is the length of the safety phase.
 	Duration time.Duration
 
-	// Tick is the length of a tick, ElectionTicks and HeartbeatTicks are counted
-	// in it.
+	// Tick is the length of a tick, the unit of the three fields below.
 	Tick             time.Duration
 	ElectionTicksMin int
 	ElectionTicksMax int
@@ -43,53 +42,57 @@ type Options struct {
 	MaxProposals        int
 	MaxReads            int
 
-	// Delay bounds how long a message, a write and an application take. A message
-	// takes up to TailDelay with the chance TailChance.
-	Delay      time.Duration
+	// Delay is the longest ordinary delay of a message.
+	Delay time.Duration
+	// TailDelay is the longest extra delay, which a message gets with probability TailChance.
 	TailDelay  time.Duration
 	TailChance float64
-	DiskDelay  time.Duration
+	// DiskDelay is the longest ordinary duration of a disk write.
+	DiskDelay time.Duration
+	// ApplyDelay is the longest ordinary duration of an apply step.
 	ApplyDelay time.Duration
-	// Drop, Repeat and Shorten are chances of each message, InOrder keeps those of a link
-	// in order, FailStream is the chance of a snapshot to end halfway.
-	Drop       float64
-	Repeat     float64
-	Shorten    float64
-	InOrder    bool
+	// Drop, Repeat and Shorten are the probabilities that a message is lost, is duplicated, or loses its last
+	// entries.
+	Drop    float64
+	Repeat  float64
+	Shorten float64
+	// InOrder makes each link deliver its messages in order.
+	InOrder bool
+	// FailStream is the probability that a snapshot transfer fails.
 	FailStream float64
-	// Gather is the chance that a node takes more events in before it acts.
+	// BatchChance is the probability that a node collects more events before it runs their effects.
 	Gather float64
 	// Skew is how much faster or slower than others a node's clock may go.
 	Skew float64
 
-	// Faults tells how often each kind is chosen, FaultEvery how long it is on
-	// average from one to the next, 0 for never.
-	Faults     [faultKinds]int
+	// Faults holds the relative weight of each kind of fault.
+	Faults [faultKinds]int
+	// FaultEvery is the mean time between random faults, or 0 for none.
 	FaultEvery time.Duration
 	Scenario   scenario
-	// HashEvery is the distance of the indexes at which members compare their states, 0
-	// for never.
+	// HashEvery is the number of log entries between comparisons of the members' state hashes, or 0 for none.
 	HashEvery raft.Index
-	// ChangeEvery is the average time between two orders about the membership, 0
-	// for none.
+	// ChangeEvery is the mean time between requests to change the membership or the leader, or 0 for none.
 	ChangeEvery time.Duration
-	// UncheckedNodes is how many nodes, from the first on, know no history checks, as in 0.5.0.
+	// UncheckedNodes is how many nodes, from the first on, don't check for forked histories, as in 0.5.0.
 	UncheckedNodes int
 	// RestoreDisks adds the restore phase.
 	RestoreDisks bool
 
 	Clients int
 	Keys    int
-	// Think is a client's average pause, Patience how long it waits.
-	Think    time.Duration
+	// Think is a client's mean delay between operations.
+	Think time.Duration
+	// RequestTimeout is how long a client waits for a response.
 	Patience time.Duration
-	// Reads, Transactions, Deletes and Swaps are the chances of an operation to be
-	// one; the rest are puts. Keyed is that of a write to have an idempotency key.
+	// Reads, Transactions, Deletes and Swaps are the probabilities of these kinds of operation, tried in this
+	// order. The remaining operations are puts.
 	Reads        float64
 	Transactions float64
 	Deletes      float64
 	Swaps        float64
-	Keyed        float64
+	// Keyed is the probability that a write has an idempotency key.
+	Keyed float64
 	// AccessChanges is the chance of an operation to change an access document. Runs
 	// without any stay at feature level 1.
 	AccessChanges float64
@@ -102,8 +105,9 @@ type Options struct {
 	LargeValues float64
 	// ValueBytes bounds the values.
 	ValueBytes int
-	// Watchers watch, and look every WatchEvery on average.
-	Watchers   int
+	// Watchers is the number of watchers.
+	Watchers int
+	// WatchEvery is the mean time between a watcher's polls.
 	WatchEvery time.Duration
 	// HistoryRevisions is how many revisions the store keeps, 0 for its default.
 	HistoryRevisions uint64
@@ -119,7 +123,7 @@ func Draw(seed uint64) Options {
 	o.drawFaults(r)
 	o.drawClients(r)
 	if o.Scenario != scenarioNone {
-		o.Scenario.habit().shape(&o, r)
+		o.Scenario.hooks().configure(&o, r)
 	}
 	o.drawComparison()
 	if seed%4 == 0 {
@@ -145,8 +149,7 @@ func (o *Options) drawTimes(r *rand.Rand) {
 	o.Duration = time.Duration(1500+r.IntN(1500)) * o.Tick
 }
 
-// Timeout is the longest election timeout, by which the run's other times are
-// measured.
+// Timeout returns the longest election timeout. Most other durations of a run are derived from it.
 func (o *Options) Timeout() time.Duration { return time.Duration(o.ElectionTicksMax) * o.Tick }
 
 func (o *Options) drawLimits(r *rand.Rand) {
@@ -225,7 +228,7 @@ func (o *Options) drawClients(r *rand.Rand) {
 	o.WatchEvery = o.Duration / time.Duration(50+r.IntN(200))
 }
 
-// core returns what a node's core is made with; the node adds what is its own.
+// core returns the part of the Raft configuration that all nodes share.
 func (o *Options) core() raft.Config {
 	return raft.Config{
 		ElectionTicksMin: o.ElectionTicksMin, ElectionTicksMax: o.ElectionTicksMax, HeartbeatTicks: o.HeartbeatTicks,
@@ -236,7 +239,7 @@ func (o *Options) core() raft.Config {
 	}
 }
 
-// String tells the options in a few lines.
+// String formats the options as a few lines.
 func (o *Options) String() string {
 	text := fmt.Sprintf("%d voters, %d spares, scenario %v, safety phase %v\n", o.Voters, o.Spares, o.Scenario, o.Duration)
 	text += fmt.Sprintf("tick %v, election %d to %d ticks, heartbeat %d, skew %v\n",
@@ -255,6 +258,6 @@ func (o *Options) String() string {
 	text += fmt.Sprintf("; states compared every %d; access changes %v; releases %v; floors %v; large values %v",
 		o.HashEvery, o.AccessChanges, o.Releases, o.Floors, o.LargeValues)
 	text += fmt.Sprintf("; %d nodes without history checks; restore %t", o.UncheckedNodes, o.RestoreDisks)
-	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, patience %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
+	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, request timeout %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
 		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.Patience, o.Reads, o.Transactions, o.Deletes, o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)
 }

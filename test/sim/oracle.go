@@ -9,94 +9,90 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// oracle judges every step. What it checks, by the paper's names where it has one
-// (figure 3):
+// oracle checks the invariants at every step. The first five are from figure 3 of the Raft paper.
 //
-//   - Election Safety: the messages of a leader in one term come from one member
-//     (sent);
-//   - Leader Append-Only: a leader never sends two entries for one index (sent);
-//   - Log Matching: an index and a term stand for one entry after one other, on
-//     every disk and in every message (entry);
-//   - Leader Completeness: a new leader's disk holds what earlier terms committed
-//     (enthroned);
-//   - State Machine Safety: one index is applied as the same entry, in order,
-//     with the same result and the same state everywhere (applied, published);
-//   - a commit is claimed by a leader first, and then the entry is on the disks of
-//     a majority, in both halves of a joint configuration (claimed);
-//   - no disk ever removes an entry that it held and that is committed (saved);
-//   - one vote a member and term, crashes included, on disk before it is sent, and
-//     only for a log that is up to date (voted);
-//   - terms and votes on disk never go back (saved), and a storage opens as it was
-//     left (opened);
-//   - an acknowledgement speaks of what is on disk, and is the leader's (acked);
-//   - a snapshot describes the committed log (snapshot);
-//   - no change of the membership before a leader has committed in its term, no
-//     voter that lacks too much, no candidate without a vote, no handing over to a
-//     member that lacks anything (oracle_rule.go);
-//   - the store does what its contract says: see model;
-//   - a member is parked if its state is wrong, and only then, and does nothing then
-//     that it must not (tamper.go);
-//   - a forked member is repaired, and no other counts as forked (restore.go);
-//   - what clients are told: see operation, and what watches are: see watcher.
+//   - Election Safety: a term has at most one leader (checkElectionSafety).
+//   - Leader Append-Only: a leader never sends different entries for one index (checkAppendOnly).
+//   - Log Matching: an index and a term identify an entry and its predecessor, on every disk and in every
+//     message (checkLogMatching).
+//   - Leader Completeness: a new leader's disk holds all entries committed in earlier terms (checkNewLeader).
+//   - State Machine Safety: all nodes apply the same entries in order, with the same results and states
+//     (checkApplied, checkPublished).
+//   - Only a leader advances the commit index, and only to an entry that is on the disks of a majority, in both
+//     halves of a joint configuration (checkCommit).
+//   - No disk truncates a committed entry (checkSavedWrite).
+//   - A member votes once in a term, even across crashes, saves the vote before sending it, and votes only for
+//     an up-to-date log (checkVote).
+//   - The term and vote on disk never go back (checkSavedWrite), and storage reopens with the state that was
+//     saved (checkOpenedState).
+//   - An acknowledged entry is on disk and matches the leader's entry (checkAck).
+//   - A snapshot's metadata matches the committed log (checkSnapshotMeta).
+//   - Membership changes, promotions, campaigns and leadership transfers meet their preconditions
+//     (oracle_rule.go).
+//   - The store's results match the reference implementation (model).
+//   - A member is parked (quarantined) if and only if its state is wrong, and then serves nothing (tamper.go).
+//   - A forked member is repaired, and no other member counts as forked (restore.go).
+//   - Responses and watch events are correct (operation, watcher).
 type oracle struct {
 	w     *world
-	disks map[raft.MemberID]*shadow
-	// reigns holds the leaders seen, in the order in which they were, and byTerm
-	// finds them.
-	reigns []*reign
-	byTerm map[raft.Term]*reign
+	disks map[raft.MemberID]*shadowDisk
+	// leaderships holds the leaders' terms, in the order in which they were observed.
+	leaderships []*leadership
+	// byTerm indexes leaderships.
+	byTerm map[raft.Term]*leadership
 	// entries holds all entries seen, by index.
-	entries [][]seen
+	entries [][]seenEntry
 	// committed holds the term of each committed entry, by index.
 	committed []raft.Term
-	// newMemberships are configurations that the node which acts has made up.
+	// newMemberships holds the configuration entries first seen during the current step.
 	newMemberships []*raft.Entry
 	// memberships are the committed configurations.
 	memberships []raft.MembershipAt
-	// applications holds what an index did, by index.
+	// applications holds the result of applying each entry, by index.
 	applications []application
-	votes        map[ballot]raft.MemberID
-	requests     map[ballot]position
-	// commands finds the operation that a command belongs to: by the address of
-	// its first byte, because nothing in a run copies commands.
+	// votes holds the candidate for which each member voted in each term.
+	votes map[ballot]raft.MemberID
+	// voteRequests holds the last log position that each candidate announced in each term.
+	voteRequests map[ballot]position
+	// commands maps the address of a command's first byte to its operation. This works because a run never
+	// copies commands.
 	commands map[*byte]*operation
-	// starts finds what each start of a member has proposed.
-	starts map[life]*start
-	// model is what the store must have done.
+	// proposals holds the applied proposals of each boot of each member.
+	proposals map[bootID]*bootProposals
+	// model predicts the store's results.
 	model model
-	// evicted is the highest floor that the size limit gave the namespace noisy.
+	// evicted is the highest floor (oldest readable revision) that the size limit gave the namespace noisy.
 	evicted uint64
 }
 
-// seen is an entry that was seen somewhere, and the term of the one before it.
-type seen struct {
-	entry  raft.Entry
-	before raft.Term
+// seenEntry is an entry observed in a write or message, with the term of its predecessor.
+type seenEntry struct {
+	entry    raft.Entry
+	prevTerm raft.Term
 }
 
-// application is what applying an index did.
+// application is the result of applying one log entry.
 type application struct {
 	known  bool
 	result config.Result
-	// operation is the one whose command the entry holds.
+	// operation is the client operation that proposed the entry.
 	operation *operation
-	// hash is the state's after the index, where a batch ended with it.
+	// hash is the state hash after the entry. It is known only if a node published its state at this index.
 	hash    config.Hash
 	hasHash bool
 }
 
-// reign is a member's time as leader of a term.
-type reign struct {
+// leadership records one leader's term.
+type leadership struct {
 	term   raft.Term
 	leader raft.MemberID
-	// log holds the term of each entry that the leader has sent, by index, 0 for
-	// those it has not.
+	// log holds the term of entry i at position i-1, or 0 if the leader hasn't sent that entry.
 	log []raft.Term
-	// commit is the highest index that it has claimed as committed.
+	// commit is the highest commit index that the leader has announced.
 	commit raft.Index
 }
 
-// ballot names a vote, or a candidacy.
+// ballot identifies a member's vote or candidacy in a term.
 type ballot struct {
 	member raft.MemberID
 	term   raft.Term
@@ -109,29 +105,30 @@ type position struct {
 
 func (o *oracle) init(w *world) {
 	o.w = w
-	o.disks = map[raft.MemberID]*shadow{}
-	o.byTerm = map[raft.Term]*reign{}
+	o.disks = map[raft.MemberID]*shadowDisk{}
+	o.byTerm = map[raft.Term]*leadership{}
 	o.votes = map[ballot]raft.MemberID{}
-	o.requests = map[ballot]position{}
+	o.voteRequests = map[ballot]position{}
 	o.commands = map[*byte]*operation{}
-	o.starts = map[life]*start{}
+	o.proposals = map[bootID]*bootProposals{}
 	o.model = newModel()
-	o.entries = [][]seen{nil}
+	o.entries = [][]seenEntry{nil}
 	o.committed = []raft.Term{0}
 }
 
-// begin takes the cluster's first entry as committed.
+// begin records the cluster's first entry as committed.
 func (o *oracle) begin(first *raft.Entry) {
-	o.entry(nil, first, 0)
+	o.checkLogMatching(nil, first, 0)
 	o.committed = append(o.committed, first.Term)
 	o.memberships = []raft.MembershipAt{{Index: first.Index, Membership: *first.Membership}}
 }
 
-// commit is the highest index that any leader has claimed as committed.
+// commit returns the highest commit index that any leader has announced.
 func (o *oracle) commit() raft.Index { return raft.Index(len(o.committed) - 1) }
 
-// entry compares an entry with those seen before.
-func (o *oracle) entry(n *node, e *raft.Entry, before raft.Term) {
+// checkLogMatching checks that e, and the term before it, match any earlier entry with the same index and term.
+// It records e if it is new.
+func (o *oracle) checkLogMatching(n *node, e *raft.Entry, before raft.Term) {
 	for int(e.Index) >= len(o.entries) {
 		o.entries = append(o.entries, nil)
 	}
@@ -140,13 +137,13 @@ func (o *oracle) entry(n *node, e *raft.Entry, before raft.Term) {
 		if known.entry.Term != e.Term {
 			continue
 		}
-		if known.before != before || !sameEntry(&known.entry, e) {
+		if known.prevTerm != before || !sameEntry(&known.entry, e) {
 			o.w.fail("Log Matching: %v has another entry %s than was seen before, or another before it: %s after term %d, not %s after term %d",
-				n, at(e.Index, e.Term), entryText(e), before, entryText(&known.entry), known.before)
+				n, at(e.Index, e.Term), entryText(e), before, entryText(&known.entry), known.prevTerm)
 		}
 		return
 	}
-	o.entries[e.Index] = append(o.entries[e.Index], seen{*e, before})
+	o.entries[e.Index] = append(o.entries[e.Index], seenEntry{*e, before})
 	if e.Kind == raft.EntryMembership && n != nil {
 		o.newMemberships = append(o.newMemberships, e)
 	}
@@ -191,10 +188,10 @@ func (o *oracle) membershipAt(i raft.Index) raft.MembershipAt {
 	return o.memberships[0]
 }
 
-// acted judges what a node wants done, before any of it is.
-func (o *oracle) acted(n *node, effects *replica.Effects) {
+// checkEffects checks the effects of a node's step before any of them is executed.
+func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
 	if n.forked != nil {
-		o.forkedActed(n, effects)
+		o.checkForkedEffects(n, effects)
 		return
 	}
 	if n.loop.Parked() == raft.ParkForked {
@@ -203,80 +200,80 @@ func (o *oracle) acted(n *node, effects *replica.Effects) {
 	disk := o.disks[n.id]
 	if w := effects.Write; w != nil {
 		disk.writing = w
-		o.planned(n, disk, w)
+		o.checkPlannedWrite(n, disk, w)
 	}
 	for i := range effects.Send {
-		o.sent(n, disk, &effects.Send[i])
+		o.checkMessage(n, disk, &effects.Send[i])
 	}
 	for i := range effects.Stream {
-		o.sent(n, disk, &effects.Stream[i])
+		o.checkMessage(n, disk, &effects.Stream[i])
 	}
-	o.parking(n, effects)
+	o.checkParking(n, effects)
 	for i := range effects.Apply {
-		o.released(n, disk, &effects.Apply[i])
+		o.checkEntriesToApply(n, disk, &effects.Apply[i])
 	}
 	for _, e := range o.newMemberships {
-		o.reshaped(n, disk, e)
+		o.checkMembershipChange(n, disk, e)
 	}
 	o.newMemberships = nil
-	o.hasActed(n, disk)
+	o.recordStep(n, disk)
 }
 
-// sent judges a message.
-func (o *oracle) sent(n *node, disk *shadow, m *raft.Message) {
+// checkMessage checks a message that a node is about to send.
+func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.From != n.id {
 		o.w.fail("%v sends a message from %s", n, memberText(m.From))
 	}
 	switch m.Kind {
 	case raft.KindAppendEntries:
-		o.leading(n, disk, m)
+		o.checkElectionSafety(n, disk, m)
 		r := o.byTerm[m.Term]
 		before := m.LogTerm
 		for i := range m.Entries {
 			e := &m.Entries[i]
-			o.entry(n, e, before)
+			o.checkLogMatching(n, e, before)
 			before = e.Term
-			o.leaderEntry(r, e.Index, e.Term)
+			o.checkAppendOnly(r, e.Index, e.Term)
 		}
-		o.leaderEntry(r, m.LogIndex, m.LogTerm)
-		o.claimed(n, disk, m.Term, m.Commit)
+		o.checkAppendOnly(r, m.LogIndex, m.LogTerm)
+		o.checkCommit(n, disk, m.Term, m.Commit)
 	case raft.KindHeartbeat:
-		o.leading(n, disk, m)
-		o.claimed(n, disk, m.Term, m.Commit)
+		o.checkElectionSafety(n, disk, m)
+		o.checkCommit(n, disk, m.Term, m.Commit)
 	case raft.KindInstallSnapshot:
-		o.leading(n, disk, m)
-		o.claimed(n, disk, m.Term, m.Snapshot.Index)
+		o.checkElectionSafety(n, disk, m)
+		o.checkCommit(n, disk, m.Term, m.Snapshot.Index)
 	case raft.KindTimeoutNow:
-		o.leading(n, disk, m)
-		o.handingOver(n, disk, m)
+		o.checkElectionSafety(n, disk, m)
+		o.checkTransfer(n, disk, m)
 	case raft.KindPreVote:
 		if cause := n.loop.Parked(); cause != raft.ParkNone {
 			o.w.fail("%v stands for election, and is parked: %v", n, cause)
 		}
-		o.standing(n, disk)
-		disk.stands = m.Term
+		o.checkCandidacy(n, disk)
+		disk.preVoteTerm = m.Term
 	case raft.KindPreVoteReply:
-		disk.outranks = disk.outranks || m.Reason == raft.ReasonLogBehind
+		disk.rejectedStaleLog = disk.rejectedStaleLog || m.Reason == raft.ReasonLogBehind
 	case raft.KindRequestVote, raft.KindRequestVoteReply:
-		disk.outranks = disk.outranks || m.Reason == raft.ReasonLogBehind
-		o.voted(n, disk, m)
+		disk.rejectedStaleLog = disk.rejectedStaleLog || m.Reason == raft.ReasonLogBehind
+		o.checkVote(n, disk, m)
 	case raft.KindHeartbeatReply:
-		disk.outranks = disk.outranks && m.Reject
+		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject
 	case raft.KindAppendEntriesReply:
-		disk.outranks = disk.outranks && m.Reject && m.Reason == raft.ReasonOldTerm
-		o.acked(n, disk, m)
+		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject && m.Reason == raft.ReasonOldTerm
+		o.checkAck(n, disk, m)
 	case raft.KindReadIndexReply:
 		if !m.Reject && m.LogIndex > o.commit() {
-			o.claimed(n, disk, n.loop.Status().Term, m.LogIndex)
+			o.checkCommit(n, disk, n.loop.Status().Term, m.LogIndex)
 		}
 	}
 }
 
-// leading takes a message as a sign that a member leads a term.
-func (o *oracle) leading(n *node, disk *shadow, m *raft.Message) {
+// checkElectionSafety handles a message that only leaders send. It checks that the term has no other leader.
+func (o *oracle) checkElectionSafety(n *node, disk *shadowDisk, m *raft.Message) {
 	r := o.byTerm[m.Term]
 	if r == nil {
-		o.enthroned(n, disk, m.Term)
+		o.checkNewLeader(n, disk, m.Term)
 		return
 	}
 	if r.leader != n.id {
@@ -284,29 +281,31 @@ func (o *oracle) leading(n *node, disk *shadow, m *raft.Message) {
 	}
 }
 
-// enthroned judges a member that leads a term for the first time.
-func (o *oracle) enthroned(n *node, disk *shadow, term raft.Term) *reign {
-	r := &reign{term: term, leader: n.id}
-	var must raft.Index = 1
-	for _, other := range o.reigns {
-		// What a later term has committed already, this leader may lack.
+// checkNewLeader checks Leader Completeness for the leader of a new term, records the leader, and notifies the
+// scenario.
+func (o *oracle) checkNewLeader(n *node, disk *shadowDisk, term raft.Term) *leadership {
+	r := &leadership{term: term, leader: n.id}
+	var required raft.Index = 1
+	for _, other := range o.leaderships {
+		// A leader may lack entries that a later term has already committed.
 		if other.term < term {
-			must = max(must, other.commit)
+			required = max(required, other.commit)
 		}
 	}
-	if have, ok := disk.termAt(o, must); !ok || have != o.committed[must] {
+	if have, ok := disk.termAt(o, required); !ok || have != o.committed[required] {
 		o.w.fail("Leader Completeness: %v leads term %d without entry %s, which is committed; its disk has a log up to %d and term %d there",
-			n, term, at(must, o.committed[must]), disk.last(), have)
+			n, term, at(required, o.committed[required]), disk.last(), have)
 	}
 	o.byTerm[term] = r
-	o.reigns = append(o.reigns, r)
+	o.leaderships = append(o.leaderships, r)
 	o.w.count(Elections)
-	o.w.plot.enthroned(n)
+	o.w.scenario.onElected(n)
 	return r
 }
 
-// leaderEntry notes the place of an entry in a leader's log.
-func (o *oracle) leaderEntry(r *reign, i raft.Index, t raft.Term) {
+// checkAppendOnly records that a leader's entry i has term t, and checks that the leader sent no other term for
+// it.
+func (o *oracle) checkAppendOnly(r *leadership, i raft.Index, t raft.Term) {
 	if i == 0 {
 		return
 	}
@@ -320,8 +319,8 @@ func (o *oracle) leaderEntry(r *reign, i raft.Index, t raft.Term) {
 	r.log[i-1] = t
 }
 
-// planned judges a write before it goes to the disk.
-func (o *oracle) planned(n *node, disk *shadow, w *raft.Write) {
+// checkPlannedWrite checks a write's entries and commit index before the write reaches the disk.
+func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		before := raft.Term(0)
@@ -334,19 +333,19 @@ func (o *oracle) planned(n *node, disk *shadow, w *raft.Write) {
 				o.w.fail("%v writes entry %s after a gap: its log ends with %d, truncated from %d", n, at(e.Index, e.Term), disk.last(), w.TruncateFrom)
 			}
 		}
-		o.entry(n, e, before)
+		o.checkLogMatching(n, e, before)
 	}
 	if w.HardState.Commit > o.commit() {
-		o.claimed(n, disk, w.HardState.Term, w.HardState.Commit)
+		o.checkCommit(n, disk, w.HardState.Term, w.HardState.Commit)
 	}
 }
 
-// released judges entries that may be applied.
-func (o *oracle) released(n *node, disk *shadow, step *replica.ApplyWork) {
+// checkEntriesToApply checks that the entries passed to the state machine are the committed ones.
+func (o *oracle) checkEntriesToApply(n *node, disk *shadowDisk, step *replica.ApplyWork) {
 	for i := range step.Entries {
 		e := &step.Entries[i]
 		if e.Index > o.commit() {
-			o.claimed(n, disk, n.loop.Status().Term, step.Entries[len(step.Entries)-1].Index)
+			o.checkCommit(n, disk, n.loop.Status().Term, step.Entries[len(step.Entries)-1].Index)
 		}
 		if o.committed[e.Index] != e.Term {
 			o.w.fail("State Machine Safety: %v is to apply entry %s, committed is %s", n, at(e.Index, e.Term), at(e.Index, o.committed[e.Index]))

@@ -4,8 +4,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// claimed judges a member's claim that everything up to an index is committed.
-func (o *oracle) claimed(n *node, disk *shadow, term raft.Term, index raft.Index) {
+// checkCommit checks a commit index that a member sends, saves or applies. If the index is the highest so far,
+// the member must have been a leader and a quorum must have the entry on disk. checkCommit then extends
+// o.committed.
+func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index raft.Index) {
 	r := o.byTerm[term]
 	if index <= o.commit() {
 		if r != nil && r.leader == n.id {
@@ -18,12 +20,12 @@ func (o *oracle) claimed(n *node, disk *shadow, term raft.Term, index raft.Index
 	}
 	switch {
 	case r == nil && n.loop.Leader() == n.id:
-		// A leader without others to tell is only seen by what it commits.
-		r = o.enthroned(n, disk, term)
+		// A leader without peers sends no messages, so this commit is the first sign of its election.
+		r = o.checkNewLeader(n, disk, term)
 	case r == nil || r.leader != n.id:
-		// One that was deposed before it acted has nothing but this to say of what
-		// it committed last.
-		r = o.lastReign(n.id)
+		// A leader may commit and be deposed within one batch of events. The commit then belongs to the last
+		// term that it led.
+		r = o.lastLeadership(n.id)
 	}
 	if r == nil {
 		o.w.fail("%v takes index %d for committed in term %d, no leader has claimed more than %d", n, index, term, o.commit())
@@ -32,7 +34,7 @@ func (o *oracle) claimed(n *node, disk *shadow, term raft.Term, index raft.Index
 	if !ok {
 		o.w.fail("%v commits index %d in term %d, where nobody has an entry of it", n, index, term)
 	}
-	holder := o.demandQuorum(n, o.activeMemberships(n, disk, r, index), index, t)
+	holder := o.requireQuorum(n, o.activeMemberships(n, disk, r, index), index, t)
 	for i := o.commit() + 1; i <= index; i++ {
 		t, _ := holder.termAt(o, i)
 		o.committed = append(o.committed, t)
@@ -42,25 +44,25 @@ func (o *oracle) claimed(n *node, disk *shadow, term raft.Term, index raft.Index
 		}
 	}
 	if r.commit == 0 {
-		o.w.plot.committed(n)
+		o.w.scenario.onFirstCommit(n)
 	}
 	r.commit = max(r.commit, index)
 	o.w.trace.note(traceCommitted, n, uint64(index), uint64(term), 0)
 }
 
-// lastReign returns the last term that a member has led, nil when there is none.
-func (o *oracle) lastReign(id raft.MemberID) *reign {
-	for i := len(o.reigns) - 1; i >= 0; i-- {
-		if o.reigns[i].leader == id {
-			return o.reigns[i]
+// lastLeadership returns the last term that a member has led, nil when there is none.
+func (o *oracle) lastLeadership(id raft.MemberID) *leadership {
+	for i := len(o.leaderships) - 1; i >= 0; i-- {
+		if o.leaderships[i].leader == id {
+			return o.leaderships[i]
 		}
 	}
 	return nil
 }
 
-// leaderTerm returns the term of an entry in a leader's log, as far as it was
-// written or sent.
-func (o *oracle) leaderTerm(r *reign, disk *shadow, i raft.Index) (raft.Term, bool) {
+// leaderTerm returns the term of entry i in a leader's log. It returns false if the leader has neither written
+// nor sent the entry.
+func (o *oracle) leaderTerm(r *leadership, disk *shadowDisk, i raft.Index) (raft.Term, bool) {
 	if w := disk.writing; w != nil {
 		if len(w.Entries) > 0 && i >= w.Entries[0].Index && i <= w.Entries[len(w.Entries)-1].Index {
 			return w.Entries[i-w.Entries[0].Index].Term, true
@@ -72,10 +74,10 @@ func (o *oracle) leaderTerm(r *reign, disk *shadow, i raft.Index) (raft.Term, bo
 	return disk.termAt(o, i)
 }
 
-// committedIn returns the first term whose leader called an entry committed.
+// committedIn returns the first term whose leader announced entry i as committed.
 func (o *oracle) committedIn(i raft.Index) raft.Term {
 	var first raft.Term
-	for _, r := range o.reigns {
+	for _, r := range o.leaderships {
 		if r.commit >= i && (first == 0 || r.term < first) {
 			first = r.term
 		}
@@ -83,10 +85,10 @@ func (o *oracle) committedIn(i raft.Index) raft.Term {
 	return first
 }
 
-// activeMemberships returns the configurations by which a member may have committed an
-// entry in its reign since it acted last: the one in force now, which must be the newest in
-// its log unless that is only in memory, the one of then, and one that came and went.
-func (o *oracle) activeMemberships(n *node, disk *shadow, r *reign, index raft.Index) []*raft.Membership {
+// activeMemberships returns the configurations under which a leader may have committed index since its previous
+// step: the current one, the one at that step, and any transient one in between. It also checks that the current
+// configuration is the newest in the log, unless the disk lags behind memory.
+func (o *oracle) activeMemberships(n *node, disk *shadowDisk, r *leadership, index raft.Index) []*raft.Membership {
 	newest := disk.membership()
 	if w := disk.writing; w != nil {
 		if w.TruncateFrom != 0 && newest.Index >= w.TruncateFrom {
@@ -98,27 +100,26 @@ func (o *oracle) activeMemberships(n *node, disk *shadow, r *reign, index raft.I
 			}
 		}
 	}
-	told := n.loop.Membership()
-	inMemory := told.Index > newest.Index && told.Index > disk.lastPlanned()
-	// One that follows may have taken the newest back, which the disk does not know yet.
+	current := n.loop.Membership()
+	inMemory := current.Index > newest.Index && current.Index > disk.lastPlanned()
+	// A follower may have truncated the newest configuration in memory, but not yet on disk.
 	before := disk.membershipBefore(newest.Index)
-	takenBack := told.Index == before.Index && n.loop.Status().Role == raft.Follower && sameMembership(&told.Membership, &before.Membership)
-	if !inMemory && !takenBack && (told.Index != newest.Index || !sameMembership(&told.Membership, &newest.Membership)) {
+	truncated := current.Index == before.Index && n.loop.Status().Role == raft.Follower && sameMembership(&current.Membership, &before.Membership)
+	if !inMemory && !truncated && (current.Index != newest.Index || !sameMembership(&current.Membership, &newest.Membership)) {
 		o.w.fail("%v acts on the configuration of entry %d, %s, the newest in its log is that of %d, %s",
-			n, told.Index, membershipText(&told.Membership), newest.Index, membershipText(&newest.Membership))
+			n, current.Index, membershipText(&current.Membership), newest.Index, membershipText(&newest.Membership))
 	}
-	active := []*raft.Membership{&told.Membership, &disk.acted.Membership}
-	if passing := o.passingMembership(n, disk, r, index); passing != nil {
-		active = append(active, passing)
+	active := []*raft.Membership{&current.Membership, &disk.prevMembership.Membership}
+	if transient := o.transientMembership(n, disk, r, index); transient != nil {
+		active = append(active, transient)
 	}
 	return active
 }
 
-// passingMembership returns the configuration that a leader may have come to and lost
-// again since it acted last, nil when there is none. As soon as it has committed a joint
-// one, it decides by what that leads to (section 6). If it is deposed right then, it takes
-// that entry back before its disk or anybody else has heard of it.
-func (o *oracle) passingMembership(n *node, disk *shadow, r *reign, index raft.Index) *raft.Membership {
+// transientMembership returns a configuration that a leader may have appended and truncated since its previous
+// step, or nil. Once a leader commits a joint configuration, it appends and uses the final one (Raft paper,
+// section 6). If it is deposed right then, it truncates that entry before writing or sending it.
+func (o *oracle) transientMembership(n *node, disk *shadowDisk, r *leadership, index raft.Index) *raft.Membership {
 	joint := n.loop.Membership()
 	if !joint.Membership.IsJoint() || n.loop.Status().Role == raft.Leader {
 		return nil
@@ -131,9 +132,9 @@ func (o *oracle) passingMembership(n *node, disk *shadow, r *reign, index raft.I
 	return nil
 }
 
-// demandQuorum demands that an entry is on the disks of a majority of every half
-// of one of the configurations, and returns one of them.
-func (o *oracle) demandQuorum(n *node, memberships []*raft.Membership, index raft.Index, term raft.Term) *shadow {
+// requireQuorum fails the run unless a quorum of one of the configurations has the entry on disk. It returns a
+// disk that holds the entry.
+func (o *oracle) requireQuorum(n *node, memberships []*raft.Membership, index raft.Index, term raft.Term) *shadowDisk {
 	for _, m := range memberships {
 		if holder := o.quorum(m, index, term); holder != nil {
 			return holder
@@ -142,7 +143,7 @@ func (o *oracle) demandQuorum(n *node, memberships []*raft.Membership, index raf
 	m := memberships[0]
 	var have []raft.MemberID
 	for _, member := range m.Members {
-		if o.disks[member.ID].held(o, index, term) {
+		if o.disks[member.ID].holdsOrLost(o, index, term) {
 			have = append(have, member.ID)
 		}
 	}
@@ -150,17 +151,17 @@ func (o *oracle) demandQuorum(n *node, memberships []*raft.Membership, index raf
 	return nil
 }
 
-// quorum returns one of a majority of every half that has an entry on disk, nil
-// when there is none.
-func (o *oracle) quorum(m *raft.Membership, index raft.Index, term raft.Term) *shadow {
-	var holder *shadow
+// quorum returns a disk that holds the entry, if a majority of each voter set of m has saved it, or else nil.
+// Entries that a disk fault has since removed still count.
+func (o *oracle) quorum(m *raft.Membership, index raft.Index, term raft.Term) *shadowDisk {
+	var holder *shadowDisk
 	for _, half := range [][]raft.MemberID{m.Voters, m.Outgoing} {
 		have := 0
 		for _, id := range half {
-			if disk := o.disks[id]; disk.held(o, index, term) {
+			if disk := o.disks[id]; disk.holdsOrLost(o, index, term) {
 				have++
 				for holder = disk; !holder.holds(o, index, term); {
-					holder = holder.former
+					holder = holder.beforeLoss
 				}
 			}
 		}
@@ -171,8 +172,8 @@ func (o *oracle) quorum(m *raft.Membership, index raft.Index, term raft.Term) *s
 	return holder
 }
 
-// voted judges a vote or the request for one.
-func (o *oracle) voted(n *node, disk *shadow, m *raft.Message) {
+// checkVote checks a granted vote, or a RequestVote, which is the candidate's vote for itself.
+func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.Reject {
 		return
 	}
@@ -180,13 +181,13 @@ func (o *oracle) voted(n *node, disk *shadow, m *raft.Message) {
 	if m.Kind == raft.KindRequestVote {
 		to = n.id
 		o.w.count(Campaigns)
-		if m.Term != disk.stands {
-			o.standing(n, disk)
+		if m.Term != disk.preVoteTerm {
+			o.checkCandidacy(n, disk)
 		}
-		if disk.former != nil {
+		if disk.beforeLoss != nil {
 			o.w.fail("%v stands for election, and its disk has lost what it had acknowledged", n)
 		}
-		o.requests[ballot{n.id, m.Term}] = position{m.LogIndex, m.LogTerm}
+		o.voteRequests[ballot{n.id, m.Term}] = position{m.LogIndex, m.LogTerm}
 		if disk.hard.Term == m.Term && disk.logAsVoted && !disk.holds(o, m.LogIndex, m.LogTerm) {
 			index, term := disk.end(o)
 			o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s", n, at(m.LogIndex, m.LogTerm), at(index, term))
@@ -203,23 +204,23 @@ func (o *oracle) voted(n *node, disk *shadow, m *raft.Message) {
 	}
 	o.votes[vote] = to
 	if m.Kind == raft.KindRequestVoteReply {
-		o.judgeElected(n, disk, m)
+		o.checkCandidateLog(n, disk, m)
 	}
 }
 
-// judgeElected demands that a candidate's log is up to date (section 5.4.1). The
-// voter's log is compared as of the write that holds the vote, unless that write
-// has changed the log too: then it is not known what the voter saw. One that has
-// lost something judges by what it had.
-func (o *oracle) judgeElected(n *node, disk *shadow, m *raft.Message) {
-	asked, ok := o.requests[ballot{m.To, m.Term}]
+// checkCandidateLog checks that a vote goes to a candidate whose log is up to date (section 5.4.1). It compares
+// with the voter's log as of the write that saved the vote. If that write or a later one changed the log, the
+// log that the voter saw is unknown, and the check is skipped. A voter that has lost entries must also compare
+// with its log from before the loss.
+func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
+	asked, ok := o.voteRequests[ballot{m.To, m.Term}]
 	if !ok {
 		o.w.fail("%v votes for %s in term %d, which has not asked", n, memberText(m.To), m.Term)
 	}
 	if disk.hard.Term != m.Term || !disk.logAsVoted {
 		return
 	}
-	for ; disk != nil; disk = disk.former {
+	for ; disk != nil; disk = disk.beforeLoss {
 		index, term := disk.end(o)
 		if term > asked.term || term == asked.term && index > asked.index {
 			o.w.fail("%v, whose log ends or ended with %s, votes for %s, whose log ends with %s", n, at(index, term), memberText(m.To), at(asked.index, asked.term))
@@ -227,9 +228,9 @@ func (o *oracle) judgeElected(n *node, disk *shadow, m *raft.Message) {
 	}
 }
 
-// acked judges the acknowledgement of an append. In a term that is over for its
-// sender it can't count any more.
-func (o *oracle) acked(n *node, disk *shadow, m *raft.Message) {
+// checkAck checks that an acknowledged entry is on the sender's disk and matches the leader's entry. It ignores
+// an acknowledgement for a term that the sender's disk has already left.
+func (o *oracle) checkAck(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.Reject || disk.hard.Term > m.Term {
 		return
 	}

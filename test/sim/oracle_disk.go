@@ -6,51 +6,53 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// shadow is what a member's disk holds, by the writes that reached it. It
-// outlives the member.
-type shadow struct {
+// shadowDisk is the oracle's copy of a member's disk, built from the completed writes. It outlives the member.
+type shadowDisk struct {
 	id   raft.MemberID
 	hard raft.HardState
-	// terms holds those of the entries after base. Compaction takes nothing away
-	// here; an installed snapshot does.
-	base  raft.Index
+	// base is the index of the last installed snapshot. Compaction doesn't change it.
+	base raft.Index
+	// terms holds the terms of the entries after base.
 	terms []raft.Term
-	// memberships are the configurations in the log, the oldest one that of base.
+	// memberships holds the configurations in the log, starting with the one in effect at base.
 	memberships []raft.MembershipAt
-	// writing is the write under way, acted the configuration in force when the
-	// member acted last, and actedLast the end of its log then, as far as it had
-	// written or sent it; actedTerm is the last term that it has led.
-	writing   *raft.Write
-	acted     raft.MembershipAt
-	actedLast raft.Index
-	actedTerm raft.Term
-	// outranks tells that the member refused its vote for a log behind its own, and
-	// has answered no leader since. stands is the last term that it has asked about.
-	outranks bool
-	stands   raft.Term
-	// logAsVoted tells that the log is still the one that the last vote saw.
+	// writing is the write in flight, or nil.
+	writing *raft.Write
+	// prevMembership is the configuration in effect at the member's previous step.
+	prevMembership raft.MembershipAt
+	// prevLastIndex is the last index that the member had written or sent by that step.
+	prevLastIndex raft.Index
+	// prevLeaderTerm is the last term that the member had led by that step.
+	prevLeaderTerm raft.Term
+	// rejectedStaleLog is set if the member refused its vote to a candidate whose log was behind, and hasn't
+	// accepted a leader since.
+	rejectedStaleLog bool
+	// preVoteTerm is the term of the member's last PreVote.
+	preVoteTerm raft.Term
+	// logAsVoted is set while the log is unchanged since the last vote.
 	logAsVoted bool
-	// former is what the disk held before it lost some of it, until it holds at
-	// least as much again. What it had acknowledged then still counts.
-	former *shadow
-	// kept is what it goes back to when it forgets all that came since.
-	kept *shadow
+	// beforeLoss is the log from before a fault removed entries. It is set until the log is as up to date again,
+	// because the earlier acknowledgements still count.
+	beforeLoss *shadowDisk
+	// oldCopy is an earlier log, to which a fault may revert the disk.
+	oldCopy *shadowDisk
 }
 
-func (o *oracle) newDisk(id raft.MemberID) { o.disks[id] = &shadow{id: id} }
+func (o *oracle) newDisk(id raft.MemberID) { o.disks[id] = &shadowDisk{id: id} }
 
-func (s *shadow) last() raft.Index { return s.base + raft.Index(len(s.terms)) }
+func (s *shadowDisk) last() raft.Index { return s.base + raft.Index(len(s.terms)) }
 
-// lastPlanned is the end of the log once the write under way is done.
-func (s *shadow) lastPlanned() raft.Index {
+// lastPlanned returns the last index of the write in flight, or of the log if no entries are being written.
+func (s *shadowDisk) lastPlanned() raft.Index {
 	if w := s.writing; w != nil && len(w.Entries) > 0 {
 		return w.Entries[len(w.Entries)-1].Index
 	}
 	return s.last()
 }
 
-// termAt returns the term of an entry. What a snapshot stands for is committed.
-func (s *shadow) termAt(o *oracle, i raft.Index) (raft.Term, bool) {
+// termAt returns the term of entry i, or false if the log is shorter. An entry that a snapshot covers has the
+// committed term.
+func (s *shadowDisk) termAt(o *oracle, i raft.Index) (raft.Term, bool) {
 	switch {
 	case i == 0:
 		return 0, true
@@ -63,14 +65,14 @@ func (s *shadow) termAt(o *oracle, i raft.Index) (raft.Term, bool) {
 	}
 }
 
-func (s *shadow) holds(o *oracle, i raft.Index, t raft.Term) bool {
+func (s *shadowDisk) holds(o *oracle, i raft.Index, t raft.Term) bool {
 	have, ok := s.termAt(o, i)
 	return ok && have == t
 }
 
-// held tells whether the disk holds an entry, or did before it lost something.
-func (s *shadow) held(o *oracle, i raft.Index, t raft.Term) bool {
-	for ; s != nil; s = s.former {
+// holdsOrLost reports whether the disk holds an entry, or held it before a loss.
+func (s *shadowDisk) holdsOrLost(o *oracle, i raft.Index, t raft.Term) bool {
+	for ; s != nil; s = s.beforeLoss {
 		if s.holds(o, i, t) {
 			return true
 		}
@@ -79,33 +81,33 @@ func (s *shadow) held(o *oracle, i raft.Index, t raft.Term) bool {
 }
 
 // clone returns a copy of the log alone.
-func (s *shadow) clone() *shadow {
-	return &shadow{id: s.id, base: s.base, terms: slices.Clone(s.terms), memberships: slices.Clone(s.memberships)}
+func (s *shadowDisk) clone() *shadowDisk {
+	return &shadowDisk{id: s.id, base: s.base, terms: slices.Clone(s.terms), memberships: slices.Clone(s.memberships)}
 }
 
-// cut takes away all entries from an index on.
-func (s *shadow) cut(from raft.Index) {
+// truncate removes all entries from an index on.
+func (s *shadowDisk) truncate(from raft.Index) {
 	s.terms = slices.Clone(s.terms[:min(int(from-s.base)-1, len(s.terms))])
 	for len(s.memberships) > 0 && s.memberships[len(s.memberships)-1].Index >= from {
 		s.memberships = s.memberships[:len(s.memberships)-1]
 	}
 }
 
-// end returns the place of the last entry.
-func (s *shadow) end(o *oracle) (raft.Index, raft.Term) {
+// end returns the index and term of the last entry.
+func (s *shadowDisk) end(o *oracle) (raft.Index, raft.Term) {
 	t, _ := s.termAt(o, s.last())
 	return s.last(), t
 }
 
 // membership returns the newest configuration in the log.
-func (s *shadow) membership() raft.MembershipAt {
+func (s *shadowDisk) membership() raft.MembershipAt {
 	if len(s.memberships) == 0 {
 		return raft.MembershipAt{}
 	}
 	return s.memberships[len(s.memberships)-1]
 }
 
-func (s *shadow) membershipBefore(i raft.Index) raft.MembershipAt {
+func (s *shadowDisk) membershipBefore(i raft.Index) raft.MembershipAt {
 	for n := len(s.memberships) - 1; n >= 0; n-- {
 		if s.memberships[n].Index < i {
 			return s.memberships[n]
@@ -114,8 +116,8 @@ func (s *shadow) membershipBefore(i raft.Index) raft.MembershipAt {
 	return raft.MembershipAt{}
 }
 
-// saved judges a write that has become durable, and remembers it.
-func (o *oracle) saved(n *node, w *raft.Write) {
+// checkSavedWrite checks a write that has become durable, and applies it to the shadow disk.
+func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 	s := o.disks[n.id]
 	s.writing = nil
 	if !w.NeedsDisk() {
@@ -131,12 +133,12 @@ func (o *oracle) saved(n *node, w *raft.Write) {
 	s.hard = w.HardState
 	switch {
 	case w.Snapshot != nil && w.KeepLog:
-		o.adopted(n, s, w.Snapshot)
+		o.checkAdoption(n, s, w.Snapshot)
 	case w.Snapshot != nil:
-		o.installed(n, s, w.Snapshot)
+		o.checkInstall(n, s, w.Snapshot)
 	}
 	if w.TruncateFrom != 0 {
-		o.truncated(n, s, w)
+		o.checkTruncation(n, s, w)
 	}
 	for i := range w.Entries {
 		e := &w.Entries[i]
@@ -146,12 +148,13 @@ func (o *oracle) saved(n *node, w *raft.Write) {
 			s.memberships = append(s.memberships, raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
 		}
 	}
-	o.mended(s)
+	o.clearLossIfRecovered(s)
 }
 
-func (o *oracle) truncated(n *node, s *shadow, w *raft.Write) {
+// checkTruncation checks that a write may remove the entries that it truncates, and removes them from s.
+func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write) {
 	from := w.TruncateFrom
-	if from <= o.commit() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.ofEarlierLeader(w) {
+	if from <= o.commit() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.followsEarlierLeader(w) {
 		o.w.fail("%v removes entry %s, which is committed", n, at(from, o.committed[from]))
 	}
 	if from <= s.base {
@@ -159,39 +162,40 @@ func (o *oracle) truncated(n *node, s *shadow, w *raft.Write) {
 	}
 	s.logAsVoted = false
 	o.w.count(Truncations)
-	s.cut(from)
+	s.truncate(from)
 }
 
-// forgot puts another log in the place of the one that a disk held.
-func (o *oracle) forgot(n *node, rest *shadow) {
+// recordLoss records that a fault has replaced a node's log with rest.
+func (o *oracle) recordLoss(n *node, rest *shadowDisk) {
 	s := o.disks[n.id]
 	former := s.clone()
-	former.former = s.former
+	former.beforeLoss = s.beforeLoss
 	s.base, s.terms, s.memberships = rest.base, slices.Clone(rest.terms), slices.Clone(rest.memberships)
-	s.former, s.logAsVoted = former, false
-	o.mended(s)
+	s.beforeLoss, s.logAsVoted = former, false
+	o.clearLossIfRecovered(s)
 	last, term := s.end(o)
-	o.w.trace.tell(traceFault, n, "the disk comes back with a log up to %s", at(last, term))
+	o.w.trace.logf(traceFault, n, "the disk comes back with a log up to %s", at(last, term))
 }
 
-// mended forgets what a disk held before once it holds at least as much again.
-func (o *oracle) mended(s *shadow) {
+// clearLossIfRecovered clears s.beforeLoss once the log is at least as up to date as before every loss.
+func (o *oracle) clearLossIfRecovered(s *shadowDisk) {
 	index, term := s.end(o)
-	for former := s.former; former != nil; former = former.former {
+	for former := s.beforeLoss; former != nil; former = former.beforeLoss {
 		i, t := former.end(o)
 		if t > term || t == term && i > index {
 			return
 		}
 	}
-	if s.former != nil {
-		s.former = nil
+	if s.beforeLoss != nil {
+		s.beforeLoss = nil
 		o.w.count(Mended)
 	}
 }
 
-func (o *oracle) installed(n *node, s *shadow, meta *raft.SnapshotMeta) {
+// checkInstall checks that a snapshot discards no committed entry after its index, and resets s to the snapshot.
+func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 	o.w.count(Installs)
-	o.snapshot(n, meta)
+	o.checkSnapshotMeta(n, meta)
 	if last := s.last(); meta.Index < last {
 		for i := last; i > meta.Index && i > s.base; i-- {
 			if i <= o.commit() && s.holds(o, i, o.committed[i]) {
@@ -203,20 +207,20 @@ func (o *oracle) installed(n *node, s *shadow, meta *raft.SnapshotMeta) {
 	s.memberships = []raft.MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
 }
 
-// ofEarlierLeader tells whether a truncation follows a leader of before the term in
-// which the entry was committed. That leader may not have had it, and a member that
-// hears of it late, and of no later one yet, is not among those that made the commit.
-func (o *oracle) ofEarlierLeader(w *raft.Write) bool {
+// followsEarlierLeader reports whether a truncation comes from a leader whose term precedes the term that
+// committed the entry. Such a truncation is legal: that leader may lack the entry, and a member that still
+// follows it wasn't part of the quorum that committed the entry.
+func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
 	in := o.committedIn(w.TruncateFrom)
 	if w.HardState.Term < in {
 		return true
 	}
-	// The member may have met the later term before it could write.
+	// The member may have learned of the later term between the truncation and this write.
 	return len(w.Entries) > 0 && w.Entries[0].Term != o.committed[w.TruncateFrom] && w.Entries[0].Term < in
 }
 
-// snapshot judges the description of a snapshot.
-func (o *oracle) snapshot(n *node, meta *raft.SnapshotMeta) {
+// checkSnapshotMeta checks a snapshot's index, term and configuration against the committed log.
+func (o *oracle) checkSnapshotMeta(n *node, meta *raft.SnapshotMeta) {
 	if meta.Index > o.commit() || o.committed[meta.Index] != meta.Term {
 		o.w.fail("%v has a snapshot at %s, which is not committed", n, at(meta.Index, meta.Term))
 	}
@@ -227,10 +231,10 @@ func (o *oracle) snapshot(n *node, meta *raft.SnapshotMeta) {
 	}
 }
 
-// opened compares what a storage says with what was written to it.
-func (o *oracle) opened(n *node, state *raft.State) {
+// checkOpenedState checks that storage opens with the state that was written to it.
+func (o *oracle) checkOpenedState(n *node, state *raft.State) {
 	s := o.disks[n.id]
-	s.writing, s.acted = nil, raft.MembershipAt{}
+	s.writing, s.prevMembership = nil, raft.MembershipAt{}
 	term, _ := s.termAt(o, s.last())
 	if state.Last != s.last() || state.HardState.Term != s.hard.Term || state.HardState.Vote != s.hard.Vote ||
 		len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term {
@@ -239,5 +243,5 @@ func (o *oracle) opened(n *node, state *raft.State) {
 	}
 }
 
-// ended forgets a write that a crash has stopped.
-func (o *oracle) ended(n *node) { o.disks[n.id].writing = nil }
+// dropPendingWrite discards the write in flight when a node's process exits.
+func (o *oracle) dropPendingWrite(n *node) { o.disks[n.id].writing = nil }

@@ -6,6 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
+// application returns the record for index i, and creates it if necessary.
 func (o *oracle) application(i raft.Index) *application {
 	for int(i) >= len(o.applications) {
 		o.applications = append(o.applications, application{})
@@ -13,8 +14,9 @@ func (o *oracle) application(i raft.Index) *application {
 	return &o.applications[i]
 }
 
-// applied judges what applying an entry did.
-func (o *oracle) applied(n *node, e *raft.Entry, result config.Result) {
+// checkApplied compares the result of applying an entry with the other nodes' results. The first time that a
+// command is applied, it also applies it to the model and compares the results.
+func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 	a := o.application(e.Index)
 	if a.known && !sameResult(a.result, result) {
 		o.w.fail("State Machine Safety: %v applies entry %s with %s, another had %s", n, at(e.Index, e.Term), resultText(result), resultText(a.result))
@@ -25,12 +27,12 @@ func (o *oracle) applied(n *node, e *raft.Entry, result config.Result) {
 	}
 	op := o.commands[&e.Data[0]]
 	a.operation = op
-	o.named(op, e)
+	o.checkOrigin(op, e)
 	switch {
 	case op == nil:
 		o.w.fail("%v applies entry %s, which no client sent", n, at(e.Index, e.Term))
 	case op.appliedAt != 0 && op.appliedAt != e.Index:
-		o.repeated(op, e, result)
+		o.checkDuplicate(op, e, result)
 	case op.ended && op.record.Outcome == history.Rejected && !op.lostRace():
 		o.w.fail("client %d was told %q, and yet its command is applied at %d", op.client.number, op.record.Error, e.Index)
 	}
@@ -51,31 +53,31 @@ func (o *oracle) applied(n *node, e *raft.Entry, result config.Result) {
 	}
 }
 
-// life names one start of a member.
-type life struct {
+// bootID identifies one run of a member's process.
+type bootID struct {
 	member raft.MemberID
 	boot   uint64
 }
 
-// start is one life of a member as far as it proposed something.
-type start struct {
+// bootProposals tracks the proposals from one run of a member's process.
+type bootProposals struct {
 	// operations holds the proposals by their sequence, nil where none was seen.
 	operations []*operation
-	// answered is the sequence up to which the entries seen call all answered.
+	// answered is the highest Origin.Answered seen in an entry.
 	answered uint64
 }
 
-// named judges an entry's origin: it names one command, and calls nothing answered
-// that somebody waits for.
-func (o *oracle) named(op *operation, e *raft.Entry) {
+// checkOrigin checks that an entry's origin identifies only one command, and that Origin.Answered covers no
+// proposal for which a client still waits.
+func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 	if op == nil || e.Origin == (raft.Origin{}) {
 		return
 	}
-	name := life{e.Origin.Member, e.Origin.Boot}
-	s := o.starts[name]
+	name := bootID{e.Origin.Member, e.Origin.Boot}
+	s := o.proposals[name]
 	if s == nil {
-		s = &start{}
-		o.starts[name] = s
+		s = &bootProposals{}
+		o.proposals[name] = s
 	}
 	for uint64(len(s.operations)) <= e.Origin.Sequence {
 		s.operations = append(s.operations, nil)
@@ -91,9 +93,9 @@ func (o *oracle) named(op *operation, e *raft.Entry) {
 	}
 }
 
-// repeated judges another copy of a command in the log: it must do nothing, and
-// return what the first did as long as that is kept.
-func (o *oracle) repeated(op *operation, e *raft.Entry, result config.Result) {
+// checkDuplicate checks a second copy of a command in the log. The copy must return the first result, or
+// OutcomeForgotten once the store has dropped that result.
+func (o *oracle) checkDuplicate(op *operation, e *raft.Entry, result config.Result) {
 	o.w.count(CopiesApplied)
 	if e.Origin == (raft.Origin{}) || !sameResult(result, op.result) && result.Outcome != config.OutcomeForgotten {
 		o.w.fail("a command of client %d is carried out twice, at %d with %s and at %d with %s",
@@ -101,8 +103,9 @@ func (o *oracle) repeated(op *operation, e *raft.Entry, result config.Result) {
 	}
 }
 
-// published compares the state with that of others at the same index.
-func (o *oracle) published(n *node) {
+// checkPublished compares a node's published state with the model and with other nodes' states at the same
+// index. It then schedules the notification of watches. Tampered and forked states are only traced.
+func (o *oracle) checkPublished(n *node) {
 	view := n.machine.View()
 	if n.tampered || n.forkedState {
 		o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
@@ -120,10 +123,10 @@ func (o *oracle) published(n *node) {
 	o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
 }
 
-// restored judges a state that came from a snapshot.
-func (o *oracle) restored(n *node, index raft.Index) {
+// checkRestored checks a state that was restored from a snapshot.
+func (o *oracle) checkRestored(n *node, index raft.Index) {
 	if view := n.machine.View(); view.Index != uint64(index) {
 		o.w.fail("%v restores a snapshot at %d and holds the state at %d", n, index, view.Index)
 	}
-	o.published(n)
+	o.checkPublished(n)
 }

@@ -7,10 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// planOrder gives the next order about the membership or the leadership in a
-// while. It goes mostly to the leader, and asks for what makes sense as far as
-// that one knows.
-func (w *world) planOrder() {
+// scheduleAdminRequest sends admin requests at random intervals until the safety phase ends.
+func (w *world) scheduleAdminRequest() {
 	if w.options.ChangeEvery == 0 {
 		return
 	}
@@ -18,20 +16,21 @@ func (w *world) planOrder() {
 		if w.healed {
 			return
 		}
-		w.order()
-		w.planOrder()
+		w.sendAdminRequest()
+		w.scheduleAdminRequest()
 	})
 }
 
-// order gives one order.
-func (w *world) order() {
+// sendAdminRequest requests a leadership transfer or a membership change, usually from the leader. The request
+// fits the configuration that the receiving node knows.
+func (w *world) sendAdminRequest() {
 	n := w.leader()
 	if n == nil || w.random.IntN(8) == 0 {
-		n = w.running()
+		n = w.randomRunningNode()
 	}
-	if n == nil || n.paused || w.ailing() {
-		// Whoever changes a membership looks first whether all its members are
-		// whole: a smaller one could leave them without a majority.
+	if n == nil || n.paused || w.hasFaultyDisk() {
+		// An administrator doesn't change the membership while a disk has lost entries: in a smaller cluster,
+		// the intact members might not be a majority.
 		return
 	}
 	active := n.loop.Membership().Membership
@@ -40,52 +39,52 @@ func (w *world) order() {
 		if w.chance(0.2) {
 			to = raft.NoMember
 		}
-		w.trace.tell(traceFault, n, "order: hand over to %s", memberText(to))
-		n.ask(func(id raft.RequestID) replica.Event { return replica.TransferAsked{ID: id, To: to} },
-			func(a replica.Answer) { w.ordered(n, a, TransfersDone) })
+		w.trace.logf(traceFault, n, "order: hand over to %s", memberText(to))
+		n.submit(func(id raft.RequestID) replica.Event { return replica.TransferAsked{ID: id, To: to} },
+			func(a replica.Answer) { w.countAdminResult(n, a, TransfersDone) })
 		return
 	}
 	change, ok := w.drawChange(&active)
 	if !ok {
 		return
 	}
-	w.trace.tell(traceFault, n, "order: change %d of %s", change.Kind, memberText(change.Member.ID))
-	n.ask(func(id raft.RequestID) replica.Event { return replica.ChangeAsked{ID: id, Change: change} },
-		func(a replica.Answer) { w.ordered(n, a, OrdersDone) })
-	w.plot.ordered(n)
+	w.trace.logf(traceFault, n, "order: change %d of %s", change.Kind, memberText(change.Member.ID))
+	n.submit(func(id raft.RequestID) replica.Event { return replica.ChangeAsked{ID: id, Change: change} },
+		func(a replica.Answer) { w.countAdminResult(n, a, OrdersDone) })
+	w.scenario.onMembershipChange(n)
 }
 
 // drawChange chooses a change that makes sense in a configuration. It lets
 // clusters shrink to a single voter now and then, and grow again.
 func (w *world) drawChange(active *raft.Membership) (raft.Change, bool) {
-	about := w.nodes[w.random.IntN(len(w.nodes))]
-	_, known := active.Member(about.id)
+	target := w.nodes[w.random.IntN(len(w.nodes))]
+	_, known := active.Member(target.id)
 	switch {
 	case !known:
-		return raft.Change{Kind: raft.AddLearner, Member: about.member()}, true
+		return raft.Change{Kind: raft.AddLearner, Member: target.member()}, true
 	case w.options.Scenario == scenarioAudience:
-		// Those who listen stay.
+		// This scenario needs its learners to remain learners.
 		return raft.Change{}, false
-	case !active.IsVoter(about.id) && w.chance(0.8):
-		return raft.Change{Kind: raft.Promote, Member: about.member()}, true
-	case !active.IsVoter(about.id):
-		return raft.Change{Kind: raft.Remove, Member: about.member()}, true
+	case !active.IsVoter(target.id) && w.chance(0.8):
+		return raft.Change{Kind: raft.Promote, Member: target.member()}, true
+	case !active.IsVoter(target.id):
+		return raft.Change{Kind: raft.Remove, Member: target.member()}, true
 	case len(active.Voters) > 2 && w.chance(0.6), w.chance(0.1):
-		return raft.Change{Kind: raft.Remove, Member: about.member()}, true
+		return raft.Change{Kind: raft.Remove, Member: target.member()}, true
 	default:
 		return raft.Change{}, false
 	}
 }
 
-// ordered takes the answer to an order.
-func (w *world) ordered(n *node, a replica.Answer, done Counter) {
+// countAdminResult counts the result of an admin request. done is the counter for success.
+func (w *world) countAdminResult(n *node, a replica.Answer, done Counter) {
 	var refused *replica.RefusedError
 	switch {
 	case a.Err == nil:
 		w.count(done)
 	case errors.As(a.Err, &refused):
 		w.count(OrdersRefused)
-		w.trace.tell(traceFault, n, "order %v", a.Err)
+		w.trace.logf(traceFault, n, "order %v", a.Err)
 	default:
 		w.count(OrdersUnknown)
 	}

@@ -9,26 +9,24 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// livenessTimeouts is how many of the longest election timeouts a healed cluster
-// may take until everything works. One passes until nobody takes an old leader
-// for alive, and one more until every candidate's old term has been answered. Then
-// each round of elections takes at most two, and fails when two members time out
-// so close to each other that both ask for votes: with timeouts of only two
-// lengths for up to seven members that is one round in two or so, and fourteen
-// rounds fail together once in ten thousand, if the same members met each time; a
-// failed pre-vote costs no more than the rest of a timeout, so mostly it is
-// three or four. What the members lack of the log is granted on top, see
-// catchUp.
+// livenessTimeouts is how long a cluster may take to recover after all faults end, in maximum election timeouts.
+// catchUpTime is allowed in addition.
+//
+// One timeout passes until no member believes in an old leader, and another until every candidate with an old
+// term has had a reply. That leaves 14 election rounds of at most two timeouts each. A round fails if two
+// members campaign at almost the same time. At worst, with seven members and only two timeout lengths, about
+// half of the rounds fail, so all 14 fail about once in 10,000 runs. A failed pre-vote costs only the rest of a
+// timeout, so recovery usually takes three or four timeouts.
 const livenessTimeouts = 30
 
-// heal mends everything that is broken, for good.
+// heal starts the liveness phase: it ends all faults, shortens the delays and starts all nodes.
 func (w *world) heal() {
 	w.healed = true
 	w.links = [maxNodes][maxNodes]link{}
 	o := &w.options
 	beat := time.Duration(o.HeartbeatTicks) * o.Tick
 	o.Delay, o.DiskDelay, o.ApplyDelay = min(o.Delay, beat/4), min(o.DiskDelay, beat/4), min(o.ApplyDelay, beat/50)
-	w.trace.tell(traceHealed, nil, "everything heals")
+	w.trace.logf(traceHealed, nil, "everything heals")
 	for _, n := range w.nodes {
 		n.tampering = false
 		n.diskSlow, n.applySlow, n.stalledUntil = 0, 0, w.now
@@ -41,30 +39,29 @@ func (w *world) heal() {
 	}
 }
 
-// catchUp is what members may need for entries that they lack: at worst each
-// takes a message, a write, an answer and an application of its own, a second
-// time after a snapshot that came too late.
-func (w *world) catchUp() time.Duration {
+// catchUpTime returns the time allowed for replicating missing entries. At worst, each entry needs its own
+// message, write, reply and apply step, and needs them again after a late snapshot.
+func (w *world) catchUpTime() time.Duration {
 	o := &w.options
 	entries := time.Duration(len(w.oracle.entries))
 	return 2 * entries * (2*o.Delay + 2*o.DiskDelay + o.ApplyDelay)
 }
 
-// demandProgress demands that the healed cluster takes a write and a read at
-// every member and that all of them come to hold the same.
-func (w *world) demandProgress() {
-	deadline := w.now + (livenessTimeouts+w.options.healTimeouts())*w.options.Timeout() + w.catchUp()
+// requireProgress runs the healed cluster until every member has served a write and reads, and all members have
+// converged. It fails the run if that takes too long.
+func (w *world) requireProgress() {
+	deadline := w.now + (livenessTimeouts+w.options.healTimeouts())*w.options.Timeout() + w.catchUpTime()
 	probes := map[raft.MemberID]*probe{}
 	for {
 		if w.now >= deadline {
-			w.fail("the healed cluster has not come to rest within %d election timeouts and %v:\n%s", livenessTimeouts, w.catchUp(), w.standing(probes))
+			w.fail("the healed cluster has not come to rest within %d election timeouts and %v:\n%s", livenessTimeouts, w.catchUpTime(), w.describeNodes(probes))
 		}
 		w.runUntil(w.now + w.options.Timeout()/2)
 		leader := w.leader()
 		if leader == nil {
 			continue
 		}
-		w.nudge(leader)
+		w.advanceLogForRepair(leader)
 		settled := true
 		for _, member := range leader.loop.Membership().Membership.Members {
 			p := probes[member.ID]
@@ -81,10 +78,11 @@ func (w *world) demandProgress() {
 	}
 }
 
-// settled tells whether all members of a settled configuration hold the same.
+// settled reports whether the cluster has converged: no membership change is in progress, no node is corrupt or
+// parked (quarantined), and every member has applied the leader's whole log.
 func (w *world) settled(leader *node) bool {
 	s := leader.loop.Status()
-	if w.tampered() || w.parked() {
+	if w.anyTampered() || w.anyParked() {
 		return false
 	}
 	if s.Membership.IsJoint() || leader.loop.Membership().Index > s.Committed || s.Committed != s.Last {
@@ -99,28 +97,27 @@ func (w *world) settled(leader *node) bool {
 	return true
 }
 
-// probe asks a member for a write and then for a read of every key, until each
-// was answered once.
+// probe sends a member one write and then a read of every key. It retries each until it succeeds.
 type probe struct {
 	client *client
 	node   *node
 	wrote  bool
 	read   int
-	// seen is how many of the client's operations were looked at.
+	// seen is how many of the client's operations step has examined.
 	seen int
 }
 
-// step tells whether the member has answered everything, and asks for what it has
-// not when it has nothing to do.
+// step reports whether all requests have succeeded. If not, it sends the next one, unless a request is in
+// flight.
 func (p *probe) step() bool {
 	c := p.client
 	w := c.w
 	if p.node == nil {
 		w.fail("a member of the healed cluster is gone for good")
 	}
-	if c.now == nil && p.seen < len(c.done) {
-		p.seen = len(c.done)
-		last := c.done[p.seen-1].record
+	if c.current == nil && p.seen < len(c.operations) {
+		p.seen = len(c.operations)
+		last := c.operations[p.seen-1].record
 		answered := last.Outcome == history.Done || last.Outcome == history.Absent
 		switch {
 		case answered && last.Kind == history.Put:
@@ -132,18 +129,18 @@ func (p *probe) step() bool {
 	switch {
 	case p.wrote && p.read == w.options.Keys:
 		return true
-	case c.now != nil:
+	case c.current != nil:
 	case !p.wrote:
 		w.sequence++
-		c.do(p.node, &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: "probe", Value: fmt.Sprintf("p%d", w.sequence)}})
+		c.startOperation(p.node, &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: "probe", Value: fmt.Sprintf("p%d", w.sequence)}})
 	default:
-		c.do(p.node, &request{Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: fmt.Sprintf("k%d", p.read+1)}})
+		c.startOperation(p.node, &request{Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: fmt.Sprintf("k%d", p.read+1)}})
 	}
 	return false
 }
 
-// standing tells where every node stands.
-func (w *world) standing(probes map[raft.MemberID]*probe) string {
+// describeNodes formats every node's Raft status for a failure message.
+func (w *world) describeNodes(probes map[raft.MemberID]*probe) string {
 	var text strings.Builder
 	for _, n := range w.nodes {
 		if n.loop == nil {

@@ -6,23 +6,21 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// event is something that will happen at a moment of virtual time: to one life
-// of a node, or to the world when node is nil. It either delivers a message or
-// runs a function.
+// event delivers a message or runs a function at a moment of virtual time. If node is set, the event applies
+// only to the given incarnation (process run) of that node.
 type event struct {
-	at       time.Duration
-	sequence uint64
-	node     *node
-	life     int
-	message  *raft.Message
-	run      func()
+	at          time.Duration
+	sequence    uint64
+	node        *node
+	incarnation int
+	message     *raft.Message
+	run         func()
 }
 
-// queue is a binary heap of events by time, and in the order of their making for
-// those of one moment.
+// queue is a binary min-heap of events, ordered by time and then by insertion.
 type queue struct {
 	events []event
-	made   uint64
+	pushed uint64
 }
 
 func (q *queue) less(a, b int) bool {
@@ -31,8 +29,8 @@ func (q *queue) less(a, b int) bool {
 }
 
 func (q *queue) push(e event) {
-	q.made++
-	e.sequence = q.made
+	q.pushed++
+	e.sequence = q.pushed
 	q.events = append(q.events, e)
 	for child := len(q.events) - 1; child > 0; {
 		parent := (child - 1) / 2
@@ -44,7 +42,7 @@ func (q *queue) push(e event) {
 	}
 }
 
-// pop takes the next event out. There must be one.
+// pop removes and returns the earliest event. The queue must not be empty.
 func (q *queue) pop() event {
 	first, last := q.events[0], len(q.events)-1
 	q.events[0] = q.events[last]

@@ -10,7 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// These make and delete the release named in Key. Value is its prefix. No history knows them.
+// These kinds create and delete the release named in Key. Value is its prefix. The history checker doesn't see
+// them.
 const (
 	kindMakeRelease   history.Kind = "make release"
 	kindDeleteRelease history.Kind = "delete release"
@@ -63,7 +64,7 @@ func (m *model) makeRelease(r *request) config.Result {
 	}
 	content := map[string]change{}
 	for key := range m.keys {
-		if now := m.found(key); now.version > 0 && strings.HasPrefix(key, r.Value) {
+		if now := m.current(key); now.version > 0 && strings.HasPrefix(key, r.Value) {
 			content[key] = now
 		}
 	}

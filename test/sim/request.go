@@ -10,29 +10,29 @@ import (
 )
 
 const (
-	// kindSettings is a change of the store's settings, which no history knows.
+	// kindSettings changes the store's settings. The history checker doesn't see it.
 	kindSettings history.Kind = "settings"
-	// misused is the outcome of a request with the idempotency key of another.
+	// misused is the outcome of a request that reuses another request's idempotency key.
 	misused history.Outcome = "misused"
 )
 
-// request is what a client wants. One with an idempotency key may be sent again and
-// again, to any node; each time is an operation.
+// request is a client's read or write. A request with an idempotency key may be resent to any node. Each attempt
+// is an operation.
 type request struct {
 	history.Operation
 	// stable is the release that a kindSetChannel names. It is zero to delete the channel.
 	stable config.ReleaseRef
-	// idempotency is its key, empty for none.
+	// idempotency is the idempotency key, or empty.
 	idempotency string
-	// first is what came of it when it was first carried out, if it has a key.
-	first config.Result
-	// attempts are the operations, and answered is set once one of them was told
-	// what became of it.
+	// firstResult is the model's result of the first execution. It is set only with an idempotency key.
+	firstResult config.Result
+	// attempts holds one operation for each time that the request was sent.
 	attempts []*operation
+	// answered is set once an attempt has returned the request's result.
 	answered bool
 }
 
-// String tells the request in one line.
+// String formats the request as one line.
 func (r *request) String() string {
 	text := fmt.Sprintf("%s %s %s", r.Kind, r.Key, r.Value)
 	switch r.Kind {
@@ -47,13 +47,13 @@ func (r *request) String() string {
 	return text
 }
 
-// maxRemembered is how many requests with a key a client may come back to.
+// maxRemembered is how many requests with an idempotency key a client remembers for resending.
 const maxRemembered = 16
 
-// draw makes the next request up.
-func (c *client) draw() *request {
+// drawRequest returns a new random request.
+func (c *client) drawRequest() *request {
 	w, o := c.w, &c.w.options
-	if c.number == 1 && o.HistoryRevisions > 0 && len(c.done) == 0 {
+	if c.number == 1 && o.HistoryRevisions > 0 && len(c.operations) == 0 {
 		return &request{Operation: history.Operation{Worker: c.number, Kind: kindSettings}}
 	}
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: c.key()}}
@@ -73,13 +73,13 @@ func (c *client) draw() *request {
 		r.Kind = history.Delete
 	case w.chance(o.Swaps):
 		r.Kind = history.Swap
-		r.Demand, r.Demanded = c.known[r.Key].revision, c.known[r.Key].value
+		r.Demand, r.Demanded = c.lastSeen[r.Key].revision, c.lastSeen[r.Key].value
 	}
 	if r.Kind == history.Put || r.Kind == history.Swap {
 		r.Value = c.value()
 	}
 	if w.chance(o.Keyed) {
-		r.idempotency = fmt.Sprintf("client %d, request %d", c.number, len(c.done))
+		r.idempotency = fmt.Sprintf("client %d, request %d", c.number, len(c.operations))
 		if len(c.keyed) == maxRemembered {
 			c.keyed = append(c.keyed[:0], c.keyed[1:]...)
 		}
@@ -91,7 +91,7 @@ func (c *client) draw() *request {
 // key draws one of the keys.
 func (c *client) key() string { return fmt.Sprintf("k%d", 1+c.w.random.IntN(c.w.options.Keys)) }
 
-// value makes up a value that nobody has written.
+// value returns a value that is unique within the run.
 func (c *client) value() string {
 	if large := c.w.options.LargeValues; large > 0 && c.w.chance(large) {
 		return c.smallValue() + strings.Repeat(".", 4<<10)
@@ -109,20 +109,19 @@ func (c *client) smallValue() string {
 	return value
 }
 
-// drawTxn makes up a transaction, under conditions that mostly hold if the client
-// knows what is there.
+// drawTxn returns a random transaction. Its conditions hold if the client's observations are current.
 func (c *client) drawTxn() *history.Transaction {
 	t := &history.Transaction{}
 	for range c.w.random.IntN(3) {
 		key := c.key()
-		t.If = append(t.If, history.Condition{Key: key, Revision: c.known[key].revision})
+		t.If = append(t.If, history.Condition{Key: key, Revision: c.lastSeen[key].revision})
 	}
 	t.Then = c.drawSteps(1)
 	t.Else = c.drawSteps(0)
 	return t
 }
 
-// drawSteps makes up the steps of a branch, of different keys.
+// drawSteps returns random steps for one branch, each on a different key.
 func (c *client) drawSteps(least int) (steps []history.Step) {
 	random := c.w.random
 	keys := random.Perm(c.w.options.Keys)
@@ -136,21 +135,21 @@ func (c *client) drawSteps(least int) (steps []history.Step) {
 	return steps
 }
 
-// again returns a request that is to be sent once more, or nil: mostly the newest
-// one if its answer was lost, and now and then an older one.
-func (c *client) again() *request {
+// drawResend returns a request to resend, or nil. It usually picks the newest request if that has no result yet,
+// and sometimes an older one. Rarely, it returns a new request that misuses an old idempotency key.
+func (c *client) drawResend() *request {
 	w := c.w
 	if len(c.keyed) == 0 {
 		return nil
 	}
-	newest, any := c.keyed[len(c.keyed)-1], c.keyed[w.random.IntN(len(c.keyed))]
+	newest, earlier := c.keyed[len(c.keyed)-1], c.keyed[w.random.IntN(len(c.keyed))]
 	switch {
 	case !newest.answered && w.chance(0.9):
 		return newest
 	case w.chance(0.1):
-		return any
-	case any.answered && w.chance(0.02):
-		return &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: c.key(), Value: c.value()}, idempotency: any.idempotency}
+		return earlier
+	case earlier.answered && w.chance(0.02):
+		return &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: c.key(), Value: c.value()}, idempotency: earlier.idempotency}
 	default:
 		return nil
 	}
@@ -211,21 +210,22 @@ func operations(steps []history.Step) (all []config.Operation) {
 	return all
 }
 
-// outcome is what became of the request: what its client was told first, or else
-// what is known by now, though the client never learned of it: it happened before
-// it was first applied, or never will. So every write has a revision, and every
-// history can be decided. It is not ok when the request had no effect, and when no
-// history knows of its kind.
+// outcome merges a request's attempts into one operation for the history checker. It uses the first result that
+// the client received. If there was none, it uses the oracle's knowledge: the write ended when it was first
+// applied, or never happened. So every write has a revision, and the checker can decide every history.
+//
+// ok is false if the request had neither a result nor an effect, misused an idempotency key, or is of a kind
+// that the checker doesn't support.
 func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	first := r.attempts[0]
 	o = first.record
 	applied := first
 	for _, op := range r.attempts {
-		told := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
-		if told && op.record.Outcome == misused || r.Kind == kindSettings || needsLevel(r.Kind) {
+		hasResult := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
+		if hasResult && op.record.Outcome == misused || r.Kind == kindSettings || needsLevel(r.Kind) {
 			return o, false
 		}
-		if told && (!ok || op.record.End < o.End) {
+		if hasResult && (!ok || op.record.End < o.End) {
 			o, ok = op.record, true
 		}
 		if op.appliedAt != 0 && !op.lostRace() && (applied.appliedAt == 0 || applied.lostRace() || op.appliedAt < applied.appliedAt) {
@@ -236,7 +236,7 @@ func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	if ok || applied.appliedAt == 0 {
 		return o, ok
 	}
-	applied.describe(&o, applied.result)
+	applied.recordResult(&o, applied.result)
 	o.End = max(o.Start, applied.appliedTime)
 	if o.Outcome == history.Done {
 		w.count(WritesUnknownApplied)
@@ -244,11 +244,11 @@ func (r *request) outcome(w *world) (o history.Operation, ok bool) {
 	return o, o.Outcome == history.Done
 }
 
-// judgeHistory lets the checker of histories look at what clients saw.
-func (w *world) judgeHistory() {
+// checkHistory checks that the clients' operations are linearizable.
+func (w *world) checkHistory() {
 	var all history.History
 	for _, c := range w.clients {
-		for _, op := range c.done {
+		for _, op := range c.operations {
 			if op != op.request.attempts[0] {
 				continue
 			}

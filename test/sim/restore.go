@@ -32,7 +32,8 @@ const idleTicks = 150
 // drawHistoryChecks draws which nodes check histories, and whether the run has a restore phase.
 func (o *Options) drawHistoryChecks() {
 	r := rand.New(rand.NewPCG(o.Seed, 0xf04c))
-	// The check finds the index at which logs agree, so probes are tested mostly by nodes without it.
+	// The history check finds the index at which two logs agree. So the leader's probing for that index is
+	// tested mostly by nodes without the check.
 	o.UncheckedNodes = pick(r, 0, 0, 0, 1, 2, maxNodes, maxNodes)
 	o.RestoreDisks = o.UncheckedNodes == 0 && r.IntN(3) == 0
 }
@@ -44,7 +45,7 @@ func (w *world) restoreDisks() {
 		return
 	}
 	lost := w.lostHistory()
-	w.trace.tell(traceFault, nil, "all disks are restored")
+	w.trace.logf(traceFault, nil, "all disks are restored")
 	w.crashAll()
 	w.boots = lost.boots
 	var newer []*node
@@ -64,7 +65,7 @@ func (w *world) restoreDisks() {
 		n.start()
 	}
 	w.awaitRepair(newer)
-	w.demandProgress()
+	w.requireProgress()
 }
 
 // lostHistory returns a stopped world that has this world's history, and more.
@@ -72,7 +73,7 @@ func (w *world) lostHistory() *world {
 	lost := newWorld(Draw(w.options.Seed), nil)
 	lost.runSafetyAndLiveness()
 	lost.random = rand.New(rand.NewPCG(w.random.Uint64(), 2))
-	// As many elections in both worlds give equal terms.
+	// If both worlds hold the same number of elections, the two histories have equal terms.
 	for range pick(w.random, 0, 1, 1, 3) {
 		lost.restartAllExcept(nil)
 	}
@@ -118,36 +119,36 @@ func (w *world) writeAtLeader(writes int) {
 		w.await("a leader", func() bool { return w.leader() != nil })
 		w.sequence++
 		put := history.Operation{Worker: c.number, Kind: history.Put, Key: "k1", Value: fmt.Sprintf("r%d", w.sequence)}
-		c.do(w.leader(), &request{Operation: put})
-		w.await("the result of a write", func() bool { return c.now == nil })
+		c.startOperation(w.leader(), &request{Operation: put})
+		w.await("the result of a write", func() bool { return c.current == nil })
 	}
 }
 
 // await runs the world until a condition holds.
 func (w *world) await(what string, done func() bool) {
-	deadline := w.now + 2*livenessTimeouts*w.options.Timeout() + w.catchUp()
+	deadline := w.now + 2*livenessTimeouts*w.options.Timeout() + w.catchUpTime()
 	for !done() {
 		if w.now >= deadline {
-			w.fail("the restore phase timed out waiting for %s:\n%s", what, w.standing(nil))
+			w.fail("the restore phase timed out waiting for %s:\n%s", what, w.describeNodes(nil))
 		}
 		w.runUntil(w.now + w.options.Tick)
 	}
 }
 
-// awaitRepair waits until the nodes have the leader's history. Each has a read pending, and nobody writes.
+// awaitRepair waits until the nodes have the leader's history. It sends each node a read, and sends no writes.
 func (w *world) awaitRepair(nodes []*node) {
 	for _, n := range nodes {
 		c := newClient(w)
 		w.clients = append(w.clients, c)
-		c.do(n, &request{Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: "k1"}})
+		c.startOperation(n, &request{Operation: history.Operation{Worker: c.number, Kind: history.Get, Key: "k1"}})
 	}
 	w.await("the repair of the forks", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *node) bool { return n.forked != nil })
 	})
 }
 
-// forkedActed checks the effects of a node whose disk has the lost history.
-func (o *oracle) forkedActed(n *node, effects *replica.Effects) {
+// checkForkedEffects checks the effects of a node whose disk has the lost history.
+func (o *oracle) checkForkedEffects(n *node, effects *replica.Effects) {
 	for _, m := range effects.Send {
 		switch {
 		case m.Kind == raft.KindAppendEntriesReply && !m.Reject:

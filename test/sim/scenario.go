@@ -5,25 +5,24 @@ import (
 	"time"
 )
 
-// scenario is a habit of the faults in a run. Each makes a class of mistakes
-// likely that independent faults would need too long to bring about.
+// scenario is a pattern of correlated faults. Each scenario exposes a class of bugs that independent faults
+// would take too long to find.
 type scenario int
 
 const (
 	scenarioNone scenario = iota
-	// scenarioChurn: hardly does a member lead, when it is gone for a while.
+	// scenarioChurn crashes, pauses or isolates leaders right after their election.
 	scenarioChurn
 	// scenarioFigure8: leaders reach one follower, crash and come back, so that
 	// logs end differently everywhere (the paper's figure 8).
 	scenarioFigure8
-	// scenarioDeposed: leaders are cut off with some clients still at them.
+	// scenarioDeposed isolates leaders while clients still send them requests.
 	scenarioDeposed
-	// scenarioFrozen: leaders are paused, and go on with all that has waited.
+	// scenarioFrozen pauses leaders, which then resume with a backlog of old events.
 	scenarioFrozen
-	// scenarioLonely: one or two voters that crash and restart.
+	// scenarioLonely has only one or two voters, which crash and restart.
 	scenarioLonely
-	// scenarioReshape: a leader that begins a change of the membership is cut
-	// off.
+	// scenarioReshape disconnects or crashes a leader that has begun a membership change.
 	scenarioReshape
 	// scenarioSlowLeader: leaders' disks are slower than all others, and they
 	// crash.
@@ -31,16 +30,16 @@ const (
 	// scenarioLaggard: followers are cut off until only a snapshot brings them
 	// back.
 	scenarioLaggard
-	// scenarioLate: messages come long after they were sent.
+	// scenarioLate delivers some messages long after they were sent.
 	scenarioLate
-	// scenarioEcho: leaders hear old answers while others elect the next.
+	// scenarioEcho delivers delayed replies to a leader while the others elect its successor.
 	scenarioEcho
-	// scenarioRivals: members stand against each other for term after term.
+	// scenarioRivals causes split votes in term after term.
 	scenarioRivals
 	// scenarioAudience: leaders are cut off together with all learners.
 	scenarioAudience
-	// scenarioNewcomer: members join late, and are made voters before they have
-	// the long log.
+	// scenarioNewcomer adds members late, and requests their promotion before they have caught up with a long
+	// log.
 	scenarioNewcomer
 	scenarioKinds
 )
@@ -50,80 +49,80 @@ var scenarioNames = [scenarioKinds]string{
 	"echo", "rivals", "audience", "newcomer",
 }
 
-// habit is what a scenario consists of: how it shapes the options, and what it
-// does when a member becomes leader, commits for the first time in its term, or
-// gets an order as leader. A nil part does nothing.
-type habit struct {
-	shape     func(o *Options, r *rand.Rand)
-	enthroned func(p *plot, leader *node)
-	committed func(p *plot, leader *node)
-	ordered   func(p *plot, leader *node)
+// scenarioHooks defines a scenario. configure adjusts the options. The other hooks inject faults, and may be
+// nil.
+type scenarioHooks struct {
+	configure          func(o *Options, r *rand.Rand)
+	onElected          func(p *scenarioRunner, leader *node)
+	onFirstCommit      func(p *scenarioRunner, leader *node)
+	onMembershipChange func(p *scenarioRunner, leader *node)
 }
 
-func (s scenario) habit() habit {
-	return [scenarioKinds]habit{
-		scenarioChurn:      {shape: shapeChurn, enthroned: (*plot).dethrone, committed: (*plot).silence},
-		scenarioFigure8:    {shape: shapeFigure8, enthroned: (*plot).strand, committed: (*plot).silence},
-		scenarioDeposed:    {shape: shapeDeposed, enthroned: (*plot).isolateLater},
-		scenarioFrozen:     {shape: shapeDeposed, enthroned: (*plot).freezeLater},
-		scenarioLonely:     {shape: shapeLonely},
-		scenarioReshape:    {shape: shapeReshape, ordered: (*plot).interrupt},
-		scenarioSlowLeader: {shape: shapeSlowLeader, enthroned: (*plot).slowThenCrash},
-		scenarioLaggard:    {shape: shapeLaggard, enthroned: (*plot).leaveBehind},
-		scenarioLate:       {shape: shapeLate},
-		scenarioEcho:       {shape: shapeEcho, enthroned: (*plot).echo},
-		scenarioRivals:     {shape: shapeRivals, enthroned: (*plot).dethrone},
-		scenarioNewcomer:   {shape: shapeNewcomer},
-		scenarioAudience:   {shape: shapeAudience, enthroned: (*plot).withAudience},
+func (s scenario) hooks() scenarioHooks {
+	return [scenarioKinds]scenarioHooks{
+		scenarioChurn:      {configure: configureChurn, onElected: (*scenarioRunner).failNewLeader, onFirstCommit: (*scenarioRunner).crashAfterCommit},
+		scenarioFigure8:    {configure: configureFigure8, onElected: (*scenarioRunner).crashAfterPartialReplication, onFirstCommit: (*scenarioRunner).crashAfterCommit},
+		scenarioDeposed:    {configure: configureDeposed, onElected: (*scenarioRunner).isolateLater},
+		scenarioFrozen:     {configure: configureDeposed, onElected: (*scenarioRunner).freezeLater},
+		scenarioLonely:     {configure: configureLonely},
+		scenarioReshape:    {configure: configureReshape, onMembershipChange: (*scenarioRunner).interrupt},
+		scenarioSlowLeader: {configure: configureSlowLeader, onElected: (*scenarioRunner).slowThenCrash},
+		scenarioLaggard:    {configure: configureLaggard, onElected: (*scenarioRunner).isolateFollower},
+		scenarioLate:       {configure: configureLate},
+		scenarioEcho:       {configure: configureEcho, onElected: (*scenarioRunner).delayRepliesThenCut},
+		scenarioRivals:     {configure: configureRivals, onElected: (*scenarioRunner).failNewLeader},
+		scenarioNewcomer:   {configure: configureNewcomer},
+		scenarioAudience:   {configure: configureAudience, onElected: (*scenarioRunner).isolateWithLearners},
 	}[s]
 }
 
 // String is the scenario's name.
 func (s scenario) String() string { return scenarioNames[s] }
 
-// plot carries the scenario of a run out.
-type plot struct {
+// scenarioRunner calls the hooks of a run's scenario during the safety phase.
+type scenarioRunner struct {
 	w     *world
-	habit habit
+	hooks scenarioHooks
 }
 
-func (p *plot) begin(w *world) { p.w, p.habit = w, w.options.Scenario.habit() }
+func (p *scenarioRunner) begin(w *world) { p.w, p.hooks = w, w.options.Scenario.hooks() }
 
-// enthroned is told of every new leader, in the middle of its first step: what is
-// done about it comes after.
-func (p *plot) enthroned(n *node) {
-	if p.w != nil && !p.w.healed && p.habit.enthroned != nil {
-		p.habit.enthroned(p, n)
+// onElected is called for every new leader, in the middle of its first step. A hook that stops the node must
+// schedule that for later.
+func (p *scenarioRunner) onElected(n *node) {
+	if p.w != nil && !p.w.healed && p.hooks.onElected != nil {
+		p.hooks.onElected(p, n)
 	}
 }
 
-// committed is told when a leader first commits, before anyone else is.
-func (p *plot) committed(n *node) {
-	if p.w != nil && !p.w.healed && p.habit.committed != nil {
-		p.habit.committed(p, n)
+// onFirstCommit is called at a leader's first commit, before any other node learns of it.
+func (p *scenarioRunner) onFirstCommit(n *node) {
+	if p.w != nil && !p.w.healed && p.hooks.onFirstCommit != nil {
+		p.hooks.onFirstCommit(p, n)
 	}
 }
 
-func (p *plot) ordered(n *node) {
-	if p.w != nil && !p.w.healed && p.habit.ordered != nil {
-		p.habit.ordered(p, n)
+// onMembershipChange is called after a node has received a request to change the membership.
+func (p *scenarioRunner) onMembershipChange(n *node) {
+	if p.w != nil && !p.w.healed && p.hooks.onMembershipChange != nil {
+		p.hooks.onMembershipChange(p, n)
 	}
 }
 
-// later does something to a node after a while, if it is still the same process.
-func (p *plot) later(n *node, d time.Duration, do func()) {
-	life := n.life
+// later calls do after d, unless the node has exited or is paused by then, or the safety phase has ended.
+func (p *scenarioRunner) later(n *node, d time.Duration, do func()) {
+	incarnation := n.incarnation
 	p.w.after(d, func() {
-		if n.life == life && !n.paused && !p.w.healed {
+		if n.incarnation == incarnation && !n.paused && !p.w.healed {
 			do()
 		}
 	})
 }
 
-// timeout is the measure of times.
-func (p *plot) timeout() time.Duration { return p.w.options.Timeout() }
+// timeout returns the longest election timeout.
+func (p *scenarioRunner) timeout() time.Duration { return p.w.options.Timeout() }
 
-func shapeChurn(o *Options, r *rand.Rand) {
+func configureChurn(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 4, 5, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
 	o.Faults[faultCrash] = max(o.Faults[faultCrash], 1)
@@ -131,19 +130,19 @@ func shapeChurn(o *Options, r *rand.Rand) {
 	o.Reads = 0.3
 }
 
-// dethrone lets a new leader go after a few messages.
-func (p *plot) dethrone(n *node) {
+// failNewLeader usually crashes, pauses or isolates a new leader after a few messages.
+func (p *scenarioRunner) failNewLeader(n *node) {
 	w := p.w
 	if w.chance(0.2) {
 		return
 	}
 	p.later(n, w.upTo(w.options.Delay*time.Duration(1+w.random.IntN(8))+w.options.DiskDelay), func() {
 		kind := pick(w.random, faultCrash, faultCrash, faultPause, faultIsolate)
-		w.hurt(kind, n, w.about(p.timeout()*2))
+		w.injectFault(kind, n, w.about(p.timeout()*2))
 	})
 }
 
-func shapeFigure8(o *Options, r *rand.Rand) {
+func configureFigure8(o *Options, r *rand.Rand) {
 	o.Voters, o.Spares, o.ChangeEvery = 5, 0, 0
 	o.MaxAppendBytes, o.MaxInflightAppends = 1, 1
 	o.Clients, o.Patience = max(o.Clients, 4), o.Timeout()*4
@@ -153,11 +152,11 @@ func shapeFigure8(o *Options, r *rand.Rand) {
 	o.Gather = 0
 }
 
-// strand lets a new leader reach few followers, for a few messages, and crashes
-// it, at the latest after a while. It comes back soon.
-func (p *plot) strand(n *node) {
+// crashAfterPartialReplication crashes a new leader within three timeouts, and restarts it soon. Usually the
+// leader can first send only a few messages, to at most two followers.
+func (p *scenarioRunner) crashAfterPartialReplication(n *node) {
 	w := p.w
-	most := p.timeout() * 3
+	maxDelay := p.timeout() * 3
 	if w.chance(0.8) {
 		keep := [maxNodes]bool{}
 		for range w.random.IntN(3) {
@@ -168,54 +167,54 @@ func (p *plot) strand(n *node) {
 				w.cutLink(n, other, p.timeout()*2)
 			}
 		}
-		most = (w.options.Delay*2 + w.options.DiskDelay) * time.Duration(1+w.random.IntN(6))
+		maxDelay = (w.options.Delay*2 + w.options.DiskDelay) * time.Duration(1+w.random.IntN(6))
 	}
-	p.later(n, w.upTo(most), func() { p.drop(n) })
+	p.later(n, w.upTo(maxDelay), func() { p.crashAndDropMessages(n) })
 }
 
-// drop crashes a leader for a short while, and loses what it has just sent.
-func (p *plot) drop(n *node) {
+// crashAndDropMessages crashes a leader briefly, and drops the messages that it has just sent.
+func (p *scenarioRunner) crashAndDropMessages(n *node) {
 	w := p.w
 	for _, other := range w.nodes {
-		// It will be heard by all again when it is back.
+		// Overwrite any longer cut, so that the node reaches all peers after its restart.
 		w.link(n, other).cutUntil = w.now + w.options.Delay
 	}
-	w.hurt(faultCrash, n, w.about(p.timeout()))
+	w.injectFault(faultCrash, n, w.about(p.timeout()))
 }
 
-// silence lets a leader that has just committed go, with all that is on its way,
-// so that nobody learns of it.
-func (p *plot) silence(n *node) {
+// crashAfterCommit usually crashes a leader that has just committed, and drops its messages in flight, so that
+// no other node learns of the commit.
+func (p *scenarioRunner) crashAfterCommit(n *node) {
 	w := p.w
 	if w.chance(0.3) {
 		return
 	}
-	w.cutOff(n, w.options.Delay*2)
-	p.later(n, 1, func() { p.drop(n) })
+	w.isolate(n, w.options.Delay*2)
+	p.later(n, 1, func() { p.crashAndDropMessages(n) })
 }
 
-func shapeDeposed(o *Options, r *rand.Rand) {
+func configureDeposed(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
 	o.Reads = 0.6
 	o.Clients = max(o.Clients, 4)
 }
 
-func (p *plot) isolateLater(n *node) {
-	p.later(n, p.w.about(p.timeout()), func() { p.w.hurt(faultIsolate, n, p.w.about(p.timeout()*3)) })
+func (p *scenarioRunner) isolateLater(n *node) {
+	p.later(n, p.w.about(p.timeout()), func() { p.w.injectFault(faultIsolate, n, p.w.about(p.timeout()*3)) })
 }
 
-func (p *plot) freezeLater(n *node) {
-	p.later(n, p.w.about(p.timeout()), func() { p.w.hurt(faultPause, n, p.timeout()+p.w.about(p.timeout())) })
+func (p *scenarioRunner) freezeLater(n *node) {
+	p.later(n, p.w.about(p.timeout()), func() { p.w.injectFault(faultPause, n, p.timeout()+p.w.about(p.timeout())) })
 }
 
-func shapeLonely(o *Options, r *rand.Rand) {
+func configureLonely(o *Options, r *rand.Rand) {
 	o.Voters = 1 + r.IntN(2)
 	o.Faults[faultCrash] = 4
 	o.FaultEvery = o.Timeout() * pick[time.Duration](r, 2, 4)
 }
 
-func shapeReshape(o *Options, r *rand.Rand) {
+func configureReshape(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 2, 3, 4)
 	o.Spares = 2
 	o.ChangeEvery = o.Timeout()
@@ -223,29 +222,29 @@ func shapeReshape(o *Options, r *rand.Rand) {
 	o.Faults[faultIsolate] = 1
 }
 
-// interrupt cuts a leader off that has just begun a change, or crashes it.
-func (p *plot) interrupt(n *node) {
+// interrupt disconnects or crashes, half of the time, a leader that has just begun a membership change.
+func (p *scenarioRunner) interrupt(n *node) {
 	w := p.w
 	if w.chance(0.5) {
 		return
 	}
 	p.later(n, w.upTo(w.options.Delay*2+w.options.DiskDelay), func() {
-		w.hurt(pick(w.random, faultIsolate, faultOneWay, faultSplit, faultCrash), n, w.about(p.timeout()*3))
+		w.injectFault(pick(w.random, faultIsolate, faultOneWay, faultSplit, faultCrash), n, w.about(p.timeout()*3))
 	})
 }
 
-func shapeSlowLeader(o *Options, r *rand.Rand) {
+func configureSlowLeader(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
 	o.DiskDelay = min(o.DiskDelay, o.Timeout()/15)
 }
 
-func (p *plot) slowThenCrash(n *node) {
-	p.w.hurt(faultSlowDisk, n, p.timeout()*4)
-	p.later(n, p.w.about(p.timeout()*2), func() { p.w.hurt(faultCrash, n, p.w.about(p.timeout())) })
+func (p *scenarioRunner) slowThenCrash(n *node) {
+	p.w.injectFault(faultSlowDisk, n, p.timeout()*4)
+	p.later(n, p.w.about(p.timeout()*2), func() { p.w.injectFault(faultCrash, n, p.w.about(p.timeout())) })
 }
 
-func shapeLaggard(o *Options, r *rand.Rand) {
+func configureLaggard(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
 	o.SnapshotEntries = pick(r, 3, 8)
@@ -253,19 +252,19 @@ func shapeLaggard(o *Options, r *rand.Rand) {
 	o.Reads = 0.2
 }
 
-// leaveBehind cuts a follower off for long.
-func (p *plot) leaveBehind(n *node) {
+// isolateFollower picks a random node and, unless it is the leader n, isolates it for a long time.
+func (p *scenarioRunner) isolateFollower(n *node) {
 	w := p.w
 	other := w.nodes[w.random.IntN(len(w.nodes))]
 	if other == n {
 		return
 	}
-	w.trace.tell(traceFault, other, "scenario: left behind")
+	w.trace.logf(traceFault, other, "scenario: left behind")
 	w.count(FaultIsolate)
-	w.cutOff(other, w.about(p.timeout()*10))
+	w.isolate(other, w.about(p.timeout()*10))
 }
 
-func shapeLate(o *Options, r *rand.Rand) {
+func configureLate(o *Options, r *rand.Rand) {
 	o.TailChance, o.TailDelay = pick(r, 0.05, 0.2), o.Timeout()*6
 	o.InOrder = false
 	o.Repeat = 0.1
@@ -273,7 +272,7 @@ func shapeLate(o *Options, r *rand.Rand) {
 	o.Spares = max(1, min(o.Spares, maxNodes-o.Voters))
 }
 
-func shapeNewcomer(o *Options, r *rand.Rand) {
+func configureNewcomer(o *Options, r *rand.Rand) {
 	o.Voters, o.Spares = pick(r, 2, 3), 2
 	o.ChangeEvery = o.Timeout()
 	o.Clients, o.Reads = 6, 0.05

@@ -5,18 +5,18 @@ import (
 	"time"
 )
 
-// The scenarios here are about answers that are true and prove nothing: they come
-// late, or from members that don't count.
+// The scenarios in this file produce replies that must not count towards a quorum, because they are late or come
+// from learners.
 
-// echoes is the longest election timeout of scenarioEcho in shortest ones: answers
-// may be so late before a leader misses them.
-const echoes = 4
+// echoTimeoutRatio is the ratio of the longest to the shortest election timeout in scenarioEcho. A leader
+// tolerates delays up to the longest timeout, so followers have time to elect another leader.
+const echoTimeoutRatio = 4
 
-func shapeEcho(o *Options, r *rand.Rand) {
+func configureEcho(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
 	o.ElectionTicksMin = min(o.ElectionTicksMin, 8)
-	o.ElectionTicksMax = o.ElectionTicksMin * echoes
+	o.ElectionTicksMax = o.ElectionTicksMin * echoTimeoutRatio
 	o.HeartbeatTicks = min(o.HeartbeatTicks, o.ElectionTicksMin/2)
 	o.Delay = o.Timeout() / 50
 	o.DiskDelay = o.Timeout() / 50
@@ -27,20 +27,20 @@ func shapeEcho(o *Options, r *rand.Rand) {
 	o.ApplyDelay = o.Timeout() / 1000
 }
 
-// echo makes everything that is said to a leader late, by nearly the time after
-// which it steps down, and then cuts it off from those that hear it. They elect
-// another while the old leader still hears their old answers.
-func (p *plot) echo(n *node) {
+// delayRepliesThenCut delays all messages to a leader by almost the time after which it would step down, and
+// later cuts its outbound links. The followers elect a new leader while the old one still receives their
+// replies.
+func (p *scenarioRunner) delayRepliesThenCut(n *node) {
 	w := p.w
-	late := p.timeout() * 3 / echoes
+	late := p.timeout() * 3 / echoTimeoutRatio
 	p.later(n, w.about(p.timeout()), func() {
-		w.trace.tell(traceFault, n, "scenario: hears everything late")
+		w.trace.logf(traceFault, n, "scenario: hears everything late")
 		for _, other := range w.nodes {
 			l := w.link(other, n)
-			l.late, l.slowUntil = late, w.now+p.timeout()*4
+			l.extraDelay, l.slowUntil = late, w.now+p.timeout()*4
 		}
 		p.later(n, late+w.upTo(p.timeout()), func() {
-			w.trace.tell(traceFault, n, "scenario: is heard no more")
+			w.trace.logf(traceFault, n, "scenario: is heard no more")
 			w.count(FaultOneWay)
 			for _, other := range w.nodes {
 				w.cutLink(n, other, p.timeout()*3)
@@ -49,9 +49,9 @@ func (p *plot) echo(n *node) {
 	})
 }
 
-// shapeRivals makes timeouts nearly equal and votes slow, so that members stand
-// against each other again and again, and old votes arrive in new terms.
-func shapeRivals(o *Options, r *rand.Rand) {
+// configureRivals makes timeouts nearly equal and messages slow, so that votes split repeatedly and old votes
+// arrive in new terms.
+func configureRivals(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 4, 5, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
 	o.ElectionTicksMin = max(o.ElectionTicksMin, 6)
@@ -63,20 +63,20 @@ func shapeRivals(o *Options, r *rand.Rand) {
 	o.Drop = pick(r, 0, 0.1)
 }
 
-func shapeAudience(o *Options, r *rand.Rand) {
-	shapeEcho(o, r)
+func configureAudience(o *Options, r *rand.Rand) {
+	configureEcho(o, r)
 	o.Voters, o.Spares = 3, pick(r, 2, 3, 4)
 	o.ChangeEvery = o.Timeout() / 2
 	o.Duration *= 2
 }
 
-// withAudience cuts a leader off with all learners from the other voters, who elect
-// another. Learners may be more than voters, and say that they hear the old one.
-func (p *plot) withAudience(n *node) {
+// isolateWithLearners partitions a leader and all learners from the other voters, which elect a new leader. The
+// learners keep replying to the old leader, and may outnumber the voters.
+func (p *scenarioRunner) isolateWithLearners(n *node) {
 	w := p.w
 	p.later(n, w.about(p.timeout()*3), func() {
 		active := n.loop.Membership().Membership
-		w.trace.tell(traceFault, n, "scenario: alone with its learners")
+		w.trace.logf(traceFault, n, "scenario: alone with its learners")
 		w.count(FaultSplit)
 		for _, voter := range w.nodes {
 			if voter == n || !active.IsVoter(voter.id) {

@@ -13,21 +13,21 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// A state that is tampered with is one that the log doesn't make: a node applies
-// another command than the log holds, once, as if its memory had failed. Until it
-// parks it may tell anything, so nobody believes it: what its clients hear is of
-// unknown outcome. Parked it may tell nothing, must not stand for election, lead for
-// longer than an election timeout, nor be given anything to apply; it must not serve an
-// older state afterwards than before; and once nothing fails any more it must come to hold
-// what the others do. A node whose state was left
-// alone must never take it for a wrong one.
+// Tampering simulates memory corruption: once, a node applies a command that isn't the one in its log. The
+// cluster must detect this by comparing state hashes, and park (quarantine) the node. Until then the node may
+// return anything, so its responses count as unknown outcomes. The rules are:
 //
-// One node at a time is tampered with, in a membership that doesn't change, and its
-// wrong state gets into no snapshot: it could reach a member that lags, and then the
-// majority would be wrong.
+//   - A parked node doesn't serve clients, campaign, get entries to apply, or lead for more than an election
+//     timeout.
+//   - After its repair, the node doesn't serve an older state than before.
+//   - Once all faults end, the node converges with the others.
+//   - A node with an intact state is never parked for a differing state.
+//
+// Only one node at a time is tampered with, and the membership doesn't change. The corrupt state is never saved
+// in a snapshot, which could reach a lagging member and so corrupt a majority.
 
-// drawComparison draws whether members compare their states and whether one of them is
-// tampered with, apart from all else, which stays what it was.
+// drawComparison draws whether members compare state hashes, and whether the run tampers with states. It has its
+// own random source, so that it doesn't shift the other draws.
 func (o *Options) drawComparison() {
 	r := rand.New(rand.NewPCG(o.Seed, 0x5ca1e))
 	switch r.IntN(6) {
@@ -45,27 +45,26 @@ func (o *Options) drawComparison() {
 	}
 }
 
-// tampered tells whether a node's state is wrong.
-func (w *world) tampered() bool {
+// anyTampered reports whether any node's state is corrupt or about to be corrupted.
+func (w *world) anyTampered() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.tampering || n.tampered })
 }
 
-// parked tells whether a node serves nothing, or will not once it runs.
-func (w *world) parked() bool {
+// anyParked reports whether any node is parked, in memory or on disk.
+func (w *world) anyParked() bool {
 	return slices.ContainsFunc(w.nodes, func(n *node) bool {
 		return w.oracle.disks[n.id].hard.Parked || n.loop != nil && n.loop.Parked() != raft.ParkNone
 	})
 }
 
-// tamper makes a node's state wrong with the next command that it applies, unless
-// another one's is.
+// tamper makes a node corrupt its state with the next command, unless a node is already corrupt or parked.
 func (w *world) tamper(n *node) {
-	if !w.tampered() && !w.parked() {
+	if !w.anyTampered() && !w.anyParked() {
 		n.tampering = true
 	}
 }
 
-// commandOf returns the command of an entry, or another one in its place.
+// commandOf returns the command to apply for an entry. If tampering is pending, it returns a wrong command.
 func (n *node) commandOf(e *raft.Entry) []byte {
 	if e.Kind != raft.EntryCommand {
 		return nil
@@ -76,7 +75,7 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	}
 	n.tampering, n.tampered = false, true
 	n.w.count(StatesTampered)
-	n.w.trace.tell(traceFault, n, "applies another command than that of %s", at(e.Index, e.Term))
+	n.w.trace.logf(traceFault, n, "applies another command than that of %s", at(e.Index, e.Term))
 	n.w.sequence++
 	command := config.Put{Namespace: namespace, Key: "k1", Value: fmt.Appendf(nil, "wrong %d", n.w.sequence)}
 	data, err := command.Encode()
@@ -86,8 +85,8 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	return data
 }
 
-// hash notes the state's hash where members compare theirs.
-func (n *node) hash(index raft.Index) {
+// recordHash records the state hash, if index is one at which members compare hashes.
+func (n *node) recordHash(index raft.Index) {
 	if every := n.w.options.HashEvery; every == 0 || index%every != 0 {
 		return
 	}
@@ -95,8 +94,8 @@ func (n *node) hash(index raft.Index) {
 	n.hashes = append(n.hashes, raft.StateHash{Index: index, Sum: n.machine.View().Hash})
 }
 
-// check returns the hashes that were noted since the last call.
-func (n *node) check() []raft.StateHash {
+// takeHashes returns and clears the recorded hashes.
+func (n *node) takeHashes() []raft.StateHash {
 	hashes := n.hashes
 	n.hashes = nil
 	return hashes
@@ -104,41 +103,42 @@ func (n *node) check() []raft.StateHash {
 
 var errTampered = errors.New("a state that was tampered with is written nowhere")
 
-// watchParking counts how long a parked member leads. It may for as long as handing over
-// takes.
-func (n *node) watchParking() {
+// checkParkedLeader runs at every tick. It fails the run if a parked member leads for longer than a leadership
+// transfer may take.
+func (n *node) checkParkedLeader() {
 	s := n.loop.Status()
 	if s.Parked == raft.ParkNone || s.Role != raft.Leader {
-		n.parkedReign = 0
+		n.parkedLeaderTicks = 0
 		return
 	}
-	if n.parkedReign++; n.parkedReign > n.w.options.ElectionTicksMax+1 {
-		n.w.fail("%v is parked and has led on for %d ticks", n, n.parkedReign)
+	if n.parkedLeaderTicks++; n.parkedLeaderTicks > n.w.options.ElectionTicksMax+1 {
+		n.w.fail("%v is parked and has led on for %d ticks", n, n.parkedLeaderTicks)
 	}
 }
 
-// parking judges whether a node is parked rightly, and gets nothing to apply then.
-func (o *oracle) parking(n *node, effects *replica.Effects) {
+// checkParking checks that only a corrupt node is parked for a differing state, that it then gets no entries to
+// apply, and that a serving node's state never goes back.
+func (o *oracle) checkParking(n *node, effects *replica.Effects) {
 	cause := n.loop.Parked()
-	if cause != n.cause {
+	if cause != n.parkCause {
 		if cause == raft.ParkDiffers {
 			o.w.count(Parkings)
 		}
-		o.w.trace.tell(traceFault, n, "parked: %v", cause)
-		n.cause = cause
+		o.w.trace.logf(traceFault, n, "parked: %v", cause)
+		n.parkCause = cause
 	}
 	if cause == raft.ParkNone {
-		n.marked = false
+		n.startedParked = false
 		index := raft.Index(n.machine.View().Index)
-		if index < n.shown {
-			o.w.fail("%v serves the state at %d, and has served that at %d", n, index, n.shown)
+		if index < n.servedIndex {
+			o.w.fail("%v serves the state at %d, and has served that at %d", n, index, n.servedIndex)
 		}
-		n.shown = index
+		n.servedIndex = index
 	}
 	if cause != raft.ParkDiffers {
 		return
 	}
-	if !n.tampered && !n.marked {
+	if !n.tampered && !n.startedParked {
 		o.w.fail("%v is parked, and its state was left alone", n)
 	}
 	for i := range effects.Apply {
@@ -148,18 +148,18 @@ func (o *oracle) parking(n *node, effects *replica.Effects) {
 	}
 }
 
-// adopted judges a snapshot that took the place of the own ones.
-func (o *oracle) adopted(n *node, s *shadow, meta *raft.SnapshotMeta) {
+// checkAdoption checks a received snapshot that replaces a node's own snapshots while the node keeps its log.
+func (o *oracle) checkAdoption(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 	o.w.count(Adoptions)
-	o.snapshot(n, meta)
+	o.checkSnapshotMeta(n, meta)
 	if !s.holds(o, meta.Index, meta.Term) {
 		o.w.fail("%v adopts a snapshot at %s, which its log does not hold", n, at(meta.Index, meta.Term))
 	}
 }
 
-// doubted ends an operation whose answer comes from a state that was tampered with, and
-// tells whether it was one. A parked member must not answer at all.
-func (op *operation) doubted(a replica.Answer) bool {
+// discardIfTampered reports whether a successful response came from a corrupt state, and if so ends the
+// operation with an unknown outcome. A successful response from a parked member fails the run.
+func (op *operation) discardIfTampered(a replica.Answer) bool {
 	n := op.node
 	if a.Err != nil {
 		return false
@@ -173,26 +173,27 @@ func (op *operation) doubted(a replica.Answer) bool {
 	return n.tampered
 }
 
-// nudge writes while a member is to be healed: members compare where the log goes on.
-func (w *world) nudge(leader *node) {
-	if !w.tampered() && !w.parked() {
+// advanceLogForRepair sends a write while a node is corrupt or parked, because members compare hashes only as
+// the log grows.
+func (w *world) advanceLogForRepair(leader *node) {
+	if !w.anyTampered() && !w.anyParked() {
 		return
 	}
-	if w.nudger == nil {
-		w.nudger = newClient(w)
-		w.clients = append(w.clients, w.nudger)
+	if w.repairClient == nil {
+		w.repairClient = newClient(w)
+		w.clients = append(w.clients, w.repairClient)
 	}
-	if w.nudger.now == nil {
+	if w.repairClient.current == nil {
 		w.sequence++
-		w.nudger.do(leader, &request{Operation: history.Operation{
-			Worker: w.nudger.number, Kind: history.Put, Key: "probe", Value: fmt.Sprintf("p%d", w.sequence),
+		w.repairClient.startOperation(leader, &request{Operation: history.Operation{
+			Worker: w.repairClient.number, Kind: history.Put, Key: "probe", Value: fmt.Sprintf("p%d", w.sequence),
 		}})
 	}
 }
 
-// healTimeouts is how many of the longest election timeouts are granted on top where a
-// state may be wrong: as many writes as there are between two compared indexes, two in
-// each, some in which leaders hand over, and those between two hashes and two snapshots.
+// healTimeouts returns the extra election timeouts that a run with tampering gets for recovery. They cover the
+// writes up to the next compared index (two in each timeout), leadership transfers, and the intervals between
+// hashes and between snapshots.
 func (o *Options) healTimeouts() time.Duration {
 	if o.Faults[faultTamper] == 0 {
 		return 0

@@ -23,7 +23,7 @@ func membersText(ids []raft.MemberID) string {
 	return strings.Join(names, ",")
 }
 
-// membershipText tells who votes: {new <- old + learners}.
+// membershipText formats a membership as {voters <- outgoing voters + learners}.
 func membershipText(m *raft.Membership) string {
 	text := "{" + membersText(m.Voters)
 	if m.IsJoint() {
@@ -35,7 +35,7 @@ func membershipText(m *raft.Membership) string {
 	return text + "}"
 }
 
-// at writes an entry's place as index/term.
+// at formats a log position as index/term.
 func at(i raft.Index, t raft.Term) string { return fmt.Sprintf("%d/t%d", i, t) }
 
 func entryText(e *raft.Entry) string {
@@ -78,7 +78,7 @@ func writeText(w *raft.Write) string {
 	return text
 }
 
-// kindNames are the names of messages, as the paper has them where it does.
+// kindNames holds the names of the message kinds. They follow the Raft paper where possible.
 var kindNames = map[raft.MessageKind]string{
 	raft.KindPreVote: "PreVote", raft.KindPreVoteReply: "PreVoteReply",
 	raft.KindRequestVote: "RequestVote", raft.KindRequestVoteReply: "RequestVoteReply",
@@ -89,7 +89,7 @@ var kindNames = map[raft.MessageKind]string{
 	raft.KindReadIndex: "ReadIndex", raft.KindReadIndexReply: "ReadIndexReply",
 }
 
-// messageText tells a message in one line.
+// messageText formats a message as one line.
 func messageText(m *raft.Message) string {
 	text := fmt.Sprintf("%s term %d", kindNames[m.Kind], m.Term)
 	if m.Reject {

@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// traceKind says what a record tells.
+// traceKind is the kind of event in a record.
 type traceKind uint8
 
 const (
@@ -24,13 +24,13 @@ const (
 	traceRestored
 	traceSnapshot
 	traceApplied
-	traceAsked
-	traceAnswered
+	traceRequest
+	traceResponse
 	traceFault
 	traceCommitted
 	traceHealed
 	traceWatch
-	traceTold
+	traceWatchEvent
 )
 
 // record is one event of a run. Which fields are used depends on the kind.
@@ -45,15 +45,15 @@ type record struct {
 	text    string
 }
 
-// keptRecords is how many of the last events a failure shows.
-const keptRecords = 80
+// maxRecentRecords is how many of the last events a failure shows.
+const maxRecentRecords = 80
 
-// trace keeps the last events and a hash of all.
+// trace keeps the most recent events of a run, and a hash of all its events.
 type trace struct {
 	world  *world
 	writer io.Writer
 	hash   uint64
-	kept   [keptRecords]record
+	recent [maxRecentRecords]record
 	n      int
 }
 
@@ -63,7 +63,7 @@ func (t *trace) add(r record) {
 		r.id = r.node.id
 	}
 	t.mix(uint64(r.at), uint64(r.kind), uint64(r.id), r.a, r.b, r.c)
-	t.kept[t.n%keptRecords] = r
+	t.recent[t.n%maxRecentRecords] = r
 	t.n++
 	if t.writer != nil {
 		fmt.Fprintln(t.writer, r.String())
@@ -80,12 +80,13 @@ func (t *trace) mix(numbers ...uint64) {
 	t.hash = h
 }
 
+// note records an event with up to three numbers. record.description shows their meaning for each kind.
 func (t *trace) note(kind traceKind, n *node, a, b, c uint64) {
 	t.add(record{kind: kind, node: n, a: a, b: b, c: c})
 }
 
-// tell notes something that has words of its own.
-func (t *trace) tell(kind traceKind, n *node, format string, args ...any) {
+// logf records an event with a formatted text. The text goes into the hash too.
+func (t *trace) logf(kind traceKind, n *node, format string, args ...any) {
 	r := record{kind: kind, node: n, text: fmt.Sprintf(format, args...)}
 	for _, b := range []byte(r.text) {
 		r.a = r.a*31 + uint64(b)
@@ -105,25 +106,25 @@ func (t *trace) write(n *node, w *raft.Write) {
 	t.add(record{kind: traceWritten, node: n, write: w})
 }
 
-// last tells the last events, a line each.
+// last formats the most recent events, one on each line.
 func (t *trace) last() string {
 	var text strings.Builder
-	for i := max(0, t.n-keptRecords); i < t.n; i++ {
-		fmt.Fprintln(&text, t.kept[i%keptRecords].String())
+	for i := max(0, t.n-maxRecentRecords); i < t.n; i++ {
+		fmt.Fprintln(&text, t.recent[i%maxRecentRecords].String())
 	}
 	return text.String()
 }
 
-// String tells the event in one line.
+// String formats the event as one line.
 func (r record) String() string {
 	name := r.node.String()
 	if r.node == nil {
 		name = "-"
 	}
-	return fmt.Sprintf("%12.4f ms  %-5s %s", float64(r.at)/float64(time.Millisecond), name, r.words())
+	return fmt.Sprintf("%12.4f ms  %-5s %s", float64(r.at)/float64(time.Millisecond), name, r.description())
 }
 
-func (r *record) words() string {
+func (r *record) description() string {
 	switch r.kind {
 	case traceSent:
 		return fmt.Sprintf("-> %s  %s", memberText(r.message.To), messageText(r.message))
@@ -149,14 +150,14 @@ func (r *record) words() string {
 		return fmt.Sprintf("applied up to %d", r.a)
 	case traceCommitted:
 		return fmt.Sprintf("has committed up to %d in term %d", r.a, r.b)
-	case traceTold:
+	case traceWatchEvent:
 		return fmt.Sprintf("watcher %d is told revision %d, %d changes", r.a, r.b, r.c)
 	default:
 		return r.text
 	}
 }
 
-func boolean(b bool) uint64 {
+func boolToUint(b bool) uint64 {
 	if b {
 		return 1
 	}

@@ -9,26 +9,26 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// watcher watches a prefix at one node after the other and goes on at each where it
-// was at the last. It must be told every revision that changes something under the
-// prefix, in order and once, all of that and nothing else.
+// watcher is a simulated client that watches a prefix, and resumes its watch on one node after another. It must
+// receive exactly the revisions that change a key under the prefix, once each and in order.
 type watcher struct {
 	w      *world
 	number int
 	prefix string
-	// cursor is where it goes on. synced is set once it has the state that it began
-	// with, or if it begins before everything.
+	// cursor is the revision after which the watch resumes.
 	cursor uint64
+	// synced is set once the watcher has its initial state, or if it watches from revision 0.
 	synced bool
-	// follower is what it has of a node, nil while it has none, and waiting is set
-	// when that had no more to tell.
-	node     *node
-	life     int
+	// node and incarnation identify the process that serves the watch.
+	node        *node
+	incarnation int
+	// follower is the open watch, or nil.
 	follower *config.Follower
-	waiting  bool
+	// waiting is set if the last read reached the end of the available revisions.
+	waiting bool
 }
 
-// watchPrefixes are what watchers watch: everything, single keys, and nothing.
+// watchPrefixes holds prefixes that match all keys, single keys, and no key.
 var watchPrefixes = []string{"", "", "k", "k1", "k2", "probe", "none"}
 
 func newWatcher(w *world) *watcher {
@@ -37,23 +37,23 @@ func newWatcher(w *world) *watcher {
 	return one
 }
 
-// pause lets the watcher look in a while.
-func (t *watcher) pause() {
+// scheduleNext calls step at random intervals until the safety phase ends.
+func (t *watcher) scheduleNext() {
 	t.w.after(t.w.about(t.w.options.WatchEvery), func() {
 		if !t.w.healed {
 			t.step()
-			t.pause()
+			t.scheduleNext()
 		}
 	})
 }
 
-// step takes some of what there is to be told, or leaves the node.
+// step reads a few revisions, or reconnects to a random node.
 func (t *watcher) step() {
 	w := t.w
 	switch {
 	case !t.connected() || w.chance(0.05):
-		t.leave()
-		if n := w.running(); n != nil && !n.paused {
+		t.disconnect()
+		if n := w.randomRunningNode(); n != nil && !n.paused {
 			t.follow(n)
 		}
 	case !t.node.paused:
@@ -61,18 +61,18 @@ func (t *watcher) step() {
 	}
 }
 
-// connected tells whether there is a follower whose node still runs.
-func (t *watcher) connected() bool { return t.follower != nil && t.node.life == t.life }
+// connected reports whether the watch is open on a process that still runs.
+func (t *watcher) connected() bool { return t.follower != nil && t.node.incarnation == t.incarnation }
 
-// leave gives the follower up.
-func (t *watcher) leave() {
+// disconnect closes the watch.
+func (t *watcher) disconnect() {
 	if t.connected() {
 		t.follower.Close()
 	}
 	t.follower = nil
 }
 
-// follow begins at a node: with the state that it shows, or where the watcher was.
+// follow opens a watch on a node at the cursor. A watcher without an initial state first reads the node's state.
 func (t *watcher) follow(n *node) {
 	w := t.w
 	if !t.synced {
@@ -81,17 +81,17 @@ func (t *watcher) follow(n *node) {
 	var err error
 	t.follower, err = n.store.Follow(namespace, t.prefix, t.cursor)
 	n.must(err)
-	t.node, t.life, t.waiting = n, n.life, false
+	t.node, t.incarnation, t.waiting = n, n.incarnation, false
 	w.count(WatchesFollowed)
-	w.trace.tell(traceWatch, n, "watcher %d of %q follows after %d", t.number, t.prefix, t.cursor)
+	w.trace.logf(traceWatch, n, "watcher %d of %q follows after %d", t.number, t.prefix, t.cursor)
 }
 
-// sync takes the state as a node has it: of one revision, with every key.
+// sync compares every key of a node's state with the model, and moves the cursor to the state's revision.
 func (t *watcher) sync(n *node) {
 	view, model := n.machine.View(), &t.w.oracle.model
 	for _, key := range slices.Sorted(maps.Keys(model.keys)) {
 		want, got := model.at(key, view.Revision), view.Get(namespace, key)
-		if (got == nil) != (want.version == 0) || got != nil && !want.is(got) {
+		if (got == nil) != (want.version == 0) || got != nil && !want.matches(got) {
 			t.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v", t.number, n, view.Revision, key, got, want)
 		}
 	}
@@ -99,35 +99,35 @@ func (t *watcher) sync(n *node) {
 	t.w.count(WatchesSynced)
 }
 
-// read takes up to so many revisions.
-func (t *watcher) read(most int) {
+// read reads and checks up to limit revisions.
+func (t *watcher) read(limit int) {
 	w := t.w
 	if t.waiting {
-		t.demandWake()
+		t.requireWakeup()
 		if !t.woken() && w.chance(0.7) {
-			return // It looks all the same now and then, for how far the node is.
+			return // Otherwise, read without a wakeup, to get a bookmark.
 		}
 	}
-	for range most {
-		told, _, err := t.follower.Next()
+	for range limit {
+		got, _, err := t.follower.Next()
 		var pruned *config.PrunedError
 		switch {
 		case errors.As(err, &pruned):
-			t.pruned(pruned)
+			t.checkPruned(pruned)
 			return
 		case err != nil:
 			w.fail("watcher %d is told at %v: %v", t.number, t.node, err)
-		case told == nil:
-			t.bookmark(t.follower.Cursor())
+		case got == nil:
+			t.checkBookmark(t.follower.Cursor())
 			t.waiting = true
 			return
 		}
-		t.take(told)
+		t.checkRevision(got)
 	}
 	t.waiting = false
 }
 
-// woken tells whether the follower says that there may be more.
+// woken reports whether the watch has signalled that more revisions may be available.
 func (t *watcher) woken() bool {
 	select {
 	case <-t.follower.Changed():
@@ -137,32 +137,32 @@ func (t *watcher) woken() bool {
 	}
 }
 
-// demandWake demands that a watcher is woken by what was delivered.
-func (t *watcher) demandWake() {
+// requireWakeup fails the run if the node has delivered a matching revision without waking the watcher.
+func (t *watcher) requireWakeup() {
 	if missed, changes := t.w.oracle.model.next(t.prefix, t.cursor, t.node.delivered); missed != 0 && !t.woken() {
 		t.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v", t.number, t.prefix, t.node, t.cursor, missed, changes)
 	}
 }
 
-// take judges a revision that the watcher is told.
-func (t *watcher) take(told *config.Revision) {
+// checkRevision checks that a received revision is the next one in the model, and advances the cursor.
+func (t *watcher) checkRevision(got *config.Revision) {
 	w := t.w
 	revision, changes := w.oracle.model.next(t.prefix, t.cursor, w.oracle.model.revision)
-	toldChanges := slices.Collect(told.Changes())
-	ok := revision == told.Number && slices.EqualFunc(changes, toldChanges, func(want change, c config.Change) bool {
-		return c.Namespace == namespace && want.is(c.Entry)
+	gotChanges := slices.Collect(got.Changes())
+	ok := revision == got.Number && slices.EqualFunc(changes, gotChanges, func(want change, c config.Change) bool {
+		return c.Namespace == namespace && want.matches(c.Entry)
 	})
 	if !ok {
 		w.fail("watcher %d of %q is told revision %d after %d by %v with %d changes; what comes is %d with %+v",
-			t.number, t.prefix, told.Number, t.cursor, t.node, len(toldChanges), revision, changes)
+			t.number, t.prefix, got.Number, t.cursor, t.node, len(gotChanges), revision, changes)
 	}
 	t.cursor = revision
 	w.count(RevisionsTold)
-	w.trace.note(traceTold, t.node, uint64(t.number), revision, uint64(len(changes)))
+	w.trace.note(traceWatchEvent, t.node, uint64(t.number), revision, uint64(len(changes)))
 }
 
-// bookmark judges how far a watcher is said to be.
-func (t *watcher) bookmark(cursor uint64) {
+// checkBookmark checks that a bookmark neither goes back nor skips a matching revision, and advances the cursor.
+func (t *watcher) checkBookmark(cursor uint64) {
 	w := t.w
 	if missed, changes := w.oracle.model.next(t.prefix, t.cursor, cursor); missed != 0 || cursor < t.cursor {
 		w.fail("watcher %d of %q is told by %v to be at revision %d after %d; in between is %d: %+v",
@@ -174,9 +174,8 @@ func (t *watcher) bookmark(cursor uint64) {
 	t.cursor = cursor
 }
 
-// pruned judges the word that history no longer reaches where the watcher was, and
-// lets it begin again.
-func (t *watcher) pruned(err *config.PrunedError) {
+// checkPruned checks that a purge or the history limit justifies a PrunedError, and makes the watcher resync.
+func (t *watcher) checkPruned(err *config.PrunedError) {
 	w, now := t.w, t.node.machine.View().Revision
 	kept := w.options.HistoryRevisions
 	if t.cursor < err.Oldest && err.Oldest < w.oracle.model.lastPurge(namespace, now).revision {
@@ -185,16 +184,16 @@ func (t *watcher) pruned(err *config.PrunedError) {
 		w.fail("watcher %d after revision %d is told by %v, which is at %d and keeps %d: %v", t.number, t.cursor, t.node, now, kept, err)
 	}
 	w.count(Resyncs)
-	t.leave()
+	t.disconnect()
 	t.synced = false
 }
 
-// demandNothingMissed demands that each watcher is told the rest, wherever it goes.
-func (w *world) demandNothingMissed() {
+// drainWatchers resumes each watcher on a random member, and checks that it receives all remaining revisions.
+func (w *world) drainWatchers() {
 	leader := w.leader()
 	for _, t := range w.watchers {
 		members := leader.loop.Membership().Membership.Members
-		t.leave()
+		t.disconnect()
 		t.follow(w.node(members[w.random.IntN(len(members))].ID))
 		for t.waiting = false; !t.waiting; {
 			if t.follower == nil {
@@ -206,11 +205,11 @@ func (w *world) demandNothingMissed() {
 			w.fail("watcher %d of %q has nothing more to be told by %v after revision %d, and misses %d: %+v",
 				t.number, t.prefix, t.node, t.cursor, missed, changes)
 		}
-		t.leave()
+		t.disconnect()
 	}
 }
 
-// deliver tells the watches of a node what was published, in a while.
+// deliver notifies a node's watches of the published revisions, after a random delay.
 func (n *node) deliver() {
 	if n.delivering || n.store.Watching() == 0 {
 		return
@@ -223,8 +222,8 @@ func (n *node) deliver() {
 	})
 }
 
-// newStore returns the store over a state as watches need it. It has no
-// replicator, which no watch asks, and a clock that stands still.
+// newStore returns a Store that serves watches of the node's state. It has a fixed clock and no replicator,
+// which watches don't use.
 func newStore(n *node) *config.Store {
 	store, err := config.NewStore(n.machine, nil, config.StoreOptions{Now: func() time.Time { return time.Time{} }})
 	n.must(err)

@@ -11,32 +11,32 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// write hands a write to the storage, which reports it when it is durable.
+// write starts a disk write. The loop is notified once the write is durable.
 func (n *node) write(w *raft.Write) {
 	if !w.NeedsDisk() {
-		n.after(1, func() { n.reported(w) })
+		n.after(1, func() { n.reportSaved(w) })
 		return
 	}
 	d := n.w.upTo(n.w.options.DiskDelay) + n.diskSlow
 	d = max(d, n.stalledUntil-n.w.now)
-	n.after(d, func() { n.finish(w) })
+	n.after(d, func() { n.finishWrite(w) })
 }
 
-// finish ends a write, once the disk lets it.
-func (n *node) finish(w *raft.Write) {
+// finishWrite completes a write, or retries later if the disk is stalled or full.
+func (n *node) finishWrite(w *raft.Write) {
 	switch {
 	case n.stalledUntil > n.w.now:
-		n.after(n.stalledUntil-n.w.now, func() { n.finish(w) })
+		n.after(n.stalledUntil-n.w.now, func() { n.finishWrite(w) })
 	case n.blocked(w):
-		n.after(100*time.Millisecond, func() { n.finish(w) })
+		n.after(100*time.Millisecond, func() { n.finishWrite(w) })
 	default:
 		n.persist(w)
-		n.reported(w)
+		n.reportSaved(w)
 	}
 }
 
-// blocked tells whether a write waits for room on the disk. The no-ops that open terms
-// find some.
+// blocked reports whether a write must wait for disk space. The no-op entry that starts a term fits even on a
+// full disk.
 func (n *node) blocked(w *raft.Write) bool {
 	return n.space == raft.SpaceFull && slices.ContainsFunc(w.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoOp })
 }
@@ -53,46 +53,46 @@ func (n *node) persist(w *raft.Write) {
 		n.endFork()
 	}
 	if n.forked == nil {
-		n.w.oracle.saved(n, w)
+		n.w.oracle.checkSavedWrite(n, w)
 	}
 }
 
-func (n *node) reported(w *raft.Write) {
+func (n *node) reportSaved(w *raft.Write) {
 	n.writing = nil
 	n.handle(replica.Saved{ID: w.ID})
 }
 
-// workOn begins the next step of the state machine, one at a time.
-func (n *node) workOn() {
-	if n.working || len(n.works) == 0 {
+// scheduleApply schedules the next step of the apply queue, unless a step is already scheduled.
+func (n *node) scheduleApply() {
+	if n.applying || len(n.applyQueue) == 0 {
 		return
 	}
-	n.working = true
+	n.applying = true
 	n.after(n.w.upTo(n.w.options.ApplyDelay)+n.applySlow, func() {
-		n.working = false
-		step := n.works[0]
-		n.works = n.works[1:]
-		n.do(step)
+		n.applying = false
+		step := n.applyQueue[0]
+		n.applyQueue = n.applyQueue[1:]
+		n.runApplyStep(step)
 	})
 }
 
-// do is one step of the state machine.
-func (n *node) do(step work) {
+// runApplyStep freezes a view, restores a snapshot or applies entries, and reports the result to the loop.
+func (n *node) runApplyStep(step applyStep) {
 	switch {
 	case step.view:
-		n.workOn()
+		n.scheduleApply()
 		n.handle(replica.Viewed{Index: raft.Index(n.machine.View().Index), Write: n.freeze()})
 	case step.Restore != nil:
 		n.w.count(Restores)
 		n.w.trace.note(traceRestored, n, uint64(step.Restore.Index), 0, 0)
 		n.forkedState = false
 		n.restore(*step.Restore)
-		n.workOn()
+		n.scheduleApply()
 		n.handle(replica.Applied{Work: step.ApplyWork})
 	default:
 		results := n.apply(step.Entries)
-		n.workOn()
-		n.handle(replica.Applied{Work: step.ApplyWork, Results: results, Hashes: n.check()})
+		n.scheduleApply()
+		n.handle(replica.Applied{Work: step.ApplyWork, Results: results, Hashes: n.takeHashes()})
 	}
 }
 
@@ -104,31 +104,30 @@ func (n *node) apply(entries []raft.Entry) []any {
 		result := n.machine.Apply(uint64(e.Index), stamp(e), origin(e), n.commandOf(e))
 		results[i] = result
 		if !n.tampered && !n.forkedState {
-			n.w.oracle.applied(n, e, result)
+			n.w.oracle.checkApplied(n, e, result)
 		}
-		n.hash(e.Index)
+		n.recordHash(e.Index)
 	}
 	n.machine.Publish()
-	n.w.oracle.published(n)
+	n.w.oracle.checkPublished(n)
 	return results
 }
 
-// stamp says in the store's words when the leader took an entry.
+// stamp converts the time at which the leader appended an entry to the store's type.
 func stamp(e *raft.Entry) config.Stamp {
 	return config.Stamp{TimeMillis: e.TimeMillis, ElapsedMillis: e.ElapsedMillis}
 }
 
-// origin says in the store's words who proposed an entry.
+// origin converts the identity of an entry's proposer to the store's type.
 func origin(e *raft.Entry) config.Origin {
 	o := &e.Origin
 	return config.Origin{Member: uint64(o.Member), Boot: o.Boot, Sequence: o.Sequence, Answered: o.Answered}
 }
 
-// saveSnapshot writes a snapshot beside everything else. It may be overtaken by
-// one that is installed, and fail for that.
+// saveSnapshot writes a snapshot in the background. The write may fail if a newer snapshot is installed first.
 func (n *node) saveSnapshot(order *replica.SaveSnapshot) {
 	if !n.forkedState {
-		n.w.oracle.snapshot(n, &order.Meta)
+		n.w.oracle.checkSnapshotMeta(n, &order.Meta)
 	}
 	d := n.w.upTo(n.w.options.DiskDelay)*3 + n.diskSlow
 	n.after(max(d, n.stalledUntil-n.w.now), func() {
@@ -150,7 +149,7 @@ func (n *node) saveSnapshot(order *replica.SaveSnapshot) {
 			done.Base, n.base = first-1, first-1
 			n.w.count(Snapshots)
 		}
-		n.w.trace.note(traceSnapshot, n, uint64(order.Meta.Index), uint64(done.Base), boolean(err == nil))
+		n.w.trace.note(traceSnapshot, n, uint64(order.Meta.Index), uint64(done.Base), boolToUint(err == nil))
 		n.handle(done)
 	})
 }

@@ -11,29 +11,29 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Report is what came of a run.
+// Report is the result of a run.
 type Report struct {
 	Seed uint64
-	// Failure is what broke, with the last events before it, or empty.
+	// Failure describes the violation and the last events before it. It is empty if the run passed.
 	Failure string
-	// Virtual is how long the run took by its own clock.
+	// Virtual is the run's duration in virtual time.
 	Virtual time.Duration
-	// Recovery is how many of the longest election timeouts the healed cluster took
-	// to come to rest, in halves.
+	// Recovery is how long the cluster took to converge after the faults ended, in maximum election timeouts.
+	// Its resolution is 0.5.
 	Recovery float64
-	// Hash stands for every event of the run.
+	// Hash is a hash of all events of the run.
 	Hash   uint64
 	Counts Counts
 }
 
-// Run plays a seed. Unless trace is nil, it gets every event in readable form.
+// Run simulates one seed. If trace isn't nil, Run writes every event to it as text.
 func Run(seed uint64, trace io.Writer) (report Report) {
 	w := newWorld(Draw(seed), trace)
 	var recovery float64
 	defer func() {
 		report = Report{Seed: seed, Virtual: w.now, Recovery: recovery, Hash: w.trace.hash, Counts: w.counts}
 		if cause := recover(); cause != nil {
-			report.Failure = w.explain(cause)
+			report.Failure = w.describeFailure(cause)
 		}
 	}()
 	w.runSafetyAndLiveness()
@@ -41,8 +41,8 @@ func Run(seed uint64, trace io.Writer) (report Report) {
 	if w.options.RestoreDisks {
 		w.restoreDisks()
 	}
-	w.demandNothingMissed()
-	w.judgeHistory()
+	w.drainWatchers()
+	w.checkHistory()
 	return report
 }
 
@@ -51,19 +51,19 @@ func (w *world) runSafetyAndLiveness() {
 	w.start()
 	w.runUntil(w.options.Duration)
 	w.heal()
-	w.demandProgress()
+	w.requireProgress()
 }
 
-// violation is what an oracle found.
+// violation is the panic value for a broken invariant.
 type violation string
 
-// fail ends the run.
+// fail aborts the run with a violation. It panics, and Run recovers.
 func (w *world) fail(format string, args ...any) {
 	panic(violation(fmt.Sprintf(format, args...)))
 }
 
-// explain tells what broke, the options, and the last events.
-func (w *world) explain(cause any) string {
+// describeFailure formats a recovered panic, the options and the last events.
+func (w *world) describeFailure(cause any) string {
 	var text strings.Builder
 	if broken, ok := cause.(violation); ok {
 		fmt.Fprintf(&text, "%v: %s\n", w.now, string(broken))
@@ -74,24 +74,25 @@ func (w *world) explain(cause any) string {
 	return text.String()
 }
 
-// world is one run.
+// world holds the whole state of one run.
 type world struct {
-	options  Options
-	random   *rand.Rand
-	now      time.Duration
-	queue    queue
-	nodes    []*node
-	links    [maxNodes][maxNodes]link
-	oracle   oracle
-	clients  []*client
-	nudger   *client
-	watchers []*watcher
-	plot     plot
-	counts   Counts
-	trace    trace
-	// sequence numbers requests and values, boots the starts of nodes.
+	options      Options
+	random       *rand.Rand
+	now          time.Duration
+	queue        queue
+	nodes        []*node
+	links        [maxNodes][maxNodes]link
+	oracle       oracle
+	clients      []*client
+	repairClient *client
+	watchers     []*watcher
+	scenario     scenarioRunner
+	counts       Counts
+	trace        trace
+	// sequence makes request IDs and values unique.
 	sequence uint64
-	boots    uint64
+	// boots counts the process starts of all nodes.
+	boots uint64
 	// healed is set when the liveness phase begins.
 	healed bool
 }
@@ -106,8 +107,8 @@ func newWorld(o Options, trace io.Writer) *world {
 	return w
 }
 
-// start forms the cluster, as nodes do that have met each other: each writes the
-// same first configuration.
+// start bootstraps the cluster by writing the same first configuration to every voter. It then starts the nodes,
+// clients, watchers and faults.
 func (w *world) start() {
 	var members []raft.Member
 	for _, n := range w.nodes[:w.options.Voters] {
@@ -125,19 +126,19 @@ func (w *world) start() {
 	for range w.options.Clients {
 		c := newClient(w)
 		w.clients = append(w.clients, c)
-		c.pause()
+		c.scheduleNext()
 	}
 	for range w.options.Watchers {
 		t := newWatcher(w)
 		w.watchers = append(w.watchers, t)
-		t.pause()
+		t.scheduleNext()
 	}
-	w.planFault()
-	w.planOrder()
-	w.plot.begin(w)
+	w.scheduleFault()
+	w.scheduleAdminRequest()
+	w.scenario.begin(w)
 }
 
-// runUntil lets everything happen up to a moment.
+// runUntil runs all events up to end, and advances the clock to end.
 func (w *world) runUntil(end time.Duration) {
 	for len(w.queue.events) > 0 && w.queue.events[0].at <= end {
 		w.step()
@@ -145,7 +146,7 @@ func (w *world) runUntil(end time.Duration) {
 	w.now = end
 }
 
-// step lets the next event happen.
+// step runs the next event. It drops an event for an exited process, and defers one for a paused process.
 func (w *world) step() {
 	e := w.queue.pop()
 	w.now = e.at
@@ -155,9 +156,9 @@ func (w *world) step() {
 		w.deliver(e.message)
 	case n == nil:
 		e.run()
-	case n.life != e.life:
+	case n.incarnation != e.incarnation:
 	case n.paused:
-		n.held = append(n.held, e.run)
+		n.deferred = append(n.deferred, e.run)
 	default:
 		e.run()
 	}
@@ -166,7 +167,7 @@ func (w *world) step() {
 // after runs a function later.
 func (w *world) after(d time.Duration, run func()) { w.queue.push(event{at: w.now + d, run: run}) }
 
-// chance is true with a probability.
+// chance returns true with probability p.
 func (w *world) chance(p float64) bool { return p > 0 && w.random.Float64() < p }
 
 // upTo returns a random time up to a limit, but never 0.
@@ -174,13 +175,12 @@ func (w *world) upTo(limit time.Duration) time.Duration {
 	return 1 + time.Duration(w.random.Int64N(int64(max(limit, 1))))
 }
 
-// about returns a random time of a given average.
+// about returns an exponentially distributed duration with the given average.
 func (w *world) about(average time.Duration) time.Duration {
 	return 1 + time.Duration(w.random.ExpFloat64()*float64(average))
 }
 
-// node returns the node that is a member now, or nil when there is none with the
-// ID any more.
+// node returns the node that currently has a member ID, or nil.
 func (w *world) node(id raft.MemberID) *node {
 	slot := int(id % idsPerGeneration)
 	if slot == 0 || slot > len(w.nodes) || w.nodes[slot-1].id != id {
@@ -204,8 +204,8 @@ func (w *world) leader() *node {
 	return leader
 }
 
-// running returns a random node that is not down, or nil.
-func (w *world) running() *node {
+// randomRunningNode returns a random node that is not down, or nil.
+func (w *world) randomRunningNode() *node {
 	first := w.random.IntN(len(w.nodes))
 	for i := range w.nodes {
 		if n := w.nodes[(first+i)%len(w.nodes)]; n.loop != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/test/e2e/history"
 )
 
-// kindSetChannel changes the channel named in Key, if its revision is Demand. Value is the channel's prefix. The
+// kindSetChannel changes the channel named in Key, if its revision is ExpectedRevision. Value is the channel's prefix. The
 // history checker doesn't see it.
 const kindSetChannel history.Kind = "set channel"
 

@@ -8,52 +8,50 @@ import (
 	"github.com/conclave-dev/conclave/test/sim"
 )
 
-// pastBugs are seeds that once failed, each because of a mistake that is mended.
-// They are played first.
+// pastBugs holds regression seeds, which once failed because of a bug that is now fixed. They run first.
 var pastBugs = []uint64{
-	605937, // the oracle forgot a configuration that came and went between two acts of a leader
+	605937, // The oracle missed a configuration that a leader appended and truncated between two steps.
 }
 
-// corpusSeeds is how many seeds from 1 on are played besides.
+// corpusSeeds is how many further seeds run, starting at 1.
 const corpusSeeds = 150
 
-// TestCorpusKeepsEveryPromise plays a fixed list of seeds, and demands that all
-// that can happen in a run did happen in one of them: what never happens is not
-// tested.
+// TestCorpusKeepsEveryPromise runs a fixed list of seeds. It also requires every counted event to occur in some
+// run, because an event that never occurs isn't tested.
 func TestCorpusKeepsEveryPromise(t *testing.T) {
-	sum := play(func(i int) (uint64, bool) {
+	sum := runSeeds(func(i int) (uint64, bool) {
 		if i < len(pastBugs) {
 			return pastBugs[i], true
 		}
 		seed := uint64(i-len(pastBugs)) + 1
 		return seed, seed <= corpusSeeds
 	}, false)
-	t.Logf("%d seeds, %.1f simulated hours: %v", sum.played, sum.virtual.Hours(), &sum.counts)
-	fail(t, sum)
+	t.Logf("%d seeds, %.1f simulated hours: %v", sum.runs, sum.virtual.Hours(), &sum.counts)
+	reportFailures(t, sum)
 	for i, n := range sum.counts {
 		if n == 0 {
-			t.Errorf("in no run of the corpus were there any %v", sim.Counter(i))
+			t.Errorf("counter %q is 0 over the whole corpus, want at least 1", sim.Counter(i))
 		}
 	}
 }
 
-// TestOneSeedIsOneRun plays seeds twice and compares every event, in words too.
-func TestOneSeedIsOneRun(t *testing.T) {
-	told := map[string]uint64{}
+// TestRunIsDeterministic runs each seed twice, and compares the reports and the full traces.
+func TestRunIsDeterministic(t *testing.T) {
+	seedByTrace := map[string]uint64{}
 	for seed := uint64(1); seed <= 10; seed++ {
-		var words [2]string
+		var traces [2]string
 		var reports [2]sim.Report
-		for i := range words {
+		for i := range traces {
 			hash := sha256.New()
 			reports[i] = sim.Run(seed, hash)
-			words[i] = fmt.Sprintf("%x", hash.Sum(nil))
+			traces[i] = fmt.Sprintf("%x", hash.Sum(nil))
 		}
-		if words[0] != words[1] || reports[0] != reports[1] {
-			t.Errorf("seed %d gave two runs: %s %016x and %s %016x", seed, words[0], reports[0].Hash, words[1], reports[1].Hash)
+		if traces[0] != traces[1] || reports[0] != reports[1] {
+			t.Errorf("seed %d gave two runs: %s %016x and %s %016x", seed, traces[0], reports[0].Hash, traces[1], reports[1].Hash)
 		}
-		if other, same := told[words[0]]; same {
+		if other, same := seedByTrace[traces[0]]; same {
 			t.Errorf("seeds %d and %d gave the same run", seed, other)
 		}
-		told[words[0]] = seed
+		seedByTrace[traces[0]] = seed
 	}
 }

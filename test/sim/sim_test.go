@@ -32,13 +32,13 @@ type tally struct {
 	virtual time.Duration
 	// slowest is the longest recovery in election timeouts.
 	slowest float64
-	played  int
+	runs    int
 	failed  []sim.Report
 }
 
-// play plays seeds, several at a time, and returns their sum.
-func play(seeds func(i int) (uint64, bool), stop bool) tally {
-	// A run makes much garbage and holds little: collecting it less often pays.
+// runSeeds runs seeds in parallel and returns their totals.
+func runSeeds(seeds func(i int) (uint64, bool), stop bool) tally {
+	// A run allocates much and retains little, so less frequent garbage collection is faster.
 	defer debug.SetGCPercent(debug.SetGCPercent(800))
 	var sum tally
 	var next atomic.Int64
@@ -66,7 +66,7 @@ func play(seeds func(i int) (uint64, bool), stop bool) tally {
 		close(reports)
 	}()
 	for report := range reports {
-		sum.played++
+		sum.runs++
 		sum.virtual += report.Virtual
 		sum.slowest = max(sum.slowest, report.Recovery)
 		sum.counts.Add(&report.Counts)
@@ -77,7 +77,7 @@ func play(seeds func(i int) (uint64, bool), stop bool) tally {
 	return sum
 }
 
-// TestSeeds plays the seeds that the flags name. make sim runs it.
+// TestSeeds runs the seeds that the flags name. make sim runs it.
 func TestSeeds(t *testing.T) {
 	if *one != 0 {
 		var writer io.Writer
@@ -107,19 +107,19 @@ func TestSeeds(t *testing.T) {
 		}
 		next = func(i int) (uint64, bool) { return chosen[i%len(chosen)], i < len(chosen) }
 	}
-	sum := play(next, *stop)
+	sum := runSeeds(next, *stop)
 	took := time.Since(began)
-	t.Logf("%d seeds in %v: %.1f a second; %.1f simulated hours; at rest after %.1f election timeouts at most", sum.played, took.Round(time.Millisecond),
-		float64(sum.played)/took.Seconds(), sum.virtual.Hours(), sum.slowest)
+	t.Logf("%d seeds in %v: %.1f a second; %.1f simulated hours; at rest after %.1f election timeouts at most", sum.runs, took.Round(time.Millisecond),
+		float64(sum.runs)/took.Seconds(), sum.virtual.Hours(), sum.slowest)
 	t.Log(sum.counts.String())
-	fail(t, sum)
+	reportFailures(t, sum)
 }
 
-// maxShown bounds the failures that are told in full.
+// maxShown bounds the failures that are printed in full.
 const maxShown = 3
 
-// fail reports the failures.
-func fail(t *testing.T, sum tally) {
+// reportFailures reports the failures.
+func reportFailures(t *testing.T, sum tally) {
 	t.Helper()
 	for i, report := range sum.failed {
 		if i < maxShown {
@@ -129,6 +129,6 @@ func fail(t *testing.T, sum tally) {
 		}
 	}
 	if len(sum.failed) > 0 {
-		t.Logf("%d of %d seeds failed", len(sum.failed), sum.played)
+		t.Logf("%d of %d seeds failed", len(sum.failed), sum.runs)
 	}
 }

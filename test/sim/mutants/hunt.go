@@ -14,20 +14,20 @@ import (
 	"time"
 )
 
-// A Catch is what became of the hunt for one bug.
+// A Catch is the result of running the simulator with one bug.
 type Catch struct {
 	Bug Bug
 	// Seed is the first seed that failed, 0 when none did within the budget.
 	Seed int
-	// Oracle is what the simulator complained of.
+	// Oracle is the first line of the simulator's failure message.
 	Oracle string
 	Took   time.Duration
 }
 
 var failure = regexp.MustCompile(`FAILED seed=(\d+): ([^\n]*)`)
 
-// Hunt builds the simulator with the bug and plays seeds 1 to budget until one fails.
-// The module lies in root; dir is for files that may be thrown away afterwards.
+// Hunt builds the simulator with the bug, and runs seeds 1 to budget until one fails. root is the module's
+// directory, and dir is for temporary files.
 func Hunt(ctx context.Context, root, dir string, bug Bug, budget int) (Catch, error) {
 	began := time.Now()
 	overlay, err := bug.patch.overlay(root, dir)
@@ -51,8 +51,8 @@ func Hunt(ctx context.Context, root, dir string, bug Bug, budget int) (Catch, er
 	case !errors.As(err, &exit) || ctx.Err() != nil:
 		return Catch{}, fmt.Errorf("%s: %w", bug.Name, err)
 	}
-	// Several seeds are under way at a time; those before the failing ones were
-	// played to their end, so the lowest is the first that fails.
+	// Seeds run in parallel, so several may fail. All seeds below a failing one ran to completion, so the lowest
+	// reported seed is the first that fails.
 	for _, found := range failure.FindAllSubmatch(out, -1) {
 		seed, err := strconv.Atoi(string(found[1]))
 		if err != nil {
@@ -71,7 +71,7 @@ func Hunt(ctx context.Context, root, dir string, bug Bug, budget int) (Catch, er
 // Apply returns the files that the bug's patch changes in the module in root, by their paths.
 func (b Bug) Apply(root string) (map[string]string, error) { return b.patch.apply(root) }
 
-// command runs a program in root and returns all that it wrote.
+// command runs a program in root and returns its combined output.
 func command(ctx context.Context, root, name string, args ...string) ([]byte, error) {
 	cmd := exec.CommandContext(ctx, name, args...)
 	cmd.Dir = root
@@ -83,11 +83,11 @@ func command(ctx context.Context, root, name string, args ...string) ([]byte, er
 
 // tail returns the end of a program's output.
 func tail(out []byte) []byte {
-	const most = 4000
-	return out[max(0, len(out)-most):]
+	const maxBytes = 4000
+	return out[max(0, len(out)-maxBytes):]
 }
 
-// Table writes catches as a table of Markdown.
+// Table formats the results as a Markdown table.
 func Table(catches []Catch, budget int) string {
 	var b strings.Builder
 	caught := 0
@@ -108,7 +108,7 @@ func Table(catches []Catch, budget int) string {
 	return b.String()
 }
 
-// cell shortens a text to what fits into a table.
+// cell shortens a text and replaces its pipes, so that it fits into a table cell.
 func cell(text string) string {
 	const longest = 140
 	text = strings.ReplaceAll(strings.TrimSpace(text), "|", "/")

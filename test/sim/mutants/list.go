@@ -10,11 +10,12 @@ import (
 	"strings"
 )
 
-// A Bug is one row of the list.
+// A Bug is one row of the table in README.md.
 type Bug struct {
 	Number, Name string
-	// Files are those that its patch changes, Rule what it breaks.
-	Files        []string
+	// Files lists the files that the patch changes.
+	Files []string
+	// Rule is the rule that the bug breaks, and Source is where that rule or the bug comes from.
 	Rule, Source string
 
 	patch patch
@@ -25,7 +26,7 @@ var (
 	budgetRow = regexp.MustCompile(`(?m)^Seed budget: (\d+) seeds each`)
 )
 
-// List reads the list in dir with its patches, and the seed budget.
+// List returns the bugs that README.md in dir lists, with their patches, and the seed budget.
 func List(dir string) ([]Bug, int, error) {
 	text, err := os.ReadFile(filepath.Join(dir, "README.md"))
 	if err != nil {

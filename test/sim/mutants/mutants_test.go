@@ -133,8 +133,8 @@ func typeCheck(dir string, changed, compiled map[string]string) error {
 	return err
 }
 
-// TestHunt plays the simulator without a bug, which must pass the whole budget, and
-// then with every bug, and wants each caught within it. make sim-mutants runs it.
+// TestHunt first runs the simulator without a bug, which must pass all seeds of the budget. It then requires the
+// simulator to catch each bug within that budget. make sim-mutants runs it.
 func TestHunt(t *testing.T) {
 	tier.Release(t)
 	bugs, budget := list(t)

@@ -19,11 +19,11 @@ type filePatch struct {
 	hunks []hunk
 }
 
-// A hunk replaces lines by others. Where they stand is found by the lines
-// themselves, so that a change elsewhere in the file doesn't matter.
+// A hunk replaces the lines old with the lines new. It is located by content, not by line number, so that
+// changes elsewhere in the file don't break it.
 type hunk struct{ old, new []string }
 
-// parsePatch reads a unified diff of files that stay.
+// parsePatch parses a unified diff that neither creates nor deletes files.
 func parsePatch(text string) (patch, error) {
 	var p patch
 	for n, line := range strings.Split(text, "\n") {
@@ -84,7 +84,7 @@ func (p patch) apply(root string) (map[string]string, error) {
 		for i, h := range f.hunks {
 			before := "\n" + strings.Join(h.old, "\n") + "\n"
 			if found := strings.Count(text, before); found != 1 {
-				return nil, fmt.Errorf("%s: the lines of hunk %d stand there %d times, want once", f.path, i+1, found)
+				return nil, fmt.Errorf("%s: the lines of hunk %d occur %d times, want once", f.path, i+1, found)
 			}
 			text = strings.Replace(text, before, "\n"+strings.Join(h.new, "\n")+"\n", 1)
 		}
@@ -93,8 +93,7 @@ func (p patch) apply(root string) (map[string]string, error) {
 	return changed, nil
 }
 
-// overlay applies the patch to copies in dir and returns the file that go build
-// -overlay wants.
+// overlay writes patched copies of the files to dir, and returns the path of a file for go build -overlay.
 func (p patch) overlay(root, dir string) (string, error) {
 	changed, err := p.apply(root)
 	if err != nil {

@@ -15,25 +15,22 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// checkTimeout bounds the search for an order of one key's operations. Where
-// every write has a revision there is no search; one that is long takes gigabytes
-// a minute.
+// checkTimeout limits the search for a linearization of one key's operations. A long search uses gigabytes of
+// memory a minute. No search is needed if every write has a known revision.
 const checkTimeout = 30 * time.Second
 
-// ErrUndecided says that the search for an order took too long. It is no fault,
-// and no proof that there is none.
+// ErrUndecided means that the search for a linearization timed out. The history may or may not be correct.
 var ErrUndecided = errors.New("not decided in time, nor is any key after it")
 
-// maxShown bounds how many operations a complaint lists, and how many complaints
-// Check makes.
+// maxShown limits the operations listed in one violation, and the violations that Check returns.
 const maxShown = 20
 
-// Check reports every key whose operations no store with one copy could have
-// answered, and everything whose revision doesn't fit the order in time. The
-// history must be whole: a value that was read and that nobody in it wrote is a
-// fault. Judging ends at the first key that can't be decided in time; when nothing
-// else is wrong, the error is ErrUndecided. A key all of whose writes have a
-// revision is always decided.
+// Check returns an error that lists the keys that aren't linearizable, and the operations whose revisions
+// contradict their order in time. The history must be complete: reading a value that no recorded operation wrote
+// is a violation.
+//
+// Check stops at the first key whose search times out, and returns ErrUndecided if it found no violation. A key
+// is always decided if all of its writes have a revision.
 //
 // To prove that nothing acknowledged was lost, append a read of every key that
 // was made after all the rest.
@@ -46,7 +43,7 @@ func (h *History) checkWithin(limit time.Duration) error {
 	var undecided error
 	byKey := h.byKey()
 	for _, key := range slices.Sorted(maps.Keys(byKey)) {
-		result := judge(byKey[key], limit)
+		result := checkKey(byKey[key], limit)
 		if result == porcupine.Ok {
 			continue
 		}
@@ -54,7 +51,7 @@ func (h *History) checkWithin(limit time.Duration) error {
 			undecided = fmt.Errorf("key %s: %w", key, ErrUndecided)
 			break
 		}
-		problems = append(problems, fmt.Errorf("key %s: no store with one copy answers like this:\n%s", key, list(byKey[key])))
+		problems = append(problems, fmt.Errorf("key %s: no store with one copy answers like this:\n%s", key, formatOperations(byKey[key])))
 	}
 	if len(problems) == 0 {
 		return undecided
@@ -65,11 +62,11 @@ func (h *History) checkWithin(limit time.Duration) error {
 	return errors.Join(problems...)
 }
 
-// byKey returns what was done to each key, other reads than linear ones left out:
-// those are free to see what was.
+// byKey groups the operations by key, with transactions split into their steps. It omits the reads that aren't
+// linearizable, because they may return old values.
 func (h *History) byKey() map[string][]Operation {
 	byKey := make(map[string][]Operation)
-	for _, o := range parts(resolve(h.Operations)) {
+	for _, o := range splitByKey(resolve(h.Operations)) {
 		if o.Level == "" {
 			byKey[o.Key] = append(byKey[o.Key], o)
 		}
@@ -77,8 +74,8 @@ func (h *History) byKey() map[string][]Operation {
 	return byKey
 }
 
-// repeatedValues complains of two writes with one value. They prove nothing: a
-// reader can't tell them apart.
+// repeatedValues returns an error for each value that was written twice. The checks need unique values, to know
+// which write a read observed.
 func repeatedValues(operations []Operation) []error {
 	var problems []error
 	values := make(map[string]Operation)
@@ -93,10 +90,12 @@ func repeatedValues(operations []Operation) []error {
 	return problems
 }
 
-// checkOrder compares revisions with the order in time, over all keys: each is
-// given to one write, a write's is above everything that was known to anyone
-// before the write began, and a read is of a revision at least as high as what was
-// known to anyone by the moment that it answers for.
+// checkOrder compares revisions with the order in time, across all keys:
+//
+//   - No two writes have the same revision.
+//   - A write's revision exceeds every revision observed before the write began.
+//   - A read reflects every revision observed before its freshAsOf time.
+//   - A read returns no value newer than its store revision, and a session read reaches the requested revision.
 func checkOrder(operations []Operation) []error {
 	var problems []error
 	byRevision := make(map[uint64]Operation)
@@ -111,36 +110,36 @@ func checkOrder(operations []Operation) []error {
 		if o.Kind == Get && o.Standing != 0 && o.Revision > o.Standing {
 			problems = append(problems, fmt.Errorf("a read of the future:\n%v", o))
 		}
-		if o.Level == Session && o.answered() && o.Standing < o.Demand {
+		if o.Level == Session && o.isSuccessfulRead() && o.Standing < o.Demand {
 			problems = append(problems, fmt.Errorf("a session goes back:\n%v", o))
 		}
-		if o.proves() != 0 {
+		if o.observedRevision() != 0 {
 			timed = append(timed, o)
 		}
 	}
 	ended := slices.SortedFunc(slices.Values(timed), func(a, b Operation) int { return cmp.Compare(a.End, b.End) })
-	slices.SortFunc(timed, func(a, b Operation) int { return cmp.Compare(a.answersFor(), b.answersFor()) })
-	var newest Operation // of those that had ended
+	slices.SortFunc(timed, func(a, b Operation) int { return cmp.Compare(a.freshAsOf(), b.freshAsOf()) })
+	var newest Operation // the highest observed revision among the operations that have ended
 	for _, o := range timed {
-		for len(ended) > 0 && ended[0].End < o.answersFor() {
-			if ended[0].proves() > newest.proves() {
+		for len(ended) > 0 && ended[0].End < o.freshAsOf() {
+			if ended[0].observedRevision() > newest.observedRevision() {
 				newest = ended[0]
 			}
 			ended = ended[1:]
 		}
-		floor := newest.proves()
-		if !o.Acknowledged() && o.Standing != 0 && o.Standing < floor || o.Acknowledged() && o.Revision <= floor {
+		minRevision := newest.observedRevision()
+		if !o.Acknowledged() && o.Standing != 0 && o.Standing < minRevision || o.Acknowledged() && o.Revision <= minRevision {
 			problems = append(problems, fmt.Errorf("revisions go back:\n%v\n%v", newest, o))
 		}
 	}
 	return problems
 }
 
-// proves returns the revision that the store certainly had reached when the
-// operation ended, 0 when it says nothing of that.
-func (o Operation) proves() uint64 {
+// observedRevision returns a revision that the store had certainly reached when the operation ended, or 0 if the
+// operation shows none.
+func (o Operation) observedRevision() uint64 {
 	switch {
-	case o.answered():
+	case o.isSuccessfulRead():
 		return max(o.Standing, o.Revision)
 	case o.Acknowledged():
 		return o.Revision
@@ -151,10 +150,10 @@ func (o Operation) proves() uint64 {
 	}
 }
 
-// answersFor returns the moment up to which the operation has to know everything
-// that anybody knew: its beginning, or as long before it as a read may be old, and
-// says that it is. A read that says nothing of its age need know nothing.
-func (o Operation) answersFor() time.Duration {
+// freshAsOf returns the time before which the operation must reflect all completed operations. This is its
+// start, minus the reported age or the staleness bound, whichever is smaller. A weaker read with neither has no
+// such limit.
+func (o Operation) freshAsOf() time.Duration {
 	switch {
 	case o.Level == Bounded && (o.Age < 0 || o.Bound < o.Age):
 		return o.Start - o.Bound
@@ -168,17 +167,19 @@ func (o Operation) answersFor() time.Duration {
 // calls returns one key's operations in porcupine's form.
 func calls(operations []Operation) []porcupine.Operation {
 	operations = resolve(operations)
-	// written and read, and nothing else
-	plain := !slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind != Put && o.Kind != Get })
+	// Without swaps and deletes, only a read of its value can reveal a write.
+	onlyPutsAndGets := !slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind != Put && o.Kind != Get })
 	var all []porcupine.Operation
 	for _, o := range operations {
 		end := int64(o.End)
 		switch {
 		case o.Outcome == Rejected:
 			continue
-		case o.Outcome == Unknown && plain:
-			continue // Nobody can have noticed whether it happened, and many of them cost a long search.
+		case o.Outcome == Unknown && onlyPutsAndGets:
+			// No read saw this write, or resolve would have marked it Done. Omitting it shortens the search.
+			continue
 		case o.Outcome == Unknown:
+			// The write may take effect at any later time.
 			end = math.MaxInt64
 		}
 		all = append(all, porcupine.Operation{ClientId: o.Worker, Input: o, Call: int64(o.Start), Return: end})
@@ -186,9 +187,9 @@ func calls(operations []Operation) []porcupine.Operation {
 	return all
 }
 
-// list shows the last operations, a line each: what is wrong with a long history
-// is mostly that its end doesn't follow from the rest.
-func list(operations []Operation) string {
+// formatOperations formats the last maxShown operations, one on each line. In a long history, the violation is
+// usually at the end.
+func formatOperations(operations []Operation) string {
 	var text strings.Builder
 	if more := len(operations) - maxShown; more > 0 {
 		fmt.Fprintf(&text, "\t(%d earlier)\n", more)
@@ -200,9 +201,8 @@ func list(operations []Operation) string {
 	return text.String()
 }
 
-// Keep writes the history into a directory: history.txt lists the operations in
-// the order in which they began, and history.html shows what was found of an
-// order of the operations of each key.
+// Save writes the history into a directory. history.txt lists the operations by start time, and history.html is
+// Porcupine's visualization of each key's linearization, as far as it found one.
 func (h *History) Keep(dir string) error {
 	ordered := slices.SortedFunc(slices.Values(h.Operations), func(a, b Operation) int { return cmp.Compare(a.Start, b.Start) })
 	var text strings.Builder
@@ -212,14 +212,14 @@ func (h *History) Keep(dir string) error {
 	if err := os.WriteFile(filepath.Join(dir, "history.txt"), []byte(text.String()), 0o600); err != nil {
 		return err
 	}
-	whole := model
-	whole.Partition = partition
+	allKeys := model
+	allKeys.Partition = partition
 	var all []porcupine.Operation
 	for _, operations := range h.byKey() {
 		all = append(all, calls(operations)...)
 	}
-	_, info := porcupine.CheckOperationsVerbose(whole, all, checkTimeout)
-	return porcupine.VisualizePath(whole, info, filepath.Join(dir, "history.html"))
+	_, info := porcupine.CheckOperationsVerbose(allKeys, all, checkTimeout)
+	return porcupine.VisualizePath(allKeys, info, filepath.Join(dir, "history.html"))
 }
 
 // partition splits operations by key.

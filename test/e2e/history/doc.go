@@ -1,15 +1,16 @@
-// Package history is what clients tell of their dealings with a store, and the
-// judgement of it.
+// Package history describes the operations that clients ran against a store, and checks them for
+// linearizability.
 //
-// [History.Check] promises to accept a history only when the store may have
-// given it: every key is linearizable, no acknowledged write is lost, nothing
-// that was rejected ever shows, every condition was judged on what the key held,
-// and revisions grow in the order in which writes happened. A transaction is whole
-// and of one moment. A read of a lower level than linear is of one revision, not
-// lower than it demands, and no older than it was allowed or says. Check knows only
-// what clients saw, never how the store came to it.
+// [History.Check] uses only the clients' observations, never the store's internals. It accepts a history only
+// if:
 //
-// test/e2e/writer records histories inside a Kubernetes cluster, the process
-// tests of test/e2e record their own, and test/e2e judges both. Nothing that
-// ships imports this package.
+//   - Every key is linearizable, no acknowledged write is lost, and no rejected write is ever visible.
+//   - Every condition was evaluated against the key's actual state.
+//   - Revisions grow in the order in which the writes happened.
+//   - Every transaction is atomic.
+//   - A session, bounded or local read reflects a single revision. That revision is at least the requested one,
+//     and no staler than the request allows or the response reports.
+//
+// test/e2e/writer records histories inside a Kubernetes cluster, the process tests record their own, and
+// test/e2e checks both. No shipped code imports this package.
 package history

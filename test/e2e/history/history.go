@@ -7,90 +7,87 @@ import (
 	"time"
 )
 
-// Kind is what an operation does to a key.
+// Kind is the type of an operation.
 type Kind string
 
 // The kinds.
 const (
 	Get Kind = "get"
 	Put Kind = "put"
-	// Swap is a put that demands a revision, or that there is no such key.
+	// Swap is a compare-and-swap: a put that requires the key to have a given revision, or not to exist.
 	Swap   Kind = "swap"
 	Delete Kind = "delete"
-	// Txn is a transaction, of several keys.
+	// Txn is a transaction over several keys.
 	Txn Kind = "txn"
-	// remove is a delete within a transaction, to which it is all the same whether
-	// there is such a key.
-	remove Kind = "remove"
+	// txnDelete is a delete within a transaction. Unlike Delete, it succeeds even if the key doesn't exist.
+	txnDelete Kind = "remove"
 )
 
-// Level is how fresh a read was asked to be. The zero value is a linear read.
+// Level is the consistency level of a read. The zero value means linearizable.
 type Level string
 
-// The levels besides.
+// The consistency levels that are weaker than linearizable.
 const (
 	Session Level = "session"
 	Bounded Level = "bounded"
 	Local   Level = "local"
 )
 
-// Outcome is what the client learned of an operation.
+// Outcome is an operation's result, as the client saw it.
 type Outcome string
 
 const (
-	// Done: it took effect and was acknowledged, or the read was answered. A read
-	// that is Done at revision 0 found no such key, like an Absent one.
+	// Done means that the write was acknowledged, or that the read succeeded. A read that is Done with revision
+	// 0 is equivalent to Absent.
 	Done Outcome = "done"
-	// Absent: a read or a delete found no such key.
+	// Absent means that a read or a delete found no such key.
 	Absent Outcome = "absent"
-	// Conflict: a swap found the key otherwise than it demands, or a transaction one
-	// of its keys.
+	// Conflict means that the condition of a swap or a transaction didn't hold.
 	Conflict Outcome = "conflict"
-	// Rejected: it was certainly not applied. A failed read is Rejected too.
+	// Rejected means that the write was certainly not applied, or that the read failed.
 	Rejected Outcome = "rejected"
-	// Unknown: the write may have taken effect, or may do so at any later time.
+	// Unknown means that the write may have taken effect, or may do so at any later time.
 	Unknown Outcome = "unknown"
 )
 
-// Operation is one use of one key, or a transaction.
+// Operation is a read or write of one key, or a transaction.
 type Operation struct {
-	// Worker is the one that did it. A worker does one thing at a time.
+	// Worker identifies the client. A worker runs one operation at a time.
 	Worker int    `json:"worker"`
 	Kind   Kind   `json:"kind"`
 	Key    string `json:"key"`
-	// Value is what was written, or read. No two writes of a history write the
-	// same one.
+	// Value is the value written or read. Every write in a history must have a unique value.
 	Value string `json:"value,omitempty"`
-	// Txn is what a transaction was and did; it has no Key, Value and Demand.
+	// Txn holds a transaction's steps and results. A transaction has no Key, Value or ExpectedRevision.
 	Txn *Transaction `json:"txn,omitempty"`
-	// Demand is the revision that a swap demands, 0 for no such key, and Demanded
-	// is the value that the worker had seen with it. A session read demands that the
-	// store has reached the revision.
-	Demand   uint64 `json:"demand,omitempty"`
+	// ExpectedRevision is the key revision that a swap requires, or 0 if the key must not exist. For a session
+	// read, it is the minimum store revision.
+	Demand uint64 `json:"demand,omitempty"`
+	// ExpectedValue is the value that the worker had seen at a swap's ExpectedRevision.
 	Demanded string `json:"demanded,omitempty"`
-	// Revision is that of the write, or of what was read, or what a conflict met;
-	// 0 stands for no such key. A transaction that changed nothing has none.
+	// Revision is the key revision that a write created, a read returned or a conflict found. It is 0 if the key
+	// didn't exist, or if a transaction changed nothing.
 	Revision uint64 `json:"revision,omitempty"`
-	// Standing is the revision of the whole store that a read is from, or a
-	// transaction that changed nothing; 0 when the recorder doesn't know it.
+	// StoreRevision is the revision of the whole store at which a read, or a transaction that changed nothing,
+	// was served. It is 0 if unknown.
 	Standing uint64 `json:"standing,omitempty"`
-	// Level is what a read was asked for, and Bound the age that a bounded one may
-	// have. Age is what the answer of any but a linear one says of its age, negative
-	// when that is unknown.
-	Level Level         `json:"level,omitempty"`
+	// Level is the consistency level that a read requested.
+	Level Level `json:"level,omitempty"`
+	// Bound is the maximum staleness of a bounded read.
 	Bound time.Duration `json:"bound,omitempty"`
-	Age   time.Duration `json:"age,omitempty"`
-	// Start and End are nanoseconds of the recorder's monotonic clock since the
-	// history began: just before the request and just after the answer.
-	Start time.Duration `json:"start"`
-	End   time.Duration `json:"end"`
-	// Outcome is what came of it, and Error what the client said if that is
-	// Rejected or Unknown.
-	Outcome Outcome `json:"outcome"`
-	Error   string  `json:"error,omitempty"`
+	// Age is the staleness that the response to a non-linearizable read reported. It is negative if unknown.
+	Age time.Duration `json:"age,omitempty"`
+	// Start and End are the times just before the request and just after the response. They count from the start
+	// of the history, on the recorder's monotonic clock.
+	Start   time.Duration `json:"start"`
+	End     time.Duration `json:"end"`
+	Outcome Outcome       `json:"outcome"`
+	// Error is the client's error message if Outcome is Rejected or Unknown.
+	Error string `json:"error,omitempty"`
 }
 
-// Acknowledged reports whether o is a write that the worker was told has happened.
+// Acknowledged reports whether o is a write that the store confirmed. A transaction counts only if it changed a
+// key.
 func (o Operation) Acknowledged() bool {
 	return o.Kind != Get && o.Outcome == Done && (o.Kind != Txn || o.Revision != 0)
 }
@@ -100,15 +97,15 @@ func (o Operation) absent() bool {
 	return o.Outcome == Absent || o.Kind == Get && o.Outcome == Done && o.Revision == 0
 }
 
-// answered reports whether o is a read that got an answer.
-func (o Operation) answered() bool {
+// isSuccessfulRead reports whether o is a read that returned a value or found no such key.
+func (o Operation) isSuccessfulRead() bool {
 	return o.Kind == Get && (o.Outcome == Done || o.Outcome == Absent)
 }
 
-// deletes reports whether there is no such key after o.
-func (o Operation) deletes() bool { return o.Kind == Delete || o.Kind == remove }
+// deletes reports whether o is a delete, inside or outside a transaction.
+func (o Operation) deletes() bool { return o.Kind == Delete || o.Kind == txnDelete }
 
-// String tells the operation in one line.
+// String formats the operation as one line.
 func (o Operation) String() string {
 	text := fmt.Sprintf("%12v %12v worker %2d  ", o.Start, o.End, o.Worker)
 	switch o.Kind {
@@ -142,29 +139,27 @@ func (o Operation) String() string {
 	}
 }
 
-// Mark names a moment, by the recorder's clock.
+// Mark is a named point in time, on the recorder's clock.
 type Mark struct {
 	Name string        `json:"name"`
 	At   time.Duration `json:"at"`
 }
 
-// History is all that a recorder saw, operations in the order in which they
-// ended.
+// History holds the recorded operations, ordered by their end, and the marks.
 type History struct {
 	Operations []Operation `json:"operations"`
 	Marks      []Mark      `json:"marks"`
 }
 
-// Count is how many writes of a history had which outcome.
+// Count holds the number of writes with each outcome.
 type Count struct{ Acknowledged, Rejected, Unknown int }
 
-// String tells the count in words.
+// String formats the counts for a log.
 func (c Count) String() string {
 	return fmt.Sprintf("%d writes acknowledged, %d rejected, %d of unknown outcome", c.Acknowledged, c.Rejected, c.Unknown)
 }
 
-// Count counts the writes that ended at or after a moment. One that met a
-// conflict or nothing to delete is none of the three.
+// Count counts the writes that ended at or after from. It ignores writes with the outcome Conflict or Absent.
 func (h *History) Count(from time.Duration) Count {
 	var count Count
 	for _, o := range h.Operations {
@@ -181,8 +176,8 @@ func (h *History) Count(from time.Duration) Count {
 	return count
 }
 
-// At returns the moment of a mark. It panics when there is no such mark: whoever
-// asks has set it.
+// At returns the time of a mark. It panics if the mark doesn't exist, because callers look up only marks that
+// they have set.
 func (h *History) At(name string) time.Duration {
 	for _, mark := range h.Marks {
 		if mark.Name == name {
@@ -192,15 +187,14 @@ func (h *History) At(name string) time.Duration {
 	panic(fmt.Sprintf("history: no mark %q", name))
 }
 
-// Pause is a time during which no write was acknowledged, between two that were.
+// Pause is an interval in which no write was acknowledged.
 type Pause struct{ From, To time.Duration }
 
-// Length of the pause.
+// Length returns the duration of the pause.
 func (p Pause) Length() time.Duration { return p.To - p.From }
 
-// Pauses are the times between two acknowledgements of writes next to each other
-// that ended within a span: for as long, nobody's writes went through. The span
-// begins and ends like an acknowledgement, so a pause may touch its ends.
+// Pauses returns the intervals between consecutive write acknowledgements in [from, to). The first interval
+// starts at from, and the last ends at to.
 func (h *History) Pauses(from, to time.Duration) []Pause {
 	var pauses []Pause
 	last := from
@@ -213,7 +207,7 @@ func (h *History) Pauses(from, to time.Duration) []Pause {
 	return append(pauses, Pause{last, to})
 }
 
-// LongestPause is the longest of Pauses.
+// LongestPause returns the longest of Pauses(from, to).
 func (h *History) LongestPause(from, to time.Duration) Pause {
 	return slices.MaxFunc(h.Pauses(from, to), func(a, b Pause) int { return cmp.Compare(a.Length(), b.Length()) })
 }

@@ -4,20 +4,20 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// held is what a key holds after some of its operations.
-type held struct {
+// keyState is the state of one key in the sequential model.
+type keyState struct {
 	exists bool
 	value  string
-	// revision is that of the last change. After a write of unknown outcome it is
-	// not exact but a bound: the change is above it.
+	// revision is the revision of the last write, if exact is set. After a write of unknown outcome it is only a
+	// lower bound.
 	revision uint64
 	exact    bool
 }
 
-// changed returns what the key holds after a change at a revision, 0 when the
-// revision isn't known. Revisions only grow.
-func (s held) changed(exists bool, value string, revision uint64) (bool, any) {
-	next := held{exists: exists, value: value, revision: s.revision}
+// afterWrite returns whether a write at revision is legal, and the state after it. Revisions must grow. Revision
+// 0 means unknown, and is always legal.
+func (s keyState) afterWrite(exists bool, value string, revision uint64) (bool, any) {
+	next := keyState{exists: exists, value: value, revision: s.revision}
 	if revision == 0 {
 		return true, next
 	}
@@ -25,39 +25,37 @@ func (s held) changed(exists bool, value string, revision uint64) (bool, any) {
 	return revision > s.revision, next
 }
 
-// isAt tells whether the key may exist at a revision.
-func (s held) isAt(revision uint64) bool {
+// mayBeAt reports whether the key exists and its last write may have the given revision.
+func (s keyState) mayBeAt(revision uint64) bool {
 	return s.exists && (revision == s.revision || !s.exact && revision > s.revision)
 }
 
-// seenAt returns what is known of the key once it was seen to exist at a
-// revision.
-func (s held) seenAt(revision uint64) (bool, any) {
+// seenAt returns whether a client may have seen the key with the given revision, and the state with that
+// revision made exact.
+func (s keyState) seenAt(revision uint64) (bool, any) {
 	next := s
 	next.revision, next.exact = revision, true
-	return s.isAt(revision), next
+	return s.mayBeAt(revision), next
 }
 
-// satisfies tells whether a swap finds what it demands. No value is written
-// twice, so the value that was seen with the demanded revision decides it even
-// where the revision is not exact.
-func (s held) satisfies(o Operation) bool {
+// satisfies reports whether the state meets a swap's condition. Values are unique, so comparing the expected
+// value decides this even if the revision isn't exact.
+func (s keyState) satisfies(o Operation) bool {
 	if o.Demand == 0 {
 		return !s.exists
 	}
-	return s.isAt(o.Demand) && s.value == o.Demanded
+	return s.mayBeAt(o.Demand) && s.value == o.Demanded
 }
 
-// model is what one key of a store with one copy would answer.
+// model is the sequential specification of one key, for the Porcupine linearizability checker.
 var model = porcupine.Model{
-	Init:              func() any { return held{} },
-	Step:              func(state, input, _ any) (bool, any) { return step(state.(held), input.(Operation)) },
+	Init:              func() any { return keyState{} },
+	Step:              func(state, input, _ any) (bool, any) { return step(state.(keyState), input.(Operation)) },
 	DescribeOperation: func(input, _ any) string { return input.(Operation).String() },
 }
 
-// step tells whether an operation can have gone as it did on a key that holds s,
-// and what the key holds then.
-func step(s held, o Operation) (bool, any) {
+// step returns whether an operation's recorded result is legal in state s, and the state after the operation.
+func step(s keyState, o Operation) (bool, any) {
 	switch {
 	case o.Outcome == Unknown:
 		return stepUnknown(s, o)
@@ -77,18 +75,18 @@ func step(s held, o Operation) (bool, any) {
 	case o.Kind == Delete && !s.exists, o.Kind == Swap && !s.satisfies(o):
 		return false, s
 	default:
-		return s.changed(!o.deletes(), o.Value, o.Revision)
+		return s.afterWrite(!o.deletes(), o.Value, o.Revision)
 	}
 }
 
-// stepUnknown does what a write does that nobody told the outcome of. If it never
-// happened, its place is after everything else.
-func stepUnknown(s held, o Operation) (bool, any) {
+// stepUnknown applies a write of unknown outcome. The case that it never happened needs no handling: the checker
+// can then order it after all other operations.
+func stepUnknown(s keyState, o Operation) (bool, any) {
 	if o.deletes() && !s.exists || o.Kind == Swap && !s.satisfies(o) {
 		return true, s
 	}
 	if o.Kind == Swap && o.Demand != 0 {
 		s.revision, s.exact = o.Demand, true
 	}
-	return s.changed(!o.deletes(), o.Value, o.Revision)
+	return s.afterWrite(!o.deletes(), o.Value, o.Revision)
 }

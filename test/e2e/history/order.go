@@ -9,40 +9,38 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// judge tells whether a store with one copy could have given one key's answers.
+// checkKey determines whether one key's operations are linearizable.
 //
-// The revisions mostly tell the order in which things happened, and an order is a
-// proof, however it was come by: it only has to be gone through. Where it is none,
-// and the revision of some write isn't known, another may be, and porcupine
-// searches for it. Porcupine learns of revisions only by trying: among dozens of
-// writes that overlap, as clients leave them behind that give up on a node that is
-// cut off, it has every subset to try, and would not come to an end.
-func judge(operations []Operation, limit time.Duration) porcupine.CheckResult {
+// It first tries the order that the revisions imply, which takes only one pass to verify. If that order is
+// invalid and some write has no known revision, another order may exist, and Porcupine searches for it. The
+// search is the last resort, because Porcupine doesn't use revisions to guide it. Clients that time out on an
+// isolated node leave dozens of overlapping writes, and Porcupine would try every subset of them.
+func checkKey(operations []Operation, limit time.Duration) porcupine.CheckResult {
 	all := calls(operations)
-	switch order, ok := ordered(all); {
-	case ok && follows(order):
+	switch order, ok := orderByRevision(all); {
+	case ok && isLinearization(order):
 		return porcupine.Ok
-	case !slices.ContainsFunc(all, unplaced):
-		return porcupine.Illegal // There is no other order: see ordered.
+	case !slices.ContainsFunc(all, lacksRevision):
+		return porcupine.Illegal // No other order is possible: see orderByRevision.
 	default:
 		return porcupine.CheckOperationsTimeout(model, all, limit)
 	}
 }
 
-// unplaced reports whether a call is a write that has no revision.
-func unplaced(one porcupine.Operation) bool {
-	o := one.Input.(Operation)
+// lacksRevision reports whether a call's outcome is unknown, or it is an acknowledged write without a revision.
+func lacksRevision(call porcupine.Operation) bool {
+	o := call.Input.(Operation)
 	return o.Outcome == Unknown || o.Acknowledged() && o.Revision == 0
 }
 
-// follows reports whether an order is a proof: each call can have gone as it did
-// after those before it, and none had ended when one before it began.
-func follows(order []porcupine.Operation) bool {
+// isLinearization reports whether each call is legal after the calls before it, and no call ended before an
+// earlier call in the order began.
+func isLinearization(order []porcupine.Operation) bool {
 	state, latest := model.Init(), int64(math.MinInt64)
-	for _, one := range order {
-		latest = max(latest, one.Call)
-		ok, next := model.Step(state, one.Input, nil)
-		if !ok || one.Return < latest {
+	for _, call := range order {
+		latest = max(latest, call.Call)
+		ok, next := model.Step(state, call.Input, nil)
+		if !ok || call.Return < latest {
 			return false
 		}
 		state = next
@@ -50,52 +48,54 @@ func follows(order []porcupine.Operation) bool {
 	return true
 }
 
-// ordered returns one key's calls in the order that their revisions tell: the
-// writes by revision, and each of the others right after the write that it saw.
-// Who found nothing comes as early as it may, once the key doesn't exist. Writes of
-// unknown outcome are at the end, as if they had never happened. It is not ok when
-// there is no such place.
+// orderByRevision returns one key's calls in the order that their revisions imply:
 //
-// If every write has a revision, then the calls have no other order unless they
-// have this one. Writes and those who saw them have no choice, and wherever
-// somebody who found nothing may be, being there earlier forbids nobody anything.
-func ordered(all []porcupine.Operation) (order []porcupine.Operation, ok bool) {
+//   - Writes are ordered by revision.
+//   - A call that observed a write directly follows that write.
+//   - A call that found no key takes the earliest position at which the key is absent and that real time allows.
+//   - Writes of unknown outcome come last, as if they had never happened.
+//
+// ok is false if a call has no such position.
+//
+// If every write has a revision and this order isn't a linearization, then none exists. The positions of writes
+// and their observers are forced, and placing a call that found no key earlier never restricts another call.
+func orderByRevision(all []porcupine.Operation) (order []porcupine.Operation, ok bool) {
 	type placed struct {
 		porcupine.Operation
-		place int
+		position int
 	}
-	began := make([]*placed, len(all))
-	for i, one := range all {
-		began[i] = &placed{Operation: one}
+	byStart := make([]*placed, len(all))
+	for i, call := range all {
+		byStart[i] = &placed{Operation: call}
 	}
-	slices.SortStableFunc(began, func(a, b *placed) int { return cmp.Compare(a.Call, b.Call) })
-	ended := slices.SortedFunc(slices.Values(began), func(a, b *placed) int { return cmp.Compare(a.Return, b.Return) })
+	slices.SortStableFunc(byStart, func(a, b *placed) int { return cmp.Compare(a.Call, b.Call) })
+	byEnd := slices.SortedFunc(slices.Values(byStart), func(a, b *placed) int { return cmp.Compare(a.Return, b.Return) })
 	changes := changesOf(all)
+	// earliest is the highest position among the calls that ended before the current call began.
 	earliest := 0
-	for _, one := range began {
-		for ; len(ended) > 0 && ended[0].Return < one.Call; ended = ended[1:] {
-			earliest = max(earliest, ended[0].place)
+	for _, call := range byStart {
+		for ; len(byEnd) > 0 && byEnd[0].Return < call.Call; byEnd = byEnd[1:] {
+			earliest = max(earliest, byEnd[0].position)
 		}
-		if one.place, ok = changes.place(one.Input.(Operation), earliest); !ok {
+		if call.position, ok = changes.position(call.Input.(Operation), earliest); !ok {
 			return nil, false
 		}
 	}
-	slices.SortStableFunc(began, func(a, b *placed) int { return cmp.Compare(a.place, b.place) })
-	for _, one := range began {
-		order = append(order, one.Operation)
+	slices.SortStableFunc(byStart, func(a, b *placed) int { return cmp.Compare(a.position, b.position) })
+	for _, call := range byStart {
+		order = append(order, call.Operation)
 	}
 	return order, true
 }
 
-// changes are the writes of one key whose revisions are known, by revision. The
-// place of the n-th is 2n-1, the place of what comes between it and the next is
-// 2n, and 0 is the place before all of them.
+// changes holds one key's acknowledged writes, ordered by revision. The n-th write has position 2n-1, and the
+// calls between it and the next write have position 2n. Position 0 precedes all writes.
 type changes []Operation
 
 func changesOf(all []porcupine.Operation) changes {
 	var writes changes
-	for _, one := range all {
-		if o := one.Input.(Operation); o.Acknowledged() {
+	for _, call := range all {
+		if o := call.Input.(Operation); o.Acknowledged() {
 			writes = append(writes, o)
 		}
 	}
@@ -105,9 +105,9 @@ func changesOf(all []porcupine.Operation) changes {
 
 func compareRevisions(a, b Operation) int { return cmp.Compare(a.Revision, b.Revision) }
 
-// place returns where an operation belongs that may not come before the earliest
-// place.
-func (c changes) place(o Operation, earliest int) (place int, ok bool) {
+// position returns an operation's position among the writes. An operation that found no key gets the first
+// position, from earliest on, at which the key is absent.
+func (c changes) position(o Operation, earliest int) (place int, ok bool) {
 	switch {
 	case o.Outcome == Unknown:
 		return 2*len(c) + 1, true

@@ -11,12 +11,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// invent makes up what clients of one key see that overlap much, and how things
-// really went: in the order in which it returns them. Each operation happens at its
-// number, begins up to so much before and ends up to so much after.
-func invent(r *rand.Rand, operations, overlap int) []Operation {
+// randomHistory returns a valid history of overlapping operations on one key, in linearization order. Each
+// operation takes effect at a time given by its index. It starts up to overlap earlier and ends up to overlap
+// later.
+func randomHistory(r *rand.Rand, operations, overlap int) []Operation {
 	var all []Operation
-	var now held // what the key holds
+	var now keyState // the key's current state
 	for i := range operations {
 		o := Operation{Kind: Put, Key: "k", Value: fmt.Sprint("v", i), Outcome: Done}
 		at := time.Duration(10 * i)
@@ -38,7 +38,7 @@ func invent(r *rand.Rand, operations, overlap int) []Operation {
 			if now.exists {
 				o.Demand, o.Demanded = now.revision, now.value
 			}
-			if r.IntN(2) == 0 { // It comes too late, or too early.
+			if r.IntN(2) == 0 { // Expect the wrong revision.
 				o.Demand, o.Demanded = o.Demand+1, "other"
 				o.Outcome, o.Revision = Conflict, 0
 				if now.exists {
@@ -48,15 +48,15 @@ func invent(r *rand.Rand, operations, overlap int) []Operation {
 		}
 		if o.Acknowledged() {
 			o.Revision = uint64(100 + 10*i)
-			now = held{exists: o.Kind != Delete, value: o.Value, revision: o.Revision}
+			now = keyState{exists: o.Kind != Delete, value: o.Value, revision: o.Revision}
 		}
 		all = append(all, o)
 	}
 	return all
 }
 
-// forget makes writes of unknown outcome of some.
-func forget(r *rand.Rand, all []Operation) {
+// loseOutcomes makes the outcomes of some writes unknown.
+func loseOutcomes(r *rand.Rand, all []Operation) {
 	for i := range all {
 		if all[i].Acknowledged() && r.IntN(3) == 0 {
 			all[i] = lost(all[i])
@@ -64,23 +64,23 @@ func forget(r *rand.Rand, all []Operation) {
 	}
 }
 
-// spoil changes what somebody says.
-func spoil(r *rand.Rand, all []Operation) {
+// corrupt falsifies a random part of the history.
+func corrupt(r *rand.Rand, all []Operation) {
 	o, other := &all[r.IntN(len(all))], &all[r.IntN(len(all))]
 	switch r.IntN(5) {
-	case 0: // They saw each other's.
+	case 0: // Swap the results of two operations.
 		o.Revision, other.Revision = other.Revision, o.Revision
 		if o.Kind == Get && other.Kind == Get {
 			o.Value, other.Value = other.Value, o.Value
 			o.Outcome, other.Outcome = other.Outcome, o.Outcome
 		}
-	case 1: // It happened elsewhere.
+	case 1: // Move the operation to another time.
 		o.Start, o.End = other.Start, other.End
-	case 2: // It began after it had happened.
+	case 2: // Start the operation after it took effect.
 		o.Start = o.End
-	case 3: // It did not happen.
+	case 3: // Report the operation as rejected.
 		o.Outcome, o.Revision = Rejected, 0
-	default: // It found nothing.
+	default: // Report the key as absent.
 		if o.Kind == Get || o.Kind == Delete {
 			o.Outcome, o.Revision, o.Value = Absent, 0, ""
 		}
@@ -91,22 +91,22 @@ func TestOrderOfRevisionsAgreesWithSearch(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	var proven, searched, refused int
 	for round := range 10_000 {
-		all := invent(r, 2+r.IntN(9), 1+r.IntN(5))
+		all := randomHistory(r, 2+r.IntN(9), 1+r.IntN(5))
 		if round%3 == 1 {
-			forget(r, all)
+			loseOutcomes(r, all)
 		}
 		for range r.IntN(3) {
-			spoil(r, all)
+			corrupt(r, all)
 		}
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		order, ok := ordered(calls(all))
-		ok = ok && follows(order)
+		order, ok := orderByRevision(calls(all))
+		ok = ok && isLinearization(order)
 		found := porcupine.CheckOperations(model, calls(all))
 		switch {
 		case ok && !found:
-			t.Fatalf("an order proves what no search finds:\n%s", list(all))
-		case !ok && found && !slices.ContainsFunc(calls(all), unplaced):
-			t.Fatalf("a search finds an order, and every revision is known:\n%s", list(all))
+			t.Fatalf("the revision order is a linearization, but Porcupine finds none:\n%s", formatOperations(all))
+		case !ok && found && !slices.ContainsFunc(calls(all), lacksRevision):
+			t.Fatalf("Porcupine finds a linearization that the known revisions don't give:\n%s", formatOperations(all))
 		case ok:
 			proven++
 		case found:
@@ -114,30 +114,30 @@ func TestOrderOfRevisionsAgreesWithSearch(t *testing.T) {
 		default:
 			refused++
 		}
-		if got := judge(all, checkTimeout); (got == porcupine.Ok) != found {
-			t.Fatalf("judged %v, and a search finds %t:\n%s", got, found, list(all))
+		if got := checkKey(all, checkTimeout); (got == porcupine.Ok) != found {
+			t.Fatalf("checkKey = %v, but Porcupine returns %t:\n%s", got, found, formatOperations(all))
 		}
 	}
 	t.Logf("%d proven by their revisions, %d by a search only, %d refused", proven, searched, refused)
 	for _, n := range []int{proven, searched, refused} {
 		if n < 300 {
-			t.Errorf("%d histories of one kind show little", n)
+			t.Errorf("only %d histories of one kind, too few for coverage", n)
 		}
 	}
 }
 
-func TestOrderOfRevisionsProvesWhatHappened(t *testing.T) {
+func TestOrderByRevisionLinearizesValidHistories(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	for range 1000 {
-		all := invent(r, 2+r.IntN(60), 1+r.IntN(50))
+		all := randomHistory(r, 2+r.IntN(60), 1+r.IntN(50))
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if order, ok := ordered(calls(all)); !ok || !follows(order) {
-			t.Fatalf("not proven:\n%s", list(all))
+		if order, ok := orderByRevision(calls(all)); !ok || !isLinearization(order) {
+			t.Fatalf("the revision order of a valid history is not a linearization:\n%s", formatOperations(all))
 		}
 	}
 }
 
-func TestOrderIsNoProofWhen(t *testing.T) {
+func TestIsLinearizationRejectsInvalidOrders(t *testing.T) {
 	for name, order := range map[string][]Operation{
 		"a read is stale":                    {put("a", 0, 1, 1), get("a", 4, 5, 1), put("b", 2, 3, 2)},
 		"a write is lost":                    {put("a", 0, 1, 1), put("b", 2, 3, 2), get("a", 4, 5, 1)},
@@ -152,15 +152,15 @@ func TestOrderIsNoProofWhen(t *testing.T) {
 		for _, o := range order {
 			all = append(all, porcupine.Operation{Input: o, Call: int64(o.Start), Return: int64(o.End)})
 		}
-		if follows(all) {
-			t.Errorf("%s, and it is", name)
+		if isLinearization(all) {
+			t.Errorf("%s: the order was accepted, want it rejected", name)
 		}
 	}
 }
 
-// crowd is many writes under way all at the same time, as they are after a long
-// cut, in no order, and reads of some.
-func crowd() []Operation {
+// concurrentWrites returns many unordered, overlapping writes, as after a long partition, and reads of some of
+// them.
+func concurrentWrites() []Operation {
 	const writes = 70
 	var all []Operation
 	for i := range writes {
@@ -173,25 +173,25 @@ func crowd() []Operation {
 	return all
 }
 
-func TestACrowdOfWritesIsDecidedWithoutASearch(t *testing.T) {
+func TestCheckKeyDecidesConcurrentWritesWithoutSearch(t *testing.T) {
 	const limit = time.Millisecond // A search among them would not end.
-	all := crowd()
-	if got := judge(all, limit); got != porcupine.Ok {
+	all := concurrentWrites()
+	if got := checkKey(all, limit); got != porcupine.Ok {
 		t.Errorf("a good history: %v", got)
 	}
 	all = append(all, get("v68", 2000, 2001, 69))
-	if got := judge(all, limit); got != porcupine.Illegal {
+	if got := checkKey(all, limit); got != porcupine.Illegal {
 		t.Errorf("a stale read at its end: %v", got)
 	}
 	all[len(all)-1] = get("v69", 2000, 2001, 70)
 	all = append(all, lost(del(0, 2002, 0)), lost(put("x", 0, 2003, 0)), lost(swap(put("y", 0, 2004, 0), "v3", 4)))
-	if got := judge(all, limit); got != porcupine.Ok {
+	if got := checkKey(all, limit); got != porcupine.Ok {
 		t.Errorf("a good history with unknown writes that nobody saw: %v", got)
 	}
 }
 
-func TestASearchThatIsTooLongIsNoFault(t *testing.T) {
-	all := append(crowd(), lost(put("x", 0, 2001, 0)), met(swap(put("y", 2002, 2003, 0), "v3", 4), 99))
+func TestCheckTimeoutIsUndecided(t *testing.T) {
+	all := append(concurrentWrites(), lost(put("x", 0, 2001, 0)), conflicted(swap(put("y", 2002, 2003, 0), "v3", 4), 99))
 	if err := (&History{Operations: all}).checkWithin(time.Millisecond); !errors.Is(err, ErrUndecided) {
 		t.Errorf("a conflict with a write of unknown outcome, after a crowd: got %v, want %v", err, ErrUndecided)
 	}

@@ -6,22 +6,20 @@ import (
 	"strings"
 )
 
-// Transaction changes several keys at one revision, or reads them as of one: what
-// Then says if all conditions hold, and otherwise what Else says. A key stands in
-// one operation of a branch at most.
+// Transaction reads and writes several keys atomically. It runs Then if all conditions hold, and Else otherwise.
+// A key occurs at most once in a branch.
 type Transaction struct {
 	If   []Condition `json:"if"`
 	Then []Step      `json:"then"`
 	Else []Step      `json:"else,omitempty"`
-	// Succeeded tells that all conditions held.
+	// Succeeded is set if all conditions held.
 	Succeeded bool `json:"succeeded,omitempty"`
-	// Saw is what each step of the branch that was carried out found: of a get the
-	// value and its revision, nothing of others. It is empty when nobody was told.
+	// Results has an element for each step of the executed branch: the value and revision for a get, and the
+	// zero value for other steps. It is empty if the client got no response.
 	Saw []Sight `json:"saw,omitempty"`
 }
 
-// Condition demands that a key is of a revision, or with 0 that there is no such
-// key.
+// Condition requires a key to have a given revision. Revision 0 requires that the key doesn't exist.
 type Condition struct {
 	Key      string `json:"key"`
 	Revision uint64 `json:"revision,omitempty"`
@@ -35,13 +33,13 @@ type Step struct {
 	Value string `json:"value,omitempty"`
 }
 
-// Sight is what was found at a key; revision 0 stands for no such key.
+// Observation is the result of reading a key. Revision 0 means that the key doesn't exist.
 type Sight struct {
 	Revision uint64 `json:"revision,omitempty"`
 	Value    string `json:"value,omitempty"`
 }
 
-// Branch returns the steps that were carried out.
+// Branch returns the steps that were executed.
 func (t *Transaction) Branch() []Step {
 	if t.Succeeded {
 		return t.Then
@@ -49,7 +47,7 @@ func (t *Transaction) Branch() []Step {
 	return t.Else
 }
 
-// String tells the transaction in one line.
+// String formats the transaction as one line.
 func (t *Transaction) String() string {
 	var text strings.Builder
 	text.WriteString("txn if")
@@ -70,9 +68,10 @@ func stepsText(steps []Step) (text string) {
 	return text
 }
 
-// parts returns what the operation does to each of its keys: itself, unless it is a
-// transaction. Conditions are no parts: see contents.
-func (o Operation) parts() []Operation {
+// splitByKey returns a transaction's steps as single-key operations, and any other operation unchanged. If a
+// transaction's outcome is unknown, it returns the writes of both branches. It omits the conditions, which
+// contents.checkConditions checks.
+func (o Operation) splitByKey() []Operation {
 	if o.Kind != Txn {
 		return []Operation{o}
 	}
@@ -90,11 +89,11 @@ func (o Operation) parts() []Operation {
 		part.Txn, part.Kind, part.Key, part.Value = nil, s.Kind, s.Key, s.Value
 		switch {
 		case s.Kind == Delete:
-			part.Kind = remove
+			part.Kind = txnDelete
 		case s.Kind == Get && saw == nil:
 			continue
 		case s.Kind == Get:
-			part.Revision, part.Value, part.Standing = saw[i].Revision, saw[i].Value, o.standing()
+			part.Revision, part.Value, part.Standing = saw[i].Revision, saw[i].Value, o.readRevision()
 		}
 		if s.Kind == Get || o.Outcome == Unknown || o.Revision != 0 {
 			parts = append(parts, part)
@@ -103,25 +102,25 @@ func (o Operation) parts() []Operation {
 	return parts
 }
 
-// standing returns the revision as of which the operation read, 0 when it isn't
-// known. A transaction reads no key that it changes.
-func (o Operation) standing() uint64 {
+// readRevision returns the store revision at which the operation read, or 0 if unknown. A transaction's own
+// revision serves, because a transaction reads no key that it writes.
+func (o Operation) readRevision() uint64 {
 	if o.Kind == Txn && o.Revision != 0 {
 		return o.Revision
 	}
 	return o.Standing
 }
 
-// parts returns the parts of all operations.
-func parts(operations []Operation) []Operation {
+// splitByKey splits all transactions among operations into single-key operations.
+func splitByKey(operations []Operation) []Operation {
 	var all []Operation
 	for _, o := range operations {
-		all = append(all, o.parts()...)
+		all = append(all, o.splitByKey()...)
 	}
 	return all
 }
 
-// values returns what the operation writes, or may have written.
+// values returns the values that the operation may write, in either branch of a transaction.
 func (o Operation) values() (values []string) {
 	switch o.Kind {
 	case Put, Swap:
@@ -136,17 +135,16 @@ func (o Operation) values() (values []string) {
 	return values
 }
 
-// wroteElse reports whether a value is of the transaction's second branch.
+// wroteElse reports whether the Else branch puts the value.
 func (t *Transaction) wroteElse(value string) bool {
 	return slices.ContainsFunc(t.Else, func(s Step) bool { return s.Kind == Put && s.Value == value })
 }
 
-// resolve returns the operations with what readers tell of writes of unknown
-// outcome: one whose value was read happened, at the revision that the reader saw,
-// and before the reader had it.
+// resolve returns a copy of operations in which each write of unknown outcome is marked Done if a read returned
+// its value. The write gets the revision that the read saw, and ends when the first such read ended.
 func resolve(operations []Operation) []Operation {
 	first := make(map[string]Operation) // the read of each value that ended first
-	for _, o := range parts(operations) {
+	for _, o := range splitByKey(operations) {
 		if o.Kind != Get || o.Outcome != Done || o.Revision == 0 {
 			continue
 		}

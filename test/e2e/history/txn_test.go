@@ -8,19 +8,18 @@ import (
 	"time"
 )
 
-// txn makes a transaction that takes from start to end, succeeds and changes
-// something at a revision.
+// txn returns a successful transaction that lasts from start to end and writes at the given revision.
 func txn(start, end time.Duration, revision uint64, t Transaction) Operation {
 	t.Succeeded = true
 	return Operation{Kind: Txn, Start: start, End: end, Revision: revision, Outcome: Done, Txn: &t}
 }
 
-// elsewise makes a transaction that fails and reads as of a revision.
-func elsewise(start, end time.Duration, standing uint64, t Transaction) Operation {
-	return Operation{Kind: Txn, Start: start, End: end, Standing: standing, Outcome: Done, Txn: &t}
+// elseTxn returns a transaction whose conditions fail, and which reads at the given store revision.
+func elseTxn(start, end time.Duration, storeRevision uint64, t Transaction) Operation {
+	return Operation{Kind: Txn, Start: start, End: end, Standing: storeRevision, Outcome: Done, Txn: &t}
 }
 
-// Steps and conditions in few words.
+// Shorthands for steps and conditions.
 func puts(key, value string) Step              { return Step{Put, key, value} }
 func gets(key string) Step                     { return Step{Get, key, ""} }
 func dels(key string) Step                     { return Step{Delete, key, ""} }
@@ -29,47 +28,47 @@ func saw(all ...Sight) []Sight                 { return all }
 func is(key string, revision uint64) Condition { return Condition{key, revision} }
 func when(all ...Condition) []Condition        { return all }
 
-// at makes a read one of another level, of the store as of a revision.
-func at(level Level, standing uint64, o Operation) Operation {
-	o.Level, o.Standing, o.Age = level, standing, -1
+// at returns the read o with the given consistency level and store revision.
+func at(level Level, storeRevision uint64, o Operation) Operation {
+	o.Level, o.Standing, o.Age = level, storeRevision, -1
 	return o
 }
 
-// aged is a read that says how old it is.
+// aged returns the read o with a reported staleness.
 func aged(age time.Duration, o Operation) Operation {
 	o.Age = age
 	return o
 }
 
 // within is a bounded read as of a revision.
-func within(bound time.Duration, standing uint64, o Operation) Operation {
-	o = at(Bounded, standing, o)
+func within(bound time.Duration, storeRevision uint64, o Operation) Operation {
+	o = at(Bounded, storeRevision, o)
 	o.Bound = bound
 	return o
 }
 
-// demanding is a session read that demands a revision.
-func demanding(revision uint64, o Operation) Operation {
+// withMinRevision returns the session read o with a minimum revision.
+func withMinRevision(revision uint64, o Operation) Operation {
 	o.Demand = revision
 	return o
 }
 
-func TestCheckAcceptsWhatTransactionsMayAnswer(t *testing.T) {
+func TestCheckAcceptsValidTransactions(t *testing.T) {
 	both := Transaction{Then: steps(puts("k", "a"), puts("l", "b"))}
 	for name, operations := range map[string][]Operation{
 		"two keys at once":             {txn(1, 2, 5, both), get("a", 3, 4, 5), on("l", get("b", 3, 4, 5))},
 		"a put and a delete":           {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}), absent(Get, 4, 5), on("l", get("b", 4, 5, 2))},
 		"a delete of nothing":          {txn(2, 3, 2, Transaction{Then: steps(dels("k"), puts("l", "b"))}), absent(Get, 4, 5), put("c", 6, 7, 3)},
 		"conditions that hold":         {put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 1), is("l", 0)), Then: steps(puts("k", "a"))})},
-		"one that fails":               {put("x", 0, 1, 1), elsewise(2, 3, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})},
+		"one that fails":               {put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})},
 		"one that reads":               {put("x", 0, 1, 1), txn(2, 3, 7, Transaction{Then: steps(gets("k"), gets("m"), puts("l", "a")), Saw: saw(Sight{1, "x"}, Sight{}, Sight{})})},
-		"one that is refused":          {put("x", 0, 1, 1), of(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a"))}), Conflict))},
+		"one that is refused":          {put("x", 0, 1, 1), asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 0)), Then: steps(puts("k", "a"))}), Conflict))},
 		"one never heard of":           {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), get("x", 4, 5, 1)},
-		"one that shows late":          {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), of(1, get("x", 4, 5, 1)), of(2, get("a", 6, 7, 2)), of(2, on("l", get("b", 6, 7, 2)))},
-		"one that may have deleted":    {put("x", 0, 1, 1), lost(txn(2, 3, 0, Transaction{Then: steps(dels("k"), puts("l", "b"))})), of(2, absent(Get, 4, 5))},
-		"one of which else happened":   {lost(txn(1, 2, 0, Transaction{If: when(is("k", 9)), Then: steps(puts("k", "a")), Else: steps(puts("k", "b"), puts("l", "c"))})), of(3, get("b", 4, 5, 3)), of(3, on("l", get("c", 4, 5, 3)))},
+		"one that shows late":          {put("x", 0, 1, 1), lost(txn(2, 3, 0, both)), asOf(1, get("x", 4, 5, 1)), asOf(2, get("a", 6, 7, 2)), asOf(2, on("l", get("b", 6, 7, 2)))},
+		"one that may have deleted":    {put("x", 0, 1, 1), lost(txn(2, 3, 0, Transaction{Then: steps(dels("k"), puts("l", "b"))})), asOf(2, absent(Get, 4, 5))},
+		"one of which else happened":   {lost(txn(1, 2, 0, Transaction{If: when(is("k", 9)), Then: steps(puts("k", "a")), Else: steps(puts("k", "b"), puts("l", "c"))})), asOf(3, get("b", 4, 5, 3)), asOf(3, on("l", get("c", 4, 5, 3)))},
 		"old reads that don't deny it": {put("x", 0, 1, 1), put("y", 2, 3, 2), at(Local, 1, get("x", 4, 5, 1)), at(Session, 1, get("x", 4, 5, 1)), within(4, 1, get("x", 5, 6, 1)), aged(4, at(Local, 1, get("x", 5, 6, 1)))},
-		"a session that goes on":       {put("x", 0, 1, 1), put("y", 2, 3, 2), demanding(2, at(Session, 2, get("y", 4, 5, 2)))},
+		"a session that goes on":       {put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 2, get("y", 4, 5, 2)))},
 		"an old read of what is gone":  {put("x", 0, 1, 1), del(2, 3, 2), at(Local, 1, get("x", 4, 5, 1)), at(Local, 2, absent(Get, 6, 7))},
 	} {
 		if err := (&History{Operations: operations}).Check(); err != nil {
@@ -78,29 +77,29 @@ func TestCheckAcceptsWhatTransactionsMayAnswer(t *testing.T) {
 	}
 }
 
-func TestCheckFindsEveryFaultOfTransactionsAndLevels(t *testing.T) {
+func TestCheckFindsTransactionAndLevelViolations(t *testing.T) {
 	both := Transaction{Then: steps(puts("k", "a"), puts("l", "b"))}
 	const missed, never, back = "a read misses", "a read sees what was not there", "revisions go back"
 	for name, c := range map[string]struct {
 		operations []Operation
 		want       string
 	}{
-		"half of it is lost":              {[]Operation{txn(1, 2, 5, both), of(5, get("a", 3, 4, 5)), of(5, on("l", absent(Get, 3, 4)))}, missed},
-		"half of one that shows is lost":  {[]Operation{lost(txn(1, 2, 0, both)), of(5, get("a", 3, 4, 5)), of(5, on("l", absent(Get, 3, 4)))}, missed},
-		"halves at two revisions":         {[]Operation{lost(txn(1, 2, 0, both)), of(6, get("a", 3, 4, 5)), of(6, on("l", get("b", 3, 4, 6)))}, never},
-		"both branches":                   {[]Operation{lost(txn(1, 2, 0, Transaction{If: when(is("m", 9)), Then: steps(puts("k", "a")), Else: steps(puts("l", "b"))})), of(5, get("a", 3, 4, 5)), of(5, on("l", get("b", 3, 4, 5)))}, never},
+		"half of it is lost":              {[]Operation{txn(1, 2, 5, both), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))}, missed},
+		"half of one that shows is lost":  {[]Operation{lost(txn(1, 2, 0, both)), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", absent(Get, 3, 4)))}, missed},
+		"halves at two revisions":         {[]Operation{lost(txn(1, 2, 0, both)), asOf(6, get("a", 3, 4, 5)), asOf(6, on("l", get("b", 3, 4, 6)))}, never},
+		"both branches":                   {[]Operation{lost(txn(1, 2, 0, Transaction{If: when(is("m", 9)), Then: steps(puts("k", "a")), Else: steps(puts("l", "b"))})), asOf(5, get("a", 3, 4, 5)), asOf(5, on("l", get("b", 3, 4, 5)))}, never},
 		"a condition that doesn't hold":   {[]Operation{put("x", 0, 1, 1), txn(2, 3, 2, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a"))})}, "succeeds although"},
 		"an old condition":                {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), txn(4, 5, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))})}, "succeeds although"},
 		"another came between":            {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))})}, "succeeds although"},
-		"a failure without a cause":       {[]Operation{put("x", 0, 1, 1), elsewise(2, 3, 1, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})}, "fails although"},
-		"a refusal without a cause":       {[]Operation{put("x", 0, 1, 1), of(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict))}, "fails although"},
+		"a failure without a cause":       {[]Operation{put("x", 0, 1, 1), elseTxn(2, 3, 1, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})}, "fails although"},
+		"a refusal without a cause":       {[]Operation{put("x", 0, 1, 1), asOf(1, failed(txn(2, 3, 0, Transaction{If: when(is("k", 1)), Then: steps(puts("l", "a"))}), Conflict))}, "fails although"},
 		"a get of before":                 {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), txn(2, 9, 3, Transaction{Then: steps(gets("k"), puts("l", "a")), Saw: saw(Sight{1, "x"}, Sight{})})}, never},
-		"a transaction that reads of old": {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), elsewise(4, 5, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})}, back},
+		"a transaction that reads of old": {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), elseTxn(4, 5, 1, Transaction{If: when(is("k", 0)), Then: steps(puts("l", "a")), Else: steps(gets("k")), Saw: saw(Sight{1, "x"})})}, back},
 		"one revision for two":            {[]Operation{put("x", 0, 9, 1), txn(0, 9, 1, Transaction{Then: steps(puts("l", "a"))})}, "two writes have one revision"},
 		"a value of two transactions":     {[]Operation{txn(0, 1, 1, both), txn(2, 3, 2, both)}, "two writes of one value"},
 		"a transaction that is lost":      {[]Operation{txn(1, 2, 5, both), get("", 3, 4, 0)}, "key k: no store"},
 
-		"a session that goes back":               {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), demanding(2, at(Session, 1, get("x", 4, 5, 1)))}, "a session goes back"},
+		"a session that goes back":               {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), withMinRevision(2, at(Session, 1, get("x", 4, 5, 1)))}, "a session goes back"},
 		"a session that sees what never was":     {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), at(Session, 2, get("x", 4, 5, 1))}, never},
 		"a local read of two revisions":          {[]Operation{put("x", 0, 1, 1), on("l", put("y", 2, 3, 2)), at(Local, 2, absent(Get, 4, 5))}, missed},
 		"a local read that sees what is deleted": {[]Operation{put("x", 0, 1, 1), del(2, 3, 2), at(Local, 2, get("x", 4, 5, 1))}, never},
@@ -108,7 +107,7 @@ func TestCheckFindsEveryFaultOfTransactionsAndLevels(t *testing.T) {
 		"an age of zero that is understated":     {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(0, at(Session, 1, get("x", 5, 6, 1)))}, back},
 		"a bound that is passed":                 {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), within(1, 1, get("x", 5, 6, 1))}, back},
 		"a bounded read of a smaller age":        {[]Operation{put("x", 0, 1, 1), put("y", 2, 3, 2), aged(1, within(9, 1, get("x", 5, 6, 1)))}, back},
-		"a linear read after a local one":        {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), at(Local, 2, get("y", 3, 4, 2)), of(1, get("x", 5, 6, 1))}, back},
+		"a linear read after a local one":        {[]Operation{put("x", 0, 1, 1), put("y", 2, 9, 2), at(Local, 2, get("y", 3, 4, 2)), asOf(1, get("x", 5, 6, 1))}, back},
 	} {
 		err := (&History{Operations: c.operations}).Check()
 		if err == nil || !strings.Contains(err.Error(), c.want) {
@@ -117,9 +116,9 @@ func TestCheckFindsEveryFaultOfTransactionsAndLevels(t *testing.T) {
 	}
 }
 
-// together makes up what clients of some keys see that use transactions too, and
-// reads of all levels, and forgets the outcomes of some.
-func together(r *rand.Rand, operations int) []Operation {
+// randomTxnHistory returns a valid history on several keys, with transactions, reads of all levels, and some
+// unknown outcomes.
+func randomTxnHistory(r *rand.Rand, operations int) []Operation {
 	keys := []string{"k", "l", "m"}
 	states := []map[string]Sight{{}}
 	var all []Operation
@@ -154,9 +153,9 @@ func together(r *rand.Rand, operations int) []Operation {
 				t.Saw, o.Standing = saw(now[key]), revision-1
 			}
 		case 3:
-			standing := r.IntN(len(states))
-			o = at(Local, uint64(standing), o)
-			o.Revision, o.Value = states[standing][key].Revision, states[standing][key].Value
+			storeRevision := r.IntN(len(states))
+			o = at(Local, uint64(storeRevision), o)
+			o.Revision, o.Value = states[storeRevision][key].Revision, states[storeRevision][key].Value
 		default:
 			o.Revision, o.Value, o.Standing = now[key].Revision, now[key].Value, revision-1
 		}
@@ -171,15 +170,15 @@ func together(r *rand.Rand, operations int) []Operation {
 	return all
 }
 
-func TestCheckAcceptsRandomTransactionsAndFindsTheirSpoiledReads(t *testing.T) {
+func TestCheckRandomTransactions(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	spoiled := 0
 	for range 500 {
-		all := together(r, 40)
+		all := randomTxnHistory(r, 40)
 		if err := (&History{Operations: all}).Check(); err != nil {
-			t.Fatalf("a good history: %v\n%s", err, list(all))
+			t.Fatalf("a good history: %v\n%s", err, formatOperations(all))
 		}
-		// What an acknowledged write made has no other revision.
+		// The value of an acknowledged write can be read at only one key revision.
 		known := map[uint64]bool{}
 		for _, o := range all {
 			known[o.Revision] = known[o.Revision] || o.Acknowledged()
@@ -188,7 +187,7 @@ func TestCheckAcceptsRandomTransactionsAndFindsTheirSpoiledReads(t *testing.T) {
 			if o.Kind == Get && known[o.Revision] {
 				all[i].Revision++
 				if err := (&History{Operations: all}).Check(); err == nil {
-					t.Fatalf("a read of another revision passes: %v\n%s", all[i], list(all))
+					t.Fatalf("a read of another revision passes: %v\n%s", all[i], formatOperations(all))
 				}
 				spoiled++
 				break

@@ -1,15 +1,13 @@
-// Command writer uses a store without a pause and notes all that it sees, as a
-// history for package test/e2e/history. It runs as a pod while test/e2e breaks
-// things around it.
+// Command writer reads and writes a store continuously, and records a history for package test/e2e/history. It
+// runs as a pod while test/e2e injects faults.
 //
-// A few workers write and read for themselves, each over its own connection.
-// They write keys that only they know, to show whether anything acknowledged is
-// lost, and keys that all of them share, to show whether reads and writes have
-// one order. No request is sent twice. Port 8080 tells how it goes:
+// Several independent workers each use their own connection. They write private keys, to detect lost writes, and
+// write and read shared keys, to test linearizability. By default, no request is retried. Port 8080 serves a
+// control API:
 //
-//	POST /mark?name=NAME   note the moment; answers with it
-//	GET  /count            of the writes since the latest mark
-//	POST /stop             end, and answer with the whole history
+//	POST /mark?name=NAME   record the current time as a mark, and return it
+//	GET  /count            count the writes since the latest mark
+//	POST /stop             stop the workers, and return the whole history
 //
-// It never judges what it sees.
+// The writer doesn't check the history itself.
 package main

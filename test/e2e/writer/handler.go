@@ -11,7 +11,7 @@ import (
 // maxMarks bounds the marks of a history.
 const maxMarks = 1000
 
-// handler tells how it goes.
+// handler returns the control API.
 func (w *writer) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /mark", func(reply http.ResponseWriter, r *http.Request) {
@@ -25,19 +25,19 @@ func (w *writer) handler() http.Handler {
 			http.Error(reply, "there are too many marks", http.StatusTooManyRequests)
 			return
 		}
-		answer(reply, mark)
+		writeJSON(reply, mark)
 	})
-	mux.HandleFunc("GET /count", func(reply http.ResponseWriter, _ *http.Request) { answer(reply, w.count()) })
+	mux.HandleFunc("GET /count", func(reply http.ResponseWriter, _ *http.Request) { writeJSON(reply, w.count()) })
 	mux.HandleFunc("POST /stop", func(reply http.ResponseWriter, _ *http.Request) {
 		w.stop()
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		answer(reply, &w.history)
+		writeJSON(reply, &w.history)
 	})
 	return mux
 }
 
-// mark notes the moment, unless there are too many marks.
+// mark records the current time under a name. It returns false if there are too many marks.
 func (w *writer) mark(name string) (history.Mark, bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -60,7 +60,7 @@ func (w *writer) count() history.Count {
 	return w.history.Count(from)
 }
 
-func answer(reply http.ResponseWriter, value any) {
+func writeJSON(reply http.ResponseWriter, value any) {
 	reply.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(reply).Encode(value) // whoever asked may be gone
+	_ = json.NewEncoder(reply).Encode(value) // A write error means that the client has disconnected.
 }

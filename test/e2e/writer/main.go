@@ -23,24 +23,24 @@ func main() {
 	os.Exit(1)
 }
 
-// shutdownTimeout bounds the wait for replies under way at the end.
+// shutdownTimeout limits the wait for requests in flight at shutdown.
 const shutdownTimeout = 5 * time.Second
 
-// run writes and serves until ctx ends. The history is there until then, also
-// when the workers have been stopped.
+// run starts the workers and serves the control API until ctx ends. The history stays available after the
+// workers have stopped.
 func run(ctx context.Context, args []string) error {
 	var o options
 	var listen string
 	flags := flag.NewFlagSet("writer", flag.ContinueOnError)
 	flags.StringVar(&o.endpoint, "endpoint", "", "client port of a store, http://HOST:PORT or https://HOST:PORT (required)")
-	flags.StringVar(&o.ca, "ca", os.Getenv("CONCLAVE_CA"), "file with the authorities to trust behind https; also from CONCLAVE_CA")
+	flags.StringVar(&o.ca, "ca", os.Getenv("CONCLAVE_CA"), "CA bundle for an https endpoint; also from CONCLAVE_CA")
 	flags.StringVar(&o.namespace, "namespace", "e2e", "namespace of the store to write to")
-	flags.StringVar(&o.name, "name", "writer", "what keys and values begin with: it must be new to the namespace")
-	flags.IntVar(&o.workers, "workers", 4, "how many write at a time, 1 to 64")
+	flags.StringVar(&o.name, "name", "writer", "prefix of keys and values; it must be unused in the namespace")
+	flags.IntVar(&o.workers, "workers", 4, "number of concurrent workers, 1 to 64")
 	flags.IntVar(&o.attempts, "attempts", 1, "how often a request is sent at most, 1 to 8")
-	flags.DurationVar(&o.timeout, "timeout", time.Second, "longest wait for an answer")
+	flags.DurationVar(&o.timeout, "timeout", time.Second, "timeout of each operation")
 	flags.DurationVar(&o.pause, "pause", 5*time.Millisecond, "pause of a worker after each request")
-	flags.StringVar(&listen, "listen", ":8080", "address to tell how it goes")
+	flags.StringVar(&listen, "listen", ":8080", "address of the control API")
 	if err := flags.Parse(args); err != nil {
 		return err
 	}

@@ -17,22 +17,21 @@ import (
 // sharedKeys is how many keys all workers share.
 const sharedKeys = 2
 
-// maxOperations bounds the history. The workers end when it is full, and the
-// test notices that the count stands still.
+// maxOperations limits the history. The workers exit when it is full, and the test then notices that the count
+// has stopped growing.
 const maxOperations = 500_000
 
-// failurePause is the pause after a failure, so that a store in trouble isn't
-// also flooded.
-const failurePause = 50 * time.Millisecond
+// failureBackoff is the delay after a failed operation, so that the workers don't flood a failing store.
+const failureBackoff = 50 * time.Millisecond
 
-// options say what is written where, and how fast.
+// options holds the flags that configure the workers.
 type options struct {
 	endpoint, ca, namespace, name string
 	workers, attempts             int
 	timeout, pause                time.Duration
 }
 
-// writer is the workers and what they saw.
+// writer runs the workers and collects their history.
 type writer struct {
 	options
 	began  time.Time
@@ -43,7 +42,7 @@ type writer struct {
 	history history.History
 }
 
-// start starts the workers. They go on until ctx ends or stop is called.
+// start starts the workers. They run until ctx ends or stop is called.
 func start(ctx context.Context, o options) (*writer, error) {
 	if o.workers < 1 || o.workers > 64 {
 		return nil, fmt.Errorf("--workers %d is outside 1 to 64", o.workers)
@@ -54,15 +53,15 @@ func start(ctx context.Context, o options) (*writer, error) {
 	if o.timeout <= 0 || o.pause < 0 {
 		return nil, fmt.Errorf("--timeout %v must be above zero, --pause %v not below", o.timeout, o.pause)
 	}
-	dial, err := dialOnce(ctx, o.endpoint)
+	dial, err := newPinnedDialer(ctx, o.endpoint)
 	if err != nil {
 		return nil, err
 	}
 	w := &writer{options: o, began: time.Now()}
 	ctx, w.cancel = context.WithCancel(ctx)
 	for worker := range o.workers {
-		// A transport of its own is a connection of its own, and so a member of
-		// its own behind the Service.
+		// Each worker has its own transport and so its own connection, which the Service may route to a
+		// different member.
 		transport := http.DefaultTransport.(*http.Transport).Clone()
 		transport.DialContext = dial
 		if err := (client.TLSFiles{CA: o.ca}).Secure(transport); err != nil {
@@ -84,12 +83,11 @@ func start(ctx context.Context, o options) (*writer, error) {
 	return w, nil
 }
 
-// dialOnce looks the endpoint's host up now and returns a function that connects
-// to what was found, whatever name it is given. A Service keeps its address. A
-// lookup for each connection would make the history tell of the cluster's DNS: a
-// node that is lost may take a DNS server with it, and a lookup that was sent there
-// holds up all others of the process for ten seconds.
-func dialOnce(ctx context.Context, endpoint string) (func(context.Context, string, string) (net.Conn, error), error) {
+// newPinnedDialer resolves the endpoint's host once, and returns a dial function that always connects to that
+// address. This is safe because a Service keeps its address. A lookup for each connection would put DNS failures
+// into the history: a lost node may take a DNS server with it, and a lookup sent there blocks the process's
+// other lookups for ten seconds.
+func newPinnedDialer(ctx context.Context, endpoint string) (func(context.Context, string, string) (net.Conn, error), error) {
 	u, err := url.Parse(endpoint)
 	if err != nil || u.Port() == "" {
 		return nil, fmt.Errorf("--endpoint %q: want http://HOST:PORT", endpoint)
@@ -104,7 +102,7 @@ func dialOnce(ctx context.Context, endpoint string) (func(context.Context, strin
 	}, nil
 }
 
-// stop ends the workers once they have their answers.
+// stop stops the workers, and waits for their operations in flight.
 func (w *writer) stop() {
 	w.cancel()
 	w.wg.Wait()
@@ -122,10 +120,10 @@ func (w *writer) work(ctx context.Context, worker int, store *client.Client) {
 			{Kind: history.Get, Key: shared},
 		} {
 			o.Worker = worker
-			w.carryOut(&o, store)
+			w.execute(&o, store)
 			pause := w.pause
 			if o.Outcome != history.Done {
-				pause = failurePause
+				pause = failureBackoff
 			}
 			if !w.record(o) || !sleep(ctx, pause) {
 				return
@@ -134,9 +132,9 @@ func (w *writer) work(ctx context.Context, worker int, store *client.Client) {
 	}
 }
 
-// carryOut does one operation. It isn't cut short when the workers are stopped:
-// that would only leave one more outcome unknown.
-func (w *writer) carryOut(o *history.Operation, store *client.Client) {
+// execute runs one operation and fills in its result. Stopping the workers doesn't cancel it, because that would
+// only add an unknown outcome.
+func (w *writer) execute(o *history.Operation, store *client.Client) {
 	ctx, cancel := context.WithTimeout(context.Background(), w.timeout)
 	defer cancel()
 	var err error
@@ -152,16 +150,16 @@ func (w *writer) carryOut(o *history.Operation, store *client.Client) {
 	o.End = time.Since(w.began)
 	o.Outcome = history.Done
 	if err == nil || o.Kind == history.Get && errors.Is(err, client.ErrNotFound) {
-		return // a key that isn't there is an answer, too
+		return // A read that finds no key has succeeded too.
 	}
 	o.Error = err.Error()
 	o.Outcome = history.Unknown
-	if refusal := (*client.Error)(nil); errors.As(err, &refusal) && refusal.Outcome == client.Rejected {
+	if clientErr := (*client.Error)(nil); errors.As(err, &clientErr) && clientErr.Outcome == client.Rejected {
 		o.Outcome = history.Rejected
 	}
 }
 
-// record notes an operation, and reports whether there is room for more.
+// record appends an operation to the history, and reports whether the history can take more.
 func (w *writer) record(o history.Operation) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

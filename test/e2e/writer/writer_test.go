@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// store is a store with one copy, which may fall ill.
+// store is a fake, unreplicated store that can be made to fail.
 type store struct {
 	mu       sync.Mutex
 	revision int
@@ -53,8 +53,8 @@ func refuse(w http.ResponseWriter, status int, code, outcome string) {
 	fmt.Fprintf(w, `{"code":%q,"outcome":%q}`, code, outcome)
 }
 
-// ask sends a request to the writer and decodes what it answers.
-func ask(t *testing.T, w *writer, method, path string, answer any) {
+// call sends a request to the writer's control API and decodes the response.
+func call(t *testing.T, w *writer, method, path string, answer any) {
 	t.Helper()
 	recorder := httptest.NewRecorder()
 	w.handler().ServeHTTP(recorder, httptest.NewRequest(method, path, nil))
@@ -66,17 +66,17 @@ func ask(t *testing.T, w *writer, method, path string, answer any) {
 	}
 }
 
-// await asks for the count until it is as wanted.
+// await polls the count until wanted accepts it.
 func await(t *testing.T, w *writer, wanted func(history.Count) bool) {
 	t.Helper()
 	harness.Until(t, "the wanted count", func() bool {
 		var count history.Count
-		ask(t, w, "GET", "/count", &count)
+		call(t, w, "GET", "/count", &count)
 		return wanted(count)
 	})
 }
 
-func TestAHistoryTellsWhatTheStoreDid(t *testing.T) {
+func TestWriterRecordsHistory(t *testing.T) {
 	s := &store{entries: map[string]string{}}
 	server := httptest.NewServer(s)
 	defer server.Close()
@@ -87,26 +87,26 @@ func TestAHistoryTellsWhatTheStoreDid(t *testing.T) {
 	defer w.stop()
 	await(t, w, func(c history.Count) bool { return c.Acknowledged >= 30 })
 	var mark history.Mark
-	ask(t, w, "POST", "/mark?name=ill", &mark)
+	call(t, w, "POST", "/mark?name=ill", &mark)
 	s.mu.Lock()
 	s.ill = true
 	s.mu.Unlock()
 	await(t, w, func(c history.Count) bool { return c.Rejected >= 3 })
 
 	var h history.History
-	ask(t, w, "POST", "/stop", &h)
+	call(t, w, "POST", "/stop", &h)
 	if err := h.Check(); err != nil {
 		t.Error(err)
 	}
 	if c := h.Count(0); c.Acknowledged != s.revision || c.Unknown != 0 {
-		t.Errorf("the store made %d revisions, the history tells of %v", s.revision, c)
+		t.Errorf("the store made %d revisions, the history has %v", s.revision, c)
 	}
 	if h.At("ill") != mark.At {
 		t.Errorf("the mark is at %v, its answer said %v", h.At("ill"), mark.At)
 	}
 }
 
-func TestNoAnswerLeavesTheOutcomeUnknown(t *testing.T) {
+func TestWriterRecordsUnknownWithoutResponse(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }))
 	defer server.Close()
 	w, err := start(t.Context(), options{endpoint: server.URL, namespace: "e2e", name: "a", workers: 1, attempts: 1, timeout: time.Minute})

@@ -10,7 +10,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// bareCommand is the baseline of F5: net/http answering every request with 304 and fixed headers.
+// bareCommand returns the subcommand that is the baseline of benchmark F5 (CPU for a 304): a net/http server
+// that responds to every request with 304 and fixed headers.
 func bareCommand() *cobra.Command {
 	return &cobra.Command{
 		Use: "bare ADDRESS HEADERS", Hidden: true, Args: cobra.ExactArgs(2),
@@ -19,7 +20,8 @@ func bareCommand() *cobra.Command {
 			if err := json.Unmarshal([]byte(args[1]), &header); err != nil {
 				return err
 			}
-			server := &http.Server{Addr: args[0], Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { // timeouts would not be bare
+			// Timeouts would add to the baseline's cost.
+			server := &http.Server{Addr: args[0], Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 				maps.Copy(w.Header(), header)
 				w.WriteHeader(http.StatusNotModified)
 			})}
@@ -51,5 +53,5 @@ func (d *conclaveCluster) replaceWithBare(ctx context.Context, c *httpClient, do
 	if err := d.start(); err != nil {
 		return err
 	}
-	return await(ctx, opLimit, "the bare server", ask)
+	return await(ctx, opTimeout, "the bare server", ask)
 }

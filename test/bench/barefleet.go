@@ -15,8 +15,8 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// barePolls is the baseline of F3. It holds one value, and answers each waiting poll with one write
-// of prepared bytes. It has no net/http server, log, disk or access check.
+// barePolls is a minimal long-poll server, the baseline of benchmark F3. It holds one value, and responds to
+// each waiting poll with one write of prepared bytes. It has no net/http server, log, disk or access check.
 type barePolls struct {
 	current atomic.Pointer[bareVersion]
 	waiting atomic.Int64
@@ -71,14 +71,15 @@ func (b *barePolls) serve(conn net.Conn) {
 		if err != nil {
 			return
 		}
-		if _, err := conn.Write(b.answer(r, body)); err != nil {
+		if _, err := conn.Write(b.respond(r, body)); err != nil {
 			return
 		}
 	}
 }
 
-// answer stores the body of a PUT, holds a poll until the next PUT, and otherwise counts the polls.
-func (b *barePolls) answer(r *http.Request, body []byte) []byte {
+// respond returns the raw response to a request. A PUT stores its body, and a poll blocks until the next PUT.
+// Any other request gets the number of waiting polls.
+func (b *barePolls) respond(r *http.Request, body []byte) []byte {
 	now := b.current.Load()
 	switch {
 	case r.Method == http.MethodPut:
@@ -132,7 +133,7 @@ func (r *fleetRun) replaceWithBare(ctx context.Context) (err error) {
 		return err
 	}
 	r.cluster, r.asValue = d, true
-	return await(ctx, opLimit, "the bare server", func(ctx context.Context) (err error) {
+	return await(ctx, opTimeout, "the bare server", func(ctx context.Context) (err error) {
 		r.doc, err = r.writer.putDocument(ctx, r.doc.body)
 		return err
 	})

@@ -10,11 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-func TestFailedOperationsAreCountedApart(t *testing.T) {
+func TestLoadCountsFailuresSeparately(t *testing.T) {
 	odd := errors.New("odd")
 	all := newTally()
 	calls := 0
-	l := load{clients: make([]client, 1), long: time.Second, do: func(context.Context, client, *rand.Rand) error {
+	l := load{clients: make([]client, 1), duration: time.Second, do: func(context.Context, client, *rand.Rand) error {
 		if calls++; calls%2 == 1 {
 			return odd
 		}
@@ -30,10 +30,10 @@ func TestFailedOperationsAreCountedApart(t *testing.T) {
 	}
 }
 
-func TestWhatWasDueCountsHoweverLateItIsDone(t *testing.T) {
+func TestLoadCountsLateOperations(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		stalled := false
-		l := load{clients: make([]client, 1), long: time.Second, rate: 10, do: func(context.Context, client, *rand.Rand) error {
+		l := load{clients: make([]client, 1), duration: time.Second, rate: 10, do: func(context.Context, client, *rand.Rand) error {
 			if !stalled {
 				stalled = true
 				time.Sleep(2 * time.Second)
@@ -41,14 +41,14 @@ func TestWhatWasDueCountsHoweverLateItIsDone(t *testing.T) {
 			return nil
 		}}
 		all, begin := newTally(), time.Now()
-		l.work(t.Context(), 0, all, begin, begin.Add(l.long))
+		l.work(t.Context(), 0, all, begin, begin.Add(l.duration))
 		if m := all.summary(); m.Operations != 10 || m.P50 < 1_400_000 {
 			t.Errorf("%d done, half of them within %d us; want 10, of which all but the first waited for it", m.Operations, m.P50)
 		}
 	})
 }
 
-// stopAfter ends the load at the so many-th operation that goes well.
+// stopAfter ends the load after count successful operations.
 func stopAfter(l *load, count int, stop func()) {
 	do, done := l.do, 0
 	l.do = func(ctx context.Context, c client, random *rand.Rand) error {
@@ -62,7 +62,7 @@ func stopAfter(l *load, count int, stop func()) {
 	}
 }
 
-func TestAKilledServersProcessorTimeIsKept(t *testing.T) {
+func TestServerCPUSurvivesKill(t *testing.T) {
 	s := &server{name: "a", path: "/bin/sh", args: []string{"-c", "while :; do :; done"}, log: t.TempDir() + "/log"}
 	if err := s.start(); err != nil {
 		t.Fatal(err)

@@ -35,7 +35,7 @@ func putKeys(ctx context.Context, d deployment, p plan) (measurement, error) {
 	pairs := sample(bulkKeys)
 	return timeBulk(ctx, d, func(c *httpClient) ([]pair, error) {
 		done := 0
-		for end := time.Now().Add(p.long); done < len(pairs) && time.Now().Before(end); done++ {
+		for end := time.Now().Add(p.duration); done < len(pairs) && time.Now().Before(end); done++ {
 			if err := c.put(ctx, pairs[done].Key, []byte(pairs[done].Text)); err != nil {
 				return nil, err
 			}

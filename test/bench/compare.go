@@ -10,21 +10,21 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// comparison is what is asked of the subcommand compare.
-type comparison struct {
+// compareOptions holds the flags of the compare subcommand.
+type compareOptions struct {
 	dir, cli string
 	only     []string
 	rounds   int
 	seconds  float64
-	warm     float64
+	warmUp   float64
 }
 
-// compareCommand measures builds of the node beside each other, to see what a change
-// has brought.
+// compareCommand returns the subcommand that benchmarks several builds of the node in one run, to show the
+// effect of a change.
 func compareCommand() *cobra.Command {
-	var s comparison
+	var s compareOptions
 	c := &cobra.Command{
-		Use: "compare NODE...", Short: "Measure several builds of the node beside each other",
+		Use: "compare NODE...", Short: "Compare several builds of the node",
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, programs []string) error { return s.run(c.Context(), programs) },
 	}
@@ -33,8 +33,8 @@ func compareCommand() *cobra.Command {
 	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; the default is all")
 	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")
 	flags.IntVar(&s.rounds, "rounds", 5, "rounds of each workload")
-	flags.Float64Var(&s.seconds, "seconds", 2, "how long each build bears a workload in a round")
-	flags.Float64Var(&s.warm, "warm", 0.5, "how many seconds it does before; in two minutes of puts history fills")
+	flags.Float64Var(&s.seconds, "seconds", 2, "how long each build runs a workload in a round")
+	flags.Float64Var(&s.warmUp, "warm", 0.5, "seconds of warm-up; two minutes of puts fill the history")
 	if err := c.MarkFlagRequired("dir"); err != nil {
 		panic(err) // the flag is defined above
 	}
@@ -42,19 +42,19 @@ func compareCommand() *cobra.Command {
 }
 
 // run prints a table for each workload.
-func (s comparison) run(ctx context.Context, programs []string) error {
-	if s.rounds < 1 || s.seconds <= 0 || s.warm < 0 {
+func (s compareOptions) run(ctx context.Context, programs []string) error {
+	if s.rounds < 1 || s.seconds <= 0 || s.warmUp < 0 {
 		return errors.New("--rounds and --seconds must be above 0, and --warm not below")
 	}
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	p := plan{rounds: s.rounds, warm: asDuration(s.warm), long: asDuration(s.seconds), under: s.dir, cli: s.cli, log: os.Stderr}
-	selected, err := selectTrials(s.only)
+	p := plan{rounds: s.rounds, warmUp: asDuration(s.warmUp), duration: asDuration(s.seconds), dataDir: s.dir, cli: s.cli, log: os.Stderr}
+	selected, err := selectBenchmarks(s.only)
 	for _, t := range selected {
 		var builds []contender
 		for _, program := range programs {
-			builds = append(builds, contender{conclave{program: program, under: s.dir, label: program, shape: t.shape}, t.ours})
+			builds = append(builds, contender{conclave{program: program, dataDir: s.dir, label: program, clusterConfig: t.cluster}, t.ours})
 		}
 		r, failure := p.measure(ctx, t, builds)
 		if err = errors.Join(err, failure); ctx.Err() != nil {

@@ -13,28 +13,28 @@ import (
 	"time"
 )
 
-// conclave is this project's system.
+// conclave implements system for Conclave.
 type conclave struct {
 	// program is the path of the node program.
 	program string
-	// under is where clusters have their directories.
-	under string
-	// flags are added to every node's.
+	// dataDir is the parent of the clusters' directories.
+	dataDir string
+	// flags holds extra flags for every node.
 	flags []string
-	// label is its name in tables.
+	// label is the system's name in tables.
 	label string
-	shape
+	clusterConfig
 }
 
-// shape is how a cluster differs from three members with plain HTTP and no memory limit.
-type shape struct {
+// clusterConfig configures a cluster. The zero value gives three members with plain HTTP and no memory limit.
+type clusterConfig struct {
 	members int
 	// secure adds HTTPS, and requires a token for reads.
 	secure      bool
 	memoryLimit string
 	// podTiming selects the timeouts of a RaftCluster, whose heartbeat equals etcd's default.
 	podTiming bool
-	// quota is what keys and values may take, in bytes, 0 for the default.
+	// quota is the size limit of keys and values in bytes, or 0 for the default.
 	quota int64
 }
 
@@ -49,18 +49,18 @@ func (s conclave) version() string {
 	return fields[len(fields)-1]
 }
 
-// conclaveCluster is a running cluster of it.
+// conclaveCluster is a running Conclave cluster.
 type conclaveCluster struct {
 	*cluster
-	// ops is where each member serves operators.
+	// ops holds the address of each member's operations port.
 	ops []string
 }
 
-// adminToken opens the operations ports.
+// adminToken is the admin token of all benchmark clusters.
 const adminToken = "only-for-measurements"
 
 func (s conclave) start(ctx context.Context) (deployment, error) {
-	c, err := newCluster(s.under, "conclave")
+	c, err := newCluster(s.dataDir, "conclave")
 	if err != nil {
 		return nil, err
 	}
@@ -115,13 +115,13 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 	return d, d.raiseQuota(ctx, s.quota)
 }
 
-// memberName is the name of a member of any system.
+// memberName returns the name of member i: a, b, c and so on.
 func memberName(i int) string { return string(rune('a' + i)) }
 
 func (d *conclaveCluster) processes() *cluster { return d.cluster }
 
-// startLimit bounds the start of a cluster, however much it has to read.
-const startLimit = 5 * time.Minute
+// startTimeout limits a member's start, including the time to load a large store.
+const startTimeout = 5 * time.Minute
 
 func (d *conclaveCluster) await(ctx context.Context) error {
 	for i, s := range d.servers {
@@ -132,7 +132,7 @@ func (d *conclaveCluster) await(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = await(ctx, startLimit, "member "+s.name, func(ctx context.Context) error {
+		err = await(ctx, startTimeout, "member "+s.name, func(ctx context.Context) error {
 			_, err := c.get(ctx, "none", true)
 			return err
 		})
@@ -149,12 +149,12 @@ func (d *conclaveCluster) leader(ctx context.Context) (int, error) {
 		if s.cmd == nil {
 			continue
 		}
-		told, err := d.ask(ctx, i)
+		status, err := d.status(ctx, i)
 		if err != nil {
-			continue // it is asked of the next
+			continue // Try the next member.
 		}
 		for j, other := range d.servers {
-			if other.name == told.Leader && other.cmd != nil {
+			if other.name == status.Leader && other.cmd != nil {
 				return j, nil
 			}
 		}
@@ -162,20 +162,20 @@ func (d *conclaveCluster) leader(ctx context.Context) (int, error) {
 	return 0, errNoLeader
 }
 
-// standing is what a member tells of its cluster.
-type standing struct {
+// clusterStatus is the part of the /v1/cluster response that the benchmarks use.
+type clusterStatus struct {
 	Leader string
 	Term   uint64
 }
 
-// ask asks a member how its cluster stands.
-func (d *conclaveCluster) ask(ctx context.Context, member int) (told standing, err error) {
+// status returns the leader and term that a member knows.
+func (d *conclaveCluster) status(ctx context.Context, member int) (status clusterStatus, err error) {
 	c := d.admin(member)
 	defer c.close()
 	if _, err := c.do(ctx, http.MethodGet, c.base+"/v1/cluster", "", nil, ""); err != nil {
-		return told, err
+		return status, err
 	}
-	return told, json.Unmarshal(c.body.Bytes(), &told)
+	return status, json.Unmarshal(c.body.Bytes(), &status)
 }
 
 func (d *conclaveCluster) connect(member int) (client, error) { return d.admin(member), nil }
@@ -189,8 +189,7 @@ func (d *conclaveCluster) admin(member int) *httpClient {
 	return c
 }
 
-// raiseQuota lets the store hold this many bytes of keys and values. What history
-// takes stays as it is.
+// raiseQuota sets the size limit of keys and values. It doesn't change the limit of the history.
 func (d *conclaveCluster) raiseQuota(ctx context.Context, bytes int64) error {
 	c := newHTTPClient("http://" + d.http[0])
 	defer c.close()

@@ -12,10 +12,10 @@ import (
 	"time"
 )
 
-// consul is one Consul server with its data on disk, the baseline of F3.
+// consul implements system for one Consul server with its data on disk.
 type consul struct {
-	program, under string
-	secure         bool
+	program, dataDir string
+	secure           bool
 }
 
 func (s consul) name() string { return "Consul " + s.version() }
@@ -29,11 +29,11 @@ func (s consul) version() string {
 	return strings.TrimPrefix(first, "Consul v")
 }
 
-// consulServer is a running one. httpClient's put and get fit its API.
+// consulServer is a running Consul server. The put and get methods of httpClient work with its API too.
 type consulServer struct{ *cluster }
 
 func (s consul) start(ctx context.Context) (deployment, error) {
-	c, err := newCluster(s.under, "consul")
+	c, err := newCluster(s.dataDir, "consul")
 	if err != nil {
 		return nil, err
 	}
@@ -74,7 +74,7 @@ func (d consulServer) connect(int) (client, error)         { return newHTTPClien
 func (d consulServer) await(ctx context.Context) error {
 	c := newHTTPClient("http://" + d.http[0])
 	defer c.close()
-	return await(ctx, opLimit, "Consul", func(ctx context.Context) error { return c.put(ctx, "first", []byte("write")) })
+	return await(ctx, opTimeout, "Consul", func(ctx context.Context) error { return c.put(ctx, "first", []byte("write")) })
 }
 
 func (d consulServer) publish(ctx context.Context, c *httpClient, pairs []pair) error {
@@ -109,7 +109,8 @@ func (d consulServer) fetch(ctx context.Context, c *httpClient, want []pair) (do
 	return document{path: path + "&index=" + c.header.Get("X-Consul-Index"), body: bytes.Clone(c.body.Bytes())}, nil
 }
 
-// waiting takes an idle server for one whose readers all wait. Consul's gauge of them lags by 10 s.
+// waiting fails unless the server is idle, which it takes to mean that all readers are waiting. It doesn't use
+// Consul's gauge of waiting readers, which lags by 10 s.
 func (d consulServer) waiting(context.Context, int) (metrics, error) {
 	before, err := d.cpu()
 	if err != nil {

@@ -12,23 +12,23 @@ import (
 
 const (
 	documentClients = 64
-	// busyWriters together make busyRate puts a second beside a busy documentLoad.
+	// With documentLoad.busy, busyWriters clients together make busyRate puts a second.
 	busyWriters, busyRate = 16, 200
 
 	renderPath = "/v1/render/" + namespace + "?prefix=" + samplePrefix
 	valuePath  = "/v1/kv/" + namespace + "/document"
 )
 
-// document is a verified reply.
+// document is a verified response body, with its URL path and ETag.
 type document struct {
-	path, tag  string
+	path, etag string
 	body       []byte
 	plainBytes int
 }
 
 // render fetches the sample's prefix and verifies it.
 func (c *httpClient) render(ctx context.Context, want []pair) (doc document, err error) {
-	if doc.tag, err = c.do(ctx, http.MethodGet, c.base+renderPath, "", nil, ""); err != nil {
+	if doc.etag, err = c.do(ctx, http.MethodGet, c.base+renderPath, "", nil, ""); err != nil {
 		return doc, err
 	}
 	doc.path, doc.body = renderPath, bytes.Clone(c.body.Bytes())
@@ -38,11 +38,11 @@ func (c *httpClient) render(ctx context.Context, want []pair) (doc document, err
 
 // putDocument stores a document's bytes as one value.
 func (c *httpClient) putDocument(ctx context.Context, body []byte) (document, error) {
-	tag, err := c.do(ctx, http.MethodPut, c.base+valuePath, "application/octet-stream", body, "")
-	if err == nil && tag == "" {
+	etag, err := c.do(ctx, http.MethodPut, c.base+valuePath, "application/octet-stream", body, "")
+	if err == nil && etag == "" {
 		err = errors.New("the reply to a put has no ETag")
 	}
-	return document{path: valuePath, tag: tag, body: body}, err
+	return document{path: valuePath, etag: etag, body: body}, err
 }
 
 // documentLoad reads one unchanged prefix from all members, with linearizable reads.
@@ -69,7 +69,7 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 	if err := store(ctx, clients[0], pairs); err != nil {
 		return m, err
 	}
-	readers := load{clients: clients, warm: p.warm, long: p.long, begun: p.begun}
+	readers := load{clients: clients, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}
 	ours, ok := d.(*conclaveCluster)
 	if !ok {
 		readers.do = func(ctx context.Context, c client, _ *rand.Rand) error { return c.(*etcdClient).readRange(ctx, pairs) }
@@ -91,26 +91,26 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 	}
 	readers.do = l.read(doc)
 	if l.busy {
-		return besideWrites(ctx, d, readers)
+		return runWithWrites(ctx, d, readers)
 	}
 	if m, err = readers.run(ctx, d); err != nil || l.bare {
 		return m, err
 	}
 	m.SentBytes, m.PlainBytes = len(doc.body), doc.plainBytes
 	after, err := ours.scrape(ctx)
-	m.Compressions = after.mostAdded(compressionsMetric, nil)
+	m.Compressions = after.maxIncrease(compressionsMetric, nil)
 	return m, err
 }
 
-// read fetches the document and compares every byte.
+// read returns an operation that fetches the document and compares every byte.
 func (l documentLoad) read(doc document) operation {
-	tag, want := "", doc.body
+	etag, want := "", doc.body
 	if l.conditional {
-		tag, want = doc.tag, nil
+		etag, want = doc.etag, nil
 	}
 	return func(ctx context.Context, reader client, _ *rand.Rand) error {
 		c := reader.(*httpClient)
-		_, err := c.do(ctx, http.MethodGet, c.base+doc.path, "", nil, tag)
+		_, err := c.do(ctx, http.MethodGet, c.base+doc.path, "", nil, etag)
 		if err == nil && (!bytes.Equal(c.body.Bytes(), want) || l.conditional != (c.status == http.StatusNotModified)) {
 			err = fmt.Errorf("GET %s: wrong reply %d %.80q", doc.path, c.status, c.body.Bytes())
 		}
@@ -118,14 +118,14 @@ func (l documentLoad) read(doc document) operation {
 	}
 }
 
-// besideWrites runs a load while other clients write. Their failures count too.
-func besideWrites(ctx context.Context, d deployment, readers load) (measurement, error) {
+// runWithWrites runs a read load while other clients write. Failed writes count as failures too.
+func runWithWrites(ctx context.Context, d deployment, readers load) (measurement, error) {
 	clients, err := connectAll(d, busyWriters, -1)
 	if err != nil {
 		return measurement{}, err
 	}
 	defer closeAll(clients)
-	writers := load{clients: clients, do: put(valueOf(256), keyCount), warm: readers.warm, long: readers.long, rate: busyRate}
+	writers := load{clients: clients, do: put(valueOf(256), keyCount), warmUp: readers.warmUp, duration: readers.duration, rate: busyRate}
 	var (
 		writing  sync.WaitGroup
 		written  measurement

@@ -14,11 +14,12 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// edits is a store of YAML files. Each version of a file replaces one line of the last.
+// edits is a workload that writes many versions of YAML files. Each version replaces one line of the previous
+// one.
 type edits struct{ files, size, versions int }
 
 // run measures the memory after the edits, and again after all servers were killed and started.
-// Both times it first waits for p.long, and afterwards checks that no history was dropped.
+// Both times it first waits for p.duration, and afterwards checks that no history was dropped.
 func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
 	clients, err := connectAll(d, e.files, -1)
 	if err != nil {
@@ -34,14 +35,14 @@ func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	if closeAll(clients); err != nil {
 		return m, err
 	}
-	if m.Resident, err = e.atRest(ctx, d, p); err != nil {
+	if m.Resident, err = e.idleMemory(ctx, d, p); err != nil {
 		return m, err
 	}
 	d.processes().kill()
 	if err := d.processes().start(); err != nil {
 		return m, err
 	}
-	if m.Restarted, err = e.atRest(ctx, d, p); err != nil {
+	if m.Restarted, err = e.idleMemory(ctx, d, p); err != nil {
 		return m, err
 	}
 	m.RestartPeak, err = d.processes().total((*server).peak)
@@ -63,11 +64,13 @@ func (e edits) write(ctx context.Context, c client, file int) error {
 	return nil
 }
 
-func (e edits) atRest(ctx context.Context, d deployment, p plan) (resident int64, err error) {
+// idleMemory returns the servers' resident memory after an idle period, and checks that each file's first
+// version is still readable.
+func (e edits) idleMemory(ctx context.Context, d deployment, p plan) (resident int64, err error) {
 	if err := d.await(ctx); err != nil {
 		return 0, err
 	}
-	time.Sleep(p.long)
+	time.Sleep(p.duration)
 	if resident, err = d.processes().resident(); err != nil {
 		return 0, err
 	}
@@ -77,14 +80,14 @@ func (e edits) atRest(ctx context.Context, d deployment, p plan) (resident int64
 	}
 	defer c.close()
 	for file := range e.files {
-		if got, err := c.first(ctx, keyName(file)); err != nil || !bytes.Equal(got, e.original(file)) {
+		if got, err := c.firstVersion(ctx, keyName(file)); err != nil || !bytes.Equal(got, e.original(file)) {
 			return 0, fmt.Errorf("the first version of file %d is %.80q, error %v", file, got, err) //nolint:errorlint // it may be nil
 		}
 	}
 	return resident, nil
 }
 
-func (c *httpClient) first(ctx context.Context, key string) ([]byte, error) {
+func (c *httpClient) firstVersion(ctx context.Context, key string) ([]byte, error) {
 	var meta struct{ CreateRevision uint64 }
 	_, err := c.do(ctx, http.MethodGet, c.url(key)+"?meta=1", "", nil, "")
 	if err == nil {
@@ -96,10 +99,10 @@ func (c *httpClient) first(ctx context.Context, key string) ([]byte, error) {
 	return c.body.Bytes(), err
 }
 
-func (c *etcdClient) first(ctx context.Context, key string) ([]byte, error) {
-	reply, err := c.on.client.Get(ctx, key, clientv3.WithKeysOnly())
+func (c *etcdClient) firstVersion(ctx context.Context, key string) ([]byte, error) {
+	reply, err := c.conn.client.Get(ctx, key, clientv3.WithKeysOnly())
 	if err == nil && len(reply.Kvs) > 0 {
-		reply, err = c.on.client.Get(ctx, key, clientv3.WithRev(reply.Kvs[0].CreateRevision))
+		reply, err = c.conn.client.Get(ctx, key, clientv3.WithRev(reply.Kvs[0].CreateRevision))
 	}
 	if err != nil || len(reply.Kvs) == 0 {
 		return nil, err

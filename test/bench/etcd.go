@@ -16,14 +16,13 @@ import (
 	"google.golang.org/grpc/grpclog"
 )
 
-// etcd is the peer, driven by its own client.
+// etcd implements system for etcd, using etcd's own gRPC client.
 type etcd struct {
-	program, under string
-	flags          []string
-	label          string
-	// share is how many workers share a connection. Requests of one connection
-	// overlap: HTTP/2 carries them side by side.
-	share int
+	program, dataDir string
+	flags            []string
+	label            string
+	// workersPerConn is how many workers share a connection. HTTP/2 multiplexes their requests.
+	workersPerConn int
 }
 
 func (s etcd) name() string { return s.label }
@@ -37,27 +36,27 @@ func (s etcd) version() string {
 	return strings.TrimPrefix(first, "etcd Version: ")
 }
 
-// etcdCluster is a running cluster of it.
+// etcdCluster is a running etcd cluster.
 type etcdCluster struct {
 	*cluster
-	endpoints []string
-	share     int
-	// shared are the connections that still take workers, by member.
+	endpoints      []string
+	workersPerConn int
+	// shared holds each member's newest connection, which further workers may join.
 	shared []*sharedConnection
 }
 
 // sharedConnection is a connection and the number of its workers.
 type sharedConnection struct {
-	client      *clientv3.Client
-	users, left int
+	client           *clientv3.Client
+	users, freeSlots int
 }
 
 func (s etcd) start(ctx context.Context) (deployment, error) {
-	c, err := newCluster(s.under, "etcd")
+	c, err := newCluster(s.dataDir, "etcd")
 	if err != nil {
 		return nil, err
 	}
-	d := &etcdCluster{cluster: c, share: max(1, s.share)}
+	d := &etcdCluster{cluster: c, workersPerConn: max(1, s.workersPerConn)}
 	var peers, initial []string
 	for i := range nodes {
 		at, err := takePort()
@@ -101,13 +100,13 @@ func (d *etcdCluster) await(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		err = await(ctx, startLimit, "member "+s.name, func(ctx context.Context) error {
+		err = await(ctx, startTimeout, "member "+s.name, func(ctx context.Context) error {
 			ctx, cancel := context.WithTimeout(ctx, time.Second)
 			defer cancel()
 			_, err := c.Get(ctx, "none")
 			return err
 		})
-		_ = c.Close() // nothing is lost with it
+		_ = c.Close() // A failed close loses no data.
 		if err != nil {
 			return err
 		}
@@ -115,9 +114,8 @@ func (d *etcdCluster) await(ctx context.Context) error {
 	return nil
 }
 
-// dial makes a connection. While there is nobody to connect to, it tries again at
-// once, where gRPC would wait a second and more: how soon a member is back is
-// measured.
+// dial connects to a member. It retries every 5 ms, because gRPC's default backoff of a second or more would
+// distort the measured recovery times.
 func (d *etcdCluster) dial(member int) (*clientv3.Client, error) {
 	again := backoff.Config{BaseDelay: 5 * time.Millisecond, Multiplier: 1, MaxDelay: 5 * time.Millisecond}
 	return clientv3.New(clientv3.Config{
@@ -139,7 +137,7 @@ func (d *etcdCluster) leader(ctx context.Context) (int, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		status, err := c.Status(ctx, d.endpoints[i])
 		cancel()
-		_ = c.Close() // nothing is lost with it
+		_ = c.Close() // A failed close loses no data.
 		if err == nil && status.Leader == status.Header.MemberId {
 			return i, nil
 		}
@@ -149,46 +147,46 @@ func (d *etcdCluster) leader(ctx context.Context) (int, error) {
 
 func (d *etcdCluster) connect(member int) (client, error) {
 	at := d.shared[member]
-	if at == nil || at.left == 0 {
+	if at == nil || at.freeSlots == 0 {
 		c, err := d.dial(member)
 		if err != nil {
 			return nil, err
 		}
-		at = &sharedConnection{client: c, left: d.share}
+		at = &sharedConnection{client: c, freeSlots: d.workersPerConn}
 		d.shared[member] = at
 	}
-	at.left--
+	at.freeSlots--
 	at.users++
-	return &etcdClient{d: d, member: member, on: at}, nil
+	return &etcdClient{d: d, member: member, conn: at}, nil
 }
 
 // etcdClient is one worker's use of a connection.
 type etcdClient struct {
 	d      *etcdCluster
 	member int
-	on     *sharedConnection
+	conn   *sharedConnection
 }
 
 func (c *etcdClient) close() {
-	if c.d.shared[c.member] == c.on {
-		c.d.shared[c.member] = nil // a connection that somebody has left takes nobody more
+	if c.d.shared[c.member] == c.conn {
+		c.d.shared[c.member] = nil // No new worker may join a connection that a worker has left.
 	}
-	if c.on.users--; c.on.users == 0 {
-		_ = c.on.client.Close() // nothing is lost with it
+	if c.conn.users--; c.conn.users == 0 {
+		_ = c.conn.client.Close() // A failed close loses no data.
 	}
 }
 
 func (c *etcdClient) put(ctx context.Context, key string, value []byte) error {
-	_, err := c.on.client.Put(ctx, key, string(value))
+	_, err := c.conn.client.Put(ctx, key, string(value))
 	return err
 }
 
-func (c *etcdClient) get(ctx context.Context, key string, fresh bool) ([]byte, error) {
+func (c *etcdClient) get(ctx context.Context, key string, linearizable bool) ([]byte, error) {
 	var options []clientv3.OpOption
-	if !fresh {
+	if !linearizable {
 		options = append(options, clientv3.WithSerializable())
 	}
-	response, err := c.on.client.Get(ctx, key, options...)
+	response, err := c.conn.client.Get(ctx, key, options...)
 	if err != nil || len(response.Kvs) == 0 {
 		return nil, err
 	}
@@ -200,13 +198,13 @@ func (c *etcdClient) putAll(ctx context.Context, pairs []pair) error {
 	for i, p := range pairs {
 		operations[i] = clientv3.OpPut(p.Key, p.Text)
 	}
-	_, err := c.on.client.Txn(ctx).Then(operations...).Commit()
+	_, err := c.conn.client.Txn(ctx).Then(operations...).Commit()
 	return err
 }
 
 // readRange reads the sample's prefix and verifies it.
 func (c *etcdClient) readRange(ctx context.Context, want []pair) error {
-	response, err := c.on.client.Get(ctx, samplePrefix, clientv3.WithPrefix())
+	response, err := c.conn.client.Get(ctx, samplePrefix, clientv3.WithPrefix())
 	if err != nil {
 		return err
 	}
@@ -221,10 +219,10 @@ func (c *etcdClient) readRange(ctx context.Context, want []pair) error {
 	return nil
 }
 
-// watch opens a stream of its own: the client would otherwise put all watches of
-// a connection on one stream, as no two programs could.
+// watch opens a separate gRPC stream for each watch, as separate programs would. By default, the client puts all
+// watches of a connection on one stream.
 func (c *etcdClient) watch(ctx context.Context, prefix string, ready func(), changed func([]byte)) error {
-	watcher := clientv3.NewWatcher(c.on.client)
+	watcher := clientv3.NewWatcher(c.conn.client)
 	defer watcher.Close()
 	events := watcher.Watch(clientv3.WithRequireLeader(ctx), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	for response := range events {

@@ -10,47 +10,47 @@ import (
 	"time"
 )
 
-// failover kills the leader under load, again and again.
+// failover is a workload that repeatedly kills the leader under write load.
 type failover struct {
 	kills, clients int
-	// rate is how many writes a second are begun.
+	// rate is the number of writes started each second.
 	rate float64
 }
 
-// failoverLimit is how long writes may stand still after a kill.
-const failoverLimit = time.Minute
+// failoverTimeout is how long writes may stall after a kill.
+const failoverTimeout = time.Minute
 
-// gaps is what the kills have done.
+// gaps holds the results of a failover run.
 type gaps struct {
-	// Longest are the longest times without an acknowledged write, one a kill.
+	// Longest holds, for each kill, the longest time without an acknowledged write.
 	Longest []time.Duration
-	// Lost is how many acknowledged writes were not there at the end.
+	// Lost counts the workers whose last acknowledged write was missing at the end.
 	Lost int
-	// Acknowledged is how many were.
+	// Acknowledged counts all acknowledged writes.
 	Acknowledged int64
 }
 
-// failoverResult is what the kills have done to a system.
+// failoverResult holds one system's results over all rounds.
 type failoverResult struct {
 	System string
 	gaps
 }
 
-// quantile is the time that a share of the gaps doesn't exceed.
+// quantile returns the duration that the given fraction of the gaps doesn't exceed.
 func (g gaps) quantile(share float64) time.Duration {
 	sorted := slices.Sorted(slices.Values(g.Longest))
 	return sorted[min(len(sorted)-1, int(share*float64(len(sorted))))]
 }
 
-// acknowledgements keeps when writes were acknowledged, and what.
+// acknowledgements tracks the acknowledged writes of all workers.
 type acknowledgements struct {
 	mu sync.Mutex
-	// last is when the latest was, longest the longest time between two since the
-	// kill.
-	last    time.Time
+	// last is the time of the latest acknowledgement.
+	last time.Time
+	// longest is the longest gap between two acknowledgements since the last kill.
 	longest time.Duration
 	count   int64
-	// values is what each worker was told is written.
+	// values holds each worker's last acknowledged value.
 	values []int64
 }
 
@@ -70,16 +70,16 @@ func (f failover) measure(ctx context.Context, d deployment) (gaps, error) {
 		return gaps{}, err
 	}
 	defer closeAll(clients)
-	told := acknowledgements{last: time.Now(), values: make([]int64, f.clients)}
+	acks := acknowledgements{last: time.Now(), values: make([]int64, f.clients)}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var running sync.WaitGroup
 	for worker := range clients {
-		running.Go(func() { f.write(ctx, d, worker, &told) })
+		running.Go(func() { f.write(ctx, d, worker, &acks) })
 	}
 	var g gaps
 	for range f.kills {
-		gap, err := f.killLeader(ctx, d, &told)
+		gap, err := f.killLeader(ctx, d, &acks)
 		if err != nil {
 			cancel()
 			running.Wait()
@@ -89,29 +89,29 @@ func (f failover) measure(ctx context.Context, d deployment) (gaps, error) {
 	}
 	cancel()
 	running.Wait()
-	return f.check(context.WithoutCancel(ctx), d, &told, g)
+	return f.check(context.WithoutCancel(ctx), d, &acks, g)
 }
 
-// write writes a counter until ctx ends, at another member when one refuses.
-func (f failover) write(ctx context.Context, d deployment, worker int, told *acknowledgements) {
-	pause := time.Duration(float64(time.Second) * float64(f.clients) / f.rate)
+// write writes an increasing counter until ctx ends. After an error, it switches to the next member.
+func (f failover) write(ctx context.Context, d deployment, worker int, acks *acknowledgements) {
+	interval := time.Duration(float64(time.Second) * float64(f.clients) / f.rate)
 	members := len(d.processes().servers)
 	member := worker % members
 	c, err := d.connect(member)
 	key := "f/" + strconv.Itoa(worker)
-	due := time.Now().Add(rand.N(pause))
+	due := time.Now().Add(rand.N(interval))
 	for value := int64(1); ctx.Err() == nil; value++ {
 		time.Sleep(time.Until(due))
-		due = due.Add(pause)
+		due = due.Add(interval)
 		if now := time.Now(); due.Before(now) {
-			due = now // what was missed meanwhile isn't made up for
+			due = now // Don't catch up on missed writes.
 		}
 		if err == nil {
 			limited, cancel := context.WithTimeout(ctx, time.Second)
 			err = c.put(limited, key, []byte(strconv.FormatInt(value, 10)))
 			cancel()
 			if err == nil {
-				told.note(worker, value)
+				acks.note(worker, value)
 				continue
 			}
 			c.close()
@@ -125,30 +125,31 @@ func (f failover) write(ctx context.Context, d deployment, worker int, told *ack
 	}
 }
 
-// killLeader kills the leader, waits until writes go on, and starts it again.
-func (f failover) killLeader(ctx context.Context, d deployment, told *acknowledgements) (time.Duration, error) {
-	time.Sleep(2 * time.Second) // of quiet
+// killLeader kills the leader, waits until writes resume, and restarts it. It returns the longest gap between
+// acknowledgements.
+func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledgements) (time.Duration, error) {
+	time.Sleep(2 * time.Second) // Let the cluster stabilize.
 	var at int
-	err := await(ctx, failoverLimit, "leader", func(ctx context.Context) (err error) {
+	err := await(ctx, failoverTimeout, "leader", func(ctx context.Context) (err error) {
 		at, err = d.leader(ctx)
 		return err
 	})
 	if err != nil {
 		return 0, err
 	}
-	told.mu.Lock()
-	told.longest, told.last = 0, time.Now()
-	before := told.count
-	told.mu.Unlock()
+	acks.mu.Lock()
+	acks.longest, acks.last = 0, time.Now()
+	before := acks.count
+	acks.mu.Unlock()
 	d.processes().servers[at].kill()
 	time.Sleep(2 * time.Second)
 	var gap time.Duration
-	err = await(ctx, failoverLimit, "writes after the kill", func(context.Context) error {
-		told.mu.Lock()
-		defer told.mu.Unlock()
-		gap = told.longest
-		if rest := time.Since(told.last); told.count < before+int64(f.rate/2) || rest > time.Second {
-			return fmt.Errorf("%d writes since, the last %v ago", told.count-before, rest)
+	err = await(ctx, failoverTimeout, "writes after the kill", func(context.Context) error {
+		acks.mu.Lock()
+		defer acks.mu.Unlock()
+		gap = acks.longest
+		if rest := time.Since(acks.last); acks.count < before+int64(f.rate/2) || rest > time.Second {
+			return fmt.Errorf("%d writes since, the last %v ago", acks.count-before, rest)
 		}
 		return nil
 	})
@@ -161,16 +162,16 @@ func (f failover) killLeader(ctx context.Context, d deployment, told *acknowledg
 	return gap, d.await(ctx)
 }
 
-// check reads what each worker wrote last. A key may hold more than was
-// acknowledged, never less.
-func (f failover) check(ctx context.Context, d deployment, told *acknowledgements, g gaps) (gaps, error) {
+// check counts lost writes. Each worker's counter may be higher than its last acknowledged value, but never
+// lower.
+func (f failover) check(ctx context.Context, d deployment, acks *acknowledgements, g gaps) (gaps, error) {
 	c, err := d.connect(0)
 	if err != nil {
 		return g, err
 	}
 	defer c.close()
-	g.Acknowledged = told.count
-	for worker, acknowledged := range told.values {
+	g.Acknowledged = acks.count
+	for worker, acknowledged := range acks.values {
 		raw, err := c.get(ctx, "f/"+strconv.Itoa(worker), true)
 		if err != nil {
 			return g, err

@@ -16,7 +16,8 @@ import (
 	"time"
 )
 
-// fleet is readers that long-poll one prefix. On a secure cluster they use TLS, and Conclave's readers a token each.
+// fleet is a workload in which many readers long-poll one prefix. On a secure cluster they use TLS, and each of
+// Conclave's readers has its own token.
 type fleet struct {
 	readers, keys int
 	gzip          bool
@@ -24,7 +25,7 @@ type fleet struct {
 	asValue bool
 	// full fills the store first, and drops the readers that the member refuses.
 	full bool
-	// bare makes them wait at a bare server that has the document's bytes.
+	// bare replaces the member with barePolls, a minimal server of the same bytes.
 	bare bool
 }
 
@@ -67,8 +68,8 @@ type fleetRun struct {
 	idle int64
 }
 
-// joinTurns is how many readers connect at a time, because thousands at once can starve a cluster's heartbeats.
-const joinTurns = 50
+// maxConcurrentDials is how many readers connect at a time, because thousands at once can starve a cluster's heartbeats.
+const maxConcurrentDials = 50
 
 // open stores the document and prepares readers for a member, or for all if member is negative.
 func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fleetRun, error) {
@@ -104,26 +105,26 @@ func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fle
 	if err != nil {
 		return nil, err
 	}
-	turns := make(chan struct{}, joinTurns)
+	semaphore := make(chan struct{}, maxConcurrentDials)
 	for i := range r.readers {
 		at := member
 		if at < 0 {
 			at = i % len(d.processes().servers)
 		}
-		r.clients = append(r.clients, r.reader(i, at, turns))
+		r.clients = append(r.clients, r.reader(i, at, semaphore))
 	}
 	r.idle, err = d.processes().resident()
 	return r, err
 }
 
-// reader returns a client for a reader's number, which connects with its first request.
-func (r *fleetRun) reader(number, member int, turns chan struct{}) *httpClient {
+// reader returns the client for one reader. The client connects on its first request.
+func (r *fleetRun) reader(number, member int, semaphore chan struct{}) *httpClient {
 	servers := r.cluster.processes()
 	address, config := servers.http[member], (*tls.Config)(nil)
 	if servers.credentials != nil {
 		address, config = servers.https[member], servers.credentials.client
 	}
-	c := newReader(address, config, turns)
+	c := newReader(address, config, semaphore)
 	if c.gzip = r.gzip; r.writer.token != "" {
 		c.token = servers.credentials.tokens[number]
 	}
@@ -156,8 +157,8 @@ func fillQuota(ctx context.Context, c *httpClient) (err error) {
 	return nil
 }
 
-// run makes one change for each planned second, and at least two.
-// Last and the memory are their medians, and the counts their maximum.
+// run makes one change for each planned second, and at least two. It reports the medians of Last and Resident
+// over the changes, and the maxima of Renders and Compressions.
 func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
 	r, err := f.open(ctx, d, p, -1)
 	if err != nil {
@@ -165,7 +166,7 @@ func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	}
 	defer r.close()
 	var changes series
-	for range max(2, int(math.Ceil(p.long.Seconds()))) {
+	for range max(2, int(math.Ceil(p.duration.Seconds()))) {
 		one, err := r.change(ctx)
 		if err != nil {
 			return m, err
@@ -176,8 +177,8 @@ func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, er
 	for _, one := range changes.Rounds {
 		m.Took, m.Renders, m.Compressions = m.Took+one.Last, max(m.Renders, one.Renders), max(m.Compressions, one.Compressions)
 	}
-	m.Last = middle(&changes, func(m measurement) time.Duration { return m.Last })
-	m.Resident = middle(&changes, func(m measurement) int64 { return m.Resident })
+	m.Last = medianOf(&changes, func(m measurement) time.Duration { return m.Last })
+	m.Resident = medianOf(&changes, func(m measurement) int64 { return m.Resident })
 	m.Idle, m.Readers = r.idle, len(r.clients)
 	return m, nil
 }
@@ -188,7 +189,7 @@ func (c *httpClient) poll(ctx context.Context, doc document) error {
 	if strings.Contains(doc.path, "?") {
 		separator = "&"
 	}
-	_, err := c.do(ctx, http.MethodGet, c.base+doc.path+separator+"wait=5m", "", nil, doc.tag)
+	_, err := c.do(ctx, http.MethodGet, c.base+doc.path+separator+"wait=5m", "", nil, doc.etag)
 	return err
 }
 
@@ -228,19 +229,19 @@ func (r *fleetRun) change(ctx context.Context) (m measurement, err error) {
 		if err != nil {
 			return m, err
 		}
-		m.Renders, m.Compressions = after.mostAdded(rendersMetric, before), after.mostAdded(compressionsMetric, before)
+		m.Renders, m.Compressions = after.maxIncrease(rendersMetric, before), after.maxIncrease(compressionsMetric, before)
 	}
 	if !r.asValue {
 		r.doc, err = r.cluster.fetch(ctx, r.writer, r.pairs)
 	}
-	var held []*httpClient
+	var accepted []*httpClient
 	for i, c := range r.clients {
 		if refused := r.full && c.status == http.StatusTooManyRequests; !refused {
 			r.verify(c, arrived[i].Sub(began), errs[i])
-			held = append(held, c)
+			accepted = append(accepted, c)
 		}
 	}
-	if r.clients = held; len(held) == 0 {
+	if r.clients = accepted; len(accepted) == 0 {
 		return m, fmt.Errorf("every reader was refused: %w", errs[0])
 	}
 	m.Last = slices.MaxFunc(arrived, time.Time.Compare).Sub(began)
@@ -258,7 +259,7 @@ func (r *fleetRun) verify(c *httpClient, took time.Duration, err error) {
 
 // awaitReaders returns the nodes' metrics once every reader waits, except those whose poll has ended.
 func (r *fleetRun) awaitReaders(ctx context.Context, ended *atomic.Int64) (now metrics, err error) {
-	err = await(ctx, 3*opLimit, "readers", func(ctx context.Context) (err error) {
+	err = await(ctx, 3*opTimeout, "readers", func(ctx context.Context) (err error) {
 		time.Sleep(100 * time.Millisecond) // a scrape costs the nodes CPU
 		now, err = r.cluster.waiting(ctx, len(r.clients)-int(ended.Load()))
 		return err

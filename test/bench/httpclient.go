@@ -14,11 +14,10 @@ import (
 	"sync"
 )
 
-// namespace is where the keys are.
+// namespace holds all keys of the benchmarks.
 const namespace = "bench"
 
-// httpClient is one HTTP/1.1 connection: the standard library's client, as it
-// comes, held to one connection and a request at a time.
+// httpClient is the standard library's HTTP/1.1 client, limited to one connection and one request at a time.
 type httpClient struct {
 	base      string
 	transport *http.Transport
@@ -28,8 +27,9 @@ type httpClient struct {
 	gzip bool
 	// token, if set, is sent as a bearer token.
 	token string
-	// status and header are those of the last reply. Without one, status is 0.
+	// status is the status code of the last response, or 0 if the request got none.
 	status int
+	// header holds the headers of the last response.
 	header http.Header
 }
 
@@ -39,8 +39,8 @@ func newHTTPClient(base string) *httpClient {
 }
 
 // newReader returns a client that connects only once, so net/http can't hide a lost connection
-// with a retry. config is nil for plain HTTP. turns, if not nil, limits concurrent handshakes.
-func newReader(address string, config *tls.Config, turns chan struct{}) *httpClient {
+// with a retry. config is nil for plain HTTP. semaphore, if not nil, limits concurrent handshakes.
+func newReader(address string, config *tls.Config, semaphore chan struct{}) *httpClient {
 	c, dial := newHTTPClient("http://"+address), new(net.Dialer).DialContext
 	if config != nil {
 		c.base, dial = "https://"+address, (&tls.Dialer{Config: config}).DialContext
@@ -49,9 +49,9 @@ func newReader(address string, config *tls.Config, turns chan struct{}) *httpCli
 	c.transport.DialContext = func(ctx context.Context, network, address string) (conn net.Conn, err error) {
 		err = errors.New("the reader lost its connection")
 		first.Do(func() {
-			if turns != nil {
-				turns <- struct{}{}
-				defer func() { <-turns }()
+			if semaphore != nil {
+				semaphore <- struct{}{}
+				defer func() { <-semaphore }()
 			}
 			conn, err = dial(ctx, network, address)
 		})
@@ -74,7 +74,7 @@ func (c *httpClient) send(request *http.Request) (*http.Response, error) {
 
 // do sends one request and reads its reply to the end. It returns the ETag; the
 // body is in c.body. Replies of 400 and above are errors.
-func (c *httpClient) do(ctx context.Context, method, url, contentType string, body []byte, tag string) (string, error) {
+func (c *httpClient) do(ctx context.Context, method, url, contentType string, body []byte, etag string) (string, error) {
 	c.status = 0
 	var reader io.Reader
 	if body != nil {
@@ -90,8 +90,8 @@ func (c *httpClient) do(ctx context.Context, method, url, contentType string, bo
 	if c.gzip {
 		request.Header.Set("Accept-Encoding", "gzip")
 	}
-	if tag != "" {
-		request.Header.Set("If-None-Match", tag)
+	if etag != "" {
+		request.Header.Set("If-None-Match", etag)
 	}
 	response, err := c.send(request)
 	if err != nil {
@@ -114,9 +114,9 @@ func (c *httpClient) put(ctx context.Context, key string, value []byte) error {
 	return err
 }
 
-func (c *httpClient) get(ctx context.Context, key string, fresh bool) ([]byte, error) {
+func (c *httpClient) get(ctx context.Context, key string, linearizable bool) ([]byte, error) {
 	url := c.url(key)
-	if !fresh {
+	if !linearizable {
 		url += "?consistency=local"
 	}
 	_, err := c.do(ctx, http.MethodGet, url, "", nil, "")
@@ -147,11 +147,11 @@ func (c *httpClient) putAll(ctx context.Context, pairs []pair) error {
 	return err
 }
 
-// textOf precedes the value in a change event.
-var textOf = []byte(`"text":"`)
+// textFieldPrefix precedes the value in a change event.
+var textFieldPrefix = []byte(`"text":"`)
 
-// watch reads the stream without decoding it: thousands of watchers share this
-// process, and what is measured is the server.
+// watch scans the event stream without decoding its JSON. Thousands of watchers share this process, and their
+// CPU use would distort the server's result.
 func (c *httpClient) watch(ctx context.Context, prefix string, ready func(), changed func([]byte)) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, c.base+"/v1/watch/"+namespace+"?prefix="+prefix, nil)
 	if err != nil {
@@ -172,8 +172,8 @@ func (c *httpClient) watch(ctx context.Context, prefix string, ready func(), cha
 		if err != nil {
 			return err
 		}
-		if at := bytes.Index(line, textOf); at >= 0 && bytes.HasPrefix(line, []byte("data:")) {
-			changed(line[at+len(textOf):])
+		if at := bytes.Index(line, textFieldPrefix); at >= 0 && bytes.HasPrefix(line, []byte("data:")) {
+			changed(line[at+len(textFieldPrefix):])
 		}
 	}
 }

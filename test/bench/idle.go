@@ -13,9 +13,9 @@ func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
 	if err := fill(ctx, d, 0, fleetKeys, valueOf(256)); err != nil {
 		return measurement{}, err
 	}
-	time.Sleep(p.warm)
-	if p.begun != nil {
-		p.begun()
+	time.Sleep(p.warmUp)
+	if p.onWarm != nil {
+		p.onWarm()
 	}
 	before, err := d.processes().cpu()
 	if err != nil {

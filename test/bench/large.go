@@ -9,58 +9,55 @@ import (
 	"time"
 )
 
-// largeQuota is what stores may hold that are filled with many keys: the most that
-// etcd recommends.
+// largeQuota is the size limit for benchmarks that store much data. It is the maximum that etcd recommends.
 const largeQuota = 8 << 30
 
-// large fills a store with many keys and looks at what that costs: memory, time to
-// start, and snapshots.
+// large is a workload that fills a store with many keys, and measures memory, restart time and the cost of
+// snapshots.
 type large struct {
-	keys       int
-	warm, long time.Duration
+	keys             int
+	warmUp, duration time.Duration
 }
 
-// largePuts is the load under which snapshots are taken: writes a second, and
-// the clients that make them.
+// While snapshots are taken, largeClients clients together make largePuts writes a second.
 const (
 	largePuts    = 1000
 	largeClients = 64
 )
 
-// largeRound is what a store of many keys has shown once.
+// largeRound holds the results of one round.
 type largeRound struct {
 	// Filling is how long it took to write the keys.
 	Filling time.Duration
-	// Filled is the memory of all servers after that and a rest, Used that at the
-	// end, in bytes.
+	// Filled and Used are the servers' total memory in bytes: after filling and an idle period, and at the end.
 	Filled, Used int64
-	// First and All are the times from the start of the killed servers to a fresh
-	// read by one and by each of them.
+	// First and All are the times from the restart until the first server, and all servers, have served a
+	// linearizable read.
 	First, All time.Duration
-	// Quiet and Snapshots are the 99th percentiles of puts, in microseconds, without
-	// and with a snapshot under way. Snapshots is 0 for a system that has none.
+	// Quiet and Snapshots are the p99 latencies of puts in microseconds, without and during snapshots. Snapshots
+	// is 0 for a system that isn't a snapshotter.
 	Quiet, Snapshots int64
 	// Failed is how many puts failed.
 	Failed int64
 }
 
-// largeResult is what stores of one system have shown, one a round.
+// largeResult holds one system's results over all rounds.
 type largeResult struct {
 	System string
 	Keys   int
 	Rounds []largeRound
 }
 
-// middleLarge is the median of one figure of the rounds.
-func middleLarge[T cmp.Ordered](r largeResult, figure func(largeRound) T) T {
+// medianOfLarge returns the median of one metric over the rounds.
+func medianOfLarge[T cmp.Ordered](r largeResult, extract func(largeRound) T) T {
 	values := make([]T, len(r.Rounds))
 	for i, round := range r.Rounds {
-		values[i] = figure(round)
+		values[i] = extract(round)
 	}
 	return median(values)
 }
 
-// snapshotter is a cluster whose members write snapshots when they are told to.
+// snapshotter is a cluster whose members write a snapshot on request.
 type snapshotter interface {
 	takeSnapshot(ctx context.Context, member int) error
 }
@@ -72,7 +69,7 @@ func (l large) measure(ctx context.Context, d deployment) (r largeRound, err err
 		return r, err
 	}
 	r.Filling = time.Since(began)
-	time.Sleep(l.long)
+	time.Sleep(l.duration)
 	if r.Filled, err = d.processes().resident(); err != nil {
 		return r, err
 	}
@@ -95,8 +92,8 @@ func (l large) measure(ctx context.Context, d deployment) (r largeRound, err err
 	return r, err
 }
 
-// restart kills all servers, starts them, and tells when the first and when the
-// last of them has answered a fresh read.
+// restart kills and restarts all servers. It returns how long the first and the last server took to serve a
+// linearizable read.
 func (l large) restart(ctx context.Context, d deployment) (first, all time.Duration, err error) {
 	servers := d.processes()
 	servers.kill()
@@ -111,7 +108,7 @@ func (l large) restart(ctx context.Context, d deployment) (first, all time.Durat
 	answers := make(chan answer, len(servers.servers))
 	for member := range servers.servers {
 		go func() {
-			err := await(ctx, startLimit, "fresh read", func(ctx context.Context) error { return l.read(ctx, d, member) })
+			err := await(ctx, startTimeout, "fresh read", func(ctx context.Context) error { return l.read(ctx, d, member) })
 			answers <- answer{time.Since(began), err}
 		}()
 	}
@@ -142,17 +139,17 @@ func (l large) read(ctx context.Context, d deployment, member int) error {
 	return err
 }
 
-// write puts the load on the cluster.
+// write runs the load of puts.
 func (l large) write(ctx context.Context, d deployment) (measurement, error) {
 	clients, err := connectAll(d, largeClients, -1)
 	if err != nil {
 		return measurement{}, err
 	}
 	defer closeAll(clients)
-	return load{clients: clients, do: put(valueOf(256), l.keys), warm: l.warm, long: l.long, rate: largePuts}.run(ctx, d)
+	return load{clients: clients, do: put(valueOf(256), l.keys), warmUp: l.warmUp, duration: l.duration, rate: largePuts}.run(ctx, d)
 }
 
-// writeDuringSnapshots does so while one member after the other writes a snapshot.
+// writeDuringSnapshots runs the load of puts while the members write snapshots, one after another.
 func (l large) writeDuringSnapshots(ctx context.Context, d deployment, s snapshotter) (measurement, error) {
 	snapshots, cancel := context.WithCancel(ctx)
 	ended := make(chan error, 1)

@@ -11,34 +11,35 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Latencies are kept in microseconds, to three digits.
+// Latencies are recorded in microseconds, with three significant digits.
 const (
-	latencyMost   = int64(time.Minute / time.Microsecond)
+	maxLatency    = int64(time.Minute / time.Microsecond)
 	latencyDigits = 3
 )
 
-// opLimit bounds one operation. One that takes longer has failed.
-const opLimit = 30 * time.Second
+// opTimeout is the timeout of one operation.
+const opTimeout = 30 * time.Second
 
-// operation is what a worker does again and again.
+// operation is the request that a worker repeats.
 type operation func(ctx context.Context, c client, random *rand.Rand) error
 
-// measurement is what one system did in one round.
+// measurement holds one system's results in one round.
 type measurement struct {
-	// Operations is how many were done, Failed how many weren't.
+	// Operations counts the successful operations, and Failed the others.
 	Operations, Failed int64
-	// Took is how long the load went on.
+	// Took is the duration of the measured load.
 	Took time.Duration
 	// P50, P99 and P999 are latencies in microseconds.
 	P50, P99, P999 int64
-	// CPU is what the servers used.
+	// CPU is the servers' total CPU time.
 	CPU time.Duration
-	// Resident is their memory at the end, or while a fleet waits, in bytes.
+	// Resident is the servers' resident memory in bytes, at the end or while the readers wait.
 	Resident int64
-	// Restarted is their memory after a restart, and RestartPeak the most that it took until then.
+	// Restarted is their memory after a restart, and RestartPeak its peak since that restart.
 	Restarted, RestartPeak int64
-	// Idle is their memory before a fleet connects, and Readers how many of it they hold.
-	Idle    int64
+	// Idle is their memory before the readers connect.
+	Idle int64
+	// Readers is the number of readers that the servers accepted.
 	Readers int
 	// Elections is by how much the Raft term rose.
 	Elections float64
@@ -52,7 +53,7 @@ type measurement struct {
 	failure error
 }
 
-// throughput is in operations a second.
+// throughput returns the operations per second.
 func (m measurement) throughput() float64 { return float64(m.Operations) / m.Took.Seconds() }
 
 // cpuPerThousand is the servers' CPU time for 1,000 operations, in seconds.
@@ -60,24 +61,22 @@ func (m measurement) cpuPerThousand() float64 {
 	return m.CPU.Seconds() / max(1, float64(m.Operations)) * 1000
 }
 
-// load is a number of workers that do one operation.
+// load runs one worker for each client. All workers repeat the same operation.
 type load struct {
 	clients []client
 	do      operation
-	// warm is how long the workers go on before they are measured, long how long
-	// they are.
-	warm, long time.Duration
-	// rate is how many operations a second are begun by all workers together, 0 for
-	// as many as they can. With a rate, a latency counts from when an operation
-	// should have begun, however late it did.
+	// The workers run unmeasured for warmUp, and are then measured for duration.
+	warmUp, duration time.Duration
+	// rate is the total number of operations started each second, or 0 for no limit. With a rate, latency counts
+	// from an operation's scheduled start, which avoids coordinated omission.
 	rate float64
-	// each, if not nil, is told how long each operation took that is measured.
-	each func(took time.Duration)
-	// begun, if not nil, is called when the workers are warm.
-	begun func()
+	// onLatency, if not nil, is called with the latency of each measured operation.
+	onLatency func(took time.Duration)
+	// onWarm, if not nil, is called when the warm-up ends.
+	onWarm func()
 }
 
-// tally is what all workers of a load have done together.
+// tally accumulates the results of all workers of a load.
 type tally struct {
 	mu         sync.Mutex
 	latencies  *hdrhistogram.Histogram
@@ -86,12 +85,12 @@ type tally struct {
 	failure    error
 }
 
-// run puts the load on a cluster.
+// run runs the load against a cluster and measures it.
 func (l load) run(ctx context.Context, d deployment) (measurement, error) {
-	begin := time.Now().Add(l.warm)
-	end := begin.Add(l.long)
-	// What is begun is finished: whoever breaks off requests has to connect anew.
-	ctx, cancel := context.WithDeadline(ctx, end.Add(opLimit))
+	begin := time.Now().Add(l.warmUp)
+	end := begin.Add(l.duration)
+	// Let requests in flight finish, because cancelling a request closes its connection.
+	ctx, cancel := context.WithDeadline(ctx, end.Add(opTimeout))
 	defer cancel()
 	done := newTally()
 	var running sync.WaitGroup
@@ -99,8 +98,8 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 		running.Go(func() { l.work(ctx, i, done, begin, end) })
 	}
 	time.Sleep(time.Until(begin))
-	if l.begun != nil {
-		l.begun()
+	if l.onWarm != nil {
+		l.onWarm()
 	}
 	before, err := d.processes().cpu()
 	time.Sleep(time.Until(end))
@@ -108,33 +107,33 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 	resident, errResident := d.processes().resident()
 	running.Wait()
 	m := done.summary()
-	m.Took, m.CPU, m.Resident = l.long, after-before, resident
+	m.Took, m.CPU, m.Resident = l.duration, after-before, resident
 	if m.Operations == 0 {
-		return m, errors.Join(fmt.Errorf("no operation finished within %v", l.long), m.failure)
+		return m, errors.Join(fmt.Errorf("no operation finished within %v", l.duration), m.failure)
 	}
 	return m, errors.Join(err, errAfter, errResident)
 }
 
-// work is what one worker does until the end. With a rate, all that was due counts, however
-// late it is done.
+// work is one worker's loop. With a rate, it counts every operation scheduled between begin and end, even if it
+// completes after end.
 func (l load) work(ctx context.Context, number int, all *tally, begin, end time.Time) {
 	random := rand.New(rand.NewPCG(uint64(number), 1)) // the same keys in each round
-	var pause time.Duration
-	due := begin.Add(-l.warm)
+	var interval time.Duration
+	due := begin.Add(-l.warmUp)
 	if l.rate > 0 {
-		pause = time.Duration(float64(time.Second) * float64(len(l.clients)) / l.rate)
-		due = due.Add(time.Duration(random.Int64N(int64(pause))))
+		interval = time.Duration(float64(time.Second) * float64(len(l.clients)) / l.rate)
+		due = due.Add(time.Duration(random.Int64N(int64(interval))))
 	}
 	for {
 		start := time.Now()
 		if l.rate > 0 {
-			start, due = due, due.Add(pause)
+			start, due = due, due.Add(interval)
 		}
 		if !start.Before(end) {
 			return
 		}
 		time.Sleep(time.Until(start))
-		limited, cancel := context.WithTimeout(ctx, opLimit)
+		limited, cancel := context.WithTimeout(ctx, opTimeout)
 		err := l.do(limited, l.clients[number], random)
 		cancel()
 		done := time.Now()
@@ -143,11 +142,11 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 			return
 		case err != nil:
 			all.fail(err)
-			time.Sleep(time.Millisecond) // a member that is away refuses at once
+			time.Sleep(time.Millisecond) // Don't spin: a member that is down refuses connections at once.
 		case l.rate > 0 && !start.Before(begin), l.rate == 0 && done.After(begin) && !done.After(end):
 			all.note(done.Sub(start))
-			if l.each != nil {
-				l.each(done.Sub(start))
+			if l.onLatency != nil {
+				l.onLatency(done.Sub(start))
 			}
 		}
 	}
@@ -155,7 +154,7 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 
 func newTally() *tally { return &tally{latencies: newHistogram()} }
 
-// note counts an operation that was done.
+// note records a successful operation.
 func (t *tally) note(took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -163,7 +162,7 @@ func (t *tally) note(took time.Duration) {
 	record(t.latencies, took)
 }
 
-// fail counts one that wasn't.
+// fail records a failed operation.
 func (t *tally) fail(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -177,21 +176,21 @@ func (t *tally) summary() measurement {
 	}
 }
 
-// newHistogram makes one for latencies.
-func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, latencyMost, latencyDigits) }
+// newHistogram returns an empty latency histogram.
+func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, maxLatency, latencyDigits) }
 
-// record adds a latency. One beyond the histogram's bounds counts as the bound.
+// record adds a latency, clamped to the histogram's range.
 func record(h *hdrhistogram.Histogram, took time.Duration) {
-	_ = h.RecordValue(min(latencyMost, max(1, took.Microseconds()))) // it is within bounds
+	_ = h.RecordValue(min(maxLatency, max(1, took.Microseconds()))) // it is within bounds
 }
 
 // keyCount is how many keys the reads and writes of a workload spread over.
 const keyCount = 10_000
 
-// keyName is the name of one key. All names are of one length.
+// keyName returns the key with the given number. All keys have the same length.
 func keyName(number int) string { return fmt.Sprintf("k/%08d", number) }
 
-// fill writes keys from a number on, in transactions of 100.
+// fill writes count keys, starting at number first, in transactions of 100.
 func fill(ctx context.Context, d deployment, first, count int, value []byte) error {
 	const batch, writers = 100, 16
 	clients, err := connectAll(d, writers, -1)
@@ -218,7 +217,7 @@ func fill(ctx context.Context, d deployment, first, count int, value []byte) err
 	return errors.Join(errs[:]...)
 }
 
-// valueOf is a value of a size, of letters that need no escape in JSON.
+// valueOf returns size letters, which need no escaping in JSON.
 func valueOf(size int) []byte {
 	value := make([]byte, size)
 	for i := range value {

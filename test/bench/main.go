@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A shorter run than this leaves the page unchanged.
+// Only a run with at least this many rounds and seconds updates the results in the manual.
 const fullRounds, fullSeconds = 3, 5
 
 // settings are the flags.
@@ -42,7 +42,7 @@ func command() *cobra.Command {
 	var s settings
 	c := &cobra.Command{
 		Use:          "bench",
-		Short:        "Measure Conclave beside etcd, in one run on one machine",
+		Short:        "Measure Conclave and etcd, in one run on one machine",
 		Args:         cobra.NoArgs,
 		SilenceUsage: true,
 		RunE:         func(c *cobra.Command, _ []string) error { return s.run(c.Context()) },
@@ -92,7 +92,7 @@ func (s settings) run(ctx context.Context) error {
 			return err
 		}
 	}
-	if s.dir, err = filepath.Abs(s.dir); err != nil { // or its file system isn't found
+	if s.dir, err = filepath.Abs(s.dir); err != nil { // fileSystem needs an absolute path.
 		return err
 	}
 	if err := os.MkdirAll(s.dir, 0o755); err != nil {
@@ -115,7 +115,7 @@ func (s settings) run(ctx context.Context) error {
 	return errors.Join(err, report.save(s.document))
 }
 
-// raiseFileLimit lets this process and its children open as many files as may be.
+// raiseFileLimit raises the limit of open files to the hard limit, for this process and its children.
 func raiseFileLimit() error {
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

@@ -18,14 +18,14 @@ const (
 
 // measure runs the selected workloads. It continues after one fails, and returns all errors.
 func (s settings) measure(ctx context.Context) (report, error) {
-	selected, err := selectTrials(s.only, failoverName, largeName)
+	selected, err := selectBenchmarks(s.only, failoverName, largeName)
 	if err != nil {
 		return report{}, err
 	}
-	long := asDuration(s.seconds)
-	p := plan{rounds: s.rounds, maxRounds: s.maxRounds, warm: long / 4, long: long, readers: s.readers, under: s.dir, cli: s.cli, log: os.Stderr}
-	ours := conclave{program: s.node, under: s.dir, label: "Conclave"}
-	peer := etcd{program: s.etcd, under: s.dir, label: "etcd", share: 1}
+	duration := asDuration(s.seconds)
+	p := plan{rounds: s.rounds, maxRounds: s.maxRounds, warmUp: duration / 4, duration: duration, readers: s.readers, dataDir: s.dir, cli: s.cli, log: os.Stderr}
+	ours := conclave{program: s.node, dataDir: s.dir, label: "Conclave"}
+	peer := etcd{program: s.etcd, dataDir: s.dir, label: "etcd", workersPerConn: 1}
 	rep := report{machine: describeMachine(s.dir), plan: p, versions: []string{"Conclave " + ours.version(), "etcd " + peer.version()}}
 	for _, t := range selected {
 		if _, missing := exec.LookPath(s.consul); t.consul && missing != nil {
@@ -47,8 +47,8 @@ func (s settings) measure(ctx context.Context) (report, error) {
 	return rep, err
 }
 
-// killsOfARound is how many leaders are killed in a round.
-const killsOfARound = 4
+// killsPerRound is how many leaders are killed in a round.
+const killsPerRound = 4
 
 // measureFailovers measures for how long a killed leader stops writes, with the
 // nodes' own election timeouts, with those of a RaftCluster, and with etcd's.
@@ -66,7 +66,7 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, p
 	for round := range p.rounds {
 		for turn := range systems {
 			at := (round + turn) % len(systems)
-			g, err := onCluster(ctx, systems[at], failover{kills: killsOfARound, clients: 64, rate: 1000}.measure)
+			g, err := onCluster(ctx, systems[at], failover{kills: killsPerRound, clients: 64, rate: 1000}.measure)
 			if err != nil {
 				return fmt.Errorf("failover, %s: %w", systems[at].name(), err)
 			}
@@ -93,7 +93,7 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer 
 		for turn := range systems {
 			at := (round + turn) % len(systems)
 			name := systems[at].name()
-			r, err := onCluster(ctx, systems[at], large{keys: s.keys, warm: p.warm, long: p.long}.measure)
+			r, err := onCluster(ctx, systems[at], large{keys: s.keys, warmUp: p.warmUp, duration: p.duration}.measure)
 			if err != nil {
 				return fmt.Errorf("large, %s: %w", name, err)
 			}
@@ -105,11 +105,11 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, peer 
 	return nil
 }
 
-// selectTrials returns the named trials, or all without names. R1 includes R1-busy.
-// It refuses a name that is neither a trial's nor one of others.
-func selectTrials(only []string, others ...string) (selected []trial, err error) {
+// selectBenchmarks returns the benchmarks named in only, or all if only is empty. A name includes its variants:
+// R1 selects R1-busy too. An unknown name is an error, unless it is in others.
+func selectBenchmarks(only []string, others ...string) (selected []benchmark, err error) {
 	known := slices.Clone(others)
-	for _, t := range trials {
+	for _, t := range benchmarks {
 		family, _, _ := strings.Cut(t.id, "-")
 		names := []string{family}
 		for _, r := range t.rows(result{}) {

@@ -50,14 +50,15 @@ func (m metrics) sum(name string) (sum float64) {
 	return sum
 }
 
-// mostAdded is a counter's largest increase on any member, since its start if before is nil.
-func (m metrics) mostAdded(name string, before metrics) (most float64) {
+// maxIncrease returns a counter's largest increase on any member. If before is nil, it counts from the member's
+// start.
+func (m metrics) maxIncrease(name string, before metrics) (highest float64) {
 	for member := range m {
 		added := m.value(member, name)
 		if before != nil {
 			added -= before.value(member, name)
 		}
-		most = max(most, added)
+		highest = max(highest, added)
 	}
-	return most
+	return highest
 }

@@ -89,7 +89,7 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 			return measurement{}, err
 		}
 		defer conn.Close()
-		if err := conn.SetDeadline(time.Now().Add(p.warm + p.long + opLimit)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(p.warmUp + p.duration + opTimeout)); err != nil {
 			return measurement{}, err
 		}
 		pool <- &lightClient{conn: conn, responses: bufio.NewReader(conn)}
@@ -100,5 +100,5 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 		return c.do(read)
 	}
 	workers := make([]client, plainConnections) // They take their connections from the pool.
-	return load{clients: workers, do: do, warm: p.warm, long: p.long, begun: p.begun}.run(ctx, d)
+	return load{clients: workers, do: do, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
 }

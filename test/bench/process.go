@@ -15,14 +15,13 @@ import (
 	"time"
 )
 
-// firstPort begins the range of ports that servers listen at, and ports is how many there
-// are. They lie below those that Linux gives to clients.
+// Servers listen on a range of ports from firstPort on, below Linux's ephemeral ports.
 const (
 	firstPort = 32100
 	ports     = 600
 )
 
-// takePort returns an address of loopback at which nobody listens.
+// takePort returns a loopback address with a free port.
 func takePort() (string, error) {
 	for range ports {
 		address := net.JoinHostPort("127.0.0.1", strconv.Itoa(firstPort+nextPort))
@@ -35,7 +34,8 @@ func takePort() (string, error) {
 	return "", fmt.Errorf("no port between %d and %d is free", firstPort, firstPort+ports)
 }
 
-// nextPort moves on, so that no port is used again at once: each is free until its server listens.
+// nextPort is the offset of the next port to try. It rotates, because a port that was handed out still looks
+// free until its server listens.
 var nextPort int
 
 // server is one process of a cluster. It can be killed and started again.
@@ -47,11 +47,11 @@ type server struct {
 
 	cmd   *exec.Cmd
 	ended chan struct{}
-	// before is what earlier processes of this server have used.
-	before time.Duration
+	// earlierCPU is the CPU time of this server's earlier processes.
+	earlierCPU time.Duration
 }
 
-// start starts the process. Should this program be killed, it ends too.
+// start starts the process. The kernel kills it if this program dies.
 func (s *server) start() error {
 	log, err := os.OpenFile(s.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
 	if err != nil {
@@ -67,7 +67,7 @@ func (s *server) start() error {
 	}
 	s.ended = make(chan struct{})
 	go func(cmd *exec.Cmd, ended chan struct{}) {
-		_ = cmd.Wait() // it is killed, and says so
+		_ = cmd.Wait() // The error normally just reports the kill.
 		close(ended)
 	}(s.cmd, s.ended)
 	return nil
@@ -80,23 +80,23 @@ func (s *server) kill() {
 	}
 	_ = s.cmd.Process.Kill() // fails only when it has ended
 	<-s.ended
-	s.before += s.cmd.ProcessState.UserTime() + s.cmd.ProcessState.SystemTime()
+	s.earlierCPU += s.cmd.ProcessState.UserTime() + s.cmd.ProcessState.SystemTime()
 	s.cmd = nil
 }
 
 // clockTick is the unit of CPU time in /proc on all machines that Go runs on.
 const clockTick = 10 * time.Millisecond
 
-// cpu is the processor time that the server has used since it was first started.
+// cpu returns the server's CPU time, summed over all its restarts.
 func (s *server) cpu() (time.Duration, error) {
 	if s.cmd == nil {
-		return s.before, nil
+		return s.earlierCPU, nil
 	}
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
 	if err != nil {
 		return 0, err
 	}
-	// The name of the program may hold blanks; what follows its parenthesis doesn't.
+	// Skip the program's name, which is in parentheses and may contain spaces.
 	fields := bytes.Fields(raw[bytes.LastIndexByte(raw, ')')+1:])
 	if len(fields) < 13 {
 		return 0, fmt.Errorf("/proc/%d/stat has %d fields", s.cmd.Process.Pid, len(fields))
@@ -109,14 +109,13 @@ func (s *server) cpu() (time.Duration, error) {
 		}
 		ticks += value
 	}
-	return s.before + time.Duration(ticks)*clockTick, nil
+	return s.earlierCPU + time.Duration(ticks)*clockTick, nil
 }
 
-// resident is the memory that the process has to itself, in bytes. What it maps
-// from files counts as far as it is in memory.
+// resident returns the process's resident set size in bytes, including resident pages of mapped files.
 func (s *server) resident() (int64, error) { return s.memory("VmRSS") }
 
-// peak is the most resident memory since the process started.
+// peak returns the highest resident set size since the process started.
 func (s *server) peak() (int64, error) { return s.memory("VmHWM") }
 
 // memory reads a field of the process's status, in bytes.
@@ -137,7 +136,7 @@ func (s *server) memory(field string) (int64, error) {
 	return 0, fmt.Errorf("/proc/%d/status has no %s", s.cmd.Process.Pid, field)
 }
 
-// cluster is the servers of one cluster and where their data lies.
+// cluster holds the server processes and the data directory of one cluster.
 type cluster struct {
 	dir     string
 	servers []*server
@@ -148,11 +147,11 @@ type cluster struct {
 }
 
 // newCluster makes an empty directory for a cluster.
-func newCluster(under, system string) (*cluster, error) {
-	if err := os.MkdirAll(under, 0o755); err != nil {
+func newCluster(dataDir, system string) (*cluster, error) {
+	if err := os.MkdirAll(dataDir, 0o755); err != nil {
 		return nil, err
 	}
-	dir, err := os.MkdirTemp(under, system+"-")
+	dir, err := os.MkdirTemp(dataDir, system+"-")
 	return &cluster{dir: dir}, err
 }
 
@@ -189,7 +188,7 @@ func (c *cluster) remove() error {
 	return os.RemoveAll(c.dir)
 }
 
-// cpu is the processor time of all servers together.
+// cpu returns the total CPU time of all servers.
 func (c *cluster) cpu() (time.Duration, error) {
 	var sum time.Duration
 	for _, s := range c.servers {
@@ -202,10 +201,10 @@ func (c *cluster) cpu() (time.Duration, error) {
 	return sum, nil
 }
 
-// resident is the memory of all servers together.
+// resident returns the total resident memory of all servers.
 func (c *cluster) resident() (int64, error) { return c.total((*server).resident) }
 
-// total adds up a figure of all servers.
+// total sums a metric over all servers.
 func (c *cluster) total(of func(*server) (int64, error)) (int64, error) {
 	var sum int64
 	for _, s := range c.servers {
@@ -218,7 +217,7 @@ func (c *cluster) total(of func(*server) (int64, error)) (int64, error) {
 	return sum, nil
 }
 
-// await calls done until it returns nil. The last error says what it waited for.
+// await calls done until it returns nil. On timeout, it returns the last error of done, prefixed with what.
 func await(ctx context.Context, limit time.Duration, what string, done func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -15,26 +15,26 @@ import (
 	"github.com/spf13/cobra"
 )
 
-// profiling is what is asked of the subcommand profile.
-type profiling struct {
+// profileOptions holds the flags of the profile subcommand.
+type profileOptions struct {
 	node, dir, into string
-	seconds, warm   int
+	seconds, warmUp int
 }
 
-// traceSeconds is how long events are traced. They are many.
+// traceSeconds is the length of the execution trace. It is short, because traces are large.
 const traceSeconds = 1
 
-// These end the names of the profiles of what they say.
+// File name suffixes of the allocation and blocking profiles.
 const (
 	allocations = "allocations.pb.gz"
 	blocking    = "blocking.pb.gz"
 )
 
-// profileCommand takes profiles of a node under the load of workloads.
+// profileCommand returns the subcommand that profiles a node under load.
 func profileCommand() *cobra.Command {
-	var s profiling
+	var s profileOptions
 	c := &cobra.Command{
-		Use: "profile WORKLOAD...", Short: "Take profiles of a node under load: processor time, allocations, what is waited for",
+		Use: "profile WORKLOAD...", Short: "Take profiles of a node under load: CPU, allocations and blocking",
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error { return s.run(c.Context(), args) },
 	}
@@ -42,8 +42,8 @@ func profileCommand() *cobra.Command {
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
 	flags.StringVar(&s.into, "into", "", "directory for the profiles (required)")
-	flags.IntVar(&s.seconds, "seconds", 10, "how long processor time and allocations are looked at")
-	flags.IntVar(&s.warm, "warm", 1, "how many seconds the load is borne before that; in two minutes history fills")
+	flags.IntVar(&s.seconds, "seconds", 10, "length of the CPU and allocation profiles")
+	flags.IntVar(&s.warmUp, "warm", 1, "seconds of warm-up; two minutes fill the history")
 	for _, name := range []string{"node", "dir", "into"} {
 		if err := c.MarkFlagRequired(name); err != nil {
 			panic(err) // the flag is defined above
@@ -53,8 +53,8 @@ func profileCommand() *cobra.Command {
 }
 
 // run takes the profiles of each workload on a cluster of its own.
-func (s profiling) run(ctx context.Context, names []string) error {
-	if s.seconds < 1 || s.warm < 0 {
+func (s profileOptions) run(ctx context.Context, names []string) error {
+	if s.seconds < 1 || s.warmUp < 0 {
 		return errors.New("--seconds must be above 0, and --warm not below")
 	}
 	if err := os.MkdirAll(s.into, 0o755); err != nil {
@@ -63,7 +63,7 @@ func (s profiling) run(ctx context.Context, names []string) error {
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	selected, err := selectTrials(names)
+	selected, err := selectBenchmarks(names)
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (s profiling) run(ctx context.Context, names []string) error {
 		take := func(ctx context.Context, d deployment) ([]string, error) {
 			return s.take(ctx, d.(*conclaveCluster), t.id, t.ours)
 		}
-		taken, err := onCluster(ctx, conclave{program: s.node, under: s.dir, label: "Conclave", shape: t.shape}, take)
+		taken, err := onCluster(ctx, conclave{program: s.node, dataDir: s.dir, label: "Conclave", clusterConfig: t.cluster}, take)
 		if err != nil {
 			return fmt.Errorf("%s: %w", t.id, err)
 		}
@@ -89,16 +89,16 @@ func (s profiling) run(ctx context.Context, names []string) error {
 
 // take puts the load on the cluster and takes the profiles of the leader. It
 // returns their paths.
-func (s profiling) take(ctx context.Context, d *conclaveCluster, name string, run work) ([]string, error) {
+func (s profileOptions) take(ctx context.Context, d *conclaveCluster, name string, run workloadFunc) ([]string, error) {
 	member, err := d.leader(ctx)
 	if err != nil {
 		return nil, err
 	}
 	begun, ended := make(chan struct{}), make(chan error, 1)
-	// One after the other, since each costs time that the others would count; and
-	// some more, since the node has to answer before the load ends.
-	long := time.Duration(2*s.seconds+traceSeconds+2) * time.Second
-	p := plan{warm: time.Duration(s.warm) * time.Second, long: long, begun: func() { close(begun) }}
+	// The profiles are taken one at a time, so that none includes another's overhead. Two extra seconds let the
+	// last download finish before the load ends.
+	duration := time.Duration(2*s.seconds+traceSeconds+2) * time.Second
+	p := plan{warmUp: time.Duration(s.warmUp) * time.Second, duration: duration, onWarm: func() { close(begun) }}
 	go func() {
 		_, err := run(ctx, d, p)
 		ended <- err
@@ -127,10 +127,10 @@ func (s profiling) take(ctx context.Context, d *conclaveCluster, name string, ru
 	}
 	trace := taken[len(taken)-1]
 	taken[len(taken)-1] = filepath.Join(s.into, name+"-"+blocking)
-	return taken, blockingOf(ctx, trace, taken[len(taken)-1])
+	return taken, writeBlockingProfile(ctx, trace, taken[len(taken)-1])
 }
 
-// download writes what a URL answers to a file.
+// download saves the response body of a URL to a file.
 func download(ctx context.Context, url, path string) error {
 	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
 	if err != nil {
@@ -152,9 +152,9 @@ func download(ctx context.Context, url, path string) error {
 	return errors.Join(err, file.Close())
 }
 
-// blockingOf makes a profile of what goroutines waited for out of a trace. A node
-// keeps none of its own: that would cost it time whenever one waits.
-func blockingOf(ctx context.Context, trace, path string) error {
+// writeBlockingProfile derives a blocking profile from an execution trace. The node doesn't record one itself,
+// because that would cost time whenever a goroutine blocks.
+func writeBlockingProfile(ctx context.Context, trace, path string) error {
 	file, err := os.Create(path)
 	if err != nil {
 		return err
@@ -167,7 +167,7 @@ func blockingOf(ctx context.Context, trace, path string) error {
 	return nil
 }
 
-// printTop prints what a profile has most of.
+// printTop prints the top 30 entries of a profile.
 func printTop(ctx context.Context, path string) error {
 	fmt.Printf("\n== %s\n", path)
 	args := []string{"tool", "pprof", "-top", "-nodecount=30"}
@@ -175,7 +175,8 @@ func printTop(ctx context.Context, path string) error {
 	case strings.HasSuffix(path, allocations):
 		args = append(args, "-sample_index=alloc_space")
 	case strings.HasSuffix(path, blocking):
-		args = append(args, "-cum") // in the end all wait in the runtime; who does is told by the callers
+		// All goroutines block inside the runtime, so only the callers are informative.
+		args = append(args, "-cum")
 	}
 	c := exec.CommandContext(ctx, "go", append(args, path)...)
 	c.Stdout, c.Stderr = os.Stdout, os.Stderr

@@ -11,7 +11,8 @@ import (
 	"time"
 )
 
-// reconnect kills a follower on which a fleet waits. All readers go to the other two members at once.
+// reconnect is a workload that kills the follower on which all readers wait. The readers then reconnect to the
+// other two members at once.
 type reconnect struct {
 	fleet
 	// handshakeOnly makes each reader close its new connection after the TLS handshake.
@@ -38,7 +39,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	arrived := make([]time.Time, r.readers)
 	for i, c := range r.clients {
 		polling.Go(func() {
-			_ = c.poll(ctx, r.doc) // it ends with the member
+			_ = c.poll(ctx, r.doc) // The poll fails when the member is killed.
 			next := l.retry(ctx, r, i, (victim+1+i%2)%nodes)
 			defer func() { next.close() }()
 			arrived[i] = time.Now()
@@ -59,7 +60,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	if _, err := r.awaitReaders(ctx, &returned); err != nil || returned.Load() > 0 {
 		return m, errors.Join(errors.New("not all readers wait before the kill"), err)
 	}
-	before, errBefore := ours.ask(ctx, leader)
+	before, errBefore := ours.status(ctx, leader)
 	began := time.Now()
 	ours.servers[victim].kill()
 	for ; returned.Load() < int64(r.readers); time.Sleep(10 * time.Millisecond) {
@@ -70,7 +71,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	if !l.handshakeOnly {
 		_, err = r.awaitReaders(ctx, &none)
 	}
-	after, errAfter := ours.ask(ctx, leader)
+	after, errAfter := ours.status(ctx, leader)
 	m = r.served.summary()
 	m.Last, m.Elections = slices.MaxFunc(arrived, time.Time.Compare).Sub(began), float64(after.Term-before.Term)
 	m.Took = m.Last

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// report is everything that a run has shown.
+// report holds all results of a run.
 type report struct {
 	machine  string
 	versions []string
@@ -22,28 +22,28 @@ type report struct {
 	large    []largeResult
 }
 
-// empty tells that nothing was measured.
+// empty reports whether nothing was measured.
 func (r report) empty() bool {
 	return len(r.rows)+len(r.kills)+len(r.large) == 0
 }
 
-// median is the middle one, or the higher of the two in the middle.
+// median returns the middle value, or the higher of the two middle values.
 func median[T cmp.Ordered](values []T) T {
 	sorted := slices.Sorted(slices.Values(values))
 	return sorted[len(sorted)/2]
 }
 
-// middle is the median of one figure of the rounds.
-func middle[T cmp.Ordered](s *series, figure func(measurement) T) T {
+// medianOf returns the median of one metric over the rounds.
+func medianOf[T cmp.Ordered](s *series, extract func(measurement) T) T {
 	values := make([]T, len(s.Rounds))
 	for i, m := range s.Rounds {
-		values[i] = figure(m)
+		values[i] = extract(m)
 	}
 	return median(values)
 }
 
-// spread is the least and the most of the throughput, as parts of its median.
-func (s *series) spread() (least, most float64) {
+// spread returns the lowest and highest throughput, as fractions of the median.
+func (s *series) spread() (lowest, highest float64) {
 	values := s.values(measurement.throughput)
 	mid := median(values)
 	return slices.Min(values) / mid, slices.Max(values) / mid
@@ -58,7 +58,7 @@ func (r report) heading() string {
 		strings.Join(r.versions, " and "), r.machine, rounds)
 }
 
-// String is the results in Markdown.
+// String formats the results as Markdown.
 func (r report) String() string {
 	var b strings.Builder
 	b.WriteString(r.heading())
@@ -77,12 +77,12 @@ func (r result) writeSeries(b *strings.Builder) {
 		r.ID, r.Title)
 	for i := range r.Series {
 		s := &r.Series[i]
-		least, most := s.spread()
+		lowest, highest := s.spread()
 		fmt.Fprintf(b, "| %s | %.0f | %.2f, %.2f | %d | %d | %d | %.3f | %d | %d |\n", s.System,
-			middle(s, measurement.throughput), least, most,
-			middle(s, func(m measurement) int64 { return m.P50 }), middle(s, func(m measurement) int64 { return m.P99 }),
-			middle(s, func(m measurement) int64 { return m.P999 }), middle(s, measurement.cpuPerThousand),
-			middle(s, func(m measurement) int64 { return m.Resident >> 20 }), s.failed())
+			medianOf(s, measurement.throughput), lowest, highest,
+			medianOf(s, func(m measurement) int64 { return m.P50 }), medianOf(s, func(m measurement) int64 { return m.P99 }),
+			medianOf(s, func(m measurement) int64 { return m.P999 }), medianOf(s, measurement.cpuPerThousand),
+			medianOf(s, func(m measurement) int64 { return m.Resident >> 20 }), s.failed())
 	}
 }
 
@@ -111,7 +111,7 @@ func writeLarge(b *strings.Builder, stores []largeResult) {
 		stores[0].Keys, largePuts)
 	for _, s := range stores {
 		busy := "-"
-		if p99 := middleLarge(s, func(r largeRound) int64 { return r.Snapshots }); p99 > 0 {
+		if p99 := medianOfLarge(s, func(r largeRound) int64 { return r.Snapshots }); p99 > 0 {
 			busy = fmt.Sprint(p99)
 		}
 		var failed int64
@@ -119,16 +119,16 @@ func writeLarge(b *strings.Builder, stores []largeResult) {
 			failed += r.Failed
 		}
 		fmt.Fprintf(b, "| %s | %.1f | %d | %d | %d | %s | %d | %d | %d |\n", s.System,
-			middleLarge(s, func(r largeRound) float64 { return r.Filling.Seconds() }),
-			middleLarge(s, func(r largeRound) int64 { return r.First.Milliseconds() }),
-			middleLarge(s, func(r largeRound) int64 { return r.All.Milliseconds() }),
-			middleLarge(s, func(r largeRound) int64 { return r.Quiet }), busy, failed,
-			middleLarge(s, func(r largeRound) int64 { return r.Filled >> 20 }),
-			middleLarge(s, func(r largeRound) int64 { return r.Used >> 20 }))
+			medianOfLarge(s, func(r largeRound) float64 { return r.Filling.Seconds() }),
+			medianOfLarge(s, func(r largeRound) int64 { return r.First.Milliseconds() }),
+			medianOfLarge(s, func(r largeRound) int64 { return r.All.Milliseconds() }),
+			medianOfLarge(s, func(r largeRound) int64 { return r.Quiet }), busy, failed,
+			medianOfLarge(s, func(r largeRound) int64 { return r.Filled >> 20 }),
+			medianOfLarge(s, func(r largeRound) int64 { return r.Used >> 20 }))
 	}
 }
 
-// describeMachine tells what the figures are of.
+// describeMachine returns the CPU, the kernel, the file system of dir and the Go version.
 func describeMachine(dir string) string {
 	model := "unknown processor"
 	if raw, err := os.ReadFile("/proc/cpuinfo"); err == nil {
@@ -147,7 +147,7 @@ func describeMachine(dir string) string {
 	return fmt.Sprintf("%d cores of %s, Linux %s, data on %s, %s", runtime.NumCPU(), model, kernel, fileSystem(dir), runtime.Version())
 }
 
-// fileSystem is the type of the file system that a directory lies on.
+// fileSystem returns the type of the file system that holds dir, which must be absolute.
 func fileSystem(dir string) string {
 	raw, err := os.ReadFile("/proc/self/mounts")
 	if err != nil {

@@ -25,7 +25,7 @@ func seriesOf(system string, mib int64, rates ...int64) series {
 }
 
 func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
-	selected, err := selectTrials([]string{"M1"})
+	selected, err := selectBenchmarks([]string{"M1"})
 	if err != nil || len(selected) != 1 {
 		t.Fatal(selected, err)
 	}
@@ -45,7 +45,7 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 func TestACountMustBeExact(t *testing.T) {
 	before := metrics{"\nx 3\n", "\nx 5\n"}
 	for page, want := range map[string]bool{"\nx 6\n": true, "\nx 7\n": false, "\nx 5\n": false, "\nxy 6\n": false} {
-		r := row{target: target{figure: renders, bound: 1}, value: metrics{before[0], page}.mostAdded("x", before)}
+		r := row{target: target{metric: renders, bound: 1}, value: metrics{before[0], page}.maxIncrease("x", before)}
 		if r.met() != want {
 			t.Errorf("%q: the count is %v and met is %v", page, r.value, r.met())
 		}
@@ -64,7 +64,7 @@ func TestFleetTargets(t *testing.T) {
 		{"F4", measurement{}, "| elections meanwhile | 0 |  | 0 | 0 | yes |"},
 		{"F4", measurement{Elections: 1}, "| 1 | 0 | **no** |"},
 	} {
-		selected, err := selectTrials([]string{c.id})
+		selected, err := selectBenchmarks([]string{c.id})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,10 +97,10 @@ func TestAReaderReportsALostConnection(t *testing.T) {
 }
 
 func TestOnlyRefusesAnUnknownName(t *testing.T) {
-	if got, err := selectTrials([]string{"R1", "R2-20k"}); err != nil || len(got) != 3 {
+	if got, err := selectBenchmarks([]string{"R1", "R2-20k"}); err != nil || len(got) != 3 {
 		t.Errorf("got %d trials, %v; want 3", len(got), err)
 	}
-	if _, err := selectTrials([]string{"W1", "W10"}); err == nil {
+	if _, err := selectBenchmarks([]string{"W1", "W10"}); err == nil {
 		t.Error("W10 was accepted")
 	}
 }
@@ -119,7 +119,7 @@ func TestWrongRepliesFail(t *testing.T) {
 			w.WriteHeader(status)
 			io.WriteString(w, "{}")
 		}))
-		c, doc := newHTTPClient(server.URL), document{path: renderPath, tag: `"1"`, body: []byte("[]")}
+		c, doc := newHTTPClient(server.URL), document{path: renderPath, etag: `"1"`, body: []byte("[]")}
 		for i, do := range []operation{get(true)(doc.body, 1), documentLoad{}.read(doc), documentLoad{conditional: true}.read(doc)} {
 			if do(t.Context(), c, rand.New(rand.NewPCG(1, 1))) == nil {
 				t.Errorf("status %d: operation %d succeeded", status, i)
@@ -138,8 +138,8 @@ func TestWrongRepliesFail(t *testing.T) {
 func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
 	before, after, err := readPage("../../docs/understand/performance.md")
 	path := filepath.Join(t.TempDir(), "page.md")
-	rows := trials[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValue, 1, 10)}})
-	rep := report{rows: append(rows, trials[1].rows(result{})...)}
+	rows := benchmarks[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValue, 1, 10)}})
+	rep := report{rows: append(rows, benchmarks[1].rows(result{})...)}
 	if err := errors.Join(err, os.WriteFile(path, []byte(before+beginMarker+endMarker+after), 0o600), rep.save(path), rep.save(path)); err != nil {
 		t.Fatal(err)
 	}
@@ -149,7 +149,7 @@ func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
 	}
 }
 
-func TestTheYAMLCompressesAboutFourTimesAndTheRandomBytesNotAtAll(t *testing.T) {
+func TestCorpusCompressionRatios(t *testing.T) {
 	ratio := func(corpus []byte) float64 {
 		var packed bytes.Buffer
 		w := gzip.NewWriter(&packed)

@@ -6,14 +6,14 @@ import (
 )
 
 const (
-	// tolerance is the margin up to which a ratio needs no further rounds.
+	// tolerance is the largest relative margin of error at which a ratio needs no further rounds.
 	tolerance = 0.1
-	// roundsPatience is the time after which a workload gets no further rounds.
-	roundsPatience = 2 * time.Minute
+	// extraRoundsTimeout is the time after which a workload gets no further rounds.
+	extraRoundsTimeout = 2 * time.Minute
 )
 
 // wantsRound reports whether a workload gets another round, after those in r.
-func (p plan) wantsRound(t trial, r result, took time.Duration) bool {
+func (p plan) wantsRound(t benchmark, r result, took time.Duration) bool {
 	done := len(r.Series[0].Rounds)
 	switch {
 	case done < p.rounds:
@@ -22,7 +22,7 @@ func (p plan) wantsRound(t trial, r result, took time.Duration) bool {
 		return false
 	case done > p.rounds && done%2 == 0: // A median needs an odd number.
 		return true
-	case took > roundsPatience:
+	case took > extraRoundsTimeout:
 		return false
 	}
 	for _, one := range t.rows(r) {

@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestRoundsThatDisagreeGetMore(t *testing.T) {
+func TestNoisyResultsGetMoreRounds(t *testing.T) {
 	steady := []int64{100, 101, 99, 100, 102, 98, 100, 101, 99}
 	wild := []int64{100, 60, 140, 100, 60, 140, 100, 60, 140}
 	for _, c := range []struct {
@@ -28,7 +28,7 @@ func TestRoundsThatDisagreeGetMore(t *testing.T) {
 		}
 		p := plan{rounds: 3, maxRounds: c.maxRounds}
 		rounds := 0
-		for p.wantsRound(trial{targets: rateOf(1)}, after(rounds), time.Duration(rounds)*c.round) {
+		for p.wantsRound(benchmark{targets: rateOf(1)}, after(rounds), time.Duration(rounds)*c.round) {
 			rounds++
 		}
 		if rounds != c.want {
@@ -39,7 +39,7 @@ func TestRoundsThatDisagreeGetMore(t *testing.T) {
 
 func TestAnUncertainRatioShowsItsMargin(t *testing.T) {
 	r := result{Series: []series{seriesOf("Conclave", 0, 160, 200, 240), seriesOf("etcd", 0, 100, 100, 100)}}
-	got := report{rows: trial{targets: rateOf(1)}.rows(r)}.String()
+	got := report{rows: benchmark{targets: rateOf(1)}.rows(r)}.String()
 	if want := "| 2.00× ± 23 % |"; !strings.Contains(got, want) {
 		t.Errorf("the table lacks %q:\n%s", want, got)
 	}

@@ -8,32 +8,32 @@ import (
 	"time"
 )
 
-// plan is how much is measured.
+// plan holds the parameters that all workloads of a run share.
 type plan struct {
-	// A workload gets rounds, and up to maxRounds while they disagree.
+	// rounds is the minimum number of rounds. A workload with noisy results gets up to maxRounds.
 	rounds, maxRounds int
-	warm, long        time.Duration
+	warmUp, duration  time.Duration
 	// readers, if above 0, limits the size of a fleet.
 	readers int
-	// under is the directory of all data.
-	under string
+	// dataDir is the directory of all data.
+	dataDir string
 	// cli is the conclave program.
 	cli string
-	// log takes a line for each measurement.
+	// log receives a line for each measurement.
 	log io.Writer
-	// begun, if not nil, is called when a cluster is warm and measured.
-	begun func()
+	// onWarm, if not nil, is called when the warm-up ends and the measurement starts.
+	onWarm func()
 }
 
-// series is the measurements of one system, one a round.
+// series holds one system's measurements, one for each round.
 type series struct {
 	System string
 	Rounds []measurement
 }
 
-func (s *series) values(figure func(measurement) float64) (values []float64) {
+func (s *series) values(extract func(measurement) float64) (values []float64) {
 	for _, m := range s.Rounds {
-		values = append(values, figure(m))
+		values = append(values, extract(m))
 	}
 	return values
 }
@@ -45,28 +45,27 @@ func (s *series) failed() (failed int64) {
 	return failed
 }
 
-// result is what a workload has shown.
+// result holds a benchmark's measurements of all systems.
 type result struct {
-	// ID and Title are the workload's.
 	ID, Title string
 	Series    []series
 }
 
-// work puts a load on a cluster for one round.
-type work func(context.Context, deployment, plan) (measurement, error)
+// workloadFunc runs and measures one round of a workload on a cluster.
+type workloadFunc func(context.Context, deployment, plan) (measurement, error)
 
 // roundGrace bounds a round's setup, so a stuck workload can't hold up the others.
 const roundGrace = 2 * time.Minute
 
-// contender is a system and the load that it bears.
+// contender is a system together with the workload to run on it.
 type contender struct {
 	system
-	work work
+	work workloadFunc
 }
 
-// measure lets contenders bear their loads in turn, each on a cluster of its own.
-// The order turns with each round, so that none always comes first.
-func (p plan) measure(ctx context.Context, t trial, all []contender) (result, error) {
+// measure runs the contenders one after another in each round, each on a new cluster. The order rotates between
+// rounds, so that no contender always runs first.
+func (p plan) measure(ctx context.Context, t benchmark, all []contender) (result, error) {
 	r := result{ID: t.id, Title: t.title}
 	for _, c := range all {
 		r.Series = append(r.Series, series{System: c.name()})
@@ -75,7 +74,7 @@ func (p plan) measure(ctx context.Context, t trial, all []contender) (result, er
 	for round := 0; p.wantsRound(t, r, time.Since(began)); round++ {
 		for turn := range all {
 			at := (round + turn) % len(all)
-			ctx, cancel := context.WithTimeout(ctx, p.warm+p.long+roundGrace)
+			ctx, cancel := context.WithTimeout(ctx, p.warmUp+p.duration+roundGrace)
 			m, err := onCluster(ctx, all[at].system, func(ctx context.Context, d deployment) (measurement, error) { return all[at].work(ctx, d, p) })
 			err = cmp.Or(err, ctx.Err())
 			cancel()
@@ -93,7 +92,7 @@ func (p plan) measure(ctx context.Context, t trial, all []contender) (result, er
 	return r, nil
 }
 
-// onCluster does something with a new cluster of a system.
+// onCluster starts a new cluster of a system, calls do with it, and removes the cluster.
 func onCluster[T any, F ~func(context.Context, deployment) (T, error)](ctx context.Context, s system, do F) (got T, err error) {
 	d, err := s.start(ctx)
 	if d != nil {

@@ -34,7 +34,8 @@ type credentials struct {
 	tokens []string
 }
 
-// runCredentials serve all clusters of a run, because signing 15,000 tokens is slow.
+// runCredentials returns the credentials that all clusters of a run share, because signing 15,000 tokens is
+// slow.
 var runCredentials = sync.OnceValues(func() (*credentials, error) {
 	signer, errSigner := rsa.GenerateKey(rand.Reader, 2048)
 	key, errKey := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -54,7 +55,7 @@ var runCredentials = sync.OnceValues(func() (*credentials, error) {
 	return c, errors.Join(errCertificate, errKey)
 })
 
-// sign extends tokens to count, each for a ServiceAccount and pod of its own.
+// sign adds tokens until there are count. Each token names a different ServiceAccount and pod.
 func (c *credentials) sign(count int) error {
 	for i := len(c.tokens); i < count; i++ {
 		now := time.Now().Unix()

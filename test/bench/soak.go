@@ -17,70 +17,69 @@ import (
 )
 
 const (
-	// soakShare is the part of the peak that a soak asks for.
+	// soakShare is the soak's request rate, as a fraction of the peak throughput.
 	soakShare = 0.7
-	// soakClients is how many clients ask.
+	// soakClients is the number of concurrent clients.
 	soakClients = 256
-	// soakWindow is how long the pieces are that are looked at one by one, and
-	// soakWindows how many there are at least, each the shorter for it.
-	soakWindow  = time.Minute
+	// soakWindow is the length of a window, the interval for which results are reported.
+	soakWindow = time.Minute
+	// soakWindows is the minimum number of windows. A short soak shortens its windows to reach it.
 	soakWindows = 15
-	// soakFilling divides the time: so long before, clients write as fast as they can,
-	// so that history is full.
-	soakFilling = 5
-	// soakTurn is how long a load lasts that follows from what the cluster could do right
-	// before, which is found out for so long as soakPeak divides the turn.
-	soakTurn = 2 * time.Second
-	soakPeak = 6
+	// Before the soak, clients run at full speed for 1/soakFillDivisor of its duration, to fill the history.
+	soakFillDivisor = 5
+	// soakCycle is how long the load runs at one rate before the peak is measured again.
+	soakCycle = 2 * time.Second
+	// Each measurement of the peak takes soakCycle/soakPeakDivisor.
+	soakPeakDivisor = 6
 )
 
-// soak is a long time under a load that is always the same part of the peak.
+// soak holds the results of one soak test: a long run at a fixed fraction of the peak throughput.
 type soak struct {
-	// Young is what the cluster could do at first, in operations a second.
+	// Young is the peak throughput of the new cluster, in operations a second.
 	Young  float64
 	Failed int64
-	// Term is that in which it began.
+	// Term is the Raft term at the start.
 	Term    uint64
 	Windows []window
 }
 
-// window is one piece of a soak.
+// window holds the results of one interval of a soak.
 type window struct {
-	// Peak is what the cluster could do, and Rate what it was asked for, in operations a
-	// second: the means of the turns.
+	// Peak is the peak throughput and Rate the requested rate, in operations a second. Both are means over the
+	// window's cycles.
 	Peak, Rate float64
 	Took       time.Duration
 	Operations int64
-	// P50 and P99 are latencies in microseconds, SecondP99 the median of the 99th
-	// percentiles of its seconds.
+	// P50 and P99 are latencies in microseconds. SecondP99 is the median of the per-second p99 latencies.
 	P50, P99, SecondP99 int64
-	// Resident is the servers' memory at the end, in bytes, Term the term then.
+	// Resident is the servers' memory at the end of the window, in bytes.
 	Resident int64
-	Term     uint64
-	Pace     pace
-	// Stolen is the processor time that the machine's host kept from it.
+	// Term is the Raft term at the end of the window.
+	Term uint64
+	Pace machineSpeed
+	// Stolen is the machine's CPU steal time during the window.
 	Stolen time.Duration
 }
 
-// soaking is what is asked of the subcommand soak.
-type soaking struct {
+// soakOptions holds the flags of the soak subcommand.
+type soakOptions struct {
 	node, dir, document string
-	long                time.Duration
+	duration            time.Duration
 	runs                int
 }
 
-// soakCommand lets Conclave alone bear a steady load for long.
+// soakCommand returns the subcommand that runs a long, steady load against Conclave.
 func soakCommand() *cobra.Command {
-	var s soaking
+	var s soakOptions
 	c := &cobra.Command{
-		Use: "soak", Short: "Put a steady load on Conclave for long, and see whether anything grows",
+		Use: "soak", Short: "Run a long, steady load on Conclave, and check that memory and latency stay flat",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error { return s.run(c.Context()) },
 	}
 	flags := c.Flags()
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.dir, "dir", "", "directory for all data, on the disk to be measured (required)")
-	flags.DurationVar(&s.long, "long", 15*time.Minute, "how long, without the time that it takes to find out the peaks")
+	flags.DurationVar(&s.duration, "long", 15*time.Minute, "duration of a run, excluding the measurements of peak throughput")
 	flags.IntVar(&s.runs, "runs", 3, "how many times, each with a new cluster")
 	flags.StringVar(&s.document, "write", "", "file to write the tables to, instead of printing them")
 	for _, name := range []string{"node", "dir"} {
@@ -91,26 +90,26 @@ func soakCommand() *cobra.Command {
 	return c
 }
 
-func (s soaking) run(ctx context.Context) error {
-	if s.long < soakWindows*soakTurn {
-		return fmt.Errorf("--long must be at least %v", soakWindows*soakTurn)
+func (s soakOptions) run(ctx context.Context) error {
+	if s.duration < soakWindows*soakCycle {
+		return fmt.Errorf("--long must be at least %v", soakWindows*soakCycle)
 	}
 	if s.runs < 1 {
 		return errors.New("--runs must be at least 1")
 	}
 	var err error
-	if s.dir, err = filepath.Abs(s.dir); err != nil { // or its file system isn't found
+	if s.dir, err = filepath.Abs(s.dir); err != nil { // fileSystem needs an absolute path.
 		return err
 	}
 	if err := raiseFileLimit(); err != nil {
 		return err
 	}
-	p := plan{warm: time.Second, long: 5 * time.Second, under: s.dir, log: os.Stderr}
-	ours := conclave{program: s.node, under: s.dir, label: "Conclave"}
+	p := plan{warmUp: time.Second, duration: 5 * time.Second, dataDir: s.dir, log: os.Stderr}
+	ours := conclave{program: s.node, dataDir: s.dir, label: "Conclave"}
 	var all soaks
 	for range s.runs {
 		one, err := onCluster(ctx, ours, func(ctx context.Context, d deployment) (*soak, error) {
-			return p.soak(ctx, d.(*conclaveCluster), s.long)
+			return p.soak(ctx, d.(*conclaveCluster), s.duration)
 		})
 		if err != nil {
 			return err
@@ -119,7 +118,7 @@ func (s soaking) run(ctx context.Context) error {
 		if s.document == "" {
 			continue
 		}
-		// What there is counts, should one of the next fail.
+		// Save the results so far, in case a later run fails.
 		if err := os.WriteFile(s.document, []byte(all.document(describeMachine(s.dir), ours.version())), 0o644); err != nil {
 			return err
 		}
@@ -130,8 +129,8 @@ func (s soaking) run(ctx context.Context) error {
 	return nil
 }
 
-// soak asks a cluster for a part of what it can do for long.
-func (p plan) soak(ctx context.Context, d *conclaveCluster, long time.Duration) (*soak, error) {
+// soak fills a cluster and runs one soak test on it.
+func (p plan) soak(ctx context.Context, d *conclaveCluster, duration time.Duration) (*soak, error) {
 	if err := fill(ctx, d, 0, keyCount, valueOf(256)); err != nil {
 		return nil, err
 	}
@@ -140,27 +139,27 @@ func (p plan) soak(ctx context.Context, d *conclaveCluster, long time.Duration) 
 		return nil, err
 	}
 	defer closeAll(clients)
-	l := load{clients: clients, do: mixed(0.5)(valueOf(256), keyCount), warm: p.warm}
+	l := load{clients: clients, do: mixed(0.5)(valueOf(256), keyCount), warmUp: p.warmUp}
 	s := new(soak)
-	if s.Young, err = l.throughput(ctx, d, p.long); err != nil {
+	if s.Young, err = l.throughput(ctx, d, p.duration); err != nil {
 		return nil, err
 	}
-	if _, err := l.throughput(ctx, d, long/soakFilling); err != nil {
+	if _, err := l.throughput(ctx, d, duration/soakFillDivisor); err != nil {
 		return nil, err
 	}
-	told, err := d.ask(ctx, 0)
+	status, err := d.status(ctx, 0)
 	if err != nil {
 		return nil, err
 	}
-	s.Term = told.Term
+	s.Term = status.Term
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var machine pacer
+	var machine speedProbe
 	watched := make(chan error, 1)
-	go func() { watched <- machine.watch(ctx, p.under) }()
-	each := min(soakWindow, long/soakWindows)
-	for range long / each {
-		if err = s.look(ctx, p, d, l, &machine, each); err != nil {
+	go func() { watched <- machine.watch(ctx, p.dataDir) }()
+	windowLength := min(soakWindow, duration/soakWindows)
+	for range duration / windowLength {
+		if err = s.runWindow(ctx, p, d, l, &machine, windowLength); err != nil {
 			break
 		}
 	}
@@ -168,16 +167,16 @@ func (p plan) soak(ctx context.Context, d *conclaveCluster, long time.Duration) 
 	return s, errors.Join(err, <-watched)
 }
 
-// throughput is what the system does in so long when everybody asks as fast as they can.
-func (l load) throughput(ctx context.Context, d deployment, long time.Duration) (float64, error) {
-	l.long = long
+// throughput runs the load for duration, and returns the operations per second.
+func (l load) throughput(ctx context.Context, d deployment, duration time.Duration) (float64, error) {
+	l.duration = duration
 	m, err := l.run(ctx, d)
 	return m.throughput(), err
 }
 
-// look bears one window: in each turn it finds out what the cluster can do now, and asks it
-// for a part of that.
-func (s *soak) look(ctx context.Context, p plan, d *conclaveCluster, l load, machine *pacer, each time.Duration) error {
+// runWindow runs one window and appends its results. Each cycle measures the current peak throughput, and then
+// runs at soakShare of it.
+func (s *soak) runWindow(ctx context.Context, p plan, d *conclaveCluster, l load, machine *speedProbe, windowLength time.Duration) error {
 	before, err := stolenTime()
 	if err != nil {
 		return err
@@ -185,24 +184,24 @@ func (s *soak) look(ctx context.Context, p plan, d *conclaveCluster, l load, mac
 	machine.take()
 	var w window
 	seen := newLatencies()
-	turns := each / soakTurn
-	l.warm = soakTurn / soakPeak / 2
-	for range turns {
-		l.rate, l.long, l.each = 0, soakTurn/soakPeak, nil
+	cycles := windowLength / soakCycle
+	l.warmUp = soakCycle / soakPeakDivisor / 2
+	for range cycles {
+		l.rate, l.duration, l.onLatency = 0, soakCycle/soakPeakDivisor, nil
 		full, err := l.run(ctx, d)
 		if err != nil {
 			return err
 		}
-		l.rate, l.long, l.each = soakShare*full.throughput(), soakTurn, seen.note
+		l.rate, l.duration, l.onLatency = soakShare*full.throughput(), soakCycle, seen.note
 		m, err := l.run(ctx, d)
 		if err != nil {
 			return err
 		}
-		w.Peak, w.Rate = w.Peak+full.throughput()/float64(turns), w.Rate+l.rate/float64(turns)
+		w.Peak, w.Rate = w.Peak+full.throughput()/float64(cycles), w.Rate+l.rate/float64(cycles)
 		w.Took, w.Operations, w.Resident = w.Took+m.Took, w.Operations+m.Operations, m.Resident
 		s.Failed += full.Failed + m.Failed
 	}
-	told, err := d.ask(ctx, 0)
+	status, err := d.status(ctx, 0)
 	if err != nil {
 		return err
 	}
@@ -210,22 +209,23 @@ func (s *soak) look(ctx context.Context, p plan, d *conclaveCluster, l load, mac
 	if err != nil {
 		return err
 	}
-	w.P50, w.P99, w.SecondP99 = seen.all.ValueAtQuantile(50), seen.all.ValueAtQuantile(99), seen.ofSecond()
-	w.Term, w.Pace, w.Stolen = told.Term, machine.take(), after-before
-	w.Pace.Sort = w.Pace.Sort.Truncate(time.Microsecond) // or lines differ that look the same
+	w.P50, w.P99, w.SecondP99 = seen.all.ValueAtQuantile(50), seen.all.ValueAtQuantile(99), seen.medianSecondP99()
+	w.Term, w.Pace, w.Stolen = status.Term, machine.take(), after-before
+	w.Pace.Sort = w.Pace.Sort.Truncate(time.Microsecond) // Compare at the precision that the table shows.
 	s.Windows = append(s.Windows, w)
 	fmt.Fprintf(p.log, "%-12s %8.0f of %8.0f /s  p50 %6d us  p99 %7d us  of a second %6d us  %d MiB  term %d  sort %v  longest sync %v  stolen %v\n",
 		"soak", float64(w.Operations)/w.Took.Seconds(), w.Peak, w.P50, w.P99, w.SecondP99, w.Resident>>20, w.Term, w.Pace.Sort, w.Pace.Sync, w.Stolen)
 	return nil
 }
 
-// latencies are those of one window.
+// latencies collects the latencies of one window.
 type latencies struct {
 	mu sync.Mutex
-	// all are the window's, second those of the second that is under way, which ends at ends.
+	// all covers the whole window, and second only the current second.
 	all, second *hdrhistogram.Histogram
-	ends        time.Time
-	// p99 holds the 99th percentile of each second before.
+	// ends is when the current second ends.
+	ends time.Time
+	// p99 holds the 99th percentile of each completed second.
 	p99 []int64
 }
 
@@ -242,7 +242,7 @@ func (l *latencies) note(took time.Duration) {
 	record(l.second, took)
 }
 
-// endSecond ends the second that is under way, if anything was done in it.
+// endSecond saves the current second's p99, if it had any operations, and resets its histogram.
 func (l *latencies) endSecond() {
 	if l.second.TotalCount() > 0 {
 		l.p99 = append(l.p99, l.second.ValueAtQuantile(99))
@@ -250,8 +250,8 @@ func (l *latencies) endSecond() {
 	}
 }
 
-// ofSecond is the median of the seconds' 99th percentiles, in microseconds, 0 without any.
-func (l *latencies) ofSecond() int64 {
+// medianSecondP99 returns the median of the per-second p99 latencies in microseconds, or 0 if there are none.
+func (l *latencies) medianSecondP99() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.endSecond()
@@ -261,9 +261,9 @@ func (l *latencies) ofSecond() int64 {
 	return median(l.p99)
 }
 
-// drift is the median of a figure in the last third of the time, as part of that in
-// the third before. The first is left out: memory settles in it.
-func (s *soak) drift(figure func(window) int64) float64 {
+// drift returns the ratio of a metric's median in the last third of the windows to its median in the middle
+// third. It ignores the first third, in which memory use is still settling.
+func (s *soak) drift(extract func(window) int64) float64 {
 	third := len(s.Windows) / 3
 	if third == 0 {
 		return 0
@@ -271,7 +271,7 @@ func (s *soak) drift(figure func(window) int64) float64 {
 	middle := func(windows []window) float64 {
 		values := make([]int64, len(windows))
 		for i, w := range windows {
-			values[i] = figure(w)
+			values[i] = extract(w)
 		}
 		return float64(median(values))
 	}
@@ -279,13 +279,13 @@ func (s *soak) drift(figure func(window) int64) float64 {
 	return middle(s.Windows[last:]) / middle(s.Windows[last-third:last])
 }
 
-// Figures that drift.
+// Metrics for drift.
 func residentOf(w window) int64 { return w.Resident }
 func p99Of(w window) int64      { return w.P99 }
 func secondOf(w window) int64   { return w.SecondP99 }
 func peakOf(w window) int64     { return int64(w.Peak) }
 
-// served is the part of the requests due that were carried out in time.
+// served returns the fraction of the scheduled requests that succeeded.
 func (s *soak) served() float64 {
 	var due float64
 	var done int64
@@ -299,7 +299,7 @@ func (s *soak) served() float64 {
 	return float64(done) / due
 }
 
-// elections is how many there were.
+// elections returns by how much the Raft term rose during the soak.
 func (s *soak) elections() uint64 {
 	if len(s.Windows) == 0 {
 		return 0
@@ -307,10 +307,11 @@ func (s *soak) elections() uint64 {
 	return s.Windows[len(s.Windows)-1].Term - s.Term
 }
 
-// steadySync is how long a sync takes at most on a machine that is steady.
+// steadySync is the longest fdatasync at which the machine still counts as steady.
 const steadySync = 100 * time.Millisecond
 
-// steady returns the windows in which the machine was hardly slower than in the fastest.
+// steady returns the windows in which the CPU was at most 5 % slower than in the fastest window, and no sync
+// exceeded steadySync.
 func (s *soak) steady() []window {
 	fastest := slices.MinFunc(s.Windows, func(a, b window) int { return cmp.Compare(a.Pace.Sort, b.Pace.Sort) })
 	return slices.DeleteFunc(slices.Clone(s.Windows), func(w window) bool {
@@ -318,10 +319,10 @@ func (s *soak) steady() []window {
 	})
 }
 
-// soaks are several, one after the other.
+// soaks holds the results of consecutive soak tests.
 type soaks []*soak
 
-// document is everything that they have shown.
+// document formats all results as a Markdown page.
 func (all soaks) document(machine, version string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Soak: %.0f %% of the peak\n\n"+
@@ -330,8 +331,8 @@ func (all soaks) document(machine, version string) string {
 		"due, and each that was due counts, however late it was done.\n\n"+
 		"The machine does more in one moment than in another. So before every %v the clients write and read as fast as they can\n"+
 		"for %v, which is the peak, and then ask for %.0f %% of that. History is full. Runs, each with a new cluster: %d.\n\n"+
-		"Machine: %s. Version: %s.\n", 100*soakShare, soakClients, soakTurn, (soakTurn / soakPeak).Round(time.Millisecond), 100*soakShare, len(all), machine, version)
-	writeGoals(&b, all.verdicts())
+		"Machine: %s. Version: %s.\n", 100*soakShare, soakClients, soakCycle, (soakCycle / soakPeakDivisor).Round(time.Millisecond), 100*soakShare, len(all), machine, version)
+	writeGoals(&b, all.checkGoals())
 	b.WriteString("\nOf a third of the time the median of its minutes counts. Memory, p99 and peak are the medians of the runs, the requests\n" +
 		"carried out those of the worst, the elections those of all:\n\n" +
 		"| run | memory | p99 | p99 of a second | peak | young peak/s | failed |\n|---:|---:|---:|---:|---:|---:|---:|\n")
@@ -341,7 +342,7 @@ func (all soaks) document(machine, version string) string {
 	}
 	b.WriteString("\nThe p99 of a second is the median of those of all seconds, which a short stall hardly changes. In the tables of the runs, the\n" +
 		"last three columns tell how fast the machine was beside the servers: the median\n" +
-		fmt.Sprintf("of the processor time that it took to sort %d numbers, the longest that a write of 256 B and fdatasync took, and the\n", paceNumbers) +
+		fmt.Sprintf("of the processor time that it took to sort %d numbers, the longest that a write of 256 B and fdatasync took, and the\n", speedProbeNumbers) +
 		"processor time, of all cores, that the machine's host kept from it.\n")
 	for i, s := range all {
 		fmt.Fprintf(&b, "\n## Run %d, minute by minute\n\n", i+1)

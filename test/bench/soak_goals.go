@@ -5,34 +5,34 @@ import (
 	"strings"
 )
 
-// verdict is a goal beside what was measured.
-type verdict struct {
-	// ID is the workload's.
+// goalResult compares a goal with the measured value.
+type goalResult struct {
+	// ID names the workload.
 	ID string
-	// What was measured, in words.
+	// What describes the metric.
 	What string
-	// Goal and Figure are the bound and the figure, with their unit.
+	// Goal and Figure are the bound and the measured value, formatted with their unit.
 	Goal, Figure string
 	Met          bool
 }
 
-// atMost is the verdict on a figure that should be small.
-func atMost(id, what string, figure, bound float64, unit string) verdict {
-	return verdict{ID: id, What: what, Goal: fmt.Sprintf("at most %.4g%s", bound, unit), Figure: fmt.Sprintf("%.2f%s", figure, unit), Met: figure <= bound}
+// atMost compares a value with an upper bound.
+func atMost(id, what string, value, bound float64, unit string) goalResult {
+	return goalResult{ID: id, What: what, Goal: fmt.Sprintf("at most %.4g%s", bound, unit), Figure: fmt.Sprintf("%.2f%s", value, unit), Met: value <= bound}
 }
 
-// atLeast is the verdict on a figure that should be large.
-func atLeast(id, what string, figure, bound float64, unit string) verdict {
-	return verdict{ID: id, What: what, Goal: fmt.Sprintf("at least %.4g%s", bound, unit), Figure: fmt.Sprintf("%.2f%s", figure, unit), Met: figure >= bound}
+// atLeast compares a value with a lower bound.
+func atLeast(id, what string, value, bound float64, unit string) goalResult {
+	return goalResult{ID: id, What: what, Goal: fmt.Sprintf("at least %.4g%s", bound, unit), Figure: fmt.Sprintf("%.2f%s", value, unit), Met: value >= bound}
 }
 
-// verdicts are those on soaks, in which everything should stay as it is. The load follows
-// the peak, so that must not fall either, beyond what the machine makes of it.
-func (all soaks) verdicts() []verdict {
-	drift := func(figure func(window) int64) float64 {
+// checkGoals checks that the soaks served their load, with flat memory and latency and without elections. The
+// load follows the peak throughput, so the peak must not fall by more than the machine's noise either.
+func (all soaks) checkGoals() []goalResult {
+	drift := func(extract func(window) int64) float64 {
 		values := make([]float64, len(all))
 		for i, s := range all {
-			values[i] = s.drift(figure)
+			values[i] = s.drift(extract)
 		}
 		return median(values)
 	}
@@ -42,7 +42,7 @@ func (all soaks) verdicts() []verdict {
 		served = min(served, s.served())
 		elections += s.elections()
 	}
-	return []verdict{
+	return []goalResult{
 		atLeast("soak", "requests carried out, of those due", served, 0.99, "x"),
 		atMost("soak", "memory, last third of the time, of that in the one before", drift(residentOf), 1.1, "x"),
 		atMost("soak", "p99, last third of the time, of that in the one before", drift(p99Of), 1.25, "x"),
@@ -52,7 +52,7 @@ func (all soaks) verdicts() []verdict {
 }
 
 // writeGoals adds the table of goals.
-func writeGoals(b *strings.Builder, all []verdict) {
+func writeGoals(b *strings.Builder, all []goalResult) {
 	if len(all) == 0 {
 		return
 	}

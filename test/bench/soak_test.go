@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-func TestASoakIsFlatWhenItsLastThirdIsLikeTheOneBefore(t *testing.T) {
+func TestSoakDriftComparesLastTwoThirds(t *testing.T) {
 	s := soak{Term: 2}
 	for i := range int64(9) {
 		w := window{Peak: 14, Rate: 10, Took: time.Minute, Operations: 590, Resident: 100, P99: 100, Term: 2}
@@ -22,7 +22,7 @@ func TestASoakIsFlatWhenItsLastThirdIsLikeTheOneBefore(t *testing.T) {
 		s.Windows = append(s.Windows, w)
 	}
 	var met []bool
-	for _, v := range (soaks{&s}).verdicts() {
+	for _, v := range (soaks{&s}).checkGoals() {
 		met = append(met, v.Met)
 	}
 	if want := []bool{false, true, false, false, false}; !slices.Equal(met, want) {
@@ -30,7 +30,7 @@ func TestASoakIsFlatWhenItsLastThirdIsLikeTheOneBefore(t *testing.T) {
 	}
 }
 
-func TestSeveralSoaksAreJudgedByTheMiddleOne(t *testing.T) {
+func TestSoakGoalsUseMedianRun(t *testing.T) {
 	soakWith := func(last int64) *soak {
 		s := &soak{Term: 1}
 		for _, p99 := range []int64{100, 100, last} {
@@ -46,17 +46,17 @@ func TestSeveralSoaksAreJudgedByTheMiddleOne(t *testing.T) {
 		{"one of three is slower at its end", soaks{soakWith(900), soakWith(110), soakWith(90)}, "1.10x"},
 		{"two of three are", soaks{soakWith(900), soakWith(110), soakWith(300)}, "3.00x"},
 	} {
-		if got := c.all.verdicts()[2].Figure; got != c.want {
+		if got := c.all.checkGoals()[2].Figure; got != c.want {
 			t.Errorf("%s: the 99th percentile is %s of what it was, want %s", c.name, got, c.want)
 		}
 	}
 }
 
-func TestASoakTellsApartWhenTheMachineWasSteady(t *testing.T) {
+func TestSoakSteadyWindows(t *testing.T) {
 	var s soak
 	for _, w := range []window{
-		{P99: 60, Pace: pace{Sort: 100}}, {P99: 70, Pace: pace{Sort: 105}},
-		{P99: 900, Pace: pace{Sort: 106}}, {P99: 50, Pace: pace{Sort: 100, Sync: time.Second}},
+		{P99: 60, Pace: machineSpeed{Sort: 100}}, {P99: 70, Pace: machineSpeed{Sort: 105}},
+		{P99: 900, Pace: machineSpeed{Sort: 106}}, {P99: 50, Pace: machineSpeed{Sort: 100, Sync: time.Second}},
 	} {
 		w.Took = time.Minute
 		s.Windows = append(s.Windows, w)
@@ -70,47 +70,47 @@ func TestASoakTellsApartWhenTheMachineWasSteady(t *testing.T) {
 	}
 }
 
-func TestAMedianSecondLeavesOutAStall(t *testing.T) {
+func TestMedianSecondP99IgnoresStall(t *testing.T) {
 	l := newLatencies()
-	if got := l.ofSecond(); got != 0 {
+	if got := l.medianSecondP99(); got != 0 {
 		t.Errorf("without a request it is %d us, want 0", got)
 	}
 	for _, took := range []time.Duration{time.Millisecond, time.Hour, 2 * time.Millisecond} {
 		l.note(time.Microsecond)
-		l.note(took) // an hour is more than is kept
+		l.note(took) // An hour exceeds the histogram's range.
 		l.ends = time.Time{}
 	}
-	if got := l.ofSecond(); got != 2000 {
+	if got := l.medianSecondP99(); got != 2000 {
 		t.Errorf("the 99th percentile of the middle second is %d us, want 2000", got)
 	}
 }
 
-func TestThePaceIsThatOfTheTimeSinceItWasTaken(t *testing.T) {
-	var p pacer
+func TestSpeedProbeTakeResetsSamples(t *testing.T) {
+	var p speedProbe
 	for _, sort := range []time.Duration{9, 1, 5} {
 		p.note(sort, 10*sort)
 	}
-	if got, want := p.take(), (pace{Sort: 5, Sync: 90}); got != want {
+	if got, want := p.take(), (machineSpeed{Sort: 5, Sync: 90}); got != want {
 		t.Errorf("got %v, want %v", got, want)
 	}
-	if got := p.take(); got != (pace{}) {
-		t.Errorf("%v is there again", got)
+	if got := p.take(); got != (machineSpeed{}) {
+		t.Errorf("second take() = %v, want the zero value", got)
 	}
 }
 
-func TestThePacerLooksAtTheMachineUntilItIsStopped(t *testing.T) {
-	var p pacer
+func TestSpeedProbeSamplesUntilStopped(t *testing.T) {
+	var p speedProbe
 	dir := t.TempDir()
 	ctx, cancel := context.WithCancel(t.Context())
 	watched := make(chan error, 1)
 	go func() { watched <- p.watch(ctx, dir) }()
 	defer cancel()
-	var seen pace
-	for seen == (pace{}) {
+	var seen machineSpeed
+	for seen == (machineSpeed{}) {
 		select {
 		case err := <-watched:
 			t.Fatalf("it ended by itself: %v", err)
-		case <-time.After(paceEach):
+		case <-time.After(speedProbeInterval):
 			seen = p.take()
 		}
 	}

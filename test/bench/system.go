@@ -11,9 +11,9 @@ const nodes = 3
 
 // system is a replicated store that can be measured.
 type system interface {
-	// name is what the tables call it.
+	// name returns the system's label in tables.
 	name() string
-	// version is that of the program.
+	// version returns the version of the server program.
 	version() string
 	// start makes a new cluster, and returns when all members serve.
 	start(ctx context.Context) (deployment, error)
@@ -21,11 +21,11 @@ type system interface {
 
 // deployment is a running cluster of a system.
 type deployment interface {
-	// cluster is its processes.
+	// processes returns the cluster's server processes.
 	processes() *cluster
-	// await returns when all members that run serve fresh reads.
+	// await waits until all running members serve linearizable reads.
 	await(ctx context.Context) error
-	// leader is the number of the member that leads.
+	// leader returns the index of the leader.
 	leader(ctx context.Context) (int, error)
 	// connect opens a connection to a member, used by one worker at a time.
 	connect(member int) (client, error)
@@ -35,15 +35,14 @@ type deployment interface {
 type client interface {
 	// put writes one key.
 	put(ctx context.Context, key string, value []byte) error
-	// get reads one key: as of now when fresh, otherwise as of what the member
-	// knows.
-	get(ctx context.Context, key string, fresh bool) ([]byte, error)
-	// first reads the version that created a key.
-	first(ctx context.Context, key string) ([]byte, error)
-	// putAll writes several keys at once, all or none.
+	// get reads one key, either linearizably or from the member's local state.
+	get(ctx context.Context, key string, linearizable bool) ([]byte, error)
+	// firstVersion reads the version that created a key.
+	firstVersion(ctx context.Context, key string) ([]byte, error)
+	// putAll writes several keys atomically.
 	putAll(ctx context.Context, pairs []pair) error
-	// watch calls changed with each value that is written under a prefix, until
-	// ctx ends. It calls ready when it misses nothing any more.
+	// watch calls changed with each value that is written under a prefix, until ctx ends. It calls ready once
+	// the watch is established.
 	watch(ctx context.Context, prefix string, ready func(), changed func(value []byte)) error
 	close()
 }
@@ -51,8 +50,7 @@ type client interface {
 // errNoLeader is returned while no member is known to lead.
 var errNoLeader = errors.New("no member leads")
 
-// connectAll opens connections to the members in turn, or all to one of them when
-// member isn't negative.
+// connectAll opens count connections to one member, or round-robin to all members if member is negative.
 func connectAll(d deployment, count, member int) ([]client, error) {
 	clients := make([]client, 0, count)
 	members := len(d.processes().servers)

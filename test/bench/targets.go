@@ -8,61 +8,63 @@ import (
 	"strings"
 )
 
-// figure is one number of a measurement.
-type figure struct {
+// metric extracts one number from a measurement, and defines how it is compared with a bound.
+type metric struct {
 	of   func(measurement) float64
 	unit string
-	// higher is set if more is better.
-	higher bool
-	// count is set if every round must equal the bound.
+	// higherIsBetter is set if more is better.
+	higherIsBetter bool
+	// count is set if the highest value of all rounds must equal the bound.
 	count bool
-	// absolute is set if the bound applies to the median. Other figures are ratios to a baseline.
+	// absolute is set if the bound applies to the median. Other metrics are ratios to a baseline.
 	absolute bool
-	// plain, if set, takes the baseline from the same measurement. plainName names it.
-	plain     func(measurement) float64
-	plainName string
+	// ownBaseline, if set, takes the baseline from the same measurement.
+	ownBaseline func(measurement) float64
+	// ownBaselineName is that baseline's label in tables.
+	ownBaselineName string
 }
 
 var (
-	rate         = figure{of: measurement.throughput, unit: "/s", higher: true}
-	memory       = figure{of: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) }, unit: " MiB"}
-	restarted    = figure{of: func(m measurement) float64 { return float64(m.Restarted) / (1 << 20) }, unit: " MiB"}
-	p99          = figure{of: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
-	lastReader   = figure{of: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
-	renders      = figure{of: func(m measurement) float64 { return m.Renders }, count: true}
-	compressions = figure{of: func(m measurement) float64 { return m.Compressions }, count: true}
-	elections    = figure{of: func(m measurement) float64 { return m.Elections }, count: true}
-	cpuPerRead   = figure{of: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
-	idleCPU      = figure{of: measurement.millicoresPerMember, unit: " m"}
-	heldReaders  = figure{of: func(m measurement) float64 { return float64(m.Readers) }, absolute: true, higher: true}
-	readerMemory = figure{
+	rate         = metric{of: measurement.throughput, unit: "/s", higherIsBetter: true}
+	memory       = metric{of: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) }, unit: " MiB"}
+	restarted    = metric{of: func(m measurement) float64 { return float64(m.Restarted) / (1 << 20) }, unit: " MiB"}
+	p99          = metric{of: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
+	lastReader   = metric{of: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
+	renders      = metric{of: func(m measurement) float64 { return m.Renders }, count: true}
+	compressions = metric{of: func(m measurement) float64 { return m.Compressions }, count: true}
+	elections    = metric{of: func(m measurement) float64 { return m.Elections }, count: true}
+	cpuPerRead   = metric{of: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
+	idleCPU      = metric{of: measurement.millicoresPerMember, unit: " m"}
+	heldReaders  = metric{of: func(m measurement) float64 { return float64(m.Readers) }, absolute: true, higherIsBetter: true}
+	readerMemory = metric{
 		of: func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) }, unit: " KiB", absolute: true,
 	}
-	restartPeak = figure{
+	restartPeak = metric{
 		of: func(m measurement) float64 { return float64(m.RestartPeak) / (1 << 20) }, unit: " MiB",
-		plain: memory.of, plainName: "before it",
+		ownBaseline: memory.of, ownBaselineName: "before it",
 	}
-	replySize = figure{
+	replySize = metric{
 		of: func(m measurement) float64 { return float64(m.SentBytes) }, unit: " B",
-		plain: func(m measurement) float64 { return float64(m.PlainBytes) }, plainName: "without gzip",
+		ownBaseline: func(m measurement) float64 { return float64(m.PlainBytes) }, ownBaselineName: "without gzip",
 	}
 )
 
-// target bounds a figure. Its id and title default to the trial's. A ratio with a bound of 0 is only reported.
+// target is a bound on a metric. Its id and title default to the benchmark's. A ratio with a bound of 0 is only
+// reported.
 type target struct {
 	id, title string
-	figure
+	metric
 	bound float64
 }
 
-// row is a target beside its result.
+// row is one line of the results table: a target and its measured value.
 type row struct {
 	target
 	// ours and theirs are absolute values with their spread.
 	ours, theirs string
 	// value is the ratio, median or count, or NaN if it wasn't measured.
 	value float64
-	// margin is how far a ratio may be off, as a share of it.
+	// margin is the ratio's relative margin of error.
 	margin float64
 	// failures names the systems with failed operations.
 	failures []string
@@ -70,8 +72,8 @@ type row struct {
 	skipped bool
 }
 
-// rows judges a trial's result. A result without series gives unmeasured rows.
-func (t trial) rows(r result) (rows []row) {
+// rows compares a benchmark's result with each of its targets. A result without series gives unmeasured rows.
+func (t benchmark) rows(r result) (rows []row) {
 	for _, goal := range t.targets {
 		goal.id, goal.title = cmp.Or(goal.id, t.id), cmp.Or(goal.title, t.title)
 		one := row{target: goal, value: math.NaN()}
@@ -100,28 +102,28 @@ func (r *row) fill(all []series) {
 		r.value = math.Round(median(ours)) // as the table shows it
 		return
 	}
-	best, of := series{r.plainName, all[0].Rounds}, r.plain
+	best, of := series{r.ownBaselineName, all[0].Rounds}, r.ownBaseline
 	if of == nil {
-		order := func(a, b series) int { return cmp.Compare(middle(&a, r.of), middle(&b, r.of)) }
-		if best, of = slices.MinFunc(all[1:], order), r.of; r.higher {
+		order := func(a, b series) int { return cmp.Compare(medianOf(&a, r.of), medianOf(&b, r.of)) }
+		if best, of = slices.MinFunc(all[1:], order), r.of; r.higherIsBetter {
 			best = slices.MaxFunc(all[1:], order)
 		}
 	}
 	r.theirs = best.System + ": " + withSpread(best.values(of), r.unit)
-	r.value = median(ours) / middle(&best, of)
+	r.value = median(ours) / medianOf(&best, of)
 	r.margin = marginOf(ours, best.values(of))
 }
 
 func (r row) unbounded() bool { return r.bound == 0 && !r.count }
 
 func (r row) met() bool {
-	return len(r.failures) == 0 && (r.value == r.bound || !r.count && (r.higher && r.value > r.bound || !r.higher && r.value < r.bound))
+	return len(r.failures) == 0 && (r.value == r.bound || !r.count && (r.higherIsBetter && r.value > r.bound || !r.higherIsBetter && r.value < r.bound))
 }
 
 // texts formats the result and the target.
 func (r row) texts() (value, goal string) {
 	sign := "≤ "
-	if r.higher {
+	if r.higherIsBetter {
 		sign = "≥ "
 	}
 	switch {
@@ -147,6 +149,7 @@ func (r row) texts() (value, goal string) {
 	return value, goal
 }
 
+// writeTargets writes a Markdown table of the results, the targets, and whether each target was met.
 func writeTargets(b *strings.Builder, rows []row) {
 	if len(rows) == 0 {
 		return
@@ -164,7 +167,7 @@ func writeTargets(b *strings.Builder, rows []row) {
 	}
 }
 
-// writeResults is writeTargets for users, who need no targets.
+// writeResults writes the table for the manual, which omits the targets.
 func writeResults(b *strings.Builder, rows []row) {
 	b.WriteString("\n| # | Workload | Conclave | Baseline | Ratio |\n|---|---|---:|---:|---:|\n")
 	for _, r := range rows {
@@ -179,8 +182,8 @@ func writeResults(b *strings.Builder, rows []row) {
 // withSpread formats the median, and the range if the values differ.
 func withSpread(values []float64, unit string) string {
 	text := grouped(median(values)) + unit
-	if least, most := grouped(slices.Min(values)), grouped(slices.Max(values)); least != most {
-		text += " (" + least + "–" + most + ")"
+	if lowest, highest := grouped(slices.Min(values)), grouped(slices.Max(values)); lowest != highest {
+		text += " (" + lowest + "–" + highest + ")"
 	}
 	return text
 }

@@ -2,24 +2,26 @@ package main
 
 import "time"
 
-// trial is a workload, its baseline and its targets.
-type trial struct {
+// benchmark is a workload, its baseline and its targets.
+type benchmark struct {
 	id, title string
-	// ours is Conclave's load. The baseline is the same load on etcd, unless baseline, alone or consul is set.
-	ours work
+	// ours is the workload for Conclave. The baseline is the same workload on etcd, unless baseline, noBaseline
+	// or consul is set.
+	ours workloadFunc
 	// baseline is another load on Conclave, called baselineName.
-	baseline     work
+	baseline     workloadFunc
 	baselineName string
-	alone        bool
+	noBaseline   bool
 	// consul makes the same load on Consul the baseline.
-	consul bool
-	shape  shape
-	// share is the number of clients on one connection in etcd's second mode, or 0 without one.
-	share int
-	// long trials run for all of --seconds, because memory and snapshots need time to build up.
-	// The others run for three fifths.
+	consul  bool
+	cluster clusterConfig
+	// workersPerConn, if above 0, adds a second etcd baseline in which this many clients share each connection.
+	workersPerConn int
+	// long makes the benchmark run for all of --seconds, because memory and snapshots need time to build up.
+	// Other benchmarks run for three fifths of it.
 	long bool
-	// burst trials end with their work, so they can't be profiled.
+	// burst marks a benchmark that does a fixed amount of work instead of a steady load, so it can't be
+	// profiled.
 	burst   bool
 	targets []target
 }
@@ -32,27 +34,27 @@ const (
 
 const oneValue = "one value"
 
-var trials = []trial{
+var benchmarks = []benchmark{
 	againstValue("R1", "render 2,000 unchanged keys", documentLoad{keys: 2000}),
 	againstValue("R1-busy", "render while other prefixes are written", documentLoad{keys: 2000, busy: true}),
 	againstValue("R2", "304 for 2,000 keys", documentLoad{keys: 2000, conditional: true}),
 	againstValue("R2-20k", "304 for 20,000 keys", documentLoad{keys: 20_000, conditional: true}),
-	{id: "R3", title: "read a prefix of 200 keys", ours: documentLoad{keys: 200}.run, share: sharedWorkers, targets: rateOf(4)},
+	{id: "R3", title: "read a prefix of 200 keys", ours: documentLoad{keys: 200}.run, workersPerConn: sharedWorkers, targets: rateOf(4)},
 	{
 		id: "R4", title: "last of 5,000 waiting readers", burst: true,
 		ours:     fleet{readers: 5000, keys: 2000, gzip: true}.run,
 		baseline: fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run, baselineName: oneValue,
 		targets: []target{
-			{figure: lastReader, bound: 1.5},
-			{title: "renders per node and change", figure: renders, bound: 1},
-			{title: "compressions per node and change", figure: compressions, bound: 1},
+			{metric: lastReader, bound: 1.5},
+			{title: "renders per node and change", metric: renders, bound: 1},
+			{title: "compressions per node and change", metric: compressions, bound: 1},
 		},
 	},
 	{
-		id: "R5", title: "reply size with gzip", ours: documentLoad{keys: 2000, gzip: true}.run, alone: true,
+		id: "R5", title: "reply size with gzip", ours: documentLoad{keys: 2000, gzip: true}.run, noBaseline: true,
 		targets: []target{
-			{figure: replySize, bound: 1},
-			{title: "compressions per node for all requests", figure: compressions, bound: 1},
+			{metric: replySize, bound: 1},
+			{title: "compressions per node for all requests", metric: compressions, bound: 1},
 		},
 	},
 	perReader("memory per poll, 5,000 over TLS", fleetOf(5000).run),
@@ -60,73 +62,73 @@ var trials = []trial{
 	perReader("memory per watch, 5,000 over TLS", fleetOf(5000).watch),
 	perReader("memory per watch, 15,000 over TLS", fleetOf(15_000).watch),
 	{
-		id: "F2", title: "readers on a full member of 512 MiB", burst: true, alone: true,
-		ours: fleet{readers: 13_000, keys: fleetKeys, full: true}.run, shape: shape{members: 1, secure: true, memoryLimit: "512MiB"},
-		targets: []target{{figure: heldReaders, bound: 12_000}},
+		id: "F2", title: "readers on a full member of 512 MiB", burst: true, noBaseline: true,
+		ours: fleet{readers: 13_000, keys: fleetKeys, full: true}.run, cluster: clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
+		targets: []target{{metric: heldReaders, bound: 12_000}},
 	},
 	againstBare("last of 5,000 readers of 200 keys", false),
 	againstBare("last of 5,000 readers over TLS", true),
 	{
 		id: "F3-consul", title: "last of 5,000 readers over TLS", ours: fleetOf(5000).run, burst: true, consul: true,
-		shape: shape{members: 1, secure: true}, targets: []target{{figure: lastReader}},
+		cluster: clusterConfig{members: 1, secure: true}, targets: []target{{metric: lastReader}},
 	},
 	{
-		id: "F4", title: "10,000 TLS readers return after a kill", burst: true, shape: shape{secure: true},
+		id: "F4", title: "10,000 TLS readers return after a kill", burst: true, cluster: clusterConfig{secure: true},
 		ours: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run, baselineName: "handshakes",
-		targets: []target{{figure: lastReader, bound: 2}, {title: "elections meanwhile", figure: elections, bound: 0}},
+		targets: []target{{metric: lastReader, bound: 2}, {title: "elections meanwhile", metric: elections, bound: 0}},
 	},
 	{
-		id: "F5", title: "CPU for a 304", shape: shape{members: 1},
+		id: "F5", title: "CPU for a 304", cluster: clusterConfig{members: 1},
 		ours:     documentLoad{keys: 2000, conditional: true}.run,
 		baseline: documentLoad{keys: 2000, conditional: true, bare: true}.run, baselineName: "bare net/http",
-		targets: []target{{figure: cpuPerRead, bound: 1.25}},
+		targets: []target{{metric: cpuPerRead, bound: 1.25}},
 	},
-	{id: "H1", title: "plain HTTP get at a follower, 64 connections", ours: plainReads, targets: []target{{figure: rate}}},
+	{id: "H1", title: "plain HTTP get at a follower, 64 connections", ours: plainReads, targets: []target{{metric: rate}}},
 	{
 		id: "H1-consul", title: "plain HTTP get at one member, 64 connections", ours: plainReads, consul: true,
-		shape: shape{members: 1}, targets: []target{{figure: rate}},
+		cluster: clusterConfig{members: 1}, targets: []target{{metric: rate}},
 	},
 	{
-		id: "I1", title: "CPU of an idle member", ours: idle, shape: shape{memoryLimit: "512MiB", podTiming: true},
-		targets: []target{{figure: idleCPU, bound: 1}},
+		id: "I1", title: "CPU of an idle member", ours: idle, cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
+		targets: []target{{metric: idleCPU, bound: 1}},
 	},
 	{id: "B1", title: "import 20,000 keys", burst: true, ours: importKeys, baseline: putKeys, baselineName: "single puts", targets: rateOf(10)},
-	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, at: leader, do: put}.run, targets: rateOf(1.1)},
+	{id: "W1", title: "put 256 B, 1 client", ours: workload{clients: 1, size: 256, connectTo: leader, do: put}.run, targets: rateOf(1.1)},
 	{
-		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run, share: sharedWorkers, long: true,
-		targets: append(rateOf(1.1), target{id: "M1", title: "resident memory under W2", figure: memory, bound: 1}),
+		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run, workersPerConn: sharedWorkers, long: true,
+		targets: append(rateOf(1.1), target{id: "M1", title: "resident memory under W2", metric: memory, bound: 1}),
 	},
 	{
 		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true, ours: edits{files: 50, size: 50_000, versions: 100}.run,
 		targets: []target{
-			{figure: memory, bound: 0.2},
-			{title: "the same after a restart", figure: restarted, bound: 0.2},
-			{title: "the peak of that restart", figure: restartPeak, bound: 1.3},
+			{metric: memory, bound: 0.2},
+			{title: "the same after a restart", metric: restarted, bound: 0.2},
+			{title: "the peak of that restart", metric: restartPeak, bound: 1.3},
 		},
 	},
 	largeValues("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5),
 	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.9),
 	{
-		id: "W4", title: "linearizable get, 256 clients", share: sharedWorkers,
-		ours: workload{clients: 256, size: 256, at: leader, do: get(true)}.run, targets: rateOf(1.1),
+		id: "W4", title: "linearizable get, 256 clients", workersPerConn: sharedWorkers,
+		ours: workload{clients: 256, size: 256, connectTo: leader, do: get(true)}.run, targets: rateOf(1.1),
 	},
 	{
-		id: "W5", title: "local get, 256 clients", share: sharedWorkers,
+		id: "W5", title: "local get, 256 clients", workersPerConn: sharedWorkers,
 		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: rateOf(1.1),
 	},
 	{
-		id: "W7", title: "delivery p99, 5,000 watchers", share: sharedWatchers,
-		ours: watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run, targets: []target{{figure: p99, bound: 0.32}},
+		id: "W7", title: "delivery p99, 5,000 watchers", workersPerConn: sharedWatchers,
+		ours: watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run, targets: []target{{metric: p99, bound: 0.32}},
 	},
 }
 
-func rateOf(least float64) []target { return []target{{figure: rate, bound: least}} }
+func rateOf(lowest float64) []target { return []target{{metric: rate, bound: lowest}} }
 
 // againstValue compares a rendered prefix with one value of the same bytes.
-func againstValue(id, title string, l documentLoad) trial {
+func againstValue(id, title string, l documentLoad) benchmark {
 	value := l
 	value.asValue = true
-	return trial{id: id, title: title, ours: l.run, baseline: value.run, baselineName: oneValue, targets: rateOf(0.8)}
+	return benchmark{id: id, title: title, ours: l.run, baseline: value.run, baselineName: oneValue, targets: rateOf(0.8)}
 }
 
 // fleetKeys is the size of the document in F1 to F4.
@@ -134,55 +136,56 @@ const fleetKeys = 200
 
 func fleetOf(readers int) fleet { return fleet{readers: readers, keys: fleetKeys} }
 
-func perReader(title string, ours work) trial {
-	return trial{
-		id: "F1", title: title, ours: ours, burst: true, alone: true, shape: shape{members: 1, secure: true},
-		targets: []target{{figure: readerMemory, bound: 21}},
+func perReader(title string, ours workloadFunc) benchmark {
+	return benchmark{
+		id: "F1", title: title, ours: ours, burst: true, noBaseline: true, cluster: clusterConfig{members: 1, secure: true},
+		targets: []target{{metric: readerMemory, bound: 21}},
 	}
 }
 
-func againstBare(title string, secure bool) trial {
-	return trial{
-		id: "F3", title: title, ours: fleetOf(5000).run, burst: true, shape: shape{members: 1, secure: secure},
+func againstBare(title string, secure bool) benchmark {
+	return benchmark{
+		id: "F3", title: title, ours: fleetOf(5000).run, burst: true, cluster: clusterConfig{members: 1, secure: secure},
 		baseline: fleet{readers: 5000, keys: fleetKeys, bare: true}.run, baselineName: "bare server",
-		targets: []target{{figure: lastReader, bound: 2}},
+		targets: []target{{metric: lastReader, bound: 2}},
 	}
 }
 
-// largeValues raises the quota to etcd's, because 10,000 such values exceed the default.
-func largeValues(id, title string, corpus func() []byte, least float64) trial {
-	return trial{
-		id: id, title: title, share: sharedWorkers, long: true, shape: shape{quota: largeQuota},
-		ours: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: rateOf(least),
+// largeValues returns a benchmark that puts 64 KiB values. It raises the quota to etcd's, because 10,000 such
+// values exceed the default.
+func largeValues(id, title string, corpus func() []byte, lowest float64) benchmark {
+	return benchmark{
+		id: id, title: title, workersPerConn: sharedWorkers, long: true, cluster: clusterConfig{quota: largeQuota},
+		ours: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: rateOf(lowest),
 	}
 }
 
 // contenders returns Conclave first, then its baselines.
-func (t trial) contenders(ours conclave, peer etcd, consulProgram string) []contender {
-	ours.shape = t.shape
+func (t benchmark) contenders(ours conclave, peer etcd, consulProgram string) []contender {
+	ours.clusterConfig = t.cluster
 	all := []contender{{ours, t.ours}}
-	if t.alone {
+	if t.noBaseline {
 		return all
 	}
 	if t.consul {
-		return append(all, contender{consul{program: consulProgram, under: ours.under, secure: t.shape.secure}, t.ours})
+		return append(all, contender{consul{program: consulProgram, dataDir: ours.dataDir, secure: t.cluster.secure}, t.ours})
 	}
 	if t.baseline != nil {
 		ours.label = t.baselineName
 		return append(all, contender{ours, t.baseline})
 	}
 	all = append(all, contender{peer, t.ours})
-	if t.share > 0 {
-		peer.label, peer.share = "etcd shared", t.share
+	if t.workersPerConn > 0 {
+		peer.label, peer.workersPerConn = "etcd shared", t.workersPerConn
 		all = append(all, contender{peer, t.ours})
 	}
 	return all
 }
 
-// timed returns the plan with this trial's durations.
-func (t trial) timed(p plan) plan {
+// timed returns the plan with this benchmark's durations.
+func (t benchmark) timed(p plan) plan {
 	if !t.long {
-		p.warm, p.long = p.warm*3/5, p.long*3/5
+		p.warmUp, p.duration = p.warmUp*3/5, p.duration*3/5
 	}
 	return p
 }

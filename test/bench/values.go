@@ -30,12 +30,12 @@ var randomCorpus = sync.OnceValue(func() []byte {
 	return text
 })
 
-// excerpt returns size bytes from a random place of a corpus.
+// excerpt returns size bytes from a random offset in a corpus.
 func excerpt(corpus []byte, size int, random *rand.Rand) []byte {
 	return corpus[random.IntN(len(corpus)-size):][:size]
 }
 
-// putExcerpts is put with another value each time.
+// putExcerpts is like put, but writes a different excerpt of the corpus each time.
 func putExcerpts(corpus func() []byte) func([]byte, int) operation {
 	return func(value []byte, keys int) operation {
 		text := corpus()

@@ -13,18 +13,18 @@ import (
 	"time"
 )
 
-// watchLoad is many watchers of one prefix and one writer.
+// watchLoad is a workload with many watchers of one prefix, and one writer.
 type watchLoad struct {
 	watchers int
-	// rate is how many values of so many bytes are written in a second.
+	// The writer writes rate values a second, each of size bytes.
 	rate, size int
 }
 
-// stampDigits is the length of the time that a written value begins with:
-// nanoseconds since the program's start.
+// stampDigits is the length of the timestamp at the start of each written value, in nanoseconds since
+// watchStart.
 const stampDigits = 19
 
-// watchStart is when the stamps begin.
+// watchStart is the epoch of the timestamps.
 var watchStart = time.Now()
 
 // deliveries counts the events of writes made after since.
@@ -53,7 +53,7 @@ func (d *deliveries) receiver(size int) func([]byte) {
 
 // awaitCount waits until want events have arrived.
 func (d *deliveries) awaitCount(ctx context.Context, want int) error {
-	return await(ctx, opLimit, "deliveries", func(context.Context) error {
+	return await(ctx, opTimeout, "deliveries", func(context.Context) error {
 		if got := d.count.Load(); got < int64(want) {
 			return fmt.Errorf("got %d of %d", got, want)
 		}
@@ -62,16 +62,16 @@ func (d *deliveries) awaitCount(ctx context.Context, want int) error {
 }
 
 // open starts the watches in groups.
-func (l watchLoad) open(ctx context.Context, clients []client, told *deliveries, watching *sync.WaitGroup) error {
-	for group := range slices.Chunk(clients, joinTurns) {
+func (l watchLoad) open(ctx context.Context, clients []client, received *deliveries, watching *sync.WaitGroup) error {
+	for group := range slices.Chunk(clients, maxConcurrentDials) {
 		opened := make(chan error, len(group))
 		for _, c := range group {
 			watching.Go(func() {
 				var once sync.Once
 				report := func(err error) { once.Do(func() { opened <- err }) }
-				err := errors.Join(errors.New("a watch ended"), c.watch(ctx, "w/", func() { report(nil) }, told.receiver(l.size)))
+				err := errors.Join(errors.New("a watch ended"), c.watch(ctx, "w/", func() { report(nil) }, received.receiver(l.size)))
 				if report(err); ctx.Err() == nil {
-					told.fail(err)
+					received.fail(err)
 				}
 			})
 		}
@@ -84,7 +84,8 @@ func (l watchLoad) open(ctx context.Context, clients []client, told *deliveries,
 	return nil
 }
 
-// run measures deliveries, from before the write to the watcher. A missing one fails.
+// run measures the latency from the start of each write to its delivery at each watcher. A missing event counts
+// as a failure.
 func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
 	clients, err := connectAll(d, l.watchers, -1)
 	if err != nil {
@@ -95,9 +96,9 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	told := deliveries{tally: newTally()}
-	told.since.Store(math.MaxInt64)
-	if err := l.open(ctx, clients, &told, &watching); err != nil {
+	received := deliveries{tally: newTally()}
+	received.since.Store(math.MaxInt64)
+	if err := l.open(ctx, clients, &received, &watching); err != nil {
 		return m, err
 	}
 	writer, err := d.connect(0)
@@ -105,36 +106,36 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 		return m, err
 	}
 	defer writer.close()
-	if _, err := l.write(ctx, writer, p.warm); err != nil {
+	if _, err := l.write(ctx, writer, p.warmUp); err != nil {
 		return m, err
 	}
 	before, errBefore := d.processes().cpu()
 	began := time.Now()
-	told.since.Store(int64(began.Sub(watchStart)))
-	if p.begun != nil {
-		p.begun()
+	received.since.Store(int64(began.Sub(watchStart)))
+	if p.onWarm != nil {
+		p.onWarm()
 	}
-	writes, err := l.write(ctx, writer, p.long)
+	writes, err := l.write(ctx, writer, p.duration)
 	if err != nil {
 		return m, err
 	}
-	missing := told.awaitCount(ctx, writes*l.watchers)
+	missing := received.awaitCount(ctx, writes*l.watchers)
 	after, errAfter := d.processes().cpu()
 	resident, errResident := d.processes().resident()
-	told.mu.Lock()
-	defer told.mu.Unlock()
-	m = told.summary()
-	m.Took, m.CPU, m.Resident = max(p.long, time.Since(began)), after-before, resident
+	received.mu.Lock()
+	defer received.mu.Unlock()
+	m = received.summary()
+	m.Took, m.CPU, m.Resident = max(p.duration, time.Since(began)), after-before, resident
 	m.Failed, m.failure = max(m.Failed, int64(writes*l.watchers)-m.Operations), errors.Join(m.failure, missing)
 	return m, errors.Join(errBefore, errAfter, errResident)
 }
 
 // write writes stamped values at the load's rate.
-func (l watchLoad) write(ctx context.Context, c client, long time.Duration) (writes int, err error) {
+func (l watchLoad) write(ctx context.Context, c client, duration time.Duration) (writes int, err error) {
 	value := valueOf(l.size)
-	pause := time.Second / time.Duration(l.rate)
+	interval := time.Second / time.Duration(l.rate)
 	began := time.Now()
-	for due := began; due.Before(began.Add(long)); due = due.Add(pause) {
+	for due := began; due.Before(began.Add(duration)); due = due.Add(interval) {
 		time.Sleep(time.Until(due))
 		copy(value, fmt.Appendf(nil, "%0*d", stampDigits, time.Since(watchStart).Nanoseconds()))
 		if err := c.put(ctx, "w/key", value); err != nil {
@@ -156,12 +157,12 @@ func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, 
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l, told := watchLoad{rate: 10, size: 1 << 10}, deliveries{tally: r.served}
+	l, received := watchLoad{rate: 10, size: 1 << 10}, deliveries{tally: r.served}
 	var clients []client
 	for _, c := range r.clients {
 		clients = append(clients, c)
 	}
-	if err := l.open(ctx, clients, &told, &watching); err != nil {
+	if err := l.open(ctx, clients, &received, &watching); err != nil {
 		return m, err
 	}
 	began := time.Now()
@@ -169,10 +170,10 @@ func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, 
 	if err != nil {
 		return m, err
 	}
-	missing := told.awaitCount(ctx, writes*r.readers)
-	told.mu.Lock()
-	defer told.mu.Unlock()
-	m = told.summary()
+	missing := received.awaitCount(ctx, writes*r.readers)
+	received.mu.Lock()
+	defer received.mu.Unlock()
+	m = received.summary()
 	m.Took, m.Idle, m.Readers = time.Since(began), r.idle, r.readers
 	m.Resident, err = d.processes().resident()
 	return m, errors.Join(err, missing)

@@ -7,27 +7,26 @@ import (
 	"math/rand/v2"
 )
 
-// workload is a load that every system bears in turn.
+// workload is a load of single-key operations that can run on any system.
 type workload struct {
 	// clients is the number of workers, each with a connection.
 	clients int
-	// size is that of values, in bytes.
-	size int
-	// at tells which members are asked.
-	at place
-	do func(value []byte, keys int) operation
+	// size is the size of each value, in bytes.
+	size      int
+	connectTo routing
+	do        func(value []byte, keys int) operation
 }
 
-// place tells which members clients are connected to.
-type place int
+// routing selects the members to which clients connect.
+type routing int
 
 const (
-	everywhere place = iota
+	everywhere routing = iota
 	leader
 )
 
-// member is the one that clients are connected to, or -1.
-func (p place) member(ctx context.Context, d deployment) (int, error) {
+// member returns the index of the member to connect to, or -1 for all members.
+func (p routing) member(ctx context.Context, d deployment) (int, error) {
 	if p == everywhere {
 		return -1, nil
 	}
@@ -40,10 +39,10 @@ func put(value []byte, keys int) operation {
 	}
 }
 
-func get(fresh bool) func([]byte, int) operation {
+func get(linearizable bool) func([]byte, int) operation {
 	return func(want []byte, keys int) operation {
 		return func(ctx context.Context, c client, random *rand.Rand) error {
-			got, err := c.get(ctx, keyName(random.IntN(keys)), fresh)
+			got, err := c.get(ctx, keyName(random.IntN(keys)), linearizable)
 			if err == nil && !bytes.Equal(got, want) {
 				err = fmt.Errorf("get: wrong value %.80q", got)
 			}
@@ -52,7 +51,7 @@ func get(fresh bool) func([]byte, int) operation {
 	}
 }
 
-// mixed reads, fresh, this share of the time, and writes otherwise.
+// mixed returns an operation that is a linearizable read with probability reads, and otherwise a write.
 func mixed(reads float64) func([]byte, int) operation {
 	return func(value []byte, keys int) operation {
 		write, read := put(value, keys), get(true)(value, keys)
@@ -69,7 +68,7 @@ func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement,
 	if err := fill(ctx, d, 0, keyCount, valueOf(256)); err != nil {
 		return m, err
 	}
-	member, err := w.at.member(ctx, d)
+	member, err := w.connectTo.member(ctx, d)
 	if err != nil {
 		return m, err
 	}
@@ -78,5 +77,5 @@ func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement,
 		return m, err
 	}
 	defer closeAll(clients)
-	return load{clients: clients, do: w.do(valueOf(w.size), keyCount), warm: p.warm, long: p.long, begun: p.begun}.run(ctx, d)
+	return load{clients: clients, do: w.do(valueOf(w.size), keyCount), warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
 }

@@ -16,42 +16,41 @@ import (
 )
 
 const (
-	// paceEach is how long it is from one look at the machine to the next.
-	paceEach = 100 * time.Millisecond
-	// paceNumbers is how many numbers are sorted for a look.
-	paceNumbers = 5000
+	// speedProbeInterval is the time between two samples of the machine's speed.
+	speedProbeInterval = 100 * time.Millisecond
+	// speedProbeNumbers is how many numbers each sample sorts.
+	speedProbeNumbers = 5000
 )
 
-// pace is how fast the machine was for a while, beside the servers. While their
-// load is steady, a change comes from what else the machine or its host does, or from
-// work that the servers do now and then.
-type pace struct {
-	// Sort is the median of the processor time that it took to sort the same numbers.
+// machineSpeed is the speed of the CPU and the disk over an interval, measured while the servers run. Under a
+// steady load, it changes only through other work on the machine or its host, or through the servers' periodic
+// work.
+type machineSpeed struct {
+	// Sort is the median CPU time for sorting a fixed list of numbers.
 	Sort time.Duration
 	// Sync is the longest time that a write of 256 B and fdatasync took.
 	Sync time.Duration
 }
 
-// pacer watches the pace while a load runs. It needs half a hundredth of a processor.
-type pacer struct {
+// speedProbe samples the machine's speed while a load runs. It uses about 0.5 % of a CPU.
+type speedProbe struct {
 	mu    sync.Mutex
 	sorts []time.Duration
 	sync  time.Duration
 }
 
-// watch looks at the machine again and again until the context ends. It writes to a
-// file in the directory, which it removes.
-func (p *pacer) watch(ctx context.Context, under string) (err error) {
-	file, err := os.CreateTemp(under, "pace-")
+// watch takes samples until ctx ends. It writes to a temporary file in dataDir.
+func (p *speedProbe) watch(ctx context.Context, dataDir string) (err error) {
+	file, err := os.CreateTemp(dataDir, "pace-")
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close(), os.Remove(file.Name())) }()
-	runtime.LockOSThread() // whose processor time is measured
+	runtime.LockOSThread() // threadTime measures one thread.
 	defer runtime.UnlockOSThread()
 	random := rand.New(rand.NewPCG(1, 1)) // the same numbers each time
-	unsorted, numbers, value := random.Perm(paceNumbers), make([]int, paceNumbers), valueOf(256)
-	tick := time.NewTicker(paceEach)
+	unsorted, numbers, value := random.Perm(speedProbeNumbers), make([]int, speedProbeNumbers), valueOf(256)
+	tick := time.NewTicker(speedProbeInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -80,7 +79,7 @@ func (p *pacer) watch(ctx context.Context, under string) (err error) {
 	}
 }
 
-// threadTime is the processor time that this thread has taken.
+// threadTime returns the CPU time that the current thread has used.
 func threadTime() (time.Duration, error) {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t); err != nil {
@@ -89,8 +88,8 @@ func threadTime() (time.Duration, error) {
 	return time.Duration(t.Nano()), nil
 }
 
-// stolenTime is the processor time, of all cores since the machine started, for which
-// it had work and its host ran something else. No process's own time shows it.
+// stolenTime returns the CPU steal time of all cores since boot: the time for which this virtual machine was
+// runnable while its host ran something else. No process's CPU time shows it.
 func stolenTime() (time.Duration, error) {
 	system, err := procfs.NewDefaultFS()
 	if err != nil {
@@ -103,20 +102,20 @@ func stolenTime() (time.Duration, error) {
 	return time.Duration(stat.CPUTotal.Steal * float64(time.Second)), nil
 }
 
-func (p *pacer) note(sorted, synced time.Duration) {
+func (p *speedProbe) note(sorted, synced time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.sorts, p.sync = append(p.sorts, sorted), max(p.sync, synced)
 }
 
-// take returns the pace since it was last taken, nothing if there was no look.
-func (p *pacer) take() pace {
+// take summarizes and clears the samples. It returns the zero value if there are none.
+func (p *speedProbe) take() machineSpeed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if len(p.sorts) == 0 {
-		return pace{}
+		return machineSpeed{}
 	}
-	taken := pace{Sort: median(p.sorts), Sync: p.sync}
+	taken := machineSpeed{Sort: median(p.sorts), Sync: p.sync}
 	p.sorts, p.sync = p.sorts[:0], 0
 	return taken
 }

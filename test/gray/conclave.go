@@ -13,7 +13,8 @@ import (
 
 const storeNamespace = "gray"
 
-// nodeTiming holds the defaults of a RaftCluster, by the node's flags. TestPodSettingsMatchOperator compares them.
+// nodeTiming holds the default timing of a RaftCluster, keyed by node flag. TestPodSettingsMatchOperator
+// compares it with the operator's values.
 var nodeTiming = map[string]time.Duration{
 	"election-timeout-min": 500 * time.Millisecond,
 	"election-timeout-max": time.Second,
@@ -21,7 +22,7 @@ var nodeTiming = map[string]time.Duration{
 	"drain-period":         drainPeriod,
 }
 
-// conclave is three nodes without TLS.
+// conclave implements system for three Conclave nodes without TLS.
 type conclave struct{ lab *lab }
 
 func (s conclave) command(m *member) []string {
@@ -45,7 +46,7 @@ func (s conclave) command(m *member) []string {
 	return command
 }
 
-// cli returns the path of the command line that belongs to the node.
+// cli returns the path of the conclave program in the node program's directory.
 func (s conclave) cli() string {
 	return filepath.Join(filepath.Dir(s.lab.trial.Program), "conclave")
 }

@@ -22,7 +22,7 @@ const (
 	adapterAddress = "127.0.0.1:32201"
 )
 
-// normalCacheStaleness is what Cache.Staleness can reach on a current member, by its documentation.
+// normalCacheStaleness is the documented maximum of Cache.Staleness on an up-to-date member.
 const normalCacheStaleness = 12 * time.Second
 
 var (
@@ -141,7 +141,8 @@ func newGoGetReader() (*reader, error) {
 	return newKeepAliveReader(goGetReader, read), nil
 }
 
-// startGoCache returns a reader that counts as warned while the cache's Staleness is above normal.
+// startGoCache starts a client.Cache and returns its reader. A Staleness above normal counts as a staleness
+// warning.
 func startGoCache(ctx context.Context) (*reader, error) {
 	goClient, err := client.New(client.Options{Endpoints: []string{serviceURL}})
 	if err != nil {
@@ -159,7 +160,8 @@ func startGoCache(ctx context.Context) (*reader, error) {
 	return newCopyReader(goCacheReader, inspect), nil
 }
 
-// startAgent returns a reader of an agent's file. It counts as warned while the agent's metric isn't 0.
+// startAgent starts an agent and returns a reader of its file. A nonzero conclave_agent_stale_seconds counts as
+// a staleness warning.
 func (s conclave) startAgent(ctx context.Context) (*reader, error) {
 	file := filepath.Join(s.lab.dataDir, "agent.json")
 	_, err := s.lab.start("agent", s.cli(), "agent", storeNamespace, "--wait", setupTimeout.String(),
@@ -169,7 +171,7 @@ func (s conclave) startAgent(ctx context.Context) (*reader, error) {
 	}
 	metricsClient := newKeepAliveClient("127.0.0.1", time.Second)
 	inspect := func() observation {
-		// A missing metric is no warning, and a missing file is no new value.
+		// Errors are ignored: a missing metric counts as no warning, and a missing file as an unchanged value.
 		metrics, _ := get(ctx, metricsClient, "http://"+agentAddress+"/metrics")
 		staleness, _ := strconv.ParseFloat(lastMatch(agentStalenessPattern, metrics.body), 64)
 		document, _ := os.ReadFile(file)
@@ -178,7 +180,8 @@ func (s conclave) startAgent(ctx context.Context) (*reader, error) {
 	return newCopyReader(agentReader, inspect), nil
 }
 
-// startAdapter returns a reader that sends blocking queries for a prefix to a Consul adapter beside it.
+// startAdapter starts a Consul adapter as a sidecar, and returns a reader that sends it blocking queries for a
+// prefix.
 func (s conclave) startAdapter() (*reader, error) {
 	_, err := s.lab.start("adapter", s.cli(), "consul", "--listen", adapterAddress, "--endpoint", serviceURL)
 	if err != nil {

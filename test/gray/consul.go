@@ -13,7 +13,7 @@ import (
 
 const consulLeaderPath = "/v1/status/leader"
 
-// consul is three servers with the Raft timing for production, read without a client agent.
+// consul implements system for three Consul servers with production Raft timing, read without a client agent.
 type consul struct{ lab *lab }
 
 func (s consul) command(m *member) []string {

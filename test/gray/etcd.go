@@ -29,7 +29,7 @@ func parseBase64Value(body string) int64 {
 	return parseNumber(string(text))
 }
 
-// etcd is three servers with default timeouts, read through their HTTP gateway.
+// etcd implements system for three etcd servers with default timeouts, read through their HTTP gateway.
 type etcd struct{ lab *lab }
 
 func (s etcd) command(m *member) []string {
@@ -49,7 +49,7 @@ func (s etcd) command(m *member) []string {
 	}
 }
 
-// isLive uses a route that needs neither a quorum nor the disk.
+// isLive probes /version, which needs neither a quorum nor the disk.
 func (etcd) isLive(ctx context.Context, c *http.Client, m *member) bool {
 	_, err := get(ctx, c, m.url(clientPort)+"/version")
 	return err == nil

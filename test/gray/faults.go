@@ -7,7 +7,7 @@ import (
 	"slices"
 )
 
-// The victim's role when the fault starts.
+// The roles that the victim, the member that the fault hits, can have when the fault starts.
 const (
 	followerRole = "follower"
 	leaderRole   = "leader"
@@ -158,7 +158,7 @@ var faults = []fault{
 		name:         "rolling",
 		description:  "Each pod is deleted in turn, the leader last",
 		group:        restartGroup,
-		apply:        restartInTurn,
+		apply:        rollingRestart,
 		followerOnly: true,
 	},
 	{

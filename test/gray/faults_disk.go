@@ -57,7 +57,7 @@ func freezeDisk(_ context.Context, l *lab) error {
 	return execute("fsfreeze", "--freeze", l.victim.volume)
 }
 
-// hangDisk allows two bytes a second, so one block takes over half an hour.
+// hangDisk limits the victim's disk writes to two bytes a second, so one block takes over half an hour.
 func hangDisk(_ context.Context, l *lab) error {
 	return l.throttle("blkio.throttle.write_bps_device", 2)
 }

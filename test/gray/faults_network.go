@@ -13,8 +13,9 @@ import (
 // nodeGracePeriod is how long Kubernetes takes to mark the pods of a lost host unready.
 const nodeGracePeriod = 45 * time.Second
 
-// dropPeerRequests spares the replies on connections that the receiver opened, as a firewall does.
-// Dropping every packet of one direction would stop TCP both ways.
+// dropPeerRequests is an nftables action that drops packets to the peer ports. Like a firewall, it passes the
+// replies on connections that the receiver opened. Dropping every packet of one direction would stop TCP both
+// ways.
 const dropPeerRequests = "th dport { " + peerPort + ", " + gossipPort + " } drop"
 
 // filter applies nftables rules to the packets that arrive in a namespace, until the fault ends.
@@ -119,7 +120,7 @@ func losePackets(_ context.Context, l *lab) error {
 	return l.filterHost("numgen random mod 100 < 30 drop")
 }
 
-// slowLink queues what the peers send to the victim. Clients keep their speed.
+// slowLink limits the traffic from the peers to the victim to 128 kbit/s. Client traffic isn't limited.
 func slowLink(_ context.Context, l *lab) error {
 	device := bridgePort(l.victim.name)
 	script := []string{

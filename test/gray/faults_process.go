@@ -40,8 +40,8 @@ func stopVictim(_ context.Context, l *lab) error {
 	return p.Signal(syscall.SIGSTOP)
 }
 
-// restartInTurn does a rolling restart, as far as the fault's duration allows.
-func restartInTurn(ctx context.Context, l *lab) error {
+// rollingRestart does a rolling restart, as far as the fault's duration allows.
+func rollingRestart(ctx context.Context, l *lab) error {
 	const (
 		podCreationTime = 2 * time.Second
 		pauseAfterReady = 2 * time.Second
@@ -55,7 +55,7 @@ func restartInTurn(ctx context.Context, l *lab) error {
 		m.down.Store(true)
 		m.setReady(false)
 		if !drainsItself {
-			sleep(ctx, drainPeriod) // This stands for a preStop hook.
+			sleep(ctx, drainPeriod) // This simulates a preStop hook.
 		}
 		m.process.Load().terminate(ctx)
 		sleep(ctx, podCreationTime)

@@ -19,10 +19,11 @@ const historyPeriod = 500 * time.Millisecond
 
 // historyStats describes the checked history of a trial.
 type historyStats struct {
-	// Writes counts the acknowledged writes, and Reads the answered reads.
+	// Writes counts the acknowledged writes.
 	Writes int
-	Reads  int
-	// Forwarded counts the reads that a peer answered for the member that was asked.
+	// Reads counts the successful reads.
+	Reads int
+	// Forwarded counts the reads that the receiving member forwarded to a peer.
 	Forwarded int
 	// Violation is empty if the history is linearizable.
 	Violation string

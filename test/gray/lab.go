@@ -26,7 +26,7 @@ const (
 	returnTimeout = 75 * time.Second
 )
 
-// A lab is the running state of one trial.
+// A lab is the running state of one trial: a cluster, its readers and one fault.
 type lab struct {
 	trial     trial
 	system    system
@@ -62,8 +62,8 @@ func newLab(t trial) *lab {
 	return l
 }
 
-// close removes all that the trial made. It heals first, because a process that waits for a frozen disk
-// can't be killed. A step that fails must not stop the others.
+// close removes the trial's processes, mounts and directories. It undoes the fault first, because a process that
+// waits for a frozen disk can't be killed. A step that fails must not stop the others.
 func (l *lab) close() {
 	_ = l.heal()
 	l.mu.Lock()
@@ -107,8 +107,8 @@ func (l *lab) run(ctx context.Context) (*result, error) {
 	return r, context.Cause(ctx)
 }
 
-// setUp waits for the cluster, chooses the victim, and starts the readers. Meanwhile the Service leads only
-// to the victim, so that every reader that keeps its connection meets the fault.
+// setUp waits for the cluster, chooses the victim, and starts the readers. Meanwhile the Service routes only to
+// the victim, so that the fault affects every reader that keeps its connection.
 func (l *lab) setUp(ctx context.Context) error {
 	if !await(ctx, setupTimeout, l.service.hasAllMembers) {
 		return fmt.Errorf("the members %v didn't become ready", l.service.outside())
@@ -269,7 +269,8 @@ func (l *lab) logEvent(m *member, event string) {
 	l.events = append(l.events, fmt.Sprintf("%.1fs %s %s", time.Since(l.faultStart).Seconds(), m.name, event))
 }
 
-// faultOffset returns the time from the fault's start to a moment, and whether the fault lasted then.
+// faultOffset returns the time from the fault's start to a moment, and whether the fault was active at that
+// moment.
 func (l *lab) faultOffset(moment time.Time) (offset time.Duration, during bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -28,7 +28,7 @@ const (
 	drainPeriod = 5 * time.Second
 )
 
-// A member is one pod, together with its kubelet.
+// A member simulates one pod and its kubelet.
 type member struct {
 	lab       *lab
 	name      string
@@ -40,8 +40,8 @@ type member struct {
 	ready atomic.Bool
 	// down keeps the kubelet from restarting the process and from marking the pod ready.
 	down atomic.Bool
-	// silent is set while the operator keeps the pod out of the Service.
-	silent atomic.Bool
+	// excluded is set while the operator keeps the pod out of the Service.
+	excluded atomic.Bool
 	// hostLost is set while the pod's host is gone, so that probes have no effect.
 	hostLost atomic.Bool
 }

@@ -70,7 +70,8 @@ func addNamespace(namespace string, setup ...string) error {
 	return errors.Join(runIP(namespace, "link set lo up"), runIP(namespace, setup...))
 }
 
-// removeNetwork ignores errors, because a failed makeNetwork leaves only some of the namespaces.
+// removeNetwork deletes a trial's namespaces. It ignores errors, because a failed makeNetwork leaves only some
+// of them.
 func removeNetwork(clients string) {
 	for _, name := range memberNames {
 		_ = execute("ip", "netns", "delete", memberNamespace(clients, name))

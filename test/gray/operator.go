@@ -26,8 +26,8 @@ func (l *lab) makeOperatorToken() error {
 	return os.WriteFile(l.operatorTokenFile(), []byte(l.operatorToken), 0o600)
 }
 
-// runOperator runs the operator's real watcher and decision until ctx ends. Only the pods are stand-ins.
-// It uses the readers' address, so a lost host or lost packets affect it too.
+// runOperator runs the operator's real code for taking unreachable members out of the Service, until ctx ends.
+// Only the pods are simulated. It uses the readers' address, so a lost host or lost packets affect it too.
 func (l *lab) runOperator(ctx context.Context) {
 	httpClient := newKeepAliveClient(clientIP, 0)
 	poll := func(ctx context.Context, name, after string) (admin.Contacts, error) {
@@ -58,7 +58,7 @@ func (l *lab) runOperator(ctx context.Context) {
 func (l *lab) pods() []silence.Pod {
 	var pods []silence.Pod
 	for _, m := range l.members {
-		pods = append(pods, silence.Pod{Name: m.name, Ready: m.ready.Load(), Excluded: m.silent.Load()})
+		pods = append(pods, silence.Pod{Name: m.name, Ready: m.ready.Load(), Excluded: m.excluded.Load()})
 	}
 	return pods
 }
@@ -66,12 +66,12 @@ func (l *lab) pods() []silence.Pod {
 // exclude takes the named members out of the Service, and puts all others back.
 func (l *lab) exclude(names []string) {
 	for _, m := range l.members {
-		silent := slices.Contains(names, m.name)
-		wasSilent := m.silent.Swap(silent)
-		if silent == wasSilent {
+		excluded := slices.Contains(names, m.name)
+		wasExcluded := m.excluded.Swap(excluded)
+		if excluded == wasExcluded {
 			continue
 		}
-		if silent {
+		if excluded {
 			l.logEvent(m, "excluded")
 		} else {
 			l.logEvent(m, "put back")

@@ -11,10 +11,10 @@ import (
 	"time"
 )
 
-// warningThreshold is the reported staleness from which a reader counts as warned.
+// warningThreshold is the lowest reported staleness that counts as a warning to the reader.
 const warningThreshold = 2 * time.Second
 
-// An observation is what a reader learned of the reference key.
+// An observation is the result of reading the reference key, a counter that the harness increments every second.
 type observation struct {
 	// value is 0 for "unchanged".
 	value int64
@@ -25,7 +25,7 @@ type observation struct {
 // A readFunc makes one request of a reader.
 type readFunc func(context.Context, *http.Client) (observation, error)
 
-// readerStats holds what one reader saw in one trial.
+// readerStats holds the measurements of one reader in one trial.
 type readerStats struct {
 	Name string
 	// Waits is set for a reader that waits for changes. Its number of requests says little.
@@ -40,7 +40,8 @@ type readerStats struct {
 	LastFailure time.Duration
 	// MaxAge is the longest time for which the reader held a value after a newer one was acknowledged.
 	MaxAge time.Duration
-	// MaxUnwarnedAge is MaxAge over the moments at which the reader's latest response was no error or warning.
+	// MaxUnwarnedAge is like MaxAge, but ignores the times at which the reader's latest response was an error or
+	// a staleness warning.
 	MaxUnwarnedAge time.Duration
 	// Errors counts the failures by kind.
 	Errors map[string]int
@@ -53,8 +54,9 @@ func (s readerStats) failedPercent() float64 {
 // A reader is one client, with its measurements.
 type reader struct {
 	name string
-	// waits is set for a client that waits for changes, and writes for the client that only writes.
-	waits  bool
+	// waits is set for a client that waits for changes.
+	waits bool
+	// writes is set for the client that only writes.
 	writes bool
 	run    func(context.Context)
 	lab    *lab
@@ -62,7 +64,7 @@ type reader struct {
 	mu     sync.Mutex
 	stats  readerStats
 	latest observation
-	// latestStart is when the request began that gave latest.
+	// latestStart is the start time of the request that returned latest.
 	latestStart time.Time
 }
 
@@ -85,7 +87,7 @@ func (r *reader) measure(ctx context.Context, c *http.Client, read readFunc) boo
 	return err == nil
 }
 
-// record takes the outcome of a request that has just ended.
+// record adds the outcome of a request that has just ended to the statistics.
 func (r *reader) record(start time.Time, seen observation, err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -122,7 +124,8 @@ func (r *reader) updateLatest(start time.Time, seen observation, err error) {
 	if err != nil {
 		return
 	}
-	// A reference write that timed out may apply after later writes. Its lower value isn't an old one.
+	// A reference write that timed out may be applied after later writes, and its lower value is then not stale.
+	// So accept a lower value only if it was acknowledged.
 	if seen.value > r.latest.value || r.lab.reference.contains(seen.value) {
 		r.latest.value = seen.value
 	}

@@ -31,7 +31,7 @@ const (
 	plainPeriod = time.Second / 3
 	// pollWait is how long a long poll asks to be held.
 	pollWait = 30 * time.Second
-	// retryDelay is the pause after a failed long poll, and after the end of a stream.
+	// retryDelay is the delay after a failed long poll, and after the end of a stream.
 	retryDelay = time.Second
 )
 
@@ -112,7 +112,7 @@ func (r *reader) readStream(ctx context.Context, c *http.Client, stream watchStr
 	return fmt.Errorf("%d, end of stream", incoming.StatusCode)
 }
 
-// newCopyReader looks twice a second at a copy that a cache or an agent keeps current.
+// newCopyReader returns a reader that inspects the local copy of a cache or an agent twice a second.
 func newCopyReader(name string, inspect func() observation) *reader {
 	r := &reader{name: name, waits: true}
 	r.run = func(ctx context.Context) {

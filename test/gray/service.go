@@ -28,7 +28,7 @@ func (s *service) podChanged(m *member) {
 	time.AfterFunc(propagationDelay, func() {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.endpoints[m] = m.ready.Load() && !m.silent.Load()
+		s.endpoints[m] = m.ready.Load() && !m.excluded.Load()
 		s.writeRules()
 	})
 }
@@ -58,7 +58,7 @@ func (s *service) hasAllMembers() bool {
 	return len(s.outside()) == 0
 }
 
-// writeRules programs the kernel. The caller holds s.mu.
+// writeRules updates the nftables rules that implement the Service. The caller holds s.mu.
 func (s *service) writeRules() {
 	var choices []string
 	for _, m := range s.lab.members {

@@ -19,7 +19,7 @@ const (
 // notMeasured fills a cell that has no result.
 const notMeasured = "–"
 
-// A metric picks one figure from a reader's statistics.
+// A metric picks one number from a reader's statistics.
 type metric func(readerStats) float64
 
 func failureCount(s readerStats) float64       { return float64(s.Failed) }
@@ -53,7 +53,7 @@ func (rs resultSet) heading() string {
 		slices.Max(jitters))
 }
 
-// failureTable has a row for each scenario, and a column for each system.
+// failureTable returns the table of failed requests, with a row for each scenario and a column for each system.
 func (rs resultSet) failureTable() string {
 	columns := []string{"failed GETs on new connections"}
 	for _, system := range rs.systems() {
@@ -109,7 +109,8 @@ func (rs resultSet) sideEffectCells(s scenario) []string {
 	return []string{strings.Join(writes, " / "), strings.Join(outside, " / ")}
 }
 
-// readerTable has a row for each reader that starts on the victim, and a column for each group of faults.
+// readerTable returns the table of staleness, with a row for each reader that starts on the victim and a column
+// for each group of faults.
 func (rs resultSet) readerTable() string {
 	readers := []string{
 		watchReader, leaderWatchReader, goCacheReader, longPollReader, agentReader, adapterReader,
@@ -134,7 +135,7 @@ func (rs resultSet) readerTable() string {
 	return tableHeader(append([]string{title}, faultGroups...)) + rows
 }
 
-// readerCell returns a reader's worst figures in a group of faults.
+// readerCell returns a reader's worst results in a group of faults.
 func (rs resultSet) readerCell(system, reader, group string) string {
 	meansOf := func(pick metric) []float64 {
 		var means []float64
@@ -156,7 +157,8 @@ func (rs resultSet) readerCell(system, reader, group string) string {
 	return fmt.Sprintf("%.0f s (%.0f)", slices.Max(ages), slices.Max(meansOf(unwarnedAgeSeconds)))
 }
 
-// totals returns a list item for each system, on the return of its members and on its histories.
+// totals returns a list item for each system: how often all members returned to the Service, and the results of
+// the history checks.
 func (rs resultSet) totals() string {
 	var text strings.Builder
 	for _, system := range rs.systems() {
@@ -192,7 +194,7 @@ func (rs resultSet) historyTotals() string {
 		linearizable, len(rs), sum.Writes, sum.Reads, sum.Forwarded)
 }
 
-// values returns one figure of a reader from each result that has the reader.
+// values returns one metric of a reader from each result that has the reader.
 func (rs resultSet) values(reader string, pick metric) []float64 {
 	var values []float64
 	for _, r := range rs {

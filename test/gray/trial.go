@@ -82,7 +82,7 @@ func spawn(ctx context.Context, t trial) (*result, error) {
 	child := exec.CommandContext(ctx, "ip", "netns", "exec", t.Namespace, self)
 	child.Env = []string{"PATH=" + os.Getenv("PATH"), trialVariable + "=" + string(encoded)}
 	child.Stderr = &stderr
-	// The child must thaw its disks, so it never gets SIGKILL.
+	// The child must unfreeze its file systems before it exits, so it never gets SIGKILL.
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }
 	output, err := child.Output()

@@ -21,35 +21,36 @@ const (
 	// backupBarrierTimeout bounds a backup's wait for a quorum.
 	backupBarrierTimeout = 5 * time.Second
 	backupCheckInterval  = 50 * time.Millisecond
-	// backupPressure is how long a backup may go on under memory pressure. That outlasts
-	// a snapshot's peak, and ends before lastingPressure closes clients.
-	backupPressure = 4 * time.Second
-	// A backup pauses after each piece, which leaves the CPU to clients and
-	// limits it to 32 MiB/s.
-	backupPieceBytes = 64 << 10
-	backupPause      = 2 * time.Millisecond
+	// backupPressureTimeout is how long a backup may continue under memory pressure. It outlasts the memory peak
+	// of a snapshot, and ends before the node closes healthy connections (shedAnyAfter).
+	backupPressureTimeout = 4 * time.Second
+	// A backup sleeps for backupChunkDelay after each chunk, which leaves the CPU to clients and limits the
+	// backup to 32 MiB/s.
+	backupChunkBytes = 64 << 10
+	backupChunkDelay = 2 * time.Millisecond
 )
 
-// backups coordinates a node's backups with its state machine.
-type backups struct {
-	// running is held during a backup. One at a time pins at most one old state.
+// backupState coordinates a node's backups with its state machine.
+type backupState struct {
+	// running is held during a backup. Each backup pins an old state in memory, so only one may run at a time.
 	running sync.Mutex
-	// applying is held while the state changes or is frozen.
+	// applying is held while the replica changes the state, and while any goroutine snapshots it.
 	applying sync.Mutex
 	// replaced counts the snapshots that have replaced the state.
 	replaced atomic.Uint64
-	// appliedBytes counts the commands applied.
+	// appliedBytes is the total size of the applied entries' data.
 	appliedBytes atomic.Int64
 }
 
-// sharedMachine lets a backup freeze the state between the replica's calls.
-type sharedMachine struct {
+// lockedMachine wraps a machine and holds backups.applying during Apply, Snapshot and Restore, so that a backup
+// can snapshot the state between those calls.
+type lockedMachine struct {
 	machine
-	backups *backups
+	backups *backupState
 }
 
 // Apply implements replica.StateMachine.
-func (m sharedMachine) Apply(entries []raft.Entry) []any {
+func (m lockedMachine) Apply(entries []raft.Entry) []any {
 	m.backups.applying.Lock()
 	defer m.backups.applying.Unlock()
 	size := 0
@@ -61,21 +62,21 @@ func (m sharedMachine) Apply(entries []raft.Entry) []any {
 }
 
 // Snapshot implements replica.StateMachine.
-func (m sharedMachine) Snapshot() func(io.Writer) error {
+func (m lockedMachine) Snapshot() func(io.Writer) error {
 	m.backups.applying.Lock()
 	defer m.backups.applying.Unlock()
 	return m.machine.Snapshot()
 }
 
 // Restore implements replica.StateMachine.
-func (m sharedMachine) Restore(r io.Reader) error {
+func (m lockedMachine) Restore(r io.Reader) error {
 	m.backups.applying.Lock()
 	defer m.backups.applying.Unlock()
 	m.backups.replaced.Add(1)
 	return m.machine.Restore(r)
 }
 
-// Backup implements opsapi.Backups. It streams a frozen view and uses no disk.
+// Backup implements opsapi.Backups. It streams an in-memory snapshot of the state and uses no disk.
 func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort func()) error {
 	if !o.backups.running.TryLock() {
 		return &admin.Problem{
@@ -91,30 +92,31 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 	snapshot, replaced := o.state.Snapshot(), o.backups.replaced.Load()
 	o.backups.applying.Unlock()
 	view := snapshot.View()
-	valid := func() error {
+	checkValid := func() error {
 		if o.backups.replaced.Load() != replaced {
 			return errors.New("a snapshot from the leader replaced this member's state; retry")
 		}
 		return o.replicator.checkParked()
 	}
 
-	watching, stop := context.WithCancel(ctx)
+	watchCtx, stop := context.WithCancel(ctx)
 	aborted := make(chan error, 1)
 	go func() {
-		err := o.watchBackup(watching, view, valid)
+		err := o.watchBackup(watchCtx, view, checkValid)
 		if err != nil {
 			abort()
 		}
 		aborted <- err
 	}()
-	err := backup.Write(&pacedWriter{to: w, valid: valid}, o.backupHeader(view), snapshot)
+	err := backup.Write(&pacedWriter{to: w, checkValid: checkValid}, o.backupHeader(view), snapshot)
 	stop()
 	return cmp.Or(<-aborted, err)
 }
 
-// backupHeader describes a backup of a view that is taken now.
+// backupHeader returns the header for a backup of view, with the current time.
 func (n *node) backupHeader(view *config.View) backup.Header {
 	var members []string
+	// Member IDs distinguish clusters that have the same ID. The operator's cluster IDs are unique anyway.
 	if n.options.OperatorTokenFile == "" {
 		for _, member := range n.replicator.members() {
 			members = append(members, member.ID.String())
@@ -127,7 +129,7 @@ func (n *node) backupHeader(view *config.View) backup.Header {
 	}
 }
 
-// awaitBackupPoint returns once the state is as fresh as a read of the same consistency needs.
+// awaitBackupPoint waits until the node could serve a linearizable read, or a local read if local is set.
 func (n *node) awaitBackupPoint(ctx context.Context, local bool) error {
 	ctx, cancel := context.WithTimeout(ctx, backupBarrierTimeout)
 	defer cancel()
@@ -144,46 +146,47 @@ func (n *node) awaitBackupPoint(ctx context.Context, local bool) error {
 	return nil
 }
 
-// watchBackup returns why a backup must release its view, or nil when ctx ends.
-func (n *node) watchBackup(ctx context.Context, view *config.View, valid func() error) error {
-	// Pressure shows only after a collection, so the two states also have a fixed
-	// budget. It holds two full stores of the fitted size.
+// watchBackup polls until the backup of view must be aborted, and returns the reason: checkValid has failed, or
+// memory is short. It returns nil when ctx ends.
+func (n *node) watchBackup(ctx context.Context, view *config.View, checkValid func() error) error {
+	// The guard detects pressure only after a garbage collection, so the backup's view and the current state
+	// also share a fixed budget. It is enough for two full stores of the automatically chosen size.
 	guard, budget, applied := n.options.MemoryGuard, n.options.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
-	for relaxed := time.Now(); bounded.Sleep(ctx, backupCheckInterval); {
-		if err := valid(); err != nil {
+	for lastWithoutPressure := time.Now(); bounded.Sleep(ctx, backupCheckInterval); {
+		if err := checkValid(); err != nil {
 			return err
 		}
-		now := n.state.View()
-		held := view.StateBytes() + min(n.backups.appliedBytes.Load()-applied, now.StateBytes())
-		// Only later writes make the view cost memory.
-		if !guard.Pressure() || now.Revision == view.Revision {
-			relaxed = time.Now()
+		current := n.state.View()
+		retainedBytes := view.StateBytes() + min(n.backups.appliedBytes.Load()-applied, current.StateBytes())
+		// The view shares its memory with the current state, so it causes no pressure before the next write.
+		if !guard.Pressure() || current.Revision == view.Revision {
+			lastWithoutPressure = time.Now()
 		}
-		if time.Since(relaxed) > backupPressure || budget != 0 && held > budget {
+		if time.Since(lastWithoutPressure) > backupPressureTimeout || budget != 0 && retainedBytes > budget {
 			return errors.New("memory is short, and the backup holds overwritten values; read it faster or raise the memory limit")
 		}
 	}
 	return nil
 }
 
-// pacedWriter writes a backup in pieces, for as long as its state is valid.
+// pacedWriter is a rate-limited writer that sleeps between chunks. It fails as soon as checkValid does.
 type pacedWriter struct {
-	to    io.Writer
-	valid func() error
-	// piece counts the bytes since the last pause.
-	piece int
+	to         io.Writer
+	checkValid func() error
+	// chunkBytes counts the bytes written since the last sleep.
+	chunkBytes int
 }
 
 func (w *pacedWriter) Write(p []byte) (written int, err error) {
 	for len(p) > written && err == nil {
-		if w.piece == backupPieceBytes {
-			w.piece = 0
-			time.Sleep(backupPause)
+		if w.chunkBytes == backupChunkBytes {
+			w.chunkBytes = 0
+			time.Sleep(backupChunkDelay)
 		}
-		if err = w.valid(); err == nil {
+		if err = w.checkValid(); err == nil {
 			var n int
-			n, err = w.to.Write(p[written:min(len(p), written+backupPieceBytes-w.piece)])
-			written, w.piece = written+n, w.piece+n
+			n, err = w.to.Write(p[written:min(len(p), written+backupChunkBytes-w.chunkBytes)])
+			written, w.chunkBytes = written+n, w.chunkBytes+n
 		}
 	}
 	return written, err

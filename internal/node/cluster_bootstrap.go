@@ -16,53 +16,52 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// bootstrap forms a cluster, once in its life. The nodes tell each other whom
-// they have met. Only when all of them report the same complete set does each
-// one write it as the first configuration. A node that meets one that is further
-// joins it if the configuration there names this very member, and otherwise
-// waits to be added: it never forms a cluster without the others, so that disks
-// which were wiped can't make an empty one.
+// bootstrap runs the protocol that forms a new cluster. Each node announces to its peers which nodes it has
+// seen. Only when all nodes report the same complete set does each write that set as the first membership.
+//
+// If a peer has already finished its bootstrap, this node adopts the peer's first membership, provided that it
+// includes this node's member ID. Otherwise the node waits to be added. A node never forms a cluster without all
+// of its initial peers, so wiped disks can't form an empty cluster while one of those peers has data.
 type bootstrap struct {
 	self      raft.Member
 	clusterID string
 	// report returns this node's feature level and limits.
-	report func() report
+	report func() memberReport
 
 	mu sync.Mutex
-	// names are the nodes that form the cluster, sorted; none before they are
-	// known.
+	// names lists the initial nodes, sorted. It is empty until setInitialPeers is called.
 	names []string
-	// met holds every peer as it last presented itself, by name.
-	met map[string]wire.Bootstrap
-	// gone holds the IDs of members whose disks were wiped since: what they said
-	// may still arrive.
-	gone map[raft.MemberID]bool
-	// decided is set once, and first with it when a configuration is known.
+	// announcements holds each peer's latest announcement, by name.
+	announcements map[string]wire.Bootstrap
+	// replacedIDs holds the former member IDs of peers whose disks were wiped. Delayed announcements with these
+	// IDs may still arrive, and are ignored.
+	replacedIDs map[raft.MemberID]bool
+	// decided is set once the bootstrap has finished.
 	decided bool
-	first   *raft.Membership
-	// firstLevel is the newest feature level that all members of first knew. It is
-	// not stored, so a program that starts later can't take the cluster for new.
+	// first is the cluster's first membership, or nil if this node doesn't have it.
+	first *raft.Membership
+	// firstLevel is the newest feature level that all members of first supported. It is deliberately not stored,
+	// so a restarted or upgraded node can't mistake the cluster for a new one and raise its level.
 	firstLevel uint64
-	// began is when this process started to form the cluster. It is zero if the node had a log.
-	began time.Time
+	// startedAt is when this process started to form the cluster. It is zero after newFinishedBootstrap.
+	startedAt time.Time
 }
 
 func newBootstrap(self raft.Member, clusterID string) *bootstrap {
 	return &bootstrap{
-		self: self, clusterID: clusterID, began: time.Now(),
-		met: map[string]wire.Bootstrap{}, gone: map[raft.MemberID]bool{},
+		self: self, clusterID: clusterID, startedAt: time.Now(),
+		announcements: map[string]wire.Bootstrap{}, replacedIDs: map[raft.MemberID]bool{},
 	}
 }
 
-// knowing returns the bootstrap of a node that has a log. It only answers others:
-// first is the configuration that the cluster began with, nil when the log does
-// not reach back to it.
-func knowing(self raft.Member, clusterID string, first *raft.Membership) *bootstrap {
+// newFinishedBootstrap returns the bootstrap of a node whose cluster already exists. It only replies to
+// announcements. first is the cluster's first membership, or nil if the log doesn't contain it.
+func newFinishedBootstrap(self raft.Member, clusterID string, first *raft.Membership) *bootstrap {
 	return &bootstrap{self: self, clusterID: clusterID, decided: true, first: first}
 }
 
-// present returns what this node says of itself.
-func (b *bootstrap) present() wire.Bootstrap {
+// announcement returns the frame in which this node describes itself to a peer.
+func (b *bootstrap) announcement() wire.Bootstrap {
 	own := b.report()
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -75,18 +74,19 @@ func (b *bootstrap) present() wire.Bootstrap {
 	}
 }
 
-// membersLocked returns everyone met and this node itself, sorted by name.
+// membersLocked returns this node and all peers that have announced themselves, sorted by name.
 func (b *bootstrap) membersLocked() []raft.Member {
 	members := []raft.Member{b.self}
-	for _, p := range b.met {
+	for _, p := range b.announcements {
 		members = append(members, raft.Member{ID: p.MemberID, Name: p.Name, Address: p.Address})
 	}
 	slices.SortFunc(members, func(a, b raft.Member) int { return strings.Compare(a.Name, b.Name) })
 	return members
 }
 
-// meet takes what a peer says of itself, and decides if that settles it.
-func (b *bootstrap) meet(p wire.Bootstrap) {
+// handleAnnouncement records a peer's announcement, and finishes the bootstrap if it can. It ignores nodes that
+// aren't initial peers of this cluster.
+func (b *bootstrap) handleAnnouncement(p wire.Bootstrap) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.decided || p.Name == b.self.Name || p.ClusterID != b.clusterID || !slices.Contains(b.names, p.Name) {
@@ -101,18 +101,18 @@ func (b *bootstrap) meet(p wire.Bootstrap) {
 		}
 		return
 	}
-	if b.gone[p.MemberID] {
+	if b.replacedIDs[p.MemberID] {
 		return
 	}
-	if old, ok := b.met[p.Name]; ok && old.MemberID != p.MemberID {
-		b.gone[old.MemberID] = true
+	if old, ok := b.announcements[p.Name]; ok && old.MemberID != p.MemberID {
+		b.replacedIDs[old.MemberID] = true
 	}
-	b.met[p.Name] = p
+	b.announcements[p.Name] = p
 	b.decideLocked()
 }
 
-// expect tells which nodes form the cluster.
-func (b *bootstrap) expect(peers []Peer) {
+// setInitialPeers records which nodes form the cluster.
+func (b *bootstrap) setInitialPeers(peers []Peer) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, p := range peers {
@@ -122,14 +122,14 @@ func (b *bootstrap) expect(peers []Peer) {
 	b.decideLocked()
 }
 
-// decideLocked forms the cluster once everyone has met everyone.
+// decideLocked finishes the bootstrap if all initial nodes have announced the same complete list of members.
 func (b *bootstrap) decideLocked() {
 	members := b.membersLocked()
 	if len(members) != len(b.names) {
 		return
 	}
 	level := b.report().maxLevel
-	for _, other := range b.met {
+	for _, other := range b.announcements {
 		level = min(level, reportOf(&other).maxLevel)
 		if !slices.Equal(other.Members, members) {
 			return
@@ -139,27 +139,27 @@ func (b *bootstrap) decideLocked() {
 	b.decided, b.first, b.firstLevel = true, &first, level
 }
 
-// founders returns what the peers reported while the cluster formed.
-func (b *bootstrap) founders() map[raft.MemberID]report {
+// initialReports returns the reports that the peers sent during the bootstrap.
+func (b *bootstrap) initialReports() map[raft.MemberID]memberReport {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	founders := map[raft.MemberID]report{}
-	for _, p := range b.met {
-		founders[p.MemberID] = reportOf(&p)
+	byMember := map[raft.MemberID]memberReport{}
+	for _, p := range b.announcements {
+		byMember[p.MemberID] = reportOf(&p)
 	}
-	return founders
+	return byMember
 }
 
-// outcome returns whether it is decided, and the first configuration if this
-// node is in it.
+// outcome returns the first membership, and whether the bootstrap has finished. The membership is nil if this
+// node has to wait to be added.
 func (b *bootstrap) outcome() (*raft.Membership, bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.first, b.decided
 }
 
-// missing names what is still waited for.
-func (b *bootstrap) missing() string {
+// notReadyReason describes the progress of an unfinished bootstrap.
+func (b *bootstrap) notReadyReason() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	members := b.membersLocked()
@@ -173,20 +173,20 @@ func (b *bootstrap) missing() string {
 	return fmt.Sprintf("forming the cluster: %d of %d nodes have met (%s)", len(members), len(b.names), strings.Join(names, ", "))
 }
 
-// announcer tells one peer and returns what it says.
-type announcer func(ctx context.Context, name, address string, b wire.Bootstrap) (wire.Bootstrap, error)
+// announceFunc sends an announcement to one peer and returns the peer's own announcement.
+type announceFunc func(ctx context.Context, name, address string, b wire.Bootstrap) (wire.Bootstrap, error)
 
-// The pauses between two rounds of announcements, and the time that one may
-// take.
+// The bounds of the random delay between two rounds of announcements, and the timeout of one announcement.
 const (
-	bootstrapPauseMin = 50 * time.Millisecond
-	bootstrapPauseMax = 250 * time.Millisecond
-	announceTimeout   = 2 * time.Second
+	announceDelayMin = 50 * time.Millisecond
+	announceDelayMax = 250 * time.Millisecond
+	announceTimeout  = 2 * time.Second
 )
 
-// run announces this node to its peers until it is decided how it begins.
-func (b *bootstrap) run(ctx context.Context, peers []Peer, announce announcer, failed func(Peer, error)) (*raft.Membership, error) {
-	b.expect(peers)
+// run announces this node to its peers until the bootstrap finishes. It returns the first membership, or nil if
+// this node has to wait to be added. It calls onError for each failed announcement.
+func (b *bootstrap) run(ctx context.Context, peers []Peer, announce announceFunc, onError func(Peer, error)) (*raft.Membership, error) {
+	b.setInitialPeers(peers)
 	for {
 		if first, decided := b.outcome(); decided {
 			return first, nil
@@ -195,7 +195,7 @@ func (b *bootstrap) run(ctx context.Context, peers []Peer, announce announcer, f
 		for _, peer := range peers {
 			if peer.Name != b.self.Name {
 				round.Go(func() error {
-					b.approach(ctx, peer, announce, failed)
+					b.announceTo(ctx, peer, announce, onError)
 					return nil
 				})
 			}
@@ -204,25 +204,25 @@ func (b *bootstrap) run(ctx context.Context, peers []Peer, announce announcer, f
 		select {
 		case <-ctx.Done():
 			return nil, context.Cause(ctx)
-		case <-time.After(bootstrapPauseMin + rand.N(bootstrapPauseMax-bootstrapPauseMin)):
+		case <-time.After(announceDelayMin + rand.N(announceDelayMax-announceDelayMin)):
 		}
 	}
 }
 
-// approach announces this node to one peer.
-func (b *bootstrap) approach(ctx context.Context, peer Peer, announce announcer, failed func(Peer, error)) {
+// announceTo exchanges announcements with one peer.
+func (b *bootstrap) announceTo(ctx context.Context, peer Peer, announce announceFunc, onError func(Peer, error)) {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	answer, err := announce(ctx, peer.Name, peer.Address, b.present())
+	reply, err := announce(ctx, peer.Name, peer.Address, b.announcement())
 	if err != nil {
-		failed(peer, err)
+		onError(peer, err)
 		return
 	}
-	b.meet(answer)
+	b.handleAnnouncement(reply)
 }
 
-// discover finds the peers of the initial cluster.
-func discover(ctx context.Context, o *Options, progress func(discovery.Progress)) ([]Peer, error) {
+// discoverPeers returns the initial peers, from the options or else from DNS.
+func discoverPeers(ctx context.Context, o *Options, progress func(discovery.Progress)) ([]Peer, error) {
 	if len(o.InitialPeers) > 0 {
 		return o.InitialPeers, nil
 	}

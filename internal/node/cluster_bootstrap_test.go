@@ -10,15 +10,15 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// gathering is a set of nodes that look for each other.
-type gathering struct {
+// bootstrapGroup is a set of nodes that run the bootstrap protocol with each other.
+type bootstrapGroup struct {
 	peers []Peer
 	nodes map[string]*bootstrap
 	ids   uint64
 }
 
-func newGathering(names ...string) *gathering {
-	g := &gathering{nodes: map[string]*bootstrap{}}
+func newBootstrapGroup(names ...string) *bootstrapGroup {
+	g := &bootstrapGroup{nodes: map[string]*bootstrap{}}
 	for _, name := range names {
 		g.peers = append(g.peers, Peer{Name: name, Address: name + ":1"})
 	}
@@ -29,22 +29,22 @@ func newGathering(names ...string) *gathering {
 }
 
 // wipe gives a node a new, empty disk.
-func (g *gathering) wipe(name string) {
+func (g *bootstrapGroup) wipe(name string) {
 	g.ids++
 	b := newBootstrap(raft.Member{ID: raft.MemberID(g.ids), Name: name, Address: name + ":1"}, "cluster")
-	b.report = func() report { return report{maxLevel: 1} }
-	b.expect(g.peers)
+	b.report = func() memberReport { return memberReport{maxLevel: 1} }
+	b.setInitialPeers(g.peers)
 	g.nodes[name] = b
 }
 
 // announce lets one node announce itself to another, both ways.
-func (g *gathering) announce(from, to string) {
-	b := g.nodes[from].present()
-	g.nodes[to].meet(b)
-	g.nodes[from].meet(g.nodes[to].present())
+func (g *bootstrapGroup) announce(from, to string) {
+	b := g.nodes[from].announcement()
+	g.nodes[to].handleAnnouncement(b)
+	g.nodes[from].handleAnnouncement(g.nodes[to].announcement())
 }
 
-func (g *gathering) round() {
+func (g *bootstrapGroup) round() {
 	for _, a := range g.peers {
 		for _, b := range g.peers {
 			if a != b {
@@ -55,7 +55,7 @@ func (g *gathering) round() {
 }
 
 func TestBootstrapFormsOneConfigurationOfAllNodes(t *testing.T) {
-	g := newGathering("a", "b", "c")
+	g := newBootstrapGroup("a", "b", "c")
 	g.round()
 	g.round()
 	for name, b := range g.nodes {
@@ -67,7 +67,7 @@ func TestBootstrapFormsOneConfigurationOfAllNodes(t *testing.T) {
 }
 
 func TestBootstrapNeedsEveryNode(t *testing.T) {
-	g := newGathering("a", "b", "c")
+	g := newBootstrapGroup("a", "b", "c")
 	for range 10 {
 		g.announce("a", "b")
 		g.announce("b", "a")
@@ -77,13 +77,13 @@ func TestBootstrapNeedsEveryNode(t *testing.T) {
 			t.Errorf("%s decided without c", name)
 		}
 	}
-	if got := g.nodes["a"].missing(); !strings.Contains(got, "2 of 3") || !strings.Contains(got, "(a, b)") {
-		t.Errorf("a says %q, which doesn't tell who was met", got)
+	if got := g.nodes["a"].notReadyReason(); !strings.Contains(got, "2 of 3") || !strings.Contains(got, "(a, b)") {
+		t.Errorf("notReadyReason() = %q, want the nodes seen so far", got)
 	}
 }
 
-func TestWipedNodeIsNotTakenForTheOneBefore(t *testing.T) {
-	g := newGathering("a", "b", "c")
+func TestBootstrapDistinguishesWipedNode(t *testing.T) {
+	g := newBootstrapGroup("a", "b", "c")
 	g.round()
 	g.round()
 	g.wipe("c")
@@ -94,7 +94,7 @@ func TestWipedNodeIsNotTakenForTheOneBefore(t *testing.T) {
 }
 
 func TestWipedMajorityFormsNothing(t *testing.T) {
-	g := newGathering("a", "b", "c")
+	g := newBootstrapGroup("a", "b", "c")
 	g.round()
 	g.round()
 	g.wipe("b")
@@ -109,28 +109,27 @@ func TestWipedMajorityFormsNothing(t *testing.T) {
 	}
 }
 
-func TestStrangersAreNotMet(t *testing.T) {
-	g := newGathering("a", "b")
+func TestBootstrapIgnoresUnknownPeers(t *testing.T) {
+	g := newBootstrapGroup("a", "b")
 	for _, stranger := range []wire.Bootstrap{
 		{Name: "x", MemberID: 9, Address: "x:1", ClusterID: "cluster"},
 		{Name: "b", MemberID: 9, Address: "b:1", ClusterID: "another"},
 		{Name: "a", MemberID: 9, Address: "a:1", ClusterID: "cluster"},
 	} {
-		g.nodes["a"].meet(stranger)
+		g.nodes["a"].handleAnnouncement(stranger)
 	}
-	if got := g.nodes["a"].missing(); !strings.Contains(got, "1 of 2") {
-		t.Errorf("a says %q after meeting strangers only", got)
+	if got := g.nodes["a"].notReadyReason(); !strings.Contains(got, "1 of 2") {
+		t.Errorf("notReadyReason() = %q, want unknown peers to be ignored", got)
 	}
 }
 
-// TestRandomGatheringsNeverFormTwoClusters lets announcements and wipes happen in
-// any order: at no time do two disks hold different first configurations.
-func TestRandomGatheringsNeverFormTwoClusters(t *testing.T) {
+// Announcements and disk wipes happen in random order. Two disks must never hold different first memberships.
+func TestBootstrapNeverFormsTwoClusters(t *testing.T) {
 	tier.Long(t)
 	names := []string{"a", "b", "c", "d", "e"}
 	for seed := range uint64(2000) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		g := newGathering(names[:3+r.IntN(3)]...)
+		g := newBootstrapGroup(names[:3+r.IntN(3)]...)
 		for range 200 {
 			from, to := g.peers[r.IntN(len(g.peers))].Name, g.peers[r.IntN(len(g.peers))].Name
 			if r.IntN(40) == 0 {
@@ -146,7 +145,7 @@ func TestRandomGatheringsNeverFormTwoClusters(t *testing.T) {
 				}
 			}
 			if len(formed) > 1 {
-				t.Fatalf("seed %d: these were formed: %v", seed, formed)
+				t.Fatalf("seed %d: first memberships = %v, want at most one", seed, formed)
 			}
 		}
 	}

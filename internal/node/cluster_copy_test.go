@@ -11,8 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// runReady starts the nodes, waits until they are ready, and returns what stops them.
-func (c *trio) runReady() (stop func()) {
+// runReady starts the nodes, waits until they are ready, and returns a function that stops them.
+func (c *testCluster) runReady() (stop func()) {
 	c.t.Helper()
 	for i := range 3 {
 		c.start(i)
@@ -28,9 +28,9 @@ func (c *trio) runReady() (stop func()) {
 }
 
 // copied returns nodes on other ports, with copies of c's data directories.
-func (c *trio) copied() *trio {
+func (c *testCluster) copied() *testCluster {
 	c.t.Helper()
-	clone := newTrio(c.t)
+	clone := newTestCluster(c.t)
 	for i := range 3 {
 		if err := os.CopyFS(clone.dir(i), os.DirFS(c.dir(i))); err != nil {
 			c.t.Fatal(err)
@@ -39,11 +39,11 @@ func (c *trio) copied() *trio {
 	return clone
 }
 
-func TestACopyNamesTheCauseAndTheWayOut(t *testing.T) {
-	c := newTrio(t)
+func TestCopiedDataDirReportsCauseAndRemedy(t *testing.T) {
+	c := newTestCluster(t)
 	c.runReady()()
 	clone := c.copied()
-	clone.alter = func(i int, o *Options) {
+	clone.editOptions = func(i int, o *Options) {
 		if i == 0 { // its settings were copied too
 			o.InitialPeers = c.options(i).InitialPeers
 		}
@@ -58,7 +58,7 @@ func TestACopyNamesTheCauseAndTheWayOut(t *testing.T) {
 }
 
 func TestACopySendsOnlyProbesWhileItsOriginalIsDown(t *testing.T) {
-	c := newTrio(t)
+	c := newTestCluster(t)
 	c.runReady()()
 	peer, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: c.ports[1][1]})
 	if err != nil {
@@ -87,9 +87,9 @@ func TestACopySendsOnlyProbesWhileItsOriginalIsDown(t *testing.T) {
 	}
 }
 
-func TestMembersRestartedUnderAliasesAreNoCopies(t *testing.T) {
-	c := newTrio(t)
+func TestCopyGuardAcceptsAliases(t *testing.T) {
+	c := newTestCluster(t)
 	c.runReady()()
-	c.alter = func(i int, o *Options) { o.Address = fmt.Sprint("localhost:", c.ports[i][1]) }
+	c.editOptions = func(i int, o *Options) { o.Address = fmt.Sprint("localhost:", c.ports[i][1]) }
 	c.runReady()()
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// newClusterPeriod is how long a cluster of several members yields to an older one with its ID.
+// newClusterPeriod is how long a new cluster of several members stops on finding another cluster with its ID.
 // After that, a forgotten node of an earlier cluster must not be able to stop it.
 const newClusterPeriod = time.Hour
 
@@ -21,14 +21,14 @@ const newClusterPeriod = time.Hour
 // time. That happens when a cluster has grown, and all its initial members lose their disks.
 func (n *node) stopIfDuplicate(hello wire.Hello) {
 	running := n.replicator.replica.Load()
-	isNew := time.Since(n.surveyor.bootstrap.began) < newClusterPeriod
+	isNew := time.Since(n.poller.bootstrap.startedAt) < newClusterPeriod
 	if running == nil || !revealsDuplicate(hello, running.Membership(), isNew) {
 		return
 	}
 	// Without the marker, each restart would serve the wrong store until a peer dials again.
 	evidence := fmt.Sprintf("node %q at %q expects member %s here", hello.Name, hello.Address, hello.To)
 	err := atomicfile.Write(duplicateMarker(n.options.DataDir, n.identity), []byte(evidence+"\n"))
-	n.logFailed(errors.Join(fmt.Errorf("%s: %w", evidence, duplicateError(n.options.DataDir, n.identity)), err))
+	n.reportFatal(errors.Join(fmt.Errorf("%s: %w", evidence, duplicateError(n.options.DataDir, n.identity)), err))
 }
 
 // revealsDuplicate reports whether a handshake with this cluster's ID comes from another cluster.
@@ -36,7 +36,7 @@ func revealsDuplicate(hello wire.Hello, current raft.MembershipAt, isNew bool) b
 	members := current.Membership.Members
 	// After a change of the membership, the sender may be a member that missed its removal.
 	isFirstMembership := current.Index == 1
-	bothUnknown := hello.To != raft.NoMember && !lists(members, hello.To) && !lists(members, hello.From)
+	bothUnknown := hello.To != raft.NoMember && !containsMember(members, hello.To) && !containsMember(members, hello.From)
 	return isFirstMembership && bothUnknown && (isNew || len(members) == 1)
 }
 
@@ -48,7 +48,8 @@ func checkNotDuplicate(dir string, id badgerlog.Identity) error {
 	return nil
 }
 
-// duplicateMarker returns the marker's path. It names the member, so a recovery invalidates it.
+// duplicateMarker returns the path of the file that stopIfDuplicate writes. The name includes the member ID, so
+// a recovery, which assigns a new ID, invalidates the marker.
 func duplicateMarker(dir string, id badgerlog.Identity) string {
 	return filepath.Join(dir, "duplicate-"+id.Member.String())
 }

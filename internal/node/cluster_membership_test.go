@@ -14,13 +14,13 @@ import (
 )
 
 // admin returns a client for the operations port of node i.
-func (c *trio) admin(i int) *admin.Client {
+func (c *testCluster) admin(i int) *admin.Client {
 	return &admin.Client{BaseURL: "http://" + c.at(i, 2), Token: adminToken,
 		HTTPClient: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}}}
 }
 
-// formed starts the three and waits until they serve.
-func (c *trio) formed() {
+// startAll starts the three initial nodes and waits until they serve.
+func (c *testCluster) startAll() {
 	c.t.Helper()
 	for i := range 3 {
 		c.start(i)
@@ -31,12 +31,12 @@ func (c *trio) formed() {
 	status := c.status(0)
 	c.clusterID = status.ClusterID
 	if got := status.ElectionTimeoutMaxMillis; got != 300 { // the default
-		c.t.Errorf("the longest election timeout is told as %d ms", got)
+		c.t.Errorf("ElectionTimeoutMaxMillis = %d, want 300", got)
 	}
 }
 
-// grow starts one node more, which came later.
-func (c *trio) grow() int {
+// startExtraNode starts a node that isn't an initial member, and returns its index.
+func (c *testCluster) startExtraNode() int {
 	c.t.Helper()
 	i := len(c.ports)
 	c.ports = append(c.ports, [3]int{freePort(c.t), freePort(c.t), freePort(c.t)})
@@ -46,7 +46,7 @@ func (c *trio) grow() int {
 	return i
 }
 
-func (c *trio) status(i int) *admin.Status {
+func (c *testCluster) status(i int) *admin.Status {
 	c.t.Helper()
 	status, err := c.admin(i).Status(c.t.Context())
 	if err != nil {
@@ -55,8 +55,8 @@ func (c *trio) status(i int) *admin.Status {
 	return status
 }
 
-// awaitStatus asks node i until its status is as it should be.
-func (c *trio) awaitStatus(i int, what string, good func(*admin.Status) bool) *admin.Status {
+// awaitStatus polls the status of node i until good accepts it.
+func (c *testCluster) awaitStatus(i int, what string, good func(*admin.Status) bool) *admin.Status {
 	c.t.Helper()
 	var last *admin.Status
 	for range 600 {
@@ -67,12 +67,12 @@ func (c *trio) awaitStatus(i int, what string, good func(*admin.Status) bool) *a
 		last = status
 		time.Sleep(50 * time.Millisecond)
 	}
-	c.t.Fatalf("node %d does not come to this: it %s; its last status was %+v", i, what, last)
+	c.t.Fatalf("timed out waiting until node %d %s; its last status was %+v", i, what, last)
 	return nil
 }
 
-// leader returns the position of the leader.
-func (c *trio) leader() int {
+// leader returns the index of the leader.
+func (c *testCluster) leader() int {
 	c.t.Helper()
 	for range 600 {
 		for i := range c.ports {
@@ -87,8 +87,8 @@ func (c *trio) leader() int {
 	return 0
 }
 
-// change makes a change through whoever leads, and again while that may help.
-func (c *trio) change(kind admin.ChangeKind, member admin.NewMember) *admin.Membership {
+// change makes a membership change at the current leader, and retries temporary failures.
+func (c *testCluster) change(kind admin.ChangeKind, member admin.NewMember) *admin.Membership {
 	c.t.Helper()
 	var last error
 	for range 600 {
@@ -106,20 +106,20 @@ func (c *trio) change(kind admin.ChangeKind, member admin.NewMember) *admin.Memb
 	return nil
 }
 
-// newMember is what node i is added as.
-func (c *trio) newMember(i int) admin.NewMember {
+// newMember returns the request body that adds node i.
+func (c *testCluster) newMember(i int) admin.NewMember {
 	c.t.Helper()
 	status := c.status(i)
 	return admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: c.at(i, 1)}
 }
 
-// put writes through node i, again when a change of leaders got in between.
-func (c *trio) put(i int, key, value string) {
+// put writes through node i, and retries through elections.
+func (c *testCluster) put(i int, key, value string) {
 	c.t.Helper()
 	url := "http://" + c.at(i, 0) + "/v1/kv/test/" + key
 	last := ""
 	for range 100 {
-		code, body := ask(c.t, http.MethodPut, url, value)
+		code, body := sendRequest(c.t, http.MethodPut, url, value)
 		if code == http.StatusCreated || code == http.StatusOK {
 			return
 		}
@@ -132,7 +132,7 @@ func (c *trio) put(i int, key, value string) {
 	c.t.Fatalf("PUT at node %d: %s", i, last)
 }
 
-// problemCode returns the code of a refusal.
+// problemCode returns the code of an *admin.Problem.
 func problemCode(err error) string {
 	problem := (*admin.Problem)(nil)
 	if !errors.As(err, &problem) {
@@ -141,13 +141,13 @@ func problemCode(err error) string {
 	return problem.Code
 }
 
-func TestANodeThatComesLaterCatchesUpVotesLeadsAndIsRemoved(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+func TestMemberJoinsLeadsAndIsRemoved(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	for i := range 20 {
 		c.put(0, fmt.Sprint("key-", i), "before")
 	}
-	late := c.grow()
+	late := c.startExtraNode()
 	c.await(late, 2, "/readyz", http.StatusServiceUnavailable, "waiting to be added")
 
 	member := c.newMember(late)
@@ -188,9 +188,9 @@ func TestANodeThatComesLaterCatchesUpVotesLeadsAndIsRemoved(t *testing.T) {
 	}
 }
 
-func TestAWipedMemberComesBackAsANewOne(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+func TestWipedMemberRejoinsWithNewID(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	c.put(0, "key", "kept")
 	wiped := (c.leader() + 1) % 3
 	old := c.newMember(wiped)
@@ -214,7 +214,7 @@ func TestAWipedMemberComesBackAsANewOne(t *testing.T) {
 	members := c.change(admin.Promote, fresh).Members
 	for _, m := range members {
 		if m.Role != "Voter" || m.MemberID == old.MemberID {
-			t.Errorf("at the end there is %+v", m)
+			t.Errorf("unexpected member after the replacement: %+v", m)
 		}
 	}
 	c.await(wiped, 0, "/v1/kv/test/key?consistency=local", http.StatusOK, "kept")
@@ -223,9 +223,9 @@ func TestAWipedMemberComesBackAsANewOne(t *testing.T) {
 	}
 }
 
-func TestAMemberThatWasRemovedWhileItWasAwayLearnsOfItAndDisturbsNobody(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+func TestOfflineMemberDetectsRemoval(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	away := (c.leader() + 1) % 3
 	member := c.newMember(away)
 	c.stop(away)
@@ -248,9 +248,9 @@ func TestAMemberThatWasRemovedWhileItWasAwayLearnsOfItAndDisturbsNobody(t *testi
 	}
 }
 
-func TestWhatIsNotAllowedIsRefusedWithTheReason(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+func TestInvalidAdminRequestsReportReason(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	leader := c.leader()
 	status := c.status(leader)
 	stranger := admin.NewMember{MemberID: "00000000000000aa", Name: "stranger", Address: "127.0.0.1:1"}
@@ -275,7 +275,7 @@ func TestWhatIsNotAllowedIsRefusedWithTheReason(t *testing.T) {
 	if _, err := c.admin(leader).ChangeMembership(t.Context(), admin.Change{
 		Kind: admin.AddLearner, Member: stranger, IfIndex: status.MembershipIndex,
 	}); err != nil {
-		t.Errorf("adding for the membership that is there: %v", err)
+		t.Errorf("AddLearner with the current membership index: %v", err)
 	}
 	_, err = c.admin(leader).ChangeMembership(t.Context(), admin.Change{Kind: admin.Promote, Member: stranger})
 	if code := problemCode(err); code != "no_contact" {
@@ -309,12 +309,11 @@ func TestWhatIsNotAllowedIsRefusedWithTheReason(t *testing.T) {
 	}
 }
 
-// A leader that was elected a moment ago has heard nobody for no time at all, not
-// even one that is away.
-func TestANewLeaderDoesNotCountOnAVoterThatItHasYetToHear(t *testing.T) {
+// A new leader measures the time since contact from its election, so even a stopped voter looks recently active.
+func TestNewLeaderCountsOnlyRespondingVoters(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
-	c.alter = func(_ int, o *Options) { // long enough for the request to come in time
+	c := newTestCluster(t)
+	c.editOptions = func(_ int, o *Options) { // long enough for the request to come in time
 		o.HeartbeatInterval, o.ElectionTimeoutMin, o.ElectionTimeoutMax = 50*time.Millisecond, 2*time.Second, 4*time.Second
 	}
 	for i := range 3 {
@@ -339,9 +338,9 @@ func TestANewLeaderDoesNotCountOnAVoterThatItHasYetToHear(t *testing.T) {
 	c.stop(next)
 }
 
-func TestSnapshotAndVerificationTellWhatIsOnTheDisk(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+func TestAdminSnapshotAndVerify(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	for i := range 10 {
 		c.put(i%3, fmt.Sprint("key-", i), "value")
 	}
@@ -355,7 +354,7 @@ func TestSnapshotAndVerificationTellWhatIsOnTheDisk(t *testing.T) {
 		v.SnapshotIndex != snapshot.Index || v.SnapshotBytes == 0 || len(v.StateHashes) == 0 {
 		t.Errorf("Verify = %+v, %v", v, err)
 	}
-	// Nothing is written, so all come to one index, and to one hash there.
+	// Without writes, all members reach the same index and the same hash.
 	last := v.StateHashes[len(v.StateHashes)-1]
 	for i := range 3 {
 		c.awaitStatus(i, "has the state of node 0", func(s *admin.Status) bool {

@@ -11,56 +11,56 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// removal knows whether this member was removed from the cluster. One that was
-// there sees its removal in its own log. One that was away then still finds
-// itself in its log and hears from nobody, so it asks the others.
-type removal struct {
-	// member is set once a configuration held this member.
-	member atomic.Bool
-	// told is set while the others say that theirs doesn't.
-	told atomic.Bool
+// removalState tracks whether this member was removed from the cluster. A connected member sees its removal in
+// its own log. A member that was offline never receives that entry, and no leader contacts it again, so it asks
+// its peers.
+type removalState struct {
+	// wasMember is set once any membership has included this member.
+	wasMember atomic.Bool
+	// reportedByPeers is set while the peers report memberships that lack this member.
+	reportedByPeers atomic.Bool
 }
 
 const (
-	// removalLook is the time between two looks, and removalPatience how long a
-	// member goes without a leader before it asks the others. An election is
-	// over long before.
-	removalLook     = 500 * time.Millisecond
-	removalPatience = 3 * time.Second
+	// removalCheckInterval is the time between two checks for removal.
+	removalCheckInterval = 500 * time.Millisecond
+	// askPeersAfter is how long a member goes without a leader before it asks its peers whether it was removed.
+	// An election normally ends much sooner.
+	askPeersAfter = 3 * time.Second
 )
 
-// sawMembership takes each configuration that was applied.
-func (n *node) sawMembership(m *raft.Membership) {
+// observeMembership sets wasMember if m includes this member.
+func (n *node) observeMembership(m *raft.Membership) {
 	if _, ok := m.Member(n.self.ID); ok {
-		n.removal.member.Store(true)
+		n.removal.wasMember.Store(true)
 	}
 }
 
-// watchRemoval finds out whether this member was removed, until ctx ends.
+// watchRemoval keeps n.removal up to date and logs this member's removal, until ctx ends.
 func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
-	led, before := time.Now(), admin.StateRunning
+	waitingSince, before := time.Now(), admin.StateRunning
 	for {
 		at := running.Membership()
-		n.sawMembership(&at.Membership)
+		n.observeMembership(&at.Membership)
 		if running.Leader() != raft.NoMember {
-			led = time.Now()
-			n.removal.told.Store(false)
-		} else if time.Since(led) >= removalPatience && n.removal.member.Load() {
-			n.removal.told.Store(n.surveyor.othersLack(ctx, &at.Membership))
-			led = time.Now()
+			waitingSince = time.Now()
+			n.removal.reportedByPeers.Store(false)
+		} else if time.Since(waitingSince) >= askPeersAfter && n.removal.wasMember.Load() {
+			n.removal.reportedByPeers.Store(n.poller.peersReportRemoval(ctx, &at.Membership))
+			waitingSince = time.Now()
 		}
-		stage := n.stage()
-		if stage == admin.StateRemoved && before != stage {
+		lifecycle := n.lifecycleState()
+		if lifecycle == admin.StateRemoved && before != lifecycle {
 			n.options.Logger.Warn("this member was removed from the cluster; it no longer serves clients", "member", n.self.ID.String())
 		}
-		before = stage
-		if !bounded.SleepAligned(ctx, removalLook) {
+		before = lifecycle
+		if !bounded.SleepAligned(ctx, removalCheckInterval) {
 			return
 		}
 	}
 }
 
-func lists(members []raft.Member, id raft.MemberID) bool {
+func containsMember(members []raft.Member, id raft.MemberID) bool {
 	for _, m := range members {
 		if m.ID == id {
 			return true

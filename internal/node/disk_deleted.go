@@ -26,13 +26,13 @@ const (
 // errDataDirDeleted rejects a write. Clients retry it at another member.
 var errDataDirDeleted = fmt.Errorf("%w: %s. %s", config.ErrParked, dataDirDeletedCause, dataDirDeletedRemedy)
 
-// guardedLog is the replica's storage. It acknowledges no write while the data directory is
-// deleted. It blocks instead of failing, because a failure would end the process and lose the
-// state in memory. Raft sees a hung disk, so a leader hands over and reads go on.
+// guardedLog is the replica's storage. It acknowledges no write while the data directory is deleted. It blocks
+// instead of failing, because a failure would end the process and lose the state in memory. Raft sees a hung
+// disk, so a leader transfers its leadership and reads continue.
 type guardedLog struct {
 	*badgerlog.Log
 	logger *slog.Logger
-	// deleted receives the result of each check.
+	// deleted holds the result of watchDirectory's last check.
 	deleted *atomic.Bool
 	// stopping is closed when the node stops.
 	stopping <-chan struct{}

@@ -11,11 +11,11 @@ import (
 
 func TestMissingDataDirRefusesWrites(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
-	c.formed()
+	c := newTestCluster(t)
+	c.startAll()
 	const key = "/v1/kv/pay/key"
 	url := "http://" + c.at(0, 0) + key
-	ask(t, http.MethodPut, url, "kept")
+	sendRequest(t, http.MethodPut, url, "kept")
 	for i := range 3 {
 		defer c.stop(i)
 		c.await(i, 0, key, http.StatusOK, "kept")
@@ -28,11 +28,11 @@ func TestMissingDataDirRefusesWrites(t *testing.T) {
 		}
 	}
 	move("", ".moved")
-	if status, body := ask(t, http.MethodPut, url, "lost"); status < http.StatusInternalServerError {
+	if status, body := sendRequest(t, http.MethodPut, url, "lost"); status < http.StatusInternalServerError {
 		t.Errorf("PUT before the nodes notice: got %d %s, want a failure", status, body)
 	}
 	c.await(0, 0, "/v1/cluster", http.StatusOK, dataDirDeletedCause)
-	status, body := ask(t, http.MethodPut, url, "lost")
+	status, body := sendRequest(t, http.MethodPut, url, "lost")
 	if status != http.StatusServiceUnavailable || !strings.Contains(body, "conclave backup") {
 		t.Errorf("PUT: got %d %s, want 503 with the remedy", status, body)
 	}

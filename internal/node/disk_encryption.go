@@ -20,7 +20,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// keyFileInterval is how often a node reads its key file and the labels of its files.
+// keyFileInterval is how often a node rereads its key file and checks which keys its data files use.
 const keyFileInterval = time.Second
 
 var (
@@ -40,7 +40,8 @@ func readKeys(path string) ([]diskkey.Key, error) {
 	return keys, nil
 }
 
-// openWithKeys opens a data directory, and names the flag if it needs keys and has none.
+// openWithKeys opens a data directory. If it is encrypted and options has no keys, the error names the missing
+// flag.
 func openWithKeys(dir string, options badgerlog.Options) (*badgerlog.Log, error) {
 	log, err := badgerlog.Open(dir, options)
 	if errors.Is(err, badgerlog.ErrKeyMissing) && len(options.Keys) == 0 {
@@ -49,9 +50,9 @@ func openWithKeys(dir string, options badgerlog.Options) (*badgerlog.Log, error)
 	return log, err
 }
 
-// encryption follows the key file, and has the disk rewritten until the first key seals
+// diskEncryption watches the key file, and triggers rewrites of the data directory until the first key encrypts
 // every file. It does nothing without a key file.
-type encryption struct {
+type diskEncryption struct {
 	file   string
 	logger *slog.Logger
 	log    *badgerlog.Log
@@ -59,15 +60,15 @@ type encryption struct {
 	report atomic.Pointer[admin.Encryption]
 
 	mu sync.Mutex
-	// keys are those of the last valid key file.
+	// keys holds the keys of the last valid key file.
 	keys []diskkey.Key
 	// failure is the last error of the running rewrite.
 	failure error
 }
 
-// refresh gives the log the key file's keys, and compares them with the labels on disk.
-// It reports whether a rewrite is needed.
-func (e *encryption) refresh() (stale bool) {
+// refresh rereads the key file, passes its keys to the log, and compares them with the keys that the files use.
+// It updates e.report, and reports whether a rewrite is needed.
+func (e *diskEncryption) refresh() (needsRewrite bool) {
 	if e.file == "" {
 		return false
 	}
@@ -84,7 +85,7 @@ func (e *encryption) refresh() (stale bool) {
 	use, useErr := e.log.KeyUse()
 	r := &admin.Encryption{Key: e.keys[0].Fingerprint(), InUse: use.Fingerprints, Leftovers: use.Leftovers}
 	for _, f := range r.InUse {
-		stale = stale || f != r.Key
+		needsRewrite = needsRewrite || f != r.Key
 		if f != badgerlog.Plain && f != badgerlog.Unknown && !slices.Contains(diskkey.Fingerprints(keys), f) {
 			r.Missing = append(r.Missing, f)
 		}
@@ -92,24 +93,24 @@ func (e *encryption) refresh() (stale bool) {
 	if err := cmp.Or(fileErr, useErr, e.failure); err != nil {
 		r.Error = err.Error()
 	}
-	r.Current = !stale && len(r.Leftovers) == 0 && r.Error == ""
+	r.Current = !needsRewrite && len(r.Leftovers) == 0 && r.Error == ""
 	if old := e.report.Swap(r); len(r.Missing) > 0 && (old == nil || !slices.Equal(old.Missing, r.Missing)) {
 		e.logger.Error("the key file lacks keys that this node needs at its next start; put them back",
 			"file", e.file, "fingerprints", r.Missing, "error", fileErr)
 	}
-	return stale
+	return needsRewrite
 }
 
-// watch refreshes until ctx ends.
-func (e *encryption) watch(ctx context.Context) {
+// watch calls refresh periodically until ctx ends.
+func (e *diskEncryption) watch(ctx context.Context) {
 	for e.file != "" && bounded.Sleep(ctx, keyFileInterval) {
 		e.refresh()
 	}
 }
 
-// keepCurrent rewrites the disk whenever a file lacks the first key, until ctx ends. The
-// labels on disk are its only record, so a rewrite that a crash interrupts starts again.
-func (e *encryption) keepCurrent(ctx context.Context, rewrite func(failed func(error)) bool) {
+// runRewrites calls rewrite whenever a file isn't encrypted with the first key, until ctx ends. It decides from
+// the files alone, so a rewrite that a crash interrupts starts again.
+func (e *diskEncryption) runRewrites(ctx context.Context, rewrite func(onError func(error)) bool) {
 	for delay := keyFileInterval; e.file != "" && bounded.Sleep(ctx, delay); {
 		r := e.report.Load()
 		delay = keyFileInterval
@@ -124,12 +125,12 @@ func (e *encryption) keepCurrent(ctx context.Context, rewrite func(failed func(e
 		if !e.refresh() {
 			e.logger.Info("the disk is rewritten", "fingerprint", e.report.Load().Key)
 		} else if e.report.Load().Key == r.Key {
-			delay = rewritePauseMax // A file that outlasts a rewrite must not cause a snapshot every second.
+			delay = rewriteBackoffMax // A file that outlasts a rewrite must not cause a snapshot every second.
 		}
 	}
 }
 
-func (e *encryption) setFailure(err error) {
+func (e *diskEncryption) setFailure(err error) {
 	if err != nil {
 		e.logger.Warn("the disk can't be rewritten yet; retrying", "error", err)
 		err = fmt.Errorf("rewrite: %w", err)
@@ -139,7 +140,7 @@ func (e *encryption) setFailure(err error) {
 	e.failure = err
 }
 
-func (e *encryption) collect(ch chan<- prometheus.Metric) {
+func (e *diskEncryption) collect(ch chan<- prometheus.Metric) {
 	r := cmp.Or(e.report.Load(), &admin.Encryption{})
 	encryptionCurrentSample.Emit(ch, metric.Bool(r.Current))
 	keysMissingSample.Emit(ch, float64(len(r.Missing)))

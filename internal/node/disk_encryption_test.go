@@ -48,13 +48,13 @@ func filesWith(t *testing.T, dir, text string) (paths []string) {
 	return paths
 }
 
-func TestEncryptionTurnedOnUnderLoadLeavesNoPlainValueAndLosesNothing(t *testing.T) {
+func TestEnableEncryptionUnderLoad(t *testing.T) {
 	tier.Long(t)
 	const marker = "marker-hunter2"
-	c, key := newTrio(t), diskkey.Key{1}
+	c, key := newTestCluster(t), diskkey.Key{1}
 	keyFile := filepath.Join(c.base, "keys")
 	writeKeys(t, keyFile, key)
-	c.formed()
+	c.startAll()
 	c.put(0, marker, marker)
 	var done atomic.Bool
 	var writer sync.WaitGroup
@@ -62,7 +62,7 @@ func TestEncryptionTurnedOnUnderLoadLeavesNoPlainValueAndLosesNothing(t *testing
 	writer.Go(func() {
 		for n := 0; !done.Load(); n++ {
 			path := fmt.Sprintf("/v1/kv/load/%s-%d", marker, n)
-			if code, _ := ask(t, http.MethodPut, "http://"+c.at(n%3, 0)+path, marker); code == http.StatusCreated {
+			if code, _ := sendRequest(t, http.MethodPut, "http://"+c.at(n%3, 0)+path, marker); code == http.StatusCreated {
 				acknowledged = append(acknowledged, path)
 			}
 			bounded.Sleep(t.Context(), tick)
@@ -70,7 +70,7 @@ func TestEncryptionTurnedOnUnderLoadLeavesNoPlainValueAndLosesNothing(t *testing
 	})
 	defer writer.Wait()
 	defer done.Store(true)
-	c.alter = func(_ int, o *Options) { o.EncryptionKeyFile = keyFile }
+	c.editOptions = func(_ int, o *Options) { o.EncryptionKeyFile = keyFile }
 	for i := range 3 {
 		if c.stop(i); len(filesWith(t, c.dir(i), marker)) == 0 && i == 0 {
 			t.Error("the search doesn't find the marker in a plain directory")
@@ -100,7 +100,7 @@ func TestEncryptionTurnedOnUnderLoadLeavesNoPlainValueAndLosesNothing(t *testing
 			t.Errorf("a start with the key file %q: %v", file, err)
 		}
 	}
-	c.formed()
+	c.startAll()
 	for n, path := range acknowledged {
 		c.await(n%3, 0, path, http.StatusOK, marker)
 	}

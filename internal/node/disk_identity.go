@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// clusterID returns the cluster that the options speak of: the one that they
-// name, else a hash of what all its nodes are told alike.
+// clusterID returns Options.ClusterID if it is set. Otherwise it hashes the options that all initial nodes
+// share, so that each node derives the same ID.
 func (o *Options) clusterID() string {
 	if o.ClusterID != "" {
 		return o.ClusterID
@@ -34,9 +34,9 @@ func (o *Options) clusterID() string {
 	return hex.EncodeToString(h.Sum(nil)[:16])
 }
 
-// ClusterInEffect returns the ID of the cluster that a node with these options belongs
-// to, which certificates are made out to: what its data directory says, and before
-// that is formatted or while it has yet to be recovered, what the options speak of.
+// ClusterInEffect returns the ID of the cluster that a node with these options belongs to. The node's
+// certificates must be issued for this ID. It comes from the data directory, or from the options if the
+// directory is unformatted or has yet to be recovered.
 func (o Options) ClusterInEffect() string {
 	if id, err := badgerlog.ReadIdentity(o.DataDir); err == nil && id.ClusterID != o.RecoverFrom {
 		return id.ClusterID
@@ -45,10 +45,9 @@ func (o Options) ClusterInEffect() string {
 	return o.clusterID()
 }
 
-// identity reads who this node is from its data directory, which is formatted
-// for a new member when it is empty. What the directory says holds; options that
-// contradict it are an error.
-func (o *Options) identity() (badgerlog.Identity, error) {
+// loadIdentity reads the node's identity from its data directory. It formats an empty directory for a new
+// member. It returns an error if the options contradict the stored identity.
+func (o *Options) loadIdentity() (badgerlog.Identity, error) {
 	id, err := badgerlog.ReadIdentity(o.DataDir)
 	if errors.Is(err, badgerlog.ErrNotFormatted) {
 		id = badgerlog.Identity{Member: badgerlog.NewMemberID(), ClusterID: o.clusterID(), Name: o.Name}

@@ -16,125 +16,127 @@ import (
 )
 
 const (
-	// purgeInterval is how often a member looks for a new purge.
+	// purgeInterval is how often a member checks for a new purge.
 	purgeInterval = 250 * time.Millisecond
-	// restPerRewrite is the pause after a rewrite, as a multiple of its duration. So a series
-	// of purges leaves the disk to other work most of the time.
-	restPerRewrite = 3
+	// rewriteIdleFactor is the delay after a rewrite, as a multiple of the rewrite's duration. So a series of
+	// purges leaves the disk to other work most of the time.
+	rewriteIdleFactor = 3
 )
 
-// purgedLog is the part of the log that tells what its files may hold.
+// purgedLog is the part of the log that reports whether its files may still contain purged values.
 type purgedLog interface {
 	Forgot(raft.Index) error
 	Leftovers() ([]string, error)
 }
 
-// purges has this member's disk rewritten after each purge, and asks the other members
-// about theirs. The state and the files are its only record, so a member that was down or
-// crashed midway rewrites when it is back.
-type purges struct {
-	state    *config.State
-	log      purgedLog
-	logger   *slog.Logger
-	surveyor *surveyor
+// diskPurger erases purged values from this member's disk, by rewriting the log and the snapshots after each
+// purge. It also asks the other members for their progress. It decides from the state and the files alone, so a
+// member that was down or crashed midway rewrites after its restart.
+type diskPurger struct {
+	state  *config.State
+	log    purgedLog
+	logger *slog.Logger
+	poller *statusPoller
 	// purgeForkBackups, unless nil, deletes the fork backups from before a purge.
 	purgeForkBackups func(purgeRevision uint64)
-	// turn admits one survey at a time.
-	turn chan struct{}
-	// checked is the last purge whose values the files were found to lack.
-	checked atomic.Pointer[purgeMark]
-	// inherited is the last purge that the state had when its generation was first seen.
-	inherited atomic.Pointer[purgeMark]
+	// pollSemaphore lets one call of disks at a time poll the members.
+	pollSemaphore chan struct{}
+	// checked is the last purge whose values were verified to be gone from the files.
+	checked atomic.Pointer[purgeID]
+	// inherited is the last purge that the current generation of the state already had when it was first seen.
+	inherited atomic.Pointer[purgeID]
 	// failure is the last error of the running rewrite, or nil.
 	failure atomic.Pointer[error]
 }
 
-// purgeMark identifies a purge. A snapshot from a peer may be older than it, so each
-// generation of the state needs its own check.
-type purgeMark struct {
+// purgeID identifies a purge within one generation of the state. Loading a snapshot starts a new generation. A
+// peer's snapshot may predate the purge, so each generation needs its own check.
+type purgeID struct {
 	config.Purged
 	generation uint64
 }
 
-// current returns the last purge, and whether the files are known to lack its values.
-func (p *purges) current() (mark purgeMark, clean bool) {
+// lastPurge returns the last purge, and whether its values are known to be gone from the files.
+func (p *diskPurger) lastPurge() (purge purgeID, clean bool) {
 	view, checked := p.state.View(), p.checked.Load()
-	mark = purgeMark{view.Purged, view.Generation()}
-	return mark, checked != nil && *checked == mark
+	purge = purgeID{view.Purged, view.Generation()}
+	return purge, checked != nil && *checked == purge
 }
 
-// stale reports whether a rewrite would remove purged values.
-func (p *purges) stale() bool {
-	mark, clean := p.current()
-	return !clean && mark.Index != 0 && !p.check(mark)
+// needsRewrite reports whether a rewrite would remove purged values.
+func (p *diskPurger) needsRewrite() bool {
+	purge, clean := p.lastPurge()
+	return !clean && purge.Index != 0 && !p.checkErased(purge)
 }
 
-// check reports whether the files lack the values of a finished purge, and records it if so.
-func (p *purges) check(mark purgeMark) bool {
-	if mark.Index == 0 || p.log.Forgot(raft.Index(mark.Index)) != nil {
+// checkErased reports whether the values of a finished purge are gone from the log and the snapshots. If so, it
+// records that, and deletes older fork backups if this member applied the purge itself.
+func (p *diskPurger) checkErased(purge purgeID) bool {
+	if purge.Index == 0 || p.log.Forgot(raft.Index(purge.Index)) != nil {
 		return false
 	}
-	if p.purgeForkBackups != nil && p.witnessed(mark) {
-		p.purgeForkBackups(mark.Revision)
+	if p.purgeForkBackups != nil && p.appliedLocally(purge) {
+		p.purgeForkBackups(purge.Revision)
 	}
-	p.checked.Store(&mark)
+	p.checked.Store(&purge)
 	return true
 }
 
-// noteGeneration records the first mark of each generation of the state.
-func (p *purges) noteGeneration(mark purgeMark) {
-	if inherited := p.inherited.Load(); inherited == nil || inherited.generation != mark.generation {
-		p.inherited.Store(&mark)
+// recordGeneration sets p.inherited when it sees a new generation of the state.
+func (p *diskPurger) recordGeneration(purge purgeID) {
+	if inherited := p.inherited.Load(); inherited == nil || inherited.generation != purge.generation {
+		p.inherited.Store(&purge)
 	}
 }
 
-// witnessed reports whether this member saw a purge happen. One that came with a snapshot may be older
-// than a fork backup, which nobody could then have exported first.
-func (p *purges) witnessed(mark purgeMark) bool {
+// appliedLocally reports whether this member applied the purge itself, instead of receiving it in a snapshot. A
+// purge from a snapshot may predate a fork backup, so the user had no chance to export that backup first.
+func (p *diskPurger) appliedLocally(purge purgeID) bool {
 	inherited := p.inherited.Load()
-	return inherited != nil && inherited.generation == mark.generation && inherited.Revision < mark.Revision
+	return inherited != nil && inherited.generation == purge.generation && inherited.Revision < purge.Revision
 }
 
-// keepPurged rewrites the disk whenever it may hold purged values, until ctx ends.
-func (p *purges) keepPurged(ctx context.Context, rewrite func(needed func() bool, failed func(error)) bool) {
-	failed := func(err error) {
+// runRewrites rewrites the disk whenever it may hold purged values, until ctx ends.
+func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func() bool, onError func(error)) bool) {
+	onError := func(err error) {
 		p.logger.Warn("the disk can't be rewritten after a purge yet; retrying", "error", err)
 		p.failure.Store(&err)
 	}
 	for delay := purgeInterval; bounded.SleepAligned(ctx, purgeInterval); {
-		mark, _ := p.current()
-		p.noteGeneration(mark)
-		if !p.stale() {
+		purge, _ := p.lastPurge()
+		p.recordGeneration(purge)
+		if !p.needsRewrite() {
 			delay = purgeInterval
 			continue
 		}
-		p.logger.Info("rewriting the disk after a purge", "revision", mark.Revision)
+		p.logger.Info("rewriting the disk after a purge", "revision", purge.Revision)
 		began := time.Now()
-		if !rewrite(p.stale, failed) {
+		if !rewrite(p.needsRewrite, onError) {
 			return
 		}
 		p.failure.Store(nil)
-		least := 2 * delay // A file that outlasts a rewrite must not cause constant snapshots.
+		minDelay := 2 * delay // A file that outlasts a rewrite must not cause constant snapshots.
 		// The purge is done even if a newer one came meanwhile.
-		if p.check(mark) {
-			p.logger.Info("the disk is rewritten", "revision", mark.Revision)
-			least = purgeInterval
+		if p.checkErased(purge) {
+			p.logger.Info("the disk is rewritten", "revision", purge.Revision)
+			minDelay = purgeInterval
 		}
-		delay = min(max(least, restPerRewrite*time.Since(began)), rewritePauseMax)
+		delay = min(max(minDelay, rewriteIdleFactor*time.Since(began)), rewriteBackoffMax)
 		if !bounded.Sleep(ctx, delay) {
 			return
 		}
 	}
 }
 
-// report returns the fields of wire.Bootstrap that describe the last purge whose values the files lack.
-func (p *purges) report() (revision uint64, detail string) {
+// report returns wire.Bootstrap's PurgedRevision and PurgeDetail: the revision of the last purge that is erased
+// from the files, or 0, and an error or the leftovers that the user must delete.
+func (p *diskPurger) report() (revision uint64, detail string) {
 	checked := p.checked.Load()
-	mark, clean := p.current()
+	purge, clean := p.lastPurge()
 	if err := p.failure.Load(); err != nil && !clean {
 		return 0, fmt.Sprintf("%.300v", *err)
 	}
-	if checked == nil || checked.generation != mark.generation {
+	if checked == nil || checked.generation != purge.generation {
 		return 0, ""
 	}
 	switch names, err := p.log.Leftovers(); {
@@ -142,31 +144,31 @@ func (p *purges) report() (revision uint64, detail string) {
 		return 0, fmt.Sprintf("%.300v", err)
 	case len(names) == 0:
 		return checked.Revision, ""
-	case *checked == mark:
+	case *checked == purge:
 		return checked.Revision, fmt.Sprintf("delete %.300s from its data directory", strings.Join(names, " and "))
 	}
 	return 0, "" // For the newer purge, a detail would read as the rewrite's error.
 }
 
-// disks implements httpapi.Options.Disks. It asks every member now.
-func (p *purges) disks(ctx context.Context, revision uint64) (disks []httpapi.PurgedDisk, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 3*surveyTimeout)
+// disks implements httpapi.Options.Disks. It asks every member whether it has erased the purge at revision.
+func (p *diskPurger) disks(ctx context.Context, revision uint64) (disks []httpapi.PurgedDisk, err error) {
+	ctx, cancel := context.WithTimeout(ctx, 3*statusPollTimeout)
 	defer cancel()
 	select {
-	case p.turn <- struct{}{}:
-		defer func() { <-p.turn }()
+	case p.pollSemaphore <- struct{}{}:
+		defer func() { <-p.pollSemaphore }()
 	case <-ctx.Done():
 	}
-	var heard map[raft.MemberID]report
-	members := p.surveyor.replicator.members()
+	var responded map[raft.MemberID]memberReport
+	members := p.poller.replicator.members()
 	if ctx.Err() == nil {
-		heard = p.surveyor.survey(ctx, members)
+		responded = p.poller.poll(ctx, members)
 	}
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("%w: other requests are asking the members about their disks; retry", config.ErrOverloaded)
 	}
 	for _, m := range members {
-		r, answered := heard[m.ID]
+		r, answered := responded[m.ID]
 		disk := httpapi.PurgedDisk{Name: m.Name, State: httpapi.DiskRewritten, Detail: r.purgeDetail}
 		switch {
 		case !answered:

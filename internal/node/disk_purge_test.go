@@ -24,10 +24,10 @@ func (l *forgetfulLog) Forgot(index raft.Index) error {
 
 func (*forgetfulLog) Leftovers() ([]string, error) { return nil, nil }
 
-func TestConstantPurgesNeitherHideFinishedOnesNorOccupyTheDisk(t *testing.T) {
+func TestPurgerUnderConstantPurges(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		log, index := &forgetfulLog{}, uint64(0)
-		p := &purges{state: config.NewState(), log: log, logger: slog.New(slog.DiscardHandler)}
+		p := &diskPurger{state: config.NewState(), log: log, logger: slog.New(slog.DiscardHandler)}
 		apply := func(change interface{ Encode() ([]byte, error) }) uint64 {
 			command, err := change.Encode()
 			if err != nil {
@@ -41,7 +41,7 @@ func TestConstantPurgesNeitherHideFinishedOnesNorOccupyTheDisk(t *testing.T) {
 		newest, finished, rewrites := apply(&config.Purge{Namespace: "pay"}), uint64(0), 0
 		ctx, cancel := context.WithTimeout(t.Context(), 40*time.Second)
 		defer cancel()
-		p.keepPurged(ctx, func(func() bool, func(error)) bool {
+		p.runRewrites(ctx, func(func() bool, func(error)) bool {
 			if got, detail := p.report(); got != finished || detail != "" {
 				t.Errorf("the member reports purge %d (%q), want %d", got, detail, finished)
 			}

@@ -12,42 +12,44 @@ import (
 )
 
 const (
-	// The pause after a failed step of a rewrite doubles between these bounds.
-	rewritePauseMin = 250 * time.Millisecond
-	rewritePauseMax = time.Minute
-	// trimTimeout bounds the wait for the old files to go, and trimPoll is its interval.
-	trimTimeout = time.Minute
-	trimPoll    = 50 * time.Millisecond
+	// The backoff after a failed step of a rewrite doubles between these bounds.
+	rewriteBackoffMin = 250 * time.Millisecond
+	rewriteBackoffMax = time.Minute
+	// trimTimeout limits the wait for the old files to be deleted.
+	trimTimeout      = time.Minute
+	trimPollInterval = 50 * time.Millisecond
 )
 
-// rewrite replaces this member's log and snapshots by a new segment and a snapshot of the
-// current state. It passes each failure to failed, and retries while needed reports true. It
-// returns false if ctx ends first. The member serves throughout.
-func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed func() bool, failed func(error)) bool {
+// rewrite replaces this member's log and snapshots with a new segment and a snapshot of the current state. It
+// passes each failure to onError, and retries while needed reports true. It returns false if ctx ends first. The
+// member serves throughout.
+func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed func() bool, onError func(error)) bool {
 	retry := func(step func() error) bool {
-		for backoff := (bounded.Backoff{Min: rewritePauseMin, Max: rewritePauseMax}); needed(); {
+		for backoff := (bounded.Backoff{Min: rewriteBackoffMin, Max: rewriteBackoffMax}); needed(); {
 			n.rewriting.Lock()
 			err := step()
 			n.rewriting.Unlock()
 			if err == nil || ctx.Err() != nil {
 				return err == nil
 			}
-			failed(err)
+			onError(err)
 			if !backoff.Wait(ctx) {
 				return false
 			}
 		}
 		return true
 	}
-	var begun badgerlog.Rewrite
-	return retry(func() (err error) { begun, err = n.log.BeginRewrite(); return err }) &&
-		retry(func() error { return n.finishRewrite(ctx, running, begun) }) &&
+	var pending badgerlog.Rewrite
+	return retry(func() (err error) { pending, err = n.log.BeginRewrite(); return err }) &&
+		retry(func() error { return n.finishRewrite(ctx, running, pending) }) &&
 		retry(n.log.ResealForkBackups)
 }
 
-func (n *node) finishRewrite(ctx context.Context, running *replica.Replica, begun badgerlog.Rewrite) error {
-	// An idle member may already have a snapshot of its last entry, and would take no other.
-	if _, err := n.replicator.proposeOwn(ctx, config.Cleanup{}); err != nil {
+// finishRewrite takes a new snapshot, trims the log, and waits until the old files are deleted.
+func (n *node) finishRewrite(ctx context.Context, running *replica.Replica, pending badgerlog.Rewrite) error {
+	// Commit an entry first. An idle member may already have a snapshot of its last entry, and would take no new
+	// one.
+	if _, err := n.replicator.proposeInternal(ctx, config.Cleanup{}); err != nil {
 		return fmt.Errorf("commit an entry: %w", err)
 	}
 	index, err := running.TakeSnapshot(ctx)
@@ -60,11 +62,11 @@ func (n *node) finishRewrite(ctx context.Context, running *replica.Replica, begu
 	ctx, cancel := context.WithTimeout(ctx, trimTimeout)
 	defer cancel()
 	for {
-		err := n.log.Rewritten(begun, index)
+		err := n.log.Rewritten(pending, index)
 		if err == nil {
 			return nil
 		}
-		if !bounded.Sleep(ctx, trimPoll) {
+		if !bounded.Sleep(ctx, trimPollInterval) {
 			return fmt.Errorf("remove the old files: %w", err)
 		}
 	}

@@ -1,9 +1,9 @@
 // Package node assembles one member from the Raft log, the peer transport, the
 // replica, the store and the ports. cmd/node calls it.
 //
-// Run is a node's whole life: it opens the ports and the log, forms or joins the
-// cluster, serves, drains and stops. It returns after all its goroutines have ended.
-// The packages below this one are the node's parts. ARCHITECTURE.md lists them.
+// Run covers a node's life cycle: it opens the ports and the log, forms or joins the cluster, serves, drains and
+// stops. It returns after all its goroutines have ended. The subpackages are the node's parts. ARCHITECTURE.md
+// lists them.
 //
 //	node.go, options*.go, exit_codes.go      Run; the node type owns all parts
 //	replica.go, ports.go, rollout_driver.go  connect the replica, the ports and the rollout driver

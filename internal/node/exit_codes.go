@@ -8,16 +8,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// DataError is the error of a node whose data directory can't be used any more: the
-// member has to be replaced by one with an empty directory.
+// DataError means that the node's data directory is corrupt beyond repair. The member must be replaced by a new
+// member with an empty directory.
 type DataError struct{ Err error }
 
 func (e *DataError) Error() string { return e.Err.Error() }
 func (e *DataError) Unwrap() error { return e.Err }
 
-// beyondRepair makes an error of opening the data a DataError if it says so. Damage
-// that shows while the node runs is none: most of it mends at the next start.
-func beyondRepair(err error) error {
+// wrapCorruption wraps an error from opening the data directory in a DataError if it reports corruption.
+// Corruption that is found while the node runs isn't a DataError, because the next start repairs most of it.
+func wrapCorruption(err error) error {
 	if errors.Is(err, badgerlog.ErrDamaged) {
 		return &DataError{fmt.Errorf("%w. If no other member has the data, keep this directory instead: "+
 			"`node recover` says whether it can save the log; otherwise restore a backup", err)}
@@ -25,10 +25,10 @@ func beyondRepair(err error) error {
 	return err
 }
 
-// ExitCode is the code with which the program ends after an error of Run:
-// [admin.ExitDamaged] when the member has to be replaced, 1 otherwise.
+// ExitCode returns the exit code for an error from Run: [admin.ExitDamaged] if the member must be replaced, and
+// 1 otherwise.
 func ExitCode(err error) int {
-	if damage := (*DataError)(nil); errors.As(err, &damage) {
+	if dataErr := (*DataError)(nil); errors.As(err, &dataErr) {
 		return admin.ExitDamaged
 	}
 	return 1

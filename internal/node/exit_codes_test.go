@@ -10,9 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-func TestANodeWhoseDataIsBeyondRepairEndsWithACodeOfItsOwn(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+func TestExitCodeForCorruptData(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	for i := range 3 {
 		c.stop(i)
 	}

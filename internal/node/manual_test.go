@@ -20,7 +20,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write into the pages of docs what their examples print")
 
-// pageExample is a block of sh on a page, with what the page says that it prints.
+// pageExample is an sh code block of a page, with its documented output.
 type pageExample struct {
 	line   int
 	script string
@@ -52,7 +52,7 @@ func readExamples(t *testing.T, lines []string) (found []pageExample) {
 			found, i = append(found, e), last
 		case "```output":
 			if len(found) == 0 || found[len(found)-1].from != 0 {
-				t.Fatalf("line %d: output of nothing", i+1)
+				t.Fatalf("line %d: output block without an example", i+1)
 			}
 			e := &found[len(found)-1]
 			e.from, e.to = i+1, end(i+1)
@@ -63,22 +63,21 @@ func readExamples(t *testing.T, lines []string) (found []pageExample) {
 	return found
 }
 
-// matches tells whether what was printed is what a page says.
-func matches(told, printed string) bool {
-	pattern := strings.ReplaceAll(regexp.QuoteMeta(told), regexp.QuoteMeta("..."), "[^\n]*")
+// matches reports whether the printed output matches the documented output.
+func matches(documented, printed string) bool {
+	pattern := strings.ReplaceAll(regexp.QuoteMeta(documented), regexp.QuoteMeta("..."), "[^\n]*")
 	return regexp.MustCompile("^" + pattern + "$").MatchString(printed)
 }
 
-// passing is what differs from run to run.
-var passing = regexp.MustCompile(`("requestId":"|"time":"|Date: |Conclave-Staleness-Ms: )[^"\n]+`)
+// volatileOutput matches the output that differs from run to run.
+var volatileOutput = regexp.MustCompile(`("requestId":"|"time":"|Date: |Conclave-Staleness-Ms: )[^"\n]+`)
 
-// rewritten returns the lines of a block of output: those that were there where
-// they are still true, and otherwise what was printed.
-func rewritten(told []string, printed string) []string {
-	lines := strings.Split(passing.ReplaceAllString(printed, "$1..."), "\n")
-	for i := range min(len(lines), len(told)) {
-		if matches(told[i], lines[i]) {
-			lines[i] = told[i]
+// rewritten returns the updated lines of an output block. It keeps the documented lines that still match.
+func rewritten(documented []string, printed string) []string {
+	lines := strings.Split(volatileOutput.ReplaceAllString(printed, "$1..."), "\n")
+	for i := range min(len(lines), len(documented)) {
+		if matches(documented[i], lines[i]) {
+			lines[i] = documented[i]
 		}
 	}
 	return lines
@@ -115,9 +114,9 @@ func runExamples(t *testing.T, examples []pageExample, addresses *strings.Replac
 	return printed
 }
 
-// clients are the addresses that the pages have for the clients of the three
-// nodes of node dev, and the reverse.
-func (c *trio) clients() (here, there *strings.Replacer) {
+// clients returns replacers from the client addresses of node dev, which the pages use, to this cluster's, and
+// back.
+func (c *testCluster) clients() (here, there *strings.Replacer) {
 	var to, back []string
 	for i := range 3 {
 		shown := fmt.Sprintf("127.0.0.1:%d", 8400+10*i)
@@ -126,10 +125,10 @@ func (c *trio) clients() (here, there *strings.Replacer) {
 	return strings.NewReplacer(to...), strings.NewReplacer(back...)
 }
 
-// TestTheExamplesOfTheAPIPagePrintWhatItSays runs the page against three nodes
+// TestAPIPageExamples runs the page against three nodes
 // with the real curl and a real shell. With -rewrite it writes what differs into
 // the page.
-func TestTheExamplesOfTheAPIPagePrintWhatItSays(t *testing.T) {
+func TestAPIPageExamples(t *testing.T) {
 	tier.Program(t, "curl", "Debian: curl")
 	path := filepath.Join("..", "..", "docs", "reference", "api.md")
 	page, err := os.ReadFile(path)
@@ -141,8 +140,8 @@ func TestTheExamplesOfTheAPIPagePrintWhatItSays(t *testing.T) {
 	if len(examples) < 15 {
 		t.Fatalf("docs/reference/api.md has only %d examples: are its blocks still called sh and output?", len(examples))
 	}
-	c := newTrio(t)
-	c.formed()
+	c := newTestCluster(t)
+	c.startAll()
 	to, back := c.clients()
 	printed := runExamples(t, examples, to)
 	for i := range 3 {

@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// reservePatience is how long work on a document waits for memory.
-	reservePatience = 2 * time.Second
-	// lastingPressure is when a node starts to close connections that aren't slow.
-	lastingPressure = 5 * time.Second
+	// reserveTimeout is how long work on a document waits for memory.
+	reserveTimeout = 2 * time.Second
+	// shedAnyAfter is how long memory pressure lasts before the node also closes connections that aren't slow.
+	shedAnyAfter = 5 * time.Second
 	// idleBytes is the heap of a node with an empty store.
 	idleBytes = 24 << 20
 	// shedLogInterval is the least time between two log lines about shedding.
@@ -27,8 +27,8 @@ type memoryBudget struct {
 	options *Options
 	state   *config.State
 	ports   *clientport.Ports
-	// logged is the time of the last log line about shedding. Only the guard's goroutine uses it.
-	logged time.Time
+	// loggedAt is the time of the last log line about shedding. Only the guard's goroutine uses it.
+	loggedAt time.Time
 
 	refusedDocuments, shedConnections atomic.Uint64
 }
@@ -41,18 +41,19 @@ func (m *memoryBudget) storeOptions() config.MemoryOptions {
 	}
 }
 
-// reserve implements config.Reserve.
+// reserve implements config.Reserve. It fails at once if bytes can't fit next to the state. Otherwise it waits
+// briefly, and then drops the caches and waits again.
 func (m *memoryBudget) reserve(bytes int64) (release func(), err error) {
 	guard := m.options.MemoryGuard
-	if most := guard.Reservable() - idleBytes - m.state.View().StateBytes(); bytes > most {
+	if available := guard.Reservable() - idleBytes - m.state.View().StateBytes(); bytes > available {
 		m.refusedDocuments.Add(1)
 		return nil, fmt.Errorf("%w: the document needs up to %s, and the memory limit of %s leaves %s; "+
 			"use a smaller value or prefix, use JSON instead of YAML, or raise the memory limit",
-			config.ErrMemoryFull, sizing.MiB(bytes), sizing.MiB(m.options.MemoryLimit), sizing.MiB(max(most, 0)))
+			config.ErrMemoryFull, sizing.MiB(bytes), sizing.MiB(m.options.MemoryLimit), sizing.MiB(max(available, 0)))
 	}
-	if !guard.Reserve(bytes, reservePatience/8) {
+	if !guard.Reserve(bytes, reserveTimeout/8) {
 		m.ports.API.DropCaches()
-		if !guard.Reserve(bytes, reservePatience) {
+		if !guard.Reserve(bytes, reserveTimeout) {
 			m.refusedDocuments.Add(1)
 			return nil, fmt.Errorf("%w: the document needs up to %s of memory, which is in use; retry, or raise the memory limit of %s",
 				config.ErrOverloaded, sizing.MiB(bytes), sizing.MiB(m.options.MemoryLimit))
@@ -61,9 +62,9 @@ func (m *memoryBudget) reserve(bytes int64) (release func(), err error) {
 	return func() { guard.Release(bytes) }, nil
 }
 
-// roomForTwoStates reports whether the current state may stay in memory while a
+// fitsTwoStates reports whether the current state may stay in memory while a
 // snapshot is loaded. The snapshot's state may be as large as the settings allow.
-func roomForTwoStates(budgets sizing.Budgets, v *config.View) bool {
+func fitsTwoStates(budgets sizing.Budgets, v *config.View) bool {
 	limit := budgets.StateBytes
 	return limit == 0 || v.StateBytes()+v.Settings.QuotaBytes+v.Settings.HistoryBytes <= limit
 }
@@ -75,12 +76,12 @@ func (m *memoryBudget) KernelBytes() int64 { return m.ports.Connections.KernelBy
 func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 	m.ports.API.DropCaches()
 	closed := m.ports.Connections.ShedSlow()
-	if critical || closed == 0 && lasted > lastingPressure {
+	if critical || closed == 0 && lasted > shedAnyAfter {
 		closed += m.ports.Connections.ShedAny()
 	}
 	m.shedConnections.Add(uint64(closed))
-	if closed > 0 && time.Since(m.logged) > shedLogInterval {
-		m.logged = time.Now()
+	if closed > 0 && time.Since(m.loggedAt) > shedLogInterval {
+		m.loggedAt = time.Now()
 		m.options.Logger.Warn("memory is short, so the node closes client connections; raise the memory limit if this repeats",
 			"closed", closed, "limit", sizing.MiB(m.options.MemoryLimit))
 	}

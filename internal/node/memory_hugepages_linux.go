@@ -8,40 +8,40 @@ import (
 )
 
 const (
-	// largeSnapshots is how large snapshots are at least that huge pages are asked for.
-	largeSnapshots = 32 << 20
-	// heapPerSnapshots is how much memory a start takes at most for each byte of its snapshots. There
-	// is one, or two of about the same size. The state takes a third more than its snapshot, and garbage
-	// half as much again.
-	heapPerSnapshots = 2
+	// minHugePageSnapshotBytes is the smallest total size of snapshots for which the node requests huge pages.
+	minHugePageSnapshotBytes = 32 << 20
+	// heapPerSnapshotByte bounds the memory that startup needs for each byte of snapshots on disk. There is one
+	// snapshot, or two of about the same size. The state is a third larger than its snapshot, and garbage adds
+	// another 50%.
+	heapPerSnapshotByte = 2
 )
 
-// preferHugePages has the kernel give the memory that a start needs in huge pages, 2 MiB at a
-// time instead of 4 KiB. Go leaves that to the kernel, and many a kernel leaves it to the program.
+// preferHugePages asks the kernel to back the heap that startup needs with transparent huge pages (2 MiB instead
+// of 4 KiB). The Go runtime doesn't request them, and many kernels provide them only on request.
 //
-// Go's heap hears of it by way of a piece that is as large as what will be needed. Nothing is
-// written to it, so that it takes no memory, and what is allocated afterwards lies in its place.
+// It allocates a placeholder of the expected size, calls madvise on it and frees it. The placeholder is never
+// filled, so it takes almost no physical memory, and later allocations reuse its address range.
 func preferHugePages(snapshotsBytes int64) error {
-	bytes := int(snapshotsBytes) * heapPerSnapshots
-	for bytes >= largeSnapshots*heapPerSnapshots && !grants(bytes) {
+	bytes := int(snapshotsBytes) * heapPerSnapshotByte
+	for bytes >= minHugePageSnapshotBytes*heapPerSnapshotByte && !canAllocate(bytes) {
 		bytes /= 2
 	}
-	if bytes < largeSnapshots*heapPerSnapshots {
+	if bytes < minHugePageSnapshotBytes*heapPerSnapshotByte {
 		return nil
 	}
-	// A new slice may be cleared, and so take all of its memory. A Builder never clears.
-	var piece strings.Builder
-	piece.Grow(bytes)
-	piece.WriteByte(0) // Where an empty string lies is undefined.
-	err := syscall.Madvise(unsafe.Slice(unsafe.StringData(piece.String()), bytes), syscall.MADV_HUGEPAGE)
-	piece.Reset()
+	// make may zero a new slice, which would touch all its pages. A Builder never zeroes its buffer.
+	var placeholder strings.Builder
+	placeholder.Grow(bytes)
+	placeholder.WriteByte(0) // The address of an empty string is undefined.
+	err := syscall.Madvise(unsafe.Slice(unsafe.StringData(placeholder.String()), bytes), syscall.MADV_HUGEPAGE)
+	placeholder.Reset()
 	debug.FreeOSMemory()
 	return err
 }
 
-// grants tells whether the kernel would give this process so much memory. Go ends the process
-// if it doesn't get what it asks for.
-func grants(bytes int) bool {
+// canAllocate reports whether the kernel would map that many bytes for this process. The check is needed because
+// a failed allocation is fatal in Go.
+func canAllocate(bytes int) bool {
 	probe, err := syscall.Mmap(-1, 0, bytes, syscall.PROT_READ|syscall.PROT_WRITE, syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	return err == nil && syscall.Munmap(probe) == nil
 }

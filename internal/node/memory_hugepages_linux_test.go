@@ -11,9 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// TestAStartWithALargeSnapshotHasItsHeapInHugePages also sees that the heap takes no memory
-// before there is anything in it.
-func TestAStartWithALargeSnapshotHasItsHeapInHugePages(t *testing.T) {
+// The test also checks that the huge pages aren't resident before the heap uses them.
+func TestLargeSnapshotUsesHugePages(t *testing.T) {
 	if _, err := os.Stat("/sys/kernel/mm/transparent_hugepage"); err != nil {
 		tier.Missing(t, "this kernel has no transparent huge pages")
 	}
@@ -22,16 +21,16 @@ func TestAStartWithALargeSnapshotHasItsHeapInHugePages(t *testing.T) {
 		t.Fatal(err)
 	}
 	kib, resident := hugeMappings(t)
-	if want := snapshots * heapPerSnapshots >> 10; kib < want {
+	if want := snapshots * heapPerSnapshotByte >> 10; kib < want {
 		t.Errorf("%d KiB prefer huge pages, want %d", kib, want)
 	}
 	if resident > snapshots>>10 {
-		t.Errorf("%d KiB of them are taken already", resident)
+		t.Errorf("%d KiB of huge pages are resident before their first use", resident)
 	}
 }
 
-// hugeMappings returns how many KiB this process has mapped that prefer huge pages, and how
-// many of them have memory.
+// hugeMappings returns how many KiB of this process's mappings prefer huge pages, and how many of those are
+// resident.
 func hugeMappings(t *testing.T) (kib, resident int) {
 	t.Helper()
 	f, err := os.Open("/proc/self/smaps")

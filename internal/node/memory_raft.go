@@ -2,8 +2,8 @@ package node
 
 import "github.com/conclave-dev/conclave/pkg/raft/replica"
 
-// logCacheMiB is the most committed log that stays in memory. A follower that lags
-// further is served from disk.
+// logCacheMiB limits the committed log entries that stay in memory. A follower that lags further is served from
+// disk.
 const logCacheMiB = 4
 
 // withRaftBudgets sets the byte limits of Raft and the replica to shares of the memory
@@ -16,7 +16,7 @@ func withRaftBudgets(memoryLimit int64, o replica.Options) replica.Options {
 	share := func(divisor, minMiB, maxMiB int64) int {
 		return int(min(max(memoryLimit/divisor, minMiB<<20), maxMiB<<20))
 	}
-	// Proposals must have room for the largest command. The other limits always admit one.
+	// MaxProposalBytes must fit the largest command. The other limits always admit at least one command.
 	o.MaxProposalBytes = share(32, 8, 64)
 	o.MaxReceivedBytes = share(32, 4, 64)
 	o.Core.MaxUncommittedBytes = share(16, 4, 64)

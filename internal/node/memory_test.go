@@ -77,8 +77,8 @@ func TestIdleClientsAreShedOnlyUnderLastingOrCriticalPressure(t *testing.T) {
 		critical bool
 		closed   int
 	}{
-		"brief":    {lasted: lastingPressure},
-		"lasting":  {lasted: lastingPressure + time.Second, closed: 2},
+		"brief":    {lasted: shedAnyAfter},
+		"lasting":  {lasted: shedAnyAfter + time.Second, closed: 2},
 		"critical": {critical: true, closed: 2},
 	} {
 		t.Run(name, func(t *testing.T) {

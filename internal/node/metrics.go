@@ -49,8 +49,8 @@ func newMetrics(n *node) *metrics {
 	return m
 }
 
-// saved takes the log's report of one batch.
-func (m *metrics) saved(r badgerlog.SaveReport) {
+// observeSave records the metrics of one write to the log.
+func (m *metrics) observeSave(r badgerlog.SaveReport) {
 	m.sync.Observe(r.Sync.Seconds())
 	if r.Entries > 0 {
 		m.batchEntries.Observe(float64(r.Entries))
@@ -68,11 +68,10 @@ var (
 )
 
 // Describe implements prometheus.Collector. A node that forms its cluster has
-// fewer metrics than one that runs, so only Collect knows the full set.
+// fewer metrics than a running node, so only Collect knows the full set.
 func (m *metrics) Describe(ch chan<- *prometheus.Desc) { ch <- readySample.Desc }
 
-// Collect implements prometheus.Collector. A node without a replica has no
-// metrics of its log, its peers and its part in the cluster yet.
+// Collect implements prometheus.Collector. It omits the log, peer and Raft metrics until the replica exists.
 func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	ready, _ := operations{m.node}.Ready()
 	readySample.Emit(ch, metric.Bool(ready))
@@ -87,7 +86,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.collectDroppedLines(ch)
 	collectForwarding(ch, m.node.forwarder.Counts())
 	m.node.encryption.collect(ch)
-	m.node.floor.collect(ch, view.Access())
+	m.node.accessMode.collect(ch, view.Access())
 	collectRollouts(ch, view, time.Now())
 	running := m.node.replicator.replica.Load()
 	if running == nil {

@@ -25,7 +25,7 @@ var (
 	historyLimitSample = metric.Gauge("conclave_store_history_limit_bytes", "History size at which the store prunes the oldest revisions.")
 )
 
-// collect reports the node's usage beside its limits.
+// collect emits the usage and the limits of the node's memory, volume and store.
 func (m *memoryBudget) collect(ch chan<- prometheus.Metric, view *config.View, storeRefusals uint64) {
 	c := m.status()
 	memoryLimitSample.Emit(ch, float64(c.MemoryLimitBytes))

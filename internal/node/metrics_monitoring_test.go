@@ -8,13 +8,13 @@ import (
 )
 
 func TestDashboardAndAlertsQueryWhatNodesExport(t *testing.T) {
-	c := newTrio(t)
+	c := newTestCluster(t)
 	newKeyring(c)
-	c.formed()
+	c.startAll()
 	c.put(0, "key", "value")
 	scrapes := ""
 	for _, i := range []int{c.leader(), 0, 1, 2} {
-		_, scrape := ask(t, http.MethodGet, "http://"+c.at(i, 2)+"/metrics", "")
+		_, scrape := sendRequest(t, http.MethodGet, "http://"+c.at(i, 2)+"/metrics", "")
 		scrapes += scrape + "\n"
 	}
 	for i := range 3 {

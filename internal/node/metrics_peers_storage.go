@@ -22,7 +22,7 @@ var (
 	roundTripSample     = metric.Gauge("conclave_peer_round_trip_seconds", "Round-trip time of the last ping to the peer.", "peer", "member")
 	connectsSample      = metric.Counter("conclave_peer_connects_total", "Connections made to the peer.", "peer", "member")
 	sentSample          = metric.Counter("conclave_peer_sent_total", "Messages sent to the peer.", "peer", "member")
-	heardSample         = metric.Counter("conclave_peer_received_total", "Messages received from the peer.", "peer", "member")
+	peerReceivedSample  = metric.Counter("conclave_peer_received_total", "Messages received from the peer.", "peer", "member")
 	peerDroppedSample   = metric.Counter("conclave_peer_dropped_total", "Messages to the peer that were dropped, by reason: full, unreachable or too_large.", "peer", "member", "reason")
 	waitingSample       = metric.Gauge("conclave_peer_queue_messages", "Messages in the peer's send queue.", "peer", "member")
 	waitingBytesSample  = metric.Gauge("conclave_peer_queue_bytes", "Bytes in the peer's send queue.", "peer", "member")
@@ -30,7 +30,7 @@ var (
 	peerSnapshotsSample = metric.Counter("conclave_peer_snapshots_total", "Complete snapshots sent to or received from the peer.", "peer", "member", "direction")
 	acceptedSample      = metric.Gauge("conclave_peer_connections", "Open inbound connections from peers.")
 	refusedSample       = metric.Counter("conclave_peer_refused_total", "Inbound peer connections refused, by reason: handshake or limit.", "reason")
-	strayedSample       = metric.Counter("conclave_peer_undelivered_total", "Messages dropped because their recipient is no usable peer.")
+	undeliveredSample   = metric.Counter("conclave_peer_undelivered_total", "Messages dropped because their recipient is no usable peer.")
 )
 
 // collectPeers reports the transport's statistics. It omits former members, which limits the label values.
@@ -39,7 +39,7 @@ func collectPeers(ch chan<- prometheus.Metric, w *peers.Network, membership *raf
 	acceptedSample.Emit(ch, float64(s.Connections))
 	refusedSample.Emit(ch, float64(s.Refused), "handshake")
 	refusedSample.Emit(ch, float64(s.TurnedAway), "limit")
-	strayedSample.Emit(ch, float64(s.Undelivered))
+	undeliveredSample.Emit(ch, float64(s.Undelivered))
 	for _, p := range s.Peers {
 		member, ok := membership.Member(p.Member)
 		if !ok {
@@ -50,7 +50,7 @@ func collectPeers(ch chan<- prometheus.Metric, w *peers.Network, membership *raf
 		roundTripSample.Emit(ch, p.RoundTrip.Seconds(), name, id)
 		connectsSample.Emit(ch, float64(p.Connects), name, id)
 		sentSample.Emit(ch, float64(p.Sent), name, id)
-		heardSample.Emit(ch, float64(p.Received), name, id)
+		peerReceivedSample.Emit(ch, float64(p.Received), name, id)
 		peerDroppedSample.Emit(ch, float64(p.DroppedFull), name, id, "full")
 		peerDroppedSample.Emit(ch, float64(p.DroppedUnreachable), name, id, "unreachable")
 		peerDroppedSample.Emit(ch, float64(p.DroppedTooLarge), name, id, "too_large")

@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// coreSamples are read from the core's status.
+// coreSamples lists the metrics that are read from raft.Status.
 var coreSamples = []struct {
 	metric.Metric
 	of func(*raft.Status) float64
@@ -73,7 +73,7 @@ var (
 	droppedSample  = metric.Counter("conclave_raft_received_dropped_total", "Received messages dropped because the queue was full.")
 )
 
-// collectCore reads the core's status.
+// collectCore emits the metrics that come from the Raft core's status.
 func collectCore(ch chan<- prometheus.Metric, s *raft.Status) {
 	for _, c := range coreSamples {
 		c.Emit(ch, c.of(s))
@@ -83,14 +83,14 @@ func collectCore(ch chan<- prometheus.Metric, s *raft.Status) {
 	for _, f := range s.Followers {
 		member, ok := s.Membership.Member(f.ID)
 		if !ok {
-			continue // It is leaving.
+			continue // The follower is being removed.
 		}
 		lagSample.Emit(ch, float64(s.Last-min(f.Match, s.Last)), member.Name, f.ID.String())
 		contactSample.Emit(ch, float64(f.ContactTicks)*tick.Seconds(), member.Name, f.ID.String())
 	}
 }
 
-// collectReplica reads what a replica says without asking its loop.
+// collectReplica emits the replica's metrics that can be read without waiting for the Raft loop.
 func collectReplica(ch chan<- prometheus.Metric, running *replica.Replica) {
 	appliedSample.Emit(ch, float64(running.Applied()))
 	changesSample.Emit(ch, float64(running.LeaderChanges()))

@@ -21,24 +21,24 @@ var (
 		"store_namespace", "channel", "condition")
 )
 
-// collectRollouts counts the channels of a view. Every member reports the same numbers,
-// so a change of leader loses no withdrawal.
+// collectRollouts emits the rollout metrics for all channels of a view. Every member reports the same numbers,
+// so a withdrawal stays visible across a change of leader.
 func collectRollouts(ch chan<- prometheus.Metric, view *config.View, now time.Time) {
 	var running, overdue, withdrawn float64
 	series := 0
 	for namespace, c := range view.AllChannels {
-		is := func(condition string, holds bool) float64 {
-			if holds && series < maxConditions {
+		emitCondition := func(condition string, isTrue bool) float64 {
+			if isTrue && series < maxConditions {
 				series++
 				channelConditionSample.Emit(ch, 1, namespace, c.Name, condition)
 			}
-			return metric.Bool(holds)
+			return metric.Bool(isTrue)
 		}
 		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
-		overdue += is("overdue", rollout.Overdue(c, now))
-		withdrawn += is("withdrawn", rollout.RecentlyWithdrawn(c, now))
-		is("halted", c.Fleet.Halted != "")
-		is("held", c.Held != "")
+		overdue += emitCondition("overdue", rollout.Overdue(c, now))
+		withdrawn += emitCondition("withdrawn", rollout.RecentlyWithdrawn(c, now))
+		emitCondition("halted", c.Fleet.Halted != "")
+		emitCondition("held", c.Held != "")
 	}
 	runningRolloutsSample.Emit(ch, running)
 	overdueRolloutsSample.Emit(ch, overdue)

@@ -11,9 +11,9 @@ import (
 	"testing"
 )
 
-// exposed reads a scrape and returns a row of the documentation's table for each
-// metric of ours: name, type, labels and help.
-func exposed(scrape string) []string {
+// metricRows returns a row of the documentation's table for each Conclave metric in a scrape: name, type, labels
+// and help.
+func metricRows(scrape string) []string {
 	type family struct{ name, kind, help, labels string }
 	var families []family
 	for line := range strings.Lines(scrape) {
@@ -41,7 +41,7 @@ func exposed(scrape string) []string {
 	return rows
 }
 
-// labelNames returns the names of the labels of a line, but for a histogram's own.
+// labelNames returns the label names in a line of a scrape, except for a histogram's bucket label.
 func labelNames(line string) string {
 	labels, _, _ := strings.Cut(line, "}")
 	var names []string
@@ -54,15 +54,15 @@ func labelNames(line string) string {
 	return strings.Join(names, ", ")
 }
 
-func TestTheTableOfMetricsIsWhatIsExposed(t *testing.T) {
-	c := newTrio(t)
+func TestMetricsPageMatchesScrape(t *testing.T) {
+	c := newTestCluster(t)
 	newKeyring(c)
-	c.formed()
+	c.startAll()
 	c.put(0, "key", "value")
 	leader := c.leader()
-	status, scrape := ask(t, http.MethodGet, "http://"+c.at(leader, 2)+"/metrics", "")
-	if leader != 0 { // Which alone has seen a client.
-		_, other := ask(t, http.MethodGet, "http://"+c.at(0, 2)+"/metrics", "")
+	status, scrape := sendRequest(t, http.MethodGet, "http://"+c.at(leader, 2)+"/metrics", "")
+	if leader != 0 { // Only node 0 has served a client so far.
+		_, other := sendRequest(t, http.MethodGet, "http://"+c.at(0, 2)+"/metrics", "")
 		from := strings.Index(other, "# HELP conclave_http_request_seconds")
 		to := from + 1 + strings.Index(other[from+1:], "# HELP")
 		scrape += other[from:to]
@@ -83,7 +83,7 @@ func TestTheTableOfMetricsIsWhatIsExposed(t *testing.T) {
 			told = append(told, line)
 		}
 	}
-	found := exposed(scrape)
+	found := metricRows(scrape)
 	for _, row := range found {
 		if !slices.Contains(told, row) {
 			t.Errorf("docs/reference/metrics.md lacks\n%s", row)
@@ -91,7 +91,7 @@ func TestTheTableOfMetricsIsWhatIsExposed(t *testing.T) {
 	}
 	for _, row := range told {
 		if !slices.Contains(found, row) {
-			t.Errorf("docs/reference/metrics.md tells of what is not exposed:\n%s", row)
+			t.Errorf("docs/reference/metrics.md lists a metric that isn't exposed:\n%s", row)
 		}
 	}
 	if len(found) < 40 {

@@ -39,19 +39,19 @@ type node struct {
 	log      *badgerlog.Log
 	state    *config.State
 	store    *config.Store
-	hashes   hashes
+	hashes   stateHashes
 	// encryption is idle without a key file.
-	encryption encryption
-	purges     *purges
-	// rewriting is held during each step of a rewrite.
+	encryption diskEncryption
+	purger     *diskPurger
+	// rewriting is held during each step of a rewrite of the data directory.
 	rewriting sync.Mutex
 
 	ports      *clientport.Ports
 	replicator *replicator
 	network    *peers.Network
-	surveyor   *surveyor
+	poller     *statusPoller
 	settings   *storeSettings
-	floor      *accessFloor
+	accessMode *minimumAccessMode
 	rollouts   *driver.Driver
 	memory     *memoryBudget
 	metrics    *metrics
@@ -59,16 +59,15 @@ type node struct {
 	forwarder  *forward.Client
 
 	// ready decides whether clients should be sent here.
-	ready readiness
-	// removal knows whether this member was removed from the cluster.
-	removal removal
-	// verifying is held while the data is verified.
+	ready   readiness
+	removal removalState
+	// verifying is held while an admin request verifies the files on disk.
 	verifying sync.Mutex
-	backups   backups
+	backups   backupState
 	// restore is nil unless the node started empty as the restore member.
 	restore *pendingRestore
 	hold    readerHold
-	// failure takes the first error that the log reports by itself.
+	// failure receives the first error that is passed to reportFatal.
 	failure chan error
 }
 
@@ -85,25 +84,25 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 		return err
 	}
 	defer n.ports.Close()
-	if err := n.options.recoverFirst(ctx); err != nil {
+	if err := n.options.recoverAtStart(ctx); err != nil {
 		return err
 	}
-	if n.identity, err = n.options.identity(); err != nil {
-		return beyondRepair(err)
+	if n.identity, err = n.options.loadIdentity(); err != nil {
+		return wrapCorruption(err)
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: n.identity.Name, Address: n.options.ownAddress()}
 	n.log, err = openWithKeys(n.options.DataDir, badgerlog.Options{
 		Logger: n.options.Logger, ClusterID: n.identity.ClusterID, StartTime: time.Now(),
-		OnFailure: n.logFailed, OnSave: n.metrics.saved, LowMemory: true, Keys: n.encryption.keys,
+		OnFailure: n.reportFatal, OnSave: n.metrics.observeSave, LowMemory: true, Keys: n.encryption.keys,
 	})
 	if err != nil {
-		return beyondRepair(err)
+		return wrapCorruption(err)
 	}
-	n.encryption.log, n.purges.log = n.log, n.log
+	n.encryption.log, n.purger.log = n.log, n.log
 	n.encryption.refresh()
 	n.restore = n.newPendingRestore()
 	n.logStartupProblems()
-	if stats, err := n.log.Stats(); err == nil && n.options.roomForHugePages(stats.SnapshotsBytes) {
+	if stats, err := n.log.Stats(); err == nil && n.options.canUseHugePages(stats.SnapshotsBytes) {
 		if err := preferHugePages(stats.SnapshotsBytes); err != nil {
 			n.options.Logger.Info("huge pages unavailable; startup is slower", "error", err)
 		}
@@ -135,13 +134,13 @@ func (n *node) prepare() (err error) {
 	n.network.Health = n.health
 	n.staleness = staleness.NewMonitor(monitoredMember{n}, staleness.Threshold(o.ElectionTimeoutMax), o.Logger)
 	n.forwarder = n.newForwarder()
-	n.surveyor = &surveyor{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.reportedStaleness}
-	n.purges = &purges{state: n.state, logger: o.Logger, surveyor: n.surveyor, turn: make(chan struct{}, 1)}
-	n.surveyor.purges = n.purges
-	n.surveyor.forkBackups = n.forkBackupPaths
-	n.settings = &storeSettings{options: o, state: n.state, replicator: n.replicator, surveyor: n.surveyor, setUp: make(chan struct{})}
+	n.poller = &statusPoller{options: o, self: &n.self, replicator: n.replicator, network: n.network, staleness: n.reportedStaleness}
+	n.purger = &diskPurger{state: n.state, logger: o.Logger, poller: n.poller, pollSemaphore: make(chan struct{}, 1)}
+	n.poller.purger = n.purger
+	n.poller.forkBackups = n.forkBackupPaths
+	n.settings = &storeSettings{options: o, state: n.state, replicator: n.replicator, poller: n.poller, setupDone: make(chan struct{})}
 	n.store, err = config.NewStore(n.state, n.replicator, config.StoreOptions{
-		MaxWatches: n.ports.MaxWatches(), Ready: n.servable, Parked: n.replicator.checkParked,
+		MaxWatches: n.ports.MaxWatches(), Ready: n.checkServable, Parked: n.replicator.checkParked,
 		Memory: n.memory.storeOptions(), BeforeFirstWrite: n.settings.awaitSetup,
 	})
 	if err != nil {
@@ -149,7 +148,7 @@ func (n *node) prepare() (err error) {
 	}
 	n.settings.store = n.store
 	n.rollouts = n.newRolloutDriver()
-	n.floor = &accessFloor{options: o, state: n.state, store: n.store, replicator: n.replicator, settings: n.settings, ports: n.ports}
+	n.accessMode = &minimumAccessMode{options: o, state: n.state, store: n.store, replicator: n.replicator, settings: n.settings, ports: n.ports}
 	ops, err := n.newOperationsAPI() // It refuses a bad token file, which Open would only log.
 	if err != nil {
 		return err
@@ -159,12 +158,12 @@ func (n *node) prepare() (err error) {
 
 // run starts the node's goroutines and waits for them to end.
 func (n *node) run(ctx context.Context) error {
-	n.surveyor.bootstrap = n.newBootstrap()
-	n.surveyor.bootstrap.report = n.surveyor.ownReport
+	n.poller.bootstrap = n.newBootstrap()
+	n.poller.bootstrap.report = n.poller.ownReport
 	options := transport.Options{
 		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
 		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),
-		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.surveyor.answer, Exchange: n.answerExchange,
+		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.poller.handleAnnouncement, Exchange: n.handleExchange,
 		Forward: n.newForwardHandler(), OnWrongMember: n.stopIfDuplicate,
 	}
 	n.ports.SecurePeers(&options)
@@ -174,8 +173,8 @@ func (n *node) run(ctx context.Context) error {
 	defer n.network.Transport.Close()
 	defer n.ports.StartAudit(ctx)()
 
-	// The ports run on serving, which ends one drain period after ctx. Everything that
-	// their last requests need runs on alive, which ends after Serve has returned.
+	// The ports use the context serving, which ends one drain period after ctx. Everything that their last
+	// requests need uses the context alive, which ends after Serve has returned.
 	g, alive := errgroup.WithContext(context.WithoutCancel(ctx))
 	serving, stop := context.WithCancelCause(alive)
 	defer stop(errStopped)
@@ -226,7 +225,7 @@ func (n *node) drain(serving context.Context) {
 	n.options.Logger.Info("stopping")
 	n.ready.stop()
 	n.ports.API.Drain()
-	n.handOver(serving)
+	n.transferBeforeStop(serving)
 	if n.options.DrainPeriod == 0 {
 		return
 	}
@@ -237,42 +236,42 @@ func (n *node) drain(serving context.Context) {
 	}
 }
 
-// handOverTimeout bounds the wait for another leader before a stop.
-const handOverTimeout = 2 * time.Second
+// transferTimeout bounds the wait for another leader before a stop.
+const transferTimeout = 2 * time.Second
 
-// handOver transfers the leadership, so that a requested stop costs no election timeout.
-func (n *node) handOver(serving context.Context) {
+// transferBeforeStop transfers the leadership, so that a requested stop costs no election timeout.
+func (n *node) transferBeforeStop(serving context.Context) {
 	running := n.replicator.replica.Load()
 	if running == nil || running.Leader() != n.self.ID || len(running.Membership().Membership.Voters) == 1 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(serving, handOverTimeout)
+	ctx, cancel := context.WithTimeout(serving, transferTimeout)
 	defer cancel()
 	if err := running.TransferLeadership(ctx, raft.NoMember); err != nil {
 		n.options.Logger.Info("leadership transfer before the stop failed", "error", err)
 	}
 }
 
-// logFailed receives the log's fatal error. It must not block.
-func (n *node) logFailed(err error) {
+// reportFatal passes an error to run, which stops the node. It must not block, because the log calls it.
+func (n *node) reportFatal(err error) {
 	select {
 	case n.failure <- err:
 	default:
 	}
 }
 
-// servable returns an error while the node must refuse local reads. Before its first
-// catch-up, it may hold less than it has served. After its removal, it gets no updates.
-func (n *node) servable() error {
-	if n.ready.caughtUp.Load() && n.stage() != admin.StateRemoved {
+// checkServable returns an error while the node must refuse local reads. Before it first catches up, its state
+// may be older than the state that it served before its restart. After its removal, it gets no updates.
+func (n *node) checkServable() error {
+	if n.ready.servesLocalReads.Load() && n.lifecycleState() != admin.StateRemoved {
 		return nil
 	}
 	_, reason := operations{n}.Ready()
 	return fmt.Errorf("%w: %s", config.ErrNotReady, reason)
 }
 
-// stage returns the node's place in its life cycle.
-func (n *node) stage() admin.State {
+// lifecycleState returns the node's current state, such as running, removed or stopping.
+func (n *node) lifecycleState() admin.State {
 	running := n.replicator.replica.Load()
 	if n.ready.stopping() {
 		return admin.StateStopping
@@ -285,19 +284,19 @@ func (n *node) stage() admin.State {
 	}
 	at := running.Membership()
 	if _, ok := at.Membership.Member(n.self.ID); ok {
-		if n.removal.told.Load() {
+		if n.removal.reportedByPeers.Load() {
 			return admin.StateRemoved
 		}
 		return admin.StateRunning
 	}
 	// A new member also replays configurations that lack it, so absence alone isn't removal.
-	if n.removal.member.Load() {
+	if n.removal.wasMember.Load() {
 		return admin.StateRemoved
 	}
 	return admin.StateAwaitingAdd
 }
 
-// ownAddress is where the peers of this node reach it.
+// ownAddress returns the host:port at which peers reach this node.
 func (o *Options) ownAddress() string {
 	if o.Address != "" {
 		return o.Address
@@ -314,6 +313,6 @@ func (o *Options) ownAddress() string {
 // randomNumber returns a random number other than 0.
 func randomNumber() uint64 {
 	var b [8]byte
-	rand.Read(b[:]) // Never fails; the program would have been stopped.
+	rand.Read(b[:]) // crypto/rand.Read never returns an error.
 	return binary.BigEndian.Uint64(b[:]) | 1
 }

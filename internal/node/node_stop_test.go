@@ -8,17 +8,17 @@ import (
 	"testing"
 )
 
-// TestAStopLetsTheRequestsUnderWayEnd stops a node, with no time to drain, while many clients
-// write through it, and while the others need nothing from it.
-func TestAStopLetsTheRequestsUnderWayEnd(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+// The test stops a node without a drain period while many clients write through it. The other nodes don't need
+// it.
+func TestStopFinishesInFlightRequests(t *testing.T) {
+	c := newTestCluster(t)
+	c.startAll()
 	var written atomic.Int64
 	var clients sync.WaitGroup
 	for i := range 30 {
 		clients.Go(func() {
 			for j := 0; ; j++ {
-				code, body := ask(t, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/test/%d-%d", c.at(0, 0), i, j), "v")
+				code, body := sendRequest(t, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/test/%d-%d", c.at(0, 0), i, j), "v")
 				switch code {
 				case http.StatusCreated:
 					written.Add(1)

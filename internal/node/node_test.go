@@ -27,22 +27,22 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// trio is a cluster of three real nodes in this process, on loopback.
-type trio struct {
+// testCluster is a cluster of three real nodes in this process, on loopback.
+type testCluster struct {
 	t     *testing.T
 	base  string
 	ports [][3]int
 	stops []context.CancelFunc
 	ended []chan error
-	// clusterID is told to nodes that come later.
+	// clusterID is passed to nodes that join later.
 	clusterID string
-	// alter, if not nil, changes the options of node i.
-	alter func(i int, o *Options)
+	// editOptions, if not nil, changes the options of node i.
+	editOptions func(i int, o *Options)
 }
 
-func newTrio(t *testing.T) *trio {
+func newTestCluster(t *testing.T) *testCluster {
 	t.Helper()
-	c := &trio{t: t, base: t.TempDir(), stops: make([]context.CancelFunc, 3), ended: make([]chan error, 3)}
+	c := &testCluster{t: t, base: t.TempDir(), stops: make([]context.CancelFunc, 3), ended: make([]chan error, 3)}
 	for range 3 {
 		c.ports = append(c.ports, [3]int{freePort(t), freePort(t), freePort(t)})
 	}
@@ -55,15 +55,13 @@ func newTrio(t *testing.T) *trio {
 // adminToken is the bearer token of every node here.
 const adminToken = "admin-0123456789abcdef"
 
-func (c *trio) tokenFile() string { return filepath.Join(c.base, "token") }
+func (c *testCluster) tokenFile() string { return filepath.Join(c.base, "token") }
 
-// givenPorts are those that freePort has returned.
+// givenPorts holds the ports that freePort has returned.
 var givenPorts sync.Map
 
-// freePort returns a port that nobody listens at, and each only once: the node
-// that it is for listens later. It is below those that the system gives to
-// connections, and below those of test/e2e, which runs beside this package: nobody
-// else gets it before the node does.
+// freePort returns an unused port, and never the same one twice. The node binds it later, so the port is below
+// the ephemeral range and below the ports of test/e2e, which may run concurrently.
 func freePort(t *testing.T) int {
 	t.Helper()
 	for range 1000 {
@@ -81,25 +79,25 @@ func freePort(t *testing.T) int {
 	return 0
 }
 
-func (c *trio) at(i, port int) string { return fmt.Sprintf("127.0.0.1:%d", c.ports[i][port]) }
-func (c *trio) dir(i int) string      { return filepath.Join(c.base, fmt.Sprintf("n%d", i)) }
+func (c *testCluster) at(i, port int) string { return fmt.Sprintf("127.0.0.1:%d", c.ports[i][port]) }
+func (c *testCluster) dir(i int) string      { return filepath.Join(c.base, fmt.Sprintf("n%d", i)) }
 
-// options returns those of node i.
-func (c *trio) options(i int) Options {
+// options returns the options of node i.
+func (c *testCluster) options(i int) Options {
 	o := c.plainOptions(i)
-	if c.alter != nil {
-		c.alter(i, &o)
+	if c.editOptions != nil {
+		c.editOptions(i, &o)
 	}
 	return o
 }
 
-func (c *trio) plainOptions(i int) Options {
+func (c *testCluster) plainOptions(i int) Options {
 	o := Options{
 		Name: fmt.Sprintf("n%d", i), DataDir: c.dir(i),
 		HTTP: c.at(i, 0), Peer: c.at(i, 1), Ops: c.at(i, 2), Logger: slog.New(slog.DiscardHandler),
 		AdminTokenFile: c.tokenFile(),
 	}
-	if i >= 3 { // It came later.
+	if i >= 3 { // The node joins an existing cluster.
 		o.InitialState, o.ClusterID, o.Address = InitialExisting, c.clusterID, c.at(i, 1)
 		return o
 	}
@@ -109,7 +107,7 @@ func (c *trio) plainOptions(i int) Options {
 	return o
 }
 
-func (c *trio) start(i int) {
+func (c *testCluster) start(i int) {
 	ctx, stop := context.WithCancel(c.t.Context())
 	ended := make(chan error, 1)
 	c.stops[i], c.ended[i] = stop, ended
@@ -122,7 +120,7 @@ func (c *trio) start(i int) {
 	}()
 }
 
-func (c *trio) stop(i int) {
+func (c *testCluster) stop(i int) {
 	c.t.Helper()
 	c.stops[i]()
 	if err := <-c.ended[i]; err != nil {
@@ -130,8 +128,8 @@ func (c *trio) stop(i int) {
 	}
 }
 
-// ask sends a request and returns status and body; a node that is down gives 0.
-func ask(t *testing.T, method, url, body string) (int, string) {
+// sendRequest sends a request and returns status and body; a node that is down gives 0.
+func sendRequest(t *testing.T, method, url, body string) (int, string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	if err != nil {
@@ -150,12 +148,12 @@ func ask(t *testing.T, method, url, body string) (int, string) {
 	return response.StatusCode, string(text)
 }
 
-// await asks until the answer has a status and holds a text.
-func (c *trio) await(i, port int, path string, status int, text string) {
+// await polls a path until the response has the status and contains the text.
+func (c *testCluster) await(i, port int, path string, status int, text string) {
 	c.t.Helper()
 	last := ""
 	for range 600 {
-		code, body := ask(c.t, http.MethodGet, "http://"+c.at(i, port)+path, "")
+		code, body := sendRequest(c.t, http.MethodGet, "http://"+c.at(i, port)+path, "")
 		if code == status && strings.Contains(body, text) {
 			return
 		}
@@ -165,8 +163,8 @@ func (c *trio) await(i, port int, path string, status int, text string) {
 	c.t.Fatalf("node %d: %s did not answer %d with %q; the last answer was %s", i, path, status, text, last)
 }
 
-func TestThreeNodesFormAClusterThatOutlivesRestartAndLosesNothing(t *testing.T) {
-	c := newTrio(t)
+func TestClusterFormsAndSurvivesRestart(t *testing.T) {
+	c := newTestCluster(t)
 	c.start(0)
 	c.await(0, 2, "/readyz", http.StatusServiceUnavailable, "1 of 3 nodes have met")
 	c.start(1)
@@ -176,7 +174,7 @@ func TestThreeNodesFormAClusterThatOutlivesRestartAndLosesNothing(t *testing.T) 
 	}
 	for i := range 3 {
 		url := fmt.Sprintf("http://%s/v1/kv/test/key-%d", c.at(i, 0), i)
-		if code, body := ask(t, http.MethodPut, url, fmt.Sprint("value ", i)); code != http.StatusCreated {
+		if code, body := sendRequest(t, http.MethodPut, url, fmt.Sprint("value ", i)); code != http.StatusCreated {
 			t.Fatalf("PUT at node %d: %d %s", i, code, body)
 		}
 	}
@@ -194,9 +192,9 @@ func TestThreeNodesFormAClusterThatOutlivesRestartAndLosesNothing(t *testing.T) 
 	}
 }
 
-func TestLocalReadsStayYoungWithoutAnybodyAskingForLinearOnes(t *testing.T) {
+func TestStalenessStaysLowWithoutLinearReads(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	for i := range 3 {
 		c.start(i)
 	}
@@ -219,12 +217,12 @@ func TestLocalReadsStayYoungWithoutAnybodyAskingForLinearOnes(t *testing.T) {
 
 func TestABoundedReadIsServedWithinItsBoundAndNoLongerWithoutAQuorum(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	for i := range 3 {
 		c.start(i)
 	}
 	c.await(0, 2, "/readyz", http.StatusOK, "")
-	if code, body := ask(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key", "v"); code != http.StatusCreated {
+	if code, body := sendRequest(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key", "v"); code != http.StatusCreated {
 		t.Fatalf("PUT: %d %s", code, body)
 	}
 	const young, old = "/v1/kv/test/key?consistency=bounded&max-staleness=0s", "/v1/kv/test/key?consistency=bounded&max-staleness=1h"
@@ -239,9 +237,8 @@ func TestABoundedReadIsServedWithinItsBoundAndNoLongerWithoutAQuorum(t *testing.
 	c.stop(2)
 }
 
-// localAge returns how old a local read at node i says that it may be, in
-// milliseconds.
-func (c *trio) localAge(i int) int {
+// localAge returns the staleness that a local read at node i reports, in milliseconds.
+func (c *testCluster) localAge(i int) int {
 	c.t.Helper()
 	response, err := http.Get("http://" + c.at(i, 0) + "/v1/keys/test?consistency=local")
 	if err != nil {
@@ -256,7 +253,7 @@ func (c *trio) localAge(i int) int {
 }
 
 func TestWipedNodeWaitsToBeAddedAndTheOthersGoOn(t *testing.T) {
-	c := newTrio(t)
+	c := newTestCluster(t)
 	for i := range 3 {
 		c.start(i)
 	}
@@ -269,7 +266,7 @@ func TestWipedNodeWaitsToBeAddedAndTheOthersGoOn(t *testing.T) {
 	}
 	c.start(2)
 	c.await(2, 2, "/readyz", http.StatusServiceUnavailable, "waiting to be added")
-	if code, body := ask(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key", "v"); code != http.StatusCreated {
+	if code, body := sendRequest(t, http.MethodPut, "http://"+c.at(0, 0)+"/v1/kv/test/key", "v"); code != http.StatusCreated {
 		t.Errorf("PUT at the others: %d %s", code, body)
 	}
 	for i := range 3 {
@@ -277,12 +274,12 @@ func TestWipedNodeWaitsToBeAddedAndTheOthersGoOn(t *testing.T) {
 	}
 }
 
-func TestOptionsSayWhatIsWrongInTheWordsOfTheFlags(t *testing.T) {
+func TestValidateNamesFlags(t *testing.T) {
 	good := func() Options {
 		return Options{Name: "a", DataDir: "/x", InitialPeers: []Peer{{"a", "h:1"}}}
 	}
 	if err := good().Validate(); err != nil {
-		t.Fatalf("the good ones are refused: %v", err)
+		t.Fatalf("Validate(valid options) = %v, want nil", err)
 	}
 	for want, damage := range map[string]func(*Options){
 		"name:":                           func(o *Options) { o.Name = "Not a name" },
@@ -320,11 +317,11 @@ func TestOptionsSayWhatIsWrongInTheWordsOfTheFlags(t *testing.T) {
 	}
 }
 
-func TestAMemberThatVotedBeforeItHadAnEntryBegins(t *testing.T) {
-	c := newTrio(t)
+func TestSaveFirstMembershipKeepsVote(t *testing.T) {
+	c := newTestCluster(t)
 	o := c.options(0).withDefaults()
 	o.InitialPeers = o.InitialPeers[:1]
-	identity, err := o.identity()
+	identity, err := o.loadIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -343,7 +340,7 @@ func TestAMemberThatVotedBeforeItHadAnEntryBegins(t *testing.T) {
 		ended <- Run(ctx, o, nil)
 	}()
 	for ready := false; !ready && ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
-		code, _ := ask(t, http.MethodGet, "http://"+o.Ops+"/readyz", "")
+		code, _ := sendRequest(t, http.MethodGet, "http://"+o.Ops+"/readyz", "")
 		ready = code == http.StatusOK
 	}
 	stop()
@@ -354,7 +351,7 @@ func TestAMemberThatVotedBeforeItHadAnEntryBegins(t *testing.T) {
 		t.Fatal(err)
 	}
 	if state := log.State(); state.Last == 0 || state.HardState.Term <= voted.Term {
-		t.Errorf("it has %+v", state)
+		t.Errorf("unexpected log state after saveFirstMembership: %+v", state)
 	}
 	if err := log.Close(); err != nil {
 		t.Error(err)
@@ -362,11 +359,11 @@ func TestAMemberThatVotedBeforeItHadAnEntryBegins(t *testing.T) {
 }
 
 func TestNodesThatStopTogetherDoNotWarnOfEachOther(t *testing.T) {
-	c := newTrio(t)
+	c := newTestCluster(t)
 	ctx, stop := context.WithCancel(t.Context())
 	ended := make(chan error, 3)
 	warnings := make([]bytes.Buffer, 3)
-	level := new(slog.LevelVar) // before they stop, those that don't listen yet are missed
+	level := new(slog.LevelVar) // During startup, nodes warn of peers that don't listen yet.
 	level.Set(slog.LevelError)
 	for i := range 3 {
 		o := c.options(i)

@@ -15,105 +15,103 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// ChangeMembership implements opsapi.Steward.
-func (o operations) ChangeMembership(ctx context.Context, asked admin.Change) (admin.Membership, error) {
-	change, err := readChange(asked)
+// ChangeMembership implements opsapi.Admin.
+func (o operations) ChangeMembership(ctx context.Context, request admin.Change) (admin.Membership, error) {
+	change, err := parseChange(request)
 	if err != nil {
 		return admin.Membership{}, err
 	}
-	running, err := o.leading()
+	running, err := o.requireLeader()
 	if err != nil {
 		return admin.Membership{}, err
 	}
 	if change.Kind == raft.Remove {
-		err = keepsQuorum(ctx, running, change.Member.ID, o.options.ElectionTimeoutMax)
+		err = checkQuorumAfterRemoval(ctx, running, change.Member.ID, o.options.ElectionTimeoutMax)
 	} else {
-		err = o.settings.checkNewcomer(ctx, change)
+		err = o.settings.checkNewMember(ctx, change)
 	}
 	if err != nil {
 		return admin.Membership{}, err
 	}
 	if err := running.ChangeMembership(ctx, change); err != nil {
-		return admin.Membership{}, o.problem(err)
+		return admin.Membership{}, o.replicaProblem(err)
 	}
 	at := running.Membership()
-	answer := admin.Membership{Index: uint64(at.Index), Members: []admin.Member{}}
+	result := admin.Membership{Index: uint64(at.Index), Members: []admin.Member{}}
 	for _, m := range at.Membership.Members {
-		answer.Members = append(answer.Members, memberOf(&at.Membership, m))
+		result.Members = append(result.Members, adminMember(&at.Membership, m))
 	}
-	slices.SortFunc(answer.Members, byName)
-	return answer, nil
+	slices.SortFunc(result.Members, byName)
+	return result, nil
 }
 
-// readChange checks what was asked for and puts it into the core's words.
-func readChange(asked admin.Change) (raft.Change, error) {
-	id, err := raft.ParseMemberID(asked.Member.MemberID)
+// parseChange validates a requested membership change and converts it to a raft.Change.
+func parseChange(request admin.Change) (raft.Change, error) {
+	id, err := raft.ParseMemberID(request.Member.MemberID)
 	if err != nil {
 		return raft.Change{}, invalidChange("%v", err)
 	}
-	change := raft.Change{Member: raft.Member{ID: id}, If: raft.Index(asked.IfIndex)}
-	switch asked.Kind {
+	change := raft.Change{Member: raft.Member{ID: id}, If: raft.Index(request.IfIndex)}
+	switch request.Kind {
 	case admin.AddLearner:
 		change.Kind = raft.AddLearner
-		change.Member.Name, change.Member.Address = asked.Member.Name, asked.Member.Address
-		if !isName(asked.Member.Name) {
-			return raft.Change{}, invalidChange("name: %q is invalid; use up to 63 lower-case letters, digits and inner hyphens", asked.Member.Name)
+		change.Member.Name, change.Member.Address = request.Member.Name, request.Member.Address
+		if !isName(request.Member.Name) {
+			return raft.Change{}, invalidChange("name: %q is invalid; use up to 63 lower-case letters, digits and inner hyphens", request.Member.Name)
 		}
-		if !isPeerAddress(asked.Member.Address) {
-			return raft.Change{}, invalidChange("address: %.300q is not host:port", asked.Member.Address)
+		if !isPeerAddress(request.Member.Address) {
+			return raft.Change{}, invalidChange("address: %.300q is not host:port", request.Member.Address)
 		}
 	case admin.Promote:
 		change.Kind = raft.Promote
 	case admin.Remove:
 		change.Kind = raft.Remove
 	default:
-		return raft.Change{}, invalidChange("unknown membership change %q", asked.Kind)
+		return raft.Change{}, invalidChange("unknown membership change %q", request.Kind)
 	}
 	return change, nil
 }
 
-// keepsQuorum refuses to remove a voter when those that stay could not commit
-// the removal: the cluster would stand still in the middle of the change, and so
-// would every later change that might help.
-func keepsQuorum(ctx context.Context, running *replica.Replica, leaving raft.MemberID, silence time.Duration) error {
+// checkQuorumAfterRemoval returns an error if too few of the remaining voters are reachable to commit a voter's
+// removal. The cluster would be stuck in joint consensus, which also blocks every later change that might help.
+func checkQuorumAfterRemoval(ctx context.Context, running *replica.Replica, leaving raft.MemberID, timeout time.Duration) error {
 	core, err := running.Status(ctx)
 	if err != nil || !core.Membership.IsVoter(leaving) {
-		return nil // The core has the last word.
+		return nil // The Raft core still validates the change.
 	}
-	staying, heard := 0, 0
+	staying, responded := 0, 0
 	for _, id := range core.Membership.Voters {
 		if id == leaving {
 			continue
 		}
 		staying++
-		if id == core.ID || heardWithin(&core, id, silence) {
-			heard++
+		if id == core.ID || respondedWithin(&core, id, timeout) {
+			responded++
 		}
 	}
-	if staying == 0 || heard > staying/2 {
+	if staying == 0 || responded > staying/2 {
 		return nil
 	}
 	return &admin.Problem{
 		Status: http.StatusConflict, Code: "would_lose_quorum", Title: "The change would lose the quorum",
-		Detail: fmt.Sprintf("of the %d remaining voters, %d are reachable; restore or remove an unreachable voter first", staying, heard),
+		Detail: fmt.Sprintf("of the %d remaining voters, %d are reachable; restore or remove an unreachable voter first", staying, responded),
 	}
 }
 
-// heardWithin tells whether a leader has heard a member lately. One that has
-// acknowledged nothing in this term wasn't heard: its silence counts from the
-// election, and says nothing yet.
-func heardWithin(core *raft.Status, id raft.MemberID, silence time.Duration) bool {
+// respondedWithin reports whether a follower has responded to the leader within timeout. It returns false if the
+// follower has acknowledged nothing in this term, because ContactTicks then may count only from the election.
+func respondedWithin(core *raft.Status, id raft.MemberID, timeout time.Duration) bool {
 	for _, f := range core.Followers {
 		if f.ID == id {
-			return f.Match > 0 && time.Duration(f.ContactTicks)*tick < silence
+			return f.Match > 0 && time.Duration(f.ContactTicks)*tick < timeout
 		}
 	}
 	return false
 }
 
-// TransferLeadership implements opsapi.Steward.
+// TransferLeadership implements opsapi.Admin.
 func (o operations) TransferLeadership(ctx context.Context, target string) (admin.Transfer, error) {
-	running, err := o.leading()
+	running, err := o.requireLeader()
 	if err != nil {
 		return admin.Transfer{}, err
 	}
@@ -124,15 +122,14 @@ func (o operations) TransferLeadership(ctx context.Context, target string) (admi
 		}
 	}
 	if to == o.self.ID {
-		p := refusal(raft.ReasonInvalid)
+		p := rejectionProblem(raft.ReasonInvalid)
 		p.Detail = o.self.Name + " is already the leader; name another voter, or none"
 		return admin.Transfer{}, p
 	}
 	if err := running.TransferLeadership(ctx, to); err != nil {
-		return admin.Transfer{}, o.problem(err)
+		return admin.Transfer{}, o.replicaProblem(err)
 	}
-	// It has made way for a newer term; whom that term elects shows a moment
-	// later.
+	// This node has stepped down. Wait up to a second to learn which member wins the new term.
 	for range 100 {
 		if leader := running.Leader(); leader != raft.NoMember && leader != o.self.ID {
 			name, id := o.leaderName(running)
@@ -147,8 +144,8 @@ func (o operations) TransferLeadership(ctx context.Context, target string) (admi
 	return admin.Transfer{}, nil
 }
 
-// findMember returns the member with a name or an ID. Of two that share a name,
-// as while one replaces the other, the voter is meant.
+// findMember returns the ID of the member whose name or ID is target. If two members share a name, as during a
+// replacement, it prefers the voter.
 func findMember(running *replica.Replica, target string) (raft.MemberID, error) {
 	at := running.Membership()
 	found := raft.NoMember
@@ -169,7 +166,7 @@ func findMember(running *replica.Replica, target string) (raft.MemberID, error) 
 	return found, nil
 }
 
-// TakeSnapshot implements opsapi.Steward.
+// TakeSnapshot implements opsapi.Admin.
 func (o operations) TakeSnapshot(ctx context.Context) (admin.Snapshot, error) {
 	running := o.replicator.replica.Load()
 	if running == nil {
@@ -177,12 +174,12 @@ func (o operations) TakeSnapshot(ctx context.Context) (admin.Snapshot, error) {
 	}
 	index, err := running.TakeSnapshot(ctx)
 	if err != nil {
-		return admin.Snapshot{}, o.problem(err)
+		return admin.Snapshot{}, o.replicaProblem(err)
 	}
 	return admin.Snapshot{Index: uint64(index)}, nil
 }
 
-// Verify implements opsapi.Steward.
+// Verify implements opsapi.Admin.
 func (o operations) Verify(ctx context.Context) (admin.Verification, error) {
 	if !o.verifying.TryLock() {
 		return admin.Verification{}, &admin.Problem{
@@ -205,7 +202,7 @@ func (o operations) Verify(ctx context.Context) (admin.Verification, error) {
 			Detail: "no damage was found so far; take a snapshot to shorten the log, or retry when the disk is less busy", Retryable: true,
 		}
 	case err != nil:
-		return admin.Verification{}, o.problem(err)
+		return admin.Verification{}, o.replicaProblem(err)
 	}
 	return admin.Verification{
 		FirstIndex: uint64(v.First), LastIndex: uint64(v.Last), Entries: uint64(v.Last + 1 - v.First), LogBytes: v.Bytes,
@@ -214,9 +211,9 @@ func (o operations) Verify(ctx context.Context) (admin.Verification, error) {
 	}, nil
 }
 
-// leading returns the replica if it leads. Whoever asks another node is told
-// whom to ask.
-func (o operations) leading() (*replica.Replica, error) {
+// requireLeader returns the replica if this node is the leader. Otherwise its error names the leader, if one is
+// known.
+func (o operations) requireLeader() (*replica.Replica, error) {
 	running := o.replicator.replica.Load()
 	if running == nil {
 		return nil, errNoClusterYet()
@@ -253,15 +250,14 @@ func (o operations) leaderName(running *replica.Replica) (name, id string) {
 	return member.Name, leader.String()
 }
 
-// problem is the one map from the replica's errors to what the operations port
-// answers.
-func (o operations) problem(err error) error {
+// replicaProblem converts an error of the replica to an *admin.Problem. It returns unknown errors unchanged.
+func (o operations) replicaProblem(err error) error {
 	refused := (*replica.RefusedError)(nil)
 	switch {
 	case errors.As(err, &refused) && refused.Reason == raft.ReasonNotLeader:
 		return o.notLeader(o.replicator.replica.Load())
 	case errors.As(err, &refused):
-		return refusal(refused.Reason)
+		return rejectionProblem(refused.Reason)
 	case errors.Is(err, replica.ErrOutcomeUnknown):
 		return &admin.Problem{
 			Status: http.StatusGatewayTimeout, Code: admin.CodeOutcomeUnknown, Outcome: admin.OutcomeUnknown,
@@ -280,8 +276,8 @@ func (o operations) problem(err error) error {
 	return err
 }
 
-// advices say what to do about a refusal, beside the core's own words.
-var advices = map[raft.Reason]struct {
+// rejectionDetails holds the error code and the remedy for the reasons for which Raft rejects a request.
+var rejectionDetails = map[raft.Reason]struct {
 	code, advice string
 	retryable    bool
 }{
@@ -299,18 +295,18 @@ var advices = map[raft.Reason]struct {
 	raft.ReasonMembershipChanged: {admin.CodeMembershipChanged, "read /admin/v1/status again and send its membershipIndex in If-Match", false},
 }
 
-// refusal puts the core's reason into the operations port's words.
-func refusal(reason raft.Reason) *admin.Problem {
-	known, ok := advices[reason]
+// rejectionProblem returns the error response for a request that Raft has rejected.
+func rejectionProblem(reason raft.Reason) *admin.Problem {
+	details, ok := rejectionDetails[reason]
 	if !ok {
-		known.code = strings.ReplaceAll(reason.String(), " ", "_")
+		details.code = strings.ReplaceAll(reason.String(), " ", "_")
 	}
 	p := &admin.Problem{
-		Status: http.StatusConflict, Code: known.code, Title: "The request is refused",
-		Detail: reason.String(), Retryable: known.retryable,
+		Status: http.StatusConflict, Code: details.code, Title: "The request is refused",
+		Detail: reason.String(), Retryable: details.retryable,
 	}
-	if known.advice != "" {
-		p.Detail += "; " + known.advice
+	if details.advice != "" {
+		p.Detail += "; " + details.advice
 	}
 	if reason == raft.ReasonMembershipChanged {
 		p.Status = http.StatusPreconditionFailed
@@ -332,14 +328,14 @@ func errNoClusterYet() *admin.Problem {
 	}
 }
 
-// ChangeStore implements opsapi.Steward.
+// ChangeStore implements opsapi.Admin.
 func (o operations) ChangeStore(ctx context.Context, change admin.StoreChange) (admin.Store, error) {
 	if change.ReleaseReaders {
 		err := o.releaseReaders(ctx, change)
 		return *o.settings.status(), err
 	}
 	if change.AccessMode != "" {
-		err := o.floor.change(ctx, change)
+		err := o.accessMode.change(ctx, change)
 		return *o.settings.status(), err
 	}
 	return o.settings.change(ctx, change)

@@ -10,9 +10,9 @@ import (
 // Contacts implements opsapi.Node. A long poll calls it ten times a second, so it builds only the
 // part of the status that admin.ContactsOf reads.
 func (o operations) Contacts(ctx context.Context) (admin.Contacts, error) {
-	if o.stage() == admin.StateStopping {
+	if o.lifecycleState() == admin.StateStopping {
 		// An open long poll would delay the shutdown of the operations port.
-		return admin.Contacts{}, o.problem(replica.ErrStopping)
+		return admin.Contacts{}, o.replicaProblem(replica.ErrStopping)
 	}
 	running := o.replicator.replica.Load()
 	if running == nil || running.Leader() != o.self.ID {
@@ -20,7 +20,7 @@ func (o operations) Contacts(ctx context.Context) (admin.Contacts, error) {
 	}
 	core, err := running.Status(ctx)
 	if err != nil {
-		return admin.Contacts{}, o.problem(err)
+		return admin.Contacts{}, o.replicaProblem(err)
 	}
 	status := admin.Status{
 		Name:                     o.self.Name,

@@ -13,8 +13,8 @@ import (
 
 func TestContactsFollowStoppedLeader(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
-	c.formed()
+	c := newTestCluster(t)
+	c.startAll()
 	defer func() {
 		for i := range 3 {
 			c.stop(i)

@@ -20,45 +20,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// readiness is what /readyz tells.
+// readiness holds the state behind /readyz.
 type readiness struct {
-	// caughtUp is set once the node may serve local reads, and inTouch once it has
-	// passed a read barrier.
-	caughtUp, inTouch atomic.Bool
-	// outOfTouch is the latest result of the function of that name.
-	outOfTouch atomic.Pointer[string]
-	stopped    atomic.Bool
+	// servesLocalReads is set once the node may serve local reads, even without a leader. passedBarrier is set
+	// once it has passed a read barrier.
+	servesLocalReads, passedBarrier atomic.Bool
+	// isolationReason holds the latest result of the function isolationReason.
+	isolationReason atomic.Pointer[string]
+	stopped         atomic.Bool
 }
 
 func (r *readiness) stop()          { r.stopped.Store(true) }
 func (r *readiness) stopping() bool { return r.stopped.Load() }
 
 const (
-	// leaderPatience is how long a node waits for a leader before it serves local
-	// reads without one.
-	leaderPatience = 10 * time.Second
-	// dnsPatience is how long a voter that doesn't answer may merely be hidden by a
+	// leaderWaitTimeout is how long a starting node waits for a leader before it serves local reads without one.
+	leaderWaitTimeout = 10 * time.Second
+	// staleDNSTimeout is how long a voter that doesn't answer may merely be hidden by a
 	// stale DNS record. Kubernetes caches records for 30 s.
-	dnsPatience = 45 * time.Second
-	// quorumInterval is the pause between two rounds of probes without a leader.
-	quorumInterval = time.Second
+	staleDNSTimeout = 45 * time.Second
+	// quorumProbeInterval is the time between two rounds of probes while no leader is known.
+	quorumProbeInterval = time.Second
 )
 
-// awaited returns what keeps a running member from being ready, or "".
-func (n *node) awaited() string {
-	if n.ready.inTouch.Load() {
+// notReadyReason returns why a running member isn't ready, or "" if it is ready.
+func (n *node) notReadyReason() string {
+	if n.ready.passedBarrier.Load() {
 		return n.stalenessReason()
 	}
 	if err := n.network.CheckNoCopy(); err != nil {
 		return err.Error()
 	}
-	if reason := n.ready.outOfTouch.Load(); reason != nil {
+	if reason := n.ready.isolationReason.Load(); reason != nil {
 		return *reason
 	}
 	return "catching up with the leader"
 }
 
-// notifyReady tells systemd when /readyz first succeeds.
+// notifyReady notifies systemd when /readyz first succeeds.
 func (n *node) notifyReady(ctx context.Context) {
 	for bounded.Sleep(ctx, 100*time.Millisecond) {
 		if ready, _ := (operations{n}).Ready(); ready {
@@ -68,8 +67,8 @@ func (n *node) notifyReady(ctx context.Context) {
 	}
 }
 
-// becomeReady waits until the node holds everything that was committed when it
-// came, which a read barrier proves.
+// becomeReady retries a read barrier until one succeeds, and then marks the node ready. The barrier proves that
+// the node has applied everything that was committed before it started.
 func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 	var watching sync.WaitGroup
 	defer watching.Wait()
@@ -81,8 +80,8 @@ func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 		err := n.store.Refresh(attempt)
 		cancel()
 		if err == nil {
-			n.ready.caughtUp.Store(true)
-			n.ready.inTouch.Store(true)
+			n.ready.servesLocalReads.Store(true)
+			n.ready.passedBarrier.Store(true)
 			return
 		}
 		if errors.Is(err, config.ErrStopping) || !bounded.Sleep(ctx, 20*time.Millisecond) {
@@ -91,44 +90,46 @@ func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 	}
 }
 
-// serveWithoutLeader lets local reads survive the loss of the quorum. The node serves
-// them after leaderPatience. It reports ready only while the quorum appears lost:
-// beside a live quorum, a disruption budget would count it and admit an eviction.
+// serveWithoutLeader lets a node that starts without a quorum serve local reads, after leaderWaitTimeout. The
+// node reports ready only while the quorum appears lost. If a quorum works without this node, a
+// PodDisruptionBudget would count the node as healthy and allow the eviction of a working member.
 func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica) {
 	began := time.Now()
-	for delay := leaderPatience; bounded.Sleep(ctx, delay); delay = quorumInterval {
-		// One that lost its log holds less than it has served before.
+	for delay := leaderWaitTimeout; bounded.Sleep(ctx, delay); delay = quorumProbeInterval {
+		// A faulty member has lost log entries, so it could serve older values than it did before.
 		status, err := running.Status(ctx)
-		if err != nil || status.Leader != raft.NoMember || status.Faulty || n.stage() != admin.StateRunning {
+		if err != nil || status.Leader != raft.NoMember || status.Faulty || n.lifecycleState() != admin.StateRunning {
 			continue
 		}
-		if !n.ready.caughtUp.Swap(true) {
+		if !n.ready.servesLocalReads.Swap(true) {
 			n.options.Logger.Warn("no leader is reachable; serving local reads without one")
 		}
 		if n.network.CheckNoCopy() == nil {
-			answers := n.network.Probe(ctx, status.Membership.Members)
-			reason := outOfTouch(n.self.ID, &status.Membership, answers, time.Since(began))
-			n.ready.outOfTouch.Store(&reason)
+			replies := n.network.Probe(ctx, status.Membership.Members)
+			reason := isolationReason(n.self.ID, &status.Membership, replies, time.Since(began))
+			n.ready.isolationReason.Store(&reason)
 		}
 	}
 }
 
-// outOfTouch explains why a quorum may be working without this member. It returns ""
-// if the answers to its probes indicate that the quorum is lost.
-func outOfTouch(self raft.MemberID, m *raft.Membership, answers map[raft.MemberID]wire.Gossip, waited time.Duration) string {
+// isolationReason explains why a quorum may be working without this member. It returns "" if the replies to the
+// member's probes indicate that the quorum is lost.
+func isolationReason(self raft.MemberID, m *raft.Membership, replies map[raft.MemberID]wire.Gossip, waited time.Duration) string {
 	var unknown []string
 	for _, peer := range m.Members {
-		answer, answered := answers[peer.ID]
+		reply, answered := replies[peer.ID]
 		switch {
-		case answer.HasLeader:
+		case reply.HasLeader:
 			return fmt.Sprintf("out of touch: %s has a leader, but that leader doesn't reach this member; check DNS and the peer port", peer.Name)
-		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), answer.Process != 0:
-		case answered, peers.MayHaveMoved(peer.Address): // an older release, or perhaps a stale record
+		// Skip this member, learners, and voters that have reported that they have no leader.
+		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), reply.Process != 0:
+		// The peer runs an older release, or its DNS record may be stale.
+		case answered, peers.MayHaveMoved(peer.Address):
 			unknown = append(unknown, peer.Name)
 		}
 	}
-	if len(unknown) > len(m.Voters)/2 && waited < dnsPatience {
-		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire", strings.Join(unknown, ", "), dnsPatience)
+	if len(unknown) > len(m.Voters)/2 && waited < staleDNSTimeout {
+		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire", strings.Join(unknown, ", "), staleDNSTimeout)
 	}
 	return ""
 }

@@ -12,25 +12,25 @@ import (
 )
 
 func TestAMemberWithoutALeaderIsReadyOnlyIfTheQuorumAppearsLost(t *testing.T) {
-	type answers = map[raft.MemberID]wire.Gossip
+	type replies = map[raft.MemberID]wire.Gossip
 	for _, c := range []struct {
 		name, address string
-		answers       answers
+		answers       replies
 		waited        time.Duration
 		ready         bool
 	}{
-		{"a peer has a leader", "pod:1", answers{2: {Process: 1, HasLeader: true}}, time.Hour, false},
-		{"a majority has none", "pod:1", answers{2: {Process: 1}}, leaderPatience, true},
+		{"a peer has a leader", "pod:1", replies{2: {Process: 1, HasLeader: true}}, time.Hour, false},
+		{"a majority has none", "pod:1", replies{2: {Process: 1}}, leaderWaitTimeout, true},
 		{"DNS may be stale", "pod:1", nil, 35 * time.Second, false},
-		{"DNS caches have expired", "pod:1", nil, dnsPatience, true},
-		{"no DNS is involved", "10.0.0.1:1", nil, leaderPatience, true},
-		{"older peers don't say", "10.0.0.1:1", answers{2: {}, 3: {}}, leaderPatience, false},
+		{"DNS caches have expired", "pod:1", nil, staleDNSTimeout, true},
+		{"no DNS is involved", "10.0.0.1:1", nil, leaderWaitTimeout, true},
+		{"older peers don't say", "10.0.0.1:1", replies{2: {}, 3: {}}, leaderWaitTimeout, false},
 	} {
 		m := raft.Membership{Voters: []raft.MemberID{1, 2, 3}}
 		for _, id := range m.Voters {
 			m.Members = append(m.Members, raft.Member{ID: id, Name: id.String(), Address: c.address})
 		}
-		if reason := outOfTouch(1, &m, c.answers, c.waited); (reason == "") != c.ready {
+		if reason := isolationReason(1, &m, c.answers, c.waited); (reason == "") != c.ready {
 			t.Errorf("%s: reason %q, want ready=%v", c.name, reason, c.ready)
 		}
 	}
@@ -38,11 +38,11 @@ func TestAMemberWithoutALeaderIsReadyOnlyIfTheQuorumAppearsLost(t *testing.T) {
 
 func TestAMemberThatTheLeaderCannotReachIsUnreadyUntilTheQuorumIsLost(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	c.runReady()
 	c.stop(0)
 	unreachable := fmt.Sprint("127.0.0.1:", freePort(t))
-	c.alter = func(_ int, o *Options) { o.Peer = unreachable }
+	c.editOptions = func(_ int, o *Options) { o.Peer = unreachable }
 	c.start(0)
 	defer c.stop(0)
 	c.await(0, 2, "/readyz", http.StatusServiceUnavailable, "has a leader, but")

@@ -12,13 +12,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// operations answers the operations port for a node.
+// operations implements the interfaces of package opsapi for a node.
 type operations struct{ *node }
 
-// statusTimeout bounds the wait for the loop's own word.
+// statusTimeout limits the wait for the Raft loop to return its status.
 const statusTimeout = 2 * time.Second
 
-// stuckAfter is when a loop that wakes up at every tick counts as stuck.
+// stuckAfter is how long the Raft loop, which wakes at every tick, may fail to run before /livez fails.
 const stuckAfter = 10 * time.Second
 
 // Status implements opsapi.Node.
@@ -26,13 +26,13 @@ func (o operations) Status() admin.Status {
 	n := o.node
 	s := admin.Status{
 		Name: n.identity.Name, ClusterID: n.identity.ClusterID, MemberID: n.identity.Member.String(),
-		Address: n.self.Address, Version: n.options.Version, State: n.stage(), Members: []admin.Member{},
+		Address: n.self.Address, Version: n.options.Version, State: n.lifecycleState(), Members: []admin.Member{},
 		ElectionTimeoutMaxMillis: n.options.ElectionTimeoutMax.Milliseconds(),
 	}
 	s.Ready, s.NotReadyReason = o.Ready()
 	n.describeStaleness(&s)
-	s.Capacity, s.Store, s.Access = n.memory.status(), n.settings.status(), n.floor.status()
-	s.HoldsReaders = n.readersHeld() != nil
+	s.Capacity, s.Store, s.Access = n.memory.status(), n.settings.status(), n.accessMode.status()
+	s.HoldsReaders = n.checkReaderHold() != nil
 	s.ForkBackups = n.forkBackupPaths()
 	s.LogsSetAside, s.Encryption = n.log.SetAside(), n.encryption.report.Load()
 	running := n.replicator.replica.Load()
@@ -73,43 +73,42 @@ func (o operations) Status() admin.Status {
 	return s
 }
 
-// byName is the order in which members are shown.
+// byName compares members by name, then by ID.
 func byName(a, b admin.Member) int {
 	return cmp.Or(strings.Compare(a.Name, b.Name), strings.Compare(a.MemberID, b.MemberID))
 }
 
-// memberOf tells what the membership says of one member.
-func memberOf(membership *raft.Membership, m raft.Member) admin.Member {
-	one := admin.Member{MemberID: m.ID.String(), Name: m.Name, Address: m.Address, Role: "Learner"}
+// adminMember converts a member to an admin.Member, with its role in the membership.
+func adminMember(membership *raft.Membership, m raft.Member) admin.Member {
+	member := admin.Member{MemberID: m.ID.String(), Name: m.Name, Address: m.Address, Role: "Learner"}
 	if membership.IsVoter(m.ID) {
-		one.Role = "Voter"
+		member.Role = "Voter"
 	}
-	return one
+	return member
 }
 
-// memberStatus tells what the membership and, on a leader, the contact say of
-// one member.
+// memberStatus returns a member's entry in the status. On a leader, it includes the replication progress.
 func memberStatus(core *raft.Status, m raft.Member) admin.Member {
-	one := memberOf(&core.Membership, m)
+	member := adminMember(&core.Membership, m)
 	for _, f := range core.Followers {
 		if f.ID != m.ID {
 			continue
 		}
 		since, lag := int64(f.ContactTicks)*tick.Milliseconds(), uint64(core.Last-min(f.Match, core.Last))
-		one.MatchIndex, one.SinceContactMillis = uint64(f.Match), &since
-		one.Progress, one.LagEntries, one.DiskFull, one.Parked = f.State, &lag, f.DiskFull, f.Parked
-		if one.Role == "Learner" {
-			one.Promotable = f.Promotion == raft.ReasonNone
-			if !one.Promotable {
-				one.NotPromotableReason = f.Promotion.String()
+		member.MatchIndex, member.SinceContactMillis = uint64(f.Match), &since
+		member.Progress, member.LagEntries, member.DiskFull, member.Parked = f.State, &lag, f.DiskFull, f.Parked
+		if member.Role == "Learner" {
+			member.Promotable = f.Promotion == raft.ReasonNone
+			if !member.Promotable {
+				member.NotPromotableReason = f.Promotion.String()
 			}
 		}
 	}
 	if core.Role == raft.Leader && m.ID == core.ID {
 		none := int64(0)
-		one.MatchIndex, one.SinceContactMillis = uint64(core.Durable), &none
+		member.MatchIndex, member.SinceContactMillis = uint64(core.Durable), &none
 	}
-	return one
+	return member
 }
 
 // Alive implements opsapi.Node.
@@ -127,27 +126,27 @@ func (o operations) Alive() error {
 // Ready implements opsapi.Node.
 func (o operations) Ready() (ready bool, reason string) {
 	n := o.node
-	switch stage := n.stage(); {
-	case stage == admin.StateStopping:
+	switch lifecycle := n.lifecycleState(); {
+	case lifecycle == admin.StateStopping:
 		return false, "stopping"
-	case stage == admin.StateAwaitingRestore:
+	case lifecycle == admin.StateAwaitingRestore:
 		return false, n.restore.reason()
-	case stage == admin.StateInitial:
-		return false, n.surveyor.bootstrap.missing()
-	case stage == admin.StateAwaitingAdd && n.log.State().Faulty:
+	case lifecycle == admin.StateInitial:
+		return false, n.poller.bootstrap.notReadyReason()
+	case lifecycle == admin.StateAwaitingAdd && n.log.State().Faulty:
 		return false, lostLogReason(n.log.State(), n.self.ID)
-	case !n.ready.caughtUp.Load() && isFaultySoleVoter(n.log.State(), n.self.ID):
+	case !n.ready.servesLocalReads.Load() && isFaultySoleVoter(n.log.State(), n.self.ID):
 		return false, lostLogReason(n.log.State(), n.self.ID)
-	case stage == admin.StateAwaitingAdd:
+	case lifecycle == admin.StateAwaitingAdd:
 		return false, "the cluster exists without this member; waiting to be added"
-	case stage == admin.StateRemoved:
+	case lifecycle == admin.StateRemoved:
 		return false, "this member was removed from the cluster; stop the node, and empty its data directory before it is used again"
 	case n.state.Fault() != nil:
 		return false, fmt.Sprintf("parked: %v", n.state.Fault())
 	case n.replicator.checkParked() != nil:
 		return false, n.replicator.checkParked().Error()
 	}
-	reason = n.awaited()
+	reason = n.notReadyReason()
 	return reason == "", reason
 }
 

@@ -16,7 +16,7 @@ const writePathPollInterval = 50 * time.Millisecond
 // awaitWritePath waits until the connections that a write needs are open. A read barrier doesn't
 // prove that, because it uses only control connections.
 func (n *node) awaitWritePath(ctx context.Context) error {
-	running, err := n.replicator.member()
+	running, err := n.replicator.requireCluster()
 	if err != nil {
 		return err
 	}

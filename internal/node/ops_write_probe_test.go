@@ -79,7 +79,7 @@ func relayPeerConnection(logsWork context.Context, conn net.Conn, target string)
 
 func TestQuorumProbeFailsWithoutLogConnections(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	logsWork, breakLogs := context.WithCancel(t.Context())
 	defer breakLogs()
 	var proxies []string
@@ -92,7 +92,7 @@ func TestQuorumProbeFailsWithoutLogConnections(t *testing.T) {
 		proxies = append(proxies, listener.Addr().String())
 		go proxyPeerPort(logsWork, listener, c.at(i, 1))
 	}
-	c.alter = func(_ int, o *Options) {
+	c.editOptions = func(_ int, o *Options) {
 		for i, proxy := range proxies {
 			o.InitialPeers[i].Address = proxy
 		}
@@ -109,7 +109,7 @@ func TestQuorumProbeFailsWithoutLogConnections(t *testing.T) {
 		c.await(i, 2, "/quorumz", http.StatusOK, "")
 	}
 	c.put(0, "key", "value")
-	c.sameStates()
+	c.awaitEqualStates()
 	breakLogs()
 	for i := range 3 {
 		c.await(i, 2, "/quorumz", http.StatusServiceUnavailable, "writes lack a connection to n")

@@ -29,12 +29,11 @@ const (
 	InitialExisting InitialState = "existing"
 )
 
-// Options is all that a node is told. The zero value of a field means its
-// default.
+// Options configures a node. The zero value of a field selects its default.
 type Options struct {
 	// Name is the node's name, unique in its cluster. Required.
 	Name string
-	// DataDir is the data directory, made when it does not exist. Required.
+	// DataDir is the data directory. It is created if it doesn't exist. Required.
 	DataDir string
 	// EncryptionKeyFile holds the keys that encrypt the data directory: see package
 	// diskkey. The node reads it again every second. Empty: no encryption.
@@ -55,21 +54,19 @@ type Options struct {
 	// this or DiscoveryService is required, unless the cluster exists and both
 	// ClusterID and Address are given.
 	InitialPeers []Peer
-	// DiscoveryService is the name of a headless service whose SRV records name
-	// the nodes, and InitialMembers how many of them form the cluster.
+	// DiscoveryService is the name of a headless Service whose SRV records list the nodes.
 	DiscoveryService string
-	InitialMembers   int
+	// InitialMembers is the number of discovered nodes that form the cluster.
+	InitialMembers int
 
-	// RecoverFrom and RecoverMember tell that the cluster of the first ID was given up
-	// for ClusterID, which begins with what the node of that name holds of it: that
-	// node's data directory is recovered before the node starts, see Recover, and
-	// those of all others refuse to start. What isn't of RecoverFrom starts as ever.
-	RecoverFrom   string
+	// RecoverFrom is the ID of a lost cluster that ClusterID replaces. Nodes with data of the lost cluster
+	// refuse to start, except for RecoverMember. Nodes with other data start as usual.
+	RecoverFrom string
+	// RecoverMember names the node whose data becomes the new cluster's. It runs Recover before it starts.
 	RecoverMember string
 
-	// Address is host:port at which the other nodes reach this one's Peer
-	// listener. Default: what InitialPeers says of it, or Name.DiscoveryService
-	// with the port of Peer.
+	// Address is the host:port at which other nodes reach this node's Peer listener. Default: this node's entry
+	// in InitialPeers, or Name.DiscoveryService with the port of Peer.
 	Address string
 
 	// HTTP, Peer and Ops are the addresses to listen at, host:port. Defaults
@@ -77,32 +74,30 @@ type Options struct {
 	HTTP string
 	Peer string
 	Ops  string
-	// HTTPS is the address at which clients are served over TLS. It goes with
-	// ClientTLS, and defaults to ":8443" then.
+	// HTTPS is the listen address for clients that use TLS. It requires ClientTLS, and then defaults to ":8443".
 	HTTPS string
-	// PeerTLS, ClientTLS and OpsTLS are directories with tls.crt, tls.key and
-	// ca.crt (see package pki), which are read again when they change; {name} in them
-	// stands for the node's name. Each encrypts one port: peers prove to each other,
-	// by certificates made out to cluster and node, who they are; clients get HTTPS
-	// beside HTTP; and the operations port speaks HTTPS alone and takes certificates
-	// as credentials. Empty: no TLS.
+	// PeerTLS, ClientTLS and OpsTLS each enable TLS on one port, unless empty. They are directories with
+	// tls.crt, tls.key and ca.crt (see package pki), which are reloaded when they change. {name} in a path
+	// stands for the node's name.
+	//   - With PeerTLS, peers authenticate each other by certificates that name the cluster and the node.
+	//   - With ClientTLS, the node serves HTTPS in addition to HTTP.
+	//   - With OpsTLS, the operations port serves only HTTPS, and accepts client certificates as credentials.
 	PeerTLS   string
 	ClientTLS string
 	OpsTLS    string
 	// ServerTLS is a directory with a second certificate for the HTTPS port. A client gets it if it asks
 	// for a name that the certificate covers, except localhost and names whose first label is Name.
 	ServerTLS string
-	// Hosts are the names by which clients may call the node, beside IP
-	// addresses and localhost; one that ends in ".*" stands for all that begin
-	// like it. Default: this host's name.
+	// Hosts lists the host names that clients may use, in addition to IP addresses and localhost. A trailing
+	// ".*" matches any suffix. Default: this host's name.
 	Hosts []string
 
 	// AdminTokenFile and OperatorTokenFile hold the bearer tokens for the admin
 	// endpoints. Without any, those endpoints refuse everyone.
 	AdminTokenFile    string
 	OperatorTokenFile string
-	// BackupTokenFile and RestoreTokenFile hold tokens that open only the backup
-	// route and only the restore route. Either file may be missing.
+	// BackupTokenFile and RestoreTokenFile hold tokens that are valid only for the backup route and the restore
+	// route, respectively. Either file may be missing.
 	BackupTokenFile  string
 	RestoreTokenFile string
 	// RestoreMember names the node that waits for a backup while its log is empty.
@@ -113,17 +108,18 @@ type Options struct {
 
 	// IdentityFile holds an admin.IdentityFile. It may be missing.
 	IdentityFile string
-	// PlaintextTokens is "allowed" or "refused". Default: what IdentityFile says,
-	// or else refused if the node serves HTTPS.
+	// PlaintextTokens says whether enforced mode accepts tokens without TLS: "allowed" or "refused". Default:
+	// the value in IdentityFile, or else refused if the node serves HTTPS.
 	PlaintextTokens string
-	// InitialAccessMode is the floor of all modes until the store has a minimumMode.
+	// InitialAccessMode is the minimum access mode until the store has its own minimumMode.
 	InitialAccessMode access.Mode
 	// Audit receives the audit log. Nil discards it.
 	Audit io.Writer
 	// DroppedLogLines returns the number of lines that the output of Logger has dropped. It may be nil.
 	DroppedLogLines func() uint64
-	// NoConsole turns the web console off. Playground lets its tour run simulations.
-	NoConsole  bool
+	// NoConsole turns the web console off.
+	NoConsole bool
+	// Playground lets the console's tour run simulations.
 	Playground bool
 
 	// ElectionTimeoutMin and ElectionTimeoutMax bound the random election
@@ -132,11 +128,10 @@ type Options struct {
 	ElectionTimeoutMin time.Duration
 	ElectionTimeoutMax time.Duration
 	HeartbeatInterval  time.Duration
-	// SnapshotEntries is how many log entries make a snapshot worth taking.
-	// Default 10000.
+	// SnapshotEntries is the number of new log entries that triggers a snapshot. Default 50000.
 	SnapshotEntries int
-	// DrainPeriod is how long a node that was asked to stop goes on serving,
-	// not ready, while load balancers turn away. Default 0.
+	// DrainPeriod is how long a stopping node keeps serving while it reports not ready, so that load balancers
+	// can take it out of rotation. Default 0.
 	DrainPeriod time.Duration
 	// Linger, if set, runs during a requested stop, after the node's last request. The node
 	// keeps its vote until Linger returns.
@@ -150,20 +145,20 @@ type Options struct {
 
 	// Version is the program's version, shown in the status.
 	Version string
-	// commandOf is what of an entry this node applies. Only tests set it, to make a state
-	// that the log doesn't make.
+	// commandOf returns the command to apply for an entry. Only tests set it, to make the state diverge from the
+	// log.
 	commandOf func(*raft.Entry) []byte
-	// maxFeatureLevel replaces config.FeatureLevel, and surveyInterval the default of
+	// maxFeatureLevel replaces config.FeatureLevel, and statusPollInterval the default of
 	// that name. Only tests set them.
-	maxFeatureLevel uint64
-	surveyInterval  time.Duration
+	maxFeatureLevel    uint64
+	statusPollInterval time.Duration
 	// hashPeriod and checksumPeriod replace the defaults of those names. Only tests set them.
 	hashPeriod     time.Duration
 	checksumPeriod time.Duration
 	// onState receives the node's state at the start. Only tests set it, to corrupt memory.
 	onState func(*config.State)
 
-	// Logger takes what an operator should know. Default slog.Default().
+	// Logger receives the node's log messages. Default slog.Default().
 	Logger *slog.Logger
 }
 
@@ -174,7 +169,7 @@ type Peer struct {
 	Address string
 }
 
-// Off in place of an address to listen at: nothing listens.
+// Off, as the value of Options.HTTP, disables that listener.
 const Off = "off"
 
 // tick is the unit in which timeouts are counted.
@@ -201,23 +196,22 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// Validate tells everything that is wrong with the options, in the words of the
-// flags.
+// Validate returns all errors in the options, joined. Each error names the command-line flag.
 func (o Options) Validate() error {
 	o = o.withDefaults()
 	var errs []error
-	demand := func(ok bool, format string, args ...any) {
+	require := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	demand(isName(o.Name), "name: %q is invalid; use up to 63 lower-case letters, digits and inner hyphens", o.Name)
-	demand(o.DataDir != "", "data-dir: is required")
-	demand(o.ClusterID == "" || isClusterID(o.ClusterID), "cluster-id: %q is not 32 hexadecimal digits", o.ClusterID)
-	demand(len(o.ClusterName) <= 253, "cluster-name: is longer than 253 bytes")
-	demand(o.InitialState == InitialNew || o.InitialState == InitialExisting,
+	require(isName(o.Name), "name: %q is invalid; use up to 63 lower-case letters, digits and inner hyphens", o.Name)
+	require(o.DataDir != "", "data-dir: is required")
+	require(o.ClusterID == "" || isClusterID(o.ClusterID), "cluster-id: %q is not 32 hexadecimal digits", o.ClusterID)
+	require(len(o.ClusterName) <= 253, "cluster-name: is longer than 253 bytes")
+	require(o.InitialState == InitialNew || o.InitialState == InitialExisting,
 		"initial-state: %q is neither %q nor %q", o.InitialState, InitialNew, InitialExisting)
-	demand(o.Address == "" || isPeerAddress(o.Address), "address: %q is not host:port", o.Address)
+	require(o.Address == "" || isPeerAddress(o.Address), "address: %q is not host:port", o.Address)
 	errs = append(errs, o.validateAccess()...)
 	errs = append(errs, o.validatePeers()...)
 	errs = append(errs, o.validateListeners()...)
@@ -229,20 +223,20 @@ func (o Options) Validate() error {
 		{"election-timeout-min", o.ElectionTimeoutMin}, {"election-timeout-max", o.ElectionTimeoutMax},
 		{"heartbeat-interval", o.HeartbeatInterval},
 	} {
-		demand(t.value > 0 && t.value%tick == 0 && t.value <= time.Minute,
+		require(t.value > 0 && t.value%tick == 0 && t.value <= time.Minute,
 			"%s: %v is not a multiple of %v up to 1m", t.flag, t.value, tick)
 	}
-	demand(o.ElectionTimeoutMax > o.ElectionTimeoutMin,
+	require(o.ElectionTimeoutMax > o.ElectionTimeoutMin,
 		"election-timeout-max: %v is not above election-timeout-min %v", o.ElectionTimeoutMax, o.ElectionTimeoutMin)
-	demand(o.ElectionTimeoutMin >= 2*o.HeartbeatInterval,
+	require(o.ElectionTimeoutMin >= 2*o.HeartbeatInterval,
 		"heartbeat-interval: %v is more than half of election-timeout-min %v", o.HeartbeatInterval, o.ElectionTimeoutMin)
-	demand(o.SnapshotEntries >= 100 && o.SnapshotEntries <= 10_000_000,
+	require(o.SnapshotEntries >= 100 && o.SnapshotEntries <= 10_000_000,
 		"snapshot-entries: %d is outside 100 to 10000000", o.SnapshotEntries)
-	demand(o.DrainPeriod >= 0 && o.DrainPeriod <= 10*time.Minute, "drain-period: %v is outside 0 to 10m", o.DrainPeriod)
+	require(o.DrainPeriod >= 0 && o.DrainPeriod <= 10*time.Minute, "drain-period: %v is outside 0 to 10m", o.DrainPeriod)
 	return errors.Join(errs...)
 }
 
-// validateListeners checks where the node listens.
+// validateListeners checks the listen addresses and the TLS options that they need.
 func (o Options) validateListeners() []error {
 	var errs []error
 	for _, listener := range []struct{ flag, address string }{{"http", o.HTTP}, {"https", o.HTTPS}, {"peer", o.Peer}, {"ops", o.Ops}} {
@@ -265,7 +259,7 @@ func (o Options) validateListeners() []error {
 	return errs
 }
 
-// validatePeers checks who forms the cluster.
+// validatePeers checks the options by which the node finds its cluster.
 func (o Options) validatePeers() []error {
 	var errs []error
 	switch exists := o.InitialState == InitialExisting; {
@@ -309,13 +303,13 @@ func (o Options) validatePeers() []error {
 	return errs
 }
 
-// ParsePeers reads a=host:port,b=host:port.
+// ParsePeers parses a list of the form a=host:port,b=host:port, and sorts it by name.
 func ParsePeers(text string) ([]Peer, error) {
 	var peers []Peer
-	for one := range strings.SplitSeq(text, ",") {
-		name, address, ok := strings.Cut(strings.TrimSpace(one), "=")
+	for item := range strings.SplitSeq(text, ",") {
+		name, address, ok := strings.Cut(strings.TrimSpace(item), "=")
 		if !ok || name == "" || address == "" {
-			return nil, fmt.Errorf("%q is not name=host:port", one)
+			return nil, fmt.Errorf("%q is not name=host:port", item)
 		}
 		peers = append(peers, Peer{Name: name, Address: address})
 	}
@@ -326,13 +320,13 @@ func ParsePeers(text string) ([]Peer, error) {
 // maxAddressBytes bounds a peer's address.
 const maxAddressBytes = 255
 
-// isPeerAddress tells whether s is host:port of another machine's listener.
+// isPeerAddress reports whether s is a host:port with both parts set and a valid length.
 func isPeerAddress(s string) bool {
 	host, port, err := net.SplitHostPort(s)
 	return err == nil && host != "" && port != "" && len(s) <= maxAddressBytes
 }
 
-// isName tells whether s is a DNS label.
+// isName reports whether s is a valid node name, which is a DNS label.
 func isName(s string) bool {
 	if s == "" || len(s) > 63 || s[0] == '-' || s[len(s)-1] == '-' {
 		return false

@@ -25,8 +25,8 @@ func (o *Options) volume() (sizeBytes, freeBytes int64) {
 
 func (o *Options) budgets() sizing.Budgets { return sizing.BudgetsFor(o.MemoryLimit) }
 
-// roomForHugePages reports whether a start may use huge pages. The kernel refills
-// them after the runtime has freed a part, so they need memory to spare.
-func (o *Options) roomForHugePages(snapshotsBytes int64) bool {
+// canUseHugePages reports whether startup may use huge pages. The kernel refills a huge page after the runtime
+// has freed a part of it, so huge pages need spare memory.
+func (o *Options) canUseHugePages(snapshotsBytes int64) bool {
 	return o.MemoryLimit == 0 || snapshotsBytes < o.MemoryLimit/16
 }

@@ -42,8 +42,8 @@ func (n *node) clientAPIOptions() httpapi.Options {
 		Store: n.store, Cluster: clusterView{n}, Settings: n.settings, Hosts: hosts, Logger: n.options.Logger,
 		MaxBodyBytes: budgets.BodyBytes, MaxReplyBytes: budgets.ReplyBytes, MaxEventBytes: budgets.EventBytes,
 		Console: web, InitialAccessMode: n.options.InitialAccessMode,
-		Hold: n.readersHeld, Readers: n.rollouts.Readers(), Rollouts: n.rollouts.Rollouts(),
-		Disks: n.purges.disks, Survey: n.surveyor.surveyNow,
+		Hold: n.checkReaderHold, Readers: n.rollouts.Readers(), Rollouts: n.rollouts.Rollouts(),
+		Disks: n.purger.disks, Survey: n.poller.pollNow,
 		ClusterID: n.options.ClusterInEffect(),
 		Staleness: n.staleness.Signal(), Forwarder: n.forwarder,
 	}
@@ -75,6 +75,6 @@ func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 			MatchIndex: m.MatchIndex, SinceContactMillis: m.SinceContactMillis,
 		})
 	}
-	c.surveyor.describeMembers(view.Members)
+	c.poller.describeMembers(view.Members)
 	return view, nil
 }

@@ -9,11 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/clientport"
 )
 
-// TestHealthAndMetricsAnswerDuringAFloodOfConnections fills the operations port with
-// connections that send nothing, or no end of a head.
+// The test fills the operations port with connections that send nothing, or never finish their headers.
 func TestHealthAndMetricsAnswerDuringAFloodOfConnections(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+	c := newTestCluster(t)
+	c.startAll()
 	var flood []net.Conn
 	for i := range clientport.MaxOpsConnections + 50 {
 		conn, err := net.Dial("tcp", c.at(0, 2))
@@ -27,7 +26,7 @@ func TestHealthAndMetricsAnswerDuringAFloodOfConnections(t *testing.T) {
 	}
 	for range 5 {
 		for path, says := range map[string]string{"/livez": "ok", "/readyz": "ok", "/metrics": `conclave_http_connections_displaced_total{port="ops"}`} {
-			if status, body := ask(t, http.MethodGet, "http://"+c.at(0, 2)+path, ""); status != http.StatusOK || !strings.Contains(body, says) {
+			if status, body := sendRequest(t, http.MethodGet, "http://"+c.at(0, 2)+path, ""); status != http.StatusOK || !strings.Contains(body, says) {
 				t.Errorf("GET %s = %d %.100s", path, status, body)
 			}
 		}

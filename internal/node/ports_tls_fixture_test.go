@@ -14,34 +14,33 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// keyring issues certificates to the nodes of a trio, and to those who call them.
+// keyring issues certificates to the nodes of a test cluster and to their clients.
 type keyring struct {
-	*trio
+	*testCluster
 	authority *pki.Authority
-	// cluster is the ID that the trio has before it has formed.
+	// cluster is the ID that the cluster derives from its options.
 	cluster string
 }
 
-// newKeyring gives the trio certificates for its peers, and for clients beside
-// HTTP.
-func newKeyring(c *trio) *keyring {
+// newKeyring enables peer TLS, and HTTPS in addition to HTTP, on the cluster.
+func newKeyring(c *testCluster) *keyring {
 	c.t.Helper()
-	k := &keyring{trio: c, authority: newAuthority(c.t), cluster: c.options(0).ClusterInEffect()}
+	k := &keyring{testCluster: c, authority: newCA(c.t), cluster: c.options(0).ClusterInEffect()}
 	for i := range 3 {
 		k.put(k.keyDir(i), k.node(i), k.authority)
 	}
-	c.alter = func(i int, o *Options) {
+	c.editOptions = func(i int, o *Options) {
 		o.PeerTLS, o.ClientTLS, o.HTTPS = k.keyDir(i), filepath.Join(c.base, "tls-{name}"), "127.0.0.1:0"
 	}
 	return k
 }
 
-// keyDir is where the certificate of node i lies.
+// keyDir returns the certificate directory of node i.
 func (k *keyring) keyDir(i int) string { return filepath.Join(k.base, "tls-"+nodeName(i)) }
 
 func nodeName(i int) string { return fmt.Sprintf("n%d", i) }
 
-func newAuthority(t *testing.T) *pki.Authority {
+func newCA(t *testing.T) *pki.Authority {
 	t.Helper()
 	a, err := pki.NewAuthority("test", time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour))
 	if err != nil {
@@ -50,13 +49,12 @@ func newAuthority(t *testing.T) *pki.Authority {
 	return a
 }
 
-// node asks for the certificate of node i.
+// node returns the certificate request of node i.
 func (k *keyring) node(i int) pki.Request {
 	return k.request(pki.Identity{Cluster: k.cluster, Role: pki.RoleNode, Name: nodeName(i)})
 }
 
-// request asks for a certificate that holds for this machine, too, and for a time
-// that no other has.
+// request returns a request for a certificate that also covers this machine, with a unique validity period.
 func (k *keyring) request(identities ...pki.Identity) pki.Request {
 	return pki.Request{
 		Identities: identities, DNSNames: []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1)},
@@ -64,8 +62,7 @@ func (k *keyring) request(identities ...pki.Identity) pki.Request {
 	}
 }
 
-// put writes a certificate of the first authority, trusting all of them, into a
-// directory, file by file.
+// put writes a certificate from the first CA, and a bundle of all CAs, into a directory, file by file.
 func (k *keyring) put(dir string, r pki.Request, authorities ...*pki.Authority) {
 	k.t.Helper()
 	pair, err := authorities[0].Issue(r)
@@ -96,8 +93,8 @@ func bundle(authorities []*pki.Authority) []byte {
 	return all
 }
 
-// caller returns a client that trusts the authorities, shows a certificate unless
-// r is nil, and connects anew for each request.
+// caller returns a client that trusts the CAs, presents a certificate unless r is nil, and opens a new
+// connection for each request.
 func (k *keyring) caller(r *pki.Request, authorities ...*pki.Authority) *http.Client {
 	k.t.Helper()
 	config := &tls.Config{RootCAs: x509.NewCertPool()}

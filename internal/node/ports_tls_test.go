@@ -16,8 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// answer sends a request and returns status and body, or the error in place of it.
-func answer(t *testing.T, client *http.Client, method, url, body string) (int, string) {
+// sendWithClient sends a request and returns the status and the body, or the error instead of the body.
+func sendWithClient(t *testing.T, client *http.Client, method, url, body string) (int, string) {
 	t.Helper()
 	request, err := http.NewRequestWithContext(t.Context(), method, url, strings.NewReader(body))
 	if err != nil {
@@ -35,8 +35,7 @@ func answer(t *testing.T, client *http.Client, method, url, body string) (int, s
 	return response.StatusCode, string(text)
 }
 
-// awaitExpiry waits until node i uses, on both ports, a certificate that ends at a
-// time.
+// awaitExpiry waits until node i uses, on both ports, a certificate that expires at end.
 func (k *keyring) awaitExpiry(i int, end time.Time) {
 	k.t.Helper()
 	for _, port := range []string{"peer", "client"} {
@@ -45,21 +44,20 @@ func (k *keyring) awaitExpiry(i int, end time.Time) {
 	}
 }
 
-// TestCertificatesAndAuthorityAreRenewedUnderWritesOfWhichNoneFails renews leaf
-// certificates, then replaces the authority, on one node after the other, while
-// clients write over TLS. Nothing is restarted. At the end the old authority opens
-// no door, and a node that starts anew is let in with what it has now.
-func TestCertificatesAndAuthorityAreRenewedUnderWritesOfWhichNoneFails(t *testing.T) {
+// The test renews the leaf certificates and then replaces the CA, node by node and without restarts, while
+// clients write over TLS. Afterwards the old CA no longer works, and a restarted node rejoins with its new
+// certificate.
+func TestCertificateAndCARotationUnderLoad(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	k := newKeyring(c)
-	old, next := k.authority, newAuthority(t)
-	withCertificates := c.alter
-	c.alter = func(i int, o *Options) {
+	old, next := k.authority, newCA(t)
+	withCertificates := c.editOptions
+	c.editOptions = func(i int, o *Options) {
 		withCertificates(i, o)
 		o.HTTP, o.HTTPS = Off, c.at(i, 0)
 	}
-	c.formed()
+	c.startAll()
 	client := k.caller(nil, old, next)
 	ctx, stop := context.WithCancel(t.Context())
 	written, wrote := atomic.Int64{}, make(chan string, 1)
@@ -67,7 +65,7 @@ func TestCertificatesAndAuthorityAreRenewedUnderWritesOfWhichNoneFails(t *testin
 		defer close(wrote)
 		for i := 0; ctx.Err() == nil; i++ {
 			url := fmt.Sprintf("https://%s/v1/kv/test/key-%d", c.at(i%3, 0), i%10)
-			if code, body := answer(t, client, http.MethodPut, url, fmt.Sprint(i)); code/100 != 2 {
+			if code, body := sendWithClient(t, client, http.MethodPut, url, fmt.Sprint(i)); code/100 != 2 {
 				wrote <- fmt.Sprintf("write %d: %d %s", i, code, body)
 				return
 			}
@@ -98,8 +96,8 @@ func TestCertificatesAndAuthorityAreRenewedUnderWritesOfWhichNoneFails(t *testin
 	if written.Load() < 80 {
 		t.Errorf("only %d writes were made", written.Load())
 	}
-	if code, body := answer(t, k.caller(nil, old), http.MethodGet, "https://"+c.at(0, 0)+"/v1/cluster", ""); !strings.Contains(body, "unknown authority") {
-		t.Errorf("a client that trusts the old authority alone got %d %s", code, body)
+	if code, body := sendWithClient(t, k.caller(nil, old), http.MethodGet, "https://"+c.at(0, 0)+"/v1/cluster", ""); !strings.Contains(body, "unknown authority") {
+		t.Errorf("a client that trusts only the old CA got %d %s", code, body)
 	}
 	c.stop(2)
 	c.start(2)
@@ -109,7 +107,7 @@ func TestCertificatesAndAuthorityAreRenewedUnderWritesOfWhichNoneFails(t *testin
 	}
 }
 
-func TestANodeWithTheCertificateOfAnotherDoesNotStart(t *testing.T) {
+func TestStartRejectsAnotherNodesCertificate(t *testing.T) {
 	for name, test := range map[string]struct {
 		change func(*pki.Identity)
 		says   string
@@ -118,7 +116,7 @@ func TestANodeWithTheCertificateOfAnotherDoesNotStart(t *testing.T) {
 		"another cluster": {func(id *pki.Identity) { id.Cluster = "elsewhere" }, "made out to conclave://elsewhere/node/n0"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c := newTrio(t)
+			c := newTestCluster(t)
 			k := newKeyring(c)
 			r := k.node(0)
 			test.change(&r.Identities[0])
@@ -132,7 +130,7 @@ func TestANodeWithTheCertificateOfAnotherDoesNotStart(t *testing.T) {
 }
 
 func TestANodeWhoseCertificateExpiredIsLetInOnceItIsRenewed(t *testing.T) {
-	c := newTrio(t)
+	c := newTestCluster(t)
 	k := newKeyring(c)
 	r := k.node(2)
 	r.NotAfter = time.Now().Add(-time.Second)
@@ -151,12 +149,10 @@ func TestANodeWhoseCertificateExpiredIsLetInOnceItIsRenewed(t *testing.T) {
 	}
 }
 
-// TestTheOperationsPortOverTLSTakesCertificatesAsCredentials runs one node whose
-// operations port speaks TLS.
-func TestTheOperationsPortOverTLSTakesCertificatesAsCredentials(t *testing.T) {
-	c := newTrio(t)
+func TestOpsPortAcceptsClientCertificates(t *testing.T) {
+	c := newTestCluster(t)
 	k := newKeyring(c)
-	c.alter = func(i int, o *Options) {
+	c.editOptions = func(i int, o *Options) {
 		o.InitialPeers = o.InitialPeers[:1]
 		o.OpsTLS, o.AdminTokenFile = k.keyDir(i), ""
 	}
@@ -165,12 +161,12 @@ func TestTheOperationsPortOverTLSTakesCertificatesAsCredentials(t *testing.T) {
 	url := "https://" + c.at(0, 2)
 	probe := k.caller(nil, k.authority)
 	for range 600 {
-		if code, _ := answer(t, probe, http.MethodGet, url+"/readyz", ""); code == http.StatusOK {
+		if code, _ := sendWithClient(t, probe, http.MethodGet, url+"/readyz", ""); code == http.StatusOK {
 			break
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	stranger := newAuthority(t)
+	stranger := newCA(t)
 	id := func(cluster string, role pki.Role, name string) *pki.Request {
 		r := k.request(pki.Identity{Cluster: cluster, Role: role, Name: name})
 		return &r
@@ -193,43 +189,43 @@ func TestTheOperationsPortOverTLSTakesCertificatesAsCredentials(t *testing.T) {
 		{"a person of another authority", k.caller(id(k.cluster, pki.RoleAdmin, "ann"), stranger, k.authority), "/admin/v1/status", 0, "unknown certificate authority"},
 		{"a person whose certificate has expired", k.caller(late, k.authority), "/readyz", 0, "expired certificate"},
 	} {
-		if code, body := answer(t, test.client, http.MethodGet, url+test.path, ""); code != test.code || !strings.Contains(body, test.says) {
+		if code, body := sendWithClient(t, test.client, http.MethodGet, url+test.path, ""); code != test.code || !strings.Contains(body, test.says) {
 			t.Errorf("%s: %d %s, want %d with %q", test.name, code, body, test.code, test.says)
 		}
 	}
 	plain := strings.Replace(url, "https", "http", 1)
-	if code, body := answer(t, probe, http.MethodGet, plain+"/readyz", ""); code != 400 || !strings.Contains(body, "HTTPS") {
+	if code, body := sendWithClient(t, probe, http.MethodGet, plain+"/readyz", ""); code != 400 || !strings.Contains(body, "HTTPS") {
 		t.Errorf("without TLS: %d %s, want 400 that tells of HTTPS", code, body)
 	}
 	c.stop(0)
 }
 
-func TestANodeThatComesLaterJoinsOverTLSUnderItsOwnNameOnly(t *testing.T) {
-	c := newTrio(t)
+func TestJoinOverTLSRequiresOwnName(t *testing.T) {
+	c := newTestCluster(t)
 	k := newKeyring(c)
-	c.formed()
+	c.startAll()
 	for i := range 20 {
 		c.put(0, fmt.Sprint("key-", i), "before")
 	}
 	k.put(k.keyDir(3), k.node(3), k.authority)
-	late := c.grow()
+	late := c.startExtraNode()
 	member := c.newMember(late)
 
 	other := member
 	other.Name = "n9"
 	c.change(admin.AddLearner, other)
-	// What the leader has to say to n9 is given up, since n3 is there.
+	// The leader drops its messages for n9, because n3 responds at that address.
 	dropped := regexp.MustCompile(`conclave_peer_dropped_total{member="` + member.MemberID + `",peer="n9",reason="unreachable"} [1-9]`)
 	refused := false
 	for range 600 {
-		if _, scrape := ask(t, http.MethodGet, "http://"+c.at(c.leader(), 2)+"/metrics", ""); dropped.MatchString(scrape) {
+		if _, scrape := sendRequest(t, http.MethodGet, "http://"+c.at(c.leader(), 2)+"/metrics", ""); dropped.MatchString(scrape) {
 			refused = true
 			break
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
 	if !refused {
-		t.Error("nothing for n9 was given up")
+		t.Error("the leader dropped no message for n9")
 	}
 	c.await(late, 2, "/readyz", http.StatusServiceUnavailable, "waiting to be added")
 	c.change(admin.Remove, other)

@@ -38,7 +38,7 @@ func (n *node) newForwardHandler() func(context.Context, raft.MemberID, []byte) 
 
 // checkForwardingMember implements forward.Server.CheckSender. The transport also admits removed members.
 func (n *node) checkForwardingMember(id uint64) error {
-	if !lists(n.replicator.members(), raft.MemberID(id)) {
+	if !containsMember(n.replicator.members(), raft.MemberID(id)) {
 		return errors.New("the sender is not a member")
 	}
 	if !n.isCurrent() {

@@ -27,10 +27,10 @@ type monitoredMember struct{ *node }
 // Barrier implements staleness.Member.
 func (m monitoredMember) Barrier(ctx context.Context) error { return m.store.Refresh(ctx) }
 
-// Staleness implements staleness.Member. A removed member has none, because it has no cluster to lag behind.
+// Staleness implements staleness.Member. It is unknown for a removed member, which has no cluster to lag behind.
 func (m monitoredMember) Staleness() (age time.Duration, known bool) {
 	age = m.store.Standing().Staleness
-	return age, age != config.NeverFresh && m.stage() != admin.StateRemoved
+	return age, age != config.NeverFresh && m.lifecycleState() != admin.StateRemoved
 }
 
 // ProbePeers implements staleness.Member.
@@ -75,20 +75,21 @@ func staleCause(s *raft.Status, peerCurrent bool) string {
 	return "its link to the leader is slow or broken"
 }
 
-// isCurrent reports whether peers may rely on this member: step aside for it, and forward reads to it.
+// isCurrent reports whether this member is running and up to date. Stale peers then turn unready, and forward
+// their reads to it.
 func (n *node) isCurrent() bool {
 	parked := n.state.Fault() != nil || n.replicator.checkParked() != nil
-	return n.stage() == admin.StateRunning && !parked && n.staleness.IsCurrent()
+	return n.lifecycleState() == admin.StateRunning && !parked && n.staleness.IsCurrent()
 }
 
-// health returns what the member states in its reply to a probe.
+// health returns the flags that the member sends in its reply to a peer's probe.
 func (n *node) health() (current, ready bool) {
 	current = n.isCurrent()
-	return current, current && n.ready.inTouch.Load() && !n.staleness.Status().Unready
+	return current, current && n.ready.passedBarrier.Load() && !n.staleness.Status().Unready
 }
 
-// reportedStaleness returns the status that people and alerts see. A member without its data
-// directory falls behind only at the next write, which may be days away, so it is reported at once.
+// reportedStaleness returns the staleness for the status and the metrics. A member whose data directory was
+// deleted falls behind only at the next write, which may be days away, so it is reported as stale at once.
 func (n *node) reportedStaleness() staleness.Status {
 	status := n.staleness.Status()
 	if n.replicator.dataDirDeleted.Load() {
@@ -98,7 +99,7 @@ func (n *node) reportedStaleness() staleness.Status {
 	return status
 }
 
-// stalenessReason explains why the member steps aside, or returns "" if it doesn't.
+// stalenessReason explains why staleness makes the member unready, or returns "" if it doesn't.
 func (n *node) stalenessReason() string {
 	status := n.reportedStaleness()
 	switch {

@@ -15,8 +15,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// RecoverOptions say what Recover is to do. DataDir is always required, the others
-// when something is to be changed.
+// RecoverOptions configures a recovery, which forms a new cluster from one surviving member after a permanent
+// loss of quorum. PlanRecovery requires only DataDir. Recover also requires ClusterID, Confirm and
+// AcceptDataLoss.
 type RecoverOptions struct {
 	// DataDir is the data directory of the survivor, which must be stopped.
 	DataDir string
@@ -24,39 +25,38 @@ type RecoverOptions struct {
 	EncryptionKeyFile string
 	// ClusterID is the new cluster's ID, 32 hexadecimal digits.
 	ClusterID string
-	// Address is host:port at which peers reach the survivor. Default: what its
-	// log says.
+	// Address is the host:port at which peers reach the survivor. Default: the address in its log.
 	Address string
-	// Confirm repeats DataDir, and AcceptDataLoss tells that it is understood
-	// that what the survivor doesn't hold is lost.
-	Confirm        string
+	// Confirm must repeat DataDir.
+	Confirm string
+	// AcceptDataLoss confirms that writes that the survivor lacks will be lost.
 	AcceptDataLoss bool
-	// Logger takes what an operator should know. Default slog.Default().
+	// Logger receives log messages. Default slog.Default().
 	Logger *slog.Logger
 }
 
-// RecoveryPlan is what a recovery would start from, and what it would lose.
+// RecoveryPlan describes the data that a recovery would keep, and the members that it would drop.
 type RecoveryPlan struct {
 	Name, MemberID, ClusterID string
-	// LastIndex and LastTerm are of the last entry of the survivor's log, and
-	// CommitIndex is what it knows to be committed.
+	// LastIndex and LastTerm identify the last entry of the survivor's log. CommitIndex is the last index that
+	// the survivor knows to be committed.
 	LastIndex, LastTerm, CommitIndex uint64
-	// MissingIndex, unless 0, is an entry of MissingTerm up to which the survivor
-	// had acknowledged what its disk has lost.
+	// MissingIndex and MissingTerm identify the last entry that the survivor acknowledged but its disk has lost.
+	// They are 0 if no entry is lost.
 	MissingIndex, MissingTerm uint64
-	// Parked tells that the survivor's state differed from the others', so what it holds
+	// Parked is set if the survivor was quarantined because its state differed from the other members'. Its data
 	// may be wrong.
 	Parked bool
-	// Self is the survivor in the membership that its log ends with, and Gone
-	// all others.
+	// Self is the survivor, as listed in the last membership of its log.
 	Self raft.Member
+	// Gone lists the other members of that membership.
 	Gone []raft.Member
-	// Done is set when the directory is that of the new cluster already.
+	// Done is set if the directory already belongs to the new cluster.
 	Done bool
 }
 
-// PlanRecovery opens the data directory of a stopped member, as a start would,
-// and tells what a recovery from it would mean.
+// PlanRecovery returns the plan for a recovery from a stopped member. It opens the data directory as a node's
+// start would.
 func PlanRecovery(o RecoverOptions) (plan RecoveryPlan, err error) {
 	if o.DataDir == "" {
 		return plan, errors.New("data-dir: is required")
@@ -98,10 +98,9 @@ func PlanRecovery(o RecoverOptions) (plan RecoveryPlan, err error) {
 	return plan, nil
 }
 
-// Recover makes the survivor the only member of a new cluster, with all that its
-// log holds, under a new member ID. The members of the old cluster can't reach it
-// any more. It is done once: for a directory that belongs to the new cluster
-// already, nothing happens.
+// Recover makes the survivor the only member of a new cluster, with a new member ID and all entries of its log.
+// Members of the old cluster can no longer connect to it. Recover does nothing if the directory already belongs
+// to the new cluster.
 func Recover(ctx context.Context, o RecoverOptions) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -150,7 +149,7 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 	return nil
 }
 
-// validate tells everything that is missing before data may be given up.
+// validate returns an error for each option that Recover needs and that is missing or invalid.
 func (o *RecoverOptions) validate() error {
 	var errs []error
 	if o.DataDir == "" {
@@ -178,9 +177,9 @@ func (o *RecoverOptions) logger() *slog.Logger {
 	return o.Logger
 }
 
-// NewClusterID draws an ID for a new cluster.
+// NewClusterID returns a random cluster ID.
 func NewClusterID() string {
 	var b [16]byte
-	rand.Read(b[:]) // Never fails; the program would have been stopped.
+	rand.Read(b[:]) // crypto/rand.Read never returns an error.
 	return hex.EncodeToString(b[:])
 }

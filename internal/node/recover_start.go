@@ -8,12 +8,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// recoverFirst does what a node that is told of a recovery has to do before it
-// starts: the survivor is recovered, once, and a directory of the cluster that was
-// given up starts nowhere. Without RecoverFrom it does nothing. What an earlier
-// start had begun it finishes. A directory that has lost what its member acknowledged, or
-// whose state may be wrong, is left to people.
-func (o *Options) recoverFirst(ctx context.Context) error {
+// recoverAtStart applies RecoverFrom and RecoverMember, if they are set. On the survivor, it recovers the data
+// directory once, or finishes an interrupted recovery. On other nodes, it fails if the directory belongs to the
+// lost cluster.
+//
+// It refuses a survivor that has lost acknowledged entries, or that is parked (quarantined because its state may
+// be wrong). Such a directory needs a manual recovery.
+func (o *Options) recoverAtStart(ctx context.Context) error {
 	if o.RecoverFrom == "" {
 		return nil
 	}
@@ -23,19 +24,19 @@ func (o *Options) recoverFirst(ctx context.Context) error {
 	case errors.Is(err, badgerlog.ErrNotFormatted) && survivor:
 		return fmt.Errorf("recover-member: data directory %s of the survivor is empty: there is nothing to recover cluster %s from", o.DataDir, o.RecoverFrom)
 	case errors.Is(err, badgerlog.ErrNotFormatted), err == nil && id.ClusterID != o.RecoverFrom:
-		return nil // a new member of the new cluster, or one that is there already
+		return nil // The directory is empty, or doesn't belong to the lost cluster.
 	case err == nil && !survivor:
 		return fmt.Errorf("data directory %s belongs to cluster %s, which was replaced by a recovery from %s: "+
 			"empty the directory so that the node can join cluster %s", o.DataDir, o.RecoverFrom, o.RecoverMember, o.ClusterID)
 	case err == nil && id.Name != o.Name, err != nil && !survivor:
-		return nil // no survivor's directory; the start tells what is wrong with it
+		return nil // This isn't the survivor's directory. loadIdentity reports the error.
 	}
 	recovery := RecoverOptions{
 		DataDir: o.DataDir, ClusterID: o.ClusterID, Address: o.ownAddress(),
 		Confirm: o.DataDir, AcceptDataLoss: true, Logger: o.Logger, EncryptionKeyFile: o.EncryptionKeyFile,
 	}
 	if err == nil {
-		// Whoever chose the survivor may not have known what its disk says.
+		// The user who chose the survivor may not know that it is parked or has lost entries.
 		plan, err := PlanRecovery(recovery)
 		if err != nil {
 			return err
@@ -52,7 +53,7 @@ func (o *Options) recoverFirst(ctx context.Context) error {
 	return Recover(ctx, recovery)
 }
 
-// validateRecovery checks what the options say of a recovery.
+// validateRecovery checks RecoverFrom, RecoverMember and the options that they require.
 func (o Options) validateRecovery() []error {
 	switch {
 	case o.RecoverFrom == "" && o.RecoverMember == "":

@@ -10,12 +10,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// TestAParkedSurvivorIsLeftToPeople since a recovery takes its mark away: what a majority
-// had outvoted would be the new cluster's truth.
-func TestAParkedSurvivorIsLeftToPeople(t *testing.T) {
-	c := newTrio(t)
+// A recovery clears the parked flag, so a state that the majority had rejected would become the new cluster's
+// state.
+func TestRecoverAtStartRejectsParkedSurvivor(t *testing.T) {
+	c := newTestCluster(t)
 	o := c.options(0).withDefaults()
-	identity, err := o.identity()
+	identity, err := o.loadIdentity()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -36,9 +36,9 @@ func TestAParkedSurvivorIsLeftToPeople(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	if err := Run(ctx, o, func(Addresses) { stop() }); err == nil || !strings.Contains(err.Error(), "parked") {
-		t.Errorf("the node ends with %v", err)
+		t.Errorf("Run() = %v, want an error about the parked member", err)
 	}
 	if after, err := badgerlog.ReadIdentity(o.DataDir); err != nil || after != identity {
-		t.Errorf("the directory is that of %+v, %v; it was of %+v", after, err, identity)
+		t.Errorf("ReadIdentity() = %+v, %v, want the unchanged %+v", after, err, identity)
 	}
 }

@@ -5,10 +5,10 @@ import (
 	"testing"
 )
 
-func TestARecoveryWantsTheDirectoryTwiceWhateverItIsCalled(t *testing.T) {
+func TestRecoverRequiresConfirmation(t *testing.T) {
 	t.Chdir(t.TempDir())
 	o := RecoverOptions{DataDir: ".", ClusterID: strings.Repeat("a", 32), AcceptDataLoss: true}
 	if err := Recover(t.Context(), o); err == nil || !strings.Contains(err.Error(), "confirm:") {
-		t.Errorf("without a second word: %v", err)
+		t.Errorf("error without Confirm = %v, want a request to confirm", err)
 	}
 }

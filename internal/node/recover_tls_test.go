@@ -10,21 +10,20 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// TestNodesThatEncryptAreRecoveredUnderCertificatesOfTheNewCluster recovers one of three
-// as it starts, and another time by hand, with certificates for the new cluster: a
-// second node joins over TLS, and a member of old with its own certificate has no say.
-func TestNodesThatEncryptAreRecoveredUnderCertificatesOfTheNewCluster(t *testing.T) {
+// The test recovers one of three nodes with certificates for the new cluster, once at startup and once manually.
+// A second node then joins over TLS, and an old member with its old certificate is shut out.
+func TestRecoverWithTLS(t *testing.T) {
 	const id = "0123456789abcdef0123456789abcdef"
 	for _, byHand := range []bool{false, true} {
-		c := newTrio(t)
+		c := newTestCluster(t)
 		k := newKeyring(c)
-		c.formed()
+		c.startAll()
 		c.put(0, "kept", "value")
 		for i := range 3 {
 			c.stop(i)
 		}
-		old, withCertificates := k.cluster, c.alter
-		c.alter = func(i int, o *Options) {
+		old, withCertificates := k.cluster, c.editOptions
+		c.editOptions = func(i int, o *Options) {
 			withCertificates(i, o)
 			if i == 2 {
 				return
@@ -64,7 +63,7 @@ func TestNodesThatEncryptAreRecoveredUnderCertificatesOfTheNewCluster(t *testing
 		}
 		c.await(1, 0, "/v1/kv/test/kept", http.StatusOK, "value")
 		if status := c.status(2); status.ClusterID != old || status.Leader != "" {
-			t.Errorf("the member of old says %+v", status)
+			t.Errorf("unexpected status of the old member: %+v", status)
 		}
 		for i := range 3 {
 			c.stop(i)

@@ -18,11 +18,11 @@ import (
 
 // runReplica finds or forms the cluster, then runs the replica.
 func (n *node) runReplica(ctx context.Context) error {
-	state, err := n.firstLogState(ctx)
+	state, err := n.initialLogState(ctx)
 	if err != nil {
 		return err
 	}
-	// A faulty member may have an empty log, but it isn't new.
+	// A faulty member has lost acknowledged entries. Its log may be empty, but the member isn't new.
 	if state.Last == 0 && !state.Faulty {
 		first, err := n.findCluster(ctx)
 		if err != nil {
@@ -30,7 +30,7 @@ func (n *node) runReplica(ctx context.Context) error {
 		}
 		if first == nil {
 			n.options.Logger.Warn("the cluster exists without this member; waiting to be added", "member", n.self.ID.String())
-		} else if state, err = n.begin(*first, state.HardState); err != nil {
+		} else if state, err = n.saveFirstMembership(*first, state.HardState); err != nil {
 			return err
 		}
 	}
@@ -47,16 +47,16 @@ func (n *node) runReplica(ctx context.Context) error {
 			},
 			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries, CommandBytes: config.PlainBytes,
 		},
-		Storage: storage, Sender: n.network.Transport, StateMachine: sharedMachine{n.machine(), &n.backups},
+		Storage: storage, Sender: n.network.Transport, StateMachine: lockedMachine{n.machine(), &n.backups},
 		SaveFork: n.saveFork, TickInterval: tick, Logger: n.options.Logger,
 	}))
 	if err != nil {
 		return err
 	}
 	for i := range state.Memberships {
-		n.sawMembership(&state.Memberships[i].Membership)
+		n.observeMembership(&state.Memberships[i].Membership)
 	}
-	n.purges.purgeForkBackups = n.purgeForkBackups
+	n.purger.purgeForkBackups = n.purgeForkBackups
 	n.replicator.replica.Store(running)
 	g.Go(func() error { return running.Run(ctx) })
 	g.Go(func() error { storage.watchDirectory(ctx); return nil })
@@ -67,8 +67,9 @@ func (n *node) runReplica(ctx context.Context) error {
 // startMemberTasks starts the background tasks that need a running replica.
 func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running *replica.Replica) {
 	g.Go(func() error {
-		if n.surveyor.bootstrap.present().FirstFeatureLevel != 0 {
-			_ = n.settings.awaitSetup(ctx) // A new cluster's first clients read its final settings.
+		if n.poller.bootstrap.announcement().FirstFeatureLevel != 0 {
+			// In a new cluster, delay readiness so that the first clients read the store's final settings.
+			_ = n.settings.awaitSetup(ctx)
 		}
 		n.becomeReady(ctx, running)
 		n.staleness.Run(ctx)
@@ -80,17 +81,20 @@ func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running 
 	g.Go(func() error { n.maintainSettings(ctx); return nil })
 	g.Go(func() error { n.rollouts.Run(ctx); return nil })
 	g.Go(func() error {
-		n.encryption.keepCurrent(ctx, func(failed func(error)) bool { return n.rewrite(ctx, running, n.encryption.refresh, failed) })
+		n.encryption.runRewrites(ctx, func(onError func(error)) bool { return n.rewrite(ctx, running, n.encryption.refresh, onError) })
 		return nil
 	})
 	g.Go(func() error {
-		n.purges.keepPurged(ctx, func(needed func() bool, failed func(error)) bool { return n.rewrite(ctx, running, needed, failed) })
+		n.purger.runRewrites(ctx, func(needed func() bool, onError func(error)) bool { return n.rewrite(ctx, running, needed, onError) })
 		return nil
 	})
-	g.Go(func() error { cleanUp(ctx, n.state, n.replicator.leads, n.replicator.proposeOwn); return nil })
+	g.Go(func() error {
+		runCleanup(ctx, n.state, n.replicator.isLeader, n.replicator.proposeInternal)
+		return nil
+	})
 }
 
-// newBootstrap returns the bootstrap state that fits the log.
+// newBootstrap returns an active bootstrap if the node may form a new cluster, and a finished one otherwise.
 func (n *node) newBootstrap() *bootstrap {
 	state := n.log.State()
 	if state.Last == 0 && !state.Faulty && n.options.InitialState == InitialNew {
@@ -100,11 +104,11 @@ func (n *node) newBootstrap() *bootstrap {
 	if state.Base == 0 && len(state.Memberships) > 0 {
 		first = &state.Memberships[0].Membership
 	}
-	return knowing(n.self, n.identity.ClusterID, first)
+	return newFinishedBootstrap(n.self, n.identity.ClusterID, first)
 }
 
-// findCluster returns the first configuration, or nil for a node that is not in
-// it and has to wait.
+// findCluster runs the bootstrap and returns the first membership. It returns nil if the node must wait to be
+// added to an existing cluster.
 func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
 	if n.options.InitialState == InitialExisting {
 		return nil, nil
@@ -115,20 +119,20 @@ func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
 			"nodes now give cluster %s. No cluster has formed yet: restore the settings of the first start, or empty the directory", n.options.DataDir, n.identity.ClusterID, derived)
 	}
 	lookups := throttledLog{logger: n.options.Logger}
-	peers, err := discover(ctx, &n.options, func(p discovery.Progress) {
+	peers, err := discoverPeers(ctx, &n.options, func(p discovery.Progress) {
 		lookups.info("discovery", "looking for the nodes of the cluster", "found", len(p.Found), "want", p.Want, "error", p.Err)
 	})
 	if err != nil {
 		return nil, err
 	}
-	return n.surveyor.bootstrap.run(ctx, peers, n.network.Transport.Announce, func(p Peer, err error) {
+	return n.poller.bootstrap.run(ctx, peers, n.network.Transport.Announce, func(p Peer, err error) {
 		lookups.info(p.Name, "a node can't be reached yet", "name", p.Name, "address", p.Address, "error", err)
 	})
 }
 
-// begin writes the first configuration and returns the log's new state. It keeps the
-// hard state, because a member may have voted before it had an entry.
-func (n *node) begin(first raft.Membership, hard raft.HardState) (raft.State, error) {
+// saveFirstMembership writes the first membership as entry 1 and returns the log's new state. It keeps the hard
+// state, because a member may have voted before it had an entry.
+func (n *node) saveFirstMembership(first raft.Membership, hard raft.HardState) (raft.State, error) {
 	write := &raft.Write{HardState: hard, Entries: []raft.Entry{{Index: 1, Kind: raft.EntryMembership, Membership: &first}}}
 	if err := n.log.Save(write); err != nil {
 		return raft.State{}, fmt.Errorf("writing the first configuration: %w", err)
@@ -140,28 +144,28 @@ func (n *node) begin(first raft.Membership, hard raft.HardState) (raft.State, er
 	}, nil
 }
 
-// maintainSettings sets up a new store. Then, until ctx ends, it surveys the
-// members, grows fitted sizes and logs settings that don't fit.
+// maintainSettings sets up a new store. Then, until ctx ends, it periodically polls the members, grows an
+// auto-sized store, and warns of settings that exceed the smallest member.
 func (n *node) maintainSettings(ctx context.Context) {
-	n.surveyor.reports.merge(n.replicator.members(), n.surveyor.bootstrap.founders())
-	for backoff := (bounded.Backoff{Min: setupPauseMin, Max: setupPauseMax}); n.settings.setUpStore(ctx) != nil; {
+	n.poller.reports.merge(n.replicator.members(), n.poller.bootstrap.initialReports())
+	for backoff := (bounded.Backoff{Min: setupBackoffMin, Max: setupBackoffMax}); n.settings.setUpStore(ctx) != nil; {
 		if !backoff.Wait(ctx) {
 			return
 		}
 	}
-	close(n.settings.setUp)
+	close(n.settings.setupDone)
 	for logged := ""; ; {
-		if n.stage() == admin.StateRunning {
-			n.floor.storeInitial(ctx)
+		if n.lifecycleState() == admin.StateRunning {
+			n.accessMode.storeInitial(ctx)
 			n.settings.growStore(ctx)
 		}
-		if warning := n.settings.Warning(); warning != logged && n.ready.caughtUp.Load() {
+		if warning := n.settings.Warning(); warning != logged && n.ready.servesLocalReads.Load() {
 			logged = warning
 			if warning != "" {
 				n.options.Logger.Warn("the store's settings don't fit; lower them or enlarge the members", "reason", warning)
 			}
 		}
-		if !bounded.Sleep(ctx, cmp.Or(n.options.surveyInterval, surveyInterval)) {
+		if !bounded.Sleep(ctx, cmp.Or(n.options.statusPollInterval, statusPollInterval)) {
 			return
 		}
 	}

@@ -20,9 +20,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// Restore makes an empty data directory that of a new cluster's only member, with
-// the store of a backup. The options need Name, DataDir and Address.
-// After an error or a crash the directory holds no store, and the call may be repeated.
+// Restore creates a new one-member cluster from a backup, in an empty data directory. The options need Name,
+// DataDir and Address. After an error or a crash the directory holds no store, and the call may be repeated.
 func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admin.Restored, err error) {
 	// A failed attempt may have formatted the directory.
 	earlier, _ := badgerlog.ReadIdentity(o.DataDir)
@@ -43,7 +42,7 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 	if err != nil {
 		return restored, err
 	}
-	if n.identity, err = n.options.identity(); err != nil {
+	if n.identity, err = n.options.loadIdentity(); err != nil {
 		return restored, fmt.Errorf("a restore needs an empty directory: %w", err)
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: o.Name, Address: o.Address}
@@ -65,7 +64,7 @@ func (n *node) startedEmpty() bool {
 	return state.Last == 0 && !state.Faulty
 }
 
-// loadBackup checks a whole backup and returns the new cluster's first state.
+// loadBackup reads and verifies a backup, and returns the new cluster's initial state.
 func (n *node) loadBackup(from *backup.Reader) (*config.State, error) {
 	if from.Header.ClusterID == n.options.ClusterID {
 		return nil, invalidChange("the backup is from cluster %s; give the new cluster another --cluster-id", n.options.ClusterID)
@@ -84,7 +83,7 @@ func (n *node) loadBackup(from *backup.Reader) (*config.State, error) {
 	if err := state.Reopen(uint64(now.UnixMicro())); err != nil {
 		return nil, err
 	}
-	return state, raiseAccessFloor(state, n.options.InitialAccessMode, now)
+	return state, raiseMinimumMode(state, n.options.InitialAccessMode, now)
 }
 
 func (n *node) checkBackupMemory(stateBytes int64) error {
@@ -103,16 +102,16 @@ func backupTooLarge(detail string, args ...any) error {
 	}
 }
 
-// raiseAccessFloor raises a stored minimum mode to floor. A store without one
-// needs nothing, because nodes apply the floor to it themselves.
-func raiseAccessFloor(state *config.State, floor access.Mode, now time.Time) error {
+// raiseMinimumMode raises the store's minimum access mode to at least minimum. It leaves a store without a
+// minimum mode unchanged, because nodes apply InitialAccessMode to such a store themselves.
+func raiseMinimumMode(state *config.State, minimum access.Mode, now time.Time) error {
 	view := state.View()
 	stored := view.Access().MinimumMode()
-	if stored == "" || access.Stricter(stored, floor) == stored {
+	if stored == "" || access.Stricter(stored, minimum) == stored {
 		return nil
 	}
 	document := *view.Access().Document("")
-	document.MinimumMode = floor
+	document.MinimumMode = minimum
 	command, err := (&config.SetAccess{Document: &document}).Encode()
 	if err != nil {
 		return err
@@ -126,7 +125,7 @@ func raiseAccessFloor(state *config.State, floor access.Mode, now time.Time) err
 // as the only member. One write of the log commits it.
 func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes int64) (raft.State, error) {
 	n.log.Space() // Updates the headroom.
-	// A node takes writes only while it has room for a second snapshot.
+	// A node accepts writes only while it has disk space for a second snapshot.
 	if headroom, _ := n.log.Headroom(); headroom < 2*sizeBytes {
 		return raft.State{}, backupTooLarge("two snapshots of %s and the log's reserve need %s more than %s has free; use a volume of %s",
 			sizing.MiB(sizeBytes), sizing.MiB(2*sizeBytes-headroom), n.options.DataDir,

@@ -10,16 +10,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// readerHold keeps readers from a restored store until ConfigSets have replaced its
-// old values. It comes from Options.HoldReaders and not from the log. So it applies
-// before the node's first request, after each restart, and at every feature level.
+// readerHold blocks the readers of a restored store until ConfigSets have replaced its old values. The hold
+// comes from Options.HoldReaders and not from the log. So it applies before the node's first request, after each
+// restart, and at every feature level.
 type readerHold struct{ ended atomic.Bool }
 
 var errReadersHeld = fmt.Errorf("%w: the store was restored from a backup, and readers wait until its ConfigSets have caught up; retry shortly",
 	config.ErrNotReady)
 
-// readersHeld returns the error that readers get, or nil once they may read.
-func (n *node) readersHeld() error {
+// checkReaderHold returns the error that readers get, or nil once they may read.
+func (n *node) checkReaderHold() error {
 	if n.options.HoldReaders == 0 || n.hold.ended.Load() {
 		return nil
 	}
@@ -28,12 +28,12 @@ func (n *node) readersHeld() error {
 
 // expireHold ends the hold once the node has served for Options.HoldReaders.
 func (n *node) expireHold(ctx context.Context) {
-	for n.readersHeld() != nil && !n.ready.caughtUp.Load() {
+	for n.checkReaderHold() != nil && !n.ready.servesLocalReads.Load() {
 		if !bounded.Sleep(ctx, tick) {
 			return
 		}
 	}
-	if n.readersHeld() != nil && bounded.Sleep(ctx, n.options.HoldReaders) && !n.hold.ended.Swap(true) {
+	if n.checkReaderHold() != nil && bounded.Sleep(ctx, n.options.HoldReaders) && !n.hold.ended.Swap(true) {
 		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup", "waited", n.options.HoldReaders)
 	}
 }
@@ -47,7 +47,7 @@ func (n *node) releaseReaders(ctx context.Context, change admin.StoreChange) err
 	if err := n.store.Refresh(ctx); err != nil {
 		return storeProblem(err)
 	}
-	if n.readersHeld() != nil && !n.hold.ended.Swap(true) {
+	if n.checkReaderHold() != nil && !n.hold.ended.Swap(true) {
 		n.options.Logger.Info("released the readers")
 	}
 	return nil

@@ -15,7 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// restoreSlackBytes is how far a snapshot may exceed what its state counts against memory.
+// restoreSlackBytes is how far an uploaded backup may exceed the memory budget for the state. A snapshot can be
+// larger than its state's accounted size.
 const restoreSlackBytes = 32 << 20
 
 // pendingRestore is the state of a node that started empty as the restore member.
@@ -23,9 +24,10 @@ type pendingRestore struct {
 	// running is held during an attempt, and guards done.
 	running sync.Mutex
 	done    bool
-	// installed takes the log's state after the successful attempt.
+	// installed receives the log's state after the successful attempt.
 	installed chan raft.State
-	refusal   atomic.Pointer[string]
+	// lastError holds the error text of the last failed attempt.
+	lastError atomic.Pointer[string]
 }
 
 // validateRestore checks the options of a restore at start.
@@ -52,14 +54,14 @@ func (n *node) newPendingRestore() *pendingRestore {
 	return &pendingRestore{installed: make(chan raft.State, 1)}
 }
 
-// firstLogState returns the log's state, after a pending restore has succeeded.
-func (n *node) firstLogState(ctx context.Context) (raft.State, error) {
+// initialLogState returns the log state from which the replica starts. It first waits for a pending restore.
+func (n *node) initialLogState(ctx context.Context) (raft.State, error) {
 	if n.restore == nil {
 		return n.log.State(), nil
 	}
 	select {
 	case state := <-n.restore.installed:
-		runtime.GC() // The replica loads the snapshot again, into the memory of the checked copy.
+		runtime.GC() // Free the state that loadBackup built, because the replica loads the snapshot again.
 		return state, nil
 	case <-ctx.Done():
 		return raft.State{}, context.Cause(ctx)
@@ -68,8 +70,8 @@ func (n *node) firstLogState(ctx context.Context) (raft.State, error) {
 
 // reason explains why the node is not ready.
 func (p *pendingRestore) reason() string {
-	if refusal := p.refusal.Load(); refusal != nil {
-		return "waiting for a backup; the last one was refused: " + *refusal
+	if lastError := p.lastError.Load(); lastError != nil {
+		return "waiting for a backup; the last one was refused: " + *lastError
 	}
 	return "waiting for a backup"
 }
@@ -95,7 +97,7 @@ func (o operations) Restore(ctx context.Context, body io.Reader) (admin.Restored
 	}
 	restored, state, err := o.receiveBackup(ctx, body)
 	if err != nil {
-		p.refusal.Store(new(err.Error()))
+		p.lastError.Store(new(err.Error()))
 		return admin.Restored{}, restoreProblem(err)
 	}
 	p.done = true
@@ -103,6 +105,7 @@ func (o operations) Restore(ctx context.Context, body io.Reader) (admin.Restored
 	return restored, nil
 }
 
+// receiveBackup verifies an uploaded backup and installs it in the empty log.
 func (n *node) receiveBackup(ctx context.Context, body io.Reader) (admin.Restored, raft.State, error) {
 	if limit := n.options.budgets().StateBytes; limit != 0 {
 		body = http.MaxBytesReader(nil, io.NopCloser(body), limit+restoreSlackBytes)
@@ -119,7 +122,8 @@ func (n *node) receiveBackup(ctx context.Context, body io.Reader) (admin.Restore
 	return n.describeRestore(store.View()), state, err
 }
 
-// restoreProblem gives a fault of the backup its status and code.
+// restoreProblem returns the error response for a backup that is corrupt, too new or too large. It returns other
+// errors unchanged.
 func restoreProblem(err error) error {
 	problem := &admin.Problem{Status: http.StatusUnprocessableEntity, Title: "The backup is refused", Detail: err.Error()}
 	switch {

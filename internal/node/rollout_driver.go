@@ -19,7 +19,7 @@ func (n *node) newRolloutDriver() *driver.Driver {
 		Logger:       n.options.Logger,
 		ReaderBytes:  n.options.budgets().ReaderBytes,
 		OutboxID:     uint32(randomNumber()),
-		WriteTimeout: ownWriteTimeout,
+		WriteTimeout: internalWriteTimeout,
 	})
 }
 

@@ -15,14 +15,14 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// followers are readers of the channel live that reject the value "bad".
-type followers struct {
+// channelReaders are readers of the channel live that reject the value "bad".
+type channelReaders struct {
 	mu sync.Mutex
 	// seen holds the values that each reader got, in order.
 	seen map[string][]string
 }
 
-func (f *followers) follow(ctx context.Context, store *client.Client, name string) {
+func (f *channelReaders) follow(ctx context.Context, store *client.Client, name string) {
 	o := client.FollowOptions{RenderOptions: client.RenderOptions{Prefix: "app/", Format: client.FormatEnvFile, Channel: "live", Reader: name}}
 	_ = store.Follow(ctx, "pay", o, func(_ context.Context, d *client.Document) error {
 		f.mu.Lock()
@@ -35,7 +35,7 @@ func (f *followers) follow(ctx context.Context, store *client.Client, name strin
 	})
 }
 
-func (f *followers) histories() (list []string) {
+func (f *channelReaders) histories() (list []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, values := range f.seen {
@@ -58,7 +58,7 @@ func eventually(t *testing.T, done func() (bool, any)) {
 
 func TestLeaderWithdrawsBadValuesAndCompletesGoodOnes(t *testing.T) {
 	tier.CI(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	var endpoints []string
 	for i := range 3 {
 		c.start(i)
@@ -100,7 +100,7 @@ func TestLeaderWithdrawsBadValuesAndCompletesGoodOnes(t *testing.T) {
 	policy := client.ChannelPolicy{Prefix: "app/", Steps: []string{"1", "100%"}, BakeMillis: new(int64(0)), SilenceMillis: new(int64(8000)), Checks: []string{"errors"}}
 	must(store.SetChannel(ctx, "pay", "live", policy, client.ChannelWriteOptions{}))
 	rollOut("old", client.RolloutCompleted, "first release")
-	f := &followers{seen: map[string][]string{}}
+	f := &channelReaders{seen: map[string][]string{}}
 	for i := range 3 {
 		running.Go(func() { f.follow(ctx, store, fmt.Sprint("pod-", i)) })
 	}

@@ -9,7 +9,7 @@ import (
 )
 
 func TestEveryMemberListsTheReadersOfAllMembers(t *testing.T) {
-	c := newTrio(t)
+	c := newTestCluster(t)
 	for i := range 3 {
 		c.start(i)
 		defer c.stop(i)

@@ -25,9 +25,9 @@ const (
 
 var errChecksumObsolete = errors.New("a restore or a newer checksum has superseded this checksum")
 
-// requestChecksum freezes the state for runChecksums, which takes constant time. It cancels an
-// unfinished checksum, so a replay of many days computes only the last one in full.
-func (h *hashes) requestChecksum(state *config.State) {
+// requestChecksum snapshots the state, in constant time, and passes it to runChecksums. It cancels an unfinished
+// checksum, so a replay of many days of log computes only the last checksum in full.
+func (h *stateHashes) requestChecksum(state *config.State) {
 	snapshot := state.Snapshot()
 	if !isComparable(snapshot.View()) || state.Fault() != nil {
 		return
@@ -42,7 +42,7 @@ func (h *hashes) requestChecksum(state *config.State) {
 }
 
 // pendingChecksum returns the frozen state whose checksum is wanted, or nil.
-func (h *hashes) pendingChecksum() *config.Snapshot {
+func (h *stateHashes) pendingChecksum() *config.Snapshot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.checksumOf
@@ -50,7 +50,7 @@ func (h *hashes) pendingChecksum() *config.Snapshot {
 
 // finishChecksum releases a frozen state and records its checksum, which is nil after a failure.
 // It ignores a canceled request.
-func (h *hashes) finishChecksum(snapshot *config.Snapshot, checksum *raft.StateHash) {
+func (h *stateHashes) finishChecksum(snapshot *config.Snapshot, checksum *raft.StateHash) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.checksumOf == snapshot {
@@ -80,7 +80,7 @@ func (n *node) runChecksums(ctx context.Context) error {
 	}
 }
 
-// computeChecksum reads a frozen state at the pace of a backup.
+// computeChecksum hashes a snapshot of the state, with the same rate limit as a backup.
 func (n *node) computeChecksum(ctx context.Context, snapshot *config.Snapshot) (*raft.StateHash, error) {
 	appliedBefore := n.backups.appliedBytes.Load()
 	budget := n.options.budgets().RuntimeBytes / checksumMemoryDivisor
@@ -97,7 +97,7 @@ func (n *node) computeChecksum(ctx context.Context, snapshot *config.Snapshot) (
 		return ctx.Err()
 	}
 	hasher := sha256.New()
-	if _, err := snapshot.WriteTo(&pacedWriter{to: hasher, valid: checkWanted}); err != nil {
+	if _, err := snapshot.WriteTo(&pacedWriter{to: hasher, checkValid: checkWanted}); err != nil {
 		return nil, err
 	}
 	sum := [sha256.Size]byte(hasher.Sum(nil))

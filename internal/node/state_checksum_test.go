@@ -19,7 +19,7 @@ import (
 const never = time.Duration(math.MaxInt64)
 
 // awaitRepair waits until a node serves the right value again, and no node reports a disagreement.
-func (c *trio) awaitRepair(bad int) {
+func (c *testCluster) awaitRepair(bad int) {
 	c.t.Helper()
 	c.await(bad, 0, "/v1/kv/test/key?consistency=local", http.StatusOK, "right")
 	for i := range 3 {
@@ -31,9 +31,9 @@ func (c *trio) awaitRepair(bad int) {
 
 func TestIdleHashFindsWrongReplay(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	var tampers atomic.Bool
-	c.alter = func(_ int, o *Options) {
+	c.editOptions = func(_ int, o *Options) {
 		o.hashPeriod = 100 * time.Millisecond
 		o.checksumPeriod = never
 		if tampers.Load() {
@@ -42,7 +42,7 @@ func TestIdleHashFindsWrongReplay(t *testing.T) {
 			}
 		}
 	}
-	c.formed()
+	c.startAll()
 	bad := (c.leader() + 1) % 3
 	c.put(bad, "key", "right")
 	c.stop(bad)
@@ -62,14 +62,14 @@ func flipBit(value []byte) { value[0] ^= 1 }
 
 func TestChecksumFindsFlippedBitInIdleStore(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	var states [3]atomic.Pointer[config.State]
-	c.alter = func(i int, o *Options) {
+	c.editOptions = func(i int, o *Options) {
 		o.hashPeriod = 50 * time.Millisecond
 		o.checksumPeriod = 200 * time.Millisecond
 		o.onState = states[i].Store
 	}
-	c.formed()
+	c.startAll()
 	leader := c.leader()
 	follower := (leader + 1) % 3
 	c.put(follower, "key", "right")
@@ -92,13 +92,13 @@ func TestChecksumFindsFlippedBitInIdleStore(t *testing.T) {
 
 func TestChecksumAgreesAcrossRestarts(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
-	c.alter = func(i int, o *Options) {
+	c := newTestCluster(t)
+	c.editOptions = func(i int, o *Options) {
 		o.hashPeriod = 20 * time.Millisecond
 		o.checksumPeriod = 50 * time.Millisecond
 		o.SnapshotEntries = 300 + 500*i // Each member starts from another snapshot.
 	}
-	c.formed()
+	c.startAll()
 	for restarted := range 3 {
 		c.fill(restarted)
 		c.stop(restarted)
@@ -106,7 +106,7 @@ func TestChecksumAgreesAcrossRestarts(t *testing.T) {
 		c.await(restarted, 2, "/readyz", http.StatusOK, "")
 		time.Sleep(2 * time.Second) // Members resend their checksums every 1.2 s.
 		for i := range 3 {
-			_, metrics := ask(t, http.MethodGet, "http://"+c.at(i, 2)+"/metrics", "")
+			_, metrics := sendRequest(t, http.MethodGet, "http://"+c.at(i, 2)+"/metrics", "")
 			for _, want := range []string{"conclave_raft_parked_total 0", "conclave_raft_disagreement_index 0"} {
 				if !strings.Contains(metrics, "\n"+want+"\n") {
 					t.Errorf("node %d: got the status %+v, want %s", i, c.status(i), want)
@@ -131,10 +131,10 @@ func TestChecksumOfReplacedStateIsDropped(t *testing.T) {
 			t.Fatal(err)
 		}
 		if replaced {
-			n.hashes.forget()
+			n.hashes.reset()
 		}
 		n.hashes.finishChecksum(snapshot, checksum)
-		if got := len(n.hashes.news()); got != want {
+		if got := len(n.hashes.takeUnreported()); got != want {
 			t.Errorf("replaced=%t: got %d checksums, want %d", replaced, got, want)
 		}
 	}

@@ -14,7 +14,8 @@ import (
 // the first bytes of its hash.
 const forkTagFormat = "r%d-p%d-%x"
 
-// saveFork saves the state of this forked member as a backup on its volume.
+// saveFork saves this member's state as a fork backup on its volume. A member is forked if its committed log
+// contradicts the leader's, so its state may hold writes that the cluster lacks.
 func (n *node) saveFork() error {
 	n.backups.applying.Lock()
 	snapshot := n.state.Snapshot()
@@ -41,8 +42,8 @@ func (n *node) forkBackupPaths() []string {
 	return paths
 }
 
-// purgeForkBackups deletes the fork backups whose state lacks the store's last purge. The revisions of
-// two histories can't always show that, so a purge reports any file that stays as a leftover.
+// purgeForkBackups deletes the fork backups that predate the purge at purgeRevision. Revisions of two diverged
+// histories aren't always comparable, so a purge reports every remaining fork backup as a leftover.
 func (n *node) purgeForkBackups(purgeRevision uint64) {
 	for _, file := range n.log.ForkBackups() {
 		var revision, savedPurgeRevision uint64

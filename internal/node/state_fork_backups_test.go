@@ -19,7 +19,7 @@ import (
 )
 
 // restoreSkewed leaves the nodes stopped. Only node 2 has the last writes, which set test/key to a value.
-func (c *trio) restoreSkewed(value string) {
+func (c *testCluster) restoreSkewed(value string) {
 	c.t.Helper()
 	must := func(err error) {
 		c.t.Helper()
@@ -27,7 +27,7 @@ func (c *trio) restoreSkewed(value string) {
 			c.t.Fatal(err)
 		}
 	}
-	c.formed()
+	c.startAll()
 	c.put(0, "key", "first")
 	for i := range 3 {
 		c.stop(i)
@@ -35,7 +35,7 @@ func (c *trio) restoreSkewed(value string) {
 	for i := range 2 {
 		must(os.CopyFS(c.dir(i)+".copy", os.DirFS(c.dir(i))))
 	}
-	c.formed()
+	c.startAll()
 	for range 5 {
 		c.put(2, "key", value)
 	}
@@ -74,13 +74,13 @@ func wantForkBackupValue(t *testing.T, path, keyFile, want string) {
 func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 	tier.Long(t)
 	const lost = "lost-hunter2"
-	c := newTrio(t)
+	c := newTestCluster(t)
 	oldKey, newKey := diskkey.Key{1}, diskkey.Key{2}
 	keyFile := filepath.Join(c.base, "keys")
 	writeKeys(t, keyFile, oldKey)
-	c.alter = func(_ int, o *Options) { o.EncryptionKeyFile = keyFile }
+	c.editOptions = func(_ int, o *Options) { o.EncryptionKeyFile = keyFile }
 	c.restoreSkewed(lost)
-	c.alsoAlter(func(_ int, o *Options) {
+	c.addOptionEdit(func(_ int, o *Options) {
 		// Node 2 could win an election that a busy machine causes just as it starts.
 		o.ElectionTimeoutMin = time.Second
 		o.ElectionTimeoutMax = 2 * time.Second
@@ -96,14 +96,14 @@ func TestForkedNodeSavesStateAndRejoins(t *testing.T) {
 
 	c.await(2, 2, "/livez", http.StatusOK, "")
 	status := c.awaitStatus(2, "is repaired", func(s *admin.Status) bool {
-		code, body := ask(t, http.MethodGet, "http://"+c.at(2, 0)+"/v1/kv/test/key", "")
+		code, body := sendRequest(t, http.MethodGet, "http://"+c.at(2, 0)+"/v1/kv/test/key", "")
 		if code == http.StatusOK && body != "after" {
 			t.Errorf("GET = %q, want %q", body, "after")
 		}
 		return s.Ready && !s.Forked && len(s.ForkBackups) == 1
 	})
 	c.put(2, "other", "value")
-	c.sameStates()
+	c.awaitEqualStates()
 	path := status.ForkBackups[0]
 	wantForkBackupValue(t, path, keyFile, lost)
 	if err := ExportForkBackup(io.Discard, path, ""); err == nil || !strings.Contains(err.Error(), "--encryption-key-file") {
@@ -155,7 +155,7 @@ func (rewrittenLog) Forgot(raft.Index) error { return nil }
 
 func TestPurgeKeepsLaterForkBackup(t *testing.T) {
 	var deleted bool
-	p := &purges{log: rewrittenLog{}, purgeForkBackups: func(uint64) { deleted = true }}
+	p := &diskPurger{log: rewrittenLog{}, purgeForkBackups: func(uint64) { deleted = true }}
 	for _, step := range []struct {
 		name       string
 		generation uint64
@@ -166,9 +166,9 @@ func TestPurgeKeepsLaterForkBackup(t *testing.T) {
 		{"in the repair's snapshot", 2, 5, false},
 		{"after the repair", 2, 9, true},
 	} {
-		mark := purgeMark{config.Purged{Revision: step.revision, Index: step.revision}, step.generation}
-		p.noteGeneration(mark)
-		p.check(mark)
+		mark := purgeID{config.Purged{Revision: step.revision, Index: step.revision}, step.generation}
+		p.recordGeneration(mark)
+		p.checkErased(mark)
 		if deleted != step.want {
 			t.Fatalf("a purge %s: deleted = %t, want %t", step.name, deleted, step.want)
 		}

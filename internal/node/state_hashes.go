@@ -28,13 +28,13 @@ const (
 	hashInterval = config.ScrubInterval
 	// hashPeriod is the period of the chained hash. A change is compared within three periods.
 	hashPeriod = 10 * time.Second
-	// hashesKept is how many hashes the status shows, and how many may wait for the replica.
-	hashesKept = 16
+	// maxRecentHashes is how many hashes the status shows, and how many may wait for the replica.
+	maxRecentHashes = 16
 )
 
-// hashes collects the state hashes that members compare. Callers of methods that take the state or
-// its view must hold backups.applying, so that a restore can't replace that state meanwhile.
-type hashes struct {
+// stateHashes collects the state hashes that members compare. Callers of afterEntry, add and requestChecksum
+// must hold backups.applying, so that a restore can't replace the state meanwhile.
+type stateHashes struct {
 	hashPeriod     time.Duration
 	checksumPeriod time.Duration
 	// checksumDue receives a token when checksumOf is set.
@@ -54,7 +54,7 @@ type hashes struct {
 	checksum *raft.StateHash
 }
 
-func (h *hashes) init(o *Options) {
+func (h *stateHashes) init(o *Options) {
 	h.hashPeriod = cmp.Or(o.hashPeriod, hashPeriod)
 	h.checksumPeriod = cmp.Or(o.checksumPeriod, checksumPeriod)
 	h.checksumDue = make(chan struct{}, 1)
@@ -64,7 +64,7 @@ func (h *hashes) init(o *Options) {
 func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 0 }
 
 // afterEntry records a hash or requests a checksum, if one is due at the entry that was just applied.
-func (h *hashes) afterEntry(state *config.State, e *raft.Entry) {
+func (h *stateHashes) afterEntry(state *config.State, e *raft.Entry) {
 	previousMillis := h.lastEntryMillis
 	if previousMillis == 0 {
 		// An estimate: the two fields come from different clocks.
@@ -87,25 +87,25 @@ func samePeriod(aMillis, bMillis uint64, period time.Duration) bool {
 }
 
 // add records the hash of a view, once for each index.
-func (h *hashes) add(v *config.View) {
+func (h *stateHashes) add(v *config.View) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	recorded := len(h.last) > 0 && h.last[len(h.last)-1].Index == v.Index
 	if recorded || !isComparable(v) {
 		return
 	}
-	if len(h.last) == hashesKept {
+	if len(h.last) == maxRecentHashes {
 		h.last = h.last[1:]
 	}
 	h.last = append(h.last, hashOf(v))
-	if len(h.unreported) == hashesKept {
+	if len(h.unreported) == maxRecentHashes {
 		h.unreported = h.unreported[1:]
 	}
 	h.unreported = append(h.unreported, raft.StateHash{Index: raft.Index(v.Index), Version: v.HashVersion, Sum: v.Hash})
 }
 
-// news returns the hashes that were added since the last call.
-func (h *hashes) news() []raft.StateHash {
+// takeUnreported returns the hashes that were added since the last call.
+func (h *stateHashes) takeUnreported() []raft.StateHash {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	added := h.unreported
@@ -117,8 +117,8 @@ func (h *hashes) news() []raft.StateHash {
 	return added
 }
 
-// forget drops the hashes of a state that a snapshot replaces, and cancels its checksum.
-func (h *hashes) forget() {
+// reset drops the hashes of a state that a snapshot replaces, and cancels its checksum.
+func (h *stateHashes) reset() {
 	h.lastEntryMillis = 0
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -128,7 +128,7 @@ func (h *hashes) forget() {
 	h.checksum = nil
 }
 
-// runIdleHashes has the state compared while no entries arrive. It returns nil when ctx ends.
+// runIdleHashes records and reports hashes and checksums while no entries arrive. It returns nil when ctx ends.
 func (n *node) runIdleHashes(ctx context.Context) error {
 	var previousIndex uint64
 	var nextChecksum time.Time
@@ -147,7 +147,7 @@ func (n *node) runIdleHashes(ctx context.Context) error {
 		}
 		n.backups.applying.Unlock()
 		if running := n.replicator.replica.Load(); running != nil {
-			running.ReportHashes(ctx, n.hashes.news)
+			running.ReportHashes(ctx, n.hashes.takeUnreported)
 		}
 	}
 	return nil
@@ -157,12 +157,12 @@ func hashOf(v *config.View) admin.StateHash {
 	return admin.StateHash{Index: v.Index, Version: v.HashVersion, Hash: hex.EncodeToString(v.Hash[:])}
 }
 
-// all returns the kept hashes, and then the hash of the current view.
-func (h *hashes) all(current *config.View) []admin.StateHash {
+// all returns the recent hashes, followed by the hash of the current view if that is newer.
+func (h *stateHashes) all(current *config.View) []admin.StateHash {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// Room for one more, so that appending leaves the kept ones alone.
-	all := append(make([]admin.StateHash, 0, hashesKept+1), h.last...)
+	// Copy h.last, so that the append below can't modify it.
+	all := append(make([]admin.StateHash, 0, maxRecentHashes+1), h.last...)
 	if now := hashOf(current); now.Version != 0 && (len(all) == 0 || all[len(all)-1].Index < now.Index) {
 		all = append(all, now)
 	}

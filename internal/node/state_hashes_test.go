@@ -9,32 +9,32 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-func TestAHashThatSeveralVersionsMadeIsToldToNobody(t *testing.T) {
-	var h hashes
+func TestHashOfMixedVersionsIsNotReported(t *testing.T) {
+	var h stateHashes
 	h.add(&config.View{Index: hashInterval, Hash: config.Hash{1}})
-	if fresh := h.news(); len(fresh) != 0 {
-		t.Errorf("other members hear %v", fresh)
+	if fresh := h.takeUnreported(); len(fresh) != 0 {
+		t.Errorf("takeUnreported() = %v, want none", fresh)
 	}
 	h.add(&config.View{Index: hashInterval, Hash: config.Hash{1}, HashVersion: config.HashVersion})
-	if fresh, all := h.news(), h.all(config.NewState().View()); len(fresh) != 1 || fresh[0].Version != config.HashVersion || len(all) != 1 {
-		t.Errorf("of one version, members hear %v and people %v", fresh, all)
+	if fresh, all := h.takeUnreported(), h.all(config.NewState().View()); len(fresh) != 1 || fresh[0].Version != config.HashVersion || len(all) != 1 {
+		t.Errorf("with one hash version, takeUnreported() = %v and all() = %v", fresh, all)
 	}
 }
 
 func TestHashesPickFirstEntryOfPeriod(t *testing.T) {
-	var h hashes
+	var h stateHashes
 	h.init(&Options{})
 	state := config.NewState()
 	// One write every 4 s is never idle, and takes over an hour to reach hashInterval.
 	at := time.Date(2030, 1, 1, 11, 59, 45, 0, time.UTC)
 	for index := raft.Index(1); index <= 9; index++ {
 		e := &raft.Entry{Index: index, TimeMillis: uint64(at.UnixMilli()), ElapsedMillis: 4000}
-		state.Apply(uint64(index), stamp(e), config.Origin{}, nil)
+		state.Apply(uint64(index), stampOf(e), config.Origin{}, nil)
 		h.afterEntry(state, e)
 		at = at.Add(4 * time.Second)
 	}
 	var got []raft.Index
-	for _, hash := range h.news() {
+	for _, hash := range h.takeUnreported() {
 		got = append(got, hash.Index)
 	}
 	if want := []raft.Index{3, 5, 8}; !slices.Equal(got, want) {

@@ -10,74 +10,75 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// machine lets the replica drive a config.State.
+// machine adapts a config.State to replica.StateMachine.
 type machine struct {
 	state  *config.State
-	hashes *hashes
-	// joined takes each configuration that was applied.
-	joined func(*raft.Membership)
-	// parked tells whether the replica's state was found to be wrong, or is being replaced.
+	hashes *stateHashes
+	// onMembership is called with each applied membership.
+	onMembership func(*raft.Membership)
+	// parked reports whether the replica is quarantined, because its state is wrong or is being replaced.
 	parked func() bool
-	// commandOf is the function of that name but in tests, which alter what is applied.
+	// commandOf returns an entry's command. Tests replace it to make the state diverge.
 	commandOf func(*raft.Entry) []byte
 	// guard delays entries under memory pressure. It never changes their result.
 	guard *memory.Guard
-	// roomForTwo reports whether the state may serve reads while a snapshot is loaded.
-	roomForTwo func() bool
+	// fitsTwoStates reports whether the old state may stay in memory, and serve reads, while a snapshot is
+	// loaded.
+	fitsTwoStates func() bool
 	// saving is held while a snapshot is written, which keeps its state in memory.
 	saving *sync.Mutex
 }
 
 func (n *node) machine() machine {
 	return machine{
-		state: n.state, hashes: &n.hashes, joined: n.sawMembership, parked: n.replicator.parked, commandOf: n.options.commandOf,
-		guard: n.options.MemoryGuard, roomForTwo: func() bool { return roomForTwoStates(n.options.budgets(), n.state.View()) },
+		state: n.state, hashes: &n.hashes, onMembership: n.observeMembership, parked: n.replicator.parked, commandOf: n.options.commandOf,
+		guard: n.options.MemoryGuard, fitsTwoStates: func() bool { return fitsTwoStates(n.options.budgets(), n.state.View()) },
 		saving: new(sync.Mutex),
 	}
 }
 
-// applyRunBytes of plain commands are applied between two looks at the memory. A batch of
-// compressed commands can hold gigabytes.
-const applyRunBytes = 1 << 20
+// applyChunkBytes is how many bytes of uncompressed commands Apply applies between two memory checks. A batch of
+// compressed commands can expand to gigabytes.
+const applyChunkBytes = 1 << 20
 
 // Apply implements replica.StateMachine.
 func (m machine) Apply(entries []raft.Entry) []any {
 	results := make([]any, 0, len(entries))
 	for len(entries) > 0 {
 		count, size := 0, 0
-		for ; count < len(entries) && size < applyRunBytes; count++ {
+		for ; count < len(entries) && size < applyChunkBytes; count++ {
 			size += config.PlainBytes(entries[count].Data)
 		}
 		m.guard.Throttle(int64(size))
-		m.guard.Pause(m.saving) // A snapshot keeps the values that these entries would prune.
-		results, entries = m.applyRun(results, entries[:count]), entries[count:]
+		m.guard.Pause(m.saving) // A running snapshot retains the values that these entries would prune.
+		results, entries = m.applyChunk(results, entries[:count]), entries[count:]
 	}
 	return results
 }
 
-// applyRun applies and publishes entries, and appends their results.
-func (m machine) applyRun(results []any, entries []raft.Entry) []any {
+// applyChunk applies and publishes entries, and appends their results.
+func (m machine) applyChunk(results []any, entries []raft.Entry) []any {
 	for i := range entries {
-		results = append(results, m.state.Apply(uint64(entries[i].Index), stamp(&entries[i]), origin(&entries[i]), m.commandOf(&entries[i])))
+		results = append(results, m.state.Apply(uint64(entries[i].Index), stampOf(&entries[i]), originOf(&entries[i]), m.commandOf(&entries[i])))
 		m.hashes.afterEntry(m.state, &entries[i])
 		if entries[i].Membership != nil {
-			m.joined(entries[i].Membership)
+			m.onMembership(entries[i].Membership)
 		}
 	}
 	m.state.Publish()
 	return results
 }
 
-// What the log may have under way is what the store remembers.
+// This fails to compile unless the store remembers as many proposals as Raft allows in flight.
 var _ [config.MaxUnanswered]struct{} = [raft.MaxUnanswered]struct{}{}
 
-// stamp says in the store's words when the leader took an entry.
-func stamp(e *raft.Entry) config.Stamp {
+// stampOf returns the time at which the leader accepted an entry, as a config.Stamp.
+func stampOf(e *raft.Entry) config.Stamp {
 	return config.Stamp{TimeMillis: e.TimeMillis, ElapsedMillis: e.ElapsedMillis}
 }
 
-// origin says in the store's words who proposed an entry.
-func origin(e *raft.Entry) config.Origin {
+// originOf returns the proposer of an entry, as a config.Origin.
+func originOf(e *raft.Entry) config.Origin {
 	o := &e.Origin
 	return config.Origin{Member: uint64(o.Member), Boot: o.Boot, Sequence: o.Sequence, Answered: o.Answered}
 }
@@ -95,9 +96,9 @@ func (m machine) Snapshot() func(io.Writer) error {
 
 // Restore implements replica.StateMachine.
 func (m machine) Restore(r io.Reader) error {
-	m.hashes.forget()
+	m.hashes.reset()
 	if m.state.View().Index > 0 {
-		if !m.roomForTwo() {
+		if !m.fitsTwoStates() {
 			m.saving.Lock()
 			m.state.Discard()
 			m.saving.Unlock()
@@ -111,21 +112,21 @@ func (m machine) Restore(r io.Reader) error {
 	if m.state.View().Index > 0 {
 		return m.state.Restore(r)
 	}
-	// Nobody is served yet, and most of what a restore allocates stays. The runtime still
-	// collects at its memory limit.
-	collection.Lock()
-	defer collection.Unlock()
+	// Turn garbage collection off for the first load. No client is served yet, and most of the allocated memory
+	// stays live. The runtime still collects at its memory limit.
+	gcPercentMu.Lock()
+	defer gcPercentMu.Unlock()
 	defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	return m.state.Restore(r)
 }
 
-// collection is held by the one of a process's nodes that has switched the collection of
-// garbage off.
-var collection sync.Mutex
+// gcPercentMu is held while a node has turned garbage collection off. The setting is global, and several nodes
+// may share a process.
+var gcPercentMu sync.Mutex
 
 // Check implements replica.SelfCheck.
 func (m machine) Check() (hashes []raft.StateHash, stuck bool) {
-	return m.hashes.news(), m.state.Fault() != nil
+	return m.hashes.takeUnreported(), m.state.Fault() != nil
 }
 
 // commandOf returns the command that an entry holds, nil when it holds none.

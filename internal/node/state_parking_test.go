@@ -19,7 +19,7 @@ import (
 )
 
 // fill writes enough small values through one node that every state is compared.
-func (c *trio) fill(through int) {
+func (c *testCluster) fill(through int) {
 	c.t.Helper()
 	var writers errgroup.Group
 	writers.SetLimit(16)
@@ -28,7 +28,7 @@ func (c *trio) fill(through int) {
 			url := fmt.Sprintf("http://%s/v1/kv/test/fill-%d", c.at(through, 0), n%50)
 			code, body := 0, ""
 			for range 100 {
-				if code, body = ask(c.t, http.MethodPut, url, "x"); code == http.StatusOK || code == http.StatusCreated {
+				if code, body = sendRequest(c.t, http.MethodPut, url, "x"); code == http.StatusOK || code == http.StatusCreated {
 					return nil
 				}
 				time.Sleep(50 * time.Millisecond)
@@ -41,9 +41,9 @@ func (c *trio) fill(through int) {
 	}
 }
 
-// aside replaces a node's snapshot directory by a file, so that the node can store no snapshot.
+// blockSnapshots replaces a node's snapshot directory by a file, so that the node can store no snapshot.
 // Without the file, the node would take its data directory for deleted.
-func (c *trio) aside(i int) (back func()) {
+func (c *testCluster) blockSnapshots(i int) (back func()) {
 	c.t.Helper()
 	dir := filepath.Join(c.dir(i), "snapshots")
 	if err := os.Rename(dir, dir+".away"); err != nil {
@@ -62,21 +62,20 @@ func (c *trio) aside(i int) (back func()) {
 	}
 }
 
-// localValue returns what a local read of a key answers.
-func (c *trio) localValue(i int, key string) string {
-	_, body := ask(c.t, http.MethodGet, fmt.Sprintf("http://%s/v1/kv/test/%s?consistency=local", c.at(i, 0), key), "")
+// localValue returns the response to a local read of a key.
+func (c *testCluster) localValue(i int, key string) string {
+	_, body := sendRequest(c.t, http.MethodGet, fmt.Sprintf("http://%s/v1/kv/test/%s?consistency=local", c.at(i, 0), key), "")
 	return body
 }
 
-// TestANodeWhoseStateDiffersServesNothingUntilItIsHealed lets one node of three apply
-// something else than the log holds, first a follower and then a leader.
+// One of three nodes applies a command that differs from its log: first a follower, then a leader.
 func TestANodeWhoseStateDiffersServesNothingUntilItIsHealed(t *testing.T) {
 	tier.Long(t)
 	for _, leads := range []bool{false, true} {
 		t.Run(fmt.Sprintf("leader=%t", leads), func(t *testing.T) {
-			c := newTrio(t)
+			c := newTestCluster(t)
 			var tampers [3]atomic.Bool
-			c.alter = func(i int, o *Options) {
+			c.editOptions = func(i int, o *Options) {
 				// Only the count of entries triggers a comparison, so the wrong value is visible first.
 				o.hashPeriod = never
 				o.checksumPeriod = never
@@ -88,13 +87,13 @@ func TestANodeWhoseStateDiffersServesNothingUntilItIsHealed(t *testing.T) {
 					return command
 				}
 			}
-			c.formed()
+			c.startAll()
 			bad := c.leader()
 			if !leads {
 				bad = (bad + 1) % 3
 			}
 			good := (bad + 1) % 3
-			back := c.aside(bad)
+			back := c.blockSnapshots(bad)
 			tampers[bad].Store(true)
 			c.put(good, "key", "right")
 			for c.localValue(bad, "key") != "wrong" {
@@ -102,19 +101,19 @@ func TestANodeWhoseStateDiffersServesNothingUntilItIsHealed(t *testing.T) {
 			}
 			tampers[bad].Store(false)
 			c.fill(good)
-			c.parked(bad, good)
+			c.awaitParked(bad, good)
 			c.put(good, "other", "while parked")
 
 			back()
 			c.await(bad, 2, "/readyz", http.StatusOK, "")
 			if got := c.localValue(bad, "key"); got != "right" {
-				t.Errorf("healed, it answers %q", got)
+				t.Errorf("read after the repair = %q, want the majority's value", got)
 			}
 			if got := c.localValue(bad, "other"); got != "while parked" {
-				t.Errorf("healed, it answers %q for what was written meanwhile", got)
+				t.Errorf("read after the repair = %q, want the value written while parked", got)
 			}
 			c.put(bad, "key", "right again")
-			c.sameStates()
+			c.awaitEqualStates()
 			for i := range 3 {
 				c.stop(i)
 			}
@@ -122,19 +121,18 @@ func TestANodeWhoseStateDiffersServesNothingUntilItIsHealed(t *testing.T) {
 	}
 }
 
-// parked waits until a node is parked, and demands that it says so everywhere and serves
-// nothing.
-func (c *trio) parked(bad, good int) {
+// awaitParked waits until a node is parked, and checks that it reports this everywhere and serves nothing.
+func (c *testCluster) awaitParked(bad, good int) {
 	c.t.Helper()
 	const why = "its state differs from that of the majority"
 	c.await(bad, 2, "/readyz", http.StatusServiceUnavailable, "parked: "+why)
 	for _, level := range []string{"local", "linear", "session&min-revision=1", "bounded&max-staleness=60s"} {
 		url := fmt.Sprintf("http://%s/v1/kv/test/key?consistency=%s", c.at(bad, 0), level)
-		if code, body := ask(c.t, http.MethodGet, url, ""); code != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"parked"`) {
+		if code, body := sendRequest(c.t, http.MethodGet, url, ""); code != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"parked"`) {
 			c.t.Errorf("a %s read is answered: %d %s", level, code, body)
 		}
 	}
-	code, body := ask(c.t, http.MethodPut, "http://"+c.at(bad, 0)+"/v1/kv/test/key", "x")
+	code, body := sendRequest(c.t, http.MethodPut, "http://"+c.at(bad, 0)+"/v1/kv/test/key", "x")
 	if code != http.StatusServiceUnavailable || !strings.Contains(body, `"code":"parked"`) || !strings.Contains(body, `"outcome":"rejected"`) {
 		c.t.Errorf("a write is answered: %d %s", code, body)
 	}
@@ -142,10 +140,10 @@ func (c *trio) parked(bad, good int) {
 		return s.Parked == why && s.Role == raft.Follower.String() && s.Leader != ""
 	})
 	if status.Ready || status.DisagreementIndex == 0 {
-		c.t.Errorf("its status is %+v", status)
+		c.t.Errorf("unexpected status of the parked node: %+v", status)
 	}
-	if _, body := ask(c.t, http.MethodGet, "http://"+c.at(bad, 2)+"/metrics", ""); !strings.Contains(body, "\nconclave_raft_parked 1\n") {
-		c.t.Error("the metrics don't tell that it is parked")
+	if _, body := sendRequest(c.t, http.MethodGet, "http://"+c.at(bad, 2)+"/metrics", ""); !strings.Contains(body, "\nconclave_raft_parked 1\n") {
+		c.t.Error("the metrics don't report the node as parked")
 	}
 	leader := int(status.Leader[1] - '0')
 	c.awaitStatus(leader, "tells that a member is parked", func(s *admin.Status) bool {
@@ -159,8 +157,8 @@ func (c *trio) parked(bad, good int) {
 	c.await(good, 2, "/readyz", http.StatusOK, "")
 }
 
-// sameStates waits until all nodes have the same hash at the same index.
-func (c *trio) sameStates() {
+// awaitEqualStates waits until all nodes have the same hash at the same index.
+func (c *testCluster) awaitEqualStates() {
 	c.t.Helper()
 	for range 200 {
 		var last [3]admin.StateHash

@@ -21,8 +21,8 @@ import (
 
 var accessModes = []access.Mode{access.Open, access.Report, access.Enforced}
 
-// accessFloor manages the store's minimum access mode.
-type accessFloor struct {
+// minimumAccessMode manages the store's minimum access mode.
+type minimumAccessMode struct {
 	options    *Options
 	state      *config.State
 	store      *config.Store
@@ -31,30 +31,31 @@ type accessFloor struct {
 	ports      *clientport.Ports
 }
 
-// initial returns InitialAccessMode until the store has its own floor.
-func (f *accessFloor) initial(policy *access.Policy) access.Mode {
+// initialMode returns Options.InitialAccessMode, or "" once the store has its own minimum mode.
+func (f *minimumAccessMode) initialMode(policy *access.Policy) access.Mode {
 	if policy.MinimumMode() != "" {
 		return ""
 	}
 	return f.options.InitialAccessMode
 }
 
-// storeInitial has the leader write InitialAccessMode, so that it outlasts the flag.
-func (f *accessFloor) storeInitial(ctx context.Context) {
+// storeInitial writes InitialAccessMode to a store without a minimum mode, so that the mode outlasts the flag.
+// It does nothing on a follower.
+func (f *minimumAccessMode) storeInitial(ctx context.Context) {
 	view := f.state.View()
-	mode := f.initial(view.Access())
-	if mode == "" || !f.replicator.leads() || view.Settings.FeatureLevel < config.AccessLevel {
+	mode := f.initialMode(view.Access())
+	if mode == "" || !f.replicator.isLeader() || view.Settings.FeatureLevel < config.AccessLevel {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, ownWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
 	if err := f.write(ctx, view, mode); err != nil {
 		f.options.Logger.Debug("storing the initial access mode failed; the next survey retries", "error", err)
 	}
 }
 
-// change carries out StoreChange.AccessMode. It retries a conflict until ctx ends.
-func (f *accessFloor) change(ctx context.Context, change admin.StoreChange) error {
+// change applies StoreChange.AccessMode. It retries after a conflict until ctx ends.
+func (f *minimumAccessMode) change(ctx context.Context, change admin.StoreChange) error {
 	mode := access.Mode(change.AccessMode)
 	if !slices.Contains(accessModes, mode) {
 		return invalidChange("accessMode is %.40q; use open, report or enforced", mode)
@@ -80,7 +81,7 @@ func (f *accessFloor) change(ctx context.Context, change admin.StoreChange) erro
 }
 
 // write sets minimumMode, unless the store's document has changed since view.
-func (f *accessFloor) write(ctx context.Context, view *config.View, mode access.Mode) error {
+func (f *minimumAccessMode) write(ctx context.Context, view *config.View, mode access.Mode) error {
 	set := config.SetAccess{Document: new(access.Document), If: config.IfAbsent()}
 	if current, revision := view.AccessDocument(""); current != nil {
 		*set.Document, set.If = *current, config.IfRevision(revision)
@@ -101,22 +102,22 @@ func (f *accessFloor) write(ctx context.Context, view *config.View, mode access.
 	return err
 }
 
-// effectiveModes returns the default mode, and the namespaces with a document by mode.
-func (f *accessFloor) effectiveModes(policy *access.Policy) (access.Mode, map[access.Mode][]string) {
-	floor, namespaces := f.initial(policy), make(map[access.Mode][]string)
+// effectiveModes returns the default mode, and the namespaces that have an access document, grouped by mode.
+func (f *minimumAccessMode) effectiveModes(policy *access.Policy) (access.Mode, map[access.Mode][]string) {
+	minimum, namespaces := f.initialMode(policy), make(map[access.Mode][]string)
 	for _, name := range policy.Namespaces() {
-		mode := access.Stricter(floor, policy.Mode(name))
+		mode := access.Stricter(minimum, policy.Mode(name))
 		namespaces[mode] = append(namespaces[mode], name)
 	}
-	return access.Stricter(floor, policy.DefaultMode()), namespaces
+	return access.Stricter(minimum, policy.DefaultMode()), namespaces
 }
 
-func (f *accessFloor) status() *admin.Access {
+func (f *minimumAccessMode) status() *admin.Access {
 	policy, keys := f.state.View().Access(), f.ports.Callers.Status()
 	defaultMode, namespaces := f.effectiveModes(policy)
 	first := func(names []string) []string { return names[:min(len(names), admin.MaxListedNamespaces)] }
 	return &admin.Access{
-		MinimumMode: string(policy.MinimumMode()), InitialMode: string(f.initial(policy)), DefaultMode: string(defaultMode),
+		MinimumMode: string(policy.MinimumMode()), InitialMode: string(f.initialMode(policy)), DefaultMode: string(defaultMode),
 		OpenNamespaces: first(namespaces[access.Open]), ReportNamespaces: first(namespaces[access.Report]),
 		KeyIDs: keys.KeyIDs, IdentityError: keys.FileError, UnknownKeyTime: keys.UnknownKeyTime, SignIn: keys.SignIn,
 	}
@@ -142,7 +143,7 @@ var (
 	expiringTokensSample = metric.Gauge("conclave_tokens_expiring", "Valid store tokens that expire soon.")
 )
 
-func (f *accessFloor) collect(ch chan<- prometheus.Metric, policy *access.Policy) {
+func (f *minimumAccessMode) collect(ch chan<- prometheus.Metric, policy *access.Policy) {
 	expiringTokensSample.Emit(ch, float64(identity.CountExpiringTokens(policy)))
 	defaultMode, namespaces := f.effectiveModes(policy)
 	for _, mode := range accessModes {

@@ -15,16 +15,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func (c *trio) alsoAlter(more func(i int, o *Options)) {
-	before := c.alter
-	c.alter = func(i int, o *Options) { before(i, o); more(i, o) }
+func (c *testCluster) addOptionEdit(more func(i int, o *Options)) {
+	before := c.editOptions
+	c.editOptions = func(i int, o *Options) { before(i, o); more(i, o) }
 }
 
 func TestInitialAccessModeAppliesAtAnyLevelAndIsStoredOnce(t *testing.T) {
-	c, issuer := newMixedTrio(t), identitytest.New(t)
-	c.alsoAlter(func(_ int, o *Options) { o.InitialAccessMode, o.IdentityFile = access.Enforced, issuer.File })
+	c, issuer := newMixedCluster(t), identitytest.New(t)
+	c.addOptionEdit(func(_ int, o *Options) { o.InitialAccessMode, o.IdentityFile = access.Enforced, issuer.File })
 	c.levels[2] = 2
-	c.formed()
+	c.startAll()
 	c.call(0, http.MethodPut, "/v1/kv/test/a", "1", http.StatusUnauthorized)
 	if a := c.status(0).Access; a.MinimumMode != "" || a.InitialMode != "enforced" || a.DefaultMode != "enforced" || !slices.Equal(a.KeyIDs, []string{issuer.KeyID}) {
 		t.Errorf("status %+v", a)
@@ -53,21 +53,21 @@ func TestInitialAccessModeAppliesAtAnyLevelAndIsStoredOnce(t *testing.T) {
 	c.await(0, 2, "/metrics", http.StatusOK, `conclave_access_default_mode{mode="report"} 1`)
 }
 
-func TestGuardedStoreStillGrowsWithItsMembers(t *testing.T) {
-	c := newMixedTrio(t)
+func TestStoreGrowsUnderAccessControl(t *testing.T) {
+	c := newMixedCluster(t)
 	c.memory[0] = 256 << 20
-	c.formed()
+	c.startAll()
 	small := c.set(0, admin.StoreChange{AccessMode: "enforced"})
 	c.restart(0, 0, 0)
 	c.awaitStatus(0, "the quota grows", func(s *admin.Status) bool { return s.Store.QuotaBytes > small.QuotaBytes })
 }
 
 func TestClientCertificatesOverTLS(t *testing.T) {
-	c := newMixedTrio(t)
-	k, ops, foreign := newKeyring(c.trio), newAuthority(t), newAuthority(t)
+	c := newMixedCluster(t)
+	k, ops, foreign := newKeyring(c.testCluster), newCA(t), newCA(t)
 	opsDir := t.TempDir()
 	k.put(opsDir, k.request(), ops)
-	c.alsoAlter(func(i int, o *Options) {
+	c.addOptionEdit(func(i int, o *Options) {
 		if i == 0 {
 			o.HTTP, o.HTTPS, o.OpsTLS = Off, c.at(0, 0), opsDir
 		}
@@ -91,21 +91,21 @@ func TestClientCertificatesOverTLS(t *testing.T) {
 	} {
 		code, body := http.StatusServiceUnavailable, ""
 		for attempt := 0; code == http.StatusServiceUnavailable && attempt < 1000 && bounded.Sleep(t.Context(), tick); attempt++ {
-			code, body = answer(t, client, http.MethodGet, "https://"+c.at(0, 0)+"/v1/whoami", "")
+			code, body = sendWithClient(t, client, http.MethodGet, "https://"+c.at(0, 0)+"/v1/whoami", "")
 		}
 		if !strings.Contains(body, want) {
 			t.Errorf("whoami = %d %s, want %s", code, body, want)
 		}
 	}
-	if code, body := answer(t, holder(pki.RoleUser, ops), http.MethodGet, "https://"+c.at(0, 2)+"/admin/v1/status", ""); code != http.StatusUnauthorized {
+	if code, body := sendWithClient(t, holder(pki.RoleUser, ops), http.MethodGet, "https://"+c.at(0, 2)+"/admin/v1/status", ""); code != http.StatusUnauthorized {
 		t.Errorf("a user at /admin: %d %s", code, body)
 	}
 }
 
 func TestConsoleCanBeTurnedOff(t *testing.T) {
-	c := newMixedTrio(t)
-	c.alsoAlter(func(i int, o *Options) { o.NoConsole = i == 1 })
-	c.formed()
+	c := newMixedCluster(t)
+	c.addOptionEdit(func(i int, o *Options) { o.NoConsole = i == 1 })
+	c.startAll()
 	c.await(0, 0, "/console/", http.StatusOK, "<html")
 	c.await(1, 0, "/console/", http.StatusNotFound, "")
 }

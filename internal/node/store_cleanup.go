@@ -11,10 +11,10 @@ import (
 // cleanupInterval is how often the leader looks for memory to free.
 const cleanupInterval = time.Second
 
-// cleanUp frees surplus history and expired idempotent answers until ctx ends. Only
-// log entries free them, and an idle store has none. So the leader proposes
-// entries, one at a time, while there is something to free.
-func cleanUp(ctx context.Context, state *config.State, leads func() bool, propose func(context.Context, ownCommand) (bool, error)) {
+// runCleanup frees excess history and expired idempotency records until ctx ends. The store frees them only when
+// it applies an entry, and an idle store gets no entries. So the leader proposes Cleanup commands, one at a
+// time, while there is something to free.
+func runCleanup(ctx context.Context, state *config.State, isLeader func() bool, propose func(context.Context, internalCommand) (bool, error)) {
 	index, since := uint64(0), time.Now()
 	due := func() bool {
 		view := state.View()
@@ -24,7 +24,7 @@ func cleanUp(ctx context.Context, state *config.State, leads func() bool, propos
 		return view.NeedsCleanup(time.Since(since))
 	}
 	for bounded.SleepAligned(ctx, cleanupInterval) {
-		for leads() && due() {
+		for isLeader() && due() {
 			if _, err := propose(ctx, config.Cleanup{}); err != nil {
 				break // The next round retries.
 			}

@@ -14,8 +14,8 @@ import (
 )
 
 func TestAnIdleStorePrunesHistoryToALoweredLimit(t *testing.T) {
-	c := newMixedTrio(t)
-	c.formed()
+	c := newMixedCluster(t)
+	c.startAll()
 	var puts []string
 	for i := range 64 {
 		puts = append(puts, fmt.Sprintf(`{"op":"put","key":"k%d","text":"%s"}`, i, strings.Repeat("v", 2048)))
@@ -35,10 +35,10 @@ func TestAnIdleStorePrunesHistoryToALoweredLimit(t *testing.T) {
 	}
 }
 
-func TestAnIdleStoreFreesExpiredAnswersAndThenRests(t *testing.T) {
+func TestCleanupFreesExpiredIdempotencyRecords(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		state, last := config.NewState(), time.Now()
-		apply := func(_ context.Context, c ownCommand) (bool, error) {
+		apply := func(_ context.Context, c internalCommand) (bool, error) {
 			command, err := c.Encode()
 			state.Apply(state.View().Index+1, config.Stamp{ElapsedMillis: uint64(time.Since(last).Milliseconds())}, config.Origin{}, command)
 			state.Publish()
@@ -50,7 +50,7 @@ func TestAnIdleStoreFreesExpiredAnswersAndThenRests(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		go cleanUp(t.Context(), state, func() bool { return true }, apply)
+		go runCleanup(t.Context(), state, func() bool { return true }, apply)
 		for _, step := range []struct {
 			wait  time.Duration
 			kept  int

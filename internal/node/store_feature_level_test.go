@@ -13,7 +13,7 @@ import (
 // nextLevel is a feature level that only tests know.
 const nextLevel = config.FeatureLevel + 1
 
-func (c *mixedTrio) wantLevel(i int, want uint64) {
+func (c *mixedCluster) wantLevel(i int, want uint64) {
 	c.t.Helper()
 	if got := c.store(i).FeatureLevel; got != want {
 		c.t.Fatalf("node %d is at level %d, want %d", i, got, want)
@@ -21,7 +21,7 @@ func (c *mixedTrio) wantLevel(i int, want uint64) {
 }
 
 // tryChange makes a membership change that may be refused. It retries through elections.
-func (c *mixedTrio) tryChange(kind admin.ChangeKind, member admin.NewMember) (err error) {
+func (c *mixedCluster) tryChange(kind admin.ChangeKind, member admin.NewMember) (err error) {
 	for range 20 {
 		_, err = c.admin(c.leader()).ChangeMembership(c.t.Context(), admin.Change{Kind: kind, Member: member})
 		if code := problemCode(err); code != admin.CodeNotLeader && code != "no_leader" && code != "store_unavailable" {
@@ -32,7 +32,7 @@ func (c *mixedTrio) tryChange(kind admin.ChangeKind, member admin.NewMember) (er
 }
 
 func TestANewClusterStartsAtTheNewestCommonLevel(t *testing.T) {
-	c := newMixedTrio(t)
+	c := newMixedCluster(t)
 	c.levels = [5]uint64{nextLevel + 1, nextLevel, nextLevel + 1}
 	c.startAndWrite()
 	if header, _ := c.call(0, http.MethodGet, "/v1/settings", "", http.StatusOK); header.Get("Conclave-Revision") != "3" {
@@ -48,16 +48,16 @@ func TestANewClusterStartsAtTheNewestCommonLevel(t *testing.T) {
 }
 
 func TestAMemberTooOldForTheStoreIsNeitherAddedNorPromoted(t *testing.T) {
-	c := newMixedTrio(t)
+	c := newMixedCluster(t)
 	c.levels = [5]uint64{nextLevel, nextLevel, nextLevel}
-	c.memory[0], _ = memoryHolding(40) // Fitting must not get in the level's way.
-	c.formed()
-	late := c.grow()
+	c.memory[0], _ = memoryHolding(40) // Auto-sizing must not interfere with the first feature level.
+	c.startAll()
+	late := c.startExtraNode()
 	member := c.newMember(late)
-	wantRefusal(t, c.tryChange(admin.AddLearner, member), admin.CodeMemberTooOld, "n3")
+	wantProblem(t, c.tryChange(admin.AddLearner, member), admin.CodeMemberTooOld, "n3")
 	c.down(late)
 	c.change(admin.AddLearner, member)
-	wantRefusal(t, c.tryChange(admin.Promote, member), "no_contact", "check that the member runs")
+	wantProblem(t, c.tryChange(admin.Promote, member), "no_contact", "check that the member runs")
 	c.levels[late] = nextLevel
 	c.start(late)
 	c.await(late, 2, "/readyz", http.StatusOK, "")
@@ -66,13 +66,13 @@ func TestAMemberTooOldForTheStoreIsNeitherAddedNorPromoted(t *testing.T) {
 	c.levels[late] = config.FeatureLevel
 	c.start(late)
 	c.await(late, 2, "/readyz", http.StatusServiceUnavailable, "parked")
-	wantRefusal(t, c.tryChange(admin.Promote, member), admin.CodeMemberTooOld, "n3")
+	wantProblem(t, c.tryChange(admin.Promote, member), admin.CodeMemberTooOld, "n3")
 }
 
 func TestAnUpgradeDoesNotRaiseTheLevelOfAnEmptyCluster(t *testing.T) {
-	c := newMixedTrio(t)
+	c := newMixedCluster(t)
 	c.levels[2] = nextLevel
-	c.formed()
+	c.startAll()
 	for i := range 3 {
 		c.restart(i, 0, nextLevel)
 		c.wantLevel(i, config.FeatureLevel)
@@ -83,17 +83,17 @@ func TestAnUpgradeDoesNotRaiseTheLevelOfAnEmptyCluster(t *testing.T) {
 }
 
 func TestRaisingTheLevelNeedsEveryMember(t *testing.T) {
-	c := newMixedTrio(t)
+	c := newMixedCluster(t)
 	c.levels = [5]uint64{nextLevel, nextLevel}
-	c.formed()
-	late := c.grow()
+	c.startAll()
+	late := c.startExtraNode()
 	c.change(admin.AddLearner, c.newMember(late))
 	raise := fmt.Sprintf(`{"featureLevel":%d}`, nextLevel)
 	refused := func(code, text string) {
 		t.Helper()
 		for i := range 2 { // At least one is a follower.
 			_, err := c.changeStore(i, admin.StoreChange{FeatureLevel: nextLevel})
-			wantRefusal(t, err, code, text)
+			wantProblem(t, err, code, text)
 			if _, body := c.call(i, http.MethodPut, "/v1/settings", raise, http.StatusConflict); !strings.Contains(body, text) {
 				t.Fatalf("the refusal lacks %q: %s", text, body)
 			}
@@ -115,12 +115,12 @@ func TestRaisingTheLevelNeedsEveryMember(t *testing.T) {
 		c.wantLevel(i, nextLevel)
 	}
 	_, err := c.changeStore(0, admin.StoreChange{FeatureLevel: config.FeatureLevel})
-	wantRefusal(t, err, admin.CodeFeatureLevel, "lowered")
+	wantProblem(t, err, admin.CodeFeatureLevel, "lowered")
 }
 
 func TestSettingsSavedAtLevelOneFitANewCluster(t *testing.T) {
-	c := newMixedTrio(t)
-	c.formed()
+	c := newMixedCluster(t)
+	c.startAll()
 	header, _ := c.call(0, http.MethodPut, "/v1/settings", `{"quotaBytes":1048576,"featureLevel":1}`, http.StatusOK)
 	if warning := header.Get("Conclave-Warning"); !strings.Contains(warning, "can't be lowered") {
 		t.Errorf("the warning is %q", warning)

@@ -13,13 +13,13 @@ import (
 // writers write through nodes 1 and 2, without any condition, until wanted writes
 // are acknowledged.
 type writers struct {
-	c      *trio
+	c      *testCluster
 	wanted int64
-	// begun counts requests; acknowledged, refused and unknown what became of them.
+	// begun counts the requests. acknowledged, refused and unknown count their outcomes.
 	begun, acknowledged, refused, unknown atomic.Int64
 }
 
-// run writes until enough is acknowledged. A write that is refused is made anew.
+// run writes until enough writes are acknowledged. It retries refused writes.
 func (w *writers) run(writer int) {
 	for w.acknowledged.Load() < w.wanted && !w.c.t.Failed() {
 		n := w.begun.Add(1)
@@ -48,12 +48,11 @@ func (w *writers) run(writer int) {
 	}
 }
 
-// TestForwardedWritesAreCarriedOutOnceWhileLeadersComeAndGo hands leadership around
-// and stops a leader again and again. Each write that is carried out takes one
-// revision, so the last one counts them.
+// The test repeatedly transfers the leadership and stops the leader. Each applied write takes one revision, so
+// the last revision counts them.
 func TestForwardedWritesAreCarriedOutOnceWhileLeadersComeAndGo(t *testing.T) {
-	c := newTrio(t)
-	c.formed()
+	c := newTestCluster(t)
+	c.startAll()
 	w := &writers{c: c, wanted: 2000}
 	if testing.Short() {
 		w.wanted = 500
@@ -96,7 +95,7 @@ func TestForwardedWritesAreCarriedOutOnceWhileLeadersComeAndGo(t *testing.T) {
 	}
 	acknowledged, unknown := w.acknowledged.Load(), w.unknown.Load()
 	if revision < acknowledged || revision > acknowledged+unknown {
-		t.Errorf("%d writes are acknowledged, %d of unknown outcome, and %d were carried out", acknowledged, unknown, revision)
+		t.Errorf("%d writes are acknowledged, %d of unknown outcome, and %d were applied", acknowledged, unknown, revision)
 	}
 	if moved == 0 || stopped == 0 {
 		t.Errorf("leadership moved %d times and a node was stopped %d times while there were writes", moved, stopped)

@@ -11,7 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// replicator lets the store replicate through the replica, once there is one.
+// replicator implements config.Replicator on top of the Raft replica, which is nil until the node has found its
+// cluster.
 type replicator struct {
 	replica atomic.Pointer[replica.Replica]
 	// self is set before the replica.
@@ -20,15 +21,15 @@ type replicator struct {
 	dataDirDeleted atomic.Bool
 }
 
-// parked tells whether the replica is parked.
+// parked reports whether the replica is parked: quarantined, because its state can't be trusted.
 func (r *replicator) parked() bool {
 	running := r.replica.Load()
 	return running != nil && running.Parked() != raft.ParkNone
 }
 
-// member returns the replica of a node that is in a cluster. Any other has no
-// leader to hope for, and says so at once.
-func (r *replicator) member() (*replica.Replica, error) {
+// requireCluster returns the replica. If the node isn't in a cluster yet, it returns ErrNoLeader at once,
+// because there is no leader to wait for.
+func (r *replicator) requireCluster() (*replica.Replica, error) {
 	running := r.replica.Load()
 	if running == nil {
 		return nil, fmt.Errorf("%w: this node has no cluster yet", config.ErrNoLeader)
@@ -41,7 +42,7 @@ func (r *replicator) member() (*replica.Replica, error) {
 
 // Propose implements config.Replicator.
 func (r *replicator) Propose(ctx context.Context, command []byte, freesSpace bool) (config.Result, error) {
-	running, err := r.member()
+	running, err := r.requireCluster()
 	if err != nil {
 		return config.Result{}, err
 	}
@@ -54,7 +55,7 @@ func (r *replicator) Propose(ctx context.Context, command []byte, freesSpace boo
 	}
 	result, _, err := propose(ctx, command)
 	if err != nil {
-		return config.Result{}, translate(err)
+		return config.Result{}, toStoreError(err)
 	}
 	applied, ok := result.(config.Result)
 	if !ok {
@@ -65,12 +66,12 @@ func (r *replicator) Propose(ctx context.Context, command []byte, freesSpace boo
 
 // ReadBarrier implements config.Replicator.
 func (r *replicator) ReadBarrier(ctx context.Context) error {
-	running, err := r.member()
+	running, err := r.requireCluster()
 	if err != nil {
 		return err
 	}
 	_, err = running.ReadBarrier(ctx)
-	return translate(err)
+	return toStoreError(err)
 }
 
 // Leader implements config.Replicator.
@@ -96,8 +97,8 @@ var errDiskFull = fmt.Errorf("%w: a write needs 306 MiB plus the size of a snaps
 	"and 242 MiB on a majority of volumes (a delete needs only the 242 MiB); "+
 	"delete keys and lower the history limit, or enlarge the volumes, and writes resume automatically", config.ErrDiskFull)
 
-// translate is the one map from the replica's errors to the store's.
-func translate(err error) error {
+// toStoreError converts an error of the replica to the store's equivalent. It returns other errors unchanged.
+func toStoreError(err error) error {
 	for _, pair := range []struct{ from, to error }{
 		{replica.ErrNoLeader, config.ErrNoLeader},
 		{replica.ErrOverloaded, config.ErrOverloaded},
@@ -123,12 +124,12 @@ func (r *replicator) members() []raft.Member {
 	return nil
 }
 
-func (r *replicator) leads() bool {
+func (r *replicator) isLeader() bool {
 	running := r.replica.Load()
 	return running != nil && running.Leader() == r.self.ID
 }
 
-// checkParked returns an error while the node may serve nothing from its state.
+// checkParked returns an error while the replica is parked, and so must serve nothing from its state.
 func (r *replicator) checkParked() error {
 	if running := r.replica.Load(); running != nil && running.Parked() != raft.ParkNone {
 		return fmt.Errorf("%w: %s", config.ErrParked, running.Parked())
@@ -136,14 +137,14 @@ func (r *replicator) checkParked() error {
 	return nil
 }
 
-// proposeOwn proposes a command even if space is low or the store isn't set up.
-// A failed condition is no error.
-func (r *replicator) proposeOwn(ctx context.Context, c ownCommand) (applied bool, err error) {
+// proposeInternal proposes a command on the node's own behalf, even if disk space is low or the store isn't set
+// up. If the command's condition fails, it returns false and no error.
+func (r *replicator) proposeInternal(ctx context.Context, c internalCommand) (applied bool, err error) {
 	command, err := c.Encode()
 	if err != nil {
 		return false, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ownWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
 	result, err := r.Propose(ctx, command, true)
 	if err != nil || errors.Is(result.Err(), config.ErrConflict) {

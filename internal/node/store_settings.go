@@ -13,20 +13,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// storeSettings sets up, fits and changes the store's settings, for both ports.
+// storeSettings initializes, auto-sizes and changes the store's settings, for the client API and the admin API.
 type storeSettings struct {
 	options    *Options
 	state      *config.State
 	store      *config.Store
 	replicator *replicator
-	surveyor   *surveyor
-	// setUp is closed once a client's write can't overtake the setup of a new store.
-	setUp chan struct{}
-	// setupErr holds the result of the last attempt at that setup.
+	poller     *statusPoller
+	// setupDone is closed once setUpStore has succeeded. Until then, clients' writes to a new store wait.
+	setupDone chan struct{}
+	// setupErr holds the result of the last call of setUpStore.
 	setupErr atomic.Pointer[error]
 }
 
-// PutSettings implements httpapi.Settings.
+// PutSettings implements httpapi.Settings. It chooses omitted sizes with regard to the smallest member's limits.
 func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings) (config.Result, error) {
 	if put.FeatureLevel > s.options.maxLevel() {
 		result, err := s.store.PutSettings(ctx, put) // The store refuses it as invalid.
@@ -36,18 +36,18 @@ func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings)
 	if err != nil {
 		return config.Result{}, err
 	}
-	defaults := s.surveyor.smallest().Omitted
+	defaults := s.poller.smallestLimits().Omitted
 	if put.Settings == (config.Settings{}) {
-		defaults = s.surveyor.smallest().Reset
+		defaults = s.poller.smallestLimits().Reset
 	}
 	sizes := defaults(sizesOf(view), sizing.Store{QuotaBytes: view.LiveBytes, HistoryBytes: view.HistoryBytes})
 	put.QuotaBytes, put.HistoryBytes = cmp.Or(put.QuotaBytes, sizes.QuotaBytes), cmp.Or(put.HistoryBytes, sizes.HistoryBytes)
 	return s.writeSettings(ctx, view, put)
 }
 
-// Warning implements httpapi.Settings.
+// Warning implements httpapi.Settings. It returns "" unless a full store would exceed the smallest member.
 func (s *storeSettings) Warning() string {
-	limits, view := s.surveyor.smallest(), s.state.View()
+	limits, view := s.poller.smallestLimits(), s.state.View()
 	err := limits.Check(sizesOf(view))
 	switch {
 	case err == nil:
@@ -72,7 +72,8 @@ func (s *storeSettings) currentView(ctx context.Context) (*config.View, error) {
 	return view, err
 }
 
-// writeSettings is the only path by which a request changes the store's settings.
+// writeSettings writes the settings. Before it raises the feature level, it checks that all members support the
+// level. Every request that changes the store's settings goes through it.
 func (s *storeSettings) writeSettings(ctx context.Context, view *config.View, put config.PutSettings) (config.Result, error) {
 	if put.FeatureLevel > view.Settings.FeatureLevel {
 		if err := s.checkRaise(ctx, put.FeatureLevel); err != nil {
@@ -92,13 +93,13 @@ func (s *storeSettings) status() *admin.Store {
 		LiveBytes: view.LiveBytes, HistoryUsedBytes: view.HistoryBytes,
 		FeatureLevel: set.FeatureLevel, MaxFeatureLevel: s.options.maxLevel(),
 	}
-	if view.Revision > 0 { // Before that, the store is about to be fitted or loaded.
+	if view.Revision > 0 { // At revision 0, the store has yet to be sized or loaded.
 		status.Warning = s.Warning()
 	}
 	return status
 }
 
-// storeProblem maps an error of the store, or nil, to the operations port's answer.
+// storeProblem converts an error of the store to an *admin.Problem. It returns nil for nil.
 func storeProblem(err error) error {
 	if err == nil {
 		return nil
@@ -106,7 +107,7 @@ func storeProblem(err error) error {
 	p := &admin.Problem{Status: http.StatusConflict, Detail: err.Error()}
 	var level *levelError
 	switch {
-	case errors.As(err, &level) && len(level.older) > 0:
+	case errors.As(err, &level) && len(level.tooOld) > 0:
 		p.Code, p.Title = admin.CodeMemberTooOld, "A member is too old for the feature level"
 	case level != nil:
 		p.Code, p.Title, p.Retryable = admin.CodeMemberUnheard, "A member didn't report its feature level", true

@@ -13,20 +13,20 @@ import (
 	"github.com/conclave-dev/conclave/internal/sizing"
 )
 
-// mixedTrio is a cluster whose members differ in memory and feature level.
-type mixedTrio struct {
-	*trio
+// mixedCluster is a cluster whose members differ in memory and feature level.
+type mixedCluster struct {
+	*testCluster
 	memory [5]int64
 	levels [5]uint64
 }
 
-const testSurveyInterval = 100 * time.Millisecond
+const testPollInterval = 100 * time.Millisecond
 
-func newMixedTrio(t *testing.T) *mixedTrio {
+func newMixedCluster(t *testing.T) *mixedCluster {
 	t.Helper()
-	c := &mixedTrio{trio: newTrio(t)}
-	c.alter = func(i int, o *Options) {
-		o.MemoryLimit, o.maxFeatureLevel, o.surveyInterval = c.memory[i], c.levels[i], testSurveyInterval
+	c := &mixedCluster{testCluster: newTestCluster(t)}
+	c.editOptions = func(i int, o *Options) {
+		o.MemoryLimit, o.maxFeatureLevel, o.statusPollInterval = c.memory[i], c.levels[i], testPollInterval
 	}
 	t.Cleanup(func() {
 		for i := range c.stops {
@@ -36,7 +36,7 @@ func newMixedTrio(t *testing.T) *mixedTrio {
 	return c
 }
 
-func (c *mixedTrio) down(i int) {
+func (c *mixedCluster) down(i int) {
 	if c.stops[i] != nil {
 		c.stop(i)
 		c.stops[i] = nil
@@ -44,7 +44,7 @@ func (c *mixedTrio) down(i int) {
 }
 
 // restart gives node i other memory and another level, and waits until it serves.
-func (c *mixedTrio) restart(i int, memory int64, level uint64) {
+func (c *mixedCluster) restart(i int, memory int64, level uint64) {
 	c.t.Helper()
 	c.down(i)
 	c.memory[i], c.levels[i] = memory, level
@@ -53,7 +53,7 @@ func (c *mixedTrio) restart(i int, memory int64, level uint64) {
 }
 
 // changeStore retries through elections.
-func (c *mixedTrio) changeStore(i int, change admin.StoreChange) (store *admin.Store, err error) {
+func (c *mixedCluster) changeStore(i int, change admin.StoreChange) (store *admin.Store, err error) {
 	for range 20 {
 		store, err = c.admin(i).ChangeStore(c.t.Context(), change)
 		if code := problemCode(err); code != "store_unavailable" && code != admin.CodeOutcomeUnknown {
@@ -64,7 +64,7 @@ func (c *mixedTrio) changeStore(i int, change admin.StoreChange) (store *admin.S
 	return store, err
 }
 
-func (c *mixedTrio) set(i int, change admin.StoreChange) *admin.Store {
+func (c *mixedCluster) set(i int, change admin.StoreChange) *admin.Store {
 	c.t.Helper()
 	store, err := c.changeStore(i, change)
 	if err != nil {
@@ -74,12 +74,12 @@ func (c *mixedTrio) set(i int, change admin.StoreChange) *admin.Store {
 }
 
 // store returns a linearizable description of the store.
-func (c *mixedTrio) store(i int) *admin.Store {
+func (c *mixedCluster) store(i int) *admin.Store {
 	c.t.Helper()
 	return c.set(i, admin.StoreChange{})
 }
 
-func (c *mixedTrio) wantSizes(when string, want sizing.Store) {
+func (c *mixedCluster) wantSizes(when string, want sizing.Store) {
 	c.t.Helper()
 	if got := c.store(0); got.QuotaBytes != want.QuotaBytes || got.HistoryBytes != want.HistoryBytes {
 		c.t.Fatalf("%s: the store is %+v, want %+v", when, got, want)
@@ -87,7 +87,7 @@ func (c *mixedTrio) wantSizes(when string, want sizing.Store) {
 }
 
 // call sends JSON to node i and checks the status. It retries through elections.
-func (c *mixedTrio) call(i int, method, path, body string, status int) (http.Header, string) {
+func (c *mixedCluster) call(i int, method, path, body string, status int) (http.Header, string) {
 	c.t.Helper()
 	for attempt := 0; ; attempt++ {
 		request, err := http.NewRequestWithContext(c.t.Context(), method, "http://"+c.at(i, 0)+path, strings.NewReader(body))
@@ -113,13 +113,13 @@ func (c *mixedTrio) call(i int, method, path, body string, status int) (http.Hea
 }
 
 // startAndWrite starts three nodes and writes one key through each as early as it can.
-func (c *mixedTrio) startAndWrite() {
+func (c *mixedCluster) startAndWrite() {
 	var writers sync.WaitGroup
 	for i := range 3 {
 		c.start(i)
 		writers.Go(func() {
 			for range 10_000 {
-				if code, _ := ask(c.t, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/test/k%d", c.at(i, 0), i), "v"); code/100 == 2 {
+				if code, _ := sendRequest(c.t, http.MethodPut, fmt.Sprintf("http://%s/v1/kv/test/k%d", c.at(i, 0), i), "v"); code/100 == 2 {
 					return
 				}
 				time.Sleep(3 * time.Millisecond)
@@ -131,15 +131,15 @@ func (c *mixedTrio) startAndWrite() {
 	c.clusterID = c.status(0).ClusterID
 }
 
-// memoryHolding returns the memory for a quota and a history of so many MiB each,
-// and the sizes that are fitted to it.
+// memoryHolding returns the memory limit for a quota and a history of that many MiB each, and the sizes that a
+// node chooses for this limit.
 func memoryHolding(mebibytes int64) (int64, sizing.Store) {
 	memory := sizing.Needs(sizing.Store{QuotaBytes: mebibytes << 20, HistoryBytes: mebibytes << 20}).MemoryBytes
 	return memory, sizing.Limits{MemoryBytes: memory}.Fitted()
 }
 
-func TestANewStoreIsFittedBeforeItsFirstWrite(t *testing.T) {
-	c := newMixedTrio(t)
+func TestNewStoreIsSizedBeforeFirstWrite(t *testing.T) {
+	c := newMixedCluster(t)
 	small, fitted := memoryHolding(40)
 	c.memory[2] = small
 	c.startAndWrite()
@@ -157,29 +157,29 @@ func TestANewStoreIsFittedBeforeItsFirstWrite(t *testing.T) {
 	c.wantSizes("reset", fitted)
 }
 
-func TestFittedSizesGrowWithAllMembersAndChosenOnesStay(t *testing.T) {
-	c := newMixedTrio(t)
+func TestOnlyAutomaticSizesGrow(t *testing.T) {
+	c := newMixedCluster(t)
 	small, fitted := memoryHolding(40)
 	large, grown := memoryHolding(80)
 	c.memory = [5]int64{small, large, small}
-	c.formed()
+	c.startAll()
 	fitted.QuotaBytes, grown.QuotaBytes = 8<<20, 8<<20
 	c.set(0, admin.StoreChange{QuotaBytes: 8 << 20})
 	c.down(2)
 	c.restart(0, large, 0)
 	c.restart(1, large, 0)
-	time.Sleep(3 * testSurveyInterval)
+	time.Sleep(3 * testPollInterval)
 	c.wantSizes("one member is unheard", fitted)
 	c.restart(2, large, 0)
 	c.await(0, 0, "/v1/settings", http.StatusOK, fmt.Sprint(grown.HistoryBytes))
 	c.restart(2, small, 0)
-	time.Sleep(3 * testSurveyInterval)
+	time.Sleep(3 * testPollInterval)
 	c.wantSizes("one member has shrunk again", grown)
 }
 
-func TestAnEmptyStoreIsFittedWhileAMemberIsDown(t *testing.T) {
-	c := newMixedTrio(t)
-	c.formed()
+func TestEmptyStoreIsSizedWithMemberDown(t *testing.T) {
+	c := newMixedCluster(t)
+	c.startAll()
 	c.down(2)
 	small, fitted := memoryHolding(40)
 	c.restart(0, small, 0)
@@ -188,7 +188,7 @@ func TestAnEmptyStoreIsFittedWhileAMemberIsDown(t *testing.T) {
 }
 
 func TestAnExistingStoreKeepsItsSettingsAndWarns(t *testing.T) {
-	c := newMixedTrio(t)
+	c := newMixedCluster(t)
 	c.startAndWrite()
 	small, fitted := memoryHolding(40)
 	c.restart(2, small, 0)
@@ -204,8 +204,8 @@ func TestAnExistingStoreKeepsItsSettingsAndWarns(t *testing.T) {
 }
 
 func TestChangeStoreWritesOnlyWhatDiffers(t *testing.T) {
-	c := newMixedTrio(t)
-	c.formed()
+	c := newMixedCluster(t)
+	c.startAll()
 	c.set(0, admin.StoreChange{QuotaBytes: 8 << 20, HistoryAgeMillis: 5000})
 	for i := range 3 {
 		got := c.set(i, admin.StoreChange{HistoryBytes: 4 << 20, HistoryRevisions: 7})
@@ -214,10 +214,10 @@ func TestChangeStoreWritesOnlyWhatDiffers(t *testing.T) {
 		}
 	}
 	_, err := c.changeStore(0, admin.StoreChange{QuotaBytes: -1})
-	wantRefusal(t, err, admin.CodeInvalid, "quota")
+	wantProblem(t, err, admin.CodeInvalid, "quota")
 }
 
-func wantRefusal(t *testing.T, err error, code, text string) {
+func wantProblem(t *testing.T, err error, code, text string) {
 	t.Helper()
 	if problemCode(err) != code || !strings.Contains(err.Error(), text) {
 		t.Fatalf("got %v, want %s with %q", err, code, text)

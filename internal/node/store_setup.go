@@ -11,31 +11,30 @@ import (
 )
 
 const (
-	// ownWriteTimeout bounds a write that the node makes for itself, and a client's
-	// wait for the setup of a new store.
-	ownWriteTimeout = 5 * time.Second
-	// The pause between two attempts at that setup doubles within these bounds.
-	setupPauseMin = 20 * time.Millisecond
-	setupPauseMax = 500 * time.Millisecond
+	// internalWriteTimeout limits a write that the node makes on its own behalf, and a client's wait for the
+	// setup of a new store.
+	internalWriteTimeout = 5 * time.Second
+	// The backoff between two attempts of setUpStore doubles within these bounds.
+	setupBackoffMin = 20 * time.Millisecond
+	setupBackoffMax = 500 * time.Millisecond
 )
 
-// setUpStore gives a store at revision 0 its first level and fitted sizes. Every
-// member does so before it proposes a client's write. Both commands are
-// conditional, so each takes effect once.
+// setUpStore gives a store at revision 0 its first feature level, and sizes that fit the smallest member. Every
+// member calls it before it proposes a client's write. Both commands are conditional, so each takes effect once.
 func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	defer func() { s.setupErr.Store(&err) }()
-	if _, err := s.replicator.member(); err != nil || s.store.Revision() > 0 {
+	if _, err := s.replicator.requireCluster(); err != nil || s.store.Revision() > 0 {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ownWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
-	if s.options.maxLevel() > 1 || len(s.surveyor.bootstrap.founders())+1 < len(s.replicator.members()) {
-		s.surveyor.survey(ctx, s.replicator.members())
+	if s.options.maxLevel() > 1 || len(s.poller.bootstrap.initialReports())+1 < len(s.replicator.members()) {
+		s.poller.poll(ctx, s.replicator.members())
 	}
 	level := func() uint64 {
-		return firstLevel(s.replicator.members(), s.surveyor.reports.merge(s.replicator.members(), nil))
+		return firstLevel(s.replicator.members(), s.poller.reports.merge(s.replicator.members(), nil))
 	}
-	sizes := s.surveyor.smallest().Fitted()
+	sizes := s.poller.smallestLimits().Fitted()
 	if level() <= 1 && sizes == sizing.Default {
 		return nil
 	}
@@ -45,26 +44,26 @@ func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 		return err
 	}
 	if first := level(); first > view.Settings.FeatureLevel {
-		if _, err := s.replicator.proposeOwn(ctx, &config.FirstLevel{Level: first}); err != nil {
+		if _, err := s.replicator.proposeInternal(ctx, &config.FirstLevel{Level: first}); err != nil {
 			return err
 		}
 	}
 	return s.resize(ctx, view, sizes)
 }
 
-// awaitSetup holds a write back until the store is set up.
+// awaitSetup waits until the store is set up or has a revision, for at most internalWriteTimeout.
 func (s *storeSettings) awaitSetup(ctx context.Context) error {
-	if _, err := s.replicator.member(); err != nil {
+	if _, err := s.replicator.requireCluster(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, ownWriteTimeout)
+	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
 	for s.store.Revision() == 0 {
 		if err := s.setupErr.Load(); err != nil && errors.Is(*err, config.ErrDiskFull) {
 			return *err
 		}
 		select {
-		case <-s.setUp:
+		case <-s.setupDone:
 			return nil
 		case <-time.After(tick):
 		case <-ctx.Done():
@@ -74,20 +73,20 @@ func (s *storeSettings) awaitSetup(ctx context.Context) error {
 	return nil
 }
 
-// growStore surveys the members. If all report their limits, the leader raises
-// fitted sizes to what the smallest member holds.
+// growStore polls the members. If all report their limits, the leader raises automatically chosen sizes to fit
+// the smallest member.
 func (s *storeSettings) growStore(ctx context.Context) {
-	heard := s.surveyor.survey(ctx, s.replicator.members())
-	if !s.replicator.leads() {
+	responded := s.poller.poll(ctx, s.replicator.members())
+	if !s.replicator.isLeader() {
 		return
 	}
 	for _, m := range s.replicator.members() {
-		if r, ok := heard[m.ID]; !ok || r.legacy {
+		if r, ok := responded[m.ID]; !ok || r.legacy {
 			return
 		}
 	}
 	view := s.state.View()
-	if err := s.resize(ctx, view, s.surveyor.smallest().Grow(sizesOf(view))); err != nil {
+	if err := s.resize(ctx, view, s.poller.smallestLimits().Grow(sizesOf(view))); err != nil {
 		s.options.Logger.Debug("growing the store failed; the next survey retries", "error", err)
 	}
 }
@@ -99,7 +98,7 @@ func (s *storeSettings) resize(ctx context.Context, view *config.View, sizes siz
 	}
 	put := &config.PutSettings{Settings: view.Settings, If: config.IfRevision(view.SettingsRevision)}
 	put.QuotaBytes, put.HistoryBytes, put.FeatureLevel = sizes.QuotaBytes, sizes.HistoryBytes, 0
-	applied, err := s.replicator.proposeOwn(ctx, exempt{put, view})
+	applied, err := s.replicator.proposeInternal(ctx, exemptCommand{put, view})
 	if applied {
 		s.options.Logger.Info("fitted the store to its smallest member",
 			"quota", sizing.MiB(sizes.QuotaBytes), "history", sizing.MiB(sizes.HistoryBytes))
@@ -107,16 +106,16 @@ func (s *storeSettings) resize(ctx context.Context, view *config.View, sizes siz
 	return err
 }
 
-// ownCommand is a conditional command that the node proposes for itself.
-type ownCommand interface{ Encode() ([]byte, error) }
+// internalCommand is a conditional command that the node proposes for itself.
+type internalCommand interface{ Encode() ([]byte, error) }
 
-// exempt marks a command as one that no access rule applies to.
-type exempt struct {
-	command ownCommand
+// exemptCommand wraps a command so that no access rule applies to it.
+type exemptCommand struct {
+	command internalCommand
 	view    *config.View
 }
 
-func (e exempt) Encode() ([]byte, error) {
+func (e exemptCommand) Encode() ([]byte, error) {
 	command, err := e.command.Encode()
 	if err != nil {
 		return nil, err

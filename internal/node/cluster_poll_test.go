@@ -10,19 +10,19 @@ import (
 )
 
 func TestEveryNodeDescribesEveryMember(t *testing.T) {
-	c := newMixedTrio(t)
+	c := newMixedCluster(t)
 	c.memory = [5]int64{1 << 30, 2 << 30, 3 << 30}
-	versions, alter := []string{"v1", "v2", "v3"}, c.alter
-	c.alter = func(i int, o *Options) {
+	versions, alter := []string{"v1", "v2", "v3"}, c.editOptions
+	c.editOptions = func(i int, o *Options) {
 		alter(i, o)
 		o.Version = versions[i]
 	}
-	c.formed()
+	c.startAll()
 	c.put(0, "key", "value")
 	await := func(node, down int) {
 		t.Helper()
-		for deadline := time.Now().Add(time.Minute); ; time.Sleep(testSurveyInterval) {
-			_, body := ask(t, http.MethodGet, "http://"+c.at(node, 0)+"/v1/cluster", "")
+		for deadline := time.Now().Add(time.Minute); ; time.Sleep(testPollInterval) {
+			_, body := sendRequest(t, http.MethodGet, "http://"+c.at(node, 0)+"/v1/cluster", "")
 			var status httpapi.ClusterStatus
 			complete := json.Unmarshal([]byte(body), &status) == nil && len(status.Members) == 3
 			for i, m := range status.Members {
@@ -49,14 +49,14 @@ func TestEveryNodeDescribesEveryMember(t *testing.T) {
 }
 
 func TestASurveyOnRequestFindsAStoppedMemberAtOnce(t *testing.T) {
-	c := newTrio(t)
-	c.alter = func(_ int, o *Options) { o.surveyInterval = time.Hour }
-	c.formed()
+	c := newTestCluster(t)
+	c.editOptions = func(_ int, o *Options) { o.statusPollInterval = time.Hour }
+	c.startAll()
 	defer c.stop(0)
 	defer c.stop(1)
 	c.await(0, 0, "/v1/cluster?survey=1", http.StatusOK, `"reachable":true`)
 	c.stop(2)
-	_, body := ask(t, http.MethodGet, "http://"+c.at(0, 0)+"/v1/cluster?survey=1", "")
+	_, body := sendRequest(t, http.MethodGet, "http://"+c.at(0, 0)+"/v1/cluster?survey=1", "")
 	var status httpapi.ClusterStatus
 	if json.Unmarshal([]byte(body), &status) != nil || len(status.Members) != 3 || status.Members[2].Reachable == nil || *status.Members[2].Reachable {
 		t.Errorf("after the third member has stopped, the first answers %s", body)

@@ -11,9 +11,9 @@ import (
 
 func TestSurveyNamesForkedMemberAndBackup(t *testing.T) {
 	tier.Long(t)
-	c := newTrio(t)
+	c := newTestCluster(t)
 	c.restoreSkewed("lost")
-	c.alter = func(_ int, o *Options) {
+	c.editOptions = func(_ int, o *Options) {
 		// Hash comparisons must not repair the member before it has saved its backup.
 		o.hashPeriod = 10 * time.Millisecond
 		o.ElectionTimeoutMin = time.Second
@@ -28,7 +28,7 @@ func TestSurveyNamesForkedMemberAndBackup(t *testing.T) {
 		c.put(0, "key", "right")
 	}
 	// The fork lasts while the leader can't write a snapshot.
-	allowSnapshots := c.aside(c.leader())
+	allowSnapshots := c.blockSnapshots(c.leader())
 	c.start(2)
 	defer c.stop(2)
 	c.await(0, 0, "/v1/cluster?survey=1", http.StatusOK, `"forked":true,"forkBackups"`)

@@ -14,11 +14,12 @@ import (
 )
 
 const (
-	// redialInterval is how often a survey dials a member anew. A standing connection outlives an
-	// expired certificate or a new firewall rule, so only a dial shows that the members could reconnect.
+	// redialInterval is how often a status poll opens a new connection to a member.
+	// An established connection outlives an expired certificate or a new firewall rule, so only a dial shows
+	// that the members could reconnect.
 	redialInterval = time.Minute
-	// standingTimeout limits a request on the standing connection, and leaves time for a dial.
-	standingTimeout = surveyTimeout / 2
+	// exchangeTimeout limits a request on the established connection, and leaves time for a dial.
+	exchangeTimeout = statusPollTimeout / 2
 )
 
 // dialTimes records the last dial of each member, if that dial succeeded.
@@ -53,9 +54,10 @@ func (d *dialTimes) recordFailure(id raft.MemberID) (isFirst bool) {
 	return isFirst
 }
 
-// requestReport returns a member's survey frame. It uses the standing connection between two
-// dials. After a failed dial it only dials, so the member counts as unreachable until one succeeds.
-func (s *surveyor) requestReport(ctx context.Context, m raft.Member, own wire.Bootstrap) (wire.Bootstrap, error) {
+// requestReport returns a member's status frame. It uses the established connection, unless a dial is due or
+// that request fails. After a failed dial it only dials, so the member counts as unreachable until a dial
+// succeeds.
+func (s *statusPoller) requestReport(ctx context.Context, m raft.Member, own wire.Bootstrap) (wire.Bootstrap, error) {
 	isDialDue := !s.dials.isRecent(m.ID)
 	if !isDialDue {
 		if frame, err := s.exchangeReport(ctx, m.ID); err == nil {
@@ -75,9 +77,9 @@ func (s *surveyor) requestReport(ctx context.Context, m raft.Member, own wire.Bo
 	return frame, err
 }
 
-// exchangeReport requests a survey frame on the standing connection. Members up to 0.5.0 refuse.
-func (s *surveyor) exchangeReport(ctx context.Context, id raft.MemberID) (wire.Bootstrap, error) {
-	ctx, cancel := context.WithTimeout(ctx, standingTimeout)
+// exchangeReport requests a status frame on the established connection. Members up to 0.5.0 refuse the request.
+func (s *statusPoller) exchangeReport(ctx context.Context, id raft.MemberID) (wire.Bootstrap, error) {
+	ctx, cancel := context.WithTimeout(ctx, exchangeTimeout)
 	defer cancel()
 	reply, err := s.network.Transport.Exchange(ctx, id, []byte{byte(driver.CallSurvey)})
 	if err != nil {
@@ -94,12 +96,13 @@ func (s *surveyor) exchangeReport(ctx context.Context, id raft.MemberID) (wire.B
 	return frame.Bootstrap()
 }
 
-// answerExchange implements transport.Options.Exchange.
-func (n *node) answerExchange(ctx context.Context, from raft.MemberID, request []byte) []byte {
+// handleExchange implements transport.Options.Exchange. It replies to polls, and passes all other requests to
+// the rollout driver.
+func (n *node) handleExchange(ctx context.Context, from raft.MemberID, request []byte) []byte {
 	if !bytes.HasPrefix(request, []byte{byte(driver.CallSurvey)}) {
 		return n.rollouts.Answer(ctx, from, request)
 	}
-	frame := n.surveyor.presentation()
+	frame := n.poller.ownFrame()
 	reply := bytes.NewBuffer([]byte{driver.ReplyOK})
 	if err := wire.NewWriter(reply).WriteBootstrap(&frame); err != nil {
 		return append([]byte{driver.ReplyFailed}, err.Error()...)

@@ -1,0 +1,265 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"math"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"golang.org/x/sync/singleflight"
+
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/memory"
+	"github.com/conclave-dev/conclave/internal/node/peers"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/pkg/raft/wire"
+)
+
+const (
+	// statusPollInterval is the time between two polls. A poll asks all members for their status reports.
+	statusPollInterval = 5 * time.Second
+	// statusPollTimeout is how long a member may take to answer.
+	statusPollTimeout = 2 * time.Second
+)
+
+// memberReport holds a member's feature level, limits, usage and health, from its wire.Bootstrap frame.
+type memberReport struct {
+	// maxLevel is the newest feature level that the member supports.
+	maxLevel uint64
+	// firstLevel is the newest level that all members supported when the cluster formed, or 0 if the member has
+	// started since then.
+	firstLevel uint64
+	limits     sizing.Limits
+	// legacy is set if the member runs a release that doesn't report limits.
+	legacy bool
+
+	version                          string
+	appliedIndex                     uint64
+	memoryUsedBytes, volumeUsedBytes int64
+	purgedRevision                   uint64
+	purgeDetail                      string
+	staleCause                       string
+	stalenessMillis                  uint64
+	forked                           bool
+	forkBackups                      []string
+}
+
+func reportOf(b *wire.Bootstrap) memberReport {
+	return memberReport{
+		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, legacy: b.MaxFeatureLevel == 0,
+		version: b.Version, appliedIndex: b.AppliedIndex, purgedRevision: b.PurgedRevision, purgeDetail: b.PurgeDetail,
+		staleCause: b.StaleCause, stalenessMillis: b.StalenessMillis,
+		forked: b.Forked, forkBackups: b.ForkBackups,
+		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)), volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
+		limits: sizing.Limits{
+			MemoryBytes: int64(min(b.MemoryBytes, math.MaxInt64)), VolumeBytes: int64(min(b.VolumeBytes, math.MaxInt64)),
+		},
+	}
+}
+
+// maxLevel returns the newest feature level that this node knows.
+func (o *Options) maxLevel() uint64 { return cmp.Or(o.maxFeatureLevel, config.FeatureLevel) }
+
+// statusPoller polls the other members for their reports, and replies to their polls.
+type statusPoller struct {
+	options    *Options
+	self       *raft.Member
+	replicator *replicator
+	network    *peers.Network
+	purger     *diskPurger
+	staleness  func() staleness.Status
+	// forkBackups returns the paths of this node's fork backups.
+	forkBackups func() []string
+	// bootstrap is set before the transport starts.
+	bootstrap *bootstrap
+	reports   reportCache
+	dials     dialTimes
+	// onDemand merges concurrent calls of pollNow into one poll.
+	onDemand singleflight.Group
+}
+
+func (s *statusPoller) ownReport() memberReport {
+	return memberReport{maxLevel: s.options.maxLevel(), limits: s.options.limits()}
+}
+
+// reportCache holds the latest report of each current member, so that a member's limits still count while it is
+// down.
+type reportCache struct {
+	mu     sync.Mutex
+	latest map[raft.MemberID]memberReport
+	// reachable records whether each member responded to the last poll that included it.
+	reachable map[raft.MemberID]bool
+}
+
+// recordReachable records which of the asked members responded.
+func (r *reportCache) recordReachable(asked []raft.Member, responded map[raft.MemberID]memberReport) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.reachable == nil {
+		r.reachable = map[raft.MemberID]bool{}
+	}
+	for _, m := range asked {
+		_, r.reachable[m.ID] = responded[m.ID]
+	}
+}
+
+// get returns a member's latest report. reachable is nil until a poll has included the member.
+func (r *reportCache) get(id raft.MemberID) (latest memberReport, reachable *bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if answered, asked := r.reachable[id]; asked {
+		reachable = &answered
+	}
+	return r.latest[id], reachable
+}
+
+// merge adds updates to the cache, drops the reports of former members and returns a copy of the result.
+func (r *reportCache) merge(members []raft.Member, updates map[raft.MemberID]memberReport) map[raft.MemberID]memberReport {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	merged := map[raft.MemberID]memberReport{}
+	maps.Copy(merged, r.latest)
+	maps.Copy(merged, updates)
+	maps.DeleteFunc(merged, func(id raft.MemberID, _ memberReport) bool { return !containsMember(members, id) })
+	maps.DeleteFunc(r.reachable, func(id raft.MemberID, _ bool) bool { return !containsMember(members, id) })
+	r.latest = merged
+	return maps.Clone(merged)
+}
+
+// poll asks members for their reports and returns those that arrive in time.
+func (s *statusPoller) poll(parent context.Context, members []raft.Member) map[raft.MemberID]memberReport {
+	ctx, cancel := context.WithTimeout(parent, statusPollTimeout)
+	defer cancel()
+	own := s.ownFrame()
+	replies := make([]wire.Bootstrap, len(members))
+	var requests sync.WaitGroup
+	for i, m := range members {
+		if m.ID == s.self.ID {
+			replies[i] = own
+			continue
+		}
+		// After an error the reply is empty, and the member counts as unreachable.
+		requests.Go(func() { replies[i], _ = s.requestReport(ctx, m, own) })
+	}
+	requests.Wait()
+	responded := map[raft.MemberID]memberReport{}
+	for i, m := range members {
+		if replies[i].MemberID == m.ID {
+			responded[m.ID] = reportOf(&replies[i])
+		}
+	}
+	s.reports.merge(s.replicator.members(), responded)
+	// If the caller's context has ended, a missing reply doesn't show that a member is unreachable.
+	if parent.Err() == nil {
+		s.reports.recordReachable(members, responded)
+	}
+	return responded
+}
+
+// pollNow implements httpapi.Options.Survey. Concurrent callers share one poll.
+func (s *statusPoller) pollNow(ctx context.Context) {
+	_, _, _ = s.onDemand.Do("", func() (any, error) { return s.poll(context.WithoutCancel(ctx), s.replicator.members()), nil })
+}
+
+// smallestLimits returns the smallest memory and volume among this node and the members' latest reports.
+func (s *statusPoller) smallestLimits() sizing.Limits {
+	limits := s.options.limits()
+	for _, r := range s.reports.merge(s.replicator.members(), nil) {
+		limits = limits.Min(r.limits)
+	}
+	return limits
+}
+
+// describeUsage adds the node's version and usage to its status frame.
+func (s *statusPoller) describeUsage(b *wire.Bootstrap) {
+	size, free := s.options.volume()
+	b.Version, b.MemoryUsedBytes, b.VolumeUsedBytes = s.options.Version, uint64(memory.Used()), uint64(max(size-free, 0))
+	if running := s.replicator.replica.Load(); running != nil {
+		b.AppliedIndex = uint64(running.Applied())
+		b.PurgedRevision, b.PurgeDetail = s.purger.report()
+		status := s.staleness()
+		b.StaleCause = status.Cause
+		b.StalenessMillis = uint64(status.Age.Milliseconds())
+		b.Forked = running.Parked() == raft.ParkForked
+		b.ForkBackups = s.forkBackups()
+	}
+}
+
+// describeMembers fills in members from the cached reports. It contacts no peer.
+func (s *statusPoller) describeMembers(members []httpapi.ClusterMember) {
+	ids := map[string]raft.MemberID{}
+	for _, m := range s.replicator.members() {
+		ids[m.ID.String()] = m.ID
+	}
+	for i := range members {
+		m := &members[i]
+		r, reachable := s.reports.get(ids[m.MemberID])
+		if ids[m.MemberID] == s.self.ID {
+			own, yes := s.ownFrame(), true
+			r, reachable = reportOf(&own), &yes
+		}
+		m.Reachable, m.Version, m.AppliedIndex = reachable, r.version, r.appliedIndex
+		m.MemoryBytes, m.MemoryLimitBytes = r.memoryUsedBytes, r.limits.MemoryBytes
+		m.DiskBytes, m.DiskLimitBytes = r.volumeUsedBytes, r.limits.VolumeBytes
+		m.Stale = r.staleCause != ""
+		m.StaleCause = r.staleCause
+		m.StalenessMillis = r.stalenessMillis
+		m.Forked = r.forked
+		m.ForkBackups = r.forkBackups
+	}
+}
+
+// ownFrame returns the frame in which this node reports to its peers. After the bootstrap, the frame lists the
+// current membership, which is empty while the node waits to be added.
+func (s *statusPoller) ownFrame() wire.Bootstrap {
+	b := s.bootstrap.announcement()
+	if !b.Initialized {
+		return b
+	}
+	s.describeUsage(&b)
+	b.Members = nil
+	if running := s.replicator.replica.Load(); running != nil {
+		b.Members = running.Membership().Membership.Members
+	}
+	return b
+}
+
+// handleAnnouncement implements transport.Options.Bootstrap.
+func (s *statusPoller) handleAnnouncement(_ context.Context, b wire.Bootstrap) wire.Bootstrap {
+	s.bootstrap.handleAnnouncement(b)
+	return s.ownFrame()
+}
+
+// peersReportRemoval asks the other members for their memberships, and reports whether those lack this member. A
+// reply counts only if its sender lists itself. A lagging sender may have an old membership, so one reply that
+// lists this member outweighs all others.
+func (s *statusPoller) peersReportRemoval(ctx context.Context, membership *raft.Membership) bool {
+	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
+	defer cancel()
+	var omitted, listed atomic.Bool
+	var requests sync.WaitGroup
+	for _, m := range membership.Members {
+		if m.ID == s.self.ID {
+			continue
+		}
+		requests.Go(func() {
+			reply, err := s.network.Transport.Announce(ctx, m.Name, m.Address, s.ownFrame())
+			if err != nil || reply.MemberID != m.ID || !containsMember(reply.Members, m.ID) {
+				return
+			}
+			if containsMember(reply.Members, s.self.ID) {
+				listed.Store(true)
+			} else {
+				omitted.Store(true)
+			}
+		})
+	}
+	requests.Wait()
+	return omitted.Load() && !listed.Load()
+}

@@ -54,7 +54,7 @@ type Line struct {
 	Count uint64 `json:"count"`
 }
 
-// For returns an entry that describes a caller and a need.
+// For returns an entry that describes a caller and the permission that its request needs.
 func For(caller access.Caller, need access.Need) Entry {
 	e := Entry{
 		Who: caller.Name, TokenID: caller.TokenID, UID: caller.UID, Pod: caller.Pod, PodUID: caller.PodUID,
@@ -68,8 +68,8 @@ func For(caller access.Caller, need access.Need) Entry {
 	return e
 }
 
-// detached returns a copy of bounded size that shares no memory with a request.
-func (e Entry) detached() Entry {
+// truncatedCopy returns a copy of bounded size that shares no memory with a request.
+func (e Entry) truncatedCopy() Entry {
 	clip := func(s string) string { return strings.Clone(s[:min(len(s), maxFieldBytes)]) }
 	e.RequestID, e.Who, e.Right, e.Namespace, e.Key = clip(e.RequestID), clip(e.Who), clip(e.Right), clip(e.Namespace), clip(e.Key)
 	e.Release, e.Channel, e.Method = clip(e.Release), clip(e.Channel), clip(e.Method)
@@ -79,15 +79,15 @@ func (e Entry) detached() Entry {
 	return e
 }
 
-// kind is equal for entries that differ only in the request ID.
-type kind struct {
+// repeatKey is a map key that is equal for entries that differ only in the request ID.
+type repeatKey struct {
 	entry    Entry
 	prefix   string
 	isPrefix bool
 }
 
-func (e Entry) kind() kind {
-	k := kind{entry: e, isPrefix: e.Prefix != nil}
+func (e Entry) repeatKey() repeatKey {
+	k := repeatKey{entry: e, isPrefix: e.Prefix != nil}
 	if k.isPrefix {
 		k.prefix = *e.Prefix
 	}

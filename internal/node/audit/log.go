@@ -12,13 +12,14 @@ import (
 )
 
 const (
-	// linesPerSecond limits the output, summaries apart, and is the queue's length.
+	// linesPerSecond limits the output rate, not counting summaries. It is also the queue's capacity.
 	linesPerSecond = 1000
-	// reservedLines of both are only for allowed changes, so that a flood of
-	// refusals or reads can't hide one.
+	// reservedLines is the part of the rate and of the queue that only allowed changes may use, so that a flood
+	// of refused requests or reads can't hide a change.
 	reservedLines = 200
-	// Repeats of up to maxKinds refusals are written as one count each summaryInterval.
-	maxKinds        = 2000
+	// maxRepeatKeys limits the distinct refused requests whose repeats are counted. Each count is written as one
+	// line every summaryInterval.
+	maxRepeatKeys   = 2000
 	summaryInterval = time.Minute
 )
 
@@ -30,16 +31,16 @@ type Log struct {
 	dropped atomic.Uint64
 
 	mu sync.Mutex
-	// repeats counts the unwritten refusals of each kind since the last summary.
-	repeats map[kind]*uint64
-	// queued counts the lines of the Unix time second.
+	// repeats counts the unwritten occurrences of each refused request since the last summary.
+	repeats map[repeatKey]*uint64
+	// second is a Unix time, and queued counts the lines that were queued during that second.
 	second int64
 	queued int
 }
 
 // New returns a log that writes to out while Run runs.
 func New(out io.Writer, node string) *Log {
-	return &Log{out: out, node: node, queue: make(chan *Line, linesPerSecond), repeats: make(map[kind]*uint64)}
+	return &Log{out: out, node: node, queue: make(chan *Line, linesPerSecond), repeats: make(map[repeatKey]*uint64)}
 }
 
 // Record queues an entry without waiting for the output. A nil log discards it.
@@ -49,26 +50,27 @@ func (l *Log) Record(e Entry) {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if count := l.repeats[e.kind()]; count != nil {
+	if count := l.repeats[e.repeatKey()]; count != nil {
 		*count++
 		return
 	}
-	e = e.detached()
+	e = e.truncatedCopy()
 	var unwritten uint64
 	if !l.enqueue(&e) {
 		unwritten = 1
 	}
-	switch k := e.kind(); {
-	case l.repeats[k] != nil: // Only after clipping.
+	switch k := e.repeatKey(); {
+	case l.repeats[k] != nil: // Truncation has made the entry equal to an earlier one.
 		*l.repeats[k] += unwritten
-	case e.Decision != Allowed && len(l.repeats) < maxKinds:
+	case e.Decision != Allowed && len(l.repeats) < maxRepeatKeys:
 		l.repeats[k] = new(unwritten)
 	default:
 		l.dropped.Add(unwritten)
 	}
 }
 
-// enqueue needs mu. It is the only sender, so the send can't block.
+// enqueue queues an entry, and returns false if a limit prevents that. The caller holds mu. There is no other
+// sender, so the send can't block.
 func (l *Log) enqueue(e *Entry) bool {
 	now, limit := time.Now(), linesPerSecond
 	if e.Decision != Allowed || e.Right == string(access.Read) {
@@ -108,10 +110,11 @@ func (l *Log) Run(ctx context.Context) {
 	}
 }
 
+// summarize writes one line for each repeated entry, and resets the counts.
 func (l *Log) summarize() {
 	l.mu.Lock()
 	repeats := l.repeats
-	l.repeats = make(map[kind]*uint64)
+	l.repeats = make(map[repeatKey]*uint64)
 	l.mu.Unlock()
 	for k, count := range repeats {
 		if k.isPrefix {
@@ -123,10 +126,10 @@ func (l *Log) summarize() {
 	}
 }
 
-// write makes one call per line, because other logs may share the output.
+// write outputs a line with a single call of Write, because other logs may share the output.
 func (l *Log) write(line *Line) {
 	line.Audit, line.Node, line.Time = true, l.node, line.Time.UTC()
-	encoder := json.NewEncoder(l.out) // An encoder would keep its first error.
+	encoder := json.NewEncoder(l.out) // A reused encoder would keep its first error.
 	encoder.SetEscapeHTML(false)
 	if encoder.Encode(line) != nil {
 		l.dropped.Add(line.Count)

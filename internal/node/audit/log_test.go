@@ -35,7 +35,7 @@ func output(t *testing.T, use func(*Log)) string {
 	return out.String()
 }
 
-func TestEqualRefusalsBecomeACount(t *testing.T) {
+func TestLogSummarizesRepeatedDenials(t *testing.T) {
 	got := output(t, func(l *Log) {
 		for i := range 5 {
 			e := entry(Refused, access.Read, "")
@@ -64,7 +64,7 @@ func TestFloodIsCountedAndHidesNoChange(t *testing.T) {
 			synctest.Wait()
 		}
 		l.Record(entry(Allowed, access.Access, ""))
-		if total = l.Dropped(); total != refusals-maxKinds {
+		if total = l.Dropped(); total != refusals-maxRepeatKeys {
 			t.Errorf("%d dropped", total)
 		}
 	})
@@ -80,7 +80,7 @@ func TestFloodIsCountedAndHidesNoChange(t *testing.T) {
 	}
 }
 
-func TestBlockedOrFailingOutputDelaysNobody(t *testing.T) {
+func TestRecordDoesNotBlockOnOutput(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		reader, writer := io.Pipe()
 		l := New(writer, "a")

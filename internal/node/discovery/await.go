@@ -12,23 +12,26 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
-// Progress tells how one lookup of Await went.
+// Progress describes one unsuccessful lookup of Await.
 type Progress struct {
 	// Attempt counts the lookups, from 1.
 	Attempt int
-	// Found are the peers of this answer, Want how many are awaited.
+	// Found lists the peers that the lookup returned.
 	Found []Peer
-	Want  int
-	// Err is why there was no answer, or nil when it only held too few peers.
+	// Want is the number of peers that Await needs.
+	Want int
+	// Err is the lookup's error, or nil if it only found too few peers.
 	Err error
-	// RetryIn is the pause before the next lookup.
+	// RetryIn is the delay before the next lookup.
 	RetryIn time.Duration
 }
 
-// Await asks until one answer holds at least n distinct peers, and returns those
-// of that answer, as far as Options.Name lets them count. Peers of different answers are not added up: one that has gone may
-// never come back. No failed lookup ends it, only ctx, and its error then tells
-// the cause and how the last lookup went.
+// Await repeats the lookup until one DNS response lists at least n distinct peers, and returns them.
+// Options.Name restricts which peers count. Await doesn't combine responses, because a peer that has disappeared
+// may never return.
+//
+// It retries failed lookups until ctx ends. Its error then includes the context's cause and the result of the
+// last lookup.
 func (r *Resolver) Await(ctx context.Context, n int) ([]Peer, error) {
 	if n < 1 || n > PeersMax {
 		return nil, fmt.Errorf("discovery: await %d peers: want between 1 and %d", n, PeersMax)
@@ -36,23 +39,23 @@ func (r *Resolver) Await(ctx context.Context, n int) ([]Peer, error) {
 	backoff := bounded.Backoff{Min: r.options.RetryMin, Max: r.options.RetryMax}
 	for attempt := 1; ; attempt++ {
 		peers, err := r.Peers(ctx)
-		peers = r.siblings(peers, n)
+		peers = r.filterInitialPods(peers, n)
 		if err == nil && len(peers) >= n {
 			return peers, nil
 		}
-		now := Progress{Attempt: attempt, Found: peers, Want: n, Err: err, RetryIn: jitter(backoff.Next())}
+		progress := Progress{Attempt: attempt, Found: peers, Want: n, Err: err, RetryIn: jitter(backoff.Next())}
 		if ctx.Err() == nil && r.options.Progress != nil {
-			r.options.Progress(now)
+			r.options.Progress(progress)
 		}
-		if !bounded.Sleep(ctx, now.RetryIn) {
-			return nil, r.abandoned(ctx, now)
+		if !bounded.Sleep(ctx, progress.RetryIn) {
+			return nil, r.awaitError(ctx, progress)
 		}
 	}
 }
 
-// siblings returns the peers that bear the names of the first n pods of the
-// StatefulSet that has the pod Options.Name; all if that is no such name.
-func (r *Resolver) siblings(peers []Peer, n int) []Peer {
+// filterInitialPods returns the peers that are among the first n pods of this node's StatefulSet. It returns all
+// peers if Options.Name doesn't end in an ordinal.
+func (r *Resolver) filterInitialPods(peers []Peer, n int) []Peer {
 	dash := strings.LastIndexByte(r.options.Name, '-')
 	if dash < 1 {
 		return peers
@@ -68,14 +71,14 @@ func (r *Resolver) siblings(peers []Peer, n int) []Peer {
 	})
 }
 
-// jitter returns a pause between half of longest and longest, so that nodes
-// which started together don't ask together for ever.
+// jitter returns a random delay between longest/2 and longest, so that nodes that started together don't retry
+// in lockstep.
 func jitter(longest time.Duration) time.Duration {
 	return longest - rand.N(longest/2+1)
 }
 
-// abandoned is Await's error after its context has ended.
-func (r *Resolver) abandoned(ctx context.Context, last Progress) error {
+// awaitError returns Await's error after its context has ended.
+func (r *Resolver) awaitError(ctx context.Context, last Progress) error {
 	if last.Err != nil {
 		return fmt.Errorf("discovery: await %d peers of %s: %w; last lookup: %w",
 			last.Want, r.options.Service, context.Cause(ctx), last.Err)

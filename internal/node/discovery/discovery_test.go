@@ -17,10 +17,9 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// finder returns a resolver that asks the server and hardly pauses. Each lookup
-// of Await that found too little is handed to seen, and moves the server's script
-// on.
-func finder(t *testing.T, s *nameServer, seen func(discovery.Progress)) *discovery.Resolver {
+// newResolver returns a resolver for the server, with very short retry delays. After each unsuccessful lookup of
+// Await, it calls seen and advances the server's script.
+func newResolver(t *testing.T, s *nameServer, seen func(discovery.Progress)) *discovery.Resolver {
 	t.Helper()
 	r, err := discovery.New(discovery.Options{
 		Service:  service,
@@ -50,7 +49,7 @@ func names(peers []discovery.Peer) []string {
 }
 
 func TestPeersAreNamedSortedAndAddressedByService(t *testing.T) {
-	peers, err := finder(t, serve(t, pods("cfg-2", "cfg-0", "CFG-1")), nil).Peers(t.Context())
+	peers, err := newResolver(t, serve(t, pods("cfg-2", "cfg-0", "CFG-1")), nil).Peers(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +64,7 @@ func TestPeersAreNamedSortedAndAddressedByService(t *testing.T) {
 }
 
 func TestAPeerPublishedTwiceIsFoundOnce(t *testing.T) {
-	peers, err := finder(t, serve(t, pods("cfg-0", "cfg-1", "cfg-0")), nil).Peers(t.Context())
+	peers, err := newResolver(t, serve(t, pods("cfg-0", "cfg-1", "cfg-0")), nil).Peers(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +73,7 @@ func TestAPeerPublishedTwiceIsFoundOnce(t *testing.T) {
 	}
 }
 
-func TestAnswersThatCannotBeRightAreRefused(t *testing.T) {
+func TestPeersRejectsInvalidResponses(t *testing.T) {
 	many := make([]string, discovery.PeersMax+1)
 	for i := range many {
 		many[i] = fmt.Sprintf("cfg-%d", i)
@@ -96,7 +95,7 @@ func TestAnswersThatCannotBeRightAreRefused(t *testing.T) {
 		"two ports for one peer":       {answer{targets: []target{{host, 8401}, {host, 9401}}}, "two ports"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			peers, err := finder(t, serve(t, c.answer), nil).Peers(t.Context())
+			peers, err := newResolver(t, serve(t, c.answer), nil).Peers(t.Context())
 			if err == nil {
 				t.Fatalf("Peers = %v, want an error", peers)
 			}
@@ -109,17 +108,17 @@ func TestAnswersThatCannotBeRightAreRefused(t *testing.T) {
 	}
 }
 
-func TestAwaitOutlastsADNSThatIsLateAndFails(t *testing.T) {
+func TestAwaitRetriesDNSFailures(t *testing.T) {
 	var found []int
 	var failed []bool
 	s := serve(t,
 		noSuchName,
 		failure,
 		pods("cfg-1"),
-		noSuchName, // a cache that still remembers the time before
+		noSuchName, // A stale negative cache entry.
 		pods("cfg-1", "cfg-2"),
 		pods("cfg-0", "cfg-1", "cfg-2"))
-	peers, err := finder(t, s, func(p discovery.Progress) {
+	peers, err := newResolver(t, s, func(p discovery.Progress) {
 		found, failed = append(found, len(p.Found)), append(failed, p.Err != nil)
 		if p.Want != 3 || p.Attempt != len(found) {
 			t.Errorf("Progress = %+v, want attempt %d of 3 peers", p, len(found))
@@ -139,9 +138,9 @@ func TestAwaitOutlastsADNSThatIsLateAndFails(t *testing.T) {
 	}
 }
 
-func TestAwaitDoesNotAddUpPeersOfDifferentAnswers(t *testing.T) {
+func TestAwaitDoesNotCombineResponses(t *testing.T) {
 	s := serve(t, pods("cfg-0", "cfg-1"), pods("cfg-1", "cfg-2"), pods("cfg-2", "cfg-3", "cfg-4"))
-	peers, err := finder(t, s, nil).Await(t.Context(), 3)
+	peers, err := newResolver(t, s, nil).Await(t.Context(), 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -150,7 +149,7 @@ func TestAwaitDoesNotAddUpPeersOfDifferentAnswers(t *testing.T) {
 	}
 }
 
-// Whoever labels a pod like the service's own gets it published beside them.
+// The Service also publishes foreign pods that have matching labels.
 func TestAwaitTakesOnlyPodsOfTheStatefulSetThatFormTheCluster(t *testing.T) {
 	for name, c := range map[string]struct {
 		own    string
@@ -180,7 +179,7 @@ func TestAwaitTakesOnlyPodsOfTheStatefulSetThatFormTheCluster(t *testing.T) {
 	}
 }
 
-func TestAwaitEndsOnlyWithItsContextAndTellsHowItWent(t *testing.T) {
+func TestAwaitErrorReportsLastLookup(t *testing.T) {
 	gone := errors.New("the node was told to stop")
 	for name, c := range map[string]struct {
 		answer answer
@@ -191,7 +190,7 @@ func TestAwaitEndsOnlyWithItsContextAndTellsHowItWent(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			ctx, cancel := context.WithCancelCause(t.Context())
-			peers, err := finder(t, serve(t, c.answer), func(p discovery.Progress) {
+			peers, err := newResolver(t, serve(t, c.answer), func(p discovery.Progress) {
 				if p.Attempt == 20 {
 					cancel(gone)
 				}
@@ -206,7 +205,7 @@ func TestAwaitEndsOnlyWithItsContextAndTellsHowItWent(t *testing.T) {
 	}
 }
 
-func TestAwaitOutlastsANameServerThatNeverAnswers(t *testing.T) {
+func TestAwaitRetriesDNSTimeouts(t *testing.T) {
 	silent, err := net.ListenPacket("udp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -239,11 +238,11 @@ func TestAwaitOutlastsANameServerThatNeverAnswers(t *testing.T) {
 	}
 }
 
-func TestAwaitPausesLongerUpToItsLimit(t *testing.T) {
+func TestAwaitBacksOffToRetryMax(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	pauses := []time.Duration{1, 2, 4, 4, 4} // the longest, in milliseconds
-	_, err := finder(t, serve(t, noSuchName), func(p discovery.Progress) {
+	_, err := newResolver(t, serve(t, noSuchName), func(p discovery.Progress) {
 		longest := pauses[p.Attempt-1] * time.Millisecond
 		if p.RetryIn < longest/2 || p.RetryIn > longest {
 			t.Errorf("pause %d = %v, want between %v and %v", p.Attempt, p.RetryIn, longest/2, longest)
@@ -257,7 +256,7 @@ func TestAwaitPausesLongerUpToItsLimit(t *testing.T) {
 	}
 }
 
-func TestOptionsThatCannotBeUsedAreRefused(t *testing.T) {
+func TestInvalidOptionsAreRejected(t *testing.T) {
 	for says, o := range map[string]discovery.Options{
 		"service is missing":          {},
 		"without a dot at either end": {Service: "cfg-peers."},

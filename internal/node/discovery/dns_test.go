@@ -13,7 +13,7 @@ import (
 
 const service = "cfg-peers.prod.svc"
 
-// An answer is what the name server says when it is asked for the peers.
+// An answer is the name server's response to the SRV query.
 type answer struct {
 	code    dnsmessage.RCode
 	targets []target
@@ -39,9 +39,8 @@ var (
 	failure    = answer{code: dnsmessage.RCodeServerFailure}
 )
 
-// A nameServer is a DNS server on loopback that says what its script holds. It
-// goes to the next line of the script when it is told to, so that a line holds
-// for as many questions as a resolver asks in one lookup.
+// A nameServer is a scripted DNS server on loopback. Only next advances the script, so one answer covers all
+// queries of a lookup.
 type nameServer struct {
 	t    *testing.T
 	conn net.PacketConn

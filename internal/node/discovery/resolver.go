@@ -11,46 +11,43 @@ import (
 	"time"
 )
 
-// PeersMax is how many records of one answer are believed. The largest cluster
-// has seven nodes, so more than twice that is not our service.
+// PeersMax limits the records in one DNS response. The largest cluster has seven nodes, so a response with more
+// than twice as many is from another service.
 const PeersMax = 16
 
 // Peer is one node that the service publishes.
 type Peer struct {
 	// Name is the node's name, the first label of its host name: cfg-0.
 	Name string
-	// Address is name, service and port: cfg-0.cfg-peers.prod.svc:8401. It is
-	// to be resolved at each dial.
+	// Address is the peer's host:port, such as cfg-0.cfg-peers.prod.svc:8401. Callers must resolve it at each
+	// dial.
 	Address string
 }
 
-// Options say where to look. Only Service is required.
+// Options configures a Resolver. Only Service is required.
 type Options struct {
 	// Service is the name of the headless service, as the nodes can resolve it:
 	// cfg-peers.prod.svc.
 	Service string
-	// Name is that of the node that asks: cfg-1. A StatefulSet gives its pods
-	// names that differ in their number alone, so if this one ends in one, Await
-	// takes only such names for peers, with the numbers that the cluster begins
-	// with: whoever labels a pod like the service's own gets it published beside
-	// them. Default: whoever the service publishes.
+	// Name is this node's name, such as cfg-1. If it ends in a StatefulSet ordinal, Await(ctx, n) accepts only
+	// the same name with the ordinals 0 to n-1. That excludes foreign pods, which the Service also publishes if
+	// they have matching labels. By default, every published pod counts.
 	Name string
 	// PortName is the name of the port for peers in the service; default "peer".
 	PortName string
-	// DNS asks the name servers; default net.DefaultResolver.
+	// DNS performs the lookups; default net.DefaultResolver.
 	DNS *net.Resolver
 	// LookupTimeout limits one lookup, whatever number of name servers it asks;
 	// default 5 s.
 	LookupTimeout time.Duration
-	// RetryMin and RetryMax bound the pause of Await between two lookups, which
-	// doubles from one to the other; defaults 200 ms and 5 s.
+	// RetryMin and RetryMax bound Await's exponential backoff; defaults 200 ms and 5 s.
 	RetryMin, RetryMax time.Duration
 	// Progress, if set, is called by Await after each lookup that did not find
 	// enough peers, in the goroutine of Await's caller.
 	Progress func(Progress)
 }
 
-// Validate reports the first option that can't be used.
+// Validate returns an error for the first invalid option.
 func (o Options) Validate() error {
 	switch {
 	case o.Service == "":
@@ -60,13 +57,12 @@ func (o Options) Validate() error {
 	case o.LookupTimeout < 0 || o.RetryMin < 0 || o.RetryMax < 0:
 		return errors.New("discovery: a duration is negative")
 	case o.withDefaults().RetryMin > o.withDefaults().RetryMax:
-		return fmt.Errorf("discovery: the shortest pause, %v, is longer than the longest, %v",
+		return fmt.Errorf("discovery: the shortest retry delay, %v, is longer than the longest, %v",
 			o.withDefaults().RetryMin, o.withDefaults().RetryMax)
 	}
 	return nil
 }
 
-// withDefaults fills in what was left out.
 func (o Options) withDefaults() Options {
 	if o.PortName == "" {
 		o.PortName = "peer"
@@ -99,39 +95,38 @@ func New(o Options) (*Resolver, error) {
 	return &Resolver{options: o.withDefaults()}, nil
 }
 
-// Peers asks once for the peers that the service publishes now, sorted by name
-// and each of them once. An answer that can't be right as a whole is an error, and
-// so is one without records.
+// Peers performs one lookup, and returns the published peers, sorted by name and without duplicates. It fails if
+// the response is empty, too large or inconsistent, or has an invalid record.
 func (r *Resolver) Peers(ctx context.Context) ([]Peer, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.options.LookupTimeout)
 	defer cancel()
 	_, records, err := r.options.DNS.LookupSRV(ctx, r.options.PortName, "tcp", r.options.Service)
 	if err != nil {
-		return nil, fmt.Errorf("discovery: look up %s: %w", r.record(), err)
+		return nil, fmt.Errorf("discovery: look up %s: %w", r.recordName(), err)
 	}
-	peers, err := r.read(records)
+	peers, err := r.parseRecords(records)
 	if err != nil {
-		return nil, fmt.Errorf("discovery: answer to %s: %w", r.record(), err)
+		return nil, fmt.Errorf("discovery: answer to %s: %w", r.recordName(), err)
 	}
 	return peers, nil
 }
 
-// record describes what is looked up, for errors.
-func (r *Resolver) record() string {
+// recordName returns the type and name of the SRV record, for error messages.
+func (r *Resolver) recordName() string {
 	return fmt.Sprintf("SRV _%s._tcp.%s", r.options.PortName, r.options.Service)
 }
 
-// read turns the records of one answer into peers.
-func (r *Resolver) read(records []*net.SRV) ([]Peer, error) {
+// parseRecords validates the records of one response and converts them to peers.
+func (r *Resolver) parseRecords(records []*net.SRV) ([]Peer, error) {
 	if len(records) == 0 {
 		return nil, errors.New("it has no records")
 	}
 	if len(records) > PeersMax {
-		return nil, fmt.Errorf("it has %d records, and at most %d are believed", len(records), PeersMax)
+		return nil, fmt.Errorf("it has %d records, and at most %d are allowed", len(records), PeersMax)
 	}
 	peers := make([]Peer, 0, len(records))
 	for _, record := range records {
-		peer, err := r.peer(record)
+		peer, err := r.parseRecord(record)
 		if err != nil {
 			return nil, err
 		}
@@ -149,10 +144,10 @@ func (r *Resolver) read(records []*net.SRV) ([]Peer, error) {
 	return peers, nil
 }
 
-// peer reads one record. The target is the pod's full name,
-// cfg-0.cfg-peers.prod.svc.cluster.local.; a target elsewhere would make an
-// address that nobody published.
-func (r *Resolver) peer(record *net.SRV) (Peer, error) {
+// parseRecord converts one record to a peer. The target must be a pod's name directly below the service, such as
+// cfg-0.cfg-peers.prod.svc.cluster.local. Otherwise the address that is built from it wouldn't be a published
+// one.
+func (r *Resolver) parseRecord(record *net.SRV) (Peer, error) {
 	target := strings.ToLower(strings.TrimSuffix(record.Target, "."))
 	name, parent, _ := strings.Cut(target, ".")
 	service := strings.ToLower(r.options.Service)

@@ -8,7 +8,8 @@ import (
 	"strings"
 )
 
-// unlimited is below the value that cgroup v1 shows for "no limit".
+// unlimited stands for no limit. cgroup v1 shows an even larger number for that, so min reduces it to this
+// value.
 const unlimited = 1 << 60
 
 // CgroupLimit returns the lowest memory limit of this process's cgroup and its
@@ -27,7 +28,7 @@ func CgroupLimit(root fs.FS) int64 {
 			continue
 		}
 		controller, files := "", []string{"memory.max", "memory.high"}
-		if system[0] == "cgroup" && listed(system[2], "memory") {
+		if system[0] == "cgroup" && listContains(system[2], "memory") {
 			controller, files = "memory", []string{"memory.limit_in_bytes"}
 		} else if system[0] != "cgroup2" {
 			continue
@@ -35,7 +36,7 @@ func CgroupLimit(root fs.FS) int64 {
 		group, found := ownGroup(string(groups), controller)
 		below, visible := strings.CutPrefix(group+"/", strings.TrimSuffix(unescape.Replace(mount[3]), "/")+"/")
 		if found && visible {
-			limit = min(limit, lowest(root, unescape.Replace(mount[4]), below, files))
+			limit = min(limit, lowestLimit(root, unescape.Replace(mount[4]), below, files))
 		}
 	}
 	if limit == unlimited {
@@ -47,21 +48,21 @@ func CgroupLimit(root fs.FS) int64 {
 // unescape decodes a path of mountinfo.
 var unescape = strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 
-func listed(list, name string) bool { return slices.Contains(strings.Split(list, ","), name) }
+func listContains(list, name string) bool { return slices.Contains(strings.Split(list, ","), name) }
 
 // ownGroup returns the process's group for a controller. The empty controller
 // selects cgroup v2.
 func ownGroup(groups, controller string) (group string, found bool) {
 	for line := range strings.Lines(groups) {
-		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 && listed(fields[1], controller) {
+		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 && listContains(fields[1], controller) {
 			return fields[2], true
 		}
 	}
 	return "", false
 }
 
-// lowest reads the limit files from a group up to the mount point.
-func lowest(root fs.FS, mountPoint, group string, files []string) int64 {
+// lowestLimit returns the lowest limit in the named files of a cgroup and its ancestors, up to the mount point.
+func lowestLimit(root fs.FS, mountPoint, group string, files []string) int64 {
 	limit := int64(unlimited)
 	for dir := path.Join("/", group); ; dir = path.Dir(dir) {
 		for _, file := range files {

@@ -19,12 +19,12 @@ const (
 	// every idleInterval. It misses nothing, because the live heap changes only at a collection.
 	idlePercent  = 25
 	idleInterval = time.Second
-	// Live memory above pressurePercent of the runtime's limit is pressure.
-	// Reservations may go up to reservePercent. The collector needs the rest.
+	// Live memory above pressurePercent of the runtime's limit counts as pressure. Reservations may go up to
+	// reservePercent. The garbage collector needs the rest.
 	pressurePercent = 80
 	reservePercent  = 90
-	// collectPause is the least time between two forced collections.
-	collectPause = 100 * time.Millisecond
+	// minCollectInterval is the least time between two forced collections.
+	minCollectInterval = 100 * time.Millisecond
 	// kernelStep rounds kernel memory, because each change of the runtime's limit
 	// stops the world.
 	kernelStep = 8 * mib
@@ -34,9 +34,10 @@ const (
 
 // Guard watches the memory of a process. All methods are safe for concurrent use.
 type Guard struct {
-	// budget is what the runtime and the sockets share. limit is the runtime's part.
+	// budget is the memory that the Go runtime and the kernel's socket buffers share.
 	budget int64
-	limit  atomic.Int64
+	// limit is the runtime's current part of the budget.
+	limit atomic.Int64
 	// ceiling is GOMEMLIMIT. The runtime never gets a higher limit.
 	ceiling int64
 
@@ -83,19 +84,19 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 	defer g.pressure.Store(false)
 	collected := make(chan struct{}, 1)
 	notifyCollections(ctx, collected)
-	relaxed, shedAt := time.Now(), uint64(0)
+	lastWithoutPressure, shedAt := time.Now(), uint64(0)
 	for g.awaitSample(ctx, collected) {
 		g.setLimit(g.budget - min(load.KernelBytes()/kernelStep*kernelStep, g.budget/2))
 		now := measure()
-		pressure := now.live > g.share(pressurePercent)
+		pressure := now.live > g.percentOfLimit(pressurePercent)
 		g.pressure.Store(pressure)
 		if !pressure {
-			relaxed = time.Now()
+			lastWithoutPressure = time.Now()
 			continue
 		}
 		if now.collections != shedAt {
 			shedAt = now.collections
-			load.Shed(time.Since(relaxed), now.live > g.share(reservePercent))
+			load.Shed(time.Since(lastWithoutPressure), now.live > g.percentOfLimit(reservePercent))
 		}
 		// An idle process would not collect, and the pressure would never end.
 		g.collect()
@@ -104,7 +105,7 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 
 // awaitSample waits until the next measurement is due. It returns false if ctx ends first.
 func (g *Guard) awaitSample(ctx context.Context, collected <-chan struct{}) bool {
-	isFarFromLimit := !g.Pressure() && measure().allocated < g.share(idlePercent)
+	isFarFromLimit := !g.Pressure() && measure().allocated < g.percentOfLimit(idlePercent)
 	interval := sampleInterval
 	if isFarFromLimit {
 		interval = idleInterval
@@ -137,7 +138,7 @@ func notifyCollections(ctx context.Context, collected chan<- struct{}) {
 	}, struct{}{})
 }
 
-func (g *Guard) share(percent int64) int64 { return g.limit.Load() / 100 * percent }
+func (g *Guard) percentOfLimit(percent int64) int64 { return g.limit.Load() / 100 * percent }
 
 // collect forces a collection. Forced collections take at most a quarter of the time.
 func (g *Guard) collect() {
@@ -145,7 +146,7 @@ func (g *Guard) collect() {
 	defer g.mu.Unlock()
 	if began := time.Now(); began.After(g.nextCollection) {
 		runtime.GC()
-		g.nextCollection = time.Now().Add(max(collectPause, 3*time.Since(began)))
+		g.nextCollection = time.Now().Add(max(minCollectInterval, 3*time.Since(began)))
 	}
 }
 
@@ -160,10 +161,10 @@ func (g *Guard) Throttle(bytes int64) {
 	}
 }
 
-// Pause stops work while live memory is nearly at the limit and holder is locked. It is
-// for a holder whose unlock frees memory, but may come too late for Throttle.
+// Pause blocks while live memory is nearly at the limit and holder is locked. Use it if the task that has locked
+// holder frees memory when it ends, but may take longer than Throttle's bounded delay.
 func (g *Guard) Pause(holder *sync.Mutex) {
-	for g.Pressure() && measure().live > g.share(reservePercent) {
+	for g.Pressure() && measure().live > g.percentOfLimit(reservePercent) {
 		if holder.TryLock() {
 			holder.Unlock()
 			return
@@ -194,13 +195,13 @@ func (g *Guard) Reservable() int64 {
 	return g.budget / 100 * reservePercent
 }
 
-// Reserve sets bytes aside for short work, and waits up to patience for room. If
-// it returns true, the caller must call Release.
-func (g *Guard) Reserve(bytes int64, patience time.Duration) bool {
+// Reserve reserves memory for short work, and waits up to timeout for it to become free. If it returns true, the
+// caller must call Release.
+func (g *Guard) Reserve(bytes int64, timeout time.Duration) bool {
 	if g == nil || g.tryReserve(bytes) {
 		return true
 	}
-	for deadline := time.Now().Add(patience); time.Now().Before(deadline); time.Sleep(sampleInterval) {
+	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); time.Sleep(sampleInterval) {
 		g.collect()
 		if g.tryReserve(bytes) {
 			return true
@@ -210,7 +211,7 @@ func (g *Guard) Reserve(bytes int64, patience time.Duration) bool {
 }
 
 func (g *Guard) tryReserve(bytes int64) bool {
-	if g.reserved.Add(bytes)+measure().allocated <= g.share(reservePercent) {
+	if g.reserved.Add(bytes)+measure().allocated <= g.percentOfLimit(reservePercent) {
 		return true
 	}
 	g.Release(bytes)

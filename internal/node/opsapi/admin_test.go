@@ -77,7 +77,7 @@ func TestWithoutTokenFilesAdminRefusesEverybody(t *testing.T) {
 	}
 }
 
-func TestWhatDoesNotExistIsHiddenFromStrangers(t *testing.T) {
+func TestUnknownAdminPathRequiresAuthentication(t *testing.T) {
 	response, body := ask(port(t, options(t, &fakeNode{})), "GET", "/admin/v1/unknown")
 	if p := problem(t, response, body); p.Code != "unauthorized" {
 		t.Errorf("problem = %+v, want unauthorized", p)
@@ -142,11 +142,11 @@ func TestTokensAreNeitherLoggedNorShown(t *testing.T) {
 	}
 }
 
-func TestAPortThatCannotWorkDoesNotStart(t *testing.T) {
+func TestNewRejectsInvalidOptions(t *testing.T) {
 	const secret = "hush-0123456789abcdef"
 	for says, change := range map[string]func(o *opsapi.Options){
 		"the node is missing":                func(o *opsapi.Options) { o.Node = nil },
-		"the steward is missing":             func(o *opsapi.Options) { o.Steward = nil },
+		"the admin is missing":               func(o *opsapi.Options) { o.Steward = nil },
 		"the metrics are missing":            func(o *opsapi.Options) { o.Metrics = nil },
 		"timeout is negative":                func(o *opsapi.Options) { o.ProbeTimeout = -1 },
 		"no such file":                       func(o *opsapi.Options) { o.AdminTokenFile += ".gone" },

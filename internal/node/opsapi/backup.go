@@ -18,11 +18,12 @@ const (
 	// deadlines, so a slow transfer may take up to transferTimeout.
 	stallTimeout    = 5 * time.Minute
 	transferTimeout = 6 * time.Hour
-	// refusalTime is how long a sender has to read a refusal before its connection closes.
-	refusalTime = 5 * time.Second
+	// drainTimeout is how long the node discards the rest of a rejected upload, so that the client can read the
+	// error.
+	drainTimeout = 5 * time.Second
 )
 
-// Backups takes and restores backups. A refusal is an *admin.Problem.
+// Backups takes and restores backups. Its methods return an *admin.Problem to reject a request.
 type Backups interface {
 	// Backup writes a backup to w. It may call abort to end a blocked write.
 	Backup(ctx context.Context, local bool, w io.Writer, abort func()) error
@@ -31,14 +32,14 @@ type Backups interface {
 }
 
 func (a *api) registerBackups(mux *http.ServeMux) {
-	mux.HandleFunc(backupPath, a.authorized(only([]string{http.MethodGet}, a.backup)))
-	mux.HandleFunc(restorePath, a.authorized(only([]string{http.MethodPost}, a.restore)))
+	mux.HandleFunc(backupPath, a.authorized(allowMethods([]string{http.MethodGet}, a.backup)))
+	mux.HandleFunc(restorePath, a.authorized(allowMethods([]string{http.MethodPost}, a.restore)))
 }
 
 func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.RawQuery
 	if query != "" && query != "consistency=linear" && query != "consistency=local" {
-		refuse(w, problemOf(malformed("the query is %.100q; use consistency=linear, consistency=local or none", query)))
+		writeProblem(w, problemOf(malformed("the query is %.100q; use consistency=linear, consistency=local or none", query)))
 		return
 	}
 	w.Header().Set("Content-Type", admin.BackupType)
@@ -52,7 +53,7 @@ func (a *api) backup(w http.ResponseWriter, r *http.Request) {
 	if out.sent > 0 {
 		panic(http.ErrAbortHandler) // The client must not see a clean end.
 	}
-	refuse(w, problemOf(err))
+	writeProblem(w, problemOf(err))
 }
 
 func (a *api) restore(w http.ResponseWriter, r *http.Request) {
@@ -69,9 +70,9 @@ func (a *api) restore(w http.ResponseWriter, r *http.Request) {
 	}
 	requestLog(r).Warn("restore refused", "error", err)
 	w.Header().Set("Connection", "close")
-	refuse(w, problemOf(err))
-	// Closing a connection with unread data resets it, and the sender may lose the refusal.
-	if in.control.Flush() == nil && in.control.SetReadDeadline(time.Now().Add(refusalTime)) == nil {
+	writeProblem(w, problemOf(err))
+	// Closing a connection with unread data resets it, and the client may lose the error response.
+	if in.control.Flush() == nil && in.control.SetReadDeadline(time.Now().Add(drainTimeout)) == nil {
 		_, _ = io.Copy(io.Discard, r.Body)
 	}
 }
@@ -80,7 +81,7 @@ func requestLog(r *http.Request) *slog.Logger {
 	return r.Context().Value(logKey{}).(*slog.Logger) // authorized sets it
 }
 
-// transfer is a request's body and reply, with deadlines that move as data flows.
+// transfer reads a request's body and writes its response. Each read or write extends the connection's deadline.
 type transfer struct {
 	reply   io.Writer
 	body    io.Reader
@@ -101,6 +102,7 @@ func (t *transfer) extend(setDeadline func(time.Time) error) {
 	_ = setDeadline(time.Now().Add(min(stallTimeout, time.Until(t.end)))) // The next read or write reports a closed connection.
 }
 
+// abort makes a blocked write, and all later writes, fail.
 func (t *transfer) abort() {
 	t.mu.Lock()
 	t.end = time.Now()

@@ -15,7 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/opsapi"
 )
 
-// certifiedOptions are those of a port of the cluster c1 that knows no tokens.
+// certifiedOptions returns options for the cluster c1, without tokens.
 func certifiedOptions(t *testing.T, node *fakeNode) opsapi.Options {
 	t.Helper()
 	o := options(t, node)
@@ -23,9 +23,9 @@ func certifiedOptions(t *testing.T, node *fakeNode) opsapi.Options {
 	return o
 }
 
-// certified makes a request on a connection whose client has shown a person's
-// certificate that ends at a time, of an authority that ends at another.
-func certified(method, path string, leafEnd, authorityEnd time.Time) *http.Request {
+// requestWithCertificate returns a request with an admin's client certificate that expires at leafEnd, from a CA that expires
+// at authorityEnd.
+func requestWithCertificate(method, path string, leafEnd, authorityEnd time.Time) *http.Request {
 	leaf := &x509.Certificate{
 		URIs:     []*url.URL{{Scheme: "conclave", Host: "c1", Path: "/admin/ann"}},
 		NotAfter: leafEnd,
@@ -39,7 +39,7 @@ func certified(method, path string, leafEnd, authorityEnd time.Time) *http.Reque
 	return r
 }
 
-func TestACertificateThatExpiresOnAStandingConnectionIsACredentialNoMore(t *testing.T) {
+func TestCertificateExpiresOnOpenConnection(t *testing.T) {
 	handler := port(t, certifiedOptions(t, &fakeNode{}))
 	soon, past := time.Now().Add(time.Hour), time.Now().Add(-time.Second)
 	for _, test := range []struct {
@@ -51,19 +51,19 @@ func TestACertificateThatExpiresOnAStandingConnectionIsACredentialNoMore(t *test
 		{"the certificate has expired", past, soon, http.StatusUnauthorized},
 		{"the authority has expired", soon, past, http.StatusUnauthorized},
 	} {
-		response, body := send(handler, certified(http.MethodGet, "/admin/v1/status", test.leaf, test.authority))
+		response, body := send(handler, requestWithCertificate(http.MethodGet, "/admin/v1/status", test.leaf, test.authority))
 		if response.StatusCode != test.want {
 			t.Errorf("%s: HTTP %d %s, want %d", test.name, response.StatusCode, body, test.want)
 		}
 	}
 }
 
-func TestAPageInABrowserThatHoldsACertificateCanNotUseIt(t *testing.T) {
+func TestCrossOriginRequestIsRejected(t *testing.T) {
 	soon := time.Now().Add(time.Hour)
 	for _, path := range []string{"/admin/v1/members/000000000000000a/promote", "/admin/v1/snapshot", "/admin/v1/verify"} {
 		for _, header := range []string{"Sec-Fetch-Site: cross-site", "Sec-Fetch-Site: same-site", "Origin: https://elsewhere.example.org", "Origin: null"} {
 			node := &fakeNode{}
-			r := certified(http.MethodPost, path, soon, soon)
+			r := requestWithCertificate(http.MethodPost, path, soon, soon)
 			name, value, _ := strings.Cut(header, ": ")
 			r.Header.Set(name, value)
 			response, body := send(port(t, certifiedOptions(t, node)), r)
@@ -71,22 +71,22 @@ func TestAPageInABrowserThatHoldsACertificateCanNotUseIt(t *testing.T) {
 				t.Errorf("POST %s with %s: %+v, want 403 cross_origin", path, header, p)
 			}
 			if len(node.calls) > 0 {
-				t.Errorf("POST %s with %s: the steward was told %q", path, header, node.calls)
+				t.Errorf("POST %s with %s: calls = %q, want none", path, header, node.calls)
 			}
 		}
-		response, body := send(port(t, certifiedOptions(t, &fakeNode{})), certified(http.MethodPost, path, soon, soon))
+		response, body := send(port(t, certifiedOptions(t, &fakeNode{})), requestWithCertificate(http.MethodPost, path, soon, soon))
 		if response.StatusCode != http.StatusOK {
 			t.Errorf("POST %s by a program: HTTP %d %s", path, response.StatusCode, body)
 		}
 	}
 }
 
-func TestTheLogTellsWhoseCertificateAChangeWasMadeWith(t *testing.T) {
+func TestLogNamesClientCertificate(t *testing.T) {
 	var log bytes.Buffer
 	o := certifiedOptions(t, &fakeNode{})
 	o.Log = slog.New(slog.NewTextHandler(&log, nil)) // at the level that nodes run at
 	soon := time.Now().Add(time.Hour)
-	send(port(t, o), certified(http.MethodPost, "/admin/v1/snapshot", soon, soon))
+	send(port(t, o), requestWithCertificate(http.MethodPost, "/admin/v1/snapshot", soon, soon))
 	if !strings.Contains(log.String(), "request completed") || !strings.Contains(log.String(), "certificate=conclave://c1/admin/ann role=admin") {
 		t.Errorf("logged %s, want that ann did it", &log)
 	}

@@ -17,17 +17,18 @@ const (
 	contactPollsMax = 16
 	// contactsWait is the longest wait of a long poll. It is below the server's timeouts.
 	contactsWait = 25 * time.Second
-	// contactsInterval is how often a long poll checks for a change. Silence causes no event.
+	// contactsInterval is how often a long poll checks for a change. It has to poll, because a member that stops
+	// responding causes no event.
 	contactsInterval = 100 * time.Millisecond
 )
 
-// contacts responds with the node's admin.Contacts. With the parameter after, it first waits until
-// they have another version than that.
+// contacts responds with the node's admin.Contacts, which say which members the leader can reach. With
+// ?after=VERSION, it first waits until their version differs.
 func (a *api) contacts(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	for name := range query {
 		if name != "after" {
-			refuse(w, problemOf(malformed("unknown parameter %.40q; use after=VERSION or none", name)))
+			writeProblem(w, problemOf(malformed("unknown parameter %.40q; use after=VERSION or none", name)))
 			return
 		}
 	}
@@ -35,7 +36,7 @@ func (a *api) contacts(w http.ResponseWriter, r *http.Request) {
 	case a.contactPolls <- struct{}{}:
 		defer func() { <-a.contactPolls }()
 	default:
-		refuse(w, admin.Problem{
+		writeProblem(w, admin.Problem{
 			Status: http.StatusServiceUnavailable, Code: "overloaded", Retryable: true,
 			Title:  "The node is overloaded",
 			Detail: fmt.Sprintf("%d requests are waiting for contacts; retry later", contactPollsMax),
@@ -47,7 +48,7 @@ func (a *api) contacts(w http.ResponseWriter, r *http.Request) {
 	defer cancel()
 	contacts, err := a.node.Contacts(ctx)
 	if err != nil {
-		refuse(w, problemOf(err))
+		writeProblem(w, problemOf(err))
 		return
 	}
 	w.Header().Set("Content-Type", "application/json")

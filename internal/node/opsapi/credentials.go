@@ -16,26 +16,27 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// A role is on whose behalf a request comes.
+// A role is the kind of caller that a token or certificate authenticates.
 type role string
 
 const (
-	// roleNone: nobody that this node knows.
+	// roleNone is an unauthenticated caller.
 	roleNone role = ""
-	// roleAdmin: a person.
+	// roleAdmin is a human administrator.
 	roleAdmin role = "admin"
-	// roleOperator: the operator that runs the cluster.
+	// roleOperator is the operator that manages the cluster.
 	roleOperator role = "operator"
-	// roleBackup and roleRestore: the Jobs.
+	// roleBackup and roleRestore are the Jobs that take and restore backups.
 	roleBackup  role = "backup"
 	roleRestore role = "restore"
 )
 
-// onlyPath holds the one route of each Job's role.
+// onlyPath maps each Job's role to the only route that it may use.
 var onlyPath = map[role]string{roleBackup: backupPath, roleRestore: restorePath}
 
-// tokens reads the role's token file. A Job's token exists only while it is needed.
-func (r role) tokens(file string) ([][]byte, error) {
+// readTokens reads the role's token file. A Job's file may be missing or empty, because its token exists only
+// while it is needed.
+func (r role) readTokens(file string) ([][]byte, error) {
 	if onlyPath[r] != "" {
 		if info, err := os.Stat(file); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 			return nil, nil
@@ -44,21 +45,20 @@ func (r role) tokens(file string) ([][]byte, error) {
 	return tokenfile.Read(file)
 }
 
-// credentials say which file holds the tokens of which role; an empty name means
-// that nobody has the role.
+// credentials lists the token file of each role. A role with an empty file name has no tokens.
 type credentials []struct {
 	role role
 	file string
 }
 
-// check reports what would keep everybody out, or the wrong one in.
+// check returns an error if a token file is unusable, or if two roles share a token.
 func (c credentials) check() error {
 	owner := make(map[string]role)
 	for _, source := range c {
 		if source.file == "" {
 			continue
 		}
-		tokens, err := source.role.tokens(source.file)
+		tokens, err := source.role.readTokens(source.file)
 		if err != nil {
 			return err
 		}
@@ -72,11 +72,10 @@ func (c credentials) check() error {
 	return nil
 }
 
-// holder returns the role whose token the request carries. Every token of every
-// role is compared, each in constant time, so that the time tells nothing about
-// which one was close. An error means that the token is in no file that can be
-// read, and that another file can't be.
-func (c credentials) holder(r *http.Request) (role, error) {
+// tokenRole returns the role of the request's bearer token, or roleNone. It compares all tokens of all roles,
+// each in constant time, to prevent timing attacks. It returns an error only if no token matches and a file is
+// unusable.
+func (c credentials) tokenRole(r *http.Request) (role, error) {
 	scheme, presented, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") || presented == "" {
 		return roleNone, nil
@@ -88,7 +87,7 @@ func (c credentials) holder(r *http.Request) (role, error) {
 		if source.file == "" {
 			continue
 		}
-		tokens, err := source.role.tokens(source.file)
+		tokens, err := source.role.readTokens(source.file)
 		unreadable = errors.Join(unreadable, err)
 		for _, token := range tokens {
 			known := sha256.Sum256(token)
@@ -103,21 +102,21 @@ func (c credentials) holder(r *http.Request) (role, error) {
 	return found, nil
 }
 
-// certified returns the role that the certificate of the connection gives in the
-// cluster, and whom it is made out to. The certificate was verified when the
-// connection began; it has to be valid at each request, however long that stands.
-func certified(r *http.Request, clusterID string, now time.Time) (role, pki.Identity) {
-	over := func(c *x509.Certificate) bool { return now.After(c.NotAfter) }
-	lives := func(chain []*x509.Certificate) bool { return !slices.ContainsFunc(chain, over) }
-	if r.TLS == nil || clusterID == "" || !slices.ContainsFunc(r.TLS.VerifiedChains, lives) {
+// certificateRole returns the role and the identity that the client certificate has in the cluster. The TLS
+// handshake has verified the certificate, but a connection can outlive it, so each request checks the expiry
+// again.
+func certificateRole(r *http.Request, clusterID string, now time.Time) (role, pki.Identity) {
+	isExpired := func(c *x509.Certificate) bool { return now.After(c.NotAfter) }
+	isUnexpired := func(chain []*x509.Certificate) bool { return !slices.ContainsFunc(chain, isExpired) }
+	if r.TLS == nil || clusterID == "" || !slices.ContainsFunc(r.TLS.VerifiedChains, isUnexpired) {
 		return roleNone, pki.Identity{}
 	}
-	who, ok := pki.Holder(r.TLS.PeerCertificates[0], clusterID, pki.RoleOperator, pki.RoleAdmin)
+	identity, ok := pki.Holder(r.TLS.PeerCertificates[0], clusterID, pki.RoleOperator, pki.RoleAdmin)
 	switch {
-	case ok && who.Role == pki.RoleOperator:
-		return roleOperator, who
+	case ok && identity.Role == pki.RoleOperator:
+		return roleOperator, identity
 	case ok:
-		return roleAdmin, who
+		return roleAdmin, identity
 	}
 	return roleNone, pki.Identity{}
 }

@@ -33,10 +33,10 @@
 // It promises:
 //   - Only /quorumz, backups and changes wait for other nodes.
 //   - Concurrent requests to /quorumz share one probe.
-//   - Every refusal has a reason: a line of text on health routes, an admin.Problem elsewhere.
+//   - Every error response has a reason: a line of text on health routes, an admin.Problem elsewhere.
 //   - Tokens are compared in constant time and never shown.
 //
-// It makes no decisions and starts no goroutine: it calls the interfaces Node, Steward and Backups.
+// It makes no decisions and starts no goroutine: it calls the interfaces Node, Admin and Backups.
 // Keys and values pass through it only inside a backup.
 //
 // internal/node serves its handler, with timeouts.

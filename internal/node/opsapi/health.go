@@ -9,21 +9,21 @@ import (
 // The health endpoints answer with one line of text, for kubelets and curl: "ok",
 // or the reason why not.
 
-// livez tells whether restarting this process could help.
+// livez fails if restarting this process could help.
 func (a *api) livez(w http.ResponseWriter, _ *http.Request) {
 	reason := ""
 	if err := a.node.Alive(); err != nil {
 		reason = "not alive: " + err.Error()
 	}
-	answerHealth(w, reason)
+	writeHealth(w, reason)
 }
 
-// readyz tells whether clients should be sent here. A node without a leader may
-// be ready, since it can still serve local reads; the header says so.
+// readyz reports whether clients should be sent to this node. A node without a leader may be ready, because it
+// can still serve local reads. The header Conclave-Leader says whether it knows a leader.
 func (a *api) readyz(w http.ResponseWriter, _ *http.Request) {
 	ready, reason := a.node.Ready()
 	if !ready {
-		answerHealth(w, "not ready: "+reason)
+		writeHealth(w, "not ready: "+reason)
 		return
 	}
 	leader := "unknown"
@@ -31,13 +31,12 @@ func (a *api) readyz(w http.ResponseWriter, _ *http.Request) {
 		leader = "known"
 	}
 	w.Header().Set("Conclave-Leader", leader)
-	answerHealth(w, "")
+	writeHealth(w, "")
 }
 
-// quorumz tells whether the cluster can serve fresh reads through this node.
-// Those who ask while a probe is under way get its outcome, so nobody can make
-// the node probe more than once at a time. The probe doesn't end when the one
-// who happened to ask first goes away.
+// quorumz reports whether the cluster can serve linearizable reads through this node. Concurrent requests share
+// one probe, so callers can't make the node run several at a time. The probe continues if its first caller
+// disconnects.
 func (a *api) quorumz(w http.ResponseWriter, r *http.Request) {
 	_, err, _ := a.probes.Do("probe", func() (any, error) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), a.probeTimeout)
@@ -48,16 +47,16 @@ func (a *api) quorumz(w http.ResponseWriter, r *http.Request) {
 	if err != nil {
 		reason = "no quorum: " + err.Error()
 	}
-	answerHealth(w, reason)
+	writeHealth(w, reason)
 }
 
-// answerHealth writes "ok", or 503 and the reason.
-func answerHealth(w http.ResponseWriter, reason string) {
+// writeHealth responds with "ok" if reason is empty, and otherwise with 503 and the reason.
+func writeHealth(w http.ResponseWriter, reason string) {
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
 	text := "ok\n"
 	if reason != "" {
 		text = reason + "\n"
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	_, _ = io.WriteString(w, text) // whoever asked has gone, and nobody else wants to know
+	_, _ = io.WriteString(w, text) // A write error means that the client has disconnected.
 }

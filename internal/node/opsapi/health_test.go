@@ -22,7 +22,7 @@ func expectHealth(t *testing.T, handler http.Handler, path string, status int, t
 	}
 }
 
-func TestLivenessIsTheLoopAlone(t *testing.T) {
+func TestLivezDependsOnlyOnRaftLoop(t *testing.T) {
 	node := &fakeNode{unready: "no leader", probe: func(context.Context) error { return errors.New("no quorum") }}
 	handler := port(t, options(t, node))
 	expectHealth(t, handler, "/livez", 200, "ok\n")
@@ -49,8 +49,8 @@ func TestReadinessSaysWhyNotAndWhetherALeaderIsKnown(t *testing.T) {
 	}
 }
 
-// TestHealthWaitsForNoStatus has a node whose loop hangs, and answers no more.
-func TestHealthWaitsForNoStatus(t *testing.T) {
+// The node's Raft loop hangs, so its Status never returns.
+func TestHealthDoesNotWaitForStatus(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := &fakeNode{hung: make(chan struct{}), leader: true}
 		handler := port(t, options(t, node))
@@ -63,7 +63,7 @@ func TestHealthWaitsForNoStatus(t *testing.T) {
 	})
 }
 
-func TestQuorumIsAProbeThatGoesThrough(t *testing.T) {
+func TestQuorumzReportsProbeResult(t *testing.T) {
 	node := &fakeNode{}
 	handler := port(t, options(t, node))
 	expectHealth(t, handler, "/quorumz", 200, "ok\n")
@@ -74,7 +74,7 @@ func TestQuorumIsAProbeThatGoesThrough(t *testing.T) {
 	}
 }
 
-func TestAProbeWithoutAnAnswerEndsAfterTwoSeconds(t *testing.T) {
+func TestQuorumzTimesOut(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		node := &fakeNode{probe: func(ctx context.Context) error {
 			<-ctx.Done()
@@ -89,7 +89,7 @@ func TestAProbeWithoutAnAnswerEndsAfterTwoSeconds(t *testing.T) {
 	})
 }
 
-func TestAllWhoAskAtTheSameTimeShareOneProbe(t *testing.T) {
+func TestQuorumzSharesConcurrentProbe(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		answer := make(chan error)
 		node := &fakeNode{probe: func(ctx context.Context) error {
@@ -116,7 +116,7 @@ func TestAllWhoAskAtTheSameTimeShareOneProbe(t *testing.T) {
 			})
 			synctest.Wait() // the first caller is the one that probes
 		}
-		leave() // whose going away is nobody else's affair
+		leave() // This must not cancel the shared probe.
 		synctest.Wait()
 		answer <- nil
 		callers.Wait()

@@ -20,77 +20,69 @@ import (
 const (
 	// bodyBytesMax bounds the body of a request.
 	bodyBytesMax = 64 << 10
-	// scrapesMax is how many requests for /metrics are answered at a time.
+	// scrapesMax limits the concurrent requests for /metrics.
 	scrapesMax = 4
 )
 
-// Node is the node that the port belongs to. Its methods are called
-// concurrently. Alive, Ready and LeaderKnown must answer at once, since a node whose
-// loop hangs still has to say so; Status may take a second or two then.
+// Node reports the health and status of the node. Its methods are called concurrently. Alive, Ready and
+// LeaderKnown must return at once, even if the Raft loop hangs. Status may then take a second or two.
 type Node interface {
 	// Status returns the node's view of itself and of its cluster.
 	Status() admin.Status
 	// Contacts returns which members the node hears from, if it leads. It must be cheap, and must
 	// fail once the node is stopping.
 	Contacts(ctx context.Context) (admin.Contacts, error)
-	// Alive returns why the node should be restarted: its loop has not turned
-	// for longer than any load explains. A lost quorum, a missing leader and a
-	// full disk are no such reasons.
+	// Alive returns an error if the node should be restarted, because its Raft loop has been stuck for longer
+	// than load can explain. A lost quorum, a missing leader or a full disk doesn't cause an error.
 	Alive() error
-	// Ready returns whether the node should be sent clients, and a reason that
-	// a person understands if not.
+	// Ready reports whether clients should be sent to the node. If not, it also returns a readable reason.
 	Ready() (ready bool, reason string)
 	// LeaderKnown returns whether the node knows a leader of its cluster.
 	LeaderKnown() bool
-	// Probe makes one linearizable read through the cluster, and returns nil
-	// when it went through before ctx ended.
+	// Probe makes one linearizable read through the cluster. It returns an error unless that succeeds before ctx
+	// ends.
 	Probe(ctx context.Context) error
 }
 
-// Options say what the port serves. Node, Steward and Metrics are required.
+// Options configures the operations port. Node, Admin and Metrics are required.
 type Options struct {
-	// Node answers for itself, and Steward does what it is told to do.
-	Node    Node
+	// Node reports health and status.
+	Node Node
+	// Admin executes admin operations.
 	Steward Steward
-	// Metrics are what /metrics shows.
+	// Metrics is the source of /metrics.
 	Metrics prometheus.Gatherer
-	// AdminTokenFile holds the bearer tokens of people, OperatorTokenFile those
-	// of the operator: one token a line, at least 16 bytes each, at most 16 of
-	// them. A file is read at each request, so a token is changed by
-	// changing the file; with two lines, the old and the new one both work. An
-	// empty name means that nobody has that role; with both empty, the admin
-	// endpoints refuse everybody. Where the operator has tokens, it alone changes
-	// the membership.
+	// AdminTokenFile and OperatorTokenFile hold the bearer tokens of admins and of the operator: one token a
+	// line, at least 16 bytes each, and at most 16 tokens. The files are read at each request, so a token can be
+	// rotated by listing both the old and the new one for a while. With an empty name, no token has that role.
+	// If OperatorTokenFile is set, only the operator may change the membership.
 	AdminTokenFile    string
 	OperatorTokenFile string
-	// Backups, unless nil, serves the backup and restore routes. The tokens in
-	// BackupTokenFile and RestoreTokenFile open only that one route. Either file
-	// may be missing or empty.
+	// Backups, unless nil, serves the backup and restore routes. The tokens in BackupTokenFile and
+	// RestoreTokenFile are valid only for the matching route. Either file may be missing or empty.
 	Backups          Backups
 	BackupTokenFile  string
 	RestoreTokenFile string
-	// ClusterID is the cluster for which client certificates are credentials, as
-	// they are when the server in front asks for them and has verified them.
-	// Empty: they are none.
+	// ClusterID is the cluster whose client certificates are accepted as credentials. The HTTP server must
+	// request and verify them. If it is empty, no certificate is accepted.
 	ClusterID string
 	// ProbeTimeout limits the read behind /quorumz; default 2 s.
 	ProbeTimeout time.Duration
-	// VerbTimeout limits each request that changes something; what became of it
-	// is unknown after that. Default 45 s, below the minute that the server of a
-	// node gives to a reply.
+	// OperationTimeout limits each admin operation. After a timeout, the outcome is unknown. The default is 45
+	// s, below the minute that a node's server allows for a response.
 	VerbTimeout time.Duration
 	// Log gets a line for each admin request; default slog.Default().
 	Log *slog.Logger
 }
 
-// Validate reports the first option that can't be used. It reads the token
-// files, since a port whose files keep everybody out should not start.
+// Validate returns an error for the first invalid option. It reads the token files, so that a node with unusable
+// tokens fails at startup.
 func (o Options) Validate() error {
 	switch {
 	case o.Node == nil:
 		return errors.New("opsapi: the node is missing")
 	case o.Steward == nil:
-		return errors.New("opsapi: the steward is missing")
+		return errors.New("opsapi: the admin is missing")
 	case o.Metrics == nil:
 		return errors.New("opsapi: the metrics are missing")
 	case o.ProbeTimeout < 0 || o.VerbTimeout < 0:
@@ -99,7 +91,7 @@ func (o Options) Validate() error {
 	return o.credentials().check()
 }
 
-// credentials returns where the tokens of each role are.
+// credentials returns the token file of each role.
 func (o Options) credentials() credentials {
 	return credentials{
 		{roleAdmin, o.AdminTokenFile}, {roleOperator, o.OperatorTokenFile},
@@ -109,25 +101,25 @@ func (o Options) credentials() credentials {
 
 // api is the handler behind New.
 type api struct {
-	node         Node
-	steward      Steward
-	backups      Backups
-	credentials  credentials
-	clusterID    string
-	managed      bool
-	browsers     *http.CrossOriginProtection
-	probeTimeout time.Duration
-	probes       singleflight.Group
-	verbTimeout  time.Duration
-	// verbs holds a token for each verb under way.
-	verbs chan struct{}
+	node             Node
+	admin            Steward
+	backups          Backups
+	credentials      credentials
+	clusterID        string
+	managed          bool
+	crossOrigin      *http.CrossOriginProtection
+	probeTimeout     time.Duration
+	probes           singleflight.Group
+	operationTimeout time.Duration
+	// operationSlots is the semaphore of the admin operations in progress.
+	operationSlots chan struct{}
 	// contactPolls is the semaphore of the requests for contacts.
 	contactPolls chan struct{}
 	log          *slog.Logger
 }
 
-// New returns the handler of the operations port. The server that it is put into
-// owns the limits of time and headers.
+// New returns the handler of the operations port. The caller's HTTP server must set the timeouts and header
+// limits.
 func New(o Options) (http.Handler, error) {
 	if err := o.Validate(); err != nil {
 		return nil, err
@@ -136,11 +128,11 @@ func New(o Options) (http.Handler, error) {
 	o.VerbTimeout = cmp.Or(o.VerbTimeout, 45*time.Second)
 	o.Log = cmp.Or(o.Log, slog.Default())
 	a := &api{
-		node: o.Node, steward: o.Steward, credentials: o.credentials(), clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
+		node: o.Node, admin: o.Steward, credentials: o.credentials(), clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
 		backups:      o.Backups,
 		contactPolls: make(chan struct{}, contactPollsMax),
-		browsers:     http.NewCrossOriginProtection(),
-		probeTimeout: o.ProbeTimeout, verbTimeout: o.VerbTimeout, verbs: make(chan struct{}, verbsMax), log: o.Log,
+		crossOrigin:  http.NewCrossOriginProtection(),
+		probeTimeout: o.ProbeTimeout, operationTimeout: o.VerbTimeout, operationSlots: make(chan struct{}, operationsMax), log: o.Log,
 	}
 	metrics := promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{
 		MaxRequestsInFlight: scrapesMax,
@@ -149,23 +141,23 @@ func New(o Options) (http.Handler, error) {
 
 	mux := http.NewServeMux()
 	mux.HandleFunc("/", notFound)
-	mux.HandleFunc("/livez", only(readMethods, a.livez))
-	mux.HandleFunc("/readyz", only(readMethods, a.readyz))
-	mux.HandleFunc("/quorumz", only(readMethods, a.quorumz))
-	mux.HandleFunc("/metrics", only(readMethods, metrics.ServeHTTP))
-	mux.HandleFunc("/admin/v1/status", a.authorized(only(readMethods, a.status)))
-	mux.HandleFunc(admin.ContactsPath, a.authorized(only([]string{http.MethodGet}, a.contacts)))
-	a.registerVerbs(mux)
+	mux.HandleFunc("/livez", allowMethods(readMethods, a.livez))
+	mux.HandleFunc("/readyz", allowMethods(readMethods, a.readyz))
+	mux.HandleFunc("/quorumz", allowMethods(readMethods, a.quorumz))
+	mux.HandleFunc("/metrics", allowMethods(readMethods, metrics.ServeHTTP))
+	mux.HandleFunc("/admin/v1/status", a.authorized(allowMethods(readMethods, a.status)))
+	mux.HandleFunc(admin.ContactsPath, a.authorized(allowMethods([]string{http.MethodGet}, a.contacts)))
+	a.registerOperations(mux)
 	if a.backups != nil {
 		a.registerBackups(mux)
 	}
 	mux.HandleFunc("/admin/", a.authorized(notFound))
 	registerProfiles(mux)
-	return guarded(mux), nil
+	return harden(mux), nil
 }
 
-// guarded puts around every answer what all of them need.
-func guarded(next http.Handler) http.Handler {
+// harden is middleware that sets the security headers of every response, and limits the size of request bodies.
+func harden(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("X-Content-Type-Options", "nosniff")
 		w.Header().Set("Content-Security-Policy", "sandbox")
@@ -180,12 +172,12 @@ func guarded(next http.Handler) http.Handler {
 // readMethods are the methods of an endpoint that changes nothing.
 var readMethods = []string{http.MethodGet, http.MethodHead}
 
-// only refuses all other methods.
-func only(methods []string, next http.HandlerFunc) http.HandlerFunc {
+// allowMethods is middleware that responds with 405 to any method that isn't listed.
+func allowMethods(methods []string, next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if !slices.Contains(methods, r.Method) {
 			w.Header().Set("Allow", strings.Join(methods, ", "))
-			refuse(w, admin.Problem{
+			writeProblem(w, admin.Problem{
 				Status: http.StatusMethodNotAllowed,
 				Code:   "method_not_allowed",
 				Title:  "Method not allowed; use one from the Allow header",
@@ -197,9 +189,9 @@ func only(methods []string, next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// notFound answers for all that is not served.
+// notFound responds to unknown paths.
 func notFound(w http.ResponseWriter, _ *http.Request) {
-	refuse(w, admin.Problem{
+	writeProblem(w, admin.Problem{
 		Status: http.StatusNotFound,
 		Code:   "not_found",
 		Title:  "No such endpoint on the operations port",

@@ -34,13 +34,13 @@ type fakeNode struct {
 	dead    error
 	unready string
 	leader  bool
-	// hung, unless nil, is what the status waits for.
+	// hung, unless nil, blocks Status.
 	hung chan struct{}
-	// probe answers a probe; nil means that it goes through.
+	// probe implements Probe. If it is nil, probes succeed.
 	probe func(ctx context.Context) error
-	// probes counts them.
+	// probes counts the calls of Probe.
 	probes int
-	steward
+	fakeAdmin
 }
 
 func (n *fakeNode) LeaderKnown() bool {
@@ -86,7 +86,7 @@ func options(t *testing.T, node *fakeNode) opsapi.Options {
 	t.Helper()
 	return opsapi.Options{
 		Node:              node,
-		Steward:           &node.steward,
+		Steward:           &node.fakeAdmin,
 		Metrics:           prometheus.NewRegistry(),
 		AdminTokenFile:    tokenFile(t, "admin", adminToken+"\n"),
 		OperatorTokenFile: tokenFile(t, "operator", operatorToken),
@@ -133,7 +133,7 @@ func send(handler http.Handler, request *http.Request) (*http.Response, string) 
 	return response, string(body)
 }
 
-// problem decodes a refusal and checks that its parts agree.
+// problem decodes an error response and checks that its fields are consistent.
 func problem(t *testing.T, response *http.Response, body string) admin.Problem {
 	t.Helper()
 	if got := response.Header.Get("Content-Type"); got != admin.ProblemType {
@@ -176,7 +176,7 @@ func TestUnknownPathsAndMethodsAreProblems(t *testing.T) {
 	}
 }
 
-func TestEveryAnswerIsKeptOutOfCachesAndBrowsers(t *testing.T) {
+func TestResponsesHaveSecurityHeaders(t *testing.T) {
 	handler := port(t, options(t, &fakeNode{}))
 	for _, path := range []string{"/livez", "/metrics", "/admin/v1/status", "/nowhere"} {
 		response, _ := ask(handler, "GET", path)

@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-// registerProfiles serves the profiles of net/http/pprof to this machine only:
-// they show memory, so they may show values, and taking one costs time.
+// registerProfiles serves the profiles of net/http/pprof on loopback only, because they may reveal stored values
+// and are expensive to collect.
 func registerProfiles(mux *http.ServeMux) {
 	for path, profile := range map[string]http.HandlerFunc{
 		"/debug/pprof/":        pprof.Index,
@@ -20,18 +20,17 @@ func registerProfiles(mux *http.ServeMux) {
 		"/debug/pprof/symbol":  pprof.Symbol,
 		"/debug/pprof/trace":   pprof.Trace,
 	} {
-		mux.HandleFunc(path, fromLoopback(only(readMethods, profile)))
+		mux.HandleFunc(path, requireLoopback(allowMethods(readMethods, profile)))
 	}
 }
 
-// fromLoopback refuses requests of other machines. It refuses names other than
-// localhost too, or a page in a browser on this machine could point a name of its
-// own at loopback and read the answer.
-func fromLoopback(next http.HandlerFunc) http.HandlerFunc {
+// requireLoopback is middleware that refuses requests from other machines. It also refuses host names other than
+// localhost. Otherwise a web page could point its own name at loopback and read the response (DNS rebinding).
+func requireLoopback(next http.HandlerFunc) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		remote, err := netip.ParseAddrPort(r.RemoteAddr)
-		if err != nil || !remote.Addr().Unmap().IsLoopback() || !loopbackHost(r.Host) {
-			refuse(w, admin.Problem{
+		if err != nil || !remote.Addr().Unmap().IsLoopback() || !isLoopbackHost(r.Host) {
+			writeProblem(w, admin.Problem{
 				Status: http.StatusForbidden,
 				Code:   "loopback_only",
 				Title:  "Profiles are served on loopback only",
@@ -43,9 +42,8 @@ func fromLoopback(next http.HandlerFunc) http.HandlerFunc {
 	}
 }
 
-// loopbackHost reports whether a Host header means this machine without the help
-// of DNS.
-func loopbackHost(hostport string) bool {
+// isLoopbackHost reports whether a Host header is localhost or a loopback IP address.
+func isLoopbackHost(hostport string) bool {
 	host, _, err := net.SplitHostPort(hostport)
 	if err != nil {
 		host = strings.Trim(hostport, "[]")

@@ -17,16 +17,16 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// steward writes down what it is told to do.
-type steward struct {
+// fakeAdmin is an opsapi.Admin that records its calls.
+type fakeAdmin struct {
 	mu    sync.Mutex
 	calls []string
-	// err is what it answers with; block makes it wait until ctx ends.
+	// err is the error that calls return. block makes them wait until ctx ends.
 	err   error
 	block bool
 }
 
-func (s *steward) told(ctx context.Context, what string, args ...any) error {
+func (s *fakeAdmin) record(ctx context.Context, what string, args ...any) error {
 	s.mu.Lock()
 	s.calls = append(s.calls, fmt.Sprintf(what, args...))
 	block, err := s.block, s.err
@@ -38,28 +38,28 @@ func (s *steward) told(ctx context.Context, what string, args ...any) error {
 	return err
 }
 
-func (s *steward) ChangeMembership(ctx context.Context, c admin.Change) (admin.Membership, error) {
-	err := s.told(ctx, "%s %s %s %s if %d", c.Kind, c.Member.MemberID, c.Member.Name, c.Member.Address, c.IfIndex)
+func (s *fakeAdmin) ChangeMembership(ctx context.Context, c admin.Change) (admin.Membership, error) {
+	err := s.record(ctx, "%s %s %s %s if %d", c.Kind, c.Member.MemberID, c.Member.Name, c.Member.Address, c.IfIndex)
 	return admin.Membership{Index: 17, Members: []admin.Member{{MemberID: "a", Role: "Voter"}}}, err
 }
 
-func (s *steward) TransferLeadership(ctx context.Context, target string) (admin.Transfer, error) {
-	return admin.Transfer{Leader: "cfg-2"}, s.told(ctx, "transfer to %q", target)
+func (s *fakeAdmin) TransferLeadership(ctx context.Context, target string) (admin.Transfer, error) {
+	return admin.Transfer{Leader: "cfg-2"}, s.record(ctx, "transfer to %q", target)
 }
 
-func (s *steward) TakeSnapshot(ctx context.Context) (admin.Snapshot, error) {
-	return admin.Snapshot{Index: 40}, s.told(ctx, "snapshot")
+func (s *fakeAdmin) TakeSnapshot(ctx context.Context) (admin.Snapshot, error) {
+	return admin.Snapshot{Index: 40}, s.record(ctx, "snapshot")
 }
 
-func (s *steward) Verify(ctx context.Context) (admin.Verification, error) {
-	return admin.Verification{LastIndex: 40}, s.told(ctx, "verify")
+func (s *fakeAdmin) Verify(ctx context.Context) (admin.Verification, error) {
+	return admin.Verification{LastIndex: 40}, s.record(ctx, "verify")
 }
 
-func (s *steward) ChangeStore(ctx context.Context, c admin.StoreChange) (admin.Store, error) {
-	return admin.Store{}, s.told(ctx, "store %+v", c)
+func (s *fakeAdmin) ChangeStore(ctx context.Context, c admin.StoreChange) (admin.Store, error) {
+	return admin.Store{}, s.record(ctx, "store %+v", c)
 }
 
-func TestTheClientOfPackageAdminTellsTheStewardWhatToDo(t *testing.T) {
+func TestClientCallsAdminOperations(t *testing.T) {
 	node := &fakeNode{}
 	server := httptest.NewServer(port(t, options(t, node)))
 	defer server.Close()
@@ -90,16 +90,16 @@ transfer to "cfg-2"
 snapshot
 verify`
 	if got := strings.Join(node.calls, "\n"); got != want {
-		t.Errorf("the steward was told\n%s\nwant\n%s", got, want)
+		t.Errorf("calls:\n%s\nwant\n%s", got, want)
 	}
 	if _, err := client.ChangeMembership(t.Context(), admin.Change{Kind: "Rename"}); err == nil {
-		t.Error("the client asked for a change that there isn't")
+		t.Error("ChangeMembership with an unknown kind succeeded")
 	}
 }
 
-func TestRefusalsOfTheStewardArePassedOnAsTheyAre(t *testing.T) {
+func TestAdminProblemsPassThrough(t *testing.T) {
 	refusal := &admin.Problem{Status: 409, Code: "not_leader", Title: "This node is not the leader", Leader: "cfg-1", LeaderID: "b"}
-	node := &fakeNode{steward: steward{err: refusal}}
+	node := &fakeNode{fakeAdmin: fakeAdmin{err: refusal}}
 	response, body := post(t, options(t, node), "/admin/v1/snapshot", "")
 	p := problem(t, response, body)
 	if p.Status != 409 || p.Code != "not_leader" || p.Leader != "cfg-1" || p.LeaderID != "b" || p.Outcome != admin.OutcomeRejected {
@@ -121,7 +121,7 @@ func post(t *testing.T, o opsapi.Options, path, body string) (*http.Response, st
 	return send(port(t, o), request)
 }
 
-func TestWhereAnOperatorRunsTheClusterItAloneChangesTheMembership(t *testing.T) {
+func TestOnlyOperatorChangesManagedMembership(t *testing.T) {
 	node := &fakeNode{}
 	o := options(t, node)
 	ask := func(method, path, token string) admin.Problem {
@@ -143,26 +143,26 @@ func TestWhereAnOperatorRunsTheClusterItAloneChangesTheMembership(t *testing.T) 
 			t.Errorf("%s %s by the operator: %+v", change[0], change[1], p)
 		}
 		if p := ask(change[0], change[1], "stranger-0123456789"); p.Code != "unauthorized" {
-			t.Errorf("%s %s by a stranger: %+v", change[0], change[1], p)
+			t.Errorf("%s %s without a valid token: %+v", change[0], change[1], p)
 		}
 	}
 	for _, path := range []string{"/admin/v1/transfer", "/admin/v1/snapshot", "/admin/v1/verify"} {
 		if p := ask("POST", path, adminToken); p.Code != "" {
-			t.Errorf("POST %s by a person: %+v", path, p)
+			t.Errorf("POST %s by an admin: %+v", path, p)
 		}
 		if p := ask("POST", path, "stranger-0123456789"); p.Code != "unauthorized" {
-			t.Errorf("POST %s by a stranger: %+v", path, p)
+			t.Errorf("POST %s without a valid token: %+v", path, p)
 		}
 	}
 	o.OperatorTokenFile = ""
 	for _, change := range changes {
 		if p := ask(change[0], change[1], adminToken); p.Code != "" {
-			t.Errorf("%s %s where no operator is: %+v", change[0], change[1], p)
+			t.Errorf("%s %s in an unmanaged cluster: %+v", change[0], change[1], p)
 		}
 	}
 }
 
-func TestRequestsThatCannotBeReadReachNobody(t *testing.T) {
+func TestMalformedRequestsAreRejected(t *testing.T) {
 	for name, c := range map[string]struct {
 		body, header, says string
 		status             int
@@ -190,14 +190,14 @@ func TestRequestsThatCannotBeReadReachNobody(t *testing.T) {
 			t.Errorf("%s: %+v, want %d that says %q", name, p, c.status, c.says)
 		}
 		if len(node.calls) != 0 {
-			t.Errorf("%s: the steward was told %q", name, node.calls)
+			t.Errorf("%s: calls = %q, want none", name, node.calls)
 		}
 	}
 }
 
-func TestVerbsAreBoundedInTimeAndNumber(t *testing.T) {
+func TestOperationTimeoutAndConcurrencyLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		node := &fakeNode{steward: steward{block: true}}
+		node := &fakeNode{fakeAdmin: fakeAdmin{block: true}}
 		o := options(t, node)
 		o.VerbTimeout = 3 * time.Second
 		handler := port(t, o)

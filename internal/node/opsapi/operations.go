@@ -18,41 +18,39 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-// Steward does what a node is told to do. Its methods are called concurrently
-// and return when ctx ends. A refusal is an *admin.Problem, which is passed on as
-// it is; any other error is a failure of the node.
+// Admin executes admin operations on the node. Its methods are called concurrently, and must return when ctx
+// ends. An *admin.Problem is passed on to the client. Any other error becomes an internal server error.
 type Steward interface {
 	// ChangeMembership changes the membership, if this node leads, and returns
 	// when the change is complete.
 	ChangeMembership(ctx context.Context, change admin.Change) (admin.Membership, error)
-	// TransferLeadership makes this leader hand over to the named voter, or to
-	// the best prepared, and returns once it has.
+	// TransferLeadership transfers this node's leadership to the named voter, or to the most suitable voter if
+	// target is empty. It returns once this node has stepped down.
 	TransferLeadership(ctx context.Context, target string) (admin.Transfer, error)
-	// TakeSnapshot returns once a snapshot of all that is applied is on disk.
+	// TakeSnapshot returns once a snapshot of all applied entries is on disk.
 	TakeSnapshot(ctx context.Context) (admin.Snapshot, error)
-	// Verify reads what is on the disk.
+	// Verify checks the log and the newest snapshot on disk for corruption.
 	Verify(ctx context.Context) (admin.Verification, error)
 	// ChangeStore changes some of the store's settings and returns the store afterwards.
 	ChangeStore(ctx context.Context, change admin.StoreChange) (admin.Store, error)
 }
 
-// verbsMax bounds the verbs under way. The status is none of them.
-const verbsMax = 16
+// operationsMax limits the concurrent admin operations. Status requests don't count.
+const operationsMax = 16
 
-// A verb is what a request asks the steward to do. It returns what is answered
-// with 200.
-type verb func(ctx context.Context, r *http.Request) (any, error)
+// An operation handles one admin request, and returns the body of the 200 response.
+type operation func(ctx context.Context, r *http.Request) (any, error)
 
-// registerVerbs serves what changes something, or takes long.
-func (a *api) registerVerbs(mux *http.ServeMux) {
+// registerOperations registers the routes that change something or take a long time.
+func (a *api) registerOperations(mux *http.ServeMux) {
 	post, remove := []string{http.MethodPost}, []string{http.MethodDelete}
-	mux.HandleFunc("/admin/v1/members", a.membershipAuth(only(post, a.carryOut(a.addLearner))))
-	mux.HandleFunc("/admin/v1/members/{id}", a.membershipAuth(only(remove, a.carryOut(a.remove))))
-	mux.HandleFunc("/admin/v1/members/{id}/promote", a.membershipAuth(only(post, a.carryOut(a.promote))))
-	mux.HandleFunc("/admin/v1/transfer", a.authorized(only(post, a.carryOut(a.transfer))))
-	mux.HandleFunc("/admin/v1/snapshot", a.authorized(only(post, a.carryOut(a.snapshot))))
-	mux.HandleFunc("/admin/v1/verify", a.authorized(only(post, a.carryOut(a.verify))))
-	mux.HandleFunc("/admin/v1/store", a.authorized(only(post, a.carryOut(a.changeStore))))
+	mux.HandleFunc("/admin/v1/members", a.membershipAuth(allowMethods(post, a.serveOperation(a.addLearner))))
+	mux.HandleFunc("/admin/v1/members/{id}", a.membershipAuth(allowMethods(remove, a.serveOperation(a.remove))))
+	mux.HandleFunc("/admin/v1/members/{id}/promote", a.membershipAuth(allowMethods(post, a.serveOperation(a.promote))))
+	mux.HandleFunc("/admin/v1/transfer", a.authorized(allowMethods(post, a.serveOperation(a.transfer))))
+	mux.HandleFunc("/admin/v1/snapshot", a.authorized(allowMethods(post, a.serveOperation(a.snapshot))))
+	mux.HandleFunc("/admin/v1/verify", a.authorized(allowMethods(post, a.serveOperation(a.verify))))
+	mux.HandleFunc("/admin/v1/store", a.authorized(allowMethods(post, a.serveOperation(a.changeStore))))
 }
 
 func (a *api) changeStore(ctx context.Context, r *http.Request) (any, error) {
@@ -60,7 +58,7 @@ func (a *api) changeStore(ctx context.Context, r *http.Request) (any, error) {
 	if err := decodeBody(r, &change); err != nil {
 		return nil, err
 	}
-	return a.steward.ChangeStore(ctx, change)
+	return a.admin.ChangeStore(ctx, change)
 }
 
 func (a *api) addLearner(ctx context.Context, r *http.Request) (any, error) {
@@ -68,19 +66,20 @@ func (a *api) addLearner(ctx context.Context, r *http.Request) (any, error) {
 	if err := decodeBody(r, &change.Member); err != nil {
 		return nil, err
 	}
-	return a.change(ctx, r, change)
+	return a.changeMembership(ctx, r, change)
 }
 
 func (a *api) promote(ctx context.Context, r *http.Request) (any, error) {
-	return a.change(ctx, r, admin.Change{Kind: admin.Promote, Member: admin.NewMember{MemberID: r.PathValue("id")}})
+	return a.changeMembership(ctx, r, admin.Change{Kind: admin.Promote, Member: admin.NewMember{MemberID: r.PathValue("id")}})
 }
 
 func (a *api) remove(ctx context.Context, r *http.Request) (any, error) {
-	return a.change(ctx, r, admin.Change{Kind: admin.Remove, Member: admin.NewMember{MemberID: r.PathValue("id")}})
+	return a.changeMembership(ctx, r, admin.Change{Kind: admin.Remove, Member: admin.NewMember{MemberID: r.PathValue("id")}})
 }
 
-// change makes a change for the membership that If-Match names, if it does.
-func (a *api) change(ctx context.Context, r *http.Request, change admin.Change) (any, error) {
+// changeMembership makes a membership change, conditional on the membership index in If-Match if that is
+// present.
+func (a *api) changeMembership(ctx context.Context, r *http.Request, change admin.Change) (any, error) {
 	if header := r.Header.Get("If-Match"); header != "" {
 		index, err := strconv.ParseUint(strings.Trim(header, `"`), 10, 64)
 		if err != nil || index == 0 || header != `"`+strconv.FormatUint(index, 10)+`"` {
@@ -88,7 +87,7 @@ func (a *api) change(ctx context.Context, r *http.Request, change admin.Change) 
 		}
 		change.IfIndex = index
 	}
-	return a.steward.ChangeMembership(ctx, change)
+	return a.admin.ChangeMembership(ctx, change)
 }
 
 func (a *api) transfer(ctx context.Context, r *http.Request) (any, error) {
@@ -96,46 +95,46 @@ func (a *api) transfer(ctx context.Context, r *http.Request) (any, error) {
 	if err := decodeBody(r, &wanted); err != nil {
 		return nil, err
 	}
-	return a.steward.TransferLeadership(ctx, wanted.Target)
+	return a.admin.TransferLeadership(ctx, wanted.Target)
 }
 
 func (a *api) snapshot(ctx context.Context, _ *http.Request) (any, error) {
-	return a.steward.TakeSnapshot(ctx)
+	return a.admin.TakeSnapshot(ctx)
 }
 
-func (a *api) verify(ctx context.Context, _ *http.Request) (any, error) { return a.steward.Verify(ctx) }
+func (a *api) verify(ctx context.Context, _ *http.Request) (any, error) { return a.admin.Verify(ctx) }
 
-// carryOut runs a verb within its time and answers with what it returns. A caller
-// that goes away ends the wait, not what was begun.
-func (a *api) carryOut(do verb) http.HandlerFunc {
+// serveOperation returns a handler that runs an operation, with a timeout and a concurrency limit, and writes
+// its result. If the client disconnects, the wait ends, but a change that has started continues.
+func (a *api) serveOperation(do operation) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		select {
-		case a.verbs <- struct{}{}:
-			defer func() { <-a.verbs }()
+		case a.operationSlots <- struct{}{}:
+			defer func() { <-a.operationSlots }()
 		default:
-			refuse(w, admin.Problem{
+			writeProblem(w, admin.Problem{
 				Status: http.StatusServiceUnavailable, Code: "overloaded", Retryable: true,
 				Title:  "The node is overloaded",
-				Detail: fmt.Sprintf("%d admin requests are in progress; retry later", verbsMax),
+				Detail: fmt.Sprintf("%d admin requests are in progress; retry later", operationsMax),
 			})
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), a.verbTimeout)
+		ctx, cancel := context.WithTimeout(r.Context(), a.operationTimeout)
 		defer cancel()
-		answer, err := do(ctx, r)
+		result, err := do(ctx, r)
 		log := requestLog(r)
 		if err != nil {
 			log.Warn("admin request failed", "error", err)
-			refuse(w, problemOf(err))
+			writeProblem(w, problemOf(err))
 			return
 		}
 		log.Info("admin request completed")
 		w.Header().Set("Content-Type", "application/json")
-		writeJSON(w, http.StatusOK, answer)
+		writeJSON(w, http.StatusOK, result)
 	}
 }
 
-// problemOf returns what an error of the steward is answered with.
+// problemOf returns the *admin.Problem in err, or else an internal server error.
 func problemOf(err error) admin.Problem {
 	if problem := (*admin.Problem)(nil); errors.As(err, &problem) {
 		return *problem
@@ -146,7 +145,7 @@ func problemOf(err error) admin.Problem {
 	}
 }
 
-// decodeBody reads a JSON object with no other fields than those of value.
+// decodeBody decodes the request's JSON body into value. It rejects unknown and duplicate fields.
 func decodeBody(r *http.Request, value any) error {
 	mediaType, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
 	if err != nil || mediaType != "application/json" {

@@ -15,30 +15,31 @@ import (
 const (
 	// selfProbeWait is how long the first connections wait for the first self-probe.
 	selfProbeWait = 500 * time.Millisecond
-	// The pause between two self-probes doubles from the first value to the second.
-	selfProbePauseMin = 250 * time.Millisecond
-	selfProbePauseMax = 10 * time.Second
+	// The backoff between two self-probes doubles within these bounds.
+	selfProbeBackoffMin = 250 * time.Millisecond
+	selfProbeBackoffMax = 10 * time.Second
 )
 
 // copyGuard keeps a node that runs on a copy of a data directory away from the
-// original cluster, whose members would take it for the real member.
+// original cluster, whose members would mistake it for the real member.
 //
 // The real member is the process that the membership's address leads to. Comparing
 // addresses isn't enough: the recorded one may be an alias or a proxy of this node,
 // and a copy may run with the original's settings.
 type copyGuard struct {
-	// checked is closed when the first verdict is in.
+	// checked is closed once dials stop waiting: after the first self-probe, after selfProbeWait, or if no probe is
+	// needed.
 	checked chan struct{}
 
 	mu sync.Mutex
-	// recorded is this member's address in the membership.
-	recorded string
-	// elsewhere is this node's address or host name, if it differs from recorded.
-	elsewhere string
+	// recordedAddress is this member's address in the membership.
+	recordedAddress string
+	// actualAddress is this node's address or host name if it differs from recordedAddress, and otherwise empty.
+	actualAddress string
 	// reached is set once a connection meant for this member has arrived here.
 	reached bool
-	// twin is set from when another process answers at recorded until this one does.
-	twin bool
+	// isDuplicate is set when another process responds at recordedAddress, and cleared when this process does.
+	isDuplicate bool
 }
 
 // err explains why the node must not connect to peers, or returns nil.
@@ -47,17 +48,17 @@ func (g *copyGuard) err() error {
 	defer g.mu.Unlock()
 	const separate = "set spec.recovery.quorumLoss, or run `node recover --address` on one member"
 	switch {
-	case g.twin:
+	case g.isDuplicate:
 		return fmt.Errorf("this data directory looks like a copy: another process answers as this member at %s, "+
 			"so the node stays out of the cluster. Stop this node. Or, to make the copy a cluster of its own, %s",
-			g.recorded, separate)
-	case g.elsewhere != "" && !g.reached:
+			g.recordedAddress, separate)
+	case g.actualAddress != "" && !g.reached:
 		return fmt.Errorf("this member has moved, or its data directory looks like a copy: "+
 			"the membership has it at %s, which doesn't lead to this node at %s, so the node stays out of the cluster. "+
 			"If it has moved, point the old address at this node; or, while the others have a quorum, "+
 			"run `conclave members remove` and add the node again with an empty data directory. "+
 			"A recovery would split a running cluster: only for a copy, or if all members have moved, %s",
-			g.recorded, g.elsewhere, separate)
+			g.recordedAddress, g.actualAddress, separate)
 	}
 	return nil
 }
@@ -65,12 +66,12 @@ func (g *copyGuard) err() error {
 // CheckNoCopy explains why the node must not connect to peers, or returns nil.
 func (w *Network) CheckNoCopy() error { return w.guard.err() }
 
-// admit implements transport.Options.Admit.
+// admit implements transport.Options.Admit. A known copy accepts only probes.
 func (g *copyGuard) admit(h wire.Hello) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	g.reached = g.reached || h.To != raft.NoMember
-	return !g.twin || h.Purpose == wire.PurposeProbe
+	return !g.isDuplicate || h.Purpose == wire.PurposeProbe
 }
 
 // mayDial implements transport.Options.MayDial.
@@ -91,27 +92,27 @@ func (w *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 	g := &w.guard
 	release := sync.OnceFunc(func() { close(g.checked) })
 	defer release()
-	self, member := w.Resolve(w.Self.ID)
-	ip, elsewhere := findHost(w.gossip.hosts, hostOf(self.Address))
+	self, isMember := w.Resolve(w.Self.ID)
+	ip, actualAddress := findHost(w.gossip.hosts, hostOf(self.Address))
 	if self.Address != w.Self.Address {
-		elsewhere = w.Self.Address
+		actualAddress = w.Self.Address
 	}
-	if !member || ip != "" && elsewhere == "" {
+	if !isMember || ip != "" && actualAddress == "" {
 		return // nothing is recorded, or the hosts file confirms it
 	}
 	g.mu.Lock()
-	g.recorded, g.elsewhere = self.Address, elsewhere
+	g.recordedAddress, g.actualAddress = self.Address, actualAddress
 	g.mu.Unlock()
 	defer time.AfterFunc(selfProbeWait, release).Stop()
 	logged := ""
-	for backoff := (bounded.Backoff{Min: selfProbePauseMin, Max: selfProbePauseMax}); ; {
-		answer, err := w.Transport.Probe(ctx, self)
-		own := answer.Process == w.gossip.process
+	for backoff := (bounded.Backoff{Min: selfProbeBackoffMin, Max: selfProbeBackoffMax}); ; {
+		reply, err := w.Transport.Probe(ctx, self)
+		isSelf := reply.Process == w.gossip.process
 		g.mu.Lock()
-		g.twin = !own && (g.twin || err == nil)
-		twin := g.twin
+		g.isDuplicate = !isSelf && (g.isDuplicate || err == nil)
+		isDuplicate := g.isDuplicate
 		g.mu.Unlock()
-		if own {
+		if isSelf {
 			return
 		}
 		release()
@@ -119,7 +120,7 @@ func (w *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 			logged = err.Error()
 			w.Logger.Warn("not connecting to peers", "error", err)
 		}
-		if !twin && elsewhere != "" {
+		if !isDuplicate && actualAddress != "" {
 			// Behind NAT a node may be unable to reach itself. If that holds for all
 			// members, these probes are the only connections that can confirm them.
 			w.Probe(ctx, running.Membership().Membership.Members)

@@ -14,40 +14,37 @@ import (
 )
 
 const (
-	// lookupPatience is how long a dial waits for the name servers when an
-	// address is known from before. It is short beside an election timeout and
-	// long beside an answer in a healthy network.
-	lookupPatience = 100 * time.Millisecond
-	// rememberedTimeout bounds the attempt to connect to an address from before.
-	rememberedTimeout = 500 * time.Millisecond
-	// lookupTimeout bounds one question to the name servers. Asking anew is
-	// worth more than waiting: the next question may reach another server.
+	// fastLookupTimeout is how long a dial waits for DNS if it has a cached address. It is shorter than an
+	// election timeout, and much longer than a lookup in a healthy network.
+	fastLookupTimeout = 100 * time.Millisecond
+	// cachedConnectTimeout limits the attempt to connect to a host's cached addresses.
+	cachedConnectTimeout = 500 * time.Millisecond
+	// lookupTimeout limits one DNS lookup. Retrying is better than waiting longer, because the next lookup may
+	// reach another server.
 	lookupTimeout = time.Second
 	// refreshInterval is how often refresh looks for members whose addresses are missing or old.
 	refreshInterval = 10 * time.Second
-	// maxAddressAge is the age at which refresh looks a host up again. It exceeds the minute between
-	// two dials of a survey, so that those dials usually make the lookup unnecessary.
+	// maxAddressAge is the age at which refresh looks a host up again. The node's status polls dial each member
+	// once a minute, so those dials usually make this lookup unnecessary.
 	maxAddressAge = 90 * time.Second
-	// keepOpenInterval is how often it is seen to that all members are connected.
+	// keepOpenInterval is how often keepOpen makes sure that all members are connected.
 	keepOpenInterval = time.Second
 )
 
-// dialer opens connections to peers, by name.
+// dialer opens connections to peers by host name.
 //
-// Names are looked up at each dial, since a pod that was made again has another
-// address. But a member must be able to reach the others when the name servers
-// don't answer: the machine that took the leader with it may have taken one of
-// them too, and members that only follow have no connection to each other until
-// they elect, save those that keepOpen opens. So the dialer remembers what it found, keeps that fresh, and falls
-// back on it. An address that has become somebody else's does no harm, because
-// every connection begins with the question who is there.
+// It resolves the name at each dial, because a recreated pod has a new IP address. But members must also reach
+// each other while DNS is down: the leader's failed machine may have run a DNS server too, and before an
+// election followers have no connections to each other except those from keepOpen. So the dialer caches
+// addresses, refreshes them, and falls back on them. A cached address that now belongs to another pod is
+// harmless, because each handshake checks the peer's identity.
 type dialer struct {
 	lookup  func(ctx context.Context, host string) ([]string, error)
 	connect func(ctx context.Context, network, address string) (net.Conn, error)
 
 	mu sync.Mutex
-	// found holds the addresses of each host as last looked up.
-	found map[string]lookupResult
+	// cache holds the last successful lookup of each host.
+	cache map[string]lookupResult
 }
 
 // lookupResult is a successful DNS lookup.
@@ -60,46 +57,45 @@ func newDialer() *dialer {
 	return &dialer{
 		lookup:  net.DefaultResolver.LookupHost,
 		connect: new(net.Dialer).DialContext,
-		found:   make(map[string]lookupResult),
+		cache:   make(map[string]lookupResult),
 	}
 }
 
-// dial connects to host:port; it is transport.Options.Dial. When the name servers
-// don't answer at once, it tries where the host was, and then asks them until they
-// say something or ctx ends.
+// dial implements transport.Options.Dial. If DNS fails or is slow, it tries the host's cached addresses. If
+// those fail too, it repeats the lookup until DNS responds or ctx ends.
 func (d *dialer) dial(ctx context.Context, network, address string) (net.Conn, error) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return nil, err
 	}
-	if isLiteral(host) {
+	if isIPAddress(host) {
 		return d.connect(ctx, network, address)
 	}
-	if before := d.remembered(host); before != nil {
-		now, err := d.ask(ctx, host, lookupPatience)
+	if cached := d.cachedAddresses(host); cached != nil {
+		resolved, err := d.resolve(ctx, host, fastLookupTimeout)
 		if err == nil {
-			return d.connectAny(ctx, network, now, port)
+			return d.connectAny(ctx, network, resolved, port)
 		}
-		if conn, err := d.connectBefore(ctx, network, before, port); err == nil {
+		if conn, err := d.connectCached(ctx, network, cached, port); err == nil {
 			return conn, nil
 		}
 		d.forget(host)
 	}
 	for {
-		now, err := d.ask(ctx, host, lookupTimeout)
+		resolved, err := d.resolve(ctx, host, lookupTimeout)
 		switch {
 		case err == nil:
-			return d.connectAny(ctx, network, now, port)
+			return d.connectAny(ctx, network, resolved, port)
 		case ctx.Err() != nil || !isTimeout(err):
 			return nil, err
 		}
 	}
 }
 
-// connectBefore tries addresses from before, for a short time only: who isn't
-// there any more may not even refuse.
-func (d *dialer) connectBefore(ctx context.Context, network string, addresses []string, port string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, rememberedTimeout)
+// connectCached tries cached addresses with a short timeout, because an unused IP address may drop packets
+// instead of refusing the connection.
+func (d *dialer) connectCached(ctx context.Context, network string, addresses []string, port string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, cachedConnectTimeout)
 	defer cancel()
 	return d.connectAny(ctx, network, addresses, port)
 }
@@ -118,7 +114,7 @@ func (d *dialer) connectAny(ctx context.Context, network string, addresses []str
 	return nil, errors.Join(errs...)
 }
 
-// connectWithin gives one of a number of attempts its share of the time left.
+// connectWithin connects to one address. Its timeout is the remaining time divided by attempts.
 func (d *dialer) connectWithin(ctx context.Context, network, address string, attempts int) (net.Conn, error) {
 	if deadline, ok := ctx.Deadline(); ok && attempts > 1 {
 		var cancel context.CancelFunc
@@ -128,30 +124,30 @@ func (d *dialer) connectWithin(ctx context.Context, network, address string, att
 	return d.connect(ctx, network, address)
 }
 
-// remembered are the addresses of a host as last looked up, nil for a new one.
-func (d *dialer) remembered(host string) []string {
+// cachedAddresses returns a host's cached addresses, or nil.
+func (d *dialer) cachedAddresses(host string) []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.found[host].addresses
+	return d.cache[host].addresses
 }
 
 // needsRefresh reports whether a host's addresses are missing or older than maxAddressAge.
 func (d *dialer) needsRefresh(host string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.found[host].at) >= maxAddressAge
+	return time.Since(d.cache[host].at) >= maxAddressAge
 }
 
-// forget drops a host's addresses, since nobody is there.
+// forget drops a host's cached addresses.
 func (d *dialer) forget(host string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	delete(d.found, host)
+	delete(d.cache, host)
 }
 
-// ask looks a host up once, and remembers the answer.
-func (d *dialer) ask(ctx context.Context, host string, patience time.Duration) ([]string, error) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// resolve looks a host up once, and caches the addresses.
+func (d *dialer) resolve(ctx context.Context, host string, timeout time.Duration) ([]string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	addresses, err := d.lookup(ctx, host)
 	if err == nil && len(addresses) == 0 {
@@ -162,64 +158,64 @@ func (d *dialer) ask(ctx context.Context, host string, patience time.Duration) (
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.found[host] = lookupResult{addresses: addresses, at: time.Now()}
+	d.cache[host] = lookupResult{addresses: addresses, at: time.Now()}
 	return addresses, nil
 }
 
-// isLiteral reports whether a host is an address already.
-func isLiteral(host string) bool {
+// isIPAddress reports whether host is an IP address rather than a name.
+func isIPAddress(host string) bool {
 	_, err := netip.ParseAddr(host)
 	return err == nil
 }
 
-// isTimeout reports whether the name servers said nothing.
+// isTimeout reports whether a lookup timed out.
 func isTimeout(err error) bool {
 	failure := (*net.DNSError)(nil)
 	return errors.As(err, &failure) && failure.IsTimeout || errors.Is(err, context.DeadlineExceeded)
 }
 
-// refresh looks up all hosts of peers now and then, until ctx ends. What can't
-// be looked up stays as it was; hosts that are no longer peers are forgotten.
+// refresh periodically resolves the peers' hosts, until ctx ends. A failed lookup keeps the cached addresses.
+// Hosts of former peers are dropped.
 func (d *dialer) refresh(ctx context.Context, peers func() []string) {
 	for {
-		pause := refreshInterval
+		delay := refreshInterval
 		hosts := peers()
 		if len(hosts) == 0 {
-			pause = lookupTimeout // the node doesn't take part yet
+			delay = lookupTimeout // The node may not have joined a cluster yet.
 		}
 		for _, host := range hosts {
 			if !d.needsRefresh(host) {
 				continue
 			}
-			// A failure matters to whoever dials, and is told there.
-			_, _ = d.ask(ctx, host, lookupTimeout)
+			// A failure matters only to a dial, which reports it itself.
+			_, _ = d.resolve(ctx, host, lookupTimeout)
 		}
 		d.forgetOthers(hosts)
 		select {
-		case <-time.After(pause):
+		case <-time.After(delay):
 		case <-ctx.Done():
 			return
 		}
 	}
 }
 
-// forgetOthers forgets all but the given hosts; none are known before the node
-// takes part, and then those that were dialled stay.
+// forgetOthers drops all cached hosts except the given ones. The list is empty before the node joins a cluster,
+// and then the cache stays unchanged.
 func (d *dialer) forgetOthers(hosts []string) {
 	if len(hosts) == 0 {
 		return
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for host := range d.found {
+	for host := range d.cache {
 		if !slices.Contains(hosts, host) {
-			delete(d.found, host)
+			delete(d.cache, host)
 		}
 	}
 }
 
-// keepOpen keeps connections to all other members until ctx ends, so that those
-// who follow reach each other at once when they have to elect.
+// keepOpen keeps connections to all other members open until ctx ends, so that followers can hold an election
+// without dialing first.
 func (w *Network) keepOpen(ctx context.Context) {
 	for {
 		if running := w.Replica.Load(); running != nil {
@@ -235,7 +231,7 @@ func (w *Network) keepOpen(ctx context.Context) {
 	}
 }
 
-// peerHosts are the host names of the other members.
+// peerHosts returns the host names of the other members.
 func (w *Network) peerHosts() []string {
 	running := w.Replica.Load()
 	if running == nil {
@@ -244,7 +240,7 @@ func (w *Network) peerHosts() []string {
 	var hosts []string
 	for _, member := range running.Membership().Membership.Members {
 		host, _, err := net.SplitHostPort(member.Address)
-		if err == nil && member.ID != w.Self.ID && !isLiteral(host) {
+		if err == nil && member.ID != w.Self.ID && !isIPAddress(host) {
 			hosts = append(hosts, host)
 		}
 	}

@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// fakeNetwork is a network of names whose servers may fall silent. Connections
-// succeed to the addresses in up.
+// fakeNetwork simulates a network whose DNS servers may stop responding. Connections succeed to the addresses in
+// up.
 type fakeNetwork struct {
 	names map[string][]string
 	// silentUntil is when the servers answer again.
@@ -51,7 +51,7 @@ func (f *fakeNetwork) dialer() *dialer {
 	return d
 }
 
-// reach dials with a handshake's patience, and returns how long that took.
+// reach dials with the timeout of a handshake, and returns how long that took.
 func reach(t *testing.T, d *dialer, address string) (time.Duration, error) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
@@ -64,7 +64,7 @@ func reach(t *testing.T, d *dialer, address string) (time.Duration, error) {
 	return time.Since(began), err
 }
 
-func TestAPeerIsReachedWhileTheNameServersAreSilent(t *testing.T) {
+func TestDialUsesCacheWhileDNSIsDown(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:8401"}}
 		d := f.dialer()
@@ -72,7 +72,7 @@ func TestAPeerIsReachedWhileTheNameServersAreSilent(t *testing.T) {
 		go d.refresh(ctx, func() []string { return []string{"b.svc"} })
 		synctest.Wait() // for the first refresh: nobody has dialled yet
 		f.silentUntil = time.Now().Add(time.Hour)
-		if took, err := reach(t, d, "b.svc:8401"); err != nil || took > lookupPatience {
+		if took, err := reach(t, d, "b.svc:8401"); err != nil || took > fastLookupTimeout {
 			t.Errorf("reached after %v: %v", took, err)
 		}
 		stop()
@@ -93,7 +93,7 @@ func TestAPeerThatMovedIsFoundAtItsNewAddress(t *testing.T) {
 	})
 }
 
-func TestAPeerThatMovedWhileTheNameServersWereSilentIsFoundOnceTheySpeak(t *testing.T) {
+func TestDialFindsMovedPeerAfterDNSRecovers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}}, up: []string{"10.0.0.2:8401"}}
 		d := f.dialer()
@@ -108,7 +108,7 @@ func TestAPeerThatMovedWhileTheNameServersWereSilentIsFoundOnceTheySpeak(t *test
 	})
 }
 
-func TestAnUnknownPeerIsLookedUpUntilTheTimeIsOver(t *testing.T) {
+func TestDialRetriesLookupUntilDeadline(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{silentUntil: time.Now().Add(time.Hour)}
 		if took, err := reach(t, f.dialer(), "b.svc:8401"); err == nil || took != 3*time.Second || f.asked < 3 {
@@ -117,7 +117,7 @@ func TestAnUnknownPeerIsLookedUpUntilTheTimeIsOver(t *testing.T) {
 	})
 }
 
-func TestAnAnswerThatThereIsNoSuchHostIsTakenAtOnce(t *testing.T) {
+func TestDialFailsFastForUnknownHost(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{}
 		took, err := reach(t, f.dialer(), "b.svc:8401")
@@ -144,7 +144,7 @@ func TestLiteralAddressesAreNotLookedUp(t *testing.T) {
 	}
 }
 
-func TestHostsThatAreNoPeersAnyMoreAreForgotten(t *testing.T) {
+func TestRefreshDropsFormerPeers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := &fakeNetwork{names: map[string][]string{"b.svc": {"10.0.0.2"}, "c.svc": {"10.0.0.3"}}}
 		d := f.dialer()
@@ -156,8 +156,8 @@ func TestHostsThatAreNoPeersAnyMoreAreForgotten(t *testing.T) {
 		peers.Store(&[]string{"c.svc"})
 		time.Sleep(refreshInterval)
 		synctest.Wait()
-		if len(d.found) != 1 || d.remembered("c.svc") == nil {
-			t.Errorf("remembers %v", d.found)
+		if len(d.cache) != 1 || d.cachedAddresses("c.svc") == nil {
+			t.Errorf("cache = %v, want no former peers", d.cache)
 		}
 		stop()
 		synctest.Wait()

@@ -5,7 +5,7 @@
 // messages that it carries.
 //
 //	network.go    Network, which starts the transport
-//	dialer.go     dialing by name, with remembered addresses
+//	dialer.go     dialing by name, with cached addresses
 //	gossip.go     what handshakes share; locations.go and hosts.go hold the addresses
 //	copyguard.go  detects a copied data directory
 package peers

@@ -27,6 +27,7 @@ const (
 
 // gossip is the state that a node shares with peers in each handshake.
 type gossip struct {
+	// process is a random ID that distinguishes this process from one that runs on a copy of the data directory.
 	process   uint64
 	locations *locationTable
 	// hosts is the text of the hosts file.
@@ -68,19 +69,19 @@ func (w *Network) saveLocations(ctx context.Context) {
 	}
 }
 
-// Probe probes the other members in parallel and returns the answers.
+// Probe probes the other members in parallel and returns their replies.
 func (w *Network) Probe(ctx context.Context, members []raft.Member) map[raft.MemberID]wire.Gossip {
-	answers := make(map[raft.MemberID]wire.Gossip)
+	replies := make(map[raft.MemberID]wire.Gossip)
 	var mu sync.Mutex
-	w.ProbeEach(ctx, members, func(m raft.Member, answer wire.Gossip) {
+	w.ProbeEach(ctx, members, func(m raft.Member, reply wire.Gossip) {
 		mu.Lock()
 		defer mu.Unlock()
-		answers[m.ID] = answer
+		replies[m.ID] = reply
 	})
-	return answers
+	return replies
 }
 
-// ProbeEach probes the other members in parallel, and calls record concurrently as the answers arrive.
+// ProbeEach probes the other members in parallel, and calls record concurrently as the replies arrive.
 func (w *Network) ProbeEach(ctx context.Context, members []raft.Member, record func(raft.Member, wire.Gossip)) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
@@ -90,8 +91,8 @@ func (w *Network) ProbeEach(ctx context.Context, members []raft.Member, record f
 			continue
 		}
 		probes.Go(func() {
-			if answer, err := w.Transport.Probe(ctx, m); err == nil {
-				record(m, answer)
+			if reply, err := w.Transport.Probe(ctx, m); err == nil {
+				record(m, reply)
 			}
 		})
 	}
@@ -101,7 +102,7 @@ func (w *Network) ProbeEach(ctx context.Context, members []raft.Member, record f
 // MayHaveMoved reports whether an address has a host name, for which DNS may hold a stale record.
 func MayHaveMoved(address string) bool {
 	host := hostOf(address)
-	return !isLiteral(host) && host != "localhost"
+	return !isIPAddress(host) && host != "localhost"
 }
 
 // hostOf returns the host of host:port.

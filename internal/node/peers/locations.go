@@ -52,14 +52,14 @@ func (l *locationTable) all() []wire.Location {
 }
 
 // merge keeps the highest version for each host and ignores malformed locations.
-func (l *locationTable) merge(heard []wire.Location) {
+func (l *locationTable) merge(received []wire.Location) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for _, h := range heard {
+	for _, h := range received {
 		switch at := l.index(h.Host); {
 		case h == l.own, len(h.Host) > maxHostBytes, !isRoutable(h.IP):
 		case h.Host == l.own.Host:
-			// The clock of this member's previous machine may have been ahead.
+			// Supersede this member's old location. The clock of its previous machine may have been ahead.
 			l.own.Version, l.unsaved = max(l.own.Version, h.Version+1), true
 		case at < 0:
 			l.others, l.unsaved = append(l.others, h), true
@@ -86,7 +86,7 @@ func (l *locationTable) locate(address string) string {
 	return ""
 }
 
-// load merges the file that save wrote. A missing file is no error.
+// load merges the file that save wrote. A missing file is not an error.
 func (l *locationTable) load(path string) error {
 	file, err := os.Open(path)
 	if errors.Is(err, os.ErrNotExist) {

@@ -30,7 +30,7 @@ type Network struct {
 	guard     copyGuard
 }
 
-// Listen completes o and starts the transport.
+// Listen fills in the identity, callbacks and limits of o, and starts the transport.
 func (w *Network) Listen(ctx context.Context, o transport.Options) (err error) {
 	w.dialer, w.guard.checked = newDialer(), make(chan struct{})
 	o.Member, o.Name, o.Address = w.Self.ID, w.Self.Name, w.Self.Address

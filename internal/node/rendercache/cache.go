@@ -20,13 +20,13 @@ import (
 type Cache struct {
 	// Compressors are shared with other replies. Their memory counts against the limit.
 	Compressors Compressors
-	// Schemas, if not nil, returns the schemas that judge a namespace's merged values.
+	// Schemas, if not nil, returns the schemas against which a namespace's merged values are validated.
 	Schemas func(view *config.View, namespace string) document.SchemasOf
 
 	workspace *document.Workspace
-	// parsers limits concurrent renders, and gathering the listings that precede them.
-	parsers, gathering *semaphore.Weighted
-	limit              int64
+	// parsers limits the concurrent renders. listings limits the concurrent listings of keys that precede them.
+	parsers, listings *semaphore.Weighted
+	limit             int64
 
 	renderCount, compressionCount atomic.Int64
 
@@ -47,8 +47,8 @@ const (
 	documentOverhead = 4 << 10
 	// entryBytes is an entry's memory while its document is being rendered.
 	entryBytes = 40
-	// maxGathering limits the concurrent listings, of up to 10 MB each.
-	maxGathering = 2
+	// maxListings limits the concurrent listings, of up to 10 MB each.
+	maxListings = 2
 )
 
 var (
@@ -63,7 +63,7 @@ var (
 func New(workspace *document.Workspace, parsers *semaphore.Weighted, limit int64) *Cache {
 	return &Cache{
 		Compressors: newCompressors(), limit: limit - maxCompressors*compressorBytes,
-		workspace: workspace, parsers: parsers, gathering: semaphore.NewWeighted(maxGathering), byKey: map[Key]*Document{},
+		workspace: workspace, parsers: parsers, listings: semaphore.NewWeighted(maxListings), byKey: map[Key]*Document{},
 		senders: map[*sender]struct{}{},
 	}
 }
@@ -75,16 +75,16 @@ func (c *Cache) Stats() (bytes, renders, compressions int64) {
 	return c.used, c.renderCount.Load(), c.compressionCount.Load()
 }
 
-// Get returns the document at a revision of the view, or a newer one. The caller must
-// release it. Errors: those of a render, config.ErrOverloaded and ErrAbandoned.
+// Get returns the document at a revision of the view, or a newer one. The caller must release it. Get fails with
+// the render's error, config.ErrOverloaded or ErrAbandoned.
 func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *config.View, revision uint64) (*Document, error) {
 	key.featureLevel = view.Settings.FeatureLevel
 	if key.Files != "" || strings.Contains(key.Layers, LayerSeparator) {
 		key.schemaRevision = view.SchemaRevision(key.Namespace)
 	}
 	doc, isNew, err := c.acquireOrShed(ctx, key, view.Generation(), revision)
-	for err == nil && !isNew && !doc.serves(view, revision) {
-		c.forget(doc)
+	for err == nil && !isNew && !doc.isCurrentAt(view, revision) {
+		c.drop(doc)
 		doc.Release()
 		doc, isNew, err = c.acquireOrShed(ctx, key, view.Generation(), revision)
 	}
@@ -99,7 +99,7 @@ func (c *Cache) Get(ctx context.Context, deadline time.Time, key Key, view *conf
 		ctx, cancel := context.WithDeadline(ctx, deadline)
 		defer cancel()
 		if isNew {
-			c.build(ctx, doc, job{view, caller.Done()})
+			c.build(ctx, doc, renderJob{view, caller.Done()})
 		} else {
 			select {
 			case <-doc.done:
@@ -146,7 +146,7 @@ func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, is
 	return doc, true, nil
 }
 
-// emptyBytes is the memory of a document before it is built.
+// emptyBytes returns the memory that a document takes before it is built.
 func (k Key) emptyBytes(sources []string) int64 {
 	return documentOverhead + int64(len(k.Layers)+len(k.Files)+len(strings.Join(sources, "")))
 }
@@ -159,7 +159,7 @@ func (c *Cache) reserve(doc *Document, bytes int64) bool {
 }
 
 func (c *Cache) reserveLocked(doc *Document, bytes int64) bool {
-	c.evict(c.limit - bytes)
+	c.evictLocked(c.limit - bytes)
 	if c.used+bytes > c.limit {
 		return false
 	}
@@ -168,26 +168,26 @@ func (c *Cache) reserveLocked(doc *Document, bytes int64) bool {
 	return true
 }
 
-// forget is drop with the lock.
-func (c *Cache) forget(doc *Document) {
+// drop removes a document from the cache.
+func (c *Cache) drop(doc *Document) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.drop(doc)
+	c.dropLocked(doc)
 }
 
-// evict drops unused documents, oldest first, until the rest fit the limit.
-func (c *Cache) evict(limit int64) {
+// evictLocked drops unused documents, oldest first, until the rest fit the limit.
+func (c *Cache) evictLocked(limit int64) {
 	for element := c.lru.Front(); element != nil && c.used > limit; {
 		doc := element.Value.(*Document)
 		element = element.Next()
 		if doc.users == 0 {
-			c.drop(doc)
+			c.dropLocked(doc)
 		}
 	}
 }
 
-// drop removes a document from the cache. Its current users keep it.
-func (c *Cache) drop(doc *Document) {
+// dropLocked removes a document from the cache. The document's memory counts until its last user releases it.
+func (c *Cache) dropLocked(doc *Document) {
 	if doc.element == nil {
 		return
 	}
@@ -214,5 +214,5 @@ func (doc *Document) Release() {
 func (c *Cache) DropUnused() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.evict(0)
+	c.evictLocked(0)
 }

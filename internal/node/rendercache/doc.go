@@ -1,12 +1,12 @@
-// Package rendercache renders prefixes as documents and keeps them. After a change, all
+// Package rendercache renders prefixes as documents and caches them. After a change, all
 // waiting readers want the same document, so one request renders it for all. The cache
 // limits its memory and the number of concurrent renders.
 //
-// It checks no rights. Package gate calls [Cache.Get] with a view that the caller may read.
+// It checks no permissions. Package gate calls [Cache.Get] with a view that the caller may read.
 //
 //	cache.go     lookup, memory accounting and eviction
 //	document.go  a document's key, how it is built, and when it is outdated
-//	send.go      sending a document, and cutting stalled readers when memory is needed
+//	send.go      sending a document, and aborting stalled readers when memory is needed
 //	files.go     documents that are made of named keys instead of prefixes
 //	gzip.go      the shared compressors, and the ETags of compressed documents
 package rendercache

@@ -43,7 +43,7 @@ const LayerSeparator = "\x00"
 // Document is a render's result. It refers to no view and no entry, so it keeps no
 // replaced state in memory. Callers must not change it.
 type Document struct {
-	// Revision is where its keys were read.
+	// Revision is the revision at which the document's keys were read.
 	Revision uint64
 	// Plain is the uncompressed body.
 	Plain Encoded
@@ -62,15 +62,16 @@ type Document struct {
 	// sources are the full keys of Key.Files.
 	sources    []string
 	generation uint64
-	// checked is the newest revision that is known to have the same keys.
+	// checked is the newest revision at which the document is known to be current.
 	checked atomic.Uint64
 
-	// checking lets one request read the journal for all. It guards outdated, keys
-	// and written, which has the revision of each source, or 0.
+	// checking lets one request check for changes on behalf of all. It guards the next three fields.
 	checking sync.Mutex
 	outdated bool
-	keys     []int
-	written  []uint64
+	// layerKeys holds the number of keys in each layer.
+	layerKeys []int
+	// sourceRevisions holds the revision of each source, or 0 for a missing source.
+	sourceRevisions []uint64
 
 	// done is closed when the exported fields and err are final.
 	done chan struct{}
@@ -95,9 +96,9 @@ func newEncoded(body []byte, tag string, encoding []string) Encoded {
 	return Encoded{body, []string{tag}, []string{strconv.Itoa(len(body))}, encoding}
 }
 
-// serves reports whether the document is current at a revision of the view, or newer.
-// A slow request then takes the newer document instead of replacing it.
-func (doc *Document) serves(view *config.View, revision uint64) bool {
+// isCurrentAt reports whether the document is current at a revision of the view, or is newer. Accepting a newer
+// document keeps a slow request from replacing it with an older one.
+func (doc *Document) isCurrentAt(view *config.View, revision uint64) bool {
 	if doc.generation != view.Generation() {
 		return false
 	}
@@ -117,19 +118,20 @@ func (doc *Document) serves(view *config.View, revision uint64) bool {
 	return !doc.outdated
 }
 
-// job is what a render reads, and the end of its request. A render outlasts its deadline,
-// so that a retry finds it, but not its caller: another waiting request starts it again.
-type job struct {
-	view *config.View
-	left <-chan struct{}
+// renderJob holds the view that a render reads, and a channel that is closed when the render's request ends. A
+// render continues past its deadline, so that a retry finds the result. It stops when its request ends, and
+// another waiting request then starts it again.
+type renderJob struct {
+	view     *config.View
+	canceled <-chan struct{}
 }
 
-// build gathers and renders a new document. It caches no error that a retry may cure.
-func (c *Cache) build(ctx context.Context, doc *Document, j job) {
+// build lists the keys of a new document and renders it. Temporary errors aren't cached.
+func (c *Cache) build(ctx context.Context, doc *Document, j renderJob) {
 	doc.err = ErrAbandoned
 	defer func() {
 		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) || errors.Is(doc.err, config.ErrMemoryFull) {
-			c.forget(doc)
+			c.drop(doc)
 		}
 		close(doc.done)
 	}()
@@ -137,7 +139,7 @@ func (c *Cache) build(ctx context.Context, doc *Document, j job) {
 		doc.err = c.buildFiles(ctx, doc, j)
 		return
 	}
-	references, listBytes, err := c.gather(ctx, doc, j.view)
+	references, listBytes, err := c.listEntries(ctx, doc, j.view)
 	if err == nil {
 		err = c.render(ctx, doc, j, func() (layers []document.Layer) {
 			for i, entries := range references {
@@ -150,12 +152,12 @@ func (c *Cache) build(ctx context.Context, doc *Document, j job) {
 	doc.err = err
 }
 
-// gather lists the entries of each layer, and adds the lists to the document's memory.
-func (c *Cache) gather(ctx context.Context, doc *Document, view *config.View) (layers [][]config.Reference, listBytes int64, err error) {
-	if c.gathering.Acquire(ctx, 1) != nil {
+// listEntries lists the entries of each layer, and adds the lists to the document's memory.
+func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.View) (layers [][]config.Reference, listBytes int64, err error) {
+	if c.listings.Acquire(ctx, 1) != nil {
 		return nil, 0, ErrAbandoned
 	}
-	defer c.gathering.Release(1)
+	defer c.listings.Release(1)
 	var keys []int
 	var counts []string
 	count, size := 0, 0
@@ -182,18 +184,19 @@ func (c *Cache) gather(ctx context.Context, doc *Document, view *config.View) (l
 	}
 	doc.checking.Lock()
 	defer doc.checking.Unlock()
-	doc.keys, doc.KeyCounts = keys, []string{strings.Join(counts, ",")}
+	doc.layerKeys, doc.KeyCounts = keys, []string{strings.Join(counts, ",")}
 	return layers, listBytes, nil
 }
 
-// render waits for a parser before it calls layers, whose result may be large.
-func (c *Cache) render(ctx context.Context, doc *Document, j job, layers func() []document.Layer) error {
+// render renders the layers, and sets the document's body and headers. It waits for a parser before it calls
+// layers, whose result may be large.
+func (c *Cache) render(ctx context.Context, doc *Document, j renderJob, layers func() []document.Layer) error {
 	if c.parsers.Acquire(ctx, 1) != nil {
 		return ErrAbandoned
 	}
 	defer c.parsers.Release(1)
 	c.renderCount.Add(1)
-	workspace := &document.Workspace{Reserve: c.reserveUntil(j.left)}
+	workspace := &document.Workspace{Reserve: c.reserveUntil(j.canceled)}
 	if c.Schemas != nil && doc.key.schemaRevision != 0 {
 		workspace.Schemas = c.Schemas(j.view, doc.key.Namespace)
 	}
@@ -204,18 +207,19 @@ func (c *Cache) render(ctx context.Context, doc *Document, j job, layers func() 
 	} else if err != nil {
 		return err
 	}
-	// Headers keep the first warnings. Only a broken schema matters more than a missing layer.
-	place := 0
+	// Only the first warnings may fit into the headers. Put the layers' warnings first, after any schema
+	// violation.
+	index := 0
 	if result.BreaksSchema {
-		place = 1
+		index = 1
 	}
-	result.Warnings = slices.Insert(result.Warnings, place, doc.layerWarnings(j.view, found)...)
+	result.Warnings = slices.Insert(result.Warnings, index, doc.layerWarnings(j.view, found)...)
 	size := cap(result.Bytes) + len(strings.Join(doc.Sources, "")) + len(strings.Join(result.Warnings, ""))
 	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
 		return err
 	}
 	doc.Type, doc.BreaksSchema = []string{strings.Clone(result.MediaType)}, result.BreaksSchema
-	doc.Warnings = fitWarnings(result.Warnings, maxListedBytes-len(strings.Join(doc.Sources, "")))
+	doc.Warnings = truncateWarnings(result.Warnings, maxListedBytes-len(strings.Join(doc.Sources, "")))
 	sum := sha256.New()
 	if doc.Sources != nil { // A reader must learn that a source is gone, even if the bytes stay.
 		_, _ = fmt.Fprintf(sum, "%q%q", doc.Sources, doc.Type) // A hash never fails.
@@ -229,11 +233,12 @@ func (c *Cache) render(ctx context.Context, doc *Document, j job, layers func() 
 	return nil
 }
 
-// reserveUntil refuses each further step of a render once its caller has left.
-func (c *Cache) reserveUntil(left <-chan struct{}) document.Reserve {
+// reserveUntil returns a Reserve function that fails once canceled is closed, which stops the render at its next
+// step.
+func (c *Cache) reserveUntil(canceled <-chan struct{}) document.Reserve {
 	return func(bytes int64) (func(), error) {
 		select {
-		case <-left:
+		case <-canceled:
 			return nil, ErrAbandoned
 		default:
 		}
@@ -271,16 +276,16 @@ func (doc *Document) Gzipped() *Encoded {
 	if done := doc.gzipped.Load(); done != nil {
 		return done
 	}
-	room := int64(len(doc.Plain.Body) + len(doc.Plain.Body)/256 + 64) // Random bytes grow a little.
-	if !c.reserve(doc, room) {
+	maxBytes := int64(len(doc.Plain.Body) + len(doc.Plain.Body)/256 + 64) // Random bytes grow a little.
+	if !c.reserve(doc, maxBytes) {
 		return &doc.Plain
 	}
 	var body []byte
-	err := c.workspace.Run(3*room, func() error {
+	err := c.workspace.Run(3*maxBytes, func() error {
 		body = bytes.Clone(c.Compressors.compress(doc.Plain.Body))
 		return nil
 	})
-	c.reserve(doc, int64(len(body))-room)
+	c.reserve(doc, int64(len(body))-maxBytes)
 	if err != nil {
 		return &doc.Plain
 	}

@@ -55,13 +55,13 @@ func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) [
 	return append(emptied, coverage.Warnings()...)
 }
 
-// fitWarnings replaces the warnings that exceed room with their number.
-func fitWarnings(warnings []string, room int) []string {
+// truncateWarnings keeps the warnings that fit into maxBytes of headers, and replaces the rest with their count.
+func truncateWarnings(warnings []string, maxBytes int) []string {
 	const header, summary = len("Conclave-Warning: \r\n"), "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
-	room -= header + len(summary)
+	maxBytes -= header + len(summary)
 	for i, warning := range warnings {
-		room -= header + len(warning)
-		if room < 0 {
+		maxBytes -= header + len(warning)
+		if maxBytes < 0 {
 			return append(warnings[:i:i], fmt.Sprintf(summary, len(warnings)-i))
 		}
 	}
@@ -105,13 +105,13 @@ func (k Key) FileOptions() document.FileOptions {
 func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	switch {
 	case doc.sources == nil:
-		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.keys, since)
-	case doc.written == nil: // They are being read. A key is a prefix of itself.
+		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.layerKeys, since)
+	case doc.sourceRevisions == nil: // The sources are still being read, so check them as prefixes.
 		return view.Unchanged(doc.key.Namespace, doc.sources, nil, since)
 	}
 	for i, source := range doc.sources {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
-		if err != nil || entry == nil && doc.written[i] != 0 || entry != nil && entry.ModRevision != doc.written[i] {
+		if err != nil || entry == nil && doc.sourceRevisions[i] != 0 || entry != nil && entry.ModRevision != doc.sourceRevisions[i] {
 			return false
 		}
 	}
@@ -119,8 +119,8 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 }
 
 // buildFiles reads the sources and renders those that exist.
-func (c *Cache) buildFiles(ctx context.Context, doc *Document, j job) error {
-	layers, written := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sources))
+func (c *Cache) buildFiles(ctx context.Context, doc *Document, j renderJob) error {
+	layers, revisions := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sources))
 	var found, counts []string
 	size := 0
 	for i, source := range doc.sources {
@@ -134,13 +134,13 @@ func (c *Cache) buildFiles(ctx context.Context, doc *Document, j job) error {
 		layer.Parts = append(layer.Parts, document.Part{
 			Key: source, MediaType: entry.MediaType, Value: entry.Value, Revision: entry.ModRevision, Author: entry.Author,
 		})
-		written[i], found, size = entry.ModRevision, append(found, escapeSource(source)), size+len(entry.Value)
+		revisions[i], found, size = entry.ModRevision, append(found, escapeSource(source)), size+len(entry.Value)
 	}
 	for i := range layers {
 		layers[i].Prefix, counts = doc.prefixes[i], append(counts, strconv.Itoa(len(layers[i].Parts)))
 	}
 	doc.checking.Lock()
-	doc.written = written
+	doc.sourceRevisions = revisions
 	doc.checking.Unlock()
 	doc.KeyCounts, doc.Absent = []string{strings.Join(counts, ",")}, found == nil
 	if doc.Absent {
@@ -152,7 +152,7 @@ func (c *Cache) buildFiles(ctx context.Context, doc *Document, j job) error {
 	return c.render(ctx, doc, j, func() []document.Layer { return layers })
 }
 
-// escapeSource percent-encodes what a list in a header can't hold.
+// escapeSource percent-encodes the bytes of a key that a comma-separated header can't contain.
 func escapeSource(key string) string {
 	if !strings.ContainsFunc(key, needsEscape) {
 		return key

@@ -9,10 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-func TestWarningsFitBesideTheSources(t *testing.T) {
+func TestWarningsAndSourcesFitHeaderLimit(t *testing.T) {
 	warnings := slices.Repeat([]string{strings.Repeat("w", 300)}, 20)
 	for sources, kept := range map[int]int{0: 9, maxSourcesBytes: 0} {
-		got := fitWarnings(warnings, maxListedBytes-sources)
+		got := truncateWarnings(warnings, maxListedBytes-sources)
 		size := sources + len(strings.Join(got, "")) + len(got)*len("Conclave-Warning: \r\n")
 		if len(got) != kept+1 || size > maxListedBytes || !strings.Contains(got[kept], "more warnings") {
 			t.Errorf("beside %d bytes: got %d warnings with %d bytes", sources, len(got), size)

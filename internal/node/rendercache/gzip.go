@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	// gzipPieceBytes is the most that one turn at a compressor takes.
-	gzipPieceBytes = 256 << 10
-	// maxCompressors of up to compressorBytes each exist. They count against the cache's limit.
+	// gzipChunkBytes is the most that a stream compresses before it returns the compressor to the pool.
+	gzipChunkBytes = 256 << 10
+	// The pool has maxCompressors compressors of up to compressorBytes each. They count against the cache's
+	// limit.
 	maxCompressors  = 2
 	compressorBytes = 3 << 19
 	gzipLevel       = 5
@@ -35,21 +36,21 @@ func newCompressors() Compressors {
 	return pool
 }
 
-// deflate appends a piece as blocks that end on a byte and refer to no earlier piece.
-// So a stream needs no compressor between pieces, and a slow client holds none.
-func (c Compressors) deflate(out *bytes.Buffer, piece []byte) {
+// deflate compresses a chunk into byte-aligned blocks that refer to no earlier chunk. So a stream needs no
+// compressor between chunks, and a slow client holds none.
+func (c Compressors) deflate(out *bytes.Buffer, chunk []byte) {
 	w := <-c
 	defer func() { c <- w }()
 	if w == nil {
 		w, _ = flate.NewWriter(nil, gzipLevel) // The level is valid.
 	}
 	w.Reset(out)
-	_, _ = w.Write(piece) // A buffer can't fail.
+	_, _ = w.Write(chunk) // A buffer can't fail.
 	_ = w.Flush()
 	w.Reset(nil) // An idle compressor must not keep the buffer.
 }
 
-// GzipStream builds one gzip member piece by piece.
+// GzipStream builds one gzip member chunk by chunk.
 type GzipStream struct {
 	compressors    Compressors
 	out            bytes.Buffer
@@ -67,8 +68,8 @@ func (c Compressors) NewStream() *GzipStream {
 func (s *GzipStream) Add(data []byte) {
 	s.checksum = crc32.Update(s.checksum, crc32.IEEETable, data)
 	s.size += uint32(len(data)) // gzip records the size modulo 2^32
-	for piece := range slices.Chunk(data, gzipPieceBytes) {
-		s.compressors.deflate(&s.out, piece)
+	for chunk := range slices.Chunk(data, gzipChunkBytes) {
+		s.compressors.deflate(&s.out, chunk)
 	}
 }
 
@@ -87,20 +88,20 @@ func (c Compressors) compress(data []byte) []byte {
 	return s.End()
 }
 
-// gzipMark ends the tag of a compressed document, which follows a quote and 32 hex digits.
+// gzipTagSuffix ends the ETag of a compressed document, after a quote and 32 hex digits.
 const (
-	gzipMark     = `-gzip"`
-	gzipTagBytes = 33 + len(gzipMark)
+	gzipTagSuffix = `-gzip"`
+	gzipTagBytes  = 33 + len(gzipTagSuffix)
 )
 
 // GzipTag returns the ETag of a document's compressed form.
-func GzipTag(plain string) string { return strings.TrimSuffix(plain, `"`) + gzipMark }
+func GzipTag(plain string) string { return strings.TrimSuffix(plain, `"`) + gzipTagSuffix }
 
-// SameContent reports whether two tags differ at most in a document's encoding.
+// SameContent reports whether two ETags are equal, ignoring the suffix for gzip.
 func SameContent(a, b string) bool {
 	stem := func(tag string) string {
 		if len(tag) == gzipTagBytes {
-			tag = strings.TrimSuffix(tag, gzipMark)
+			tag = strings.TrimSuffix(tag, gzipTagSuffix)
 		}
 		return strings.TrimSuffix(tag, `"`)
 	}

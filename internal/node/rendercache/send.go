@@ -11,51 +11,51 @@ import (
 )
 
 const (
-	// A reader is stalled once it has taken stallAfter for one piece of sendPieceBytes.
-	sendPieceBytes = 128 << 10
+	// A reader is stalled once the write of one chunk of sendChunkBytes has taken stallAfter.
+	sendChunkBytes = 128 << 10
 	stallAfter     = 500 * time.Millisecond
 	// A body of up to smallBodyBytes fits the socket's buffer, so Send doesn't track it.
 	smallBodyBytes = 16 << 10
-	// A render waits up to roomWait for room, and checks every roomInterval. The wait is
-	// short because the render holds a parser.
-	roomWait     = 2 * stallAfter
-	roomInterval = 5 * time.Millisecond
+	// A render waits up to shedTimeout for memory, and checks every shedPollInterval. The wait is short because
+	// the render holds a parser.
+	shedTimeout      = 2 * stallAfter
+	shedPollInterval = 5 * time.Millisecond
 )
 
 // sender is one reply in progress. Cache.mu guards it.
 type sender struct {
 	doc *Document
-	// since is when the current piece began.
+	// since is when the write of the current chunk began.
 	since time.Time
-	// cut is nil once it has been called.
-	cut func()
+	// abort makes the write fail. It is nil once it has been called.
+	abort func()
 }
 
-// Send writes one of the document's bodies to a client, and stops at the first error.
-// If the client stalls while a render needs the memory, another goroutine calls cut, at
-// most once and only during Send. cut must make the write fail, and must not block.
-func (doc *Document) Send(w io.Writer, body []byte, cut func()) {
+// Send writes one of the document's bodies to a client, and stops at the first error. If the client stalls while
+// a render needs the memory, another goroutine calls abort, at most once and only during Send. abort must make
+// the write fail, and must not block.
+func (doc *Document) Send(w io.Writer, body []byte, abort func()) {
 	if len(body) <= smallBodyBytes {
 		_, _ = w.Write(body) // The client may be gone.
 		return
 	}
-	c, s := doc.cache, &sender{doc: doc, cut: cut}
+	c, s := doc.cache, &sender{doc: doc, abort: abort}
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		delete(c.senders, s)
 	}()
-	for piece := range slices.Chunk(body, sendPieceBytes) {
+	for chunk := range slices.Chunk(body, sendChunkBytes) {
 		c.mu.Lock()
 		s.since, c.senders[s] = time.Now(), struct{}{}
 		c.mu.Unlock()
-		if _, err := w.Write(piece); err != nil {
+		if _, err := w.Write(chunk); err != nil {
 			return
 		}
 	}
 }
 
-// acquireOrShed is acquire, but cuts stalled readers before it fails.
+// acquireOrShed calls acquire. If memory is short, it aborts stalled readers and retries.
 func (c *Cache) acquireOrShed(ctx context.Context, key Key, generation, revision uint64) (doc *Document, isNew bool, err error) {
 	try := func() bool {
 		doc, isNew, err = c.acquire(key, generation, revision)
@@ -70,8 +70,8 @@ func (c *Cache) acquireOrShed(ctx context.Context, key Key, generation, revision
 	return doc, isNew, err
 }
 
-// reserveOrShed is reserve, but cuts stalled readers before it fails. A document that even
-// an empty cache can't hold fails at once, and disturbs nobody.
+// reserveOrShed calls reserve. If memory is short, it aborts stalled readers and retries. A document that
+// wouldn't fit an empty cache fails at once, and aborts no reader.
 func (c *Cache) reserveOrShed(ctx context.Context, doc *Document, bytes int64) error {
 	c.mu.Lock()
 	total := doc.bytes + bytes
@@ -86,14 +86,14 @@ func (c *Cache) reserveOrShed(ctx context.Context, doc *Document, bytes int64) e
 	return nil
 }
 
-// shedUntil cuts stalled readers until try, which needs bytes, succeeds. It waits for
-// readers to stall and for those that were cut to release their documents.
+// shedUntil aborts stalled readers to free bytes of memory, and reports whether try then succeeds. It waits up
+// to shedTimeout for readers to stall, and for aborted readers to release their documents.
 func (c *Cache) shedUntil(ctx context.Context, bytes int64, try func() bool) bool {
 	if !c.shed(bytes) {
 		return try() // No reader holds the memory, so waiting wouldn't help.
 	}
-	for end := time.Now().Add(roomWait); ctx.Err() == nil && time.Now().Before(end); c.shed(bytes) {
-		time.Sleep(roomInterval)
+	for end := time.Now().Add(shedTimeout); ctx.Err() == nil && time.Now().Before(end); c.shed(bytes) {
+		time.Sleep(shedPollInterval)
 		if try() {
 			return true
 		}
@@ -101,7 +101,7 @@ func (c *Cache) shedUntil(ctx context.Context, bytes int64, try func() bool) boo
 	return false
 }
 
-// shed cuts enough stalled readers to make room for bytes, longest stalled first. It skips
+// shed aborts enough stalled readers to make room for bytes, longest stalled first. It skips
 // a document with another user, which would stay in memory anyway. It reports whether any
 // reply is in progress.
 func (c *Cache) shed(bytes int64) (sending bool) {
@@ -110,21 +110,21 @@ func (c *Cache) shed(bytes int64) (sending bool) {
 	var stalled []*sender
 	byDocument, now := map[*Document][]*sender{}, time.Now()
 	for s := range c.senders {
-		if s.cut == nil || now.Sub(s.since) >= stallAfter {
+		if s.abort == nil || now.Sub(s.since) >= stallAfter {
 			stalled, byDocument[s.doc] = append(stalled, s), append(byDocument[s.doc], s)
 		}
 	}
 	slices.SortFunc(stalled, func(a, b *sender) int { return a.since.Compare(b.since) })
-	c.evict(c.limit - bytes)
+	c.evictLocked(c.limit - bytes)
 	missing := c.used + bytes - c.limit
 	for _, s := range stalled {
 		if readers := byDocument[s.doc]; missing > 0 && len(readers) == s.doc.users {
 			missing -= s.doc.bytes
 			delete(byDocument, s.doc)
 			for _, reader := range readers {
-				if reader.cut != nil {
-					reader.cut()
-					reader.cut = nil
+				if reader.abort != nil {
+					reader.abort()
+					reader.abort = nil
 				}
 			}
 		}

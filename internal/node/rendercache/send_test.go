@@ -12,22 +12,22 @@ import (
 
 const testDocumentBytes = 1 << 20
 
-// pacedReader takes a pause for each piece, unless it is cut.
+// pacedReader is a client that sleeps for each chunk, unless it is aborted.
 type pacedReader struct {
 	pause time.Duration
 	cut   chan struct{}
 }
 
-func (r pacedReader) Write(piece []byte) (int, error) {
+func (r pacedReader) Write(chunk []byte) (int, error) {
 	select {
 	case <-time.After(r.pause):
-		return len(piece), nil
+		return len(chunk), nil
 	case <-r.cut:
 		return 0, io.ErrClosedPipe
 	}
 }
 
-// sendTo sends a document to a new reader, and returns a channel that its cut closes.
+// sendTo sends a document to a new reader, and returns a channel that is closed if the reader is aborted.
 func sendTo(t *testing.T, c *Cache, namespace string, pause time.Duration) <-chan struct{} {
 	t.Helper()
 	doc, isNew, err := c.acquire(Key{Namespace: namespace}, 0, 0)
@@ -43,7 +43,7 @@ func sendTo(t *testing.T, c *Cache, namespace string, pause time.Duration) <-cha
 	return reader.cut
 }
 
-func TestOnlyStalledReadersWhoseMemoryIsNeededAreCut(t *testing.T) {
+func TestShedAbortsOnlyNecessaryStalledReaders(t *testing.T) {
 	const stalled, slow = time.Hour, stallAfter - time.Millisecond
 	type reader struct {
 		document string
@@ -84,7 +84,7 @@ func TestOnlyStalledReadersWhoseMemoryIsNeededAreCut(t *testing.T) {
 					default:
 					}
 					if cut != r.cut {
-						t.Errorf("reader %d was cut: %t", i, cut)
+						t.Errorf("reader %d was aborted: %t", i, cut)
 					}
 				}
 				if cache.DropUnused(); cache.used != 0 || len(cache.senders) != 0 {
@@ -95,7 +95,7 @@ func TestOnlyStalledReadersWhoseMemoryIsNeededAreCut(t *testing.T) {
 	}
 }
 
-func TestADocumentThatCanNeverFitFailsAtOnceAndCutsNobody(t *testing.T) {
+func TestOversizedDocumentFailsWithoutShedding(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cache := New(nil, nil, 0)
 		cache.limit = 2 * testDocumentBytes
@@ -112,7 +112,7 @@ func TestADocumentThatCanNeverFitFailsAtOnceAndCutsNobody(t *testing.T) {
 		time.Sleep(10 * time.Hour)
 		select {
 		case <-cut:
-			t.Error("a reader was cut in vain")
+			t.Error("a reader was aborted for a document that can never fit")
 		default:
 		}
 	})

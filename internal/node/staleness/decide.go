@@ -50,7 +50,8 @@ type state struct {
 	aloneSince time.Time
 	// recoveredAt is when the member last became current again.
 	recoveredAt time.Time
-	readyDelay  time.Duration
+	// readyDelay is how long the member must stay current before it turns ready again.
+	readyDelay time.Duration
 	// delayRaised is set once this period of staleness has raised readyDelay.
 	delayRaised bool
 }

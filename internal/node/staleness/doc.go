@@ -1,11 +1,11 @@
 // Package staleness detects that a member can't keep up with its cluster, and decides whether the
-// member steps aside. Package node runs the Monitor. The gate and the HTTP API act on its Signal.
+// member turns unready. Package node runs the Monitor. The gate and the HTTP API act on its Signal.
 //
-// A member's staleness is the age of its last successful read barrier. Above a threshold, the member
-// is stale. Whether it knows a leader doesn't matter: with a hung disk or a slow link, it does.
+// A member's staleness is the age of its last successful read barrier. Above a threshold, the member is stale.
+// Knowing a leader isn't enough: a member with a hung disk or a slow link still knows its leader.
 //
-// A member that hears nobody can't tell a partition from a lost quorum. So it turns unready only on
-// proof that a peer is current. Otherwise a lost quorum would empty the Service, and end local reads.
+// An isolated member can't distinguish a partition from a lost quorum. So it turns unready only on proof that a
+// peer is current. Otherwise a lost quorum would empty the Service, and end local reads.
 //
 // The package never decides whether a read is correct. Each linearizable read passes its own barrier.
 package staleness

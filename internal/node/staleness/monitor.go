@@ -18,13 +18,13 @@ const (
 	barrierTimeout = 5 * time.Second
 	// decisionInterval is the time between two decisions.
 	decisionInterval = 250 * time.Millisecond
-	// pauseThreshold is the gap between two decisions that shows a pause of the process.
+	// pauseThreshold is the gap between two decisions above which the process is assumed to have been suspended.
 	pauseThreshold = time.Second
 	// probeInterval is the least time between two rounds of probes.
 	probeInterval = 500 * time.Millisecond
 	// quorumLostProbeInterval replaces probeInterval in the phase QuorumLost, which may last for days.
 	quorumLostProbeInterval = 2 * time.Second
-	// causeLogInterval is the least time before a log line that reports only another cause.
+	// causeLogInterval is the least time between two log lines if only the cause has changed.
 	causeLogInterval = 10 * time.Second
 )
 
@@ -47,7 +47,7 @@ type Status struct {
 	Cause string
 	// Age is the member's staleness while Stale is set.
 	Age time.Duration
-	// Unready is set while the member steps aside for a current peer, and for a delay after its recovery.
+	// Unready is set while the member is stale and a peer is current, and for a delay after the member recovers.
 	Unready bool
 }
 
@@ -60,7 +60,7 @@ type Monitor struct {
 	signal *Signal
 	status atomic.Pointer[Status]
 	peers  peerTable
-	// probeRequests holds a token if a round of probes is wanted. A healthy member probes nobody.
+	// probeRequests holds a token if a round of probes is wanted. A healthy member sends no probes.
 	probeRequests chan struct{}
 	// loggedCause and loggedAt describe the last log line. Only runDecisions uses them.
 	loggedCause string
@@ -125,7 +125,8 @@ func (m *Monitor) tryBarrier(ctx context.Context) {
 	_ = m.member.Barrier(ctx) // A failure shows as growing staleness.
 }
 
-// runProbes serves RequestProbe. Rounds overlap, so that an unreachable peer delays no other proof.
+// runProbes serves RequestProbe. Rounds overlap, so that an unreachable peer doesn't delay the probes of the
+// others.
 func (m *Monitor) runProbes(ctx context.Context) {
 	var rounds sync.WaitGroup
 	defer rounds.Wait()
@@ -169,8 +170,8 @@ func (m *Monitor) runDecisions(ctx context.Context) {
 	}
 }
 
-// isFallingBehind reports whether the staleness has reached half the threshold. Probes start then,
-// so that a member has its proof by the time that it is stale.
+// isFallingBehind reports whether the staleness has reached half the threshold. Probes start then, so that the
+// member already knows its current peers when it turns stale.
 func (m *Monitor) isFallingBehind() bool {
 	age, known := m.member.Staleness()
 	return known && age > m.threshold/2

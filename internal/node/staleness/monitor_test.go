@@ -71,7 +71,7 @@ func startMonitor(t *testing.T) (*Monitor, *fakeMember) {
 	return m, member
 }
 
-func TestMonitorStepsAsideOnlyWithProof(t *testing.T) {
+func TestMonitorTurnsUnreadyOnlyWithCurrentPeer(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		m, member := startMonitor(t)
 		after := func(wait time.Duration, phase Phase, unready bool) {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// proofLifetime is how long a peer's reply to a probe counts.
-const proofLifetime = 3 * time.Second
+// replyLifetime is how long a peer's reply to a probe stays valid.
+const replyLifetime = 3 * time.Second
 
 // Peer is another member, as it described itself in its reply to a probe.
 type Peer struct {
@@ -28,7 +28,7 @@ type probeReply struct {
 	receivedAt time.Time
 }
 
-func (r probeReply) expired(now time.Time) bool { return now.Sub(r.receivedAt) >= proofLifetime }
+func (r probeReply) expired(now time.Time) bool { return now.Sub(r.receivedAt) >= replyLifetime }
 
 // record replaces a peer's reply, and drops the expired replies.
 func (t *peerTable) record(peer Peer, now time.Time) {
@@ -41,7 +41,7 @@ func (t *peerTable) record(peer Peer, now time.Time) {
 	t.replies[peer.ID] = probeReply{peer: peer, receivedAt: now}
 }
 
-// current returns the peers that have proved within proofLifetime that they are current.
+// current returns the peers that have proved within replyLifetime that they are current.
 func (t *peerTable) current(now time.Time) []Peer {
 	t.mu.Lock()
 	defer t.mu.Unlock()

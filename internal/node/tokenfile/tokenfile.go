@@ -9,15 +9,15 @@ import (
 )
 
 const (
-	// tokenBytesMin keeps out what can be guessed, tokenBytesMax and tokensMax
-	// bound the file.
+	// tokenBytesMin rejects tokens that are short enough to guess. tokenBytesMax and tokensMax limit the file's
+	// size.
 	tokenBytesMin = 16
 	tokenBytesMax = 1024
 	tokensMax     = 16
 )
 
-// Read reads a file of one token a line. Its errors name the file and the
-// line, never what stands there.
+// Read returns the tokens in a file that has one token on each line. Its errors name the file and the line, and
+// never include the content.
 func Read(name string) ([][]byte, error) {
 	const limit = tokensMax * (tokenBytesMax + 2) // each line with its ending
 	content, err := bounded.ReadFile(name, limit)

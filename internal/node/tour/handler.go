@@ -17,7 +17,7 @@ import (
 //	GET scenes/N                 the moments of scene N
 //	GET play?do=ACTION&seen=N    the moments of a visitor's actions; do repeats
 //
-// play answers only if interactive is set, and only on loopback.
+// The last route responds only if interactive is set, and only on loopback.
 func Handler(interactive bool) http.Handler {
 	const get = "GET /console/tour-api/"
 	mayPlay := func(r *http.Request) bool {
@@ -37,12 +37,12 @@ func Handler(interactive bool) http.Handler {
 			http.Error(w, "the playground runs only on loopback; start it with: node dev", http.StatusNotFound)
 			return
 		}
-		servePlay(w, r)
+		serveSession(w, r)
 	})
 	return mux
 }
 
-// serveOnce records and encodes on the first request, so later ones cost no more than a file.
+// serveOnce returns a handler that calls record on the first request, and serves the cached JSON from then on.
 func serveOnce[T any](record func() (T, error)) http.HandlerFunc {
 	load := sync.OnceValues(func() ([]byte, error) {
 		recorded, err := record()
@@ -57,14 +57,14 @@ func serveOnce[T any](record func() (T, error)) http.HandlerFunc {
 	}
 }
 
-func servePlay(w http.ResponseWriter, r *http.Request) {
+func serveSession(w http.ResponseWriter, r *http.Request) {
 	query := r.URL.Query()
 	seen, err := strconv.Atoi(cmp.Or(query.Get("seen"), "0"))
 	if err != nil || seen < 0 || seen > len(query["do"]) {
 		http.Error(w, "seen: use a number from 0 to the number of actions", http.StatusBadRequest)
 		return
 	}
-	s, err := play(query["do"], seen)
+	s, err := runSession(query["do"], seen)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return

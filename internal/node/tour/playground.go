@@ -12,17 +12,17 @@ import (
 // maxActions bounds a session, and so its virtual time to 40 seconds.
 const maxActions = 100
 
-// opening starts every session.
-var opening = []string{"cluster A B C D E", "quiet heartbeats", "elect A"}
+// setupCommands run at the start of every session.
+var setupCommands = []string{"cluster A B C D E", "quiet heartbeats", "elect A"}
 
-// play replays a visitor's actions from the start. It returns the moments after
-// the first seen actions, preceded by the last moment of those.
-func play(actions []string, seen int) (recording, error) {
+// runSession replays a visitor's actions from the start. seen is the number of actions that the page has already
+// shown. It returns the last moment of those actions, followed by the moments of the remaining ones.
+func runSession(actions []string, seen int) (recording, error) {
 	if len(actions) > maxActions {
 		return recording{}, fmt.Errorf("a session has at most %d actions; start over", maxActions)
 	}
 	r := newRecorder()
-	if err := r.runAll(opening...); err != nil {
+	if err := r.runAll(setupCommands...); err != nil {
 		return recording{}, err
 	}
 	for i, action := range actions {

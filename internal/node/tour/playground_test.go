@@ -96,7 +96,7 @@ func TestRandomSessionsOfFullLengthPlay(t *testing.T) {
 			}
 			actions = append(actions, action)
 		}
-		s, err := play(actions, 0)
+		s, err := runSession(actions, 0)
 		if err != nil {
 			t.Fatalf("seed %d: %v", seed, err)
 		}

@@ -9,28 +9,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// moment is one picture of the tour.
+// moment is one frame of the tour: a sentence, the members' state and the messages in flight.
 type moment struct {
 	raftscript.View
 	Text string `json:"text"`
 	// Actors names the members that Text is about.
-	Actors   []string `json:"actors,omitempty"`
-	Messages []flight `json:"messages,omitempty"`
-	Clients  []client `json:"clients,omitempty"`
+	Actors   []string  `json:"actors,omitempty"`
+	Messages []message `json:"messages,omitempty"`
+	Clients  []client  `json:"clients,omitempty"`
 	// Dropped holds the writes that members have removed from their logs since the last client's request.
-	Dropped []dropped `json:"dropped,omitempty"`
+	Dropped []droppedWrite `json:"dropped,omitempty"`
 	// Detail marks a moment that the page shows only on request.
 	Detail bool `json:"detail,omitempty"`
 }
 
-// dropped is an uncommitted write that a member has removed from its log.
-type dropped struct {
+// droppedWrite is an uncommitted write that a member has removed from its log.
+type droppedWrite struct {
 	Member string `json:"member"`
 	raftscript.EntryView
 }
 
-// flight is a message in flight. Its ID is the same in every moment that shows it.
-type flight struct {
+// message is a message in flight. Its ID is the same in every moment that shows it.
+type message struct {
 	ID   int    `json:"id"`
 	From string `json:"from"`
 	To   string `json:"to"`
@@ -54,13 +54,13 @@ type recorder struct {
 	runner  raftscript.Runner
 	moments []moment
 	// round holds the events since view was taken.
-	round   []raftscript.Event
-	view    raftscript.View
-	flights []flight
-	sent    int
-	clients []client
-	dropped []dropped
-	err     error
+	round    []raftscript.Event
+	view     raftscript.View
+	inFlight []message
+	sent     int
+	clients  []client
+	dropped  []droppedWrite
+	err      error
 }
 
 func newRecorder() *recorder {
@@ -88,7 +88,7 @@ func (r *recorder) observe(e raftscript.Event) {
 		return
 	}
 	if e.Kind == raftscript.Delivered {
-		r.flights = nil
+		r.inFlight = nil
 	}
 	if slices.ContainsFunc(r.round, timedOut) {
 		r.showWait()
@@ -99,23 +99,23 @@ func (r *recorder) observe(e raftscript.Event) {
 	r.findDropped(before)
 	for _, s := range narrate(r.round, before) {
 		// A client's message arrives within one moment.
-		r.flights = slices.DeleteFunc(r.flights, func(f flight) bool { return r.client(f.From) != nil || r.client(f.To) != nil })
+		r.inFlight = slices.DeleteFunc(r.inFlight, func(f message) bool { return r.client(f.From) != nil || r.client(f.To) != nil })
 		for _, e := range s.events {
 			r.track(e)
 		}
-		r.show(s.String(), s.actors, isDetail(s.events[0], r.view))
+		r.addMoment(s.String(), s.actors, isDetail(s.events[0], r.view))
 	}
 	r.round = nil
 }
 
-// findDropped notes the writes that were in a log before, and no longer are.
+// findDropped records the writes that members have removed from their logs since the view before.
 func (r *recorder) findDropped(before raftscript.View) {
-	for _, was := range before.Members {
-		log := memberOf(r.view, was.Name).Log
-		for _, e := range was.Log {
+	for _, previous := range before.Members {
+		log := memberOf(r.view, previous.Name).Log
+		for _, e := range previous.Log {
 			kept := slices.ContainsFunc(log, func(now raftscript.EntryView) bool { return now.Index == e.Index && now.Term == e.Term })
 			if !kept && e.Command != "" {
-				r.dropped = append(r.dropped, dropped{was.Name, e})
+				r.dropped = append(r.dropped, droppedWrite{previous.Name, e})
 			}
 		}
 	}
@@ -130,17 +130,17 @@ func (r *recorder) track(e raftscript.Event) {
 	switch e.Kind {
 	case raftscript.Sent:
 		words := describeMessage(e.Message)
-		r.send(flight{From: e.Node, To: e.Peer, Kind: words.kind, Label: words.label, Lost: e.Lost, Detail: isDetail(e, r.view)})
+		r.send(message{From: e.Node, To: e.Peer, Kind: words.kind, Label: words.label, Lost: e.Lost, Detail: isDetail(e, r.view)})
 	case raftscript.Asked:
 		r.dropped = nil
 		r.clients = append(r.clients, client{Name: e.Peer, Command: e.Text, State: "waiting", member: e.Node})
-		r.send(flight{From: e.Peer, To: e.Node, Kind: "client", Label: e.Text})
+		r.send(message{From: e.Peer, To: e.Node, Kind: "client", Label: e.Text})
 	case raftscript.Answered:
 		state, _ := describeOutcome(e.Text)
 		if c := r.client(e.Peer); c != nil {
 			c.State = state
 		}
-		r.send(flight{From: e.Node, To: e.Peer, Kind: "client", Label: state})
+		r.send(message{From: e.Node, To: e.Peer, Kind: "client", Label: state})
 	case raftscript.Crashed:
 		for i, c := range r.clients {
 			if c.member == e.Node && c.State == "waiting" {
@@ -158,15 +158,15 @@ func (r *recorder) client(name string) *client {
 	return nil
 }
 
-func (r *recorder) send(f flight) {
+func (r *recorder) send(f message) {
 	r.sent++
 	f.ID = r.sent
-	r.flights = append(r.flights, f)
+	r.inFlight = append(r.inFlight, f)
 }
 
-func (r *recorder) show(text string, actors []string, detail bool) {
+func (r *recorder) addMoment(text string, actors []string, detail bool) {
 	r.moments = append(r.moments, moment{
-		View: r.view, Text: text, Actors: actors, Messages: slices.Clone(r.flights), Clients: slices.Clone(r.clients),
+		View: r.view, Text: text, Actors: actors, Messages: slices.Clone(r.inFlight), Clients: slices.Clone(r.clients),
 		Dropped: slices.Clone(r.dropped), Detail: detail,
 	})
 }
@@ -177,6 +177,6 @@ func (r *recorder) showWait() {
 		return
 	}
 	if passed := r.view.Millis - r.moments[len(r.moments)-1].Millis; passed > 0 {
-		r.show(describeWait(passed, r.view), nil, false)
+		r.addMoment(describeWait(passed, r.view), nil, false)
 	}
 }

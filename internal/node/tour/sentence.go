@@ -38,7 +38,7 @@ func narrate(round []raftscript.Event, before raftscript.View) []sentence {
 	return all
 }
 
-var agreement = regexp.MustCompile(`\[([^|]*)\|([^\]]*)\]`)
+var pluralForms = regexp.MustCompile(`\[([^|]*)\|([^\]]*)\]`)
 
 // String fills in the template.
 func (s sentence) String() string {
@@ -53,18 +53,18 @@ func (s sentence) String() string {
 	if len(s.actors) > 1 {
 		form = "$2"
 	}
-	text := strings.NewReplacer("$whom", list(peers), "$who", list(s.actors)).Replace(agreement.ReplaceAllString(s.template, form))
+	text := strings.NewReplacer("$whom", joinNames(peers), "$who", joinNames(s.actors)).Replace(pluralForms.ReplaceAllString(s.template, form))
 	switch {
 	case len(unreached) == len(peers):
 		text += ", but nothing arrives"
 	case len(unreached) > 0:
-		text += ", but can't reach " + list(unreached)
+		text += ", but can't reach " + joinNames(unreached)
 	}
 	return strings.ToUpper(text[:1]) + text[1:] + "."
 }
 
-// list writes distinct names as "A, B and C".
-func list(names []string) string {
+// joinNames writes distinct names as "A, B and C".
+func joinNames(names []string) string {
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	if last := len(names) - 1; last > 0 {
 		return strings.Join(names[:last], ", ") + " and " + names[last]

@@ -23,7 +23,7 @@ func recordStory() ([]recording, error) {
 	for _, text := range strings.Split(storyScript, "\n= ")[1:] {
 		lines := strings.Split(strings.TrimSpace(text), "\n")
 		chapter := recording{Title: lines[0], Summary: lines[1]}
-		if chapter.Moments, err = r.tell(lines[2:]); err != nil {
+		if chapter.Moments, err = r.recordChapter(lines[2:]); err != nil {
 			return nil, fmt.Errorf("chapter %q: %w", chapter.Title, err)
 		}
 		story = append(story, chapter)
@@ -31,14 +31,15 @@ func recordStory() ([]recording, error) {
 	return story, nil
 }
 
-// tell runs one chapter's lines. The recorder's own sentences become details.
-func (r *recorder) tell(lines []string) ([]moment, error) {
+// recordChapter runs one chapter's lines and returns its moments. A line that starts with "> " is narration.
+// Other lines are commands, whose generated sentences are marked as details.
+func (r *recorder) recordChapter(lines []string) ([]moment, error) {
 	r.moments = nil
 	r.clients = slices.DeleteFunc(r.clients, func(c client) bool { return c.State != "waiting" })
 	for _, line := range lines {
 		first := len(r.moments)
 		if sentence, ok := strings.CutPrefix(line, "> "); ok {
-			r.show(sentence, nil, false)
+			r.addMoment(sentence, nil, false)
 			continue
 		}
 		if _, err := r.run(line); err != nil {
@@ -51,20 +52,21 @@ func (r *recorder) tell(lines []string) ([]moment, error) {
 	return r.moments, nil
 }
 
-// recordProblem shows two replicas that don't agree on an order. Each is a cluster of one member.
+// recordProblem records the first chapter, in which two replicas apply writes in different orders. Each replica
+// is a cluster of one member.
 func recordProblem() (recording, error) {
 	const first, second = "SET 3", "SET 8"
 	steps := []struct {
 		text     string
 		a, b     []string
-		messages []flight
+		messages []message
 	}{
 		{"Two replicas keep copies of one value, so that it survives if one of them fails.",
 			[]string{"cluster A", "elect A"}, []string{"cluster B", "elect B"}, nil},
-		{"Two clients write at the same time, each to a different replica.", nil, nil, []flight{
+		{"Two clients write at the same time, each to a different replica.", nil, nil, []message{
 			{ID: 1, From: "client-1", To: "A", Kind: "client", Label: first}, {ID: 2, From: "client-2", To: "B", Kind: "client", Label: second}}},
 		{"Each replica applies its client's write, and passes it on to the other.",
-			[]string{"propose A client-1 " + first}, []string{"propose B client-2 " + second}, []flight{
+			[]string{"propose A client-1 " + first}, []string{"propose B client-2 " + second}, []message{
 				{ID: 3, From: "A", To: "B", Kind: "log", Label: first}, {ID: 4, From: "B", To: "A", Kind: "log", Label: second}}},
 		{"Both have applied the same writes, in opposite orders. A holds 8 and B holds 3, and nothing will correct that.",
 			[]string{"propose A B " + second}, []string{"propose B A " + first}, nil},

@@ -109,7 +109,7 @@ func TestScenesMarkPreVotesNoOpsAndDiskWritesAsDetails(t *testing.T) {
 	}
 	end := fetchScene(t, "scenes/25").Moments
 	write := raftscript.EntryView{Index: 3, Term: 1, Command: "SET 3", Saved: true}
-	if got, want := end[len(end)-1].Dropped, []dropped{{"A", write}, {"B", write}}; !slices.Equal(got, want) {
+	if got, want := end[len(end)-1].Dropped, []droppedWrite{{"A", write}, {"B", write}}; !slices.Equal(got, want) {
 		t.Errorf("scene 25 ends with dropped writes %v, want %v", got, want)
 	}
 }

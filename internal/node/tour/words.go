@@ -11,7 +11,7 @@ import (
 // describe returns the template of an event's sentence, or "" if it needs none.
 // before is the state at the start of the round.
 func describe(e raftscript.Event, before raftscript.View) string {
-	was := memberOf(before, e.Node)
+	previous := memberOf(before, e.Node)
 	switch e.Kind {
 	case raftscript.Started:
 		return fmt.Sprintf("$who [starts as a follower|start as followers] in term %d[|, each] with a random election timeout", e.Term)
@@ -31,18 +31,19 @@ func describe(e raftscript.Event, before raftscript.View) string {
 	case raftscript.Asked:
 		return "$whom sends " + e.Text + " to $who"
 	case raftscript.RoleChanged:
-		return describeRole(e, was)
+		return describeRole(e, previous)
 	case raftscript.Followed:
 		return fmt.Sprintf("$who [hears|hear] from %s and [follows|follow] it as the leader of term %d", e.Peer, e.Term)
 	case raftscript.Saved:
-		return describeWrite(e.Write, was)
+		return describeWrite(e.Write, previous)
 	case raftscript.Applied:
-		return describeCommit(e.Entry, was)
+		return describeCommit(e.Entry, previous)
 	case raftscript.Answered:
 		_, words := describeOutcome(e.Text)
 		return "$who tells " + e.Peer + " that " + words
 	case raftscript.Sent:
-		// Naming one end keeps the messages of two candidates or leaders apart.
+		// Putting the requester's name into the template keeps narrate from merging the messages of two
+		// candidates or leaders.
 		words := describeMessage(e.Message)
 		if words.reply {
 			return strings.ReplaceAll(words.template, "$whom", e.Peer)
@@ -53,7 +54,7 @@ func describe(e raftscript.Event, before raftscript.View) string {
 	}
 }
 
-func describeRole(e raftscript.Event, was raftscript.MemberView) string {
+func describeRole(e raftscript.Event, previous raftscript.MemberView) string {
 	switch {
 	case e.Role == raft.PreCandidate:
 		return "$who [hears|hear] no leader, and [its election timeout runs|their election timeouts run] out"
@@ -61,35 +62,35 @@ func describeRole(e raftscript.Event, was raftscript.MemberView) string {
 		return fmt.Sprintf("$who [becomes a candidate|become candidates] in term %d and [votes for itself|vote for themselves]", e.Term)
 	case e.Role == raft.Leader:
 		return fmt.Sprintf("$who has a majority of the votes and becomes the leader of term %d", e.Term)
-	case e.Term > was.Term:
+	case e.Term > previous.Term:
 		return fmt.Sprintf("$who [sees|see] the higher term %d and [becomes a follower|become followers]", e.Term)
-	case was.Role != raft.Leader.String():
+	case previous.Role != raft.Leader.String():
 		return "$who [gives|give] up the election and [becomes a follower|become followers]"
-	case was.SlowDisk:
+	case previous.SlowDisk:
 		return "$who can't make progress and steps down"
 	default:
 		return "$who no longer hears from a majority and steps down"
 	}
 }
 
-func describeWrite(w *raft.Write, was raftscript.MemberView) string {
+func describeWrite(w *raft.Write, previous raftscript.MemberView) string {
 	switch {
 	case w.TruncateFrom != 0:
 		return fmt.Sprintf("$who [drops its|drop their] uncommitted log from entry %d on and [saves|save] the leader's entries instead", w.TruncateFrom)
 	case len(w.Entries) == 0:
 		return ""
-	case was.Role != raft.Leader.String():
-		return "$who [saves|save] " + entries(w.Entries) + " to disk"
+	case previous.Role != raft.Leader.String():
+		return "$who [saves|save] " + describeEntries(w.Entries) + " to disk"
 	case len(w.Entries) == 1 && w.Entries[0].Kind == raft.EntryNoOp:
 		return "$who opens its term with an empty entry, a no-op"
 	default:
-		return "$who appends " + entries(w.Entries) + " to its log"
+		return "$who appends " + describeEntries(w.Entries) + " to its log"
 	}
 }
 
-func describeCommit(e *raft.Entry, was raftscript.MemberView) string {
+func describeCommit(e *raft.Entry, previous raftscript.MemberView) string {
 	text := fmt.Sprintf("$who [learns|learn] that entry %d is committed", e.Index)
-	if was.Role == raft.Leader.String() {
+	if previous.Role == raft.Leader.String() {
 		text = fmt.Sprintf("a majority has saved entry %d, so $who commits it", e.Index)
 	}
 	if e.Kind == raft.EntryCommand {
@@ -128,16 +129,16 @@ func describeWait(millis int, v raftscript.View) string {
 	}
 	switch {
 	case len(due) > 0:
-		return text + ", and the election timeout has almost run out on " + list(due) + "."
+		return text + ", and the election timeout has almost run out on " + joinNames(due) + "."
 	case len(leaders) > 0:
-		return text + " while " + list(leaders) + "."
+		return text + " while " + joinNames(leaders) + "."
 	default:
 		return text + " without a leader."
 	}
 }
 
-// entries names a run of at least one entry.
-func entries(all []raft.Entry) string {
+// describeEntries returns a phrase for one or more consecutive entries, such as "entries 2 to 4".
+func describeEntries(all []raft.Entry) string {
 	switch first := all[0]; {
 	case len(all) > 1:
 		return fmt.Sprintf("entries %d to %d", first.Index, all[len(all)-1].Index)
@@ -184,7 +185,7 @@ func describeMessage(m *raft.Message) messageWords {
 		} else if m.Entries[0].Kind == raft.EntryCommand {
 			label = string(m.Entries[0].Data)
 		}
-		return request("log", label, "sends "+entries(m.Entries)+" to $whom")
+		return request("log", label, "sends "+describeEntries(m.Entries)+" to $whom")
 	case raft.KindAppendEntriesReply:
 		return reply("log", "stored", fmt.Sprintf("[confirms|confirm] to $whom that entry %d is on disk", m.LogIndex), "[rejects|reject] the entries from $whom")
 	case raft.KindHeartbeat:

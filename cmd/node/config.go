@@ -18,14 +18,13 @@ import (
 // maxConfigBytes bounds the configuration file.
 const maxConfigBytes = 1 << 20
 
-// optionalSettings is the setting that names others of the same file. What writes one
-// file for nodes of several versions says with it which of them an older one may leave out.
+// optionalSettings names the setting that lists other settings that a node may ignore if it doesn't know them.
+// It lets nodes of different versions share one file.
 const optionalSettings = "optional-settings"
 
-// readConfig sets the flags that a YAML file names and the command line does
-// not. It returns the settings that were left out: optional ones that this version
-// doesn't know.
-func readConfig(path string, flags *pflag.FlagSet) (leftOut []string, err error) {
+// readConfig sets flags from a YAML file, except those that the command line has set. It returns the optional
+// settings that it ignored because this version doesn't know them.
+func readConfig(path string, flags *pflag.FlagSet) (ignored []string, err error) {
 	data, err := readConfigText(path)
 	if err != nil {
 		return nil, fmt.Errorf("config: %w", err)
@@ -43,7 +42,7 @@ func readConfig(path string, flags *pflag.FlagSet) (leftOut []string, err error)
 	for _, s := range settings {
 		flag := flags.Lookup(s.name)
 		if flag == nil && slices.Contains(optional, s.name) {
-			leftOut = append(leftOut, s.name)
+			ignored = append(ignored, s.name)
 			continue
 		}
 		if flag == nil || s.name == "config" || s.name == "help" || s.name == "version" {
@@ -56,7 +55,7 @@ func readConfig(path string, flags *pflag.FlagSet) (leftOut []string, err error)
 			return nil, fmt.Errorf("config: %s: line %d: %s: %w", path, s.line, s.name, err)
 		}
 	}
-	return leftOut, nil
+	return ignored, nil
 }
 
 // readConfigText reads the file, which may be a pipe, and returns it as UTF-8.
@@ -76,8 +75,7 @@ func settingName(text string) string {
 	return strings.ReplaceAll(strings.ToLower(strings.TrimSpace(text)), "_", "-")
 }
 
-// setting is a setting of the file, with its value as one would write it on the
-// command line.
+// setting is one entry of the file, with its value in command-line syntax.
 type setting struct {
 	name, text string
 	line       int
@@ -125,7 +123,7 @@ func parseConfig(data []byte) ([]setting, error) {
 	return settings, nil
 }
 
-// flagText writes a YAML value as one would on the command line.
+// flagText converts a YAML scalar or list to command-line syntax.
 func flagText(value *yaml.Node) (string, error) {
 	switch {
 	case isNull(value):
@@ -136,11 +134,11 @@ func flagText(value *yaml.Node) (string, error) {
 		return "", errors.New("expected a plain value or a list, not a map or an alias")
 	}
 	parts := make([]string, len(value.Content))
-	for i, one := range value.Content {
-		if one.Kind != yaml.ScalarNode || isNull(one) {
+	for i, item := range value.Content {
+		if item.Kind != yaml.ScalarNode || isNull(item) {
 			return "", fmt.Errorf("item %d of the list must be a plain value", i+1)
 		}
-		parts[i] = strings.TrimSpace(one.Value)
+		parts[i] = strings.TrimSpace(item.Value)
 	}
 	return strings.Join(parts, ","), nil
 }

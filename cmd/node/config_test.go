@@ -39,7 +39,7 @@ var configCases = []struct{ name, text, want string }{
 	{"no YAML", "name: [a\n", "line"},
 }
 
-func TestSettingsOfAFileAreThoseOfTheCommandLine(t *testing.T) {
+func TestConfigFileSetsFlags(t *testing.T) {
 	for _, test := range configCases {
 		t.Run(test.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "node.yaml")
@@ -64,15 +64,15 @@ func TestSettingsOfAFileAreThoseOfTheCommandLine(t *testing.T) {
 				t.Fatal(err)
 			}
 			got := ""
-			if leftOut, err := readConfig(path, flags); err != nil {
+			if ignored, err := readConfig(path, flags); err != nil {
 				if got = err.Error(); !strings.Contains(got, path) {
 					t.Errorf("%q doesn't name the file", got)
 				}
 			} else {
 				got = name + " " + tick.String() + " " + flags.Lookup("count").Value.String() + " " +
 					flags.Lookup("wide").Value.String() + " [" + strings.Join(peers, ",") + "] port " + flags.Lookup("port").Value.String()
-				if len(leftOut) > 0 {
-					got += " left out [" + strings.Join(leftOut, ",") + "]"
+				if len(ignored) > 0 {
+					got += " left out [" + strings.Join(ignored, ",") + "]"
 				}
 			}
 			if !strings.Contains(got, test.want) {

@@ -20,17 +20,17 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// devSettings are the flags of the cluster in one process.
+// devSettings holds the flags of node dev, which runs three nodes in one process.
 type devSettings struct {
 	dir      string
 	basePort int
 	tls      bool
 	log      logSettings
-	// client asks the nodes whether they are ready, over TLS if they want it.
+	// client polls the nodes' readiness. With --tls, it trusts the generated CA.
 	client *http.Client
 }
 
-// devNames are the members of the cluster in one process.
+// devNames lists the names of the members that node dev runs.
 var devNames = []string{"a", "b", "c"}
 
 func newDevCommand() *cobra.Command {
@@ -50,7 +50,7 @@ certificates generated in the directory. A restart on the same directory keeps t
 	c.Flags().StringVar(&s.dir, "dir", "data", "data directory of the three nodes")
 	c.Flags().IntVar(&s.basePort, "base-port", 8400, "first port")
 	c.Flags().BoolVar(&s.tls, "tls", false, "use TLS on all ports, with a generated CA")
-	s.log.flags(c)
+	s.log.addFlags(c)
 	s.log.level = "warn"
 	c.Flags().Lookup("log-level").DefValue = "warn"
 	return c
@@ -67,7 +67,7 @@ func (s *devSettings) run(c *cobra.Command) error {
 		return err
 	}
 	stderr.ReportDropsTo(logger)
-	token, err := devToken(s.dir)
+	token, err := ensureDevToken(s.dir)
 	if err != nil {
 		return err
 	}
@@ -87,34 +87,34 @@ func (s *devSettings) run(c *cobra.Command) error {
 		o.AdminTokenFile, o.Logger, o.Audit = token, logger.With("node", name), c.OutOrStdout()
 		g.Go(func() error {
 			defer served()
-			return named(name, node.Run(ctx, o, nil))
+			return withNodeName(name, node.Run(ctx, o, nil))
 		})
 	}
 	g.Go(func() error {
 		if awaitReady(ctx, s.ready) {
-			s.greet(c.OutOrStdout())
+			s.printExamples(c.OutOrStdout())
 		}
 		return nil
 	})
 	return g.Wait()
 }
 
-// readyPause is the time between two looks at whether the cluster is ready.
-const readyPause = 20 * time.Millisecond
+// readyPollInterval is the time between two readiness checks.
+const readyPollInterval = 20 * time.Millisecond
 
-// awaitReady waits until ready says so, and tells whether it did before ctx ended.
+// awaitReady polls until ready returns true. It returns false if ctx ends first.
 func awaitReady(ctx context.Context, ready func(context.Context) bool) bool {
 	for !ready(ctx) {
 		select {
 		case <-ctx.Done():
 			return false
-		case <-time.After(readyPause):
+		case <-time.After(readyPollInterval):
 		}
 	}
 	return true
 }
 
-// ready tells whether all three nodes take clients.
+// ready reports whether /readyz succeeds on all three nodes.
 func (s *devSettings) ready(ctx context.Context) bool {
 	for i := range devNames {
 		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url(i, 2)+"/readyz", nil)
@@ -134,15 +134,15 @@ func (s *devSettings) ready(ctx context.Context) bool {
 	return true
 }
 
-// named tells which node an error is of.
-func named(name string, err error) error {
+// withNodeName prefixes an error with a node's name. It returns nil for nil.
+func withNodeName(name string, err error) error {
 	if err == nil {
 		return nil
 	}
 	return fmt.Errorf("node %s: %w", name, err)
 }
 
-// options returns those of member i.
+// options returns the options of member i.
 func (s *devSettings) options(i int) node.Options {
 	at := func(member, port int) string { return fmt.Sprintf("127.0.0.1:%d", s.basePort+10*member+port) }
 	o := node.Options{
@@ -154,13 +154,13 @@ func (s *devSettings) options(i int) node.Options {
 	}
 	if s.tls {
 		o.HTTP, o.HTTPS = node.Off, o.HTTP
-		own := s.certificates(devNames[i])
+		own := s.certificateDir(devNames[i])
 		o.PeerTLS, o.ClientTLS, o.OpsTLS = own, own, own
 	}
 	return o
 }
 
-// url returns where member i listens, for clients with port 0, for operations with 2.
+// url returns the URL of a member's port. port is an offset: 0 for clients, and 2 for operations.
 func (s *devSettings) url(member, port int) string {
 	scheme := "http"
 	if s.tls {
@@ -169,11 +169,11 @@ func (s *devSettings) url(member, port int) string {
 	return fmt.Sprintf("%s://127.0.0.1:%d", scheme, s.basePort+10*member+port)
 }
 
-// greet prints what a person can paste.
-func (s *devSettings) greet(out io.Writer) {
+// printExamples prints the console's URL and commands to try.
+func (s *devSettings) printExamples(out io.Writer) {
 	curl := "curl -fsS"
 	if s.tls {
-		curl += " --cacert " + filepath.Join(s.certificates(devPerson), pki.FileAuthorities)
+		curl += " --cacert " + filepath.Join(s.certificateDir(devAdminName), pki.FileAuthorities)
 	}
 	fmt.Fprintf(out, `Console:      %[2]s/console/
 Admin token:  %[1]s/admin-token (access commands need it)
@@ -187,11 +187,11 @@ Three nodes run, with their data in %[1]s. Try:
   %[6]s -H "Authorization: Bearer $(cat %[1]s/admin-token)" %[5]s/admin/v1/status
 %[7]s
 Ctrl-C stops them; the same command starts them again where they were.
-`, s.dir, s.url(0, 0), s.url(1, 0), s.url(2, 0), s.url(0, 2), curl, s.greetTLS())
+`, s.dir, s.url(0, 0), s.url(1, 0), s.url(2, 0), s.url(0, 2), curl, s.tlsExamples())
 }
 
-// greetTLS tells what else there is to try with TLS.
-func (s *devSettings) greetTLS() string {
+// tlsExamples returns the additional example commands for --tls, or "" without it.
+func (s *devSettings) tlsExamples() string {
 	if !s.tls {
 		return ""
 	}
@@ -199,11 +199,11 @@ func (s *devSettings) greetTLS() string {
   export CONCLAVE_CA=%[1]s/ca.crt CONCLAVE_CERT=%[1]s/tls.crt CONCLAVE_CERT_KEY=%[1]s/tls.key
   conclave get pay db/url --endpoint %[2]s
   conclave members list --ops %[3]s
-`, s.certificates(devPerson), s.url(0, 0), s.url(0, 2))
+`, s.certificateDir(devAdminName), s.url(0, 0), s.url(0, 2))
 }
 
-// devToken makes the token for /admin once and returns its file.
-func devToken(dir string) (string, error) {
+// ensureDevToken creates the admin token file unless it exists, and returns its path.
+func ensureDevToken(dir string) (string, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", fmt.Errorf("dir: %w", err)
 	}
@@ -224,7 +224,7 @@ func devToken(dir string) (string, error) {
 	return path, file.Close()
 }
 
-// checkDevDir refuses a directory that holds something and was not made here.
+// checkDevDir returns an error if dir isn't empty and lacks the token file that node dev creates.
 func checkDevDir(dir, token string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

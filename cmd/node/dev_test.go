@@ -24,8 +24,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// freeBase returns a base port for node dev of which all ports are free. They are
-// below those that the system gives to connections.
+// freeBase returns a base port for node dev whose ports are all free, below the ephemeral range.
 func freeBase(t *testing.T) int {
 	t.Helper()
 	for range 1000 {
@@ -49,31 +48,31 @@ func freeBase(t *testing.T) int {
 	return 0
 }
 
-// greeting is what node dev prints.
-type greeting struct {
+// outputBuffer collects the output of node dev.
+type outputBuffer struct {
 	mu   sync.Mutex
 	text bytes.Buffer
 }
 
-func (g *greeting) Write(p []byte) (int, error) {
+func (g *outputBuffer) Write(p []byte) (int, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.text.Write(p)
 }
 
-func (g *greeting) String() string {
+func (g *outputBuffer) String() string {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.text.String()
 }
 
-// dev runs node dev over TLS until it greets, asks it for its cluster with what is in
-// its directory, and stops it.
+// dev runs node dev with TLS until it prints its examples, queries it with the credentials in its directory, and
+// stops it.
 func dev(t *testing.T, dir string, base int) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	out, ended := new(greeting), make(chan error, 1)
+	out, ended := new(outputBuffer), make(chan error, 1)
 	c := command()
 	c.SetArgs([]string{"dev", "--tls", "--dir", dir, "--base-port", fmt.Sprint(base)})
 	c.SetOut(out)
@@ -81,7 +80,7 @@ func dev(t *testing.T, dir string, base int) {
 	go func() { ended <- c.ExecuteContext(ctx) }()
 	for deadline := time.Now().Add(time.Minute); !strings.Contains(out.String(), "Ctrl-C"); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) || len(ended) > 0 {
-			t.Fatalf("node dev doesn't greet: %s", out)
+			t.Fatalf("node dev printed no examples: %s", out)
 		}
 	}
 	want := fmt.Sprintf("Console:      https://127.0.0.1:%d/console/\nAdmin token:  %s/admin-token", base, dir)
@@ -116,7 +115,7 @@ func dev(t *testing.T, dir string, base int) {
 	}
 }
 
-func TestDevSpeaksTLSAndStillDoesAfterARestart(t *testing.T) {
+func TestDevTLSSurvivesRestart(t *testing.T) {
 	dir, base := filepath.Join(t.TempDir(), "data"), freeBase(t)
 	dev(t, dir, base)
 	authority := filepath.Join(dir, "tls", "authority", "tls.crt")
@@ -127,14 +126,14 @@ func TestDevSpeaksTLSAndStillDoesAfterARestart(t *testing.T) {
 	dev(t, dir, base)
 	after, err := os.ReadFile(authority)
 	if err != nil || !bytes.Equal(before, after) {
-		t.Errorf("the authority is another after a restart: %v", err)
+		t.Errorf("the CA changed after a restart: %v", err)
 	}
 }
 
 func TestDevAnswersWaitingReadsWhenItStops(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	base, out, ended := freeBase(t), new(greeting), make(chan error, 1)
+	base, out, ended := freeBase(t), new(outputBuffer), make(chan error, 1)
 	c := command()
 	c.SetArgs([]string{"dev", "--dir", t.TempDir(), "--base-port", fmt.Sprint(base)})
 	c.SetOut(out)

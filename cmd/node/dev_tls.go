@@ -16,59 +16,59 @@ import (
 )
 
 const (
-	// devPerson is who may administer the cluster of node dev.
-	devPerson = "admin"
-	// devAuthority is the directory of the authority, beside those of its
-	// certificates.
-	devAuthority = "authority"
-	// devAuthorityLife and devLife are how long the authority and the certificates
-	// of one start last.
-	devAuthorityLife = 10 * 365 * 24 * time.Hour
-	devLife          = 365 * 24 * time.Hour
-	// devSkew is how long ago their lives began: not all clocks agree.
-	devSkew = time.Hour
+	// devAdminName is the name in the admin's client certificate.
+	devAdminName = "admin"
+	// devCADir is the name of the CA's directory, next to the certificates' directories.
+	devCADir = "authority"
+	// The CA is created once, and the certificates are issued again at each start.
+	devCALifetime   = 10 * 365 * 24 * time.Hour
+	devCertLifetime = 365 * 24 * time.Hour
+	// devClockSkew is how far certificates are backdated, to tolerate clock skew.
+	devClockSkew = time.Hour
 )
 
-// certificates is the directory of a holder's certificate.
-func (s *devSettings) certificates(holder string) string { return filepath.Join(s.dir, "tls", holder) }
+// certificateDir returns the directory that holds the named certificate.
+func (s *devSettings) certificateDir(holder string) string {
+	return filepath.Join(s.dir, "tls", holder)
+}
 
-// prepareTLS makes the client that looks at the nodes and, with --tls, certificates
-// for the nodes and for a person. The authority stays from one start to the next.
+// prepareTLS sets s.client. With --tls, it also issues certificates for the nodes and the admin. The CA is
+// reused across starts.
 func (s *devSettings) prepareTLS(now time.Time) error {
 	s.client = http.DefaultClient
 	if !s.tls {
 		return nil
 	}
-	authority, err := s.authority(now)
+	ca, err := s.loadCA(now)
 	if err != nil {
 		return fmt.Errorf("tls: %w", err)
 	}
 	cluster := ""
 	for i, name := range devNames {
 		cluster = s.options(i).ClusterInEffect()
-		if err := s.issue(authority, name, now, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name}); err != nil {
+		if err := s.issue(ca, name, now, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name}); err != nil {
 			return fmt.Errorf("tls: %w", err)
 		}
 	}
-	if err := s.issue(authority, devPerson, now, pki.Identity{Cluster: cluster, Role: pki.RoleAdmin, Name: devPerson}); err != nil {
+	if err := s.issue(ca, devAdminName, now, pki.Identity{Cluster: cluster, Role: pki.RoleAdmin, Name: devAdminName}); err != nil {
 		return fmt.Errorf("tls: %w", err)
 	}
 	trusted := x509.NewCertPool()
-	trusted.AppendCertsFromPEM(authority.Pair.Certificate)
+	trusted.AppendCertsFromPEM(ca.Pair.Certificate)
 	s.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: trusted}}}
 	return nil
 }
 
-// authority reads the authority of the directory, or makes it.
-func (s *devSettings) authority(now time.Time) (*pki.Authority, error) {
-	dir := s.certificates(devAuthority)
+// loadCA reads the CA from its directory, or creates it if it doesn't exist.
+func (s *devSettings) loadCA(now time.Time) (*pki.Authority, error) {
+	dir := s.certificateDir(devCADir)
 	certificate, err := os.ReadFile(filepath.Join(dir, pki.FileCertificate))
 	if errors.Is(err, fs.ErrNotExist) {
-		made, err := pki.NewAuthority("node dev", now.Add(-devSkew), now.Add(devAuthorityLife))
+		ca, err := pki.NewAuthority("node dev", now.Add(-devClockSkew), now.Add(devCALifetime))
 		if err != nil {
 			return nil, err
 		}
-		return made, writePair(dir, made.Pair, nil)
+		return ca, writePair(dir, ca.Pair, nil)
 	}
 	if err != nil {
 		return nil, err
@@ -80,27 +80,27 @@ func (s *devSettings) authority(now time.Time) (*pki.Authority, error) {
 	return pki.ReadAuthority(pki.Pair{Certificate: certificate, Key: key})
 }
 
-// issue writes a certificate for a holder on this machine.
-func (s *devSettings) issue(authority *pki.Authority, holder string, now time.Time, who pki.Identity) error {
-	pair, err := authority.Issue(pki.Request{
-		Identities: []pki.Identity{who},
+// issue issues a certificate for an identity on localhost, and writes it to the holder's directory.
+func (s *devSettings) issue(ca *pki.Authority, holder string, now time.Time, identity pki.Identity) error {
+	pair, err := ca.Issue(pki.Request{
+		Identities: []pki.Identity{identity},
 		DNSNames:   []string{"localhost"}, IPs: []net.IP{net.IPv4(127, 0, 0, 1), net.IPv6loopback},
-		NotBefore: now.Add(-devSkew), NotAfter: now.Add(devLife),
+		NotBefore: now.Add(-devClockSkew), NotAfter: now.Add(devCertLifetime),
 	})
 	if err != nil {
 		return err
 	}
-	return writePair(s.certificates(holder), pair, authority.Pair.Certificate)
+	return writePair(s.certificateDir(holder), pair, ca.Pair.Certificate)
 }
 
-// writePair writes a directory of certificates. The certificate comes last, since by
-// it the authority is known to be complete.
-func writePair(dir string, pair pki.Pair, authorities []byte) error {
+// writePair writes a key, its certificate and an optional CA bundle to dir. It writes the certificate last,
+// because loadCA takes that file as proof that the directory is complete.
+func writePair(dir string, pair pki.Pair, caBundle []byte) error {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return err
 	}
-	if authorities != nil {
-		if err := os.WriteFile(filepath.Join(dir, pki.FileAuthorities), authorities, 0o600); err != nil {
+	if caBundle != nil {
+		if err := os.WriteFile(filepath.Join(dir, pki.FileAuthorities), caBundle, 0o600); err != nil {
 			return err
 		}
 	}

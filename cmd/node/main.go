@@ -20,10 +20,8 @@ import (
 // version is set by the build.
 var version = "dev"
 
-// gcPercent is how much garbage may gather, in percent of what is in use, before it
-// is collected, unless GOGC tells. It is half of Go's default: an idle node has little
-// garbage and one with a million keys much in use, so this costs little time and spares a
-// quarter of the memory.
+// gcPercent is the default for GOGC, half of Go's own default. An idle node makes little garbage, and a node
+// with a million keys has a large live heap, so this costs little CPU and saves a quarter of the memory.
 const gcPercent = 50
 
 func main() {
@@ -36,7 +34,7 @@ func main() {
 	err := command().ExecuteContext(ctx)
 	if err != nil {
 		stderr := bounded.NewLogQueue(os.Stderr)       // A blocked output must not prevent the exit.
-		for line := range strings.Lines(err.Error()) { // One for each thing that is wrong.
+		for line := range strings.Lines(err.Error()) { // A joined error has one line for each problem.
 			fmt.Fprintln(stderr, "node:", strings.TrimSuffix(line, "\n"))
 		}
 		stderr.Flush()

@@ -47,7 +47,7 @@ func TestNodesPageHasAValidConfigFile(t *testing.T) {
 	}
 	var s settings
 	var c cobra.Command
-	s.flags(&c)
+	s.addFlags(&c)
 	if _, err := readConfig(path, c.Flags()); err != nil {
 		t.Fatal(err)
 	}

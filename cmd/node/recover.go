@@ -48,7 +48,7 @@ needs space for both copies. Repeating the same command changes nothing.`,
 	f.StringVar(&o.Address, "address", "", "host:port at which other nodes reach the survivor (default: as before)")
 	f.StringVar(&o.Confirm, "confirm", "", "repeat the data directory to confirm")
 	f.BoolVar(&o.AcceptDataLoss, "accept-data-loss", false, "accept the loss of writes that this member lacks")
-	s.log.flags(c)
+	s.log.addFlags(c)
 	s.log.level = "warn"
 	f.Lookup("log-level").DefValue = "warn"
 	return c
@@ -65,7 +65,7 @@ func (s *recoverSettings) run(c *cobra.Command) error {
 		if o.Confirm != "" || o.AcceptDataLoss {
 			return errors.New("cluster-id: is required to recover")
 		}
-		return s.show(c.OutOrStdout())
+		return s.printPlan(c.OutOrStdout())
 	}
 	if err := node.Recover(c.Context(), *o); err != nil {
 		return err
@@ -84,8 +84,8 @@ Start it without --cluster-id or with the new one. Then, for each other node:
 	return err
 }
 
-// show tells what a recovery would mean.
-func (s *recoverSettings) show(out io.Writer) error {
+// printPlan prints the data that a recovery would keep and lose, and the command that performs it.
+func (s *recoverSettings) printPlan(out io.Writer) error {
 	plan, err := node.PlanRecovery(s.options)
 	if err != nil {
 		return err

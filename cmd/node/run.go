@@ -55,11 +55,11 @@ The command line overrides the file.`,
 	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error {
 		return fmt.Errorf("%w; %s --help lists the flags", err, c.CommandPath())
 	})
-	s.flags(c)
+	s.addFlags(c)
 	return c
 }
 
-// noArguments refuses words that are no flags.
+// noArguments rejects positional arguments.
 func noArguments(c *cobra.Command, args []string) error {
 	if len(args) > 0 {
 		return fmt.Errorf("unexpected argument %q; see %s --help", args[0], c.CommandPath())
@@ -67,8 +67,8 @@ func noArguments(c *cobra.Command, args []string) error {
 	return nil
 }
 
-// flags declares the flags. Defaults that node.Options has are told, not set.
-func (s *settings) flags(c *cobra.Command) {
+// addFlags declares the flags. Defaults that node.Options applies appear only in the help texts.
+func (s *settings) addFlags(c *cobra.Command) {
 	f, o := c.Flags(), &s.options
 	f.StringVar(&s.config, "config", "", "YAML file with any of these settings")
 	f.StringSlice(optionalSettings, nil, "settings in --config that a version without them ignores instead of refusing the file")
@@ -110,15 +110,15 @@ func (s *settings) flags(c *cobra.Command) {
 	f.StringVar(&o.PlaintextTokens, "plaintext-tokens", "", "tokens sent without TLS in enforced mode: allowed or refused (default: refused with --client-tls)")
 	f.StringVar((*string)(&o.InitialAccessMode), "initial-access-mode", "", "minimum access mode until the store has one: open, report or enforced")
 	f.BoolVar(&s.console, "console", true, "serve the web console at /console/ on the client ports")
-	s.log.flags(c)
+	s.log.addFlags(c)
 }
 
 func (s *settings) run(c *cobra.Command) error {
 	levelFromFile := s.config != "" && !c.Flags().Changed(logLevelFlag)
-	var leftOut []string
+	var ignored []string
 	if s.config != "" {
 		var err error
-		if leftOut, err = readConfig(s.config, c.Flags()); err != nil {
+		if ignored, err = readConfig(s.config, c.Flags()); err != nil {
 			return err
 		}
 	}
@@ -154,7 +154,7 @@ func (s *settings) run(c *cobra.Command) error {
 	o.Logger, o.Audit = logger.With("node", o.Name), c.OutOrStdout()
 	// A closed log pipe must not stop the node, nor must a reload hook: the node rereads its files by itself.
 	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
-	for _, name := range leftOut {
+	for _, name := range ignored {
 		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.config)
 	}
 	if levelFromFile {
@@ -166,17 +166,17 @@ func (s *settings) run(c *cobra.Command) error {
 	})
 }
 
-// errLogFormat names the formats that there are.
+// errLogFormat is the error for an unknown --log-format.
 var errLogFormat = errors.New(`log-format: want "text" or "json"`)
 
-// logSettings are the flags about the log that people read.
+// logSettings holds the logging flags.
 type logSettings struct {
 	format, level string
 	// minLevel is the level in effect.
 	minLevel slog.LevelVar
 }
 
-func (l *logSettings) flags(c *cobra.Command) {
+func (l *logSettings) addFlags(c *cobra.Command) {
 	c.Flags().StringVar(&l.format, "log-format", "text", "log format on standard error: text or json")
 	c.Flags().StringVar(&l.level, logLevelFlag, "info", "minimum log level: debug, info, warn or error")
 }

@@ -10,14 +10,14 @@ const MaxListedNamespaces = 20
 
 // Access is one node's view of access control. Modes are open, report or enforced.
 type Access struct {
-	// MinimumMode is the floor in the store's document, or empty. InitialMode is the
-	// node's --initial-access-mode for as long as it stands in for that floor.
+	// MinimumMode is the minimum mode in the store's access document, or empty.
 	MinimumMode string `json:"minimumMode,omitempty"`
+	// InitialMode is the node's --initial-access-mode. It is empty once MinimumMode is set.
 	InitialMode string `json:"initialMode,omitempty"`
 	// DefaultMode is the effective mode of a namespace without its own.
 	DefaultMode string `json:"defaultMode"`
-	// OpenNamespaces and ReportNamespaces are the first namespaces that have an
-	// access document and that effective mode.
+	// OpenNamespaces and ReportNamespaces list up to MaxListedNamespaces namespaces that have an access document
+	// and the effective mode open or report, respectively.
 	OpenNamespaces   []string `json:"openNamespaces,omitempty"`
 	ReportNamespaces []string `json:"reportNamespaces,omitempty"`
 	// KeyIDs are the signing keys in use, sorted.
@@ -47,13 +47,15 @@ type IdentityFile struct {
 // Issuer is an accepted value of a token's iss claim.
 type Issuer struct {
 	Name string `json:"name"`
-	// Until ends the acceptance of a former issuer.
+	// Until, if set, is when tokens of this former issuer stop being accepted.
 	Until time.Time `json:"until,omitzero"`
-	// KeyIDs name the keys that sign for this issuer. Without them, the keys that no issuer names do.
+	// KeyIDs lists the keys that may sign for this issuer. If it is empty, all keys that no issuer lists may
+	// sign.
 	KeyIDs []string `json:"keyIDs,omitempty"`
 }
 
-// Whether enforced namespaces accept a token that another host sent without TLS.
+// The values of IdentityFile.PlaintextTokens. They say whether enforced namespaces accept a token that another
+// host sent without TLS.
 const (
 	PlaintextAllowed = "Allowed"
 	PlaintextRefused = "Refused"

@@ -1,9 +1,8 @@
 package admin
 
-// Status is what one node says of itself: GET /admin/v1/status.
+// Status is the response of GET /admin/v1/status: one node's view of itself and its cluster.
 type Status struct {
-	// Name is the node's name, ClusterID and MemberID its identity; MemberID
-	// is 16 hexadecimal digits.
+	// Name, ClusterID and MemberID identify the node. MemberID is 16 hexadecimal digits.
 	Name      string `json:"name"`
 	ClusterID string `json:"clusterID"`
 	MemberID  string `json:"memberID"`
@@ -11,43 +10,42 @@ type Status struct {
 	Address string `json:"address"`
 	// Version is the version of the node's program.
 	Version string `json:"version"`
-	// State tells how far the node has come: Initial, AwaitingAdd, Running,
-	// Removed or Stopping.
+	// State is the node's life cycle state.
 	State State `json:"state"`
 	// Role is Follower, PreCandidate, Candidate or Leader while Running.
 	Role string `json:"role,omitempty"`
-	// Leader is the name of the leader that this node follows, LeaderID its
-	// member ID; both are empty when it knows none.
+	// Leader is the name of the leader that this node follows. LeaderID is its
+	// member ID. Both are empty if no leader is known.
 	Leader   string `json:"leader,omitempty"`
 	LeaderID string `json:"leaderID,omitempty"`
 	Term     uint64 `json:"term"`
-	// Indexes of the log: what is committed, applied, first and last kept.
+	// These are the last committed index, the last applied index, and the first and last index in the log.
 	CommitIndex  uint64 `json:"commitIndex"`
 	AppliedIndex uint64 `json:"appliedIndex"`
 	FirstIndex   uint64 `json:"firstIndex"`
 	LastIndex    uint64 `json:"lastIndex"`
-	// LastTerm is the term of the last entry. Of two logs the one with the higher last
-	// term, or in the same term the higher last index, holds all that was acknowledged.
+	// LastTerm is the term of the last entry. Of two logs, the more up-to-date one has the higher last term or,
+	// with equal terms, the higher last index. It contains all acknowledged writes of the other.
 	LastTerm uint64 `json:"lastTerm"`
 	// SnapshotIndex is the index of the newest snapshot, 0 before the first.
 	SnapshotIndex uint64 `json:"snapshotIndex"`
-	// Faulty is set while the node's disk lacks what the node had acknowledged, up
-	// to MissingIndex: it neither votes by what it has nor stands for election,
-	// and fetches that from the others. Space is how much room its disk has left:
-	// plenty, low (nothing that adds bytes is taken) or full. Stalled is set while
-	// a write of the log takes longer than any disk in order does.
-	Faulty       bool   `json:"faulty,omitempty"`
+	// Faulty is set while the node's disk lacks entries that the node had acknowledged. The node fetches them
+	// from its peers. Meanwhile it starts no election, and doesn't base its votes on its shortened log.
+	Faulty bool `json:"faulty,omitempty"`
+	// MissingIndex is the index of the last lost entry while Faulty is set.
 	MissingIndex uint64 `json:"missingIndex,omitempty"`
-	Space        string `json:"space,omitempty"`
-	Stalled      bool   `json:"stalled,omitempty"`
-	// Parked tells, while the node is parked, why: it stores the log and votes, and
-	// neither serves nor leads. DisagreementIndex is the last index at which members'
-	// states were seen to differ, 0 once those of all voters are equal again.
-	Parked            string `json:"parked,omitempty"`
+	// Space is the state of the free disk space: plenty, low (writes that add data are refused) or full.
+	Space string `json:"space,omitempty"`
+	// Stalled is set while a log write takes longer than it would on any healthy disk.
+	Stalled bool `json:"stalled,omitempty"`
+	// Parked is the reason why the node is quarantined, or empty. A parked node stores the log and votes, but
+	// neither serves clients nor leads.
+	Parked string `json:"parked,omitempty"`
+	// DisagreementIndex is the last index at which members' states were seen to differ. It is 0 once all voters
+	// agree again.
 	DisagreementIndex uint64 `json:"disagreementIndex,omitempty"`
-	// LogsSetAside names the directories, in the node's data directory, of logs of
-	// which nothing could be used. They are kept for people to look at, and may be
-	// removed.
+	// LogsSetAside lists the subdirectories of the data directory to which the node has moved unusable logs.
+	// They remain for inspection, and may be deleted.
 	LogsSetAside []string `json:"logsSetAside,omitempty"`
 	// Forked is set while the node's committed log contradicts the leader's, as after a restore of
 	// volume snapshots from different moments. The node serves nothing, and repairs itself from the
@@ -58,10 +56,10 @@ type Status struct {
 	ForkBackups []string `json:"forkBackups,omitempty"`
 	// Encryption is nil on a node without a key file.
 	Encryption *Encryption `json:"encryption,omitempty"`
-	// ElectionTimeoutMaxMillis is the longest election timeout that the node runs
-	// with: how long a leader counts on a member that it doesn't hear from.
+	// ElectionTimeoutMaxMillis is the node's maximum election timeout. A leader considers a member reachable for
+	// that long after its last response.
 	ElectionTimeoutMaxMillis int64 `json:"electionTimeoutMaxMillis,omitempty"`
-	// Ready repeats /readyz, with the reason when not.
+	// Ready is the result of /readyz. If it is false, NotReadyReason explains why.
 	Ready          bool   `json:"ready"`
 	NotReadyReason string `json:"notReadyReason,omitempty"`
 	// StalenessMillis is the time since the node last passed a read barrier. It is nil before the
@@ -73,14 +71,13 @@ type Status struct {
 	StaleCause string `json:"staleCause,omitempty"`
 	// HoldsReaders is set while the node refuses readers because of --hold-readers.
 	HoldsReaders bool `json:"holdsReaders,omitempty"`
-	// Members is the membership that this node's log holds, MembershipIndex the
-	// index of the entry that made it so, and Joint whether it is on its way from
-	// one set of voters to another.
-	Members         []Member `json:"members"`
-	MembershipIndex uint64   `json:"membershipIndex"`
-	Joint           bool     `json:"joint,omitempty"`
-	// Managed is set on a cluster that an operator runs: it alone may change the
-	// membership.
+	// Members is the latest membership in this node's log.
+	Members []Member `json:"members"`
+	// MembershipIndex is the index of the entry that holds that membership.
+	MembershipIndex uint64 `json:"membershipIndex"`
+	// Joint is set during a change of voters (joint consensus).
+	Joint bool `json:"joint,omitempty"`
+	// Managed is set if an operator manages the cluster. Only the operator may then change the membership.
 	Managed bool `json:"managed,omitempty"`
 	// StateHashes are the latest hashes that the node has compared with its peers, and the hash at
 	// the last applied index, oldest first. Members that differ at an equal index and version hold
@@ -92,16 +89,15 @@ type Status struct {
 	Access   *Access   `json:"access,omitempty"`
 }
 
-// StateHash is the hash of a node's state after applying Index, in hexadecimal
-// digits. Version numbers the way in which it is made; those of different versions say
-// nothing of each other.
+// StateHash is the hash of a node's state after applying Index, in hexadecimal digits. Version identifies the
+// hash algorithm. Hashes of different versions can't be compared.
 type StateHash struct {
 	Index   uint64 `json:"index"`
 	Version uint32 `json:"version,omitempty"`
 	Hash    string `json:"hash"`
 }
 
-// State is a node's stage of life.
+// State is a state in a node's life cycle.
 type State string
 
 const (
@@ -112,43 +108,38 @@ const (
 	StateAwaitingAdd State = "AwaitingAdd"
 	// StateRunning: the node takes part in its cluster.
 	StateRunning State = "Running"
-	// StateRemoved: the node's member was removed from the cluster. It serves
-	// nobody and waits to be stopped; it never adds itself again.
+	// StateRemoved: the member was removed from the cluster. The node serves no clients and waits to be stopped.
+	// It never rejoins by itself.
 	StateRemoved State = "Removed"
-	// StateStopping: the node was asked to stop and is handing over.
+	// StateStopping: the node was asked to stop, and is draining.
 	StateStopping State = "Stopping"
 )
 
-// ExitDamaged is the code with which a node's program ends when its data directory
-// can't be used any more and the member has to be replaced: EX_DATAERR of sysexits.
-// A node that can't start has no other way to tell.
+// ExitDamaged is the exit code of a node whose data directory is corrupt, so that the member must be replaced.
+// It is EX_DATAERR of sysexits. A node that can't start has no other way to report this.
 const ExitDamaged = 65
 
-// Member is one place in the membership.
+// Member describes one member of the cluster. Only a leader reports the fields after Role.
 type Member struct {
 	MemberID string `json:"memberID"`
 	Name     string `json:"name"`
 	Address  string `json:"address"`
 	// Role is Voter or Learner.
 	Role string `json:"role"`
-	// MatchIndex is how far the member's log is known to agree with the
-	// leader's and SinceContactMillis how long ago the leader last heard from
-	// it; only a leader reports them.
-	MatchIndex         uint64 `json:"matchIndex,omitempty"`
+	// MatchIndex is the last index at which the member's log is known to match the leader's.
+	MatchIndex uint64 `json:"matchIndex,omitempty"`
+	// SinceContactMillis is the time since the leader last heard from the member.
 	SinceContactMillis *int64 `json:"sinceContactMillis,omitempty"`
-	// Progress is how the leader sends to the member: probe while it looks for
-	// the place where the logs agree, replicate, or snapshot. LagEntries is how
-	// many entries of the leader's log are not known to be on the member's disk.
-	// Only a leader reports them.
-	Progress   string  `json:"progress,omitempty"`
+	// Progress is the replication state: probe (searching for the last matching index), replicate or snapshot.
+	Progress string `json:"progress,omitempty"`
+	// LagEntries counts the leader's entries that aren't known to be on the member's disk.
 	LagEntries *uint64 `json:"lagEntries,omitempty"`
-	// DiskFull tells on a leader that the member takes no entries for want of
-	// room on its disk.
+	// DiskFull is set if the member accepts no entries because its disk is full.
 	DiskFull bool `json:"diskFull,omitempty"`
-	// Parked tells on a leader that the member is parked.
+	// Parked is set if the member is quarantined; see Status.Parked.
 	Parked bool `json:"parked,omitempty"`
-	// Promotable tells on a leader whether a learner may become a voter now, and
-	// NotPromotableReason why not.
-	Promotable          bool   `json:"promotable,omitempty"`
+	// Promotable is set if the member is a learner that may become a voter now.
+	Promotable bool `json:"promotable,omitempty"`
+	// NotPromotableReason explains why a learner isn't promotable.
 	NotPromotableReason string `json:"notPromotableReason,omitempty"`
 }

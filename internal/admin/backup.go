@@ -30,7 +30,7 @@ type BackupResult struct {
 	Error     string `json:"error,omitempty"`
 }
 
-// Restored is the answer to POST /admin/v1/restore. The store is durable on the node.
+// Restored is the response of POST /admin/v1/restore. The node sends it once the store is durable.
 type Restored struct {
 	// ClusterID and Revision are the new cluster's.
 	ClusterID string `json:"clusterID"`
@@ -52,7 +52,7 @@ func (c *Client) Backup(ctx context.Context, local bool) (io.ReadCloser, error) 
 			return response.Body, nil
 		}
 		defer response.Body.Close()
-		if err = decode(response, new(any)); err == nil {
+		if err = decodeResponse(response, new(any)); err == nil {
 			err = errors.New("the reply is not a backup: this is not the operations port of a node")
 		}
 	}
@@ -65,7 +65,7 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader) (*Restored, erro
 	response, err := c.stream(ctx, http.MethodPost, "/admin/v1/restore", backup)
 	if err == nil {
 		defer response.Body.Close()
-		err = decode(response, restored)
+		err = decodeResponse(response, restored)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("restore to %s: %w", c.BaseURL, err)
@@ -75,7 +75,7 @@ func (c *Client) Restore(ctx context.Context, backup io.Reader) (*Restored, erro
 
 // stream sends a request whose body or reply is a backup.
 func (c *Client) stream(ctx context.Context, method, path string, body io.Reader) (*http.Response, error) {
-	target, err := c.target(path)
+	target, err := c.urlFor(path)
 	if err != nil {
 		return nil, err
 	}

@@ -19,23 +19,21 @@ import (
 // cluster is a few KiB.
 const replyBytesMax = 1 << 20
 
-// Client asks one node's operations port. Its zero value lacks only BaseURL and
-// a credential. It is safe for concurrent use as long as its fields stay as they are.
+// Client calls the admin API of one node. It needs only BaseURL and a credential. It is safe for concurrent use
+// as long as its fields don't change.
 type Client struct {
 	// BaseURL is scheme, host and port: http://cfg-0.cfg-peers.prod.svc:8402.
 	BaseURL string
-	// Token is the bearer token. The admin endpoints refuse every request that has
-	// neither one nor, over TLS, a client certificate; one with both is judged by
-	// its token.
+	// Token is the bearer token. The admin API requires a token or a TLS client certificate. If a request has
+	// both, only the token counts.
 	Token string
-	// HTTPClient sends the requests; default http.DefaultClient. Deadlines come
-	// from each call's context. Redirects are never followed, whatever it says,
-	// so that the token goes nowhere else.
+	// HTTPClient sends the requests; default http.DefaultClient. Deadlines come from each call's context. Its
+	// redirect policy is ignored: Client follows no redirect, so that the token reaches no other server.
 	HTTPClient *http.Client
 }
 
-// Status returns what the node says of itself. A refusal is a *Problem; any other
-// error means that no answer came, or none that a node would give.
+// Status returns the node's status. An error response from the node is a *Problem. Any other error means that no
+// valid response arrived.
 func (c *Client) Status(ctx context.Context) (*Status, error) {
 	status := new(Status)
 	if err := c.send(ctx, request{method: http.MethodGet, path: "/admin/v1/status"}, status); err != nil {
@@ -44,7 +42,7 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	return status, nil
 }
 
-// request is what is sent to a node.
+// request describes one call of the admin API.
 type request struct {
 	method string
 	path   string
@@ -56,9 +54,9 @@ type request struct {
 	onRead func()
 }
 
-// send asks the node and decodes the answer.
-func (c *Client) send(ctx context.Context, r request, answer any) error {
-	target, err := c.target(r.path)
+// send sends a request and decodes the response into result.
+func (c *Client) send(ctx context.Context, r request, result any) error {
+	target, err := c.urlFor(r.path)
 	if err != nil {
 		return err
 	}
@@ -92,18 +90,17 @@ func (c *Client) send(ctx context.Context, r request, answer any) error {
 	if r.onRead != nil {
 		response.Body = notifyingBody{response.Body, r.onRead}
 	}
-	return decode(response, answer)
+	return decodeResponse(response, result)
 }
 
-// Check tells what is wrong with BaseURL, without asking anybody.
+// Check validates BaseURL. It sends no request.
 func (c *Client) Check() error {
-	_, err := c.target("")
+	_, err := c.urlFor("")
 	return err
 }
 
-// target returns the URL of path below BaseURL, which must be nothing but scheme,
-// host and port.
-func (c *Client) target(path string) (string, error) {
+// urlFor returns the URL of path. It fails unless BaseURL has only a scheme, a host and an optional port.
+func (c *Client) urlFor(path string) (string, error) {
 	base, err := url.Parse(c.BaseURL)
 	if err != nil {
 		return "", err
@@ -115,7 +112,7 @@ func (c *Client) target(path string) (string, error) {
 	return bare.String() + path, nil
 }
 
-// client returns HTTPClient in a form that follows no redirect.
+// client returns a copy of HTTPClient that follows no redirect.
 func (c *Client) client() *http.Client {
 	client := http.Client{}
 	if c.HTTPClient != nil {
@@ -125,8 +122,8 @@ func (c *Client) client() *http.Client {
 	return &client
 }
 
-// decode reads a reply into answer, or returns the problem that it holds.
-func decode(response *http.Response, answer any) error {
+// decodeResponse decodes a successful response into result. It returns a node's error response as a *Problem.
+func decodeResponse(response *http.Response, result any) error {
 	body, err := bounded.Read(response.Body, replyBytesMax)
 	if errors.Is(err, bounded.ErrTooLong) {
 		return fmt.Errorf("the reply is %w", err)
@@ -154,7 +151,7 @@ func decode(response *http.Response, answer any) error {
 	case mediaType != "application/json":
 		return fmt.Errorf("the reply is %q, not JSON: this is not the operations port of a node", mediaType)
 	}
-	if err := json.Unmarshal(body, answer); err != nil {
+	if err := json.Unmarshal(body, result); err != nil {
 		return fmt.Errorf("decode the reply: %w", err)
 	}
 	return nil

@@ -71,7 +71,7 @@ func TestFieldsOfANewerNodeAreIgnored(t *testing.T) {
 	}
 }
 
-func TestARefusalIsAProblem(t *testing.T) {
+func TestClientReturnsErrorResponseAsProblem(t *testing.T) {
 	client := node(t, func(w http.ResponseWriter, _ *http.Request) {
 		reply(w, 401, admin.ProblemType, `{"title":"Not known here","code":"unauthorized","detail":"wrong token","status":200}`)
 	})
@@ -89,7 +89,7 @@ func TestARefusalIsAProblem(t *testing.T) {
 	}
 }
 
-func TestRepliesThatNoNodeWouldGiveAreErrors(t *testing.T) {
+func TestClientRejectsForeignResponses(t *testing.T) {
 	for name, c := range map[string]struct {
 		status          int
 		mediaType, body string
@@ -108,7 +108,7 @@ func TestRepliesThatNoNodeWouldGiveAreErrors(t *testing.T) {
 				t.Fatalf("Status = %+v, want an error", status)
 			}
 			if !strings.Contains(err.Error(), c.says) || !strings.Contains(err.Error(), client.BaseURL) {
-				t.Errorf("error %q does not say %q and whom it asked", err, c.says)
+				t.Errorf("error %q lacks %q or the node's URL", err, c.says)
 			}
 		})
 	}
@@ -140,7 +140,7 @@ func TestBaseURLsOfAnotherFormAreRefused(t *testing.T) {
 	for _, base := range []string{"", "127.0.0.1:8402", "ftp://a", "http://", "http://a:8402/deep", "http://user@a", "http://a?x=1", "http://a\n"} {
 		client := &admin.Client{BaseURL: base, Token: "t"}
 		if _, err := client.Status(t.Context()); err == nil {
-			t.Errorf("a client for %q asked somebody", base)
+			t.Errorf("BaseURL %q was accepted, want an error", base)
 		}
 	}
 }

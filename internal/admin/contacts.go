@@ -26,7 +26,7 @@ const (
 	minSilence             = 3 * time.Second
 )
 
-// Contact says whether a leader hears from a member.
+// Contact classifies how recently a member has responded to the leader.
 type Contact string
 
 const (
@@ -51,7 +51,7 @@ type Contacts struct {
 	Version string `json:"version,omitempty"`
 }
 
-// ContactsOf derives a node's Contacts from its status, which may be that of any release.
+// ContactsOf derives a node's Contacts from its status. The node may run any release.
 func ContactsOf(status *Status) Contacts {
 	if status.Role != "Leader" {
 		return Contacts{}
@@ -79,8 +79,8 @@ func contactWith(member Member, electionTimeout time.Duration) Contact {
 	silence := time.Duration(*member.SinceContactMillis) * time.Millisecond
 	acknowledged := member.MatchIndex > 0
 	if !acknowledged {
-		// A new leader counts from its election, which came about this long after the old leader
-		// fell silent. Adding it makes a lost leader silent as soon as a lost follower.
+		// A new leader measures from its election, which came about this long after the old leader stopped
+		// responding. With this correction, a failed leader is reported as quickly as a failed follower.
 		silence += electionTimeout / 2
 	}
 	switch {

@@ -19,7 +19,8 @@ type OIDC struct {
 	Issuer string `json:"issuer"`
 	// ClientID names a public client, which has no secret.
 	ClientID string `json:"clientID"`
-	// Scopes always get openid. The default is email, profile, groups and offline_access, as far as the provider lists them.
+	// Scopes lists the scopes to request, to which openid is always added. The default is email, profile, groups
+	// and offline_access, as far as the provider lists them.
 	Scopes []string `json:"scopes,omitempty"`
 	// NameClaim is email by default. Like GroupsClaim, it may be a path such as realm_access.roles.
 	NameClaim string `json:"nameClaim,omitempty"`
@@ -50,13 +51,13 @@ var (
 	validHost = regexp.MustCompile(`^([A-Za-z0-9][-A-Za-z0-9._]*|\[[0-9A-Fa-f:]+\])(:[0-9]+)?$`)
 )
 
-// Digest is a short hash of all fields.
+// Digest returns a short hash of all fields.
 func (o *OIDC) Digest() string {
 	sum := sha256.Sum256(fmt.Appendf(nil, "%q", *o))
 	return hex.EncodeToString(sum[:8])
 }
 
-// Check returns the first fault. The error names the field.
+// Check returns an error that names the first invalid field.
 func (o *OIDC) Check() error {
 	if err := CheckProviderURL(o.Issuer); err != nil {
 		return fmt.Errorf("issuer: %w", err)

@@ -5,22 +5,21 @@ import "fmt"
 // ProblemType is the media type of a Problem.
 const ProblemType = "application/problem+json"
 
-// Problem is the body of every refusal on the operations port (RFC 9457), and the
-// error that Client returns for it. It never holds a token.
+// Problem is the body of an error response on the operations port (RFC 9457), and the error that Client returns
+// for it. It never contains a token.
 type Problem struct {
-	// Type names the kind of problem as a path, /problems/ and the code with
-	// dashes.
+	// Type is /problems/ followed by Code with dashes, such as /problems/not-leader.
 	Type string `json:"type"`
-	// Title is one sentence for people, the same for all problems of a kind.
+	// Title is a human-readable summary, the same for all problems of a kind.
 	Title string `json:"title"`
 	// Status is the HTTP status.
 	Status int `json:"status"`
-	// Code is the kind of problem for programs; it never changes its meaning.
+	// Code is the machine-readable kind of problem. A code never changes its meaning.
 	Code string `json:"code"`
 	// Detail says what was wrong this time and what to do about it.
 	Detail string `json:"detail,omitempty"`
-	// Outcome is "rejected" when nothing has changed, and "unknown" when what
-	// was asked for may have happened or may yet happen.
+	// Outcome is "rejected" if nothing has changed, and "unknown" if the request may have taken effect or still
+	// may.
 	Outcome string `json:"outcome"`
 	// Retryable is set when the same request may succeed later.
 	Retryable bool `json:"retryable"`
@@ -36,18 +35,15 @@ const (
 	OutcomeUnknown  = "unknown"
 )
 
-// The codes of problems that a program acts on; there are others, see package
-// opsapi.
+// The values of Problem.Code that callers act on. Package opsapi has others.
 const (
-	// CodeNotLeader: only the leader does this; Problem.Leader names it.
+	// CodeNotLeader: the request must go to the leader, which Problem.Leader names.
 	CodeNotLeader = "not_leader"
-	// CodeManaged: an operator runs the cluster and changes its membership.
+	// CodeManaged: only the cluster's operator may change the membership.
 	CodeManaged = "managed"
-	// CodeMembershipChanged: the membership is another one than the request was
-	// meant for.
+	// CodeMembershipChanged: the membership index differs from the request's If-Match.
 	CodeMembershipChanged = "membership_changed"
-	// CodeOutcomeUnknown: the time was up before it was known what became of the
-	// request.
+	// CodeOutcomeUnknown: the request timed out, and may still take effect.
 	CodeOutcomeUnknown = "outcome_unknown"
 	// CodeInvalid: a value in the request is out of range.
 	CodeInvalid = "invalid"

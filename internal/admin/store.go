@@ -21,8 +21,7 @@ type Store struct {
 	// the node's program knows.
 	FeatureLevel    uint64 `json:"featureLevel"`
 	MaxFeatureLevel uint64 `json:"maxFeatureLevel"`
-	// Warning is set when a full store would not fit the smallest member. It names
-	// the settings that would.
+	// Warning is set if a full store wouldn't fit the smallest member. It names settings that would fit.
 	Warning string `json:"warning,omitempty"`
 }
 
@@ -34,11 +33,11 @@ type StoreChange struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis,omitempty"`
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	FeatureLevel     uint64 `json:"featureLevel,omitempty"`
-	// AccessMode sets minimumMode in the store's access document: open, report or
-	// enforced. It takes its own revision, so a change with it has no other field.
+	// AccessMode sets minimumMode in the store's access document: open, report or enforced. It needs its own
+	// revision, so it can't be combined with other fields.
 	AccessMode string `json:"accessMode,omitempty"`
-	// ReleaseReaders ends the hold that Status.HoldsReaders reports, on the member
-	// that gets the request only. A change with it has no other field.
+	// ReleaseReaders lets readers in again (see Status.HoldsReaders), only on the member that receives the
+	// request. It can't be combined with other fields.
 	ReleaseReaders bool `json:"releaseReaders,omitempty"`
 }
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 )
 
-// ChangeKind says how a membership is to change.
+// ChangeKind is the kind of a membership change.
 type ChangeKind string
 
 const (
@@ -23,25 +23,25 @@ const (
 // Change is one change of the membership.
 type Change struct {
 	Kind ChangeKind
-	// Member is whom it is about.
+	// Member is the member to add, promote or remove.
 	Member NewMember
-	// IfIndex, unless 0, makes the change hold only for the membership that the
-	// entry of this index made; otherwise the code is membership_changed.
+	// IfIndex, unless 0, is the expected membership index. If the actual index differs, the change fails with
+	// CodeMembershipChanged.
 	IfIndex uint64
 }
 
 // NewMember is the body of POST /admin/v1/members. Promote and Remove look at its
 // ID only.
 type NewMember struct {
-	// MemberID is 16 hexadecimal digits; a node that waits to be added tells its
-	// own in its status.
+	// MemberID is 16 hexadecimal digits. A node that waits to be added reports its ID in its status.
 	MemberID string `json:"memberID"`
-	// Name is the node's name, and Address host:port at which its peers reach it.
-	Name    string `json:"name"`
+	// Name is the node's name.
+	Name string `json:"name"`
+	// Address is the host:port at which peers reach the node.
 	Address string `json:"address"`
 }
 
-// Membership is the answer to a change: it is complete, and this is what it made.
+// Membership is the response to a completed Change. It holds the resulting membership.
 type Membership struct {
 	Index   uint64   `json:"index"`
 	Members []Member `json:"members"`
@@ -49,58 +49,56 @@ type Membership struct {
 
 // TransferRequest is the body of POST /admin/v1/transfer.
 type TransferRequest struct {
-	// Target is the name or the member ID of the voter that is to lead; the one
-	// that is best prepared when it is empty.
+	// Target is the name or member ID of the voter that should lead. If it is empty, the leader picks the most
+	// suitable voter.
 	Target string `json:"target,omitempty"`
 }
 
-// Transfer is the answer: the node that was asked has made way.
+// Transfer is the response of POST /admin/v1/transfer. The node sends it after it has stepped down.
 type Transfer struct {
-	// Leader and LeaderID are whom it follows by now, empty when no other has
-	// taken over yet.
+	// Leader and LeaderID identify the new leader. They are empty if the node doesn't know one yet.
 	Leader   string `json:"leader,omitempty"`
 	LeaderID string `json:"leaderID,omitempty"`
 }
 
-// Snapshot is the answer to POST /admin/v1/snapshot: a snapshot that holds
-// everything that was applied when it was asked for is on disk.
+// Snapshot is the response of POST /admin/v1/snapshot. The snapshot is on disk, and includes every entry that
+// was applied before the request.
 type Snapshot struct {
 	Index uint64 `json:"index"`
 }
 
-// Verification is the answer to POST /admin/v1/verify: what was read from the
-// disk and found whole.
+// Verification is the response of POST /admin/v1/verify. It describes the data that the node has read from disk
+// and found intact.
 type Verification struct {
-	// FirstIndex and LastIndex bound the log's entries, each of which was read
-	// with its checksums, its term and its place in the chain of hashes.
+	// FirstIndex and LastIndex bound the verified entries. The node checked each entry's checksums, term and
+	// link in the hash chain.
 	FirstIndex uint64 `json:"firstIndex"`
 	LastIndex  uint64 `json:"lastIndex"`
 	Entries    uint64 `json:"entries"`
 	LogBytes   int64  `json:"logBytes"`
-	// SnapshotIndex is that of the newest snapshot, whose file of SnapshotBytes
-	// was read with all its checksums; 0 when there is none.
+	// SnapshotIndex and SnapshotBytes describe the newest snapshot, whose checksums were all verified. They are
+	// 0 without a snapshot.
 	SnapshotIndex uint64 `json:"snapshotIndex"`
 	SnapshotBytes int64  `json:"snapshotBytes"`
-	// StateHashes are to be compared with those of the other members.
+	// StateHashes lets the caller compare this member's state with the other members'.
 	StateHashes []StateHash `json:"stateHashes"`
-	// TookMillis is how long it took.
+	// TookMillis is the duration of the verification.
 	TookMillis int64 `json:"tookMillis"`
 }
 
-// ChangeMembership makes one change of the membership through the leader, and
-// returns when it is complete: both halves of it, if it is a change of voters.
-// A *Problem with OutcomeUnknown, as any error that is not a *Problem, means that
-// the change may have been made, or may yet be: the next status tells.
+// ChangeMembership asks the leader for one membership change, and returns when it is complete, including both
+// phases of joint consensus. After a *Problem with OutcomeUnknown, or an error that isn't a *Problem, the change
+// may have taken effect or still may. The next status shows the result.
 func (c *Client) ChangeMembership(ctx context.Context, change Change) (*Membership, error) {
-	at := "/admin/v1/members/" + url.PathEscape(change.Member.MemberID)
+	memberPath := "/admin/v1/members/" + url.PathEscape(change.Member.MemberID)
 	r := request{ifMatch: change.IfIndex}
 	switch change.Kind {
 	case AddLearner:
 		r.method, r.path, r.body = http.MethodPost, "/admin/v1/members", &change.Member
 	case Promote:
-		r.method, r.path = http.MethodPost, at+"/promote"
+		r.method, r.path = http.MethodPost, memberPath+"/promote"
 	case Remove:
-		r.method, r.path = http.MethodDelete, at
+		r.method, r.path = http.MethodDelete, memberPath
 	default:
 		return nil, fmt.Errorf("unknown membership change %q", change.Kind)
 	}
@@ -111,8 +109,8 @@ func (c *Client) ChangeMembership(ctx context.Context, change Change) (*Membersh
 	return membership, nil
 }
 
-// TransferLeadership makes the leader hand over to a voter, and returns once it
-// has. The target is a name or a member ID; the best prepared when it is empty.
+// TransferLeadership asks the leader to transfer its leadership, and returns once it has stepped down. target is
+// a voter's name or member ID, or empty for the most suitable voter.
 func (c *Client) TransferLeadership(ctx context.Context, target string) (*Transfer, error) {
 	transfer := new(Transfer)
 	r := request{method: http.MethodPost, path: "/admin/v1/transfer", body: &TransferRequest{Target: target}}
@@ -122,8 +120,7 @@ func (c *Client) TransferLeadership(ctx context.Context, target string) (*Transf
 	return transfer, nil
 }
 
-// Snapshot makes the node write a snapshot of its state, from which its log can
-// be cut.
+// Snapshot makes the node write a snapshot of its state, which lets it compact its log.
 func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	snapshot := new(Snapshot)
 	if err := c.send(ctx, request{method: http.MethodPost, path: "/admin/v1/snapshot"}, snapshot); err != nil {
@@ -132,8 +129,8 @@ func (c *Client) Snapshot(ctx context.Context) (*Snapshot, error) {
 	return snapshot, nil
 }
 
-// Verify makes the node read its whole log and its newest snapshot from the disk.
-// A *Problem with the code damaged says what is not whole.
+// Verify makes the node check its entire log and its newest snapshot on disk. It reports corruption as a
+// *Problem with the code "damaged".
 func (c *Client) Verify(ctx context.Context) (*Verification, error) {
 	verification := new(Verification)
 	if err := c.send(ctx, request{method: http.MethodPost, path: "/admin/v1/verify"}, verification); err != nil {
@@ -142,5 +139,5 @@ func (c *Client) Verify(ctx context.Context) (*Verification, error) {
 	return verification, nil
 }
 
-// quoteIndex is the form in which an index stands in If-Match.
+// quoteIndex formats a membership index for the If-Match header.
 func quoteIndex(index uint64) string { return `"` + strconv.FormatUint(index, 10) + `"` }

@@ -51,7 +51,7 @@ func load(file io.Reader, identities ...age.Identity) (*config.View, error) {
 	return state.View(), nil
 }
 
-func TestEveryCutAndEveryChangedByteIsNoticed(t *testing.T) {
+func TestUnpackDetectsTruncationAndCorruption(t *testing.T) {
 	tier.Long(t)
 	key := must(age.GenerateX25519Identity())
 	for form, file := range map[string][]byte{"plain": sample(1), "gzip": packed(), "age": packed(key.Recipient())} {

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
-// maxIdentityFileBytes bounds what is read of an identity file.
+// maxIdentityFileBytes limits how much of an identity file is read.
 const maxIdentityFileBytes = 1 << 20
 
 // Recipients are the public keys that a backup is encrypted for.

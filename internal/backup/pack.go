@@ -16,7 +16,7 @@ const (
 	gzipMagic = "\x1f\x8b"
 )
 
-// ErrKey marks an encrypted backup that the given identities don't open.
+// ErrKey means that none of the given identities can decrypt the backup.
 var ErrKey = errors.New("the backup is encrypted")
 
 // Pack writes the backup compressed, and encrypted if there are recipients.
@@ -56,7 +56,7 @@ func Unpack(file io.Reader, identities Identities) (*Reader, error) {
 			return nil, fmt.Errorf("%w for another key; use the private key of one of its recipients", ErrKey)
 		}
 		if err != nil {
-			return nil, source.explain(err)
+			return nil, source.causeOf(err)
 		}
 		in = bufio.NewReader(plain)
 	}
@@ -64,10 +64,10 @@ func Unpack(file io.Reader, identities Identities) (*Reader, error) {
 	if startsWith(in, gzipMagic) {
 		var err error
 		if plain, err = gzip.NewReader(in); err != nil {
-			return nil, source.explain(err)
+			return nil, source.causeOf(err)
 		}
 	}
-	r, err := NewReader(unpacked{plain, source})
+	r, err := NewReader(unpackedReader{plain, source})
 	if err == nil {
 		r.Encrypted = encrypted
 	}
@@ -79,14 +79,16 @@ func startsWith(in *bufio.Reader, prefix string) bool {
 	return bytes.Equal(start, []byte(prefix))
 }
 
-// Source is a reader that tells a failed transfer from a damaged file.
+// Source wraps a reader and records its first error, so that callers can distinguish a failed transfer from a
+// corrupt file.
 type Source struct {
 	From io.Reader
-	// Progress, unless nil, gets Bytes after each read.
+	// Progress, unless nil, is called with Bytes after each read.
 	Progress func(bytes int64)
-	// Bytes counts what was read. Err is the first error other than io.EOF.
+	// Bytes counts the bytes read.
 	Bytes int64
-	Err   error
+	// Err is the first error other than io.EOF.
+	Err error
 }
 
 // Read implements io.Reader. It repeats its first error.
@@ -108,8 +110,8 @@ func (s *Source) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// explain turns an error of decryption or decompression into its cause.
-func (s *Source) explain(err error) error {
+// causeOf returns the cause of a decryption or decompression error: the source's own error, or else ErrDamaged.
+func (s *Source) causeOf(err error) error {
 	switch {
 	case s.Err != nil:
 		return s.Err
@@ -119,15 +121,16 @@ func (s *Source) explain(err error) error {
 	return Damaged("before byte %d: %.200v", s.Bytes, err)
 }
 
-type unpacked struct {
+// unpackedReader reads the decrypted and decompressed stream, and replaces each error with its cause.
+type unpackedReader struct {
 	plain  io.Reader
 	source *Source
 }
 
-func (u unpacked) Read(p []byte) (int, error) {
+func (u unpackedReader) Read(p []byte) (int, error) {
 	n, err := u.plain.Read(p)
 	if err != nil && (err != io.EOF || u.source.Err != nil) {
-		err = u.source.explain(err)
+		err = u.source.causeOf(err)
 	}
 	return n, err
 }

@@ -15,7 +15,7 @@ import (
 )
 
 var (
-	// ErrDamaged marks a file that is truncated, altered or no backup at all.
+	// ErrDamaged means that the file is corrupt: truncated, altered or not a backup.
 	ErrDamaged = errors.New("the backup is damaged")
 	// ErrTooNew marks a format or feature level that this program doesn't know.
 	ErrTooNew = errors.New("the backup is too new")
@@ -37,9 +37,9 @@ type Reader struct {
 	// head holds the bytes before the first chunk.
 	head   []byte
 	offset int64
-	// left is the unread part of the current chunk.
-	left int
-	err  error
+	// chunkLeft counts the unread bytes of the current chunk.
+	chunkLeft int
+	err       error
 }
 
 // snapshotMagic starts the snapshots and fork files in a member's data directory.
@@ -48,7 +48,7 @@ const snapshotMagic = "CNCLSNAP"
 // NewReader reads the header of an uncompressed backup.
 func NewReader(from io.Reader) (*Reader, error) {
 	r := &Reader{from: from, sum: sha256.New(), head: make([]byte, preludeBytes)}
-	if err := r.fill(r.head); err != nil {
+	if err := r.readFull(r.head); err != nil {
 		return nil, err
 	}
 	if bytes.HasPrefix(r.head, []byte(snapshotMagic)) {
@@ -59,7 +59,7 @@ func NewReader(from io.Reader) (*Reader, error) {
 	}
 	end := preludeBytes + int(binary.BigEndian.Uint16(r.head[preludeBytes-2:]))
 	r.head = append(r.head, make([]byte, end+crc32.Size-preludeBytes)...)
-	if err := r.fill(r.head[preludeBytes:]); err != nil {
+	if err := r.readFull(r.head[preludeBytes:]); err != nil {
 		return nil, err
 	}
 	if crc32.ChecksumIEEE(r.head[:end]) != binary.BigEndian.Uint32(r.head[end:]) {
@@ -79,36 +79,36 @@ func (r *Reader) Offset() int64 { return r.offset }
 
 // Read returns the store's snapshot. The data is verified only at io.EOF.
 func (r *Reader) Read(p []byte) (int, error) {
-	if r.err == nil && r.left == 0 {
+	if r.err == nil && r.chunkLeft == 0 {
 		r.err = r.nextChunk()
 	}
-	p = p[:min(len(p), r.left)]
+	p = p[:min(len(p), r.chunkLeft)]
 	if r.err == nil {
-		r.err = r.fill(p)
+		r.err = r.readFull(p)
 	}
 	if r.err != nil {
 		return 0, r.err
 	}
-	r.left -= len(p)
+	r.chunkLeft -= len(p)
 	return len(p), nil
 }
 
 // nextChunk starts the next chunk, or checks the end of the file.
 func (r *Reader) nextChunk() error {
 	var field [4]byte
-	if err := r.fill(field[:]); err != nil {
+	if err := r.readFull(field[:]); err != nil {
 		return err
 	}
 	length := binary.BigEndian.Uint32(field[:])
 	if length > maxChunkBytes {
 		return Damaged("the chunk at byte %d has an invalid length", r.offset)
 	}
-	r.left = int(length)
+	r.chunkLeft = int(length)
 	if length > 0 {
 		return nil
 	}
 	want, got := r.sum.Sum(nil), make([]byte, sha256.Size)
-	if err := r.fill(got); err != nil {
+	if err := r.readFull(got); err != nil {
 		return err
 	}
 	if !bytes.Equal(got, want) {
@@ -121,11 +121,12 @@ func (r *Reader) nextChunk() error {
 	return err
 }
 
-func (r *Reader) fill(p []byte) error {
+// readFull fills p, and updates the checksum and the offset.
+func (r *Reader) readFull(p []byte) error {
 	n, err := io.ReadFull(r.from, p)
 	r.sum.Write(p[:n])
 	r.offset += int64(n)
-	if err == io.EOF || err == io.ErrUnexpectedEOF { // A wrapped one is a failure of the source.
+	if err == io.EOF || err == io.ErrUnexpectedEOF { // A wrapped EOF means a failed transfer, not a short file.
 		return Damaged("it is truncated after %d uncompressed bytes", r.offset)
 	}
 	return err

@@ -31,9 +31,9 @@ type Header struct {
 	OldestRevision uint64 `json:"oldestRevision"`
 	FeatureLevel   uint64 `json:"featureLevel"`
 	Keys           int    `json:"keys"`
-	// StateBytes is what the store counts against a member's memory limit.
+	// StateBytes is the store's size, as counted against a member's memory limit.
 	StateBytes int64 `json:"stateBytes"`
-	// Version is that of the node's program.
+	// Version is the version of the node that took the backup.
 	Version string `json:"version"`
 }
 
@@ -54,6 +54,7 @@ func Write(w io.Writer, header Header, snapshot io.WriterTo) error {
 	if _, err := snapshot.WriteTo(chunkWriter{summed}); err != nil {
 		return err
 	}
+	// A chunk of length 0 ends the snapshot.
 	if _, err := summed.Write(make([]byte, 4)); err != nil {
 		return err
 	}

@@ -19,7 +19,7 @@ import (
 
 // S3Options say how to reach an S3 server.
 type S3Options struct {
-	// Endpoint is the server's URL. An empty Region is requested from the server.
+	// Endpoint is the server's URL. If Region is empty, the client asks the server for it.
 	Endpoint, Region string
 	// CA holds PEM certificates that replace the public roots.
 	CA                                 []byte
@@ -33,7 +33,7 @@ type S3Options struct {
 	dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// bucket is a storage under an S3 prefix.
+// bucket implements storage under an S3 prefix.
 type bucket struct {
 	client *minio.Core
 	// prefix is empty or ends in a slash.
@@ -69,7 +69,7 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 		lookup = minio.BucketLookupDNS
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: keys, Secure: endpoint.Scheme == "https", Region: o.Region, Transport: transport, MaxRetries: attempts, BucketLookup: lookup,
+		Creds: keys, Secure: endpoint.Scheme == "https", Region: o.Region, Transport: transport, MaxRetries: maxAttempts, BucketLookup: lookup,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("--s3-endpoint: %w", err)
@@ -114,32 +114,32 @@ func (b *bucket) findRegion(ctx context.Context) error {
 
 func (b *bucket) get(ctx context.Context, name string) (io.ReadCloser, int64, error) {
 	if err := b.findRegion(ctx); err != nil {
-		return nil, 0, b.explain("read", name, err)
+		return nil, 0, b.wrapError("read", name, err)
 	}
 	content, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return content, info.Size, b.explain("read", name, err)
+	return content, info.Size, b.wrapError("read", name, err)
 }
 
 func (b *bucket) list(ctx context.Context, folder string, visit func(string, int64)) error {
 	if err := b.findRegion(ctx); err != nil {
-		return b.explain("list", folder, err)
+		return b.wrapError("list", folder, err)
 	}
 	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix + folder}) {
 		if object.Err != nil {
-			return b.explain("list", folder, object.Err)
+			return b.wrapError("list", folder, object.Err)
 		}
 		visit(strings.TrimPrefix(object.Key, b.prefix+folder), object.Size)
 	}
 	return ctx.Err() // A canceled listing ends without an error.
 }
 
-// remove always follows a put or a list, so the region is known.
+// remove deletes an object. It needs no findRegion, because it always follows a put or a list.
 func (b *bucket) remove(ctx context.Context, name string) error {
-	return b.explain("delete", name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+	return b.wrapError("delete", name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
 }
 
-// explain adds the place and a remedy to an error of the S3 client.
-func (b *bucket) explain(verb, name string, err error) error {
+// wrapError adds the object's URL and a remedy to an error of the S3 client. It returns nil for nil.
+func (b *bucket) wrapError(verb, name string, err error) error {
 	remedy := "check --s3-endpoint, --s3-region and the server's free space"
 	switch code := minio.ToErrorResponse(err).Code; {
 	case err == nil:

@@ -97,7 +97,7 @@ func TestRegionLookupAndReadBackAreRetried(t *testing.T) {
 func TestUnreadableUploadIsKeptButNotListed(t *testing.T) {
 	tier.Long(t)
 	var breaks atomic.Int64
-	breaks.Store(attempts)
+	breaks.Store(maxAttempts)
 	r, dir := behindProxy(t, S3Options{Endpoint: "http://s3.invalid"}, func(w http.ResponseWriter, r *http.Request) bool {
 		return breakReadBack(w, r, &breaks)
 	})

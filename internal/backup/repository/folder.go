@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/atomicfile"
 )
 
-// folder is a storage on a file system.
+// folder implements storage in a local directory.
 type folder string
 
 func (f folder) locate(name string) string { return filepath.Join(string(f), filepath.FromSlash(name)) }
@@ -26,7 +26,7 @@ func (f folder) put(_ context.Context, name string, content io.Reader, _ int64) 
 	return f.commit(temporary, name)
 }
 
-// stage writes a durable temporary file beside name, and returns its name.
+// stage writes content to a durable temporary file next to name, and returns the temporary name.
 func (f folder) stage(name string, content io.Reader) (string, error) {
 	if err := os.MkdirAll(filepath.Dir(f.locate(name)), 0o750); err != nil {
 		return "", err
@@ -43,7 +43,7 @@ func (f folder) commit(temporary, name string) error {
 	return errors.Join(atomicfile.SyncDir(filepath.Dir(f.locate(name))), atomicfile.SyncDir(string(f)))
 }
 
-// commitNew is commit for a name that must not exist. If it does, the staged file stays.
+// commitNew renames a staged file like commit, but fails if name exists. The staged file then remains.
 func (f folder) commitNew(temporary, name string) error {
 	from, to := f.locate(temporary), f.locate(name)
 	err := os.Link(from, to)

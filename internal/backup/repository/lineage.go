@@ -10,11 +10,11 @@ import (
 )
 
 const (
-	// membersPrefix starts a marker's second line, which sha256sum takes for a comment. The marker
-	// repeats backup.Header.Members, because the backup may be encrypted.
+	// membersPrefix starts the second line of a marker, the .sha256 file of a backup. sha256sum treats the line
+	// as a comment. The marker repeats backup.Header.Members, because the backup may be encrypted.
 	membersPrefix  = "# members "
 	markerBytesMax = 8 << 10
-	// comparedBackupsMax is how many of the newest backups are searched for another cluster's.
+	// comparedBackupsMax is how many of the newest backups checkLineage compares.
 	comparedBackupsMax = 200
 )
 
@@ -42,9 +42,9 @@ func (r *Repository) readMembers(ctx context.Context, name string) ([]string, er
 	return strings.Fields(line), err
 }
 
-// splitByLineage separates the backups of the named backup's cluster from those of other clusters
-// with the same ID. A backup belongs to the cluster if it shares a member with a later one that does,
-// or names no members. All lists are oldest first.
+// splitByLineage separates the backups of the named backup's cluster (own) from backups of other clusters with
+// the same ID (foreign). A backup is own if it lists no members, or shares a member with the named backup or a
+// later own backup. All lists are oldest first.
 func (r *Repository) splitByLineage(ctx context.Context, name string, all []Entry) (own, foreign []Entry, err error) {
 	known, err := r.readMembers(ctx, name)
 	if err != nil || len(known) == 0 {

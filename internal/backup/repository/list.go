@@ -18,8 +18,8 @@ const (
 	markerSuffix = ".sha256"
 )
 
-// ownName matches a backup, its marker and their temporary files.
-var ownName = sync.OnceValue(func() *regexp.Regexp {
+// fileNamePattern matches the names of a backup, its marker (the .sha256 file) and their temporary files.
+var fileNamePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`^(\d{8}T\d{6}\.\d{3}Z)-(\d+)\.backup\.gz(\.age)?(\.sha256)?(\.\d+\.tmp)?$`)
 })
 
@@ -67,7 +67,7 @@ func (r *Repository) List(ctx context.Context) ([]Entry, error) {
 func (r *Repository) scan(ctx context.Context, clusterID string) (backups, leftovers []Entry, err error) {
 	files := map[string]Entry{}
 	err = r.storage.list(ctx, clusterID+"/", func(name string, size int64) {
-		parts := ownName().FindStringSubmatch(name)
+		parts := fileNamePattern().FindStringSubmatch(name)
 		if parts == nil {
 			return
 		}
@@ -114,7 +114,7 @@ func (r *Repository) Choose(ctx context.Context, selector string) (string, error
 	if len(backups) == 0 {
 		return "", fmt.Errorf("%w: %s", ErrNotFound, r.ExplainEmpty(selector))
 	}
-	name, err := newest(backups)
+	name, err := chooseNewest(backups)
 	if err != nil {
 		return "", err
 	}
@@ -130,8 +130,9 @@ func (r *Repository) ExplainEmpty(folder string) string {
 		"); use the location that backup save was given, or name the backup file itself"
 }
 
-// newest picks the last backup, unless the choice is ambiguous.
-func newest(backups []Entry) (string, error) {
+// chooseNewest returns the name of the last backup. It fails if the backups are from several clusters, or if an
+// earlier backup has a higher revision.
+func chooseNewest(backups []Entry) (string, error) {
 	var names []string
 	for i, b := range backups {
 		if i+1 == len(backups) || backups[i+1].ClusterID != b.ClusterID {

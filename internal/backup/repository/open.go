@@ -11,21 +11,22 @@ import (
 	"github.com/conclave-dev/conclave/internal/backup"
 )
 
-// errUnmarked says nothing about the content: a save to one file writes no marker.
+// errUnmarked means that a backup has no marker (.sha256 file). The backup may still be intact, because a save
+// to a single file writes no marker.
 var errUnmarked = errors.New("its " + markerSuffix + " file is missing or empty; verify the backup without --checksum-only")
 
-// File is a stored backup. If it has a marker, Read returns io.EOF only after the
-// content has matched it.
+// File is an open backup. If it has a marker, Read returns io.EOF only if the content matches the marker's
+// SHA-256.
 type File struct {
 	SizeBytes int64
 	// Marked reports whether the file has a marker.
 	Marked bool
 
-	content  io.ReadCloser
-	want     string
-	sum      hash.Hash
-	done     int64
-	progress func(done, total int64)
+	content   io.ReadCloser
+	wantSum   string
+	sum       hash.Hash
+	bytesRead int64
+	progress  func(done, total int64)
 }
 
 // Open opens a backup by name. The caller closes it.
@@ -50,19 +51,19 @@ func (r *Repository) open(ctx context.Context, name, want string) (*File, error)
 	if err != nil {
 		return nil, err
 	}
-	return &File{SizeBytes: size, Marked: want != "", content: content, want: want, sum: sha256.New(), progress: r.Progress}, nil
+	return &File{SizeBytes: size, Marked: want != "", content: content, wantSum: want, sum: sha256.New(), progress: r.Progress}, nil
 }
 
 // Read implements io.Reader.
 func (f *File) Read(p []byte) (int, error) {
 	n, err := f.content.Read(p)
 	f.sum.Write(p[:n])
-	f.done += int64(n)
+	f.bytesRead += int64(n)
 	if f.progress != nil {
-		f.progress(f.done, f.SizeBytes)
+		f.progress(f.bytesRead, f.SizeBytes)
 	}
-	if err == io.EOF && f.Marked && hex.EncodeToString(f.sum.Sum(nil)) != f.want {
-		return n, backup.Damaged("its %d bytes don't match the SHA-256 of what was saved", f.done)
+	if err == io.EOF && f.Marked && hex.EncodeToString(f.sum.Sum(nil)) != f.wantSum {
+		return n, backup.Damaged("its %d bytes don't match the SHA-256 of what was saved", f.bytesRead)
 	}
 	return n, err
 }

@@ -19,18 +19,18 @@ type storage interface {
 	get(ctx context.Context, name string) (content io.ReadCloser, size int64, err error)
 	// list visits the entries of one folder. Subfolders end in a slash.
 	list(ctx context.Context, folder string, visit func(name string, size int64)) error
-	// remove accepts a missing file.
+	// remove deletes a file. A missing file isn't an error.
 	remove(ctx context.Context, name string) error
-	// locate returns a name as the user would write it.
+	// locate returns the full path or URL of a file.
 	locate(name string) string
 }
 
 // ErrNotFound marks a missing backup.
 var ErrNotFound = errors.New("no such backup")
 
-// Repository is a place with backups, or one backup file.
+// Repository is a folder or an S3 prefix with backups, or a single backup file.
 type Repository struct {
-	// Progress, unless nil, is told how far a file was read.
+	// Progress, unless nil, is called after each read with the bytes read so far and the file's size.
 	Progress func(done, total int64)
 
 	storage storage
@@ -52,8 +52,8 @@ func mistypedS3(location string) bool {
 // BACKEND:PATH. It matches neither a drive letter nor a time of day in a file's name.
 var remoteLocation = regexp.MustCompile(`^([^/\\:]+@[^/\\:]+:(\D|$)|[^/\\:]{2,}:[/~]|(?i:sftp|rest|rclone|b2|gs|azure|swift):)`)
 
-// New parses a location and contacts nobody. A local path is a folder if it is
-// one or ends in a slash. An S3 URL is a prefix unless it ends in .backup, .gz or .age.
+// New returns the repository at a location, without any network request. A local path is a folder if it is an
+// existing directory or ends in a slash. An S3 URL is a prefix unless it ends in .backup, .gz or .age.
 func New(location string, o S3Options) (*Repository, error) {
 	r := &Repository{}
 	switch {

@@ -82,7 +82,7 @@ func wantError(t *testing.T, err error, text string) {
 	}
 }
 
-func TestRetentionSparesForeignFilesAndTheLastGoodBackups(t *testing.T) {
+func TestRetentionKeepsForeignFilesAndLastIntactBackups(t *testing.T) {
 	onBoth(t, func(t *testing.T, r *Repository, dir string) {
 		put := func(name string) { must(0, r.storage.put(t.Context(), name, strings.NewReader("x"), 1)) }
 		old := "20250101T000000.000Z-1.backup.gz"

@@ -8,18 +8,18 @@ import (
 	"time"
 )
 
-// keepGood is the number of intact backups that retention leaves, whatever their age.
-const keepGood = 3
+// minIntactBackups is the number of intact backups that retention leaves, whatever their age.
+const minIntactBackups = 3
 
-// Prune deletes the backups of saved's cluster that are older than saved by more
-// than keep. It keeps the newest keepGood intact backups, any with a higher revision than saved,
+// Prune applies retention after a save. It deletes the backups of saved's cluster that are older than saved by
+// more than maxAge. It keeps the newest minIntactBackups intact backups, any with a higher revision than saved,
 // and backups of another cluster with the same ID. An error doesn't affect saved.
-func (r *Repository) Prune(ctx context.Context, saved Entry, keep time.Duration) (deleted int, err error) {
+func (r *Repository) Prune(ctx context.Context, saved Entry, maxAge time.Duration) (deleted int, err error) {
 	backups, leftovers, err := r.scan(ctx, saved.ClusterID)
 	if err != nil {
 		return 0, err
 	}
-	expired := func(e Entry) bool { return saved.Time.Sub(e.Time) > keep && e.Revision <= saved.Revision }
+	expired := func(e Entry) bool { return saved.Time.Sub(e.Time) > maxAge && e.Revision <= saved.Revision }
 	if !slices.ContainsFunc(backups, expired) && !slices.ContainsFunc(leftovers, expired) {
 		return 0, nil
 	}
@@ -27,34 +27,34 @@ func (r *Repository) Prune(ctx context.Context, saved Entry, keep time.Duration)
 	if err != nil {
 		return 0, err
 	}
-	var damage error
-	good := 0
+	var checkErr error
+	intact := 0
 	for _, b := range slices.Backward(backups) {
 		switch {
 		case b.Name == saved.Name:
-			good++
-		case good < keepGood:
+			intact++
+		case intact < minIntactBackups:
 			if err := r.Check(ctx, b.Name); err == nil {
-				good++
-			} else if damage == nil {
-				damage = fmt.Errorf("%s: %w", r.Locate(b.Name), err)
+				intact++
+			} else if checkErr == nil {
+				checkErr = fmt.Errorf("%s: %w", r.Locate(b.Name), err)
 			}
 		case expired(b):
 			if err := r.delete(ctx, b.Name); err != nil {
-				return deleted, errors.Join(damage, err)
+				return deleted, errors.Join(checkErr, err)
 			}
 			deleted++
 		}
 	}
 	for _, file := range leftovers {
-		// A file without a marker may be a good backup that was copied here.
-		if good >= keepGood && expired(file) {
+		// A file without a .sha256 marker may be an intact backup that was copied here.
+		if intact >= minIntactBackups && expired(file) {
 			if err := r.storage.remove(ctx, file.Name); err != nil {
-				return deleted, errors.Join(damage, err)
+				return deleted, errors.Join(checkErr, err)
 			}
 		}
 	}
-	return deleted, damage
+	return deleted, checkErr
 }
 
 func (r *Repository) delete(ctx context.Context, name string) error {

@@ -53,7 +53,8 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 	return entry, err
 }
 
-// saveMarked stores a backup, and then the marker that makes it count.
+// saveMarked stores and verifies a backup, and then writes its marker, the .sha256 file without which it isn't
+// listed.
 func (r *Repository) saveMarked(
 	ctx context.Context, name string, content io.Reader, sum func() string, members []string,
 ) error {
@@ -92,8 +93,8 @@ func (r *Repository) saveFile(ctx context.Context, name string, content io.Reade
 	return dir.commitNew(temporary, name)
 }
 
-// readBack compares a stored file with its SHA-256. It deletes a file that keeps
-// differing. A file that can't be read may be good, so it stays.
+// readBack compares a stored file with its SHA-256, with retries. It deletes the file if the last attempt still
+// finds a mismatch. It keeps an unreadable file, which may be intact.
 func (r *Repository) readBack(ctx context.Context, name, sum string) error {
 	err := retry(ctx, func() error {
 		file, err := r.open(ctx, name, sum)
@@ -105,7 +106,7 @@ func (r *Repository) readBack(ctx context.Context, name, sum string) error {
 	if errors.Is(err, backup.ErrDamaged) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()
-		_ = r.storage.remove(ctx, name) // Retention removes what stays.
+		_ = r.storage.remove(ctx, name) // If this fails, retention deletes the file later.
 		return fmt.Errorf("%s differs from what was written; check the storage, then save again", r.Locate(name))
 	}
 	if err != nil {

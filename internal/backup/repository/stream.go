@@ -8,7 +8,7 @@ import (
 	"os"
 )
 
-// pipe is a storage with one backup, which can be written or read once.
+// pipe implements storage for a stream with one backup, which can be written or read once.
 type pipe struct {
 	name  string
 	read  func() (io.ReadCloser, error)

@@ -15,10 +15,10 @@ import (
 // partBytes is the upload buffer. S3 allows 10,000 parts, so a file may have 78 GiB.
 const partBytes = 8 << 20
 
-// part is a piece of an upload. Its request has a length and checksums, and can be repeated.
+// part buffers one part of an upload, so that its request has a length and checksums, and can be retried.
 type part struct{ bytes.Buffer }
 
-// fill reads the next piece, and reports whether it is the last.
+// fill reads the next part, and reports whether it is the last.
 func (p *part) fill(content io.Reader) (last bool, err error) {
 	p.Reset()
 	n, err := p.ReadFrom(io.LimitReader(content, partBytes))
@@ -26,12 +26,12 @@ func (p *part) fill(content io.Reader) (last bool, err error) {
 }
 
 func (p *part) checksums() (md5Base64, sha256Hex string) {
-	weak, strong := md5.Sum(p.Bytes()), sha256.Sum256(p.Bytes())
-	return base64.StdEncoding.EncodeToString(weak[:]), hex.EncodeToString(strong[:])
+	md5Sum, sha256Sum := md5.Sum(p.Bytes()), sha256.Sum256(p.Bytes())
+	return base64.StdEncoding.EncodeToString(md5Sum[:]), hex.EncodeToString(sha256Sum[:])
 }
 
-// put splits the content itself. For Google, minio-go's PutObject would send a
-// stream of unknown size as one chunked request, without retries.
+// put uploads content, and splits it into parts if it is large. It doesn't leave the splitting to minio-go,
+// which would send Google Cloud Storage a stream of unknown size as one chunked request, without retries.
 func (b *bucket) put(ctx context.Context, name string, content io.Reader, size int64) error {
 	var p part
 	if size < 0 {
@@ -42,15 +42,15 @@ func (b *bucket) put(ctx context.Context, name string, content io.Reader, size i
 		return err
 	}
 	if err := b.findRegion(ctx); err != nil {
-		return b.explain("write", name, err)
+		return b.wrapError("write", name, err)
 	}
 	if !last {
-		return b.explain("write", name, b.putParts(ctx, b.prefix+name, &p, content))
+		return b.wrapError("write", name, b.putParts(ctx, b.prefix+name, &p, content))
 	}
-	weak, strong := p.checksums()
-	_, err = b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(p.Bytes()), int64(p.Len()), weak, strong,
+	md5Sum, sha256Sum := p.checksums()
+	_, err = b.client.PutObject(ctx, b.name, b.prefix+name, bytes.NewReader(p.Bytes()), int64(p.Len()), md5Sum, sha256Sum,
 		minio.PutObjectOptions{DisableContentSha256: true})
-	return b.explain("write", name, err)
+	return b.wrapError("write", name, err)
 }
 
 // putParts uploads p and the rest of the content. After an error it aborts the upload.
@@ -63,7 +63,8 @@ func (b *bucket) putParts(ctx context.Context, key string, p *part, rest io.Read
 		if err != nil {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 			defer cancel()
-			_ = b.client.AbortMultipartUpload(ctx, b.name, key, id) // The bucket's lifecycle rule removes what stays.
+			// If this fails, the bucket's lifecycle rule applies.
+			_ = b.client.AbortMultipartUpload(ctx, b.name, key, id)
 		}
 	}()
 	var parts []minio.CompletePart

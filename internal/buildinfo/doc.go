@@ -1,4 +1,4 @@
-// Package buildinfo tells a program its version.
+// Package buildinfo determines a program's version.
 //
 // It promises that a version set by the linker wins over Go's build information.
 //

@@ -5,30 +5,28 @@ import (
 	"slices"
 )
 
-// Members compare the hashes of their state machines' states at equal indexes. The
-// paper has no such thing: it takes for granted that the same log makes the same
-// state. The rules here are ours:
+// Members compare hashes of their state machines at equal indexes, to detect divergence. This is not in the
+// paper, which assumes that the same log produces the same state. The rules are:
 //
-//   - at indexes that the state machine chooses, the same ones everywhere, a member
-//     tells all others the hash of its state, and tells the newest one again and again;
-//   - where a majority of the voters (of both halves of a joint configuration) has one
-//     hash and this member another, this member parks (parking.go);
-//   - where hashes differ and none has a majority, nobody can tell who is right: then
-//     there is only the alarm, which every disagreement raises (Status.Disagreement).
+//   - At indexes that the state machine chooses, the same on every member, a member broadcasts the hash of its
+//     state. It resends its newest hash periodically.
+//   - If a majority of the voters (of both halves of a joint configuration) has one hash and this member has
+//     another, this member parks: it quarantines itself. See parking.go.
+//   - If hashes differ and none has a majority, the correct state is unknown and no member parks. Every
+//     disagreement raises an alarm (Status.Disagreement).
 //
-// A hash names the version of the function that made it. Those of two versions say nothing
-// of each other: while a cluster is upgraded node by node, members compare with those that
-// run the same version. A member may also use several functions, such as a frequent cheap hash
-// and a rare checksum of everything. Each version is kept, repeated and compared separately.
+// A hash carries the version of its hash function, and only hashes of the same version are compared. During a
+// rolling upgrade, a member therefore compares with the members that use its version. A member may also use
+// several functions, such as a frequent cheap hash and a rare checksum of everything. Each version is kept,
+// resent and compared separately.
 //
-// A member whose state was replaced, or that has restarted, takes back what it said of
-// its state before: each hash tells its start and how often its state was replaced since.
-// One that was parked says so at once, for else it may be long until its next hash.
+// A member retracts its earlier hashes when it restarts or a snapshot replaces its state. For that purpose, each
+// message carries the sender's boot number and how often its state was replaced since that boot. A member that
+// was parked sends the retraction at once, because its next hash may be far off.
 //
-// A lagging member compares when it comes to an index of which it has others' hashes.
-// Each member's last hashesKept are kept, so one that lags by more indexes than that
-// compares once it lags by fewer. A lost message costs nothing but time, and a late or
-// repeated one says what was true once.
+// A lagging member compares when it reaches an index for which it has the others' hashes. Only the last
+// hashesKept hashes of each member are kept, so a member that lags further must catch up first. A lost message
+// only delays a comparison, and a late or duplicate message is still true of its index.
 
 // StateHash is a hash of the state machine's state.
 type StateHash struct {
@@ -41,7 +39,7 @@ type StateHash struct {
 	Sum [32]byte
 }
 
-// contradicts tells whether two hashes can't be of the same state.
+// contradicts reports whether two hashes have the same index and version but different sums.
 func (s StateHash) contradicts(other StateHash) bool {
 	return s.Index == other.Index && s.Version == other.Version && s.Sum != other.Sum
 }
@@ -61,21 +59,22 @@ const (
 	maxHashes = 4 * hashesKept
 )
 
-// hashRepeatTimeouts is how many of the longest election timeouts lie between two times
-// that a member tells its newest hash.
+// hashRepeatTimeouts is the interval at which a member resends its newest hashes, in multiples of
+// ElectionTicksMax.
 const hashRepeatTimeouts = 4
 
-// hashes holds a member's latest hashes, sorted by version and then by index.
-type hashes []StateHash
+// hashList holds a member's latest hashes, sorted by version and then by index.
+type hashList []StateHash
 
 // add stores a hash, and replaces an earlier hash of the same version and index.
-func (h *hashes) add(s StateHash) {
+func (h *hashList) add(s StateHash) {
 	i, found := h.find(s.key())
 	if found {
 		(*h)[i] = s
 		return
 	}
 	*h = slices.Insert(*h, i, s)
+	// If a limit is exceeded, evict the oldest hash of this version.
 	oldest, _ := h.find(hashKey{version: s.Version})
 	surplus := oldest + hashesKept
 	versionFull := surplus < len(*h) && (*h)[surplus].Version == s.Version
@@ -84,39 +83,41 @@ func (h *hashes) add(s StateHash) {
 	}
 }
 
-func (h *hashes) find(key hashKey) (int, bool) {
+func (h *hashList) find(key hashKey) (int, bool) {
 	return slices.BinarySearchFunc(*h, key, func(s StateHash, key hashKey) int {
 		return cmp.Or(cmp.Compare(s.Version, key.version), cmp.Compare(s.Index, key.index))
 	})
 }
 
-// agreement is what a member knows of its own state and those of the others.
-type agreement struct {
-	own    hashes
+// hashComparison holds the state hashes of this member and its peers, and the result of comparing them.
+type hashComparison struct {
+	own    hashList
 	others []memberHashes
-	// replaced counts how often the own state was replaced since the start. takesBack
-	// tells that the last time it had been found to be wrong, and no hash was told since.
-	replaced  uint64
-	takesBack bool
+	// replaced counts how often a snapshot has replaced this member's state since it started.
+	replaced uint64
+	// retracting is set from the repair of a parked member until its next hash. Meanwhile the member keeps
+	// resending the retraction of its old hashes.
+	retracting bool
 	// repeatTicks counts the ticks since the newest hashes were resent.
 	repeatTicks int
-	// disagreement is the last index at which two members' hashes differed, or 0 once all
-	// voters agree again. disagreementVersion is the version of those hashes.
-	disagreement        Index
+	// disagreement is the last index at which two members' hashes differed, or 0 once all voters agree again.
+	disagreement Index
+	// disagreementVersion is the version of the hashes that differed.
 	disagreementVersion uint32
 }
 
+// memberHashes holds the hashes that one peer has reported.
 type memberHashes struct {
 	member MemberID
-	hashes hashes
-	// boot is the member's start, and replaced how often its state was replaced since,
-	// when it said so.
-	boot     uint64
+	hashes hashList
+	// boot is the peer's boot number when it reported the hashes.
+	boot uint64
+	// replaced is how often the peer's state had been replaced since that boot.
 	replaced uint64
 }
 
-// update takes what a message says of when its hash was made. It drops the hashes of an
-// earlier state, and tells whether the message itself is not of one.
+// update drops the stored hashes if m shows that the peer has restarted or replaced its state. It returns false
+// if m is stale, that is, from before such an event.
 func (o *memberHashes) update(m *Message) bool {
 	if m.Boot < o.boot || m.Boot == o.boot && m.Replaced < o.replaced {
 		return false
@@ -135,18 +136,17 @@ func (r *Raft) StateHashed(s StateHash) {
 		return
 	}
 	r.agreement.own.add(s)
-	r.agreement.takesBack = false
-	r.tellHash(s)
+	r.agreement.retracting = false
+	r.broadcastHash(s)
 	r.compareAt(s.key())
 }
 
 // knowsStateIsWrong reports whether this member must stay out of comparisons. A forked member must
 // not park for its hash too: it would stop applying, and its backup would lack the newest writes.
-func (r *Raft) knowsStateIsWrong() bool { return r.park.held() || r.park.forked() }
+func (r *Raft) knowsStateIsWrong() bool { return r.park.blocksApply() || r.park.forked() }
 
-// tellHash sends a hash to all other members. The zero one only takes back those of an
-// earlier state.
-func (r *Raft) tellHash(s StateHash) {
+// broadcastHash sends a hash to all other members. The zero hash only retracts the hashes of an earlier state.
+func (r *Raft) broadcastHash(s StateHash) {
 	// A frequent hash must not postpone the resending of a rare one.
 	hasOtherVersion := slices.ContainsFunc(r.agreement.own, func(own StateHash) bool { return own.Version != s.Version })
 	if !hasOtherVersion {
@@ -159,8 +159,8 @@ func (r *Raft) tellHash(s StateHash) {
 	}
 }
 
-// tickAgreement resends the newest hash of each version: the others may have been away.
-func (r *Raft) tickAgreement() {
+// tickHashResend periodically resends the newest hash of each version, because a peer may have missed it.
+func (r *Raft) tickHashResend() {
 	r.agreement.repeatTicks++
 	if r.knowsStateIsWrong() || r.agreement.repeatTicks < hashRepeatTimeouts*r.config.ElectionTicksMax {
 		return
@@ -170,15 +170,15 @@ func (r *Raft) tickAgreement() {
 	for i, s := range own {
 		newestOfVersion := i == len(own)-1 || own[i+1].Version != s.Version
 		if newestOfVersion {
-			r.tellHash(s)
+			r.broadcastHash(s)
 		}
 	}
-	if r.agreement.takesBack {
-		r.tellHash(StateHash{})
+	if r.agreement.retracting {
+		r.broadcastHash(StateHash{})
 	}
 }
 
-// handleStateHash takes another member's hash.
+// handleStateHash stores a peer's hash and compares the hashes at its index.
 func (r *Raft) handleStateHash(m *Message) {
 	membership := r.membership()
 	if _, member := membership.Member(m.From); !member {
@@ -187,6 +187,7 @@ func (r *Raft) handleStateHash(m *Message) {
 	a := &r.agreement
 	i := slices.IndexFunc(a.others, func(o memberHashes) bool { return o.member == m.From })
 	if i < 0 {
+		// Forget removed members before adding a new one, so that the list stays bounded.
 		a.others = slices.DeleteFunc(a.others, func(o memberHashes) bool {
 			_, member := membership.Member(o.member)
 			return !member
@@ -211,7 +212,7 @@ func (r *Raft) dropHashesOf(id MemberID) {
 }
 
 // hashesOf returns the hashes that a member has reported.
-func (r *Raft) hashesOf(id MemberID) hashes {
+func (r *Raft) hashesOf(id MemberID) hashList {
 	if id == r.id {
 		return r.agreement.own
 	}
@@ -225,32 +226,35 @@ func (r *Raft) hashesOf(id MemberID) hashes {
 
 // reportedHash returns a member's hash of one version at an index.
 func (r *Raft) reportedHash(id MemberID, key hashKey) (StateHash, bool) {
-	known := r.hashesOf(id)
-	n, found := known.find(key)
+	reported := r.hashesOf(id)
+	n, found := reported.find(key)
 	if !found {
 		return StateHash{}, false
 	}
-	return known[n], true
+	return reported[n], true
 }
 
-// compareAt looks at what is known of an index, and parks this member if it must.
+// compareAt compares the hashes of one index and version. It parks this member if a majority agrees on a hash
+// that contradicts the member's own.
 func (r *Raft) compareAt(key hashKey) {
 	membership := r.membership()
 	if _, member := membership.Member(r.id); !member {
 		return
 	}
-	r.noteDisagreement(key)
-	right, found := r.majorityAt(key)
+	r.updateDisagreement(key)
+	majorityHash, found := r.majorityAt(key)
 	if !found {
 		return
 	}
-	if own, known := r.reportedHash(r.id, key); known && own.contradicts(right) && !r.knowsStateIsWrong() {
-		r.parkDiffering(right)
+	if own, known := r.reportedHash(r.id, key); known && own.contradicts(majorityHash) && !r.knowsStateIsWrong() {
+		r.parkDiverged(majorityHash)
 	}
+	// A parked member tracks the majority's newest hash. A leader checks its own state against that hash before
+	// it sends a repair snapshot.
 	if r.park.differs && key.index > r.park.proof.Index {
-		r.park.proof = right
-		if r.park.least == 0 {
-			r.park.least = key.index
+		r.park.proof = majorityHash
+		if r.park.minSnapshotIndex == 0 {
+			r.park.minSnapshotIndex = key.index
 		}
 	}
 }
@@ -292,9 +296,9 @@ func (r *Raft) compareMembers(key hashKey) (differ, complete bool) {
 	return differ, complete
 }
 
-// noteDisagreement raises the alarm if hashes differ, and clears it if all voters agree. They may
-// agree at the alarm's own index, because an idle log doesn't grow after a repair.
-func (r *Raft) noteDisagreement(key hashKey) {
+// updateDisagreement raises the alarm if hashes differ, and clears it if all voters agree. They may agree at the
+// alarm's own index, because an idle log doesn't grow after a repair.
+func (r *Raft) updateDisagreement(key hashKey) {
 	a := &r.agreement
 	differ, complete := r.compareMembers(key)
 	if differ && key.index > a.disagreement {

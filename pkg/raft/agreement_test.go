@@ -5,54 +5,53 @@ import (
 	"testing"
 )
 
-// says is what a member says of its state at an index.
-type says struct {
+// hashReport is a member's state hash at an index.
+type hashReport struct {
 	member MemberID
 	index  Index
 	sum    byte
 }
 
-// TestWhoParks tells members' hashes to member 1 of one configuration, its own among
-// them, and looks at what it makes of them.
-func TestWhoParks(t *testing.T) {
+// TestHashComparisonParksMinority passes state hashes to member 1, including its own, and checks whether it parks.
+func TestHashComparisonParksMinority(t *testing.T) {
 	three := Membership{Voters: []MemberID{1, 2, 3}}
 	learner := Membership{Voters: []MemberID{2, 3, 4}, Learners: []MemberID{1}}
 	joint := Membership{Voters: []MemberID{1, 4, 5}, Outgoing: []MemberID{1, 2, 3}}
 	for _, test := range []struct {
 		name  string
 		among Membership
-		said  []says
+		said  []hashReport
 		cause ParkCause
 		alarm Index
 	}{
-		{"alone with its hash", three, []says{{2, 8, 1}, {3, 8, 1}, {1, 8, 9}}, ParkDiffers, 8},
-		{"the others' hashes come later", three, []says{{1, 8, 9}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
-		{"another is alone", three, []says{{1, 8, 1}, {2, 8, 9}, {3, 8, 1}}, ParkNone, 8},
-		{"all agree", three, []says{{1, 8, 1}, {2, 8, 1}, {3, 8, 1}}, ParkNone, 0},
-		{"only one of the others has spoken", three, []says{{1, 8, 9}, {2, 8, 1}}, ParkNone, 8},
-		{"three hashes", three, []says{{1, 8, 9}, {2, 8, 1}, {3, 8, 2}}, ParkNone, 8},
-		{"one of the others said it twice", three, []says{{1, 8, 9}, {2, 8, 1}, {2, 8, 1}}, ParkNone, 8},
-		{"the others speak of another index", three, []says{{1, 8, 9}, {2, 16, 1}, {3, 16, 1}}, ParkNone, 0},
+		{"alone with its hash", three, []hashReport{{2, 8, 1}, {3, 8, 1}, {1, 8, 9}}, ParkDiffers, 8},
+		{"the others' hashes come later", three, []hashReport{{1, 8, 9}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
+		{"another is alone", three, []hashReport{{1, 8, 1}, {2, 8, 9}, {3, 8, 1}}, ParkNone, 8},
+		{"all agree", three, []hashReport{{1, 8, 1}, {2, 8, 1}, {3, 8, 1}}, ParkNone, 0},
+		{"only one of the others has spoken", three, []hashReport{{1, 8, 9}, {2, 8, 1}}, ParkNone, 8},
+		{"three hashes", three, []hashReport{{1, 8, 9}, {2, 8, 1}, {3, 8, 2}}, ParkNone, 8},
+		{"one of the others said it twice", three, []hashReport{{1, 8, 9}, {2, 8, 1}, {2, 8, 1}}, ParkNone, 8},
+		{"the others speak of another index", three, []hashReport{{1, 8, 9}, {2, 16, 1}, {3, 16, 1}}, ParkNone, 0},
 		{"it comes to an index of which the others spoke", three,
-			[]says{{2, 8, 1}, {3, 8, 1}, {2, 16, 1}, {3, 16, 1}, {1, 8, 1}, {1, 16, 9}}, ParkDiffers, 16},
+			[]hashReport{{2, 8, 1}, {3, 8, 1}, {2, 16, 1}, {3, 16, 1}, {1, 8, 1}, {1, 16, 9}}, ParkDiffers, 16},
 		{"all agree at a later index", three,
-			[]says{{1, 8, 1}, {2, 8, 9}, {3, 8, 1}, {1, 16, 1}, {2, 16, 1}, {3, 16, 1}}, ParkNone, 0},
-		{"strangers are not heard", three, []says{{1, 8, 9}, {2, 8, 1}, {6, 8, 1}, {7, 8, 1}}, ParkNone, 8},
-		{"a learner compares", learner, []says{{1, 8, 9}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
+			[]hashReport{{1, 8, 1}, {2, 8, 9}, {3, 8, 1}, {1, 16, 1}, {2, 16, 1}, {3, 16, 1}}, ParkNone, 0},
+		{"strangers are not heard", three, []hashReport{{1, 8, 9}, {2, 8, 1}, {6, 8, 1}, {7, 8, 1}}, ParkNone, 8},
+		{"a learner compares", learner, []hashReport{{1, 8, 9}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
 		{"a learner doesn't count", Membership{Voters: []MemberID{1, 2, 3}, Learners: []MemberID{4}},
-			[]says{{1, 8, 9}, {2, 8, 1}, {4, 8, 1}}, ParkNone, 8},
-		{"of two nobody is right", Membership{Voters: []MemberID{1, 2}}, []says{{1, 8, 9}, {2, 8, 1}}, ParkNone, 8},
-		{"a lone voter has nobody to compare with", Membership{Voters: []MemberID{1}}, []says{{1, 8, 9}}, ParkNone, 0},
+			[]hashReport{{1, 8, 9}, {2, 8, 1}, {4, 8, 1}}, ParkNone, 8},
+		{"of two nobody is right", Membership{Voters: []MemberID{1, 2}}, []hashReport{{1, 8, 9}, {2, 8, 1}}, ParkNone, 8},
+		{"a lone voter has nobody to compare with", Membership{Voters: []MemberID{1}}, []hashReport{{1, 8, 9}}, ParkNone, 0},
 		{"a lone voter is right", Membership{Voters: []MemberID{2}, Learners: []MemberID{1}},
-			[]says{{1, 8, 9}, {2, 8, 1}}, ParkDiffers, 8},
-		{"one half of a joint configuration is not enough", joint, []says{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}}, ParkNone, 8},
-		{"both halves are", joint, []says{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
-		{"the halves disagree with each other", joint, []says{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 2}, {3, 8, 2}}, ParkNone, 8},
+			[]hashReport{{1, 8, 9}, {2, 8, 1}}, ParkDiffers, 8},
+		{"one half of a joint configuration is not enough", joint, []hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}}, ParkNone, 8},
+		{"both halves are", joint, []hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 1}, {3, 8, 1}}, ParkDiffers, 8},
+		{"the halves disagree with each other", joint, []hashReport{{1, 8, 9}, {4, 8, 1}, {5, 8, 1}, {2, 8, 2}, {3, 8, 2}}, ParkNone, 8},
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			r := memberOne(t, test.among)
 			for _, s := range test.said {
-				tell(r, s)
+				reportHash(r, s)
 			}
 			if got := r.Status(); got.Parked != test.cause || got.Disagreement != test.alarm {
 				t.Errorf("parked for %q, states differ at %d; want %q and %d", got.Parked, got.Disagreement, test.cause, test.alarm)
@@ -79,8 +78,8 @@ func memberOne(t *testing.T, m Membership) *Raft {
 	return r
 }
 
-// tell lets a member, r itself included, say something of its state.
-func tell(r *Raft, s says) {
+// reportHash passes a hash to r, as its own or as a peer's.
+func reportHash(r *Raft, s hashReport) {
 	hash := StateHash{Index: s.index, Sum: [32]byte{s.sum}}
 	if s.member == r.id {
 		r.StateHashed(hash)
@@ -89,14 +88,14 @@ func tell(r *Raft, s says) {
 	r.Step(Message{Kind: KindStateHash, From: s.member, To: r.id, State: hash})
 }
 
-// TestALaggingMemberComparesWithTheLastSixteen tells a member of many indexes that it
-// has yet to reach: it keeps the last ones, and compares where it has those.
+// A member receives hashes for many indexes that it hasn't reached. It keeps only the newest, and compares at
+// those indexes.
 func TestALaggingMemberComparesWithTheLastSixteen(t *testing.T) {
 	r := memberOne(t, Membership{Voters: []MemberID{1, 2, 3}})
 	const told = 40
 	for i := range Index(told) {
-		tell(r, says{2, 8 * (i + 1), 1})
-		tell(r, says{3, 8 * (i + 1), 1})
+		reportHash(r, hashReport{2, 8 * (i + 1), 1})
+		reportHash(r, hashReport{3, 8 * (i + 1), 1})
 	}
 	for _, o := range r.agreement.others {
 		if len(o.hashes) != hashesKept {
@@ -104,20 +103,19 @@ func TestALaggingMemberComparesWithTheLastSixteen(t *testing.T) {
 		}
 	}
 	for i := range Index(told - hashesKept) {
-		tell(r, says{1, 8 * (i + 1), 9})
+		reportHash(r, hashReport{1, 8 * (i + 1), 9})
 	}
 	if got := r.Parked(); got != ParkNone {
-		t.Fatalf("parked for %q where nothing is known", got)
+		t.Fatalf("Parked() = %q without peers' hashes, want not parked", got)
 	}
-	tell(r, says{1, 8 * (told - hashesKept + 1), 9})
+	reportHash(r, hashReport{1, 8 * (told - hashesKept + 1), 9})
 	if got := r.Parked(); got != ParkDiffers {
 		t.Fatalf("parked for %q", got)
 	}
 }
 
-// TestTheNewestHashIsToldAgain lets time pass after a hash: it is told to each other
-// member once at first and then again, and no more once the member is parked.
-func TestTheNewestHashIsToldAgain(t *testing.T) {
+// A member sends a hash to each peer at once, resends it periodically, and stops once it is parked.
+func TestNewestHashIsResent(t *testing.T) {
 	r := memberOne(t, Membership{Voters: []MemberID{2, 3, 4}, Learners: []MemberID{1}})
 	told := func(ticks int) (n int) {
 		for range ticks {
@@ -134,23 +132,23 @@ func TestTheNewestHashIsToldAgain(t *testing.T) {
 		}
 		return n
 	}
-	tell(r, says{1, 8, 9})
+	reportHash(r, hashReport{1, 8, 9})
 	again := hashRepeatTimeouts * r.config.ElectionTicksMax
 	for _, want := range []struct{ ticks, messages int }{{0, 3}, {again - 1, 0}, {1, 3}, {3 * again, 9}} {
 		if n := told(want.ticks); n != want.messages {
 			t.Fatalf("after %d ticks more it was told %d times, want %d", want.ticks, n, want.messages)
 		}
 	}
-	tell(r, says{2, 8, 1})
-	tell(r, says{3, 8, 1})
+	reportHash(r, hashReport{2, 8, 1})
+	reportHash(r, hashReport{3, 8, 1})
 	if n := told(3 * again); n != 0 {
-		t.Fatalf("a parked member has told its hash %d times", n)
+		t.Fatalf("a parked member sent its hash %d times", n)
 	}
 }
 
-// TestVotersArentRemovedUntilOnlyParkedOnesAreLeft asks a leader of three, of whom one is
-// parked, to remove the other one: then the two that are left could agree on nothing.
-func TestVotersArentRemovedUntilOnlyParkedOnesAreLeft(t *testing.T) {
+// One of a leader's two followers is parked. The leader must not remove the healthy one, because the remaining
+// two members could never agree on a hash.
+func TestRemoveRequiresUnparkedMajority(t *testing.T) {
 	r := memberOne(t, Membership{Voters: []MemberID{1, 2, 3}})
 	for _, step := range []Message{
 		{Kind: KindPreVoteReply, Term: 1}, {Kind: KindRequestVoteReply, Term: 1},
@@ -175,16 +173,15 @@ func TestVotersArentRemovedUntilOnlyParkedOnesAreLeft(t *testing.T) {
 		return r.out.results[len(r.out.results)-1].Reason
 	}
 	if got := remove(2); got != ReasonParked {
-		t.Errorf("the removal of the sound voter is answered with %q", got)
+		t.Errorf("the removal of the healthy voter is answered with %q", got)
 	}
 	if got := remove(3); got != ReasonNone {
 		t.Errorf("the removal of the parked voter is answered with %q", got)
 	}
 }
 
-// TestAMemberThatParksTwiceServesNothingOlderThanBefore heals a member that had applied
-// 20 entries by a snapshot, finds its state wrong again before it has applied them anew,
-// and heals it again.
+// A member that had applied 20 entries is repaired by a snapshot. It parks again before it has reapplied them,
+// and is repaired a second time.
 func TestAMemberThatParksTwiceServesNothingOlderThanBefore(t *testing.T) {
 	members := Membership{Voters: []MemberID{1, 2, 3}}
 	r := memberOne(t, members)
@@ -196,9 +193,9 @@ func TestAMemberThatParksTwiceServesNothingOlderThanBefore(t *testing.T) {
 	r.Step(Message{Kind: KindAppendEntries, From: 2, To: 1, Term: 1, LogIndex: 1, Entries: entries, Commit: 20})
 	settleReady(t, r)
 	heal := func(at Index) {
-		tell(r, says{2, at, 1})
-		tell(r, says{3, at, 1})
-		tell(r, says{1, at, 9})
+		reportHash(r, hashReport{2, at, 1})
+		reportHash(r, hashReport{3, at, 1})
+		reportHash(r, hashReport{1, at, 9})
 		if got := r.Parked(); got != ParkDiffers {
 			t.Fatalf("with another state at %d it is parked for %q", at, got)
 		}
@@ -227,18 +224,17 @@ func TestAMemberThatParksTwiceServesNothingOlderThanBefore(t *testing.T) {
 	}
 }
 
-// settleReady does what a member wants done, and loses its messages.
+// settleReady does a member's pending work, and drops its messages.
 func settleReady(t *testing.T, r *Raft) {
 	t.Helper()
 	var disk []Entry
-	if err := obey(r, &disk); err != nil {
+	if err := handleReadies(r, &disk); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// TestHashesOfTwoVersionsSayNothingOfEachOther lets members run two programs that make
-// different hashes of one state.
-func TestHashesOfTwoVersionsSayNothingOfEachOther(t *testing.T) {
+// The members use two hash functions, which give different hashes for the same state.
+func TestHashVersionsAreComparedSeparately(t *testing.T) {
 	five := Membership{Voters: []MemberID{1, 2, 3, 4, 5}}
 	for _, test := range []struct {
 		name string
@@ -270,9 +266,8 @@ func TestHashesOfTwoVersionsSayNothingOfEachOther(t *testing.T) {
 	}
 }
 
-// TestAReplacedStateTakesBackItsHashes lets member 2 say something wrong and then take it
-// back: it doesn't count beside member 3, which says the same.
-func TestAReplacedStateTakesBackItsHashes(t *testing.T) {
+// Member 2 reports a wrong hash and retracts it. That hash must not form a majority with member 3's equal hash.
+func TestReplacedStateRetractsHashes(t *testing.T) {
 	wrong, right := StateHash{Index: 8, Sum: [32]byte{9}}, StateHash{Index: 8, Sum: [32]byte{1}}
 	for _, test := range []struct {
 		name string

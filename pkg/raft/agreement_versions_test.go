@@ -58,7 +58,7 @@ func TestAgreementClearsAlarm(t *testing.T) {
 }
 
 func TestHashesLimitAllVersions(t *testing.T) {
-	var h hashes
+	var h hashList
 	for version := range uint32(2 * maxHashes) {
 		h.add(hashWith(version, 8, 1))
 	}
@@ -69,10 +69,10 @@ func TestHashesLimitAllVersions(t *testing.T) {
 
 func TestAgreementLetsForkedMemberApply(t *testing.T) {
 	r := memberOne(t, Membership{Voters: []MemberID{1, 2, 3}})
-	tell(r, says{1, 8, 9})
+	reportHash(r, hashReport{1, 8, 9})
 	r.park.fork = fork{leader: 2}
-	tell(r, says{2, 8, 1})
-	tell(r, says{3, 8, 1})
+	reportHash(r, hashReport{2, 8, 1})
+	reportHash(r, hashReport{3, 8, 1})
 	if r.applyPaused() {
 		t.Error("applyPaused: got true, want false")
 	}

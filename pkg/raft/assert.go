@@ -2,9 +2,8 @@ package raft
 
 import "fmt"
 
-// assert stops the program when an invariant of the algorithm is broken. It is
-// for errors of the programmer only: going on would risk acknowledged data, so
-// it is always on.
+// assert panics if an invariant of the algorithm is broken. It is only for programming errors. It is always
+// enabled, because continuing would risk acknowledged data.
 func assert(ok bool, format string, args ...any) {
 	if !ok {
 		panic("raft: " + fmt.Sprintf(format, args...))

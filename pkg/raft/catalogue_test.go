@@ -18,9 +18,8 @@ const (
 	catalogueSize = 70
 )
 
-// TestCatalogue replays what has gone wrong in other implementations, one story a
-// file, and what this one does there. go test -run TestCatalogue -rewrite writes
-// the transcripts anew; what a story expects is never rewritten.
+// TestCatalogue replays scenarios that broke other Raft implementations, one per file. go test -run
+// TestCatalogue -rewrite regenerates the transcripts, but never their assertions.
 func TestCatalogue(t *testing.T) {
 	files, err := filepath.Glob(catalogueScripts)
 	if err != nil {
@@ -32,8 +31,8 @@ func TestCatalogue(t *testing.T) {
 	}
 }
 
-// TestCatalogueIsComplete wants a script for every number, or a line that says where
-// else the scenario is shown. What such a line names must exist.
+// TestCatalogueIsComplete checks that every scenario number has a script, or a reference to an existing test
+// elsewhere.
 func TestCatalogueIsComplete(t *testing.T) {
 	known := map[int]bool{}
 	scripts, err := filepath.Glob(catalogueScripts)
@@ -51,7 +50,7 @@ func TestCatalogueIsComplete(t *testing.T) {
 	row := regexp.MustCompile(`(?m)^\| (\d\d) \| ([^|]+) \| ([^|]+) \| ([^|]+) \| ([^|]+) \|$`)
 	for _, fields := range row.FindAllStringSubmatch(string(list), -1) {
 		known[scenario(t, fields[1])] = true
-		if err := shown(fields[3], fields[4]); err != nil {
+		if err := findScenario(fields[3], fields[4]); err != nil {
 			t.Errorf("scenario %s, %s: %v", fields[1], fields[2], err)
 		}
 	}
@@ -71,9 +70,8 @@ func scenario(t *testing.T, text string) int {
 	return number
 }
 
-// shown wants a test of that name in a package, or a script of that name in a
-// folder.
-func shown(dir, name string) error {
+// findScenario checks that dir has a test or a script of the given name.
+func findScenario(dir, name string) error {
 	if dir == "-" && name == "-" {
 		return nil
 	}

@@ -2,9 +2,9 @@ package raft
 
 import "testing"
 
-// TestALeaderKnowsWhoIsAboutToNeedItsLog sends a snapshot to a follower and takes a newer
+// TestCatchingUpDuringSnapshotTransfer sends a snapshot to a follower and takes a newer
 // one meanwhile.
-func TestALeaderKnowsWhoIsAboutToNeedItsLog(t *testing.T) {
+func TestCatchingUpDuringSnapshotTransfer(t *testing.T) {
 	r := leaderOf3(t)
 	propose := func(entries int) {
 		t.Helper()
@@ -24,7 +24,7 @@ func TestALeaderKnowsWhoIsAboutToNeedItsLog(t *testing.T) {
 			}
 			for i := range ready.Messages {
 				if m := &ready.Messages[i]; m.To == 3 || m.Kind == KindHeartbeat { // the other's disk is slow
-					agree(r, m)
+					acceptMessage(r, m)
 				}
 			}
 		}
@@ -44,11 +44,11 @@ func TestALeaderKnowsWhoIsAboutToNeedItsLog(t *testing.T) {
 		{"at first", func() {}, false},
 		{"after entries without a snapshot", func() { propose(10) }, false},
 		{"once a snapshot holds what a follower lacks", func() { snapshot(0) }, true},
-		{"while that snapshot is sent", func() { slow.snapshot(r.snapshot.Index) }, false},
+		{"while that snapshot is sent", func() { slow.becomeSnapshot(r.snapshot.Index) }, false},
 		{"while it is sent, and another was taken", func() { first := r.snapshot.Index; propose(10); snapshot(first) }, true},
 		{"when the follower hasn't been heard for long", func() { slow.contactTicks = r.config.ElectionTicksMax }, false},
 		{"when it is back", func() { slow.contactTicks = 0 }, true},
-		{"when it has it all", func() { slow.replicate(); slow.acknowledged(r.log.last) }, false},
+		{"when it has it all", func() { slow.becomeReplicate(); slow.recordAck(r.log.last) }, false},
 	} {
 		if step.do(); r.CatchingUp() != step.want {
 			t.Errorf("%s a follower is about to need the log: %v", step.name, !step.want)

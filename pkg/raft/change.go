@@ -32,8 +32,8 @@ const (
 	maxMembers = 16
 	// maxMemberBytes bounds a new member's name and address, so that a configuration fits a small record.
 	maxMemberBytes = 2048
-	// promoteLagEntries is how much of the log a learner may lack when it
-	// becomes a voter: what a moment of load puts under way.
+	// promoteLagEntries is how many entries a learner may lack when it becomes a voter. It allows for the
+	// entries that are in flight under load.
 	promoteLagEntries = 256
 )
 
@@ -47,7 +47,7 @@ const (
 // uncommitted, and a truncation reverts it.
 func (r *Raft) ChangeMembership(id RequestID, change Change) {
 	next, reason := r.planChange(change)
-	if reason == ReasonNone && next.IsJoint() && !r.soundMajority(next.Voters) {
+	if reason == ReasonNone && next.IsJoint() && !r.majorityUnparked(next.Voters) {
 		reason = ReasonParked
 	}
 	result := ProposalResult{ID: id, Reason: reason}
@@ -59,10 +59,7 @@ func (r *Raft) ChangeMembership(id RequestID, change Change) {
 	r.out.results = append(r.out.results, result)
 }
 
-// planChange returns the configuration that begins a change, or why there is
-// none. One change at a time, and none before the leader has committed an entry
-// of its own term: otherwise two leaders could each commit a change that the
-// other's majority knows nothing of.
+// planChange returns the configuration that starts a change, or the reason for refusing the change.
 func (r *Raft) planChange(change Change) (Membership, Reason) {
 	if r.role != Leader {
 		return Membership{}, ReasonNotLeader
@@ -70,13 +67,16 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 	if r.transfer != nil {
 		return Membership{}, ReasonTransferring
 	}
+	// The leader must first commit an entry of its own term. Otherwise two leaders could each commit a change
+	// that the other's majority knows nothing of.
 	if t, _ := r.log.term(r.log.committed); t != r.term {
 		return Membership{}, ReasonNotReady
 	}
-	if !r.hasRoom(true) {
+	if !r.hasSpace(true) {
 		return Membership{}, ReasonDiskFull
 	}
 	active := r.memberships[len(r.memberships)-1]
+	// Only one change may be in progress at a time.
 	if active.Membership.IsJoint() || active.Index > r.log.committed {
 		return Membership{}, ReasonChangePending
 	}
@@ -95,6 +95,7 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 	}
 }
 
+// planAddLearner returns m with a new learner, or the reason for a refusal.
 func planAddLearner(m *Membership, member Member) (Membership, Reason) {
 	if member.ID == NoMember || member.Name == "" || member.Address == "" || len(member.Name)+len(member.Address) > maxMemberBytes {
 		return Membership{}, ReasonInvalid
@@ -108,10 +109,11 @@ func planAddLearner(m *Membership, member Member) (Membership, Reason) {
 	next := m.clone()
 	next.Members = append(next.Members, member)
 	slices.SortFunc(next.Members, func(a, b Member) int { return cmp.Compare(a.ID, b.ID) })
-	next.Learners = with(next.Learners, member.ID)
+	next.Learners = withID(next.Learners, member.ID)
 	return next, ReasonNone
 }
 
+// planPromote returns the joint configuration that makes a learner a voter, or the reason for a refusal.
 func (r *Raft) planPromote(m *Membership, id MemberID) (Membership, Reason) {
 	if m.IsVoter(id) {
 		return Membership{}, ReasonAlreadyMember
@@ -119,13 +121,13 @@ func (r *Raft) planPromote(m *Membership, id MemberID) (Membership, Reason) {
 	if !slices.Contains(m.Learners, id) {
 		return Membership{}, ReasonNotMember
 	}
-	if reason := r.judgeLearner(r.follower(id)); reason != ReasonNone {
+	if reason := r.checkPromotion(r.follower(id)); reason != ReasonNone {
 		return Membership{}, reason
 	}
 	next := m.clone()
 	next.Outgoing = next.Voters
-	next.Voters = with(next.Voters, id)
-	next.Learners = without(next.Learners, id)
+	next.Voters = withID(next.Voters, id)
+	next.Learners = withoutID(next.Learners, id)
 	if next.Validate() != nil {
 		// Another voter has its name and must be removed first.
 		return Membership{}, ReasonAlreadyMember
@@ -133,11 +135,10 @@ func (r *Raft) planPromote(m *Membership, id MemberID) (Membership, Reason) {
 	return next, ReasonNone
 }
 
-// judgeLearner tells why a learner must not vote yet: it would count in every
-// majority from the start, and one that lags behind would hold up commits (thesis,
-// 4.2.1, which catches up in rounds; here the lag itself is looked at, and recent
-// contact). One that has acknowledged nothing has yet to show that it can.
-func (r *Raft) judgeLearner(p *progress) Reason {
+// checkPromotion returns why a learner must not become a voter yet, or ReasonNone. A new voter counts towards
+// the quorum at once, so a lagging one could delay commits. The thesis (4.2.1) catches up in rounds. This check
+// instead requires recent contact, a small lag and at least one acknowledgement.
+func (r *Raft) checkPromotion(p *progress) Reason {
 	switch {
 	case p == nil || p.boot == 0 || p.contactTicks >= r.config.ElectionTicksMin:
 		return ReasonNoContact
@@ -152,24 +153,27 @@ func (r *Raft) judgeLearner(p *progress) Reason {
 	}
 }
 
+// planRemove returns the configuration that removes a member, or the reason for a refusal. For a voter, that
+// configuration is joint.
 func planRemove(m *Membership, id MemberID) (Membership, Reason) {
 	next := m.clone()
 	switch {
 	case slices.Contains(m.Learners, id):
-		next.Learners = without(next.Learners, id)
-		next.dropIdle()
+		next.Learners = withoutID(next.Learners, id)
+		next.dropRoleless()
 	case !m.IsVoter(id):
 		return Membership{}, ReasonNotMember
 	case len(m.Voters) == 1:
 		return Membership{}, ReasonLastVoter
 	default:
 		next.Outgoing = next.Voters
-		next.Voters = without(next.Voters, id)
+		next.Voters = withoutID(next.Voters, id)
 	}
 	return next, ReasonNone
 }
 
-// continueChange takes the next step of a change whose last one was committed.
+// continueChange advances a membership change once the active configuration is committed. It leaves a joint
+// configuration, or steps down if this leader is not a voter.
 func (r *Raft) continueChange() {
 	active := r.memberships[len(r.memberships)-1]
 	if active.Index > r.log.committed {
@@ -178,20 +182,20 @@ func (r *Raft) continueChange() {
 	if active.Membership.IsJoint() {
 		next := active.Membership.clone()
 		next.Outgoing = nil
-		next.dropIdle()
+		next.dropRoleless()
 		r.appendEntry(Entry{Kind: EntryMembership, Membership: &next})
 		r.out.announceEntries = true
 		return
 	}
 	if !active.Membership.IsVoter(r.id) {
-		// It led until its own removal was committed (section 6), and lets the
-		// others know before it goes.
+		// A removed leader leads until its removal is committed (section 6). It sends the followers the commit
+		// index before it steps down.
 		r.announceCommits()
 		r.becomeFollower(r.term, NoMember)
 	}
 }
 
-// clone returns a copy that shares nothing.
+// clone returns a deep copy.
 func (m *Membership) clone() Membership {
 	return Membership{
 		Members: slices.Clone(m.Members), Voters: slices.Clone(m.Voters),
@@ -199,20 +203,21 @@ func (m *Membership) clone() Membership {
 	}
 }
 
-// dropIdle removes members that have no role any more.
-func (m *Membership) dropIdle() {
+// dropRoleless removes the members that are neither voters nor learners.
+func (m *Membership) dropRoleless() {
 	m.Members = slices.DeleteFunc(m.Members, func(member Member) bool {
 		return !m.IsVoter(member.ID) && !slices.Contains(m.Learners, member.ID)
 	})
 }
 
-// with and without return a copy of sorted IDs with or without one.
-func with(ids []MemberID, id MemberID) []MemberID {
+// withID returns a sorted copy of ids that includes id.
+func withID(ids []MemberID, id MemberID) []MemberID {
 	all := append(slices.Clone(ids), id)
 	slices.Sort(all)
 	return all
 }
 
-func without(ids []MemberID, id MemberID) []MemberID {
+// withoutID returns a copy of ids that excludes id.
+func withoutID(ids []MemberID, id MemberID) []MemberID {
 	return slices.DeleteFunc(slices.Clone(ids), func(other MemberID) bool { return other == id })
 }

@@ -18,7 +18,7 @@ func TestASecondChangeWaitsForTheFirst(t *testing.T) {
 	}
 	for range 100 {
 		r.Tick()
-		if err := obey(r, &disk); err != nil {
+		if err := handleReadies(r, &disk); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -37,7 +37,7 @@ func TestASecondChangeWaitsForTheFirst(t *testing.T) {
 	if reason := add(3); reason != ReasonChangePending {
 		t.Errorf("the second change is answered with %q while the first is under way", reason)
 	}
-	if err := obey(r, &disk); err != nil {
+	if err := handleReadies(r, &disk); err != nil {
 		t.Fatal(err)
 	}
 	if reason := add(3); reason != ReasonNone {
@@ -47,7 +47,7 @@ func TestASecondChangeWaitsForTheFirst(t *testing.T) {
 
 // A leader that appended its own removal may be the only one with the whole log
 // (thesis, section 4.2.2), until the removal is known to be committed.
-func TestARemovedMemberStandsUntilItsRemovalIsCommitted(t *testing.T) {
+func TestRemovedMemberCampaignsUntilRemovalCommits(t *testing.T) {
 	all := NewMembership(Member{1, "a", "a:1"}, Member{2, "b", "b:1"}, Member{3, "c", "c:1"})
 	rest := NewMembership(Member{2, "b", "b:1"}, Member{3, "c", "c:1"})
 	disk := []Entry{
@@ -71,7 +71,7 @@ func TestARemovedMemberStandsUntilItsRemovalIsCommitted(t *testing.T) {
 	}
 }
 
-func TestAMemberWithAnEndlessAddressIsRefused(t *testing.T) {
+func TestAddLearnerRejectsOversizeAddress(t *testing.T) {
 	m := NewMembership(Member{1, "a", "a:1"})
 	for size, want := range map[int]Reason{maxMemberBytes - 1: ReasonNone, maxMemberBytes: ReasonInvalid} {
 		if _, got := planAddLearner(&m, Member{2, "b", string(make([]byte, size))}); got != want {

@@ -1,7 +1,7 @@
 package raft
 
-// clock is what the driver has told of the time. The core only copies it into
-// the entries that it makes as a leader.
+// clock holds the time that the driver last passed to SetTime. It is used only for the timestamps of the entries
+// that this member appends as leader.
 type clock struct {
 	wallMillis      uint64
 	monotonicMillis uint64
@@ -17,7 +17,7 @@ func (r *Raft) SetTime(wallMillis, monotonicMillis uint64) {
 	r.clock.monotonicMillis = max(r.clock.monotonicMillis, monotonicMillis)
 }
 
-// restart makes the next entry a leader's first.
+// restart makes the next entry's ElapsedMillis count from now. A new leader calls it.
 func (c *clock) restart() { c.stampedMillis = c.monotonicMillis }
 
 // stamp returns an entry's TimeMillis and ElapsedMillis.

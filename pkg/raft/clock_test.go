@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// lonely returns a voter without others, which leads after its election timeout.
-func lonely(t *testing.T, learners ...Member) *Raft {
+// newSingleVoter returns a cluster's only voter, which leads after its election timeout.
+func newSingleVoter(t *testing.T, learners ...Member) *Raft {
 	t.Helper()
 	membership := Membership{Members: append([]Member{{ID: 1, Name: "a", Address: "a:1"}}, learners...), Voters: []MemberID{1}}
 	for _, m := range learners {
@@ -42,8 +42,8 @@ func drain(t *testing.T, r *Raft) (committed []Entry) {
 	return committed
 }
 
-func TestLeaderStampsItsEntriesWithTheTimeThatItWasTold(t *testing.T) {
-	r := lonely(t)
+func TestLeaderTimestampsEntries(t *testing.T) {
+	r := newSingleVoter(t)
 	r.SetTime(1_000, 70_000)
 	for r.Status().Role != Leader {
 		r.Tick()
@@ -70,7 +70,7 @@ func TestLeaderStampsItsEntriesWithTheTimeThatItWasTold(t *testing.T) {
 }
 
 func TestLeadersFirstEntryHasNoElapsedTime(t *testing.T) {
-	r := lonely(t)
+	r := newSingleVoter(t)
 	r.SetTime(1_000, 70_000)
 	var first []Entry
 	for len(first) == 0 || first[len(first)-1].Kind != EntryNoOp {

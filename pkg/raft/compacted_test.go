@@ -6,22 +6,21 @@ import (
 	"testing"
 )
 
-// cutReader is a log on a disk that a snapshot may have cut.
-type cutReader struct {
+// compactedReader is a stored log that may have been compacted.
+type compactedReader struct {
 	sliceReader
 	base Index
 }
 
-func (c *cutReader) Entries(lo, hi Index, maxBytes int) ([]Entry, error) {
+func (c *compactedReader) Entries(lo, hi Index, maxBytes int) ([]Entry, error) {
 	if lo <= c.base {
 		return nil, fmt.Errorf("entry %d: %w", lo, ErrCompacted)
 	}
 	return c.sliceReader.Entries(lo, hi, maxBytes)
 }
 
-// TestLeaderWaitsForTheWordOfASnapshotThatHasCutItsLog has a leader look for
-// entries that the storage has just cut off, before it is told of the snapshot.
-func TestLeaderWaitsForTheWordOfASnapshotThatHasCutItsLog(t *testing.T) {
+// The leader reads entries that the storage has just compacted, before the driver has called SnapshotSaved.
+func TestLeaderWaitsForSnapshotSavedAfterCompaction(t *testing.T) {
 	membership := Membership{
 		Members: []Member{{ID: 1, Name: "a", Address: "a:1"}, {ID: 2, Name: "b", Address: "b:1"}},
 		Voters:  []MemberID{1}, Learners: []MemberID{2},
@@ -30,7 +29,7 @@ func TestLeaderWaitsForTheWordOfASnapshotThatHasCutItsLog(t *testing.T) {
 	for i := Index(2); i <= 20; i++ {
 		disk = append(disk, Entry{Index: i, Term: 1, Kind: EntryCommand, Data: []byte("x")})
 	}
-	reader := &cutReader{sliceReader: sliceReader{&disk}}
+	reader := &compactedReader{sliceReader: sliceReader{&disk}}
 	r, err := New(Config{ID: 1, Boot: 1, Random: rand.New(rand.NewPCG(1, 1)), Log: reader}, State{
 		HardState: HardState{Term: 1, Commit: 20}, Last: 20, Terms: []TermRun{{}, {Term: 1, First: 2}},
 		Memberships: []MembershipAt{{Index: 1, Membership: membership}},

@@ -101,21 +101,21 @@ func (c Config) withDefaults() Config {
 func (c Config) Validate() error {
 	c = c.withDefaults()
 	var errs []error
-	demand := func(ok bool, format string, args ...any) {
+	require := func(ok bool, format string, args ...any) {
 		if !ok {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	demand(c.ID != NoMember, "ID is missing")
-	demand(c.Boot != 0, "Boot is missing")
-	demand(c.Random != nil, "Random is missing")
-	demand(c.Log != nil, "Log is missing")
-	demand(c.HeartbeatTicks > 0, "HeartbeatTicks %d is not positive", c.HeartbeatTicks)
-	demand(c.ElectionTicksMin >= 2*c.HeartbeatTicks,
+	require(c.ID != NoMember, "ID is missing")
+	require(c.Boot != 0, "Boot is missing")
+	require(c.Random != nil, "Random is missing")
+	require(c.Log != nil, "Log is missing")
+	require(c.HeartbeatTicks > 0, "HeartbeatTicks %d is not positive", c.HeartbeatTicks)
+	require(c.ElectionTicksMin >= 2*c.HeartbeatTicks,
 		"ElectionTicksMin %d is less than twice HeartbeatTicks %d", c.ElectionTicksMin, c.HeartbeatTicks)
-	demand(c.ElectionTicksMax > c.ElectionTicksMin,
+	require(c.ElectionTicksMax > c.ElectionTicksMin,
 		"ElectionTicksMax %d is not above ElectionTicksMin %d", c.ElectionTicksMax, c.ElectionTicksMin)
-	demand(c.MaxCommandBytes > 0 && c.MaxCommandBytes <= DefaultMaxCommandBytes,
+	require(c.MaxCommandBytes > 0 && c.MaxCommandBytes <= DefaultMaxCommandBytes,
 		"MaxCommandBytes %d is outside 1 to %d", c.MaxCommandBytes, DefaultMaxCommandBytes)
 	for _, limit := range []struct {
 		name  string
@@ -132,7 +132,7 @@ func (c Config) Validate() error {
 		{"MaxApplyBytes", c.MaxApplyBytes},
 		{"CacheBytes", c.CacheBytes},
 	} {
-		demand(limit.value > 0, "%s %d is not positive", limit.name, limit.value)
+		require(limit.value > 0, "%s %d is not positive", limit.name, limit.value)
 	}
 	if len(errs) == 0 {
 		return nil

@@ -1,11 +1,11 @@
 package raft
 
-// A network can carry heartbeats and lose large messages, for example after a wrong MTU.
-// The leader then hears a quorum and commits nothing, so it steps down. It can't hand
-// over, because no follower has the end of its log.
+// A network can carry heartbeats and lose large messages, for example with a wrong MTU. The leader then hears
+// from a quorum but commits nothing, so it steps down. It can't transfer leadership, because no follower has the
+// end of its log.
 //
-// Load and slow disks don't trigger this. Any answer to an AppendEntries resets a
-// follower's count, and so does a heartbeat reply that reports a busy or full disk.
+// Load and slow disks don't trigger this. Any reply to an AppendEntries resets a follower's undeliveredTicks,
+// and so does a heartbeat reply that reports a busy or full disk.
 
 // Both are multiples of ElectionTicksMax.
 const (
@@ -28,8 +28,9 @@ func (r *Raft) diskReason() Reason {
 	}
 }
 
-// noteDelivery resets the count if a reply shows that the network is not the cause.
-func (p *progress) noteDelivery(m *Message) {
+// recordDelivery resets undeliveredTicks if a reply shows that entries arrive, or that the follower's disk
+// causes the delay.
+func (p *progress) recordDelivery(m *Message) {
 	if m.Kind == KindAppendEntriesReply || m.Reason != ReasonNone {
 		p.undeliveredTicks = 0
 	}
@@ -39,10 +40,10 @@ func (p *progress) noteDelivery(m *Message) {
 // entries. It reports whether that blocks commits and the others can elect a leader.
 // If they can't, stepping down would only stop reads as well.
 func (r *Raft) tickDelivery() (stepDown bool) {
-	heard := func(p *progress) bool { return p != nil && p.id != r.id && p.contactTicks < r.config.ElectionTicksMax }
+	isActive := func(p *progress) bool { return p != nil && p.id != r.id && p.contactTicks < r.config.ElectionTicksMax }
 	for i := range r.followers {
 		p := &r.followers[i]
-		if heard(p) && p.match < r.log.last && p.state != stateSnapshot {
+		if isActive(p) && p.match < r.log.last && p.state != stateSnapshot {
 			p.undeliveredTicks++
 		} else {
 			p.undeliveredTicks = 0
@@ -53,11 +54,11 @@ func (r *Raft) tickDelivery() (stepDown bool) {
 	}
 	canCommit := r.isQuorum(func(id MemberID) bool {
 		p := r.follower(id)
-		return id == r.id || heard(p) && p.undeliveredTicks < undeliveredTimeouts*r.config.ElectionTicksMax
+		return id == r.id || isActive(p) && p.undeliveredTicks < undeliveredTimeouts*r.config.ElectionTicksMax
 	})
 	return !canCommit && r.isQuorum(func(id MemberID) bool {
 		p := r.follower(id)
-		return heard(p) && !p.diskFull && !p.parked
+		return isActive(p) && !p.diskFull && !p.parked
 	})
 }
 

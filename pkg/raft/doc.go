@@ -15,7 +15,7 @@
 //	snapshot.go     InstallSnapshot both ways                7, figure 13
 //	read.go         linearizable reads without a log entry   8, thesis 6.4
 //	membership.go   configurations                           6
-//	change.go       their change, by joint consensus;        6, figure 11, thesis 4,
+//	change.go       joint consensus, and                     6, figure 11, thesis 4,
 //	                when a learner may vote                  thesis 4.2.1
 //	transfer.go     leadership transfer                      thesis 3.10
 //	fault.go        recovery of lost, acknowledged entries
@@ -45,8 +45,8 @@
 //  2. hand Write to the storage, which makes Writes durable one after the other;
 //  3. once a Write is durable, send its Messages and call Saved with its ID;
 //  4. apply Committed to the state machine in order, after Restore if there is
-//     one, and call Applied. A Restore may go back: what was handed out before it
-//     and is not applied yet is dropped, or not reported;
+//     one, and call Applied. A Restore may rewind the state, so earlier entries
+//     that are not applied yet must be dropped, or not reported;
 //  5. answer Reads, once their index has been applied, and Results.
 //
 // A driver whose disk is busy asks for a Ready without a Write, and the next Write carries

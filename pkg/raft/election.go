@@ -2,46 +2,46 @@ package raft
 
 import "slices"
 
-// resetElectionTimer starts a new period of a random length (section 5.2).
+// resetElectionTimer restarts the election timer with a random timeout, which makes split votes rare (section
+// 5.2).
 func (r *Raft) resetElectionTimer() {
 	r.electionTicks = 0
 	lo, hi := r.config.ElectionTicksMin, r.config.ElectionTicksMax
 	r.timeoutTicks = lo + r.config.Random.IntN(hi-lo+1)
 }
 
-// mayCampaign tells whether the member may stand for election: it must have a
-// vote, or be the learner that is needed to end an election. One that has lost what
-// it acknowledged, or whose disk hangs or keeps out the end of its log, may not: it
-// could not vouch for its log. Nor may one that is parked: it has no state to serve.
+// mayCampaign reports whether this member may start an election. It must be a voter, or the learner that is
+// needed to end a stuck election.
 func (r *Raft) mayCampaign() bool {
-	if r.faulty || r.park.parked() || r.stalled() || r.unwritable() {
+	// A candidate promises that its log is complete and durable. It can't if it has lost acknowledged entries
+	// (faulty), or if its disk is stalled or too full for the end of the log. A parked member is quarantined,
+	// and has no state to serve.
+	if r.faulty || r.park.parked() || r.stalled() || r.hasUnwritableEntries() {
 		return false
 	}
-	return r.hasVote() || r.mustStand()
+	return r.hasVote() || r.learnerMustCampaign()
 }
 
-// learnerPatience is how many election timeouts without a leader a learner leaves to
-// the voters.
-const learnerPatience = 3
+// learnerWaitTimeouts is how many election timeouts without a leader must pass before a learner may campaign.
+const learnerWaitTimeouts = 3
 
-// mustStand reports whether this learner must campaign to end a stuck election.
+// learnerMustCampaign reports whether this learner must campaign to end a stuck election.
 //
 // Take voters A, B and C, and learner D. Only A has entry 94 of term 30, which promotes
 // D. B leads briefly, sends entry 94 of term 31 only to D, and loses its disk. Now A
-// needs D's vote and C needs A's, and each is refused for an older log (outranks).
+// needs D's vote and C needs A's, and each is refused for an older log (refusedStaleLog).
 // Only D can win, but by its own log it is a learner.
 //
 // The election is safe, because D needs a majority of the voters without itself. D
-// leads until an entry of its term is committed, and then makes way like a leader that
+// leads until an entry of its term is committed, and then steps down like a leader that
 // was removed.
-func (r *Raft) mustStand() bool {
-	return r.outranks && r.vainTimeouts >= learnerPatience && slices.Contains(r.membership().Learners, r.id)
+func (r *Raft) learnerMustCampaign() bool {
+	return r.refusedStaleLog && r.leaderlessTimeouts >= learnerWaitTimeouts && slices.Contains(r.membership().Learners, r.id)
 }
 
-// hasVote tells whether the member votes in the active configuration, or in a
-// former one that may still count because what came after it is not known to be
-// committed. A leader that appended its own removal and lost its office may hold
-// the only complete log (thesis, 4.2.2).
+// hasVote reports whether this member is a voter in the active configuration, or in an earlier configuration
+// whose successor is not known to be committed. Earlier ones count because a leader that appended its own
+// removal and was then deposed may have the only complete log (thesis, 4.2.2).
 func (r *Raft) hasVote() bool {
 	for n := len(r.memberships) - 1; n >= 0; n-- {
 		if r.memberships[n].Membership.IsVoter(r.id) {
@@ -54,44 +54,44 @@ func (r *Raft) hasVote() bool {
 	return false
 }
 
-// judgeLog tells whether a candidate's log is up to date (section 5.4.1).
-func (r *Raft) judgeLog(m *Message) Reason {
+// checkCandidateLog returns ReasonNone if a candidate's log is up to date (section 5.4.1). Otherwise it returns
+// ReasonLogBehind, and records the refusal for learnerMustCampaign.
+func (r *Raft) checkCandidateLog(m *Message) Reason {
 	if r.upToDate(LogPosition{Index: m.LogIndex, Term: m.LogTerm}) {
 		return ReasonNone
 	}
-	r.outranks = true
+	r.refusedStaleLog = true
 	return ReasonLogBehind
 }
 
-// leaderAlive tells whether a leader was heard within the minimum election
-// timeout. While it is, votes are refused, so a member that was cut off can't
-// depose it (section 6, thesis 4.2.3). A leader counts as alive until its own
-// check of the quorum fails.
+// leaderAlive reports whether this member has heard from a leader within the minimum election timeout. If so it
+// refuses votes, so that a member that was partitioned can't depose the leader (section 6, thesis 4.2.3). A
+// leader considers itself alive until its quorum check fails.
 func (r *Raft) leaderAlive() bool {
 	return r.role == Leader || r.leader != NoMember && r.electionTicks < r.config.ElectionTicksMin
 }
 
-// startPreVote asks the others whether they would elect this member, without
-// touching anybody's term (thesis, section 9.6).
+// startPreVote asks the other voters whether they would elect this member, without changing any member's term
+// (thesis, section 9.6).
 func (r *Raft) startPreVote() {
 	r.role = PreCandidate
 	r.leader = NoMember
 	r.counts.PreVotes++
 	r.ballots = make([]ballot, len(r.membership().Members))
-	r.castBallot(r.id, true)
-	if r.countBallots() != outcomeWon {
-		r.askForVotes(KindPreVote, r.term+1, false)
+	r.recordVote(r.id, true)
+	if r.countVotes() != outcomeWon {
+		r.requestVotes(KindPreVote, r.term+1, false)
 		return
 	}
+	// This member is the only voter.
 	r.startElection(false)
 }
 
-// startElection enters the next term as a candidate (section 5.2). The vote
-// for itself counts once it is on disk, and the requests go out only then:
-// they vouch for a log that must survive a crash, or a late grant could elect
-// the member after it has lost the log's end. A handed-over election says so,
-// which lets it pass while the old leader is alive.
-func (r *Raft) startElection(handedOver bool) {
+// startElection enters the next term as a candidate (section 5.2). If isTransfer is set, the leader asked for
+// this election, and voters take part although that leader is alive.
+//
+// The candidate's own vote counts only once it is durable; see Saved.
+func (r *Raft) startElection(isTransfer bool) {
 	r.counts.Elections++
 	r.term++
 	r.vote = r.id
@@ -99,23 +99,25 @@ func (r *Raft) startElection(handedOver bool) {
 	r.leader = NoMember
 	r.resetElectionTimer()
 	r.ballots = make([]ballot, len(r.membership().Members))
-	r.askForVotes(KindRequestVote, r.term, handedOver)
+	r.requestVotes(KindRequestVote, r.term, isTransfer)
 }
 
-// askForVotes sends a vote request to every other voter.
-func (r *Raft) askForVotes(kind MessageKind, term Term, handedOver bool) {
+// requestVotes sends a vote request to every other voter.
+func (r *Raft) requestVotes(kind MessageKind, term Term, isTransfer bool) {
 	membership := r.membership()
 	for _, member := range membership.Members {
 		if member.ID == r.id || !membership.IsVoter(member.ID) {
 			continue
 		}
 		m := Message{
-			Kind: kind, To: member.ID, Term: term, Transfer: handedOver,
+			Kind: kind, To: member.ID, Term: term, Transfer: isTransfer,
 			LogIndex: r.log.last, LogTerm: r.log.lastTerm(),
 		}
 		if kind == KindPreVote {
 			r.send(m)
 		} else {
+			// The request describes a log that must survive a crash. Otherwise a late vote could elect this
+			// member after it has lost the end of that log.
 			r.sendWhenDurable(m)
 		}
 	}
@@ -134,7 +136,7 @@ func (r *Raft) handlePreVote(m *Message) {
 	case r.park.forked():
 		reason = r.forkedVote(m.From)
 	default:
-		reason = r.judgeLog(m)
+		reason = r.checkCandidateLog(m)
 	}
 	reply := Message{Kind: KindPreVoteReply, To: m.From, Term: m.Term}
 	if reason != ReasonNone {
@@ -143,9 +145,8 @@ func (r *Raft) handlePreVote(m *Message) {
 	r.send(reply)
 }
 
-// handleRequestVote grants at most one vote a term, and only to a candidate
-// whose log is up to date (sections 5.2 and 5.4.1). The check of the log is
-// made for a repeated request too. The answer waits for the disk.
+// handleRequestVote grants at most one vote per term, and only to a candidate whose log is up to date (sections
+// 5.2 and 5.4.1). It checks the log for a repeated request too.
 func (r *Raft) handleRequestVote(m *Message) {
 	var reason Reason
 	switch {
@@ -156,22 +157,26 @@ func (r *Raft) handleRequestVote(m *Message) {
 	case r.park.forked():
 		reason = r.forkedVote(m.From)
 	default:
-		reason = r.judgeLog(m)
+		reason = r.checkCandidateLog(m)
 	}
 	if reason == ReasonNone {
 		r.vote = m.From
 		r.resetElectionTimer()
 	}
+	// The vote must be durable before the reply leaves, or this member could restart and vote again in the same
+	// term.
 	r.sendWhenDurable(Message{
 		Kind: KindRequestVoteReply, To: m.From,
 		Reject: reason != ReasonNone, Reason: reason,
 	})
 }
 
-// handleVoteReply counts an answer to a pre-vote or to a vote request.
+// handleVoteReply counts a reply to a pre-vote or to a vote request.
 func (r *Raft) handleVoteReply(m *Message) {
 	switch {
 	case m.Kind == KindPreVoteReply && r.role == PreCandidate:
+		// A granted pre-vote carries the term that was asked about. Any other term belongs to an earlier
+		// attempt.
 		if !m.Reject && m.Term != r.term+1 {
 			return
 		}
@@ -182,12 +187,12 @@ func (r *Raft) handleVoteReply(m *Message) {
 	default:
 		return
 	}
-	r.castBallot(m.From, !m.Reject)
-	r.actOnBallots()
+	r.recordVote(m.From, !m.Reject)
+	r.advanceElection()
 }
 
-// castBallot notes a member's answer; the first one counts.
-func (r *Raft) castBallot(from MemberID, granted bool) {
+// recordVote records a member's vote. Only its first reply counts.
+func (r *Raft) recordVote(from MemberID, granted bool) {
 	for i, member := range r.membership().Members {
 		if member.ID != from || r.ballots[i] != ballotPending {
 			continue
@@ -199,7 +204,8 @@ func (r *Raft) castBallot(from MemberID, granted bool) {
 	}
 }
 
-func (r *Raft) countBallots() outcome {
+// countVotes returns the result of the current election or pre-vote so far.
+func (r *Raft) countVotes() outcome {
 	membership := r.membership()
 	return tally(membership, func(id MemberID) ballot {
 		for i, member := range membership.Members {
@@ -211,9 +217,9 @@ func (r *Raft) countBallots() outcome {
 	})
 }
 
-// actOnBallots moves a candidate on when its election is decided.
-func (r *Raft) actOnBallots() {
-	switch r.countBallots() {
+// advanceElection changes a candidate's role once its election or pre-vote is decided.
+func (r *Raft) advanceElection() {
+	switch r.countVotes() {
 	case outcomeLost:
 		r.becomeFollower(r.term, NoMember)
 	case outcomeWon:
@@ -225,8 +231,7 @@ func (r *Raft) actOnBallots() {
 	}
 }
 
-// becomeLeader takes over the term (section 5.3) and opens it with an entry of
-// its own, without which nothing earlier could be committed (section 8).
+// becomeLeader makes this member the leader of its term, and starts replication (section 5.3).
 func (r *Raft) becomeLeader() {
 	r.historyAccepted = true
 	r.counts.Won++
@@ -234,28 +239,29 @@ func (r *Raft) becomeLeader() {
 	r.leader = r.id
 	r.heartbeatTicks = 0
 	r.ballots = nil
-	r.outranks, r.vainTimeouts = false, 0
-	r.reads = reads{round: r.reads.round}
+	r.refusedStaleLog, r.leaderlessTimeouts = false, 0
+	r.reads = readQueue{round: r.reads.round}
 	r.followers = nil
 	r.trackMembers()
 	r.uncommittedBytes, r.termStart = 0, r.log.last+1
 	r.clock.restart()
 	r.forwarders = nil
+	// Entries of earlier terms can be committed only through an entry of this term (section 8).
 	r.appendEntry(Entry{Kind: EntryNoOp})
 	r.broadcastAppend()
 }
 
-// tickLeader sends heartbeats, and makes a leader that no quorum answers step
-// down (thesis, section 6.2).
+// tickLeader advances a leader's timers and sends heartbeats. The leader steps down if no quorum replies
+// (thesis, section 6.2).
 func (r *Raft) tickLeader() {
 	for i := range r.followers {
 		r.followers[i].contactTicks++
-		r.followers[i].lookTicks++
-		r.followers[i].healPause = max(r.followers[i].healPause-1, 0)
+		r.followers[i].lossCheckTicks++
+		r.followers[i].repairBackoffTicks = max(r.followers[i].repairBackoffTicks-1, 0)
 	}
-	r.dropLeavers()
+	r.dropRemovedFollowers()
 	r.tickTransfer()
-	if !r.quorumHeard() {
+	if !r.quorumActive() {
 		r.becomeFollower(r.term, NoMember)
 		return
 	}
@@ -263,16 +269,15 @@ func (r *Raft) tickLeader() {
 		r.abstain()
 		return
 	}
-	r.handOverIfUnfit()
+	r.transferIfDiskUnhealthy()
 	r.heartbeatTicks++
 	if r.heartbeatTicks >= r.config.HeartbeatTicks {
 		r.broadcastHeartbeat()
 	}
 }
 
-// quorumHeard tells whether a quorum was heard within the maximum election
-// timeout.
-func (r *Raft) quorumHeard() bool {
+// quorumActive reports whether the leader has heard from a quorum within the maximum election timeout.
+func (r *Raft) quorumActive() bool {
 	return tally(r.membership(), func(id MemberID) ballot {
 		p := r.follower(id)
 		if id == r.id || p != nil && p.contactTicks < r.config.ElectionTicksMax {

@@ -1,54 +1,49 @@
 package raft
 
-// A member whose storage has lost what it had acknowledged is faulty (State.Faulty).
-// Its acknowledgements may have committed entries that it holds no more, so it must
-// not help to elect a leader that lacks them (Leader Completeness, section 5.4.3).
-// The paper assumes that disks keep what was written; the rules here are ours, after
-// Alagappan et al., "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018):
+// A member is faulty (State.Faulty) if its storage has lost entries that it had acknowledged. Those entries may
+// be committed, so the member must not help to elect a leader that lacks them (Leader Completeness, section
+// 5.4.3). The paper assumes that disks lose nothing. The rules here are modelled on Alagappan et al.,
+// "Protocol-Aware Recovery for Consensus-Based Storage" (FAST 2018). They use the watermark, which is the
+// position of the last entry that the member is known to have had. A faulty member:
 //
-//   - it never stands for election, not even when its leader asks it to;
-//   - it judges candidates by the watermark, the end of the log that it once had,
-//     unless its present log has grown beyond it;
-//   - it acknowledges entries as others do: each acknowledgement vouches only for
-//     what was checked against the leader's log;
-//   - it is whole again once the last entry on its disk is at least as up to date as
-//     the watermark.
+//   - never campaigns, not even when its leader asks it to;
+//   - compares a candidate's log with the watermark as well as with its current log;
+//   - acknowledges entries as usual, because an acknowledgement covers only entries that were checked against
+//     the leader's log;
+//   - has recovered once its last durable entry is at least as up to date as the watermark.
 //
-// The watermark itself stays where it is until then. A truncation doesn't lower it:
-// a disk that lost its latest writes may come back with an older log, so what the
-// leader overwrites need not be what was lost. Nor does a snapshot that ends below
-// it, since what was lost beyond that may be committed. Nothing waits for ever for
-// this: the entry that opens the term of a later leader is more up to date than any
-// watermark, and the leader of the watermark's own term has everything up to it.
+// The watermark doesn't move until then. A truncation doesn't lower it: a disk that lost its latest writes may
+// come back with an older log, so the overwritten entries need not be the lost ones. A snapshot below the
+// watermark doesn't lower it either, because lost entries after the snapshot may be committed. Any leader can
+// still complete the recovery: the leader of the watermark's term has all entries up to the watermark, and a
+// later leader's no-op is more up to date.
 //
 // For example, a member holds 1-8 of term 1, replaces 6-8 by 6-10 of term 2, and comes
 // back with 1-8 of term 1. The leader resends 6, which truncates the log. A watermark
 // lowered to 5 would let the member elect a candidate without the committed 9 and 10.
 //
-// Why the last rule suffices: what a member acknowledged can have been committed
-// only together with an entry of the acknowledged leader's own term (section 5.4.2),
-// so the watermark is at least of that term. A log that ends with an entry of the
-// watermark's term at its index or after holds the watermark's entry and all before
-// it (Log Matching); one that ends with a later term was checked against a later
-// leader's, which has everything that is committed.
+// Why the last rule suffices: an acknowledged entry can have been committed only together with an entry of that
+// leader's own term (section 5.4.2), so the watermark has at least that term. If the log ends in the watermark's
+// term, at or after its index, then it holds all entries up to the watermark (Log Matching). If the log ends in
+// a later term, then it was checked against the log of a later leader, which has every committed entry.
 //
-// When so many members are faulty that the others can't elect anyone, nobody is
-// elected until a disk comes back or an operator gives up what was lost (forced
-// recovery). That is on purpose: no one is left who could tell what was committed.
+// If so many members are faulty that no candidate can win, the cluster has no leader until a disk comes back or
+// an operator accepts the loss (forced recovery). This is deliberate, because no remaining member knows which
+// entries were committed.
 
-// logEnd is where the log ends in memory.
+// logEnd returns the position of the last entry, durable or not.
 func (r *Raft) logEnd() LogPosition {
 	return LogPosition{Index: r.log.last, Term: r.log.lastTerm()}
 }
 
-// upToDate tells whether a candidate's log that ends at the given position holds
-// at least what this member has acknowledged (section 5.4.1).
+// upToDate reports whether a candidate's log is at least as up to date as this member's log (section 5.4.1) and,
+// on a faulty member, as the watermark.
 func (r *Raft) upToDate(candidate LogPosition) bool {
 	return candidate.UpToDate(r.logEnd()) && (!r.faulty || candidate.UpToDate(r.watermark))
 }
 
-// endFault makes a faulty member whole once its disk holds enough again.
-func (r *Raft) endFault() {
+// maybeClearFaulty ends the recovery of a faulty member once its durable log has reached the watermark.
+func (r *Raft) maybeClearFaulty() {
 	if !r.faulty {
 		return
 	}

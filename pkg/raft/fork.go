@@ -8,16 +8,17 @@ import (
 
 // This file is the member's side of the history check in history.go.
 //
-// A forked member is parked: it serves nothing and never campaigns. Its log is wrong too, so it also
-// acknowledges nothing and takes no entries. It holds writes that the cluster has lost, so it:
+// A member is forked if its log has another history than the leader's. It is parked (quarantined): it serves
+// nothing and never campaigns. Its log is wrong too, so it also acknowledges nothing and accepts no entries. It
+// holds writes that the cluster has lost, so it:
 //
 //  1. applies the rest of its committed log;
 //  2. waits until the driver has saved that state (ForkBackupDue, ForkBackupSaved);
 //  3. asks for the leader's snapshot, which replaces its log and its state.
 //
 // It refuses its vote to all but the leader that is repairing it. Without that exception, a forked
-// majority could never elect anybody again after that leader restarts. The vote is safe, because the
-// member has acknowledged nothing since the histories parted.
+// majority could never elect a leader again after that leader restarts. The vote is safe, because the
+// member has acknowledged nothing since the histories diverged.
 //
 // The fork and its leader are in the hard state until the Write that installs the snapshot. Otherwise
 // a restarted member could win an election, and undo the cluster's writes.
@@ -36,22 +37,23 @@ type fork struct {
 // leader. Other forked members must learn of their forks before the election that the term causes.
 const forkQuietTimeouts = 4
 
-func (p *parking) forked() bool { return p.fork.leader != NoMember }
+func (p *parkState) forked() bool { return p.fork.leader != NoMember }
 
-// forkMarkVersion is the hash version of a HardState.Proof that records a fork. 0.5.0 would refuse a
+// forkProofVersion is the hash version of a HardState.Proof that records a fork. Release 0.5.0 would refuse a
 // new field, but reads this as a parked member's proof.
-const forkMarkVersion = math.MaxUint32
+const forkProofVersion = math.MaxUint32
 
-// mark encodes the fork as a HardState.Proof. A storage may drop a proof whose index is 0.
-func (f *fork) mark() StateHash {
-	mark := StateHash{Index: 1, Version: forkMarkVersion}
-	binary.BigEndian.PutUint64(mark.Sum[:], uint64(f.leader))
-	return mark
+// encodeProof encodes the fork as a HardState.Proof. The index is 1 because a storage may drop a proof whose
+// index is 0.
+func (f *fork) encodeProof() StateHash {
+	proof := StateHash{Index: 1, Version: forkProofVersion}
+	binary.BigEndian.PutUint64(proof.Sum[:], uint64(f.leader))
+	return proof
 }
 
-// forkFromMark decodes the result of mark.
-func forkFromMark(mark StateHash) fork {
-	return fork{leader: MemberID(binary.BigEndian.Uint64(mark.Sum[:]))}
+// decodeForkProof decodes the result of encodeProof.
+func decodeForkProof(proof StateHash) fork {
+	return fork{leader: MemberID(binary.BigEndian.Uint64(proof.Sum[:]))}
 }
 
 // detectFork parks this member if a leader's message proves a fork.
@@ -61,10 +63,10 @@ func (r *Raft) detectFork(m *Message) {
 	}
 	r.park.fork = fork{leader: m.From, foundAt: r.ticks}
 	r.out.adopt = nil
-	r.out.messagesAfter = nil
+	r.out.messagesAfterSync = nil
 	r.counts.Parked++
 	if r.role != Follower {
-		r.withdraw()
+		r.dropVoteRequests()
 		r.becomeFollower(r.term, NoMember)
 	}
 }
@@ -114,7 +116,7 @@ func (r *Raft) mustOfferHistory(m *Message) bool {
 func (r *Raft) offerHistory(m *Message) {
 	index := r.log.last
 	if limit := m.History.Entry; m.History.State == HistoryUnchecked && limit.Index != 0 {
-		index, _ = r.log.agreement(limit.Index, limit.Term)
+		index, _ = r.log.lastPossibleMatch(limit.Index, limit.Term)
 	}
 	reply := Message{Kind: KindHeartbeatReply, To: m.From, Session: m.Session, Boot: r.config.Boot}
 	r.addHistoryOffer(&reply, max(index, r.log.committed))
@@ -170,7 +172,7 @@ func (r *Raft) ForkBackupDue() bool {
 	if !r.park.forked() || r.park.fork.saved || r.out.install != nil {
 		return false
 	}
-	allHandedOut := r.log.applying == r.log.committed || r.park.held()
+	allHandedOut := r.log.applying == r.log.committed || r.park.blocksApply()
 	return allHandedOut && r.log.applied == r.log.applying
 }
 

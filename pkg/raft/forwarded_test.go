@@ -5,12 +5,11 @@ import (
 	"testing"
 )
 
-// sender is a member that sends on what it is asked for.
+// sender is the member that forwards proposals.
 var sender = Member{ID: 2, Name: "b", Address: "b:1"}
 
-// forwards sends a leader proposals from member 2 and returns the reason for each
-// that was answered, or nothing when no answer came.
-func forwards(t *testing.T, r *Raft, term Term, ids ...RequestID) (reasons []Reason) {
+// forwardProposals sends a leader proposals from member 2, and returns the reasons in its reply, if it replies.
+func forwardProposals(t *testing.T, r *Raft, term Term, ids ...RequestID) (reasons []Reason) {
 	t.Helper()
 	m := Message{Kind: KindPropose, From: 2, To: 1, Term: term}
 	for _, id := range ids {
@@ -34,7 +33,7 @@ func forwards(t *testing.T, r *Raft, term Term, ids ...RequestID) (reasons []Rea
 }
 
 func TestForwardedProposalsAreAppendedOnceAndInTheirTermOnly(t *testing.T) {
-	r := lonely(t, sender)
+	r := newSingleVoter(t, sender)
 	for r.Status().Role != Leader {
 		r.Tick()
 		drain(t, r)
@@ -58,29 +57,28 @@ func TestForwardedProposalsAreAppendedOnceAndInTheirTermOnly(t *testing.T) {
 		{"one of a later start", term, []RequestID{id(6, 1)}, 1, []Reason{ReasonNone}},
 	} {
 		before := r.Status().Last
-		reasons := forwards(t, r, step.term, step.ids...)
+		reasons := forwardProposals(t, r, step.term, step.ids...)
 		if appended := int(r.Status().Last - before); appended != step.appended || !slices.Equal(reasons, step.answered) {
 			t.Errorf("%s: %d were appended and %v answered, want %d and %v", step.what, appended, reasons, step.appended, step.answered)
 		}
 	}
 }
 
-// TestRefusedProposalIsNotTakenFromACopy refuses a proposal for want of room and
-// then hears a copy of it, when there is room.
-func TestRefusedProposalIsNotTakenFromACopy(t *testing.T) {
-	r := lonely(t, sender)
+// The leader refuses a proposal on a full disk, and receives a duplicate once it has space again.
+func TestLeaderDropsDuplicateOfRefusedProposal(t *testing.T) {
+	r := newSingleVoter(t, sender)
 	for r.Status().Role != Leader {
 		r.Tick()
 		drain(t, r)
 	}
 	term := r.Status().Term
 	r.SetSpace(SpaceFull)
-	if reasons := forwards(t, r, term, RequestID{Boot: 1, Sequence: 1}); !slices.Equal(reasons, []Reason{ReasonDiskFull}) {
+	if reasons := forwardProposals(t, r, term, RequestID{Boot: 1, Sequence: 1}); !slices.Equal(reasons, []Reason{ReasonDiskFull}) {
 		t.Fatalf("on a full disk it is answered with %v", reasons)
 	}
 	r.SetSpace(SpacePlenty)
 	before := r.Status().Last
-	if reasons := forwards(t, r, term, RequestID{Boot: 1, Sequence: 1}); reasons != nil || r.Status().Last != before {
+	if reasons := forwardProposals(t, r, term, RequestID{Boot: 1, Sequence: 1}); reasons != nil || r.Status().Last != before {
 		t.Errorf("its copy is answered with %v and appended %d times", reasons, r.Status().Last-before)
 	}
 }
@@ -88,23 +86,23 @@ func TestRefusedProposalIsNotTakenFromACopy(t *testing.T) {
 // TestProposalsOfARemovedMemberAreRefusedAndCopiesOfItsEarlierOnesAreNot: the removed
 // member gets all entries up to its removal and none after.
 func TestProposalsOfARemovedMemberAreRefusedAndCopiesOfItsEarlierOnesAreNot(t *testing.T) {
-	r := lonely(t, sender)
+	r := newSingleVoter(t, sender)
 	for r.Status().Role != Leader {
 		r.Tick()
 		drain(t, r)
 	}
 	term := r.Status().Term
 	first, second, third := RequestID{Boot: 1, Sequence: 1}, RequestID{Boot: 1, Sequence: 2}, RequestID{Boot: 1, Sequence: 3}
-	if reasons := forwards(t, r, term, first); !slices.Equal(reasons, []Reason{ReasonNone}) {
+	if reasons := forwardProposals(t, r, term, first); !slices.Equal(reasons, []Reason{ReasonNone}) {
 		t.Fatalf("a member's proposal is answered with %v", reasons)
 	}
 	r.ChangeMembership(RequestID{Boot: 9, Sequence: 1}, Change{Kind: Remove, Member: sender})
 	drain(t, r)
 	before := r.Status().Last
-	if reasons := forwards(t, r, term, first); reasons != nil {
+	if reasons := forwardProposals(t, r, term, first); reasons != nil {
 		t.Errorf("a copy of what was appended is answered with %v", reasons)
 	}
-	if reasons := forwards(t, r, term, second, third); !slices.Equal(reasons, []Reason{ReasonNotMember, ReasonNotMember}) {
+	if reasons := forwardProposals(t, r, term, second, third); !slices.Equal(reasons, []Reason{ReasonNotMember, ReasonNotMember}) {
 		t.Errorf("proposals of a removed member are answered with %v", reasons)
 	}
 	if last := r.Status().Last; last != before {

@@ -7,15 +7,12 @@ import (
 	"testing"
 )
 
-// FuzzStepSurvivesAnyMessage feeds a member, sound or faulty, messages made of
-// arbitrary numbers, between ticks, proposals, reads and changes of the room on its
-// disk, and hashes of its state. Whatever arrives from one sender, it must neither crash nor
-// go back in term, commit index or vote, nor write an entry but no-ops to a full disk, nor
-// stand while faulty or parked.
+// FuzzStepSurvivesAnyMessage feeds arbitrary messages from one sender to a healthy or faulty member, mixed with
+// ticks, proposals, reads, state hashes and changes of disk space. The member must not panic, revert its term,
+// commit index or vote, write entries other than no-ops to a full disk, or campaign while faulty or parked.
 //
-// Two things are left out, since no members that follow the algorithm do them and
-// a member rightly stops when it sees them: a second leader in a term, and a
-// leader that contradicts what is committed.
+// The fuzzer omits two inputs that no correct member produces, and on which a member rightly stops: a second
+// leader in a term, and a leader that contradicts committed entries.
 func FuzzStepSurvivesAnyMessage(f *testing.F) {
 	f.Add([]byte{1, 5, 1, 0, 1, 0, 2, 7, 1, 1, 1, 1, 3, 3, 2, 9})
 	f.Add([]byte{1, 7, 5, 1, 0, 4, 3, 15, 7, 2, 0, 0, 0, 9, 9})
@@ -56,7 +53,7 @@ func FuzzStepSurvivesAnyMessage(f *testing.F) {
 			default:
 				r.Step(in.message(r))
 			}
-			if err := obey(r, &disk); err != nil {
+			if err := handleReadies(r, &disk); err != nil {
 				t.Fatal(err)
 			}
 			after := r.Status()
@@ -74,8 +71,8 @@ func FuzzStepSurvivesAnyMessage(f *testing.F) {
 	})
 }
 
-// obey does what the core wants done, at once.
-func obey(r *Raft, disk *[]Entry) error {
+// handleReadies does the core's pending work at once.
+func handleReadies(r *Raft, disk *[]Entry) error {
 	for r.HasReady(true) {
 		ready, err := r.Ready(true)
 		if err != nil {

@@ -57,9 +57,9 @@ type historyCheck struct {
 	sharedBefore bool
 	// repairIndex is the lowest index of a snapshot for the member, once it is known to be forked.
 	repairIndex Index
-	// suspect is a committed entry that the member reported from a later term, and that this leader
-	// lacks. suspectRound is the first read round after that report.
-	suspect      History
+	// suspect is a committed entry that the member reported from a later term, and that this leader lacks.
+	suspect History
+	// suspectRound is the first read round after the member reported suspect.
 	suspectRound uint64
 }
 
@@ -104,7 +104,8 @@ func (r *Raft) chainDiffers(entry LogPosition, chain uint64) bool {
 	return own != 0 && own != chain
 }
 
-// contradictsOffer reports whether a member's reply is impossible under a current leader with this log.
+// contradictsOffer reports whether the entry that a member offers proves a fork, provided that this leader is
+// still current. It does if the entry is committed and the leader lacks it, or if the chain hashes differ.
 func (r *Raft) contradictsOffer(m *Message) bool {
 	entry := m.History.Entry
 	committed := entry.Index <= m.Commit
@@ -122,7 +123,7 @@ func (r *Raft) addHistoryResult(m *Message) {
 	if m.History.State == HistoryNone {
 		m.History.State = HistoryUnchecked
 	}
-	// A result holds for one start of the member. The next start may be from another disk.
+	// A result is valid for one boot of the member, which may restart with another disk.
 	m.Boot = p.boot
 }
 
@@ -146,14 +147,14 @@ func (r *Raft) mayBeForked() bool {
 	return r.park.forked() || (r.checksHistory() && !r.historyAccepted)
 }
 
-// stepHistoryCheck advances a member's check by one of its replies. It reports whether that used up
-// the reply.
+// stepHistoryCheck advances a member's history check with one of its replies. It returns true if the reply needs
+// no further handling.
 func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
 	switch {
 	case !r.checksHistory():
 		return false
 	case m.Reason == ReasonOldTerm:
-		// It answers a message of an earlier term, whose session had the same number.
+		// Ignore a reply to a message of an earlier term, whose session had the same number.
 	case m.History.State == HistoryNone:
 		// The member has passed its check, has installed this leader's snapshot, or knows no checks.
 		p.history.pass()
@@ -166,6 +167,7 @@ func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
 	return true
 }
 
+// pass records that the member shares the leader's history.
 func (c *historyCheck) pass() {
 	*c = historyCheck{result: History{State: HistoryShared}, sharedBefore: true}
 }
@@ -194,7 +196,8 @@ func (r *Raft) compareHistory(p *progress, m *Message) {
 		// Nothing is left to compare. The snapshot replaces whatever the member has.
 		r.startReplication(p, r.log.base)
 	default:
-		index, term := r.log.agreement(entry.Index, entry.Term)
+		// The leader lacks the entry, which is uncommitted. Ask for an earlier one.
+		index, term := r.log.lastPossibleMatch(entry.Index, entry.Term)
 		next := History{State: HistoryUnchecked, Entry: LogPosition{Index: index, Term: term}}
 		if next != p.history.result {
 			p.history.result = next
@@ -209,7 +212,7 @@ func (r *Raft) startReplication(p *progress, next Index) {
 	if p.state == stateSnapshot {
 		return
 	}
-	p.probe()
+	p.becomeProbe()
 	p.next = max(p.next, next)
 	r.sendAppends(p)
 }
@@ -221,11 +224,11 @@ func (r *Raft) repairFork(p *progress, m *Message) {
 	if p.history.repairIndex == 0 {
 		p.history.repairIndex = r.log.committed
 	}
-	p.noteParked(m)
-	if p.wants != 0 {
-		p.wants = max(p.wants, p.history.repairIndex)
+	p.recordParkStatus(m)
+	if p.wantedSnapshot != 0 {
+		p.wantedSnapshot = max(p.wantedSnapshot, p.history.repairIndex)
 	}
-	r.heal(p)
+	r.maybeSendRepair(p)
 }
 
 // isLateVoteReply reports whether m belongs to an election that already has a winner. Its later term
@@ -254,7 +257,7 @@ func (r *Raft) stepSuspectedFork(m *Message) (consumed bool) {
 		check.suspectRound = r.reads.round
 	}
 	committedInTerm := r.log.committed >= r.termStart
-	if committedInTerm && r.confirmed(&pendingRead{from: r.id, round: check.suspectRound}) {
+	if committedInTerm && r.isReadConfirmed(&pendingRead{from: r.id, round: check.suspectRound}) {
 		r.failHistoryCheck(p, m.History)
 	}
 	return true

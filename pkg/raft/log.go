@@ -2,35 +2,36 @@ package raft
 
 import "slices"
 
-// raftLog is the core's view of the log: a tail of entries in memory over an
-// older part that only the storage holds. The positions in it always keep
+// raftLog is the core's view of the log. The newest entries are in memory, and older ones are read from the
+// storage. Its indexes always satisfy:
 //
 //	base <= applied <= applying <= committed <= last
 //	durable <= last, written <= last
 //
-// Whatever is not durable or might still be truncated by a pending Write is in
-// memory, so the storage is only read where nothing moves.
+// Entries that are not durable, or that a pending Write may still change, are in memory. Reads from the storage
+// therefore never race with a Write.
 type raftLog struct {
 	reader     LogReader
 	cacheBytes int
 
-	// base is the last compacted index; terms covers base to last.
-	base  Index
-	last  Index
+	// base is the last compacted index.
+	base Index
+	last Index
+	// terms gives the term of every index from base to last.
 	terms []TermRun
 
-	// tail ends with last.
+	// tail holds the entries that are in memory. It ends at last.
 	tail tail
 
 	committed Index
-	// applying is the last index handed out to be applied, applied the last
-	// one reported as done.
+	// applying is the last index that a Ready has handed out to be applied.
 	applying Index
-	applied  Index
+	// applied is the last index that the driver has reported as applied.
+	applied Index
 
-	// written is the last index put into a Write, durable the last one known
-	// to be on this member's disk.
+	// written is the last index that was put into a Write.
 	written Index
+	// durable is the last index that is known to be on this member's disk.
 	durable Index
 	// truncateFrom, unless 0, is the lowest written index that was replaced
 	// since the last Write.
@@ -54,23 +55,24 @@ func newLog(reader LogReader, cacheBytes int, s State) raftLog {
 	assert(l.terms[0].First <= l.base, "terms start at %d, after the base %d", l.terms[0].First, l.base)
 	l.committed = max(s.Snapshot.Index, s.Base)
 	if !s.Faulty {
-		// Else the hint may be younger than the log, and speak of other entries.
+		// A faulty member ignores its saved commit index. That index may be newer than the surviving log, and
+		// refer to other entries.
 		l.committed = min(max(l.committed, s.HardState.Commit), s.Last)
 	}
 	l.applying, l.applied = s.Snapshot.Index, s.Snapshot.Index
 	return l
 }
 
-// term returns the term of an entry. It is known for base to last.
+// term returns the term of the entry at i, or false if i is outside [base, last].
 func (l *raftLog) term(i Index) (Term, bool) {
 	if i < l.base || i > l.last {
 		return 0, false
 	}
-	return l.terms[l.run(i)].Term, true
+	return l.terms[l.findTermRun(i)].Term, true
 }
 
-// run returns the position of the run that holds index i.
-func (l *raftLog) run(i Index) int {
+// findTermRun returns the position in l.terms of the run that holds index i.
+func (l *raftLog) findTermRun(i Index) int {
 	n, found := slices.BinarySearchFunc(l.terms, i, func(r TermRun, i Index) int {
 		switch {
 		case r.First < i:
@@ -87,10 +89,12 @@ func (l *raftLog) run(i Index) int {
 	return n
 }
 
-// opensTerm tells whether an entry after base is the first of its term.
-func (l *raftLog) opensTerm(i Index) bool { return i > l.base && l.terms[l.run(i)].First == i }
+// isFirstOfTerm reports whether the entry at i lies after base and is the first of its term.
+func (l *raftLog) isFirstOfTerm(i Index) bool {
+	return i > l.base && l.terms[l.findTermRun(i)].First == i
+}
 
-// unwritten returns the entries that were put into no Write yet.
+// unwritten returns the entries that are not in any Write yet.
 func (l *raftLog) unwritten() []Entry { return l.tail.slice(l.written+1, l.last+1) }
 
 func (l *raftLog) lastTerm() Term {
@@ -98,12 +102,12 @@ func (l *raftLog) lastTerm() Term {
 	return t
 }
 
-// agreement returns the highest index, at most limit, whose term is at most
-// the given one: above it two logs can't match if the other has that term
-// there. Whole terms are skipped in one step (end of section 5.3).
-func (l *raftLog) agreement(limit Index, term Term) (Index, Term) {
+// lastPossibleMatch returns the last index, and its term, at which this log may match another log that has the
+// given term at limit. Terms never decrease along a log, so this is the highest index up to limit whose term is
+// at most the given term. The search skips a whole term in each step (end of section 5.3), and stops at base.
+func (l *raftLog) lastPossibleMatch(limit Index, term Term) (Index, Term) {
 	limit = max(min(limit, l.last), l.base)
-	for n := l.run(limit); n >= 0; n-- {
+	for n := l.findTermRun(limit); n >= 0; n-- {
 		if l.terms[n].Term <= term {
 			return limit, l.terms[n].Term
 		}
@@ -135,7 +139,7 @@ func (l *raftLog) truncate(i Index) {
 		return
 	}
 	if i < l.tail.first {
-		// Uncommitted entries from before a restart, which are not in memory.
+		// The truncation reaches uncommitted entries from before a restart, which are not in memory.
 		l.tail = newTail(i)
 	} else {
 		l.tail.truncate(i)
@@ -144,6 +148,7 @@ func (l *raftLog) truncate(i Index) {
 	for len(l.terms) > 1 && l.terms[len(l.terms)-1].First > l.last {
 		l.terms = l.terms[:len(l.terms)-1]
 	}
+	// If the storage has been given any of the removed entries, the next Write must remove them too.
 	if i <= l.written {
 		if l.truncateFrom == 0 || i < l.truncateFrom {
 			l.truncateFrom = i
@@ -159,12 +164,12 @@ func (l *raftLog) reset(index Index, term Term) {
 	l.terms = []TermRun{{Term: term, First: index}}
 	l.tail = newTail(index + 1)
 	l.committed, l.applying, l.applied = index, index, index
-	// Not durable before the Write with the snapshot is.
+	// Nothing counts as durable until the Write with the snapshot is saved.
 	l.written, l.durable, l.truncateFrom = index, 0, 0
 }
 
-// slice returns entries from lo up to, not including, hi: at least the first,
-// more while they fit into maxBytes.
+// slice returns a prefix of the entries in [lo, hi) that fits into maxBytes, but at least one entry unless the
+// range is empty. A read from the storage ends where the in-memory tail starts.
 func (l *raftLog) slice(lo, hi Index, maxBytes int) ([]Entry, error) {
 	assert(lo > l.base && hi <= l.last+1, "slice [%d,%d) of a log (%d,%d]", lo, hi, l.base, l.last)
 	if lo >= hi {
@@ -189,24 +194,24 @@ func (l *raftLog) compact(base Index) {
 	if base <= l.base {
 		return
 	}
-	l.terms = slices.Clone(l.terms[l.run(base):])
+	l.terms = slices.Clone(l.terms[l.findTermRun(base):])
 	l.base = base
 	if base >= l.tail.first {
 		l.tail.evict(base + 1)
 	}
 }
 
-// shrink lets go of committed and durable entries beyond the cache's limit. Those
-// that a slow state machine has yet to apply are read again. It acts when a quarter
-// too much has gathered, so the copy is paid rarely.
-//
-// It also lets go of the entries up to spent, which nobody waits for, once they are half
-// of a tail that has a sixteenth of the limit.
-func (l *raftLog) shrink(spent Index) {
-	spent = min(spent, l.durable, l.written)
-	if l.tail.bytes > l.cacheBytes/16 && spent >= l.tail.first && 2*spent >= l.tail.first+l.last {
-		l.tail.evict(spent + 1)
+// shrink evicts committed, durable entries from memory. The entries up to consumed are no longer needed by the
+// state machine or any follower.
+func (l *raftLog) shrink(consumed Index) {
+	consumed = min(consumed, l.durable, l.written)
+	// Evict consumed entries early, once they make up half of a tail that exceeds a sixteenth of the cache
+	// limit.
+	if l.tail.bytes > l.cacheBytes/16 && consumed >= l.tail.first && 2*consumed >= l.tail.first+l.last {
+		l.tail.evict(consumed + 1)
 	}
+	// Evict other entries only when the tail is a quarter over the limit, so that the cost of copying is paid
+	// rarely. A slow state machine gets them from the storage again.
 	if !l.exceedsCache(0) {
 		return
 	}
@@ -221,6 +226,7 @@ func (l *raftLog) shrink(spent Index) {
 	}
 }
 
-// exceedsCache tells whether more of the log is in memory than the cache's limit, a
-// quarter of it, and some bytes.
-func (l *raftLog) exceedsCache(by int) bool { return l.tail.bytes > l.cacheBytes+l.cacheBytes/4+by }
+// exceedsCache reports whether the entries in memory exceed 1.25 times the cache limit by more than extraBytes.
+func (l *raftLog) exceedsCache(extraBytes int) bool {
+	return l.tail.bytes > l.cacheBytes+l.cacheBytes/4+extraBytes
+}

@@ -98,9 +98,9 @@ func checkLog(t *testing.T, round int, l *raftLog, want []Entry) {
 	}
 }
 
-// TestAgreementSkipsWholeTerms finds the place where logs like those of figure 7
+// TestLastPossibleMatchSkipsWholeTerms finds the place where logs like those of figure 7
 // may still agree, in one step for each term.
-func TestAgreementSkipsWholeTerms(t *testing.T) {
+func TestLastPossibleMatchSkipsWholeTerms(t *testing.T) {
 	var disk []Entry
 	l := newLog(sliceReader{&disk}, 1<<20, State{})
 	for i, term := range []Term{1, 1, 1, 4, 4, 5, 5, 6, 6, 6} {
@@ -113,7 +113,7 @@ func TestAgreementSkipsWholeTerms(t *testing.T) {
 	}{
 		{9, 6, 9}, {10, 5, 7}, {10, 4, 5}, {7, 3, 3}, {10, 3, 3}, {20, 6, 10}, {4, 1, 3}, {10, 0, 0},
 	} {
-		if got, _ := l.agreement(c.limit, c.term); got != c.want {
+		if got, _ := l.lastPossibleMatch(c.limit, c.term); got != c.want {
 			t.Errorf("agreement up to %d with term %d is %d, want %d", c.limit, c.term, got, c.want)
 		}
 	}

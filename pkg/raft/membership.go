@@ -54,7 +54,7 @@ func (m *Membership) Validate() error {
 		if i > 0 && m.Members[i-1].ID >= member.ID {
 			return fmt.Errorf("membership: members are not sorted by ID at %s", member.ID)
 		}
-		// While a member is replaced, the one that comes shares its name.
+		// Only voters need unique names: a replacement shares the name of the member that it replaces.
 		if slices.Contains(m.Voters, member.ID) {
 			if names[member.Name] {
 				return fmt.Errorf("membership: two voters are named %q", member.Name)

@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-// TestLeaderWithASlowDiskBoundsItsMemory has both followers acknowledge at once what
-// the leader's own disk takes long for: all is committed without it.
+// Both followers acknowledge at once while the leader's disk is slow, so entries are committed before the leader
+// has written them.
 func TestLeaderWithASlowDiskBoundsItsMemory(t *testing.T) {
 	r := leaderOf3(t)
 	taken, refused := 0, 0
@@ -31,7 +31,7 @@ func TestLeaderWithASlowDiskBoundsItsMemory(t *testing.T) {
 				r.Applied(ready.Committed[n-1].Index)
 			}
 			for j := range ready.Messages {
-				agree(r, &ready.Messages[j])
+				acceptMessage(r, &ready.Messages[j])
 			}
 		}
 	}
@@ -46,7 +46,7 @@ func TestLeaderWithASlowDiskBoundsItsMemory(t *testing.T) {
 		}
 		r.Saved(ready.Write.ID)
 		for j := range ready.Messages {
-			agree(r, &ready.Messages[j])
+			acceptMessage(r, &ready.Messages[j])
 		}
 	}
 	r.Propose(Proposal{ID: RequestID{Boot: 1, Sequence: 1000}, Data: make([]byte, mib)})
@@ -121,7 +121,7 @@ func TestALeaderKeepsEntriesInMemoryOnlyWhileAFollowerLacksThem(t *testing.T) {
 				}
 				for j := range ready.Messages {
 					if m := &ready.Messages[j]; !lagging || m.To != late {
-						agree(r, m)
+						acceptMessage(r, m)
 					}
 				}
 				if n := len(ready.Committed); n > 0 {

@@ -6,38 +6,37 @@ import "fmt"
 type MessageKind uint8
 
 const (
-	// KindPreVote asks whether a vote request would be granted; it changes
-	// nobody's term (thesis, section 9.6). Fields: Term (the term that the
-	// sender would campaign in), LogIndex and LogTerm of its last entry.
+	// KindPreVote asks whether a vote request would be granted, and changes no member's term (thesis, section
+	// 9.6). Term is the term that the sender would campaign in. LogIndex and LogTerm identify its last entry.
 	KindPreVote MessageKind = 1
-	// KindPreVoteReply answers it: Reject, Reason. A granted one carries the
-	// term that was asked about, a rejected one the answering member's.
+	// KindPreVoteReply is the reply to KindPreVote, with Reject and Reason. A grant carries the term that was
+	// asked about, and a rejection carries the sender's own term.
 	KindPreVoteReply MessageKind = 2
-	// KindRequestVote is the paper's RequestVote RPC (section 5.2): LogIndex,
-	// LogTerm. Transfer is set when a leader handed over.
+	// KindRequestVote is the paper's RequestVote RPC (section 5.2). LogIndex and LogTerm identify the
+	// candidate's last entry. Transfer is set during a leadership transfer.
 	KindRequestVote MessageKind = 3
-	// KindRequestVoteReply answers it: Reject, Reason.
+	// KindRequestVoteReply is the reply to KindRequestVote, with Reject and Reason.
 	KindRequestVoteReply MessageKind = 4
 	// KindAppendEntries is the paper's AppendEntries RPC (section 5.3): LogIndex and LogTerm
 	// of the entry before Entries, and Commit. If Told is set, the follower replies only if
 	// the logs differ.
 	KindAppendEntries MessageKind = 5
-	// KindAppendEntriesReply answers it. LogIndex is the last index known to
-	// match; on Reject, LogIndex and LogTerm are the hint where the logs may
-	// still agree and RejectedIndex repeats the request's LogIndex.
+	// KindAppendEntriesReply is the reply to KindAppendEntries. LogIndex is the last index known to match. With
+	// Reject, LogIndex and LogTerm hint at where the logs may still match, and RejectedIndex repeats the
+	// request's LogIndex.
 	KindAppendEntriesReply MessageKind = 6
 	// KindHeartbeat is the AppendEntries without entries that a leader sends
 	// at each heartbeat interval. Commit never exceeds what the receiver is
 	// known to hold; Round numbers the read barrier.
 	KindHeartbeat MessageKind = 7
-	// KindHeartbeatReply answers it and repeats Round. If Parked is set, LogIndex is the
+	// KindHeartbeatReply is the reply to KindHeartbeat, and repeats Round. If Parked is set, LogIndex is the
 	// lowest index of a snapshot that would repair the member, and State is the hash that
 	// verifies it; both are zero if it wants no snapshot. Reason is ReasonDiskFull for a
 	// full disk and ReasonOverloaded for a busy one.
 	KindHeartbeatReply MessageKind = 8
 	// KindInstallSnapshot announces a snapshot to a member whose next entry
 	// is compacted away (section 7). The driver streams the file; the
-	// receiving core sees the message once the file has arrived whole.
+	// receiving core sees the message once the file is complete.
 	KindInstallSnapshot MessageKind = 9
 	// KindPropose forwards proposals to the leader of Term only. Proposal IDs increase
 	// within a message and across messages.
@@ -47,11 +46,11 @@ const (
 	KindProposeReply MessageKind = 11
 	// KindReadIndex asks the leader for a read barrier for Reads.
 	KindReadIndex MessageKind = 12
-	// KindReadIndexReply answers: LogIndex is the index to be applied before
-	// reading, or Reject with Reason.
+	// KindReadIndexReply is the reply to KindReadIndex. LogIndex must be applied before reading, unless Reject
+	// and Reason are set.
 	KindReadIndexReply MessageKind = 13
-	// KindTimeoutNow asks a member to stand for election at once, because its
-	// leader hands over (thesis, section 3.10).
+	// KindTimeoutNow asks the target of a leadership transfer to start an election at once (thesis, section
+	// 3.10).
 	KindTimeoutNow MessageKind = 14
 	// KindStateHash sends the hash of the sender's state, in State, to all other members.
 	// Boot and Replaced identify that state, and withdraw the hashes of earlier ones. A
@@ -83,19 +82,23 @@ type Message struct {
 	Results   []ProposalResult
 	Reads     []RequestID
 
-	// Session identifies the leader's replication session with the receiver, and a reply
-	// repeats it. Boot, in a reply, numbers the replying member's start. See sessions.
+	// Session identifies the leader's replication session with a member, and a reply repeats it. The leader
+	// ignores replies from earlier sessions.
 	Session uint64
-	Boot    uint64
+	// Boot is the sender's Config.Boot. In a leader's replication messages it is the receiver's, as far as the
+	// leader knows it.
+	Boot uint64
 
-	State  StateHash
+	// State is the hash in a KindStateHash or KindHeartbeatReply.
+	State StateHash
+	// Parked is set in the heartbeat reply of a quarantined member. See ParkCause.
 	Parked bool
 	// Replaced is how often the sender's state was replaced since its start.
 	Replaced uint64
 	// Told marks a notification that needs no reply.
 	Told bool
-	// History belongs to the check for a forked history. A leader's message that has one names the
-	// receiver's start in Boot, and a reply gives its sender's commit index in Commit.
+	// History belongs to the check for a forked history. If it is set, a leader's message has the receiver's
+	// boot number in Boot, and a reply has its sender's commit index in Commit.
 	History History
 }
 
@@ -142,8 +145,7 @@ const (
 	ReasonOverloaded Reason = 4
 	// ReasonTooLarge: the command exceeds the limit of one entry.
 	ReasonTooLarge Reason = 5
-	// ReasonLeaderAlive: a vote is refused while a leader is heard (thesis,
-	// section 4.2.3).
+	// ReasonLeaderAlive: the voter has recently heard from a leader (thesis, section 4.2.3).
 	ReasonLeaderAlive Reason = 6
 	// ReasonLogBehind: the candidate's log is not up to date (section 5.4.1).
 	ReasonLogBehind Reason = 7
@@ -172,11 +174,11 @@ const (
 	ReasonTransferFailed Reason = 18
 	// ReasonInvalid: the request itself is wrong.
 	ReasonInvalid Reason = 19
-	// ReasonDiskFull: there is no room on the disk, or on too many members' disks.
+	// ReasonDiskFull: this member's disk, or too many members' disks, lack space.
 	ReasonDiskFull Reason = 20
 	// ReasonMembershipChanged: the active configuration isn't the one in Change.If.
 	ReasonMembershipChanged Reason = 21
-	// ReasonParked: the member is parked.
+	// ReasonParked: the member is quarantined. See ParkCause.
 	ReasonParked Reason = 22
 )
 
@@ -215,8 +217,7 @@ func (r Reason) String() string {
 	return fmt.Sprintf("reason %d", uint8(r))
 }
 
-// wellFormed tells whether a message can come from a member that follows the
-// algorithm. Others are dropped, whatever sent them.
+// wellFormed reports whether a correct member could have sent m. Step drops all other messages.
 func (m *Message) wellFormed() bool {
 	switch m.Kind {
 	case KindAppendEntries:
@@ -231,8 +232,8 @@ func (m *Message) wellFormed() bool {
 	return m.Term > 0 || isClientKind(m.Kind) || m.Reject
 }
 
-// wellFormedEntries tells whether a message's entries follow its LogIndex
-// without a gap, in terms that only grow up to the sender's.
+// wellFormedEntries reports whether a message's entries are valid and follow its LogIndex without a gap. Their
+// terms must not decrease or exceed the sender's term.
 func wellFormedEntries(m *Message) bool {
 	index, term := m.LogIndex, m.LogTerm
 	for i := range m.Entries {

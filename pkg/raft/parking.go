@@ -2,89 +2,88 @@ package raft
 
 import "slices"
 
-// A member whose state is not that of the majority, or whose state machine can't follow
-// the log any further, is parked. Its log is as good as any, so it goes on to store,
-// acknowledge and vote. But nothing that comes from its state may reach anybody:
+// A member is parked, that is, quarantined, if its state differs from the majority's or its state machine can't
+// apply the next entry. Its log is still valid, so it continues to store entries, acknowledge them and vote. But
+// its state must not reach any client or peer, so a parked member:
 //
-//   - it applies nothing, and its driver serves nothing;
-//   - it takes and sends no snapshot;
-//   - it never stands for election, not even when its leader asks it to. A leader hands
-//     over to a member that is not parked, or steps down;
-//   - while it is parked for its state, it asks its leader for a snapshot.
+//   - applies nothing, and its driver serves nothing;
+//   - creates and sends no snapshot;
+//   - never campaigns, not even when its leader asks it to. A leader transfers leadership to a member that is
+//     not parked, or steps down;
+//   - asks its leader for a repair snapshot if its state differs.
 //
-// The request goes with the answers to heartbeats. It names the first index since the
-// member parked at which it has seen a majority agree, and the newest such with the hash
-// there. A leader that has another hash there doesn't answer. Any other takes a snapshot
-// at or beyond the first index, unless its newest is, and sends it beside the entries:
-// the newest moves on while a snapshot is being written. If the receiver's log holds the
-// snapshot's last entry it keeps its log: the snapshot is adopted in the place of its own
-// ones, and the log after it applied anew. The member stays parked until it has applied
-// again all that it ever had, so that what it serves never goes back in time.
+// Heartbeat replies carry that request, which has two parts. The minimum index is the first index at which the
+// member has seen a majority agree since it parked. The proof is the newest hash that a majority agrees on. A
+// leader whose own hash contradicts the proof ignores the request. Otherwise it sends a snapshot at or after the
+// minimum index, creating one if necessary, while replication continues. The proof's index can't serve as the
+// minimum, because it advances while the snapshot is being written.
 //
-// That a state differs is remembered on disk (HardState.Parked), for a snapshot of the
-// wrong state may be there. The Write that adopts the right one takes the mark away. A
-// state machine that can't follow the log is no such case: a program that can may start
-// from the same disk.
+// If the member's log holds the snapshot's last entry, the member adopts the snapshot: it replaces its own
+// snapshots, keeps its log, and applies the later entries again. It stays parked until it has applied as much as
+// before, so that its reads never go back in time.
 //
-// For elections a parked member counts as one that has failed: while it alone of those
-// that run holds the end of the log, nobody is elected. That lasts until another one
-// that holds it comes back. The alternative, to let it lead for a moment, would need a
-// leader that must not say what it has applied.
+// HardState.Parked records on disk that the state differs, because the disk may hold a snapshot of the wrong
+// state. The Write that adopts the repair snapshot clears the flag. A stuck state machine is not recorded,
+// because another version of the program may be able to continue from the same disk.
+//
+// If a parked member is the only running member with the end of the log, elections may fail until another member
+// with those entries returns. Letting it lead briefly would require a leader that must not reveal what it has
+// applied.
 
-// parking is why and how far a member is parked.
-type parking struct {
-	// differs: the state is not that of the majority. stuck: the state machine can't
-	// follow the log.
+// parkState records why a member is parked, and the progress of its repair.
+type parkState struct {
+	// differs is set if the state differs from the majority's.
 	differs bool
-	stuck   bool
-	// proof is the newest hash that a majority is known to agree on, and least the index
-	// of the first such since the member parked, or started: a snapshot from there on is
-	// right. The proof is on the disk, for after a restart of all members nobody may have
-	// a hash to tell until the log has grown by some entries.
+	// stuck is set if the state machine can't apply the next entry.
+	stuck bool
+	// proof is the newest hash that a majority is known to agree on. It is stored on disk, because after a
+	// restart of all members there may be no new hash until the log has grown.
 	proof StateHash
-	least Index
-	// until, unless 0, is what must be applied after a restored snapshot before this
-	// member is as good as any again.
-	until Index
+	// minSnapshotIndex is the lowest index of a snapshot that can repair this member: the index of the first
+	// proof since the member parked or started.
+	minSnapshotIndex Index
+	// reapplyUntil, unless 0, is the index that must be applied after a repair snapshot before this member
+	// serves again.
+	reapplyUntil Index
 	// fork is set while the log has another history than the leader's. See fork.go.
 	fork fork
 }
 
-// parkedAt returns what the disk holds of a parking.
-func parkedAt(hard *HardState) parking {
+// loadParkState returns the parkState that a stored HardState records.
+func loadParkState(hard *HardState) parkState {
 	if !hard.Parked {
-		return parking{}
+		return parkState{}
 	}
-	if hard.Proof.Version == forkMarkVersion {
-		return parking{fork: forkFromMark(hard.Proof)}
+	if hard.Proof.Version == forkProofVersion {
+		return parkState{fork: decodeForkProof(hard.Proof)}
 	}
-	return parking{differs: true, proof: hard.Proof, least: hard.Proof.Index}
+	return parkState{differs: true, proof: hard.Proof, minSnapshotIndex: hard.Proof.Index}
 }
 
 // stored returns the values of HardState.Parked and HardState.Proof.
-func (p *parking) stored() (parked bool, proof StateHash) {
+func (p *parkState) stored() (parked bool, proof StateHash) {
 	if p.forked() {
-		return true, p.fork.mark()
+		return true, p.fork.encodeProof()
 	}
 	return p.differs, p.proof
 }
 
-// held tells whether nothing may be applied. A fork explains why the state differs, and its backup
-// needs the whole committed log.
-func (p *parking) held() bool { return (p.differs && !p.forked()) || p.stuck }
+// blocksApply reports whether the member must not apply entries. A forked member continues to apply although its
+// state differs: the fork explains the difference, and its backup needs the whole committed log.
+func (p *parkState) blocksApply() bool { return (p.differs && !p.forked()) || p.stuck }
 
-// parked tells whether nothing may be served.
-func (p *parking) parked() bool { return p.held() || p.forked() || p.until != 0 }
+// parked reports whether the member must not serve its state.
+func (p *parkState) parked() bool { return p.blocksApply() || p.forked() || p.reapplyUntil != 0 }
 
-// ParkCause says why a member is parked.
+// ParkCause says why a member is quarantined ("parked"). A parked member serves nothing and never campaigns.
 type ParkCause uint8
 
 const (
-	// ParkNone: it is not parked.
+	// ParkNone: the member is not parked.
 	ParkNone ParkCause = 0
-	// ParkDiffers: its state differs from that of the majority.
+	// ParkDiffers: its state differs from the majority's.
 	ParkDiffers ParkCause = 1
-	// ParkStuck: its state machine can't follow the log any further.
+	// ParkStuck: its state machine can't apply the next entry.
 	ParkStuck ParkCause = 2
 	// ParkRestoring: a snapshot has replaced the wrong state, and the member is applying the
 	// log after it.
@@ -119,7 +118,7 @@ func (r *Raft) Parked() ParkCause {
 		return ParkDiffers
 	case r.park.stuck:
 		return ParkStuck
-	case r.park.until != 0:
+	case r.park.reapplyUntil != 0:
 		return ParkRestoring
 	default:
 		return ParkNone
@@ -132,21 +131,22 @@ func (r *Raft) StateStuck() {
 		return
 	}
 	r.park.stuck = true
-	r.giveWay()
+	r.resignAfterParking()
 }
 
-// parkDiffering parks a member whose state is not what a majority agrees on.
-func (r *Raft) parkDiffering(right StateHash) {
-	r.park.differs, r.park.proof, r.park.least = true, right, right.Index
-	r.giveWay()
+// parkDiverged parks this member because its state contradicts the majority's hash.
+func (r *Raft) parkDiverged(majorityHash StateHash) {
+	r.park.differs, r.park.proof, r.park.minSnapshotIndex = true, majorityHash, majorityHash.Index
+	r.resignAfterParking()
 }
 
-// giveWay ends a candidacy or a reign.
-func (r *Raft) giveWay() {
+// resignAfterParking ends the campaign or leadership of a member that has just parked. A leader transfers
+// leadership if it has a successor, and otherwise steps down.
+func (r *Raft) resignAfterParking() {
 	r.counts.Parked++
 	switch {
 	case r.role == Leader && r.transfer != nil:
-		// Its end, one way or the other, is the end of this reign.
+		// A parked leader steps down when its transfer ends, even if the transfer fails.
 	case r.role == Leader:
 		to := r.bestSuccessor()
 		if to == NoMember {
@@ -157,132 +157,134 @@ func (r *Raft) giveWay() {
 		r.sendAppends(r.follower(to))
 		r.continueTransfer()
 	case r.role != Follower:
-		r.withdraw()
+		r.dropVoteRequests()
 		r.becomeFollower(r.term, NoMember)
 	}
 }
 
-// withdraw takes back the requests for votes that were not sent.
-func (r *Raft) withdraw() {
-	asks := func(m Message) bool { return m.Kind == KindPreVote || m.Kind == KindRequestVote }
-	r.out.messages = slices.DeleteFunc(r.out.messages, asks)
-	r.out.messagesAfter = slices.DeleteFunc(r.out.messagesAfter, asks)
+// dropVoteRequests removes the vote and pre-vote requests that have not been sent yet.
+func (r *Raft) dropVoteRequests() {
+	isVoteRequest := func(m Message) bool { return m.Kind == KindPreVote || m.Kind == KindRequestVote }
+	r.out.messages = slices.DeleteFunc(r.out.messages, isVoteRequest)
+	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, isVoteRequest)
 }
 
-// wantedSnapshot returns the least index of a snapshot that would heal this member, 0
-// when it needs none or does not know.
+// wantedSnapshot returns the lowest index of a snapshot that would repair this member. It returns 0 if the
+// member needs no snapshot, or has no proof yet.
 func (r *Raft) wantedSnapshot() Index {
 	if !r.park.differs || r.park.proof.Index == 0 || r.out.adopt != nil {
 		return 0
 	}
-	return max(r.park.least, r.log.base)
+	return max(r.park.minSnapshotIndex, r.log.base)
 }
 
-// tellParked adds to an answer that this member is parked, and what would heal it.
-func (r *Raft) tellParked(reply *Message) {
+// addParkStatus adds to a heartbeat reply whether this member is parked, and its request for a repair snapshot.
+func (r *Raft) addParkStatus(reply *Message) {
 	reply.Parked = r.park.parked()
 	if wanted := r.wantedSnapshot(); wanted != 0 {
 		reply.LogIndex, reply.State = wanted, r.park.proof
 	}
 }
 
-// heals tells whether a snapshot that lies in the log is to replace the state.
-func (r *Raft) heals(meta *SnapshotMeta) bool {
+// isRepairSnapshot reports whether a snapshot satisfies this member's repair request, and the log holds the
+// snapshot's last entry.
+func (r *Raft) isRepairSnapshot(meta *SnapshotMeta) bool {
 	t, ok := r.log.term(meta.Index)
 	return ok && t == meta.Term && r.wantedSnapshot() != 0 && meta.Index >= r.wantedSnapshot()
 }
 
-// adopt plans to put a received snapshot in the place of the own ones. It waits until
-// the log holds its last entry on disk.
-func (r *Raft) adopt(meta *SnapshotMeta) {
+// scheduleAdoption arranges for a received snapshot to replace this member's own snapshots. The adoption waits
+// until the snapshot's last entry is durable in the log.
+func (r *Raft) scheduleAdoption(meta *SnapshotMeta) {
 	r.commitTo(meta.Index)
 	r.out.adopt = meta
 }
 
-// adoptDue tells whether the next Write adopts a snapshot.
+// adoptDue reports whether the next Write adopts a snapshot.
 func (r *Raft) adoptDue() bool {
 	return r.out.adopt != nil && r.out.install == nil && r.log.truncateFrom == 0 && r.log.durable >= r.out.adopt.Index
 }
 
-// adopted goes on from a snapshot that is about to be adopted: what was applied after it
-// is applied anew.
-func (r *Raft) adopted(meta *SnapshotMeta) {
-	reached := max(r.log.applying, meta.Index, r.park.until)
+// rewindToSnapshot resets the applied index to a snapshot that is about to be adopted, so that the entries after
+// it are applied again.
+func (r *Raft) rewindToSnapshot(meta *SnapshotMeta) {
+	reapplyUntil := max(r.log.applying, meta.Index, r.park.reapplyUntil)
 	r.log.applying, r.log.applied = meta.Index, meta.Index
 	r.out.applying = nil
 	r.snapshot = *meta
 	r.compactLog(meta.Index)
-	r.restoring(reached)
+	r.beginRestore(reapplyUntil)
 }
 
-// restoring notes that the state is being replaced, and is right once the log up to an
-// index is applied.
-func (r *Raft) restoring(until Index) {
+// beginRestore records that a snapshot is replacing the state, which invalidates this member's hashes. A parked
+// member stays parked until it has applied the given index.
+func (r *Raft) beginRestore(until Index) {
 	r.agreement.own = nil
 	r.agreement.replaced++
 	if r.park.parked() {
-		r.park = parking{until: until}
-		r.agreement.takesBack = true
-		r.tellHash(StateHash{})
+		r.park = parkState{reapplyUntil: until}
+		r.agreement.retracting = true
+		r.broadcastHash(StateHash{})
 	}
 }
 
-// endParking makes a healed member one like the others.
-func (r *Raft) endParking(applied Index) {
-	if r.park.until != 0 && applied >= r.park.until {
-		r.park.until = 0
+// maybeUnpark ends the quarantine once a repaired member has applied enough of the log.
+func (r *Raft) maybeUnpark(applied Index) {
+	if r.park.reapplyUntil != 0 && applied >= r.park.reapplyUntil {
+		r.park.reapplyUntil = 0
 	}
 }
 
-// healPauseTimeouts is how many of the longest election timeouts a leader waits after it
-// sent a snapshot to a parked member before it sends another.
-const healPauseTimeouts = 4
+// repairBackoffTimeouts is how long a leader waits between repair snapshots for one member, in multiples of
+// ElectionTicksMax.
+const repairBackoffTimeouts = 4
 
-// noteParked takes what a follower says of its state.
-func (p *progress) noteParked(m *Message) {
+// recordParkStatus records whether a follower's reply says that it is parked, and which snapshot it asks for.
+func (p *progress) recordParkStatus(m *Message) {
 	p.parked = m.Parked
-	p.wants, p.proof = 0, StateHash{}
+	p.wantedSnapshot, p.proof = 0, StateHash{}
 	if m.Parked {
-		p.wants, p.proof = m.LogIndex, m.State
+		p.wantedSnapshot, p.proof = m.LogIndex, m.State
 	}
 }
 
-// healable tells whether a follower asks for a snapshot and this leader's state is right
-// as far as the follower's proof goes. One that has no hash of that index any more, since
-// it began from a later snapshot, can't tell; its next hash will.
-func (r *Raft) healable(p *progress) bool {
-	if p.wants == 0 || r.park.parked() || r.log.applied < max(p.wants, p.proof.Index) {
+// canRepair reports whether a follower asks for a repair snapshot, and this leader's state is recent enough and
+// doesn't contradict the follower's proof.
+func (r *Raft) canRepair(p *progress) bool {
+	if p.wantedSnapshot == 0 || r.park.parked() || r.log.applied < max(p.wantedSnapshot, p.proof.Index) {
 		return false
 	}
 	own, known := r.reportedHash(r.id, p.proof.key())
+	// The leader may lack a hash at that index, for example if it started from a later snapshot. A difference
+	// would then show in its next hash.
 	return !known || !own.contradicts(p.proof)
 }
 
-// heal sends a parked follower the newest snapshot, beside whatever else it is sent, if
-// that is one for it.
-func (r *Raft) heal(p *progress) {
-	if p.healing || p.healPause > 0 || p.state == stateSnapshot || !r.healable(p) || r.snapshot.Index < p.wants {
+// maybeSendRepair sends the newest snapshot to a parked follower if it satisfies the follower's request.
+// Replication to the follower continues meanwhile.
+func (r *Raft) maybeSendRepair(p *progress) {
+	if p.repairInFlight || p.repairBackoffTicks > 0 || p.state == stateSnapshot || !r.canRepair(p) || r.snapshot.Index < p.wantedSnapshot {
 		return
 	}
 	meta := r.snapshot
 	r.send(Message{Kind: KindInstallSnapshot, To: p.id, Session: p.session, Snapshot: &meta})
-	p.healing = true
+	p.repairInFlight = true
 }
 
 // SnapshotWanted reports whether a parked member needs a newer snapshot than this leader
 // has.
 func (r *Raft) SnapshotWanted() bool {
 	for i := range r.followers {
-		if p := &r.followers[i]; r.role == Leader && r.healable(p) && p.wants > r.snapshot.Index {
+		if p := &r.followers[i]; r.role == Leader && r.canRepair(p) && p.wantedSnapshot > r.snapshot.Index {
 			return true
 		}
 	}
 	return false
 }
 
-// soundMajority tells whether a majority of voters is not parked, as far as this leader
-// knows. The others could agree on nothing that would heal them.
-func (r *Raft) soundMajority(voters []MemberID) bool {
+// majorityUnparked reports whether a majority of voters is not parked, as far as this leader knows. Without such
+// a majority, the voters could not agree on a hash for repairing the parked members.
+func (r *Raft) majorityUnparked(voters []MemberID) bool {
 	return majorityTally(voters, func(id MemberID) ballot {
 		if p := r.follower(id); id == r.id && r.park.parked() || p != nil && p.parked {
 			return ballotRefused

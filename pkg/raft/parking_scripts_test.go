@@ -8,8 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 )
 
-// TestParkingStories replays what happens to members whose states differ. Each file is
-// meant to be read; go test -run TestParkingStories -rewrite writes them anew.
+// TestParkingStories replays scenarios in which members' states differ. Each file is meant to be read. go test
+// -run TestParkingStories -rewrite regenerates them.
 func TestParkingStories(t *testing.T) {
 	files, err := filepath.Glob("testdata/parking/*.txt")
 	if err != nil {

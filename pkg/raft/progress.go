@@ -4,13 +4,12 @@ package raft
 type followerState uint8
 
 const (
-	// stateProbe: where the logs agree is not known; one AppendEntries at a
-	// time looks for it.
+	// stateProbe: the leader doesn't know where the logs match, and sends one AppendEntries at a time to find
+	// out.
 	stateProbe followerState = 0
-	// stateReplicate: the logs agree up to match; entries are sent ahead of
-	// the acknowledgements, within the in-flight limits.
+	// stateReplicate: the logs are equal up to match. The leader pipelines entries, within the in-flight limits.
 	stateReplicate followerState = 1
-	// stateSnapshot: a snapshot is under way; nothing else is sent.
+	// stateSnapshot: a snapshot is in flight, and the leader sends no entries.
 	stateSnapshot followerState = 2
 )
 
@@ -18,27 +17,27 @@ func (s followerState) String() string {
 	return [...]string{"probe", "replicate", "snapshot"}[s]
 }
 
-// progress is what a leader knows of one member (figure 2, nextIndex and
-// matchIndex).
+// progress is a leader's replication state for one member (figure 2, nextIndex and matchIndex).
 type progress struct {
 	id MemberID
-	// session numbers this acquaintance, and boot is the member's start that
-	// answered in it, 0 before the first answer. See sessions.
+	// session identifies the current replication session. See Raft.sessions.
 	session uint64
-	boot    uint64
-	// leavingTicks counts down while a removed member may still learn of it.
+	// boot is the member's boot number in this session, or 0 before its first reply.
+	boot uint64
+	// leavingTicks, unless 0, is how much longer the leader replicates to a removed member, so that the member
+	// learns of its removal.
 	leavingTicks int
 	// history is the check of the member's log in this session.
 	history historyCheck
 
 	state followerState
-	// match is the highest index known to be durable there and equal to ours,
-	// next the first one to send.
+	// match is the highest index up to which the member's log is known to be durable and equal to the leader's.
 	match Index
-	next  Index
-	// waiting stops a probe until it is answered or taken for lost.
-	waiting bool
-	// snapshotIndex is the index of the snapshot under way.
+	// next is the index of the next entry to send.
+	next Index
+	// probePaused blocks further probes until the member replies, or the last probe is considered lost.
+	probePaused bool
+	// snapshotIndex is the index of the snapshot in flight.
 	snapshotIndex Index
 
 	// inflight holds the last index and the size of each unacknowledged
@@ -46,32 +45,34 @@ type progress struct {
 	inflight      []inflightAppend
 	inflightBytes int
 
-	// toldCommit is the commit index of the last AppendEntries sent.
-	toldCommit Index
+	// sentCommit is the commit index of the last AppendEntries sent.
+	sentCommit Index
 	// ackedRound is the highest read round that the member has answered.
 	ackedRound uint64
 	// contactTicks counts ticks since its last message.
 	contactTicks int
-	// undeliveredTicks counts ticks in which it seems to get no entries. See delivery.go.
+	// undeliveredTicks counts the ticks in which the member replies to heartbeats but seems to receive no
+	// entries. See delivery.go.
 	undeliveredTicks int
-	// diskFull is what it last said of its disk: no entry is sent until it says
-	// otherwise, save those that open a term.
+	// diskFull is set if the member last reported a full disk. It then gets only the no-op entries that start a
+	// term.
 	diskFull bool
-	// progressed is set when match grows, and when the first entries are sent after
-	// all were acknowledged. Each look for losses clears it: entries that are under way
-	// without progress in between are taken for lost. lookTicks counts ticks since the
-	// last look.
+	// progressed is set when match grows, or when entries are sent while none are in flight. detectLostAppends
+	// clears it, and considers the in-flight entries lost if it is still clear at the next check.
 	progressed bool
-	lookTicks  int
+	// lossCheckTicks counts the ticks since detectLostAppends last checked.
+	lossCheckTicks int
 
-	// parked is what it last said of its state. It wants a snapshot at index wants or
-	// later, 0 for none, of a state with the hash proof. healing tells that one is under
-	// way, and healPause counts down the ticks before the next.
-	parked    bool
-	wants     Index
-	proof     StateHash
-	healing   bool
-	healPause int
+	// parked is set if the member last reported that it is quarantined. See parking.go.
+	parked bool
+	// wantedSnapshot is the lowest index of a snapshot that would repair the member, or 0 if it asks for none.
+	wantedSnapshot Index
+	// proof is the majority's state hash, as the parked member reported it.
+	proof StateHash
+	// repairInFlight is set while a repair snapshot is being sent.
+	repairInFlight bool
+	// repairBackoffTicks counts down until another repair snapshot may be sent.
+	repairBackoffTicks int
 }
 
 type inflightAppend struct {
@@ -79,31 +80,32 @@ type inflightAppend struct {
 	bytes int
 }
 
-// probe goes back to looking for the point of agreement after match.
-func (p *progress) probe() {
+// becomeProbe enters stateProbe, starting after match.
+func (p *progress) becomeProbe() {
 	p.state = stateProbe
 	p.next = p.match + 1
-	p.waiting = false
+	p.probePaused = false
 	p.clearInflight()
 }
 
-// replicate starts sending ahead.
-func (p *progress) replicate() {
+// becomeReplicate enters stateReplicate, starting after match.
+func (p *progress) becomeReplicate() {
 	p.state = stateReplicate
 	p.next = p.match + 1
-	p.waiting = false
+	p.probePaused = false
 	p.clearInflight()
 }
 
-// snapshot stops sending until a snapshot has arrived or failed.
-func (p *progress) snapshot(index Index) {
+// becomeSnapshot enters stateSnapshot, which lasts until the snapshot has arrived or failed.
+func (p *progress) becomeSnapshot(index Index) {
 	p.state = stateSnapshot
 	p.snapshotIndex = index
 	p.clearInflight()
 }
 
-// acknowledged notes that the member's log matches up to index.
-func (p *progress) acknowledged(index Index) {
+// recordAck records that the member's log matches up to index, and releases the in-flight messages that this
+// covers.
+func (p *progress) recordAck(index Index) {
 	if index > p.match {
 		p.match = index
 		p.progressed = true
@@ -120,11 +122,11 @@ func (p *progress) acknowledged(index Index) {
 	}
 }
 
-// sent notes an AppendEntries that ends with last.
-func (p *progress) sent(last Index, bytes int) {
+// recordSent records an AppendEntries whose entries end at index last.
+func (p *progress) recordSent(last Index, bytes int) {
 	switch p.state {
 	case stateProbe:
-		p.waiting = true
+		p.probePaused = true
 	case stateReplicate:
 		if bytes == 0 {
 			return
@@ -136,11 +138,11 @@ func (p *progress) sent(last Index, bytes int) {
 	}
 }
 
-// paused tells whether nothing may be sent now.
+// paused reports whether flow control forbids sending entries now.
 func (p *progress) paused(c *Config) bool {
 	switch p.state {
 	case stateProbe:
-		return p.waiting
+		return p.probePaused
 	case stateReplicate:
 		return len(p.inflight) >= c.MaxInflightAppends || p.inflightBytes >= c.MaxInflightBytes
 	default:
@@ -148,20 +150,21 @@ func (p *progress) paused(c *Config) bool {
 	}
 }
 
-// lookForLosses takes what was sent and has been answered by nothing but heartbeats
-// for lost. It looks at most twice a heartbeat interval: reads send heartbeats of
-// their own, as often as they come, and a disk needs its time.
-func (p *progress) lookForLosses(c *Config) {
-	if 2*p.lookTicks < c.HeartbeatTicks {
+// detectLostAppends goes back to probing if the member replies to heartbeats but has acknowledged nothing since
+// the last check. In stateProbe it allows another probe.
+func (p *progress) detectLostAppends(c *Config) {
+	// Check at most twice per heartbeat interval. Reads trigger extra heartbeats at any rate, and the member's
+	// disk needs time to write.
+	if 2*p.lossCheckTicks < c.HeartbeatTicks {
 		return
 	}
 	switch {
 	case p.state == stateProbe:
-		p.waiting = false
+		p.probePaused = false
 	case p.state == stateReplicate && len(p.inflight) > 0 && !p.progressed:
-		p.probe()
+		p.becomeProbe()
 	}
-	p.progressed, p.lookTicks = false, 0
+	p.progressed, p.lossCheckTicks = false, 0
 }
 
 func (p *progress) clearInflight() {

@@ -11,16 +11,18 @@ import "slices"
 func (r *Raft) Propose(proposals ...Proposal) {
 	switch {
 	case r.role == Leader && !r.isMember(r.id):
-		// It leads until its removal is committed, and learns of nothing that comes after.
-		r.out.results = append(r.out.results, refusals(proposals, ReasonNotMember)...)
+		// A removed leader leads until its removal is committed, and would never learn the outcome of later
+		// entries.
+		r.out.results = append(r.out.results, refuseAll(proposals, ReasonNotMember)...)
 		return
 	case r.role == Leader:
 		r.out.results = append(r.out.results, r.appendProposals(proposals)...)
 		return
 	case r.leader == NoMember:
-		r.out.results = append(r.out.results, refusals(proposals, ReasonNoLeader)...)
+		r.out.results = append(r.out.results, refuseAll(proposals, ReasonNoLeader)...)
 		return
 	}
+	// Forward the proposals in batches of up to MaxAppendBytes, each with at least one proposal.
 	for len(proposals) > 0 {
 		n, bytes := 0, 0
 		for n < len(proposals) {
@@ -35,7 +37,8 @@ func (r *Raft) Propose(proposals ...Proposal) {
 	}
 }
 
-// appendProposals appends commands on the leader and says where each went.
+// appendProposals appends commands to the leader's log. For each proposal it returns the position in the log, or
+// the reason for a refusal.
 func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 	results := make([]ProposalResult, len(proposals))
 	for i, p := range proposals {
@@ -47,14 +50,14 @@ func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 			results[i].Reason = ReasonTransferring
 		case len(p.Data) > r.config.MaxCommandBytes:
 			results[i].Reason = ReasonTooLarge
-		case r.reclaiming && !r.hasRoom(p.FreesSpace):
+		case r.reclaiming && !r.hasSpace(p.FreesSpace):
 			results[i].Reason = ReasonNotReady
-		case !r.hasRoom(p.FreesSpace):
+		case !r.hasSpace(p.FreesSpace):
 			results[i].Reason = ReasonDiskFull
 		case r.uncommittedBytes > 0 && r.uncommittedBytes+len(p.Data) > r.config.MaxUncommittedBytes,
 			r.log.exceedsCache(r.config.MaxUncommittedBytes):
-			// The others commit what this member's own disk may be slow to write; until
-			// then it is in memory.
+			// The second condition covers a slow local disk: followers can commit entries without it, but they
+			// stay in memory until it has written them.
 			results[i].Reason = ReasonOverloaded
 		default:
 			e := r.appendEntry(Entry{Kind: EntryCommand, Data: p.Data, Origin: p.Origin})
@@ -65,43 +68,40 @@ func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 	return results
 }
 
-// forwarder is what a leader remembers of a member that sends proposals on to it:
-// the last one that it looked at.
+// forwarder records the last proposal that a leader has seen from one member, to detect duplicates.
 type forwarder struct {
 	member MemberID
 	last   RequestID
 }
 
-// maxForwarders bounds how many members a leader hears proposals from, which are
-// those of the configuration and a few that have left it.
+// maxForwarders limits how many members a leader accepts proposals from in one term. It allows for the current
+// members and some that were removed.
 const maxForwarders = 4 * maxMembers
 
-// handlePropose takes proposals that another member sends on. They are meant for
-// one leader in one term, so they can get into the log in that term only, and the
-// sender can tell when they no longer can. Within the term a message is looked at
-// once: a copy of it, or one that a later one has overtaken, is dropped. So the
-// leader's refusal is final, whatever the network repeats. ReasonNotLeader is not:
-// it may be said to a copy of what was appended before the member stepped down.
+// handlePropose handles proposals that another member has forwarded.
 //
-// A sender that the leader's configuration lacks is refused: it gets no entry from
-// after its removal, and would never learn what came of the proposal.
+// They are addressed to the leader of one term and can enter the log only in that term, so the sender knows when
+// a retry is safe. Within the term, the leader drops duplicate and overtaken messages, which makes its refusals
+// final. ReasonNotLeader is the exception: it may be the reply to a duplicate of a proposal that this member
+// appended before it stepped down.
 func (r *Raft) handlePropose(m *Message) {
 	var results []ProposalResult
 	switch {
 	case r.role != Leader || r.term != m.Term:
-		results = refusals(m.Proposals, ReasonNotLeader)
-	case !r.isNews(m):
+		results = refuseAll(m.Proposals, ReasonNotLeader)
+	case !r.recordIfNew(m):
 		return
 	case !r.isMember(m.From):
-		results = refusals(m.Proposals, ReasonNotMember)
+		// A removed member stops receiving entries, so it might never learn the outcome.
+		results = refuseAll(m.Proposals, ReasonNotMember)
 	default:
 		results = r.appendProposals(m.Proposals)
 	}
 	r.send(Message{Kind: KindProposeReply, To: m.From, Results: results})
 }
 
-// refusals refuses several proposals for one reason.
-func refusals(proposals []Proposal, reason Reason) []ProposalResult {
+// refuseAll returns results that refuse all proposals for one reason.
+func refuseAll(proposals []Proposal, reason Reason) []ProposalResult {
 	results := make([]ProposalResult, len(proposals))
 	for i := range proposals {
 		results[i] = ProposalResult{ID: proposals[i].ID, Reason: reason}
@@ -109,15 +109,15 @@ func refusals(proposals []Proposal, reason Reason) []ProposalResult {
 	return results
 }
 
-// isMember tells whether the active configuration has a member, with a vote or without.
+// isMember reports whether id is a voter or learner in the active configuration.
 func (r *Raft) isMember(id MemberID) bool {
 	_, ok := r.membership().Member(id)
 	return ok
 }
 
-// isNews tells whether a member's proposals come after all that were looked at
-// before, and notes them. The sender numbers what it offers in growing order.
-func (r *Raft) isNews(m *Message) bool {
+// recordIfNew reports whether m's proposals are newer than all earlier ones from its sender, and if so records
+// the last ID. It relies on increasing IDs. It also returns false for a new sender beyond maxForwarders.
+func (r *Raft) recordIfNew(m *Message) bool {
 	if len(m.Proposals) == 0 {
 		return false
 	}

@@ -2,35 +2,35 @@ package raft
 
 import "slices"
 
-// The functions here are pure arithmetic over a configuration. In a joint one
-// every answer is the stricter of the two halves (section 6).
+// The functions in this file compute quorums over a configuration. A joint configuration needs a majority of
+// both the old and the new voters (section 6).
 
-// reached returns the highest value that a majority of the voters has reached,
-// given what each one has. It is how indexes are committed and read rounds are
-// confirmed.
-func reached[V ~uint64](m *Membership, of func(MemberID) V) V {
-	v := majorityReached(m.Voters, of)
+// quorumValue returns the highest value that a quorum has reached, given each voter's value. It computes the
+// commit index and the confirmed read round.
+func quorumValue[V ~uint64](m *Membership, valueOf func(MemberID) V) V {
+	v := majorityValue(m.Voters, valueOf)
 	if m.IsJoint() {
-		v = min(v, majorityReached(m.Outgoing, of))
+		v = min(v, majorityValue(m.Outgoing, valueOf))
 	}
 	return v
 }
 
-func majorityReached[V ~uint64](voters []MemberID, of func(MemberID) V) V {
+// majorityValue returns the highest value that a majority of one set of voters has reached.
+func majorityValue[V ~uint64](voters []MemberID, valueOf func(MemberID) V) V {
 	if len(voters) == 0 {
 		return 0
 	}
 	values := make([]V, len(voters))
 	for i, id := range voters {
-		values[i] = of(id)
+		values[i] = valueOf(id)
 	}
 	slices.Sort(values)
-	// With n sorted values, those from (n-1)/2 on are a majority of at least
-	// n/2+1, so all of them have the one at that place.
+	// Of n sorted values, the n/2+1 values from position (n-1)/2 on form a majority, and each is at least the
+	// value at that position.
 	return values[(len(values)-1)/2]
 }
 
-// ballot is what one voter said.
+// ballot is one voter's reply in an election.
 type ballot uint8
 
 const (
@@ -43,33 +43,34 @@ const (
 type outcome uint8
 
 const (
-	outcomeOpen outcome = 0
-	outcomeWon  outcome = 1
-	outcomeLost outcome = 2
+	outcomePending outcome = 0
+	outcomeWon     outcome = 1
+	outcomeLost    outcome = 2
 )
 
-// tally counts ballots: won with a majority of grants in every half, lost once
-// that can't be reached any more in one of them.
-func tally(m *Membership, of func(MemberID) ballot) outcome {
-	result := majorityTally(m.Voters, of)
+// tally counts ballots. The election is won with a majority in every half of the configuration, and lost once a
+// majority is impossible in either half.
+func tally(m *Membership, ballotOf func(MemberID) ballot) outcome {
+	result := majorityTally(m.Voters, ballotOf)
 	if !m.IsJoint() || result == outcomeLost {
 		return result
 	}
-	other := majorityTally(m.Outgoing, of)
+	other := majorityTally(m.Outgoing, ballotOf)
 	switch {
 	case other == outcomeLost:
 		return outcomeLost
 	case other == outcomeWon && result == outcomeWon:
 		return outcomeWon
 	default:
-		return outcomeOpen
+		return outcomePending
 	}
 }
 
-func majorityTally(voters []MemberID, of func(MemberID) ballot) outcome {
+// majorityTally counts the ballots of one set of voters.
+func majorityTally(voters []MemberID, ballotOf func(MemberID) ballot) outcome {
 	granted, pending := 0, 0
 	for _, id := range voters {
-		switch of(id) {
+		switch ballotOf(id) {
 		case ballotGranted:
 			granted++
 		case ballotPending:
@@ -83,6 +84,6 @@ func majorityTally(voters []MemberID, of func(MemberID) ballot) outcome {
 	case granted+pending < need:
 		return outcomeLost
 	default:
-		return outcomeOpen
+		return outcomePending
 	}
 }

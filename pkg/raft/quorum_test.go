@@ -31,8 +31,8 @@ func halves(m *Membership) [][]MemberID {
 	return [][]MemberID{m.Voters}
 }
 
-// TestReachedIsWhatAMajorityOfEveryHalfHas compares with counting.
-func TestReachedIsWhatAMajorityOfEveryHalfHas(t *testing.T) {
+// The test compares quorumValue with a naive count.
+func TestQuorumValueMatchesNaiveCount(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	for range 20_000 {
 		m := randomMembership(r)
@@ -56,14 +56,13 @@ func TestReachedIsWhatAMajorityOfEveryHalfHas(t *testing.T) {
 				want = candidate
 			}
 		}
-		if got := reached(&m, func(id MemberID) Index { return have[id] }); got != want {
+		if got := quorumValue(&m, func(id MemberID) Index { return have[id] }); got != want {
 			t.Fatalf("reached is %d, by counting it is %d: %+v %v", got, want, m, have)
 		}
 	}
 }
 
-// TestTallyIsDecidedExactlyWhenNothingCanChangeIt compares with trying out every
-// way in which the missing ballots can still fall.
+// The test compares tally with an enumeration of all outcomes of the pending ballots.
 func TestTallyIsDecidedExactlyWhenNothingCanChangeIt(t *testing.T) {
 	r := rand.New(rand.NewPCG(3, 4))
 	wins := func(m *Membership, granted map[MemberID]bool) bool {
@@ -89,7 +88,7 @@ func TestTallyIsDecidedExactlyWhenNothingCanChangeIt(t *testing.T) {
 			ballots[member.ID] = b
 			none[member.ID], all[member.ID] = b == ballotGranted, b != ballotRefused
 		}
-		want := outcomeOpen
+		want := outcomePending
 		if wins(&m, none) {
 			want = outcomeWon
 		} else if !wins(&m, all) {

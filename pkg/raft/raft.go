@@ -33,16 +33,19 @@ type Raft struct {
 	leader MemberID
 	log    raftLog
 
-	// faulty and watermark: see fault.go.
-	faulty    bool
+	// faulty is set while the storage lacks entries that this member had acknowledged. See fault.go.
+	faulty bool
+	// watermark is the last entry that a faulty member is known to have had.
 	watermark LogPosition
-	// space is how much room the disk has left. See disk.go.
-	space      Space
-	reclaiming bool
-	handOver   handOver
-	// agreement and park: see agreement.go and parking.go.
-	agreement agreement
-	park      parking
+	// space is the level of free disk space. See disk.go.
+	space Space
+	// reclaiming is set while the driver frees disk space.
+	reclaiming      bool
+	transferBackoff transferBackoff
+	// agreement compares the members' state hashes. See agreement.go.
+	agreement hashComparison
+	// park records whether this member is parked (quarantined). See parking.go.
+	park parkState
 	// historyAccepted is set once this member has led, or passed a leader's check, since its start.
 	historyAccepted bool
 	// ticks counts ticks since the start.
@@ -51,43 +54,41 @@ type Raft struct {
 	abstainUntil uint64
 
 	snapshot SnapshotMeta
-	// memberships is the history of configurations from the one active at the
-	// log's base; the last is active. A truncation takes some back.
+	// memberships lists the configurations, starting with the one that was active at the log's base. The last is
+	// active. A truncation removes the configurations of the truncated entries.
 	memberships []MembershipAt
 
-	// electionTicks counts since the last sign of a leader; timeoutTicks is
-	// this period's random limit.
-	electionTicks  int
+	// electionTicks counts the ticks since the leader's last message, or since the election timer was reset.
+	electionTicks int
+	// timeoutTicks is the current, randomized election timeout.
 	timeoutTicks   int
 	heartbeatTicks int
 
-	// outranks tells that a candidate asked in vain for this member's vote, for a log
-	// behind its own, since it last heard a leader, and vainTimeouts counts the election
-	// timeouts since then. See mustStand.
-	outranks     bool
-	vainTimeouts int
-	// ballots holds the answers to a candidate, in the order of members.
+	// refusedStaleLog is set if this member has refused a candidate for an outdated log since it last heard from
+	// a leader. See learnerMustCampaign.
+	refusedStaleLog bool
+	// leaderlessTimeouts counts the election timeouts since this member last heard from a leader.
+	leaderlessTimeouts int
+	// ballots holds the votes that a candidate has received, in the order of Membership.Members.
 	ballots []ballot
-	// followers holds a leader's view of all members, itself included, in the
-	// order of members.
+	// followers holds a leader's progress for all members, itself included, sorted by ID.
 	followers []progress
-	// termStart is the index of the entry that opened a leader's term, and
-	// uncommittedBytes the size of the entries from there on that are not
-	// committed.
-	termStart        Index
+	// termStart is the index of the no-op that started this leader's term.
+	termStart Index
+	// uncommittedBytes is the size of the uncommitted entries from termStart on.
 	uncommittedBytes int
-	reads            reads
+	reads            readQueue
 	transfer         *transfer
 	clock            clock
 	forwarders       []forwarder
-	// sessions counts the leader's acquaintances with members: answers of an
-	// earlier one don't count, be it that the member was removed and added
-	// again since, or that it has restarted and may have lost its log.
+	// sessions is the number of the newest replication session. The leader starts a session when it begins to
+	// track a member, and when the member restarts. It ignores replies from earlier sessions, because a member
+	// that has restarted, or was removed and added again, may have lost its log.
 	sessions uint64
 	counts   Counts
 
 	out outbox
-	// failure is the error that ended this member.
+	// failure is the fatal error that Ready returns.
 	failure error
 }
 
@@ -109,7 +110,7 @@ func New(config Config, state State) (*Raft, error) {
 		faulty:      state.Faulty,
 		watermark:   state.Watermark,
 		snapshot:    state.Snapshot,
-		park:        parkedAt(&state.HardState),
+		park:        loadParkState(&state.HardState),
 		memberships: slices.Clone(state.Memberships),
 	}
 	r.out.saved = state.HardState
@@ -127,9 +128,9 @@ func New(config Config, state State) (*Raft, error) {
 // Tick advances time by one tick.
 func (r *Raft) Tick() {
 	r.ticks++
-	r.handOver.tick()
+	r.transferBackoff.tick()
 	r.tickUnsavedCommit()
-	r.tickAgreement()
+	r.tickHashResend()
 	if r.role == Leader {
 		r.tickLeader()
 		return
@@ -137,9 +138,9 @@ func (r *Raft) Tick() {
 	r.electionTicks++
 	if r.electionTicks >= r.timeoutTicks {
 		r.resetElectionTimer()
-		r.vainTimeouts++
-		// One that can't stand for election must forget its leader all the same,
-		// or it would go on refusing its vote to others.
+		r.leaderlessTimeouts++
+		// Forget the leader even if this member can't campaign. Otherwise it would keep refusing its vote to
+		// other candidates.
 		r.leader = NoMember
 		if r.mayCampaign() && r.ticks >= r.abstainUntil {
 			r.startPreVote()
@@ -159,10 +160,10 @@ func (r *Raft) Step(m Message) {
 		return
 	}
 	if m.Term < r.term {
-		r.answerOldTerm(&m)
+		r.rejectOldTerm(&m)
 		return
 	}
-	if m.Term > r.term && !r.meetNewerTerm(&m) {
+	if m.Term > r.term && !r.handleNewerTerm(&m) {
 		return
 	}
 	switch m.Kind {
@@ -181,9 +182,9 @@ func (r *Raft) Step(m Message) {
 	}
 }
 
-// isClientKind tells whether a message carries a client's request or its
-// answer, or the hash of a state. Those stand outside the rules for terms: who leads is
-// checked when they are handled, and the others stay true whatever the term is by then.
+// isClientKind reports whether messages of a kind carry a client's request, its reply, or a state hash. These
+// are exempt from the rules for terms: the request handlers check leadership themselves, and replies and hashes
+// stay valid in any term.
 func isClientKind(k MessageKind) bool {
 	switch k {
 	case KindPropose, KindProposeReply, KindReadIndex, KindReadIndexReply, KindStateHash:
@@ -193,6 +194,7 @@ func isClientKind(k MessageKind) bool {
 	}
 }
 
+// stepClient dispatches the messages that isClientKind selects.
 func (r *Raft) stepClient(m *Message) {
 	switch m.Kind {
 	case KindPropose:
@@ -211,10 +213,9 @@ func (r *Raft) stepClient(m *Message) {
 	}
 }
 
-// answerOldTerm tells the sender of a message from a past term which term it
-// is (section 5.1). This also frees a candidate whose term ran ahead of a
-// leader that it can't depose: its answer makes that leader step down.
-func (r *Raft) answerOldTerm(m *Message) {
+// rejectOldTerm replies to a request from an earlier term with the current term (section 5.1). This also frees a
+// candidate whose term ran ahead of a leader that it can't depose: the reply makes that leader step down.
+func (r *Raft) rejectOldTerm(m *Message) {
 	if r.hidesTerm() {
 		return
 	}
@@ -237,23 +238,25 @@ func (r *Raft) answerOldTerm(m *Message) {
 	r.sendWhenDurable(reply)
 }
 
-// meetNewerTerm applies the rule for a term above one's own (section 5.1) and
-// tells whether the message is to be handled further.
-func (r *Raft) meetNewerTerm(m *Message) bool {
+// handleNewerTerm handles a message with a higher term, which normally makes this member a follower in that term
+// (section 5.1). It reports whether Step should continue with the message.
+func (r *Raft) handleNewerTerm(m *Message) bool {
 	if r.isLateVoteReply(m) {
 		return false
 	}
 	switch m.Kind {
 	case KindPreVote:
-		// It asks about a term that nobody is in yet.
+		// A pre-vote carries a term that its sender has not entered yet.
 		return true
 	case KindPreVoteReply:
 		if !m.Reject {
-			// It repeats the term that was asked about.
+			// A granted pre-vote repeats the term that this member asked about.
 			return m.Term == r.term+1
 		}
 		r.becomeFollower(m.Term, NoMember)
 	case KindRequestVote:
+		// Keep the current term while the leader is alive, so that a disruptive candidate can't depose it
+		// (thesis 4.2.3). In a transfer, the leader itself asked for the election.
 		if r.leaderAlive() && !m.Transfer {
 			r.send(Message{Kind: KindRequestVoteReply, To: m.From, Reject: true, Reason: ReasonLeaderAlive})
 			return false
@@ -270,14 +273,14 @@ func (r *Raft) meetNewerTerm(m *Message) bool {
 	return true
 }
 
-// stepFromLeader handles what only the leader of the current term sends.
+// stepFromLeader handles the replication messages of the current term's leader.
 func (r *Raft) stepFromLeader(m *Message) {
 	assert(r.role != Leader, "two leaders in term %d: %s and %s", r.term, r.id, m.From)
 	if r.role != Follower || r.leader != m.From {
 		assert(r.leader == NoMember || r.leader == m.From, "term %d led by %s and by %s", r.term, r.leader, m.From)
 		r.becomeFollower(m.Term, m.From)
 	}
-	r.electionTicks, r.outranks, r.vainTimeouts = 0, false, 0
+	r.electionTicks, r.refusedStaleLog, r.leaderlessTimeouts = 0, false, 0
 	if r.park.forked() {
 		r.stepForked(m)
 		return
@@ -289,7 +292,7 @@ func (r *Raft) stepFromLeader(m *Message) {
 	r.historyAccepted = true
 	switch m.Kind {
 	case KindAppendEntries:
-		if !r.postpones(m.Entries) {
+		if !r.shouldPostpone(m.Entries) {
 			r.handleAppendEntries(m)
 		}
 	case KindHeartbeat:
@@ -299,7 +302,8 @@ func (r *Raft) stepFromLeader(m *Message) {
 	}
 }
 
-// becomeFollower enters a term, or stays in it, without leading it.
+// becomeFollower makes this member a follower in the current term or a later one. leader is NoMember if the
+// leader is unknown.
 func (r *Raft) becomeFollower(term Term, leader MemberID) {
 	before := r.term
 	assert(term >= before, "term goes back from %d to %d", before, term)
@@ -335,7 +339,7 @@ func (r *Raft) membershipAt(i Index) MembershipAt {
 	return MembershipAt{}
 }
 
-// send queues a message that may go at once.
+// send queues a message that need not wait for the disk.
 func (r *Raft) send(m Message) {
 	if m.Kind == KindStateHash && r.mayBeForked() {
 		// The hashes of a forked majority would park the members that have the leader's history.
@@ -349,19 +353,18 @@ func (r *Raft) send(m Message) {
 	r.out.messages = append(r.out.messages, m)
 }
 
-// maxMessagesAfter bounds the messages that wait for a disk that hangs. More than a
-// disk at work ever lets gather; the oldest are lost, which any message may be.
-const maxMessagesAfter = 4096
+// maxMessagesAfterSync limits the messages that wait for a stalled disk. A working disk never accumulates this
+// many. Beyond the limit the oldest are dropped, which is safe because Raft tolerates message loss.
+const maxMessagesAfterSync = 4096
 
-// sendWhenDurable queues a message that must not go before everything that the
-// core has decided so far is on disk.
+// sendWhenDurable queues a message that may be sent only after the current term, vote and log are durable.
 func (r *Raft) sendWhenDurable(m Message) {
-	if len(r.out.messagesAfter) >= maxMessagesAfter {
-		r.out.messagesAfter = r.out.messagesAfter[1:]
+	if len(r.out.messagesAfterSync) >= maxMessagesAfterSync {
+		r.out.messagesAfterSync = r.out.messagesAfterSync[1:]
 	}
 	m.From = r.id
 	if m.Term == 0 {
 		m.Term = r.term
 	}
-	r.out.messagesAfter = append(r.out.messagesAfter, m)
+	r.out.messagesAfterSync = append(r.out.messagesAfterSync, m)
 }

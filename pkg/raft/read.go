@@ -1,18 +1,19 @@
 package raft
 
-// reads holds the read barriers (thesis, section 6.4). A read is linearizable
-// once a quorum has answered a heartbeat that was sent after the read was
-// registered: no newer leader can have committed anything before that moment.
-// The heartbeats of one round stand for all reads registered before it. Another
-// member that asks needs none: it followed this leader when it had registered its
-// reads, so it had not heard of a newer one by then. Of three voters, it and the leader
-// are a quorum.
-type reads struct {
-	// round numbers the rounds of this member's reigns. It never goes back.
+// readQueue holds the pending read barriers (ReadIndex; thesis, section 6.4).
+//
+// A read is linearizable once a quorum has replied to a heartbeat that was sent after the read was registered,
+// because no newer leader can have committed anything before the registration. One round of heartbeats confirms
+// all reads that were registered before it.
+//
+// A follower that forwards reads counts towards their quorum without a heartbeat: it still followed this leader
+// after it had registered them. With three voters, that follower and the leader are already a quorum.
+type readQueue struct {
+	// round is the number of the latest heartbeat round. It never decreases, even across terms.
 	round uint64
-	// fresh reads have no round yet; the next Ready starts one for them.
-	fresh []pendingRead
-	// waiting reads were registered before the round that they carry began.
+	// unassigned holds the reads that have no round yet. The next Ready starts one for them.
+	unassigned []pendingRead
+	// waiting holds the reads whose round has started but is not confirmed yet.
 	waiting []pendingRead
 
 	// forward collects this member's reads for its leader until the next Ready.
@@ -23,8 +24,10 @@ type reads struct {
 type pendingRead struct {
 	ids []RequestID
 	// from is the member that asked.
-	from  MemberID
+	from MemberID
+	// index is the commit index when the reads were registered.
 	index Index
+	// round is the heartbeat round that confirms the reads.
 	round uint64
 }
 
@@ -42,16 +45,16 @@ func (r *Raft) ReadIndex(id RequestID) {
 	}
 }
 
-// handleReadIndex takes another member's reads.
+// handleReadIndex registers or refuses the reads that another member has forwarded.
 func (r *Raft) handleReadIndex(m *Message) {
 	read := pendingRead{ids: m.Reads, from: m.From}
 	switch {
 	case r.role != Leader:
-		r.answerReads(read, ReasonNotLeader)
+		r.resolveReads(read, ReasonNotLeader)
 	case !r.isMember(m.From):
-		r.answerReads(read, ReasonNotMember) // it may never get as far as the index
+		r.resolveReads(read, ReasonNotMember) // a removed member may never reach the read index
 	case r.awaitsHistoryCheck(m):
-		r.answerReads(read, ReasonNotReady) // the index may name another entry in its log
+		r.resolveReads(read, ReasonNotReady) // the index may name another entry in its log
 	default:
 		r.registerReads(m.Reads, m.From)
 	}
@@ -68,30 +71,30 @@ func (r *Raft) handleReadIndexReply(m *Message) {
 	}
 }
 
-// registerReads notes the commit index that the reads must see. Before the
-// leader has committed an entry of its term it may not know the latest one
-// (section 8), a single voter after a restart included.
+// registerReads queues reads with the current commit index as their read index.
 func (r *Raft) registerReads(ids []RequestID, from MemberID) {
 	read := pendingRead{ids: ids, from: from, index: r.log.committed}
+	// The leader's commit index may be stale until it has committed an entry of its own term (section 8). This
+	// also applies to a single voter after a restart.
 	if t, _ := r.log.term(r.log.committed); t != r.term {
-		r.answerReads(read, ReasonNotReady)
+		r.resolveReads(read, ReasonNotReady)
 		return
 	}
-	r.reads.fresh = append(r.reads.fresh, read)
+	r.reads.unassigned = append(r.reads.unassigned, read)
 }
 
-// startReadRound begins a round for the fresh reads, and sends the heartbeats that they
-// wait for, if they do.
+// startReadRound starts a round for the unassigned reads. It sends heartbeats only if some of those reads don't
+// have a quorum already.
 func (r *Raft) startReadRound() {
-	if len(r.reads.fresh) == 0 {
+	if len(r.reads.unassigned) == 0 {
 		return
 	}
 	r.reads.round++
-	for _, read := range r.reads.fresh {
+	for _, read := range r.reads.unassigned {
 		read.round = r.reads.round
 		r.reads.waiting = append(r.reads.waiting, read)
 	}
-	r.reads.fresh = nil
+	r.reads.unassigned = nil
 	r.confirmReads()
 	if n := len(r.reads.waiting); n > 0 && r.reads.waiting[n-1].round == r.reads.round {
 		r.broadcastHeartbeat()
@@ -103,17 +106,17 @@ func (r *Raft) confirmReads() {
 	waiting := r.reads.waiting
 	r.reads.waiting = nil
 	for _, read := range waiting {
-		if r.confirmed(&read) {
-			r.answerReads(read, ReasonNone)
+		if r.isReadConfirmed(&read) {
+			r.resolveReads(read, ReasonNone)
 		} else {
 			r.reads.waiting = append(r.reads.waiting, read)
 		}
 	}
 }
 
-// confirmed tells whether a quorum followed this leader after the read was registered.
-func (r *Raft) confirmed(read *pendingRead) bool {
-	return read.round <= reached(r.membership(), func(id MemberID) uint64 {
+// isReadConfirmed reports whether a quorum followed this leader after the read was registered.
+func (r *Raft) isReadConfirmed(read *pendingRead) bool {
+	return read.round <= quorumValue(r.membership(), func(id MemberID) uint64 {
 		if id == r.id || id == read.from {
 			return read.round
 		}
@@ -127,16 +130,17 @@ func (r *Raft) confirmed(read *pendingRead) bool {
 // dropReads refuses all reads when leadership ends.
 func (r *Raft) dropReads() {
 	for _, read := range r.reads.waiting {
-		r.answerReads(read, ReasonNotLeader)
+		r.resolveReads(read, ReasonNotLeader)
 	}
-	for _, read := range r.reads.fresh {
-		r.answerReads(read, ReasonNotLeader)
+	for _, read := range r.reads.unassigned {
+		r.resolveReads(read, ReasonNotLeader)
 	}
-	r.reads.waiting, r.reads.fresh = nil, nil
+	r.reads.waiting, r.reads.unassigned = nil, nil
 }
 
-// answerReads tells whoever asked.
-func (r *Raft) answerReads(read pendingRead, reason Reason) {
+// resolveReads delivers the result of reads: in the next Ready for local reads, or in a reply to the member that
+// forwarded them.
+func (r *Raft) resolveReads(read pendingRead, reason Reason) {
 	if read.from != r.id {
 		r.send(Message{
 			Kind: KindReadIndexReply, To: read.from, Reads: read.ids,
@@ -161,7 +165,7 @@ func (r *Raft) forwardReads() {
 		return
 	}
 	if r.leader == NoMember {
-		r.answerReads(pendingRead{ids: ids, from: r.id}, ReasonNoLeader)
+		r.resolveReads(pendingRead{ids: ids, from: r.id}, ReasonNoLeader)
 		return
 	}
 	r.send(Message{Kind: KindReadIndex, To: r.leader, Reads: ids, Boot: r.config.Boot})

@@ -16,7 +16,7 @@ type Ready struct {
 	Committed []Entry
 	// Reads are read barriers that were resolved.
 	Reads []ReadResult
-	// Results are proposals of this member that were placed or refused.
+	// Results lists this member's requests that the leader has accepted or refused.
 	Results []ProposalResult
 }
 
@@ -28,23 +28,25 @@ type ReadResult struct {
 	Reason Reason
 }
 
-// outbox gathers what the next Ready will say.
+// outbox collects the work for the next Ready, and tracks the work that the driver has not finished.
 type outbox struct {
-	messages      []Message
-	messagesAfter []Message
-	reads         []ReadResult
-	results       []ProposalResult
-	// install is a snapshot that is to replace the log, adopt one that is to replace
-	// those of this member alone.
+	messages []Message
+	// messagesAfterSync holds the messages that must wait for a Write to become durable.
+	messagesAfterSync []Message
+	reads             []ReadResult
+	results           []ProposalResult
+	// install is a received snapshot that will replace the log and the state.
 	install *SnapshotMeta
-	adopt   *SnapshotMeta
+	// adopt is a received snapshot that will replace this member's state and snapshots, but not its log. See
+	// parking.go.
+	adopt *SnapshotMeta
 
-	// announceEntries and announceCommit tell that followers may lack entries
-	// or the commit index.
+	// announceEntries is set if followers may lack new entries.
 	announceEntries bool
-	announceCommit  bool
+	// announceCommit is set if followers may lack the new commit index.
+	announceCommit bool
 
-	// saved is the hard state as of the last Write that reached for the disk.
+	// saved is the hard state of the last Write that needed the disk.
 	saved   HardState
 	writeID WriteID
 	// unsavedCommitTicks is how long the commit index has been ahead of saved.
@@ -56,15 +58,15 @@ type outbox struct {
 	applying []Index
 }
 
-// pendingWrite remembers what a Write's durability will mean.
+// pendingWrite records the log index, term and vote that become durable with a Write.
 type pendingWrite struct {
 	id WriteID
 	// last is the last index of the log that will be durable with it.
 	last Index
 	term Term
 	vote MemberID
-	// begun is the tick at which it was handed out.
-	begun uint64
+	// startTick is the tick at which Ready returned the Write.
+	startTick uint64
 }
 
 // Ready returns the pending work. A driver whose disk is busy passes false for write and
@@ -90,6 +92,7 @@ func (r *Raft) Ready(write bool) (Ready, error) {
 	if ready.Write != nil && ready.Write.Snapshot != nil {
 		ready.Restore = ready.Write.Snapshot
 	}
+	// Entries after a received snapshot must wait until a Ready has carried its Restore.
 	if r.out.install == nil {
 		ready.Committed = r.nextCommitted()
 	}
@@ -106,30 +109,34 @@ func (r *Raft) HasReady(write bool) bool {
 		return true
 	}
 	return len(o.messages) > 0 || len(o.reads) > 0 || len(o.results) > 0 ||
-		o.announceEntries || o.announceCommit || len(r.reads.fresh) > 0 || len(r.reads.forward) > 0 ||
+		o.announceEntries || o.announceCommit || len(r.reads.unassigned) > 0 || len(r.reads.forward) > 0 ||
 		o.install == nil && r.log.applying < r.log.committed && !r.applyPaused() || r.failure != nil
 }
 
-// writeDue tells whether nextWrite would return something.
+// writeDue reports whether nextWrite would return a Write.
 func (r *Raft) writeDue() bool {
 	o := &r.out
 	if o.install != nil || r.adoptDue() || r.log.truncateFrom != 0 || r.hardStateChanged() {
 		return true
 	}
-	if r.unwritable() && len(r.roomFor(r.log.unwritten())) == 0 {
-		return slices.ContainsFunc(o.messagesAfter, func(m Message) bool { return m.vouchesFor() <= r.log.written })
+	if r.hasUnwritableEntries() && len(r.writablePrefix(r.log.unwritten())) == 0 {
+		// The disk is too full for the next entry. A Write can only release messages that don't depend on it.
+		return slices.ContainsFunc(o.messagesAfterSync, func(m Message) bool { return m.promisedIndex() <= r.log.written })
 	}
-	return len(o.messagesAfter) > 0 || r.log.written < r.log.last
+	return len(o.messagesAfterSync) > 0 || r.log.written < r.log.last
 }
 
 // InstallPending reports whether the next Write replaces the state by a snapshot.
 func (r *Raft) InstallPending() bool { return r.out.install != nil || r.adoptDue() }
 
-// applyPaused tells whether nothing may be handed out to be applied: the state machine
-// is a few batches behind, so that what is handed out but not applied stays bounded, or
-// the member is parked.
-func (r *Raft) applyPaused() bool { return len(r.out.applying) >= maxApplyBatches || r.park.held() }
+// applyPaused reports whether Ready must withhold committed entries: either the state machine is maxApplyBatches
+// behind, or the member is parked (quarantined) and must not apply.
+func (r *Raft) applyPaused() bool {
+	return len(r.out.applying) >= maxApplyBatches || r.park.blocksApply()
+}
 
+// hardStateChanged reports whether the hard state needs saving. A new commit index alone counts only after
+// commitSaveTicks.
 func (r *Raft) hardStateChanged() bool {
 	parked, proof := r.park.stored()
 	return r.term != r.out.saved.Term || r.vote != r.out.saved.Vote || parked != r.out.saved.Parked ||
@@ -158,12 +165,12 @@ func (r *Raft) HardState(last Index) HardState {
 	return HardState{Term: r.term, Vote: r.vote, Commit: min(r.log.committed, last), Parked: parked, Proof: proof}
 }
 
-// nextWrite gathers what must become durable, nil when there is nothing. A
-// Write without anything for the disk still orders its messages.
+// nextWrite returns the next batch for the storage, or nil if there is none. A Write may hold only messages,
+// which then wait for the earlier Writes.
 func (r *Raft) nextWrite() *Write {
 	adopt := r.adoptDue()
 	if adopt {
-		r.adopted(r.out.adopt)
+		r.rewindToSnapshot(r.out.adopt)
 	}
 	w := &Write{
 		HardStateChanged: r.hardStateChanged(),
@@ -176,17 +183,18 @@ func (r *Raft) nextWrite() *Write {
 	r.out.install = nil
 	r.log.truncateFrom = 0
 	if w.Snapshot == nil && r.log.written < r.log.last {
-		// Entries that were not written yet are in memory: no error possible.
+		// Unwritten entries are in memory, so slice can't fail.
 		entries, _ := r.log.slice(r.log.written+1, r.log.last+1, r.config.MaxWriteBytes)
-		w.Entries = r.roomFor(entries)
+		w.Entries = r.writablePrefix(entries)
 		r.log.written += Index(len(w.Entries))
 	}
 	switch {
 	case r.log.written == r.log.last:
-		// Messages wait for the Write that completes the log they speak of.
-		w.Messages, r.out.messagesAfter = r.out.messagesAfter, nil
-	case r.unwritable():
-		w.Messages = r.vouched(r.log.written)
+		// The messages may refer to any entry, so they go with the Write that completes the log.
+		w.Messages, r.out.messagesAfterSync = r.out.messagesAfterSync, nil
+	case r.hasUnwritableEntries():
+		// A full disk can't complete the log. Release the messages that don't depend on the unwritten entries.
+		w.Messages = r.takeMessagesUpTo(r.log.written)
 	}
 	if !w.NeedsDisk() && len(w.Messages) == 0 {
 		return nil
@@ -199,7 +207,7 @@ func (r *Raft) nextWrite() *Write {
 		r.out.unsavedCommitTicks = 0
 	}
 	r.out.pending = append(r.out.pending, pendingWrite{
-		id: w.ID, last: r.log.written, term: r.term, vote: r.vote, begun: r.ticks,
+		id: w.ID, last: r.log.written, term: r.term, vote: r.vote, startTick: r.ticks,
 	})
 	return w
 }
@@ -230,16 +238,18 @@ func (r *Raft) Saved(id WriteID) {
 		w := r.out.pending[0]
 		r.out.pending = r.out.pending[1:]
 		r.log.durable = max(r.log.durable, w.last)
+		// A candidate counts its own vote only now. Before the vote is durable, a restart would let it vote
+		// again in this term.
 		if r.role == Candidate && w.term == r.term && w.vote == r.id {
-			r.castBallot(r.id, true)
-			r.actOnBallots()
+			r.recordVote(r.id, true)
+			r.advanceElection()
 		}
 	}
-	r.endFault()
+	r.maybeClearFaulty()
 	if r.role == Leader {
 		r.advanceCommit()
 	}
-	r.log.shrink(r.spent())
+	r.log.shrink(r.consumedIndex())
 }
 
 // Applied records that the state machine has applied all entries up to an index.
@@ -249,19 +259,20 @@ func (r *Raft) Applied(index Index) {
 	for len(r.out.applying) > 0 && r.out.applying[0] <= index {
 		r.out.applying = r.out.applying[1:]
 	}
-	r.endParking(index)
-	r.log.shrink(r.spent())
+	r.maybeUnpark(index)
+	r.log.shrink(r.consumedIndex())
 }
 
-// spent returns the last entry that the state machine and, on a leader, all followers have.
-func (r *Raft) spent() Index {
-	spent := r.log.applied
+// consumedIndex returns the last index that the state machine has applied and, on a leader, all followers have
+// acknowledged.
+func (r *Raft) consumedIndex() Index {
+	consumed := r.log.applied
 	for i := range r.followers {
 		if p := &r.followers[i]; p.id != r.id {
-			spent = min(spent, p.match)
+			consumed = min(consumed, p.match)
 		}
 	}
-	return spent
+	return consumed
 }
 
 // SnapshotSaved records that the storage holds a snapshot of this member's own state, and
@@ -274,7 +285,7 @@ func (r *Raft) SnapshotSaved(meta SnapshotMeta, base Index) {
 	r.Compacted(base)
 }
 
-// Compacted reports that the stored log now begins after base.
+// Compacted records that the stored log now begins after base.
 func (r *Raft) Compacted(base Index) {
 	r.compactLog(min(base, r.snapshot.Index))
 	if r.out.adopt != nil && r.out.adopt.Index < r.log.base {
@@ -282,7 +293,7 @@ func (r *Raft) Compacted(base Index) {
 	}
 }
 
-// compactLog forgets the log up to an index, and the configurations that only it needs.
+// compactLog discards the log up to base, and the configurations that were superseded by then.
 func (r *Raft) compactLog(base Index) {
 	if base <= r.log.base {
 		return
@@ -304,7 +315,7 @@ func (r *Raft) SnapshotMeta(index Index) SnapshotMeta {
 	return SnapshotMeta{Index: index, Term: term, Membership: at.Membership, MembershipIndex: at.Index}
 }
 
-// fail ends this member; the next Ready reports the error.
+// fail records the first fatal error, which Ready returns from then on.
 func (r *Raft) fail(err error) {
 	if r.failure == nil {
 		r.failure = err

@@ -29,12 +29,12 @@ func appendFrom(leader MemberID, term Term, count int) Message {
 	return m
 }
 
-// acknowledged returns the highest index that a Write's messages vouch for, to each
-// of the leaders, and how many messages there are.
+// acknowledged returns the highest index that a Write's messages acknowledge to each leader, and the number of
+// messages.
 func acknowledged(w *Write) (indexes map[MemberID]Index, count int) {
 	indexes = map[MemberID]Index{}
 	for _, m := range w.Messages {
-		if m.vouchesFor() > 0 {
+		if m.promisedIndex() > 0 {
 			indexes[m.To] = max(indexes[m.To], m.LogIndex)
 			count++
 		}
@@ -43,7 +43,7 @@ func acknowledged(w *Write) (indexes map[MemberID]Index, count int) {
 }
 
 // While the disk is busy a second leader replaces what the first one sent.
-func TestWhatATruncationRemovedIsNotAcknowledged(t *testing.T) {
+func TestTruncationDropsPendingAcks(t *testing.T) {
 	r := newFollower(t)
 	r.Step(appendFrom(2, 1, 3))
 	r.Step(appendFrom(3, 2, 1))
@@ -57,7 +57,7 @@ func TestWhatATruncationRemovedIsNotAcknowledged(t *testing.T) {
 }
 
 // While the disk is busy a leader replaces the log by a snapshot.
-func TestWhatASnapshotReplacedIsNotAcknowledged(t *testing.T) {
+func TestSnapshotInstallDropsPendingAcks(t *testing.T) {
 	r := newFollower(t)
 	r.Step(appendFrom(2, 1, 3))
 	r.Step(Message{Kind: KindInstallSnapshot, From: 3, To: 1, Term: 3, Session: 1, Snapshot: &SnapshotMeta{
@@ -72,7 +72,7 @@ func TestWhatASnapshotReplacedIsNotAcknowledged(t *testing.T) {
 	}
 }
 
-// A disk that hangs must not fill the memory with what would be said once it goes on.
+// Replies that wait for a stalled disk must not fill the memory.
 func TestAHungDiskGathersOneAcknowledgementForEachLeader(t *testing.T) {
 	r := newFollower(t)
 	for range 10_000 {
@@ -83,7 +83,7 @@ func TestAHungDiskGathersOneAcknowledgementForEachLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	if indexes, count := acknowledged(ready.Write); count != 1 || indexes[2] != 4 {
-		t.Errorf("%d acknowledgements, by leader: %v; one of 4 says it all", count, indexes)
+		t.Errorf("%d acknowledgements, by leader: %v; want one, for index 4", count, indexes)
 	}
 	for range 10_000 {
 		r.Step(Message{Kind: KindRequestVote, From: 3, To: 1, Term: 1})
@@ -92,8 +92,8 @@ func TestAHungDiskGathersOneAcknowledgementForEachLeader(t *testing.T) {
 	if err != nil || ready.Write == nil {
 		t.Fatalf("%v, and a Write: %t", err, ready.Write != nil)
 	}
-	if n := len(ready.Write.Messages); n > maxMessagesAfter {
-		t.Errorf("%d answers wait for the disk, at most %d may", n, maxMessagesAfter)
+	if n := len(ready.Write.Messages); n > maxMessagesAfterSync {
+		t.Errorf("%d answers wait for the disk, at most %d may", n, maxMessagesAfterSync)
 	}
 }
 

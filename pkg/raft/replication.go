@@ -6,7 +6,7 @@ import (
 	"slices"
 )
 
-// appendEntry adds an entry of the leader's own to its log.
+// appendEntry gives a new entry its index, term and timestamps, appends it to the leader's log, and returns it.
 func (r *Raft) appendEntry(e Entry) Entry {
 	e.Index, e.Term = r.log.last+1, r.term
 	e.TimeMillis, e.ElapsedMillis = r.clock.stamp()
@@ -15,8 +15,8 @@ func (r *Raft) appendEntry(e Entry) Entry {
 	return e
 }
 
-// appendToLog adds entries to the log. A configuration among them is active
-// from here on (section 6).
+// appendToLog appends entries to the log. A configuration among them takes effect at once, before it is
+// committed (section 6).
 func (r *Raft) appendToLog(entries ...Entry) {
 	r.log.append(entries...)
 	for _, e := range entries {
@@ -27,31 +27,31 @@ func (r *Raft) appendToLog(entries ...Entry) {
 		r.memberships = append(r.memberships, MembershipAt{Index: e.Index, Membership: *e.Membership})
 		if r.role == Leader {
 			r.trackMembers()
-			// Reads may have waited for a voter that has gone.
+			// Reads may have been waiting for a voter that is now removed.
 			r.confirmReads()
 		}
 	}
 }
 
-// truncateLog removes entries that contradict the leader's, and with them the
-// configurations that they brought.
+// truncateLog removes the entries from an index on, which conflict with the leader's log. It reverts the
+// configurations among them.
 func (r *Raft) truncateLog(from Index) {
 	assert(r.role != Leader, "the leader of term %d truncates its log from %d", r.term, from)
 	r.log.truncate(from)
+	// A pending Write holds the old entries. Its completion must not mark their replacements as durable.
 	for w := range r.out.pending {
 		r.out.pending[w].last = min(r.out.pending[w].last, from-1)
 	}
 	for n := len(r.memberships); n > 0 && r.memberships[n-1].Index >= from; n-- {
 		r.memberships = r.memberships[:n-1]
 	}
-	// Nor is it acknowledged any more, as far as that was not sent.
-	r.out.messagesAfter = slices.DeleteFunc(r.out.messagesAfter, func(m Message) bool { return m.vouchesFor() >= from })
+	// Drop the unsent messages that promise a removed entry.
+	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool { return m.promisedIndex() >= from })
 	assert(len(r.memberships) > 0 || r.log.last == 0, "truncation from %d left no configuration", from)
 }
 
-// trackMembers makes the leader's view of followers match the active
-// configuration. Members that stay keep their progress, and those that have gone
-// are told of it for a while.
+// trackMembers updates r.followers to match the active configuration. Existing members keep their progress.
+// Removed members stay for a while, so that they learn of their removal.
 func (r *Raft) trackMembers() {
 	old := r.followers
 	membership := r.membership()
@@ -62,7 +62,7 @@ func (r *Raft) trackMembers() {
 			r.followers = append(r.followers, old[i])
 			continue
 		}
-		// A new follower counts as just heard, so that it has time to answer.
+		// A new follower starts with contactTicks at 0, which gives it time to reply.
 		r.sessions++
 		r.followers = append(r.followers, progress{id: member.ID, session: r.sessions, next: r.log.last + 1})
 	}
@@ -77,15 +77,15 @@ func (r *Raft) trackMembers() {
 	slices.SortFunc(r.followers, func(a, b progress) int { return cmp.Compare(a.id, b.id) })
 }
 
-// dropLeavers stops telling removed members of it once they know, or after a
-// while.
-func (r *Raft) dropLeavers() {
+// dropRemovedFollowers stops replication to a removed member once it has its removal and was sent the commit
+// index for it, or once its leavingTicks run out.
+func (r *Raft) dropRemovedFollowers() {
 	removedAt := r.memberships[len(r.memberships)-1].Index
 	r.followers = slices.DeleteFunc(r.followers, func(p progress) bool {
 		if p.leavingTicks == 0 {
 			return false
 		}
-		return p.leavingTicks == 1 || p.match >= removedAt && p.toldCommit >= removedAt
+		return p.leavingTicks == 1 || p.match >= removedAt && p.sentCommit >= removedAt
 	})
 	for i := range r.followers {
 		if r.followers[i].leavingTicks > 0 {
@@ -94,20 +94,20 @@ func (r *Raft) dropLeavers() {
 	}
 }
 
-// newSession begins a leader's acquaintance with a member anew: nothing that
-// was known of its log holds any more.
+// newSession starts a new replication session with a restarted member. The leader forgets the member's progress,
+// because its disk may have lost entries.
 func (r *Raft) newSession(p *progress, boot uint64) {
 	r.sessions++
 	p.session, p.boot = r.sessions, boot
-	p.match, p.ackedRound, p.toldCommit = 0, 0, 0
+	p.match, p.ackedRound, p.sentCommit = 0, 0, 0
 	p.diskFull = false
 	p.history = historyCheck{sharedBefore: p.history.sharedBefore}
-	p.noteParked(&Message{})
-	p.probe()
+	p.recordParkStatus(&Message{})
+	p.becomeProbe()
 	p.next = r.log.last + 1
 }
 
-// follower returns the leader's progress of a member, nil for an unknown one.
+// follower returns the leader's progress for a member, or nil if it tracks no such member.
 func (r *Raft) follower(id MemberID) *progress {
 	for i := range r.followers {
 		if r.followers[i].id == id {
@@ -117,7 +117,7 @@ func (r *Raft) follower(id MemberID) *progress {
 	return nil
 }
 
-// broadcastAppend sends every follower what it lacks.
+// broadcastAppend sends every follower its missing entries.
 func (r *Raft) broadcastAppend() {
 	for i := range r.followers {
 		if r.followers[i].id != r.id {
@@ -126,10 +126,10 @@ func (r *Raft) broadcastAppend() {
 	}
 }
 
-// sendAppends sends a follower what it lacks, as far as its limits allow. To read that from
-// disk takes a while, in which nothing else happens here: the next answer brings the next piece.
+// sendAppends sends a follower its missing entries, as far as flow control allows.
 func (r *Raft) sendAppends(p *progress) {
-	for !p.paused(&r.config) && r.wants(p) {
+	for !p.paused(&r.config) && r.needsAppend(p) {
+		// A read from disk blocks the core, so send only one such batch. The follower's reply triggers the next.
 		fromDisk := p.next < r.log.tail.first
 		if !r.sendAppend(p) || fromDisk {
 			return
@@ -137,8 +137,8 @@ func (r *Raft) sendAppends(p *progress) {
 	}
 }
 
-// sendAppend sends one AppendEntries, or starts a snapshot when the entries
-// are compacted away. It tells whether more may follow.
+// sendAppend sends one AppendEntries, or starts a snapshot if the entries are compacted. It reports whether more
+// may follow.
 func (r *Raft) sendAppend(p *progress) bool {
 	prev := p.next - 1
 	prevTerm, ok := r.log.term(prev)
@@ -148,7 +148,8 @@ func (r *Raft) sendAppend(p *progress) bool {
 	}
 	entries, err := r.log.slice(p.next, r.log.last+1, r.config.MaxAppendBytes)
 	if errors.Is(err, ErrCompacted) {
-		// The next reply finds the log cut here, too, and starts a snapshot.
+		// The storage has compacted its log, but the driver hasn't reported that yet. Once it has, the
+		// follower's next reply starts a snapshot.
 		return false
 	}
 	if err != nil {
@@ -156,7 +157,7 @@ func (r *Raft) sendAppend(p *progress) bool {
 		return false
 	}
 	if p.diskFull && len(entries) > 0 {
-		entries = openings(entries)
+		entries = leadingNoOps(entries)
 		if len(entries) == 0 {
 			return false
 		}
@@ -170,31 +171,28 @@ func (r *Raft) sendAppend(p *progress) bool {
 		Kind: KindAppendEntries, To: p.id, Session: p.session,
 		LogIndex: prev, LogTerm: prevTerm, Entries: entries, Commit: r.log.committed,
 	})
-	p.sent(last, bytes)
-	p.toldCommit = r.log.committed
+	p.recordSent(last, bytes)
+	p.sentCommit = r.log.committed
 	return true
 }
 
-// announceCommits tells followers that were sent everything else of a commit index
-// that they have not heard of, so that they need not wait for a heartbeat. The
-// others hear of it with what they still lack.
+// announceCommits sends a new commit index to the followers that were already sent all entries, so that they
+// need not wait for a heartbeat. The other followers get it with their next entries.
 func (r *Raft) announceCommits() {
 	for i := range r.followers {
 		p := &r.followers[i]
-		if p.id != r.id && p.state == stateReplicate && !p.diskFull && p.next > r.log.last && p.toldCommit < r.log.committed {
-			// What it holds is known, or it is about to say so.
+		if p.id != r.id && p.state == stateReplicate && !p.diskFull && p.next > r.log.last && p.sentCommit < r.log.committed {
+			// Told suppresses the reply. The follower has acknowledged these entries, or is about to.
 			r.send(Message{
 				Kind: KindAppendEntries, To: p.id, Session: p.session,
 				LogIndex: r.log.last, LogTerm: r.log.lastTerm(), Commit: r.log.committed, Told: true,
 			})
-			p.toldCommit = r.log.committed
+			p.sentCommit = r.log.committed
 		}
 	}
 }
 
-// broadcastHeartbeat sends a heartbeat to every other member. It carries no
-// more commit index than the member is known to hold, the start of the member of
-// which that is known, and the number of the current read round.
+// broadcastHeartbeat sends a heartbeat with the current read round to every other member.
 func (r *Raft) broadcastHeartbeat() {
 	r.heartbeatTicks = 0
 	for i := range r.followers {
@@ -202,6 +200,8 @@ func (r *Raft) broadcastHeartbeat() {
 		if p.id == r.id {
 			continue
 		}
+		// A heartbeat has no consistency check, so Commit is capped at match: beyond it, the member may have
+		// another leader's entries. Boot says for which boot of the member match is valid.
 		r.send(Message{
 			Kind: KindHeartbeat, To: p.id, Session: p.session, Boot: p.boot,
 			Commit: min(p.match, r.log.committed), Round: r.reads.round,
@@ -212,12 +212,14 @@ func (r *Raft) broadcastHeartbeat() {
 // handleAppendEntries is the receiver's side of AppendEntries (figure 2).
 func (r *Raft) handleAppendEntries(m *Message) {
 	if m.LogIndex < r.log.committed {
-		// What is committed here is what the leader has: history.go has checked that.
+		// The message starts within the committed log, which matches the leader's. history.go has checked that.
 		r.acknowledge(m, r.log.committed)
 		return
 	}
+	// The consistency check (section 5.3): the entry before the new ones must match. If it doesn't, reply with a
+	// hint at where the logs may match.
 	if t, ok := r.log.term(m.LogIndex); !ok || t != m.LogTerm {
-		index, term := r.log.agreement(m.LogIndex, m.LogTerm)
+		index, term := r.log.lastPossibleMatch(m.LogIndex, m.LogTerm)
 		r.sendWhenDurable(Message{
 			Kind: KindAppendEntriesReply, To: m.From, Session: m.Session, Boot: r.config.Boot, Reject: true,
 			RejectedIndex: m.LogIndex, LogIndex: index, LogTerm: term,
@@ -227,47 +229,51 @@ func (r *Raft) handleAppendEntries(m *Message) {
 	last := m.LogIndex + Index(len(m.Entries))
 	for i := range m.Entries {
 		e := &m.Entries[i]
+		// Skip entries that the log already has. Truncating here would let a delayed message remove acknowledged
+		// entries.
 		if t, ok := r.log.term(e.Index); ok && t == e.Term {
 			continue
 		}
-		taken := r.takes(m.Entries[i:])
-		if len(taken) < len(m.Entries)-i {
-			last = e.Index - 1 + Index(len(taken))
-			r.refuseEntries(m)
+		// A full disk may accept only some of the new entries, or none.
+		accepted := r.acceptablePrefix(m.Entries[i:])
+		if len(accepted) < len(m.Entries)-i {
+			last = e.Index - 1 + Index(len(accepted))
+			r.rejectDiskFull(m)
 		}
-		if len(taken) == 0 {
+		if len(accepted) == 0 {
 			r.commitTo(min(m.Commit, last))
 			return
 		}
+		// An existing entry at this index has another term. Remove it and all that follow.
 		if e.Index <= r.log.last {
 			r.truncateLog(e.Index)
 		}
-		r.appendToLog(taken...)
+		r.appendToLog(accepted...)
 		break
 	}
-	// Not beyond what this message has verified: a longer tail may still be
-	// another leader's.
+	// Commit only as far as this message has verified the log. Later entries may still be another leader's.
 	r.commitTo(min(m.Commit, last))
 	r.acknowledge(m, last)
 }
 
-// refuseEntries tells the leader that there is no room for what it sent.
-func (r *Raft) refuseEntries(m *Message) {
+// rejectDiskFull replies to the leader that the disk has no space for its entries.
+func (r *Raft) rejectDiskFull(m *Message) {
 	r.send(Message{
 		Kind: KindAppendEntriesReply, To: m.From, Session: m.Session, Boot: r.config.Boot, Reject: true,
 		Reason: ReasonDiskFull, RejectedIndex: m.LogIndex, LogIndex: m.LogIndex, LogTerm: m.LogTerm,
 	})
 }
 
-// acknowledge tells the leader, once the log is durable, that it matches up to
-// an index, unless the leader wants no answer. One speaks for all that were asked for
-// while the disk was busy.
+// acknowledge queues a reply that the log matches up to an index, unless the leader wants no reply. The reply is
+// sent once the log is durable.
 func (r *Raft) acknowledge(m *Message, match Index) {
 	if m.Told {
 		return
 	}
-	if n := len(r.out.messagesAfter); n > 0 && r.space != SpaceFull {
-		last := &r.out.messagesAfter[n-1]
+	// Merge acknowledgements that queue up while the disk is busy. On a full disk they stay separate, because
+	// only the earlier one may be able to leave.
+	if n := len(r.out.messagesAfterSync); n > 0 && r.space != SpaceFull {
+		last := &r.out.messagesAfterSync[n-1]
 		if last.Kind == KindAppendEntriesReply && !last.Reject &&
 			last.To == m.From && last.Term == r.term && last.Session == m.Session {
 			last.LogIndex = max(last.LogIndex, match)
@@ -279,27 +285,26 @@ func (r *Raft) acknowledge(m *Message, match Index) {
 	})
 }
 
-// handleHeartbeat takes the commit index and answers at once: the answer
-// vouches for the term, not for the log, and tells whether the disk is full. What
-// the leader says to be committed here rests on what this member acknowledged, so it
-// counts only if that was since its start: its disk may have lost it, and hold an
-// older log.
+// handleHeartbeat advances the commit index, and replies with the status of the disk and the state machine. The
+// reply doesn't wait for the disk, because it confirms the term and promises nothing about the log.
 func (r *Raft) handleHeartbeat(m *Message) {
+	// m.Commit relies on this member's acknowledgements, so it is valid only if they were sent since this boot.
+	// After a restart, the disk may hold an older log.
 	if m.Boot == r.config.Boot {
 		r.commitTo(min(m.Commit, r.log.last))
 	}
 	reply := Message{Kind: KindHeartbeatReply, To: m.From, Session: m.Session, Boot: r.config.Boot, Round: m.Round}
 	reply.Reason = r.diskReason()
-	r.tellParked(&reply)
+	r.addParkStatus(&reply)
 	r.send(reply)
 }
 
-// handleInstallSnapshot replaces the log by a snapshot that has arrived
-// (section 7), unless the log has it all anyway. A parked member takes its state then.
+// handleInstallSnapshot handles a snapshot that has arrived (section 7). The snapshot replaces the log, unless
+// the log already covers it. In that case only a parked (quarantined) member uses it, to repair its state.
 func (r *Raft) handleInstallSnapshot(m *Message) {
 	meta := m.Snapshot
-	if r.heals(meta) {
-		r.adopt(meta)
+	if r.isRepairSnapshot(meta) {
+		r.scheduleAdoption(meta)
 		r.acknowledge(m, meta.Index)
 		return
 	}
@@ -308,6 +313,7 @@ func (r *Raft) handleInstallSnapshot(m *Message) {
 		return
 	}
 	if t, ok := r.log.term(meta.Index); ok && t == meta.Term {
+		// Keep the log, because its entries after the snapshot may have been acknowledged.
 		r.commitTo(meta.Index)
 		r.acknowledge(m, meta.Index)
 		return
@@ -319,19 +325,19 @@ func (r *Raft) handleInstallSnapshot(m *Message) {
 func (r *Raft) installSnapshot(m *Message) {
 	meta := m.Snapshot
 	r.log.reset(meta.Index, meta.Term)
-	r.restoring(meta.Index)
+	r.beginRestore(meta.Index)
 	r.snapshot = *meta
 	r.memberships = []MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
 	for w := range r.out.pending {
 		// Nothing of the old log counts as durable any more.
 		r.out.pending[w].last = 0
 	}
-	r.out.messagesAfter = slices.DeleteFunc(r.out.messagesAfter, func(m Message) bool { return m.vouchesFor() > 0 })
+	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool { return m.promisedIndex() > 0 })
 	r.out.install, r.out.adopt, r.out.applying = meta, nil, nil
 	r.acknowledge(m, meta.Index)
 }
 
-// stepFromFollower handles a follower's answers on the leader.
+// stepFromFollower handles a follower's replies on the leader.
 func (r *Raft) stepFromFollower(m *Message) {
 	p := r.follower(m.From)
 	if r.role != Leader || p == nil || m.Session != p.session {
@@ -339,12 +345,13 @@ func (r *Raft) stepFromFollower(m *Message) {
 	}
 	p.contactTicks = 0
 	if p.boot != m.Boot && p.boot != 0 {
+		// The follower has restarted.
 		r.newSession(p, m.Boot)
 		r.sendAppends(p)
 		return
 	}
 	p.boot = m.Boot
-	p.noteDelivery(m)
+	p.recordDelivery(m)
 	if r.stepHistoryCheck(p, m) {
 		return
 	}
@@ -352,11 +359,10 @@ func (r *Raft) stepFromFollower(m *Message) {
 	case m.Kind == KindHeartbeatReply:
 		r.handleHeartbeatReply(p, m)
 	case m.Reject && m.Reason == ReasonDiskFull:
-		// The logs agree where the refused entries would have followed. Nothing is
-		// sent before the next heartbeat is answered.
+		// The logs match up to the refused entries. Send nothing until the next heartbeat reply.
 		p.diskFull = true
-		p.probe()
-		p.waiting = true
+		p.becomeProbe()
+		p.probePaused = true
 		p.next = max(p.next, min(m.LogIndex, r.log.last)+1)
 	case m.Reject:
 		r.handleRejectedAppend(p, m)
@@ -365,56 +371,62 @@ func (r *Raft) stepFromFollower(m *Message) {
 	}
 }
 
+// handleHeartbeatReply confirms reads, records the follower's status, and resumes replication if the follower is
+// behind.
 func (r *Raft) handleHeartbeatReply(p *progress, m *Message) {
 	if m.Round <= r.reads.round {
 		p.ackedRound = max(p.ackedRound, m.Round)
 	}
 	r.confirmReads()
 	p.diskFull = m.Reason == ReasonDiskFull
-	p.noteParked(m)
-	p.lookForLosses(&r.config)
+	p.recordParkStatus(m)
+	p.detectLostAppends(&r.config)
 	if p.match < r.log.last {
 		r.sendAppends(p)
 	}
-	r.heal(p)
+	r.maybeSendRepair(p)
 }
 
 // handleRejectedAppend moves next back to where the logs may agree, skipping
 // whole terms (end of section 5.3).
 func (r *Raft) handleRejectedAppend(p *progress, m *Message) {
+	// Ignore a rejection that an acknowledgement, a newer probe or a snapshot has superseded.
 	stale := m.RejectedIndex <= p.match ||
 		p.state == stateProbe && m.RejectedIndex != p.next-1 ||
 		p.state == stateSnapshot
 	if stale {
 		return
 	}
+	// If the hint lies in the compacted log, index stays 0 and the leader falls back to match, or to a snapshot.
 	index := Index(0)
 	if m.LogIndex >= r.log.base {
-		index, _ = r.log.agreement(m.LogIndex, m.LogTerm)
+		index, _ = r.log.lastPossibleMatch(m.LogIndex, m.LogTerm)
 	}
-	p.probe()
+	p.becomeProbe()
+	// Move back by at least one entry, but never to an entry that is known to match.
 	p.next = max(min(index, m.RejectedIndex-1)+1, p.match+1)
 	r.sendAppends(p)
 }
 
+// handleAcknowledgement advances a follower's match index and the commit index, and sends more entries.
 func (r *Raft) handleAcknowledgement(p *progress, m *Message) {
 	if m.LogIndex > r.log.last {
 		// No member's log matches beyond the leader's own end.
 		return
 	}
 	before := p.match
-	p.acknowledged(m.LogIndex)
+	p.recordAck(m.LogIndex)
 	switch {
 	case p.state == stateProbe:
-		p.replicate()
+		p.becomeReplicate()
 	case p.state == stateSnapshot && p.match >= p.snapshotIndex:
-		p.replicate()
+		p.becomeReplicate()
 	}
 	if p.match > before {
 		r.advanceCommit()
 	}
-	// A commit may have ended this reign, or changed the members and with them
-	// what is known of each.
+	// Look up p again. The commit may have made this leader step down, or changed the membership, which rebuilds
+	// r.followers.
 	p = r.follower(m.From)
 	if p == nil {
 		return
@@ -423,11 +435,12 @@ func (r *Raft) handleAcknowledgement(p *progress, m *Message) {
 	r.continueTransfer()
 }
 
-// advanceCommit commits what a majority has durable, but only through an entry
-// of the current term (section 5.4.2, figure 8).
+// advanceCommit commits the entries that are durable on a quorum.
 func (r *Raft) advanceCommit() {
-	index := reached(r.membership(), func(id MemberID) Index {
+	index := quorumValue(r.membership(), func(id MemberID) Index {
 		if id == r.id {
+			// The leader sends entries before its own disk has them, so it counts only its durable ones (thesis
+			// 10.2.1).
 			return r.log.durable
 		}
 		if p := r.follower(id); p != nil {
@@ -438,6 +451,8 @@ func (r *Raft) advanceCommit() {
 	if index <= r.log.committed {
 		return
 	}
+	// An entry of an earlier term can still be overwritten although a majority has it. It is committed only
+	// through a later entry of the current term (section 5.4.2, figure 8).
 	if t, _ := r.log.term(index); t != r.term {
 		return
 	}

@@ -2,10 +2,9 @@ package raft
 
 import "testing"
 
-// TestReadsDoNotSendAgainWhatAFollowerIsStillWriting has a follower's disk take its
-// time while reads come in without a pause: each is a round of heartbeats, which the
+// A follower's disk is slow while reads arrive continuously. Each read causes a round of heartbeats, which the
 // follower answers at once.
-func TestReadsDoNotSendAgainWhatAFollowerIsStillWriting(t *testing.T) {
+func TestReadHeartbeatsDoNotResendEntries(t *testing.T) {
 	r := leaderOf3(t)
 	r.Propose(Proposal{ID: RequestID{Boot: 1, Sequence: 1}, Data: make([]byte, 1000)})
 	sequence := uint64(100)
@@ -66,7 +65,7 @@ func leaderOf3(t *testing.T) *Raft {
 			r.Applied(ready.Committed[n-1].Index)
 		}
 		for i := range ready.Messages {
-			agree(r, &ready.Messages[i])
+			acceptMessage(r, &ready.Messages[i])
 		}
 	}
 	if r.role != Leader || r.log.committed != r.log.last {
@@ -75,8 +74,8 @@ func leaderOf3(t *testing.T) *Raft {
 	return r
 }
 
-// agree answers a message of a member as one would that has all that it speaks of.
-func agree(r *Raft, m *Message) {
+// acceptMessage replies to m like a peer that accepts every request.
+func acceptMessage(r *Raft, m *Message) {
 	reply := Message{From: m.To, To: m.From, Term: m.Term, Session: m.Session, Boot: uint64(m.To)}
 	switch m.Kind {
 	case KindPreVote:

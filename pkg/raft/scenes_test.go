@@ -8,8 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 )
 
-// TestScenes replays the twenty-five scenes of the Raft story. Each file is
-// meant to be read; go test -run TestScenes -rewrite writes them anew.
+// TestScenes replays the twenty-five scenes that walk through Raft. Each file is meant to be read. go test -run
+// TestScenes -rewrite regenerates them.
 func TestScenes(t *testing.T) {
 	files, err := filepath.Glob("testdata/scenes/*.txt")
 	if err != nil {

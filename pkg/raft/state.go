@@ -29,7 +29,7 @@ type State struct {
 	Watermark LogPosition
 }
 
-// validate tells what can't be true of a member that follows the algorithm.
+// validate returns an error if no correct member could have stored this state.
 func (s *State) validate() error {
 	for _, m := range s.Memberships {
 		if err := m.Membership.Validate(); err != nil {
@@ -60,8 +60,8 @@ type LogPosition struct {
 	Term  Term
 }
 
-// UpToDate reports whether a log that ends at p is at least as up to date as one that ends
-// at q (section 5.4.1): the later last term wins, and in equal terms the longer log.
+// UpToDate reports whether a log that ends at p is at least as up to date as a log that ends at q (section
+// 5.4.1). The later last term wins. If the terms are equal, the longer log wins.
 func (p LogPosition) UpToDate(q LogPosition) bool {
 	return p.Term > q.Term || p.Term == q.Term && p.Index >= q.Index
 }

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestNewRefusesAStateThatCannotBe(t *testing.T) {
+func TestNewRejectsInvalidState(t *testing.T) {
 	first := NewMembership(Member{1, "a", "a:1"})
 	for want, damage := range map[string]func(*State){
 		"":                          func(*State) {},

@@ -22,14 +22,15 @@ type Status struct {
 	// hasn't fetched them from its peers yet.
 	Faulty    bool
 	Watermark LogPosition
-	// Space is the level of free disk space. Stalled is set if a Write has taken longer than
-	// Config.StallTicks. WriteTicks is the age of the oldest pending Write.
-	Space      Space
-	Stalled    bool
+	// Space is the level of free disk space.
+	Space Space
+	// Stalled is set if a Write has been pending for longer than Config.StallTicks.
+	Stalled bool
+	// WriteTicks is the age of the oldest pending Write.
 	WriteTicks int
-	// Parked says why the member is parked, if it is. Disagreement is the result of
-	// Raft.Disagreement.
-	Parked       ParkCause
+	// Parked says why the member is quarantined, or is ParkNone.
+	Parked ParkCause
+	// Disagreement is the last index at which two members' states differed, or 0 once all voters agree again.
 	Disagreement Index
 
 	// Membership is the active configuration and MembershipIndex the index of the entry that
@@ -38,9 +39,9 @@ type Status struct {
 	MembershipIndex Index
 	// Followers is a leader's view of the other members, sorted by ID.
 	Followers []FollowerStatus
-	// TimeoutTicks is the length of the present election period.
+	// TimeoutTicks is the current, randomized election timeout.
 	TimeoutTicks int
-	// ElapsedTicks is how much of that period has passed. It has no meaning on a leader.
+	// ElapsedTicks is how much of that timeout has passed. It has no meaning on a leader.
 	ElapsedTicks int
 	// Counts are the counters since the member started.
 	Counts Counts
@@ -70,7 +71,7 @@ type FollowerStatus struct {
 	ContactTicks int
 	// DiskFull is set if it refuses entries because its disk is full.
 	DiskFull bool
-	// Parked is set if it is parked.
+	// Parked is set if the member is quarantined.
 	Parked bool
 	// Promotion says why a learner can't become a voter yet; ReasonNone when it can, and for
 	// voters.
@@ -99,8 +100,7 @@ func (r *Raft) SnapshotIndex() Index { return r.snapshot.Index }
 // SavedCommit returns the commit index that the last Write carried to the disk.
 func (r *Raft) SavedCommit() Index { return r.out.saved.Commit }
 
-// SavedParked reports whether the last Write carried the mark of a parked member to the
-// disk.
+// SavedParked reports whether the last Write to the disk had HardState.Parked set.
 func (r *Raft) SavedParked() bool { return r.out.saved.Parked }
 
 // Status returns the member's view of itself.
@@ -124,7 +124,7 @@ func (r *Raft) Status() Status {
 		}
 		f := FollowerStatus{ID: p.id, State: p.state.String(), Match: p.match, Next: p.next, ContactTicks: p.contactTicks, DiskFull: p.diskFull, Parked: p.parked}
 		if !s.Membership.IsVoter(p.id) {
-			f.Promotion = r.judgeLearner(p)
+			f.Promotion = r.checkPromotion(p)
 		}
 		s.Followers = append(s.Followers, f)
 	}

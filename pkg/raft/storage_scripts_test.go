@@ -8,9 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/rafttest"
 )
 
-// TestStorageStories replays what happens to members whose disks lose their log,
-// fill up or hang. Each file is meant to be read; go test -run TestStorageStories
-// -rewrite writes them anew.
+// TestStorageStories replays scenarios in which disks lose their log, fill up or hang. Each file is meant to be
+// read. go test -run TestStorageStories -rewrite regenerates them.
 func TestStorageStories(t *testing.T) {
 	files, err := filepath.Glob("testdata/storage/*.txt")
 	if err != nil {

@@ -2,48 +2,48 @@ package raft
 
 import "slices"
 
-// pieceEntries is the length of a tail's pieces.
-const pieceEntries = 256
+// chunkEntries is the number of entries in a full chunk.
+const chunkEntries = 256
 
-// tail is the end of a log in memory. It lies in pieces, so that it grows and loses its
-// beginning without being copied: with tens of thousands of entries that takes long, and
-// a member does nothing else meanwhile. What it has handed out never changes.
+// tail holds the newest entries of the log in memory. It stores them in chunks, so that appending and evicting
+// never copy the whole tail: with tens of thousands of entries, such a copy would block the member. Slices that
+// it has returned are never modified.
 type tail struct {
-	// first and last bound its entries; it is empty when last is before first.
+	// first and last are the indexes of the oldest and newest entry. The tail is empty if last < first.
 	first Index
 	last  Index
 	bytes int
-	// pieces are full but for the last one. The first begins with the place of entry
-	// origin; places before that of entry first are empty.
-	pieces [][]Entry
+	// chunks holds the entries. Every chunk but the last has chunkEntries slots.
+	chunks [][]Entry
+	// origin is the log index of the first chunk's first slot. The slots from origin up to first are empty.
 	origin Index
 }
 
-// newTail returns an empty tail, to which entry first comes next.
+// newTail returns an empty tail whose next entry will have the index first.
 func newTail(first Index) tail { return tail{first: first, last: first - 1, origin: first} }
 
 // at returns entry i.
 func (t *tail) at(i Index) *Entry {
-	place := i - t.origin
-	return &t.pieces[place/pieceEntries][place%pieceEntries]
+	offset := i - t.origin
+	return &t.chunks[offset/chunkEntries][offset%chunkEntries]
 }
 
 // append adds the entry after last.
 func (t *tail) append(e Entry) {
-	n := len(t.pieces)
+	n := len(t.chunks)
 	switch {
 	case n == 0:
-		t.pieces = append(t.pieces, nil) // It grows by and by: many logs are short.
-	case len(t.pieces[n-1]) == pieceEntries:
-		t.pieces = append(t.pieces, make([]Entry, 0, pieceEntries))
+		t.chunks = append(t.chunks, nil) // The first chunk grows on demand, because many logs are short.
+	case len(t.chunks[n-1]) == chunkEntries:
+		t.chunks = append(t.chunks, make([]Entry, 0, chunkEntries))
 	}
-	piece := &t.pieces[len(t.pieces)-1]
-	*piece = append(*piece, e)
+	chunk := &t.chunks[len(t.chunks)-1]
+	*chunk = append(*chunk, e)
 	t.last = e.Index
 	t.bytes += e.SizeBytes()
 }
 
-// truncate removes the entries from i, which is at least first, on.
+// truncate removes the entries from index i on. i must be at least t.first.
 func (t *tail) truncate(i Index) {
 	if i == t.first {
 		*t = newTail(i)
@@ -52,11 +52,11 @@ func (t *tail) truncate(i Index) {
 	for ; t.last >= i; t.last-- {
 		t.bytes -= t.at(t.last).SizeBytes()
 	}
-	place := int(t.last - t.origin)
-	t.pieces = t.pieces[:place/pieceEntries+1]
-	// Clipped, so that what is appended now can't write into memory that was handed out.
-	piece := &t.pieces[place/pieceEntries]
-	*piece = slices.Clip((*piece)[:place%pieceEntries+1])
+	offset := int(t.last - t.origin)
+	t.chunks = t.chunks[:offset/chunkEntries+1]
+	// Clip the chunk, so that later appends can't overwrite entries that slice has returned.
+	chunk := &t.chunks[offset/chunkEntries]
+	*chunk = slices.Clip((*chunk)[:offset%chunkEntries+1])
 }
 
 // evict drops the entries before first.
@@ -68,31 +68,32 @@ func (t *tail) evict(first Index) {
 	for ; t.first < first; t.first++ {
 		t.bytes -= t.at(t.first).SizeBytes()
 	}
-	gone := int(t.first-t.origin) / pieceEntries
-	t.pieces = slices.Clone(t.pieces[gone:])
-	t.origin += Index(gone * pieceEntries)
-	// What was handed out keeps the old piece; this log keeps only the data that it needs.
+	evictedChunks := int(t.first-t.origin) / chunkEntries
+	t.chunks = slices.Clone(t.chunks[evictedChunks:])
+	t.origin += Index(evictedChunks * chunkEntries)
+	// Copy the first chunk without its evicted entries, so that their data can be garbage collected. Clearing
+	// them in place would modify slices that callers still hold.
 	empty := int(t.first - t.origin)
-	piece := make([]Entry, len(t.pieces[0]), pieceEntries)
-	copy(piece[empty:], t.pieces[0][empty:])
-	t.pieces[0] = piece
+	chunk := make([]Entry, len(t.chunks[0]), chunkEntries)
+	copy(chunk[empty:], t.chunks[0][empty:])
+	t.chunks[0] = chunk
 }
 
-// slice returns the entries from lo up to, not including, hi.
+// slice returns the entries in [lo, hi). It copies them only if they span several chunks.
 func (t *tail) slice(lo, hi Index) []Entry {
 	if lo >= hi {
 		return nil
 	}
 	from, to := int(lo-t.origin), int(hi-t.origin)
-	begin := from / pieceEntries * pieceEntries
-	if to <= begin+pieceEntries {
-		return t.pieces[begin/pieceEntries][from-begin : to-begin : to-begin]
+	begin := from / chunkEntries * chunkEntries
+	if to <= begin+chunkEntries {
+		return t.chunks[begin/chunkEntries][from-begin : to-begin : to-begin]
 	}
 	entries := make([]Entry, 0, to-from)
 	for len(entries) < to-from {
-		place := from + len(entries)
-		piece := t.pieces[place/pieceEntries][place%pieceEntries:]
-		entries = append(entries, piece[:min(len(piece), to-place)]...)
+		offset := from + len(entries)
+		chunk := t.chunks[offset/chunkEntries][offset%chunkEntries:]
+		entries = append(entries, chunk[:min(len(chunk), to-offset)]...)
 	}
 	return entries
 }

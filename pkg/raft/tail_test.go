@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestTailEqualsASlice plays random appends, truncations and evictions of up to some
-// pieces against a plain slice, and looks whether what was handed out stays as it was.
+// TestTailEqualsASlice compares a tail of several chunks with a plain slice under random appends, truncations
+// and evictions. It also checks that returned slices never change.
 func TestTailEqualsASlice(t *testing.T) {
 	type handed struct{ entries, copied []Entry }
 	random := rand.New(rand.NewPCG(7, 8))
@@ -28,7 +28,7 @@ func TestTailEqualsASlice(t *testing.T) {
 					l.evict(l.first + 1 + Index(random.IntN(int(l.last-l.first)+1)))
 				}
 			default:
-				for range random.IntN(2 * pieceEntries) {
+				for range random.IntN(2 * chunkEntries) {
 					e := Entry{Index: l.last + 1, Term: term, Data: make([]byte, random.IntN(9))}
 					l.append(e)
 					all = append(all, e)

@@ -1,13 +1,13 @@
 package raft
 
-// transfer is a leader's hand-over under way (thesis, section 3.10). Proposals
-// are refused meanwhile, so that the target can reach the end of the log.
+// transfer is a leadership transfer in progress (thesis, section 3.10). The leader refuses proposals meanwhile,
+// so that the target can reach the end of the log.
 type transfer struct {
-	// id is zero when nobody asked for it.
-	id     RequestID
-	target MemberID
-	ticks  int
-	sent   bool
+	// id identifies the caller's request. It is zero if the leader started the transfer by itself.
+	id             RequestID
+	target         MemberID
+	ticks          int
+	timeoutNowSent bool
 }
 
 // TransferLeadership asks the leader to transfer leadership to a voter. With NoMember it
@@ -18,7 +18,7 @@ func (r *Raft) TransferLeadership(id RequestID, to MemberID) {
 	if to == NoMember && r.role == Leader {
 		to = r.bestSuccessor()
 	}
-	if reason := r.judgeTransfer(to); reason != ReasonNone {
+	if reason := r.checkTransfer(to); reason != ReasonNone {
 		r.out.results = append(r.out.results, ProposalResult{ID: id, Reason: reason})
 		return
 	}
@@ -27,7 +27,8 @@ func (r *Raft) TransferLeadership(id RequestID, to MemberID) {
 	r.continueTransfer()
 }
 
-func (r *Raft) judgeTransfer(to MemberID) Reason {
+// checkTransfer returns why leadership can't be transferred to a member, or ReasonNone.
+func (r *Raft) checkTransfer(to MemberID) Reason {
 	switch p := r.follower(to); {
 	case r.role != Leader:
 		return ReasonNotLeader
@@ -50,8 +51,8 @@ func (r *Raft) judgeTransfer(to MemberID) Reason {
 	}
 }
 
-// bestSuccessor returns the voter in contact, with room on its disk and not parked, whose
-// log reaches furthest.
+// bestSuccessor returns the eligible voter with the highest match index, or NoMember. A voter is eligible if it
+// replied recently, its disk isn't full, and it is not parked (quarantined).
 func (r *Raft) bestSuccessor() MemberID {
 	best, match := NoMember, Index(0)
 	for i := range r.followers {
@@ -66,20 +67,19 @@ func (r *Raft) bestSuccessor() MemberID {
 	return best
 }
 
-// continueTransfer tells the target to stand for election once it has the whole
-// log.
+// continueTransfer sends TimeoutNow, which makes the target campaign, once the target has the whole log.
 func (r *Raft) continueTransfer() {
-	if r.transfer == nil || r.transfer.sent {
+	if r.transfer == nil || r.transfer.timeoutNowSent {
 		return
 	}
 	p := r.follower(r.transfer.target)
 	if p != nil && p.match == r.log.last {
-		r.transfer.sent = true
+		r.transfer.timeoutNowSent = true
 		r.send(Message{Kind: KindTimeoutNow, To: p.id, Session: p.session})
 	}
 }
 
-// tickTransfer gives up on a target that does not take over.
+// tickTransfer aborts a transfer after the maximum election timeout. A parked leader then steps down anyway.
 func (r *Raft) tickTransfer() {
 	if r.transfer == nil {
 		return
@@ -93,13 +93,13 @@ func (r *Raft) tickTransfer() {
 	}
 }
 
-// endTransfer answers who asked for the transfer.
-func (r *Raft) endTransfer(done bool) {
+// endTransfer ends the current transfer, if any, and reports its result to the caller that requested it.
+func (r *Raft) endTransfer(succeeded bool) {
 	if r.transfer == nil {
 		return
 	}
 	result := ProposalResult{ID: r.transfer.id, Term: r.term}
-	if done {
+	if succeeded {
 		r.counts.Transfers++
 	} else {
 		r.counts.TransfersFailed++
@@ -111,9 +111,9 @@ func (r *Raft) endTransfer(done bool) {
 	r.transfer = nil
 }
 
-// handleTimeoutNow stands for election because the leader of this very term
-// asked for it; a late request of an earlier one was answered before. A leader may
-// ask a member whose disk has filled up since it last told of it; nothing would be won.
+// handleTimeoutNow starts an election at the request of the current leader. Step has already dropped requests
+// from earlier terms. A member whose disk has filled up since its last report ignores the request, because it
+// could accept no writes as leader.
 func (r *Raft) handleTimeoutNow(m *Message) {
 	if r.role == Follower && r.leader == m.From && r.mayCampaign() && r.space != SpaceFull {
 		r.startElection(true)

@@ -17,7 +17,7 @@ type Term uint64
 // formatted, so a wiped disk is a new member. 0 is NoMember.
 type MemberID uint64
 
-// NoMember is the MemberID that means nobody: no vote, no leader.
+// NoMember is the zero MemberID. It stands for no vote or no leader.
 const NoMember MemberID = 0
 
 // String returns the ID as 16 hexadecimal digits, the form in which it is
@@ -45,10 +45,10 @@ type RequestID struct {
 // state machine applies the first and gives its result to the others. The zero Origin
 // identifies nothing.
 type Origin struct {
-	// Member took the proposal from its caller. Boot numbers that member's
-	// starts: a later start has a greater one.
+	// Member is the member that received the proposal from its caller.
 	Member MemberID
-	Boot   uint64
+	// Boot is that member's Config.Boot, which increases with each start.
+	Boot uint64
 	// Sequence counts the member's proposals since its start, from 1.
 	Sequence uint64
 	// Answered says that all proposals of this start up to this sequence have been answered
@@ -64,7 +64,7 @@ const MaxUnanswered = 8192
 type EntryKind uint8
 
 const (
-	// EntryNoOp opens a leader's term (section 8). It carries no data.
+	// EntryNoOp is the first entry of a leader's term (section 8). It carries no data.
 	EntryNoOp EntryKind = 1
 	// EntryCommand carries a command for the state machine.
 	EntryCommand EntryKind = 2
@@ -84,23 +84,22 @@ type Entry struct {
 	Data []byte
 	// Membership is set for an EntryMembership only.
 	Membership *Membership
-	// Origin names the proposal that the entry is a copy of.
+	// Origin identifies the proposal that the entry came from.
 	Origin Origin
-	// TimeMillis is the leader's wall clock when it created the entry, in milliseconds since
-	// 1970. It is only for display, because clocks differ and jump. ElapsedMillis is the
-	// time on the leader's monotonic clock since its previous entry, or 0 for its first. A
-	// state machine may measure time with it. The algorithm reads neither.
-	TimeMillis    uint64
+	// TimeMillis is the leader's wall clock when it created the entry, in milliseconds since 1970. It is only
+	// for display, because clocks differ and jump.
+	TimeMillis uint64
+	// ElapsedMillis is the time on the leader's monotonic clock since its previous entry, or 0 for its first. A
+	// state machine may measure time with it. The algorithm reads neither timestamp.
 	ElapsedMillis uint64
 }
 
-// entryOverheadBytes is what an entry costs beside its data in the limits
-// that count bytes. It is generous, so that those limits bound the number of
-// entries too.
+// entryOverheadBytes is added to an entry's data size in all byte limits. It is generous, so that those limits
+// also bound the number of entries.
 const entryOverheadBytes = 144
 
-// memberOverheadBytes is the same for each member of a membership, whose ID may
-// stand in it three times.
+// memberOverheadBytes is added for each member in a membership entry. The member's ID may occur there three
+// times.
 const memberOverheadBytes = 64
 
 // SizeBytes returns the entry's size for all byte limits.
@@ -122,8 +121,8 @@ type HardState struct {
 	// Commit is an index that is known to be committed, at most the last index of its batch.
 	// It is a hint that is saved with other writes, or on its own after 100 ticks without one.
 	Commit Index
-	// Parked is set if the member's state differs from the other members'. Its snapshots may
-	// differ too. See parking.go.
+	// Parked is set if the member is quarantined because its state differs from the other members'. Its
+	// snapshots may differ too. See parking.go.
 	Parked bool
 	// Proof is, on a parked member, the latest state hash on which the majority is known to
 	// agree, or zero. On a forked member it records the fork instead. See fork.go.
@@ -140,10 +139,10 @@ type Member struct {
 	Address string
 }
 
-// Membership is a Raft configuration (section 6). While Outgoing is not empty
-// it is a joint one, and every decision needs a majority of both halves.
+// Membership is a Raft configuration (section 6). While Outgoing is not empty, the configuration is joint: every
+// decision needs a majority of Voters (the new voters) and of Outgoing (the old voters).
 type Membership struct {
-	// Members holds everyone named below, sorted by ID.
+	// Members holds all voters and learners, sorted by ID.
 	Members []Member
 	// Voters, Outgoing and Learners are sorted. Learners receive the log, but count towards
 	// no quorum.
@@ -156,12 +155,11 @@ type Membership struct {
 type SnapshotMeta struct {
 	Index Index
 	Term  Term
-	// Membership is the configuration that was active at Index and
-	// MembershipIndex the index of the entry that made it so.
-	Membership      Membership
+	// Membership is the configuration that was active at Index.
+	Membership Membership
+	// MembershipIndex is the index of the entry that holds that configuration.
 	MembershipIndex Index
-	// ChainHash is the log's chain hash at Index. It belongs to the storage;
-	// the core only hands it on.
+	// ChainHash is the hash of all log entries up to Index. The storage computes it. See ChainReader.
 	ChainHash uint64
 }
 

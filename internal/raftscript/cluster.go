@@ -10,42 +10,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// TickMillis is how much virtual time one tick stands for.
+// TickMillis is the virtual duration of one tick.
 const TickMillis = 10
 
-// Cluster is a set of cores on virtual time, with a network and disks that do
-// what a script says. What happens is written to Out, one event a line.
+// Cluster is a set of Raft cores on virtual time, whose network and disks a script controls. It writes a
+// transcript to Out, one line per event.
 type Cluster struct {
 	Out   io.Writer
 	nodes []*node
-	// wire holds the messages under way, in the order in which they were sent.
-	wire []raft.Message
-	// cut holds the links, from and to, that lose everything, and holds those
-	// that keep messages back in held.
-	cut   map[[2]raft.MemberID]bool
-	holds []hold
-	held  []raft.Message
-	// quiet kinds travel without being written about.
+	// inFlight holds the undelivered messages, in the order in which they were sent.
+	inFlight []raft.Message
+	// cut marks the directed links, as {from, to}, that drop all messages.
+	cut map[[2]raft.MemberID]bool
+	// holds lists the rules that delay messages.
+	holds []holdRule
+	// held contains the delayed messages until the script releases them.
+	held []raft.Message
+	// quiet marks the kinds of message that the transcript omits.
 	quiet map[raft.MessageKind]bool
 	// observe, unless nil, receives every event.
 	observe func(Event)
-	// mute leaves everything out of the story.
+	// mute omits all events from the transcript.
 	mute   bool
 	millis int
-	// limits are those of every node's configuration.
-	limits raft.Config
-	judge  judge
-	// told is the story since the last expectation.
-	told []byte
-	// hashEvery is the distance of the indexes at which states are compared, 0 for never.
+	// limits is the template for every node's configuration.
+	limits  raft.Config
+	checker safetyChecker
+	// transcript is the output since the last expect command.
+	transcript []byte
+	// hashEvery is the number of entries between comparisons of state hashes, or 0 for no comparisons.
 	hashEvery raft.Index
-	// clients counts proposals, to give each an ID, and boots the starts of nodes.
-	clients uint64
-	boots   uint64
+	// requestCount counts client requests, to give each an ID.
+	requestCount uint64
+	// boots counts the starts of all nodes, to give each start a boot number.
+	boots uint64
 }
 
-// node is one member: a core, its disk and its state machine, a register per
-// cluster whose commands are "SET value".
+// node is one member: a core, its disk and its state machine. The state machine is a single register, which the
+// command "SET value" writes.
 type node struct {
 	name string
 	id   raft.MemberID
@@ -53,26 +55,27 @@ type node struct {
 	spare   bool
 	core    *raft.Raft
 	disk    *disk
-	random  *dice
+	random  *scriptedRandom
 	value   string
 	applied raft.Index
-	// tampered tells that the value is not what the log makes of it.
+	// tampered is set if a script has changed value without a log entry.
 	tampered bool
 	role     raft.Role
 	leader   raft.MemberID
 	waiting  []waiter
-	// outcomes is what clients were told.
+	// outcomes maps each client to the result of its last request.
 	outcomes map[string]string
-	// heldBack are Writes that a slow disk has not finished, and behind is what
-	// has to be applied after a snapshot among them.
+	// slowDisk keeps Writes pending until the script finishes them.
 	slowDisk bool
-	heldBack []*raft.Write
-	behind   []raft.Entry
-	// paused nodes neither see time pass nor take messages.
+	// pendingWrites holds the Writes that are not durable yet.
+	pendingWrites []*raft.Write
+	// unapplied holds committed entries, which wait while a pending Write installs a snapshot.
+	unapplied []raft.Entry
+	// A paused node gets no ticks and no messages.
 	paused bool
 }
 
-// waiter is a client that was told where its proposal was placed.
+// waiter is a client with a pending request. index and term are set once the leader has appended its entry.
 type waiter struct {
 	client string
 	id     raft.RequestID
@@ -80,21 +83,23 @@ type waiter struct {
 	term   raft.Term
 }
 
-// dice is a random source whose next results can be set, and those after them.
-type dice struct {
+// scriptedRandom is a random source whose results a script can set.
+type scriptedRandom struct {
+	// fixed holds the next results.
 	fixed []int
-	// then, unless nil, is every result once there is no fixed one.
-	then *int
-	rest *rand.Rand
+	// constant, unless nil, is the result once fixed is empty.
+	constant *int
+	// fallback supplies all other results.
+	fallback *rand.Rand
 }
 
 // IntN returns the next fixed result, or a random one.
-func (d *dice) IntN(n int) int {
+func (d *scriptedRandom) IntN(n int) int {
 	if len(d.fixed) == 0 {
-		if d.then != nil {
-			return min(*d.then, n-1)
+		if d.constant != nil {
+			return min(*d.constant, n-1)
 		}
-		return d.rest.IntN(n)
+		return d.fallback.IntN(n)
 	}
 	v := d.fixed[0]
 	d.fixed = d.fixed[1:]
@@ -103,7 +108,7 @@ func (d *dice) IntN(n int) int {
 
 // NewCluster returns a cluster of voters with the given names.
 func NewCluster(out io.Writer, seed uint64, names ...string) *Cluster {
-	c := &Cluster{Out: out, cut: map[[2]raft.MemberID]bool{}, quiet: map[raft.MessageKind]bool{}, judge: newJudge()}
+	c := &Cluster{Out: out, cut: map[[2]raft.MemberID]bool{}, quiet: map[raft.MessageKind]bool{}, checker: newSafetyChecker()}
 	var members []raft.Member
 	for _, name := range names {
 		n := c.addNode(name, seed)
@@ -120,7 +125,7 @@ func (c *Cluster) addNode(name string, seed uint64) *node {
 	id := raft.MemberID(len(c.nodes) + 1)
 	n := &node{
 		name: name, id: id, disk: &disk{},
-		random: &dice{rest: rand.New(rand.NewPCG(seed, uint64(id)))}, outcomes: map[string]string{},
+		random: &scriptedRandom{fallback: rand.New(rand.NewPCG(seed, uint64(id)))}, outcomes: map[string]string{},
 	}
 	c.nodes = append(c.nodes, n)
 	return n
@@ -145,36 +150,36 @@ func (c *Cluster) Start(name string) error {
 	n.core.SetSpace(n.disk.space)
 	n.value, n.applied, n.role, n.leader = n.disk.value, n.disk.snapshot.Index, raft.Follower, raft.NoMember
 	n.tampered = n.disk.tampered
-	c.drain(n)
+	c.replayCommitted(n)
 	s := n.core.Status()
 	c.emit(Event{Kind: Started, Node: name, Term: s.Term})
-	c.say("%s starts as %s in term %d, election timeout %d ms", n.name, s.Role, s.Term, s.TimeoutTicks*TickMillis)
+	c.logf("%s starts as %s in term %d, election timeout %d ms", n.name, s.Role, s.Term, s.TimeoutTicks*TickMillis)
 	return nil
 }
 
-// drain applies what the disk is known to hold of the committed log.
-func (c *Cluster) drain(n *node) {
+// replayCommitted applies the committed entries that a starting node has on its disk.
+func (c *Cluster) replayCommitted(n *node) {
 	for n.core.HasReady(true) {
 		ready, _ := n.core.Ready(true)
 		for i := range ready.Committed {
-			c.judge.next(n, &ready.Committed[i])
+			c.checker.checkApplyOrder(n, &ready.Committed[i])
 			n.apply(&ready.Committed[i])
-			c.hash(n)
+			c.reportHash(n)
 		}
 		c.sendAll(ready.Messages)
 		n.core.Applied(n.applied)
 	}
 }
 
-// Crash stops a node at once. What its disk has not finished is lost.
+// Crash stops a node at once. Its pending Writes are lost.
 func (c *Cluster) Crash(name string) error {
 	n, err := c.node(name)
 	if err != nil {
 		return err
 	}
-	n.core, n.heldBack, n.behind, n.waiting, n.paused = nil, nil, nil, nil, false
+	n.core, n.pendingWrites, n.unapplied, n.waiting, n.paused = nil, nil, nil, nil, false
 	c.emit(Event{Kind: Crashed, Node: name})
-	c.say("%s crashes", name)
+	c.logf("%s crashes", name)
 	return nil
 }
 
@@ -197,14 +202,14 @@ func (c *Cluster) nameOf(id raft.MemberID) string {
 	return c.byID(id).name
 }
 
-// say writes one event with its virtual time.
-func (c *Cluster) say(format string, args ...any) {
+// logf writes one line to the transcript, with the virtual time.
+func (c *Cluster) logf(format string, args ...any) {
 	if !c.mute {
 		fmt.Fprintf(c.Out, "%5d ms  %s\n", c.millis, fmt.Sprintf(format, args...))
 	}
 }
 
-// Tick lets one tick pass on every running node, or on those named.
+// Tick advances the named nodes by one tick, or all running nodes if none is named.
 func (c *Cluster) Tick(names ...string) {
 	c.emit(Event{Kind: RoundEnded})
 	defer c.emit(Event{Kind: RoundEnded})
@@ -212,38 +217,38 @@ func (c *Cluster) Tick(names ...string) {
 	for _, n := range c.nodes {
 		if n.core != nil && !n.paused && (len(names) == 0 || slices.Contains(names, n.name)) {
 			n.core.Tick()
-			c.noteRole(n)
+			c.recordRole(n)
 		}
 	}
 }
 
-// noteRole writes about a change of role or leader.
-func (c *Cluster) noteRole(n *node) {
+// recordRole reports any change of a node's role or leader, and checks that its term has only one leader.
+func (c *Cluster) recordRole(n *node) {
 	s := n.core.Status()
 	if s.Role != n.role {
 		c.emit(Event{Kind: RoleChanged, Node: n.name, Role: s.Role, Term: s.Term})
 		switch s.Role {
 		case raft.PreCandidate:
-			c.say("%s hears no leader for its timeout: it becomes PreCandidate and asks who would vote for it", n.name)
+			c.logf("%s hears no leader for its timeout: it becomes PreCandidate and asks who would vote for it", n.name)
 		case raft.Candidate:
-			c.say("%s becomes Candidate in term %d and votes for itself", n.name, s.Term)
+			c.logf("%s becomes Candidate in term %d and votes for itself", n.name, s.Term)
 		case raft.Leader:
-			c.say("%s becomes Leader of term %d", n.name, s.Term)
+			c.logf("%s becomes Leader of term %d", n.name, s.Term)
 		case raft.Follower:
-			c.say("%s becomes Follower in term %d, election timeout %d ms", n.name, s.Term, s.TimeoutTicks*TickMillis)
+			c.logf("%s becomes Follower in term %d, election timeout %d ms", n.name, s.Term, s.TimeoutTicks*TickMillis)
 		}
 	}
 	if s.Leader != n.leader && s.Leader != raft.NoMember && s.Leader != n.id {
 		c.emit(Event{Kind: Followed, Node: n.name, Peer: c.nameOf(s.Leader), Term: s.Term})
-		c.say("%s follows %s in term %d", n.name, c.nameOf(s.Leader), s.Term)
+		c.logf("%s follows %s in term %d", n.name, c.nameOf(s.Leader), s.Term)
 	}
 	n.role, n.leader = s.Role, s.Leader
 	if s.Role == raft.Leader {
-		c.judge.led(n, s.Term)
+		c.checker.checkLeader(n, s.Term)
 	}
 }
 
-// Process does what one node wants done, and tells whether there was anything.
+// Process handles one Ready of a node, and reports whether there was one.
 func (c *Cluster) Process(n *node) (bool, error) {
 	if n.core == nil || n.paused || !n.core.HasReady(true) {
 		return false, nil
@@ -254,36 +259,36 @@ func (c *Cluster) Process(n *node) (bool, error) {
 	}
 	c.sendAll(ready.Messages)
 	if ready.Write != nil {
-		n.heldBack = append(n.heldBack, ready.Write)
+		n.pendingWrites = append(n.pendingWrites, ready.Write)
 		if !n.slowDisk {
 			c.FinishWrites(n)
 		}
 	}
-	n.behind = append(n.behind, ready.Committed...)
-	c.applyBehind(n)
+	n.unapplied = append(n.unapplied, ready.Committed...)
+	c.applyCommitted(n)
 	for _, result := range ready.Results {
-		c.placed(n, result)
+		c.handleResult(n, result)
 	}
 	for _, read := range ready.Reads {
 		c.resolveRead(n, read)
 	}
-	c.noteRole(n)
+	c.recordRole(n)
 	return true, c.snapshotIfWanted(n)
 }
 
 // FinishWrites makes a node's outstanding Writes durable.
-func (c *Cluster) FinishWrites(n *node) { c.finishWrites(n, len(n.heldBack)) }
+func (c *Cluster) FinishWrites(n *node) { c.finishWrites(n, len(n.pendingWrites)) }
 
 // finishWrites makes the oldest outstanding Writes durable.
 func (c *Cluster) finishWrites(n *node, count int) {
-	for _, w := range n.heldBack[:count] {
-		n.heldBack = n.heldBack[1:]
-		c.judge.saving(n, w)
+	for _, w := range n.pendingWrites[:count] {
+		n.pendingWrites = n.pendingWrites[1:]
+		c.checker.checkSave(n, w)
 		before := n.disk.hardState
 		n.disk.save(w)
 		c.emit(Event{Kind: Saved, Node: n.name, Write: w})
 		if text := writeText(c, w, before); text != "" {
-			c.say("%s saves %s", n.name, text)
+			c.logf("%s saves %s", n.name, text)
 		}
 		if w.Snapshot != nil {
 			n.value, n.applied, n.tampered = n.disk.value, w.Snapshot.Index, false
@@ -291,46 +296,46 @@ func (c *Cluster) finishWrites(n *node, count int) {
 		}
 		c.sendAll(w.Messages)
 		n.core.Saved(w.ID)
-		c.noteRole(n)
+		c.recordRole(n)
 	}
 }
 
-// applyBehind applies what is committed, unless it has to wait for a snapshot
-// that is not durable yet.
-func (c *Cluster) applyBehind(n *node) {
-	if slices.ContainsFunc(n.heldBack, func(w *raft.Write) bool { return w.Snapshot != nil }) {
+// applyCommitted applies a node's committed entries, unless they must wait for a snapshot that is not durable
+// yet.
+func (c *Cluster) applyCommitted(n *node) {
+	if slices.ContainsFunc(n.pendingWrites, func(w *raft.Write) bool { return w.Snapshot != nil }) {
 		return
 	}
-	for i := range n.behind {
-		c.applyEntry(n, &n.behind[i])
+	for i := range n.unapplied {
+		c.applyEntry(n, &n.unapplied[i])
 	}
-	n.behind = nil
+	n.unapplied = nil
 	n.core.Applied(n.applied)
 }
 
 // applyEntry applies a committed entry and answers the client that waits.
 func (c *Cluster) applyEntry(n *node, e *raft.Entry) {
-	c.judge.next(n, e)
+	c.checker.checkApplyOrder(n, e)
 	n.apply(e)
 	c.emit(Event{Kind: Applied, Node: n.name, Entry: e})
 	switch e.Kind {
 	case raft.EntryCommand:
-		c.say("%s commits and applies entry %d: %s", n.name, e.Index, commandText(e.Data))
+		c.logf("%s commits and applies entry %d: %s", n.name, e.Index, commandText(e.Data))
 	case raft.EntryNoOp:
-		c.say("%s commits entry %d, which opened term %d", n.name, e.Index, e.Term)
+		c.logf("%s commits entry %d, which opened term %d", n.name, e.Index, e.Term)
 	case raft.EntryMembership:
-		c.say("%s commits entry %d: %s", n.name, e.Index, membershipText(e.Membership))
+		c.logf("%s commits entry %d: %s", n.name, e.Index, membershipText(e.Membership))
 	}
-	c.judge.applied(c.nodes, n, e)
-	c.hash(n)
+	c.checker.checkApplied(c.nodes, n, e)
+	c.reportHash(n)
 	n.waiting = slices.DeleteFunc(n.waiting, func(w waiter) bool {
 		if w.index != e.Index {
 			return false
 		}
 		if w.term == e.Term {
-			c.answer(n, w.client, "done")
+			c.replyToClient(n, w.client, "done")
 		} else {
-			c.answer(n, w.client, "not done, another entry took its place")
+			c.replyToClient(n, w.client, "not done, another entry took its place")
 		}
 		return true
 	})
@@ -343,29 +348,30 @@ func (n *node) apply(e *raft.Entry) {
 	n.applied = e.Index
 }
 
-// placed notes where a client's proposal went.
-func (c *Cluster) placed(n *node, result raft.ProposalResult) {
+// handleResult handles the leader's result for a client's request. It replies at once after a refusal or a
+// leadership transfer. Otherwise the client waits until its entry is applied.
+func (c *Cluster) handleResult(n *node, result raft.ProposalResult) {
 	i := slices.IndexFunc(n.waiting, func(w waiter) bool { return w.id == result.ID })
 	if i < 0 {
 		return
 	}
 	w := &n.waiting[i]
 	if result.Reason != raft.ReasonNone {
-		c.answer(n, w.client, "refused, "+result.Reason.String())
+		c.replyToClient(n, w.client, "refused, "+result.Reason.String())
 		n.waiting = slices.Delete(n.waiting, i, i+1)
 		return
 	}
 	if result.Index == 0 {
-		c.answer(n, w.client, fmt.Sprintf("handed over to term %d", result.Term))
+		c.replyToClient(n, w.client, fmt.Sprintf("handed over to term %d", result.Term))
 		n.waiting = slices.Delete(n.waiting, i, i+1)
 		return
 	}
 	w.index, w.term = result.Index, result.Term
 	leader, _ := n.core.Leader()
-	c.say("%s's change is entry %d of term %d in the log of %s, uncommitted", w.client, w.index, w.term, c.nameOf(leader))
+	c.logf("%s's change is entry %d of term %d in the log of %s, uncommitted", w.client, w.index, w.term, c.nameOf(leader))
 }
 
-// Propose hands a client's command to a node.
+// Propose submits a client's command to a node.
 func (c *Cluster) Propose(name, client, command string) error {
 	n, err := c.node(name)
 	if err != nil {
@@ -375,25 +381,25 @@ func (c *Cluster) Propose(name, client, command string) error {
 		return fmt.Errorf("%s does not run", name)
 	}
 	c.emit(Event{Kind: Asked, Node: name, Peer: client, Text: command})
-	c.say("%s asks %s: %s", client, name, command)
-	n.core.Propose(raft.Proposal{ID: c.await(n, client), Data: []byte(command)})
+	c.logf("%s asks %s: %s", client, name, command)
+	n.core.Propose(raft.Proposal{ID: c.addWaiter(n, client), Data: []byte(command)})
 	return nil
 }
 
-// await notes that a client waits for a node, and returns its request's ID.
-func (c *Cluster) await(n *node, client string) raft.RequestID {
-	c.clients++
-	id := raft.RequestID{Boot: uint64(n.id), Sequence: c.clients}
+// addWaiter registers a client's request with a node, and returns the request's ID.
+func (c *Cluster) addWaiter(n *node, client string) raft.RequestID {
+	c.requestCount++
+	id := raft.RequestID{Boot: uint64(n.id), Sequence: c.requestCount}
 	n.waiting = append(n.waiting, waiter{client: client, id: id})
 	delete(n.outcomes, client)
 	return id
 }
 
-// answer tells a client what became of its request.
-func (c *Cluster) answer(n *node, client, outcome string) {
+// replyToClient records and reports the outcome of a client's request.
+func (c *Cluster) replyToClient(n *node, client, outcome string) {
 	n.outcomes[client] = outcome
 	c.emit(Event{Kind: Answered, Node: n.name, Peer: client, Text: outcome})
-	c.say("%s answers %s: %s", n.name, client, outcome)
+	c.logf("%s answers %s: %s", n.name, client, outcome)
 }
 
 // Read asks a node for a read barrier on behalf of a client.
@@ -405,12 +411,12 @@ func (c *Cluster) Read(name, client string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", name)
 	}
-	c.say("a client asks %s for a fresh read", name)
-	n.core.ReadIndex(c.await(n, client))
+	c.logf("a client asks %s for a fresh read", name)
+	n.core.ReadIndex(c.addWaiter(n, client))
 	return nil
 }
 
-// resolveRead notes what became of a read barrier.
+// resolveRead replies to the client that requested a read barrier.
 func (c *Cluster) resolveRead(n *node, read raft.ReadResult) {
 	i := slices.IndexFunc(n.waiting, func(w waiter) bool { return w.id == read.ID })
 	if i < 0 {
@@ -419,23 +425,23 @@ func (c *Cluster) resolveRead(n *node, read raft.ReadResult) {
 	client := n.waiting[i].client
 	n.waiting = slices.Delete(n.waiting, i, i+1)
 	if read.Reason != raft.ReasonNone {
-		c.answer(n, client, "refused, "+read.Reason.String())
+		c.replyToClient(n, client, "refused, "+read.Reason.String())
 		return
 	}
-	c.answer(n, client, fmt.Sprintf("read at index %d", read.Index))
+	c.replyToClient(n, client, fmt.Sprintf("read at index %d", read.Index))
 }
 
-// Settle processes and delivers until nothing happens any more.
+// Settle processes nodes and delivers messages until the cluster is idle.
 func (c *Cluster) Settle() error {
 	const limit = 1000
 	for range limit {
 		busy := false
 		for _, n := range c.nodes {
-			did, err := c.Process(n)
+			processed, err := c.Process(n)
 			if err != nil {
 				return err
 			}
-			busy = busy || did
+			busy = busy || processed
 		}
 		if !c.Deliver() && !busy {
 			return nil

@@ -7,28 +7,31 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// disk is what a node of a Cluster remembers across a crash.
+// disk is a node's simulated storage, which survives a crash.
 type disk struct {
 	hardState raft.HardState
-	// base is the end of what was compacted away, entries the log behind it.
-	base    raft.SnapshotMeta
+	// base describes the last compacted entry.
+	base raft.SnapshotMeta
+	// entries is the log after base.
 	entries []raft.Entry
-	// snapshot describes the newest snapshot, value is the state in it.
+	// snapshot describes the newest snapshot.
 	snapshot raft.SnapshotMeta
-	value    string
-	// tampered tells that it is not what the log makes of it.
+	// value is the register's value in that snapshot.
+	value string
+	// tampered is set if the snapshot was taken from a tampered state.
 	tampered bool
-	// arrived is the state in the last snapshot that a leader sent.
-	arrived string
-	// faulty disks have lost what they held up to the watermark.
+	// receivedValue is the register's value in the last snapshot that a leader sent.
+	receivedValue string
+	// faulty is set if the disk has lost entries. Its log once reached watermark.
 	faulty    bool
 	watermark raft.LogPosition
-	// kept is the disk as it was when a script said so.
-	kept *disk
-	// space is how much room it has.
+	// backup is the copy of the disk that the keep command made.
+	backup *disk
+	// space is the level of free space.
 	space raft.Space
 }
 
+// save makes a Write durable. A faulty disk has recovered once its log reaches the watermark.
 func (d *disk) save(w *raft.Write) {
 	d.hardState = w.HardState
 	defer func() {
@@ -41,7 +44,7 @@ func (d *disk) save(w *raft.Write) {
 		if w.KeepLog {
 			rest = slices.Clone(d.entries[w.Snapshot.Index-d.base.Index:])
 		}
-		d.base, d.snapshot, d.value, d.tampered, d.entries = *w.Snapshot, *w.Snapshot, d.arrived, false, rest
+		d.base, d.snapshot, d.value, d.tampered, d.entries = *w.Snapshot, *w.Snapshot, d.receivedValue, false, rest
 		return
 	}
 	if w.TruncateFrom != 0 {
@@ -50,8 +53,8 @@ func (d *disk) save(w *raft.Write) {
 	d.entries = append(d.entries, w.Entries...)
 }
 
-// take keeps a snapshot of the node's own state and compacts the log up to base.
-func (d *disk) take(meta, base raft.SnapshotMeta, value string, tampered bool) {
+// saveSnapshot stores a snapshot of the node's own state and compacts the log up to base.
+func (d *disk) saveSnapshot(meta, base raft.SnapshotMeta, value string, tampered bool) {
 	d.tampered = tampered
 	d.entries = slices.Clone(d.entries[base.Index-d.base.Index:])
 	d.base, d.snapshot, d.value = base, meta, value
@@ -59,7 +62,7 @@ func (d *disk) take(meta, base raft.SnapshotMeta, value string, tampered bool) {
 
 func (d *disk) last() raft.Index { return d.base.Index + raft.Index(len(d.entries)) }
 
-// end is the place of the last entry.
+// end returns the position of the last entry.
 func (d *disk) end() raft.LogPosition {
 	if len(d.entries) == 0 {
 		return raft.LogPosition{Index: d.base.Index, Term: d.base.Term}
@@ -68,18 +71,18 @@ func (d *disk) end() raft.LogPosition {
 	return raft.LogPosition{Index: e.Index, Term: e.Term}
 }
 
-// lose puts another log in the place of the one that the disk holds. Term and vote
-// are kept apart from it, and so is the watermark.
-func (d *disk) lose(rest disk) {
-	was := d.end()
+// replaceLog simulates data loss by replacing the log and the snapshot with those of rest. The hard state
+// survives. The disk becomes faulty if the new log is less up to date than the old log or watermark.
+func (d *disk) replaceLog(rest disk) {
+	oldEnd := d.end()
 	if d.faulty {
-		was = d.watermark
+		oldEnd = d.watermark
 	}
-	rest.hardState, rest.kept, rest.space = d.hardState, d.kept, d.space
+	rest.hardState, rest.backup, rest.space = d.hardState, d.backup, d.space
 	*d = rest
-	d.faulty = !d.end().UpToDate(was)
+	d.faulty = !d.end().UpToDate(oldEnd)
 	if d.faulty {
-		d.watermark = was
+		d.watermark = oldEnd
 	}
 }
 
@@ -98,6 +101,7 @@ func (d *disk) Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	return entries, nil
 }
 
+// state returns the raft.State that a node starts from.
 func (d *disk) state() raft.State {
 	s := raft.State{
 		HardState: d.hardState, Snapshot: d.snapshot, Base: d.base.Index, Last: d.last(),

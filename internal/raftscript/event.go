@@ -5,7 +5,8 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 // EventKind says what happened, and which fields of an Event are set.
 type EventKind int
 
-// Within a round, a kind can cause those below it.
+// The kinds are in causal order: within a round, an event can cause the kinds that are listed after it. Each
+// comment names the fields that are set.
 const (
 	Started     EventKind = iota // Node, Term
 	Elected                      // Node, Term; the election itself has no events
@@ -37,7 +38,7 @@ type Event struct {
 	Lost       bool
 }
 
-// Node names a member for rafttest.
+// Node exports the node type for package rafttest.
 type Node = node
 
 func (c *Cluster) emit(e Event) {

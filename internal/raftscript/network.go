@@ -6,29 +6,29 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// hold keeps messages on one link back.
-type hold struct {
+// holdRule delays messages on one directed link.
+type holdRule struct {
 	link [2]raft.MemberID
-	// kinds are what is kept back, all when there are none.
+	// kinds lists the kinds of message to delay. If it is empty, all are delayed.
 	kinds []raft.MessageKind
 }
 
-func (h *hold) catches(m *raft.Message) bool {
+func (h *holdRule) matches(m *raft.Message) bool {
 	return h.link == [2]raft.MemberID{m.From, m.To} && (len(h.kinds) == 0 || slices.Contains(h.kinds, m.Kind))
 }
 
-// Deliver hands over all messages under way, and tells whether there were any.
-// Those to a paused node wait.
+// Deliver delivers the messages in flight, and reports whether it delivered or dropped any. Messages to a paused
+// node stay in flight.
 func (c *Cluster) Deliver() bool {
 	c.emit(Event{Kind: RoundEnded})
 	defer c.emit(Event{Kind: Delivered})
-	batch := c.wire
-	c.wire = nil
+	batch := c.inFlight
+	c.inFlight = nil
 	moved := false
 	for _, m := range batch {
 		n := c.byID(m.To)
 		if n.paused {
-			c.wire = append(c.wire, m)
+			c.inFlight = append(c.inFlight, m)
 			continue
 		}
 		moved = true
@@ -36,41 +36,41 @@ func (c *Cluster) Deliver() bool {
 			continue
 		}
 		if m.Kind == raft.KindInstallSnapshot {
-			n.disk.arrived = c.judge.values[m.Snapshot.Index]
+			n.disk.receivedValue = c.checker.values[m.Snapshot.Index]
 			c.snapshotSent(&m, true)
 		}
 		n.core.Step(m)
-		c.noteRole(n)
+		c.recordRole(n)
 	}
 	return moved
 }
 
-// snapshotSent tells the sender of a snapshot what became of it.
+// snapshotSent reports to the sender of a snapshot whether it arrived.
 func (c *Cluster) snapshotSent(m *raft.Message, arrived bool) {
 	if from := c.byID(m.From); from.core != nil {
 		from.core.SnapshotSent(m.To, arrived)
 	}
 }
 
-// sendAll puts messages on the wire; those on a cut link or to a node that is
-// down are lost at once.
+// sendAll sends messages. It drops a message if its link is cut or its receiver is down, and delays it if a
+// holdRule matches.
 func (c *Cluster) sendAll(messages []raft.Message) {
 	for _, m := range messages {
-		c.judge.sending(c.byID(m.From), &m)
+		c.checker.checkSend(c.byID(m.From), &m)
 		fate := ""
 		switch {
 		case c.byID(m.To).core == nil || c.cut[[2]raft.MemberID{m.From, m.To}]:
 			fate = "  (lost)"
-		case slices.ContainsFunc(c.holds, func(h hold) bool { return h.catches(&m) }):
+		case slices.ContainsFunc(c.holds, func(h holdRule) bool { return h.matches(&m) }):
 			fate = "  (held up)"
 		}
 		if !c.quiet[m.Kind] {
 			c.emit(Event{Kind: Sent, Node: c.nameOf(m.From), Peer: c.nameOf(m.To), Message: &m, Lost: fate == "  (lost)"})
-			c.say("%s -> %s  %s%s", c.nameOf(m.From), c.nameOf(m.To), messageText(&m), fate)
+			c.logf("%s -> %s  %s%s", c.nameOf(m.From), c.nameOf(m.To), messageText(&m), fate)
 		}
 		switch {
 		case fate == "":
-			c.wire = append(c.wire, m)
+			c.inFlight = append(c.inFlight, m)
 		case fate == "  (held up)":
 			c.held = append(c.held, m)
 		case m.Kind == raft.KindInstallSnapshot:

@@ -58,10 +58,10 @@ func (r *Runner) Run(step *Step) (string, error) {
 	}
 	var out strings.Builder
 	c.Out = &out
-	if err := cmp.Or(c.command(step), c.judge.verdict()); err != nil {
+	if err := cmp.Or(c.runCommand(step), c.checker.takeError()); err != nil {
 		return out.String(), err
 	}
 	c.emit(Event{Kind: RoundEnded})
-	c.told = append(c.told, out.String()...)
+	c.transcript = append(c.transcript, out.String()...)
 	return cmp.Or(out.String(), "ok\n"), nil
 }

@@ -11,27 +11,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// A command is what one line of a script does. args are its words without values.
+// command implements one command of the script language. run receives the arguments that have no "=value" in
+// args.
 type command struct {
-	// words is how many it needs at least.
-	words int
-	run   func(c *Cluster, d *Step, args []string) error
+	// minArgs is the minimum number of arguments.
+	minArgs int
+	run     func(c *Cluster, step *Step, args []string) error
 }
 
 var scriptCommands = map[string]command{
-	"timeouts": {1, func(c *Cluster, d *Step, _ []string) error { return c.setTimeouts(d) }},
-	"start":    {0, each(func(c *Cluster, n *node) error { return c.Start(n.name) })},
-	"process":  {0, each(func(c *Cluster, n *node) error { _, err := c.Process(n); return err })},
+	"timeouts": {1, func(c *Cluster, step *Step, _ []string) error { return c.setTimeouts(step) }},
+	"start":    {0, onEachNode(func(c *Cluster, n *node) error { return c.Start(n.name) })},
+	"process":  {0, onEachNode(func(c *Cluster, n *node) error { _, err := c.Process(n); return err })},
 	"deliver":  {0, func(c *Cluster, _ *Step, _ []string) error { c.Deliver(); return nil }},
 	"settle":   {0, func(c *Cluster, _ *Step, _ []string) error { return c.Settle() }},
-	"run":      {1, func(c *Cluster, _ *Step, args []string) error { return c.pass(args, true) }},
-	"tick":     {1, func(c *Cluster, _ *Step, args []string) error { return c.pass(args, false) }},
-	"elect":    {1, func(c *Cluster, d *Step, args []string) error { return c.elect(d, args[0]) }},
-	"quiet":    {1, func(c *Cluster, _ *Step, args []string) error { return c.hush(args[0]) }},
+	"run":      {1, func(c *Cluster, _ *Step, args []string) error { return c.advanceTime(args, true) }},
+	"tick":     {1, func(c *Cluster, _ *Step, args []string) error { return c.advanceTime(args, false) }},
+	"elect":    {1, func(c *Cluster, step *Step, args []string) error { return c.elect(step, args[0]) }},
+	"quiet":    {1, func(c *Cluster, _ *Step, args []string) error { return c.setQuiet(args[0]) }},
 	"loud":     {0, func(c *Cluster, _ *Step, _ []string) error { clear(c.quiet); c.mute = false; return nil }},
 	"state":    {0, func(c *Cluster, _ *Step, _ []string) error { return c.writeState() }},
-	"expect":   {0, func(c *Cluster, d *Step, _ []string) error { return c.expect(d.Input) }},
-	"followers": {1, on(func(c *Cluster, n *node, _ []string) error {
+	"expect":   {0, func(c *Cluster, step *Step, _ []string) error { return c.expect(step.Input) }},
+	"followers": {1, onNode(func(c *Cluster, n *node, _ []string) error {
 		c.writeFollowers(n)
 		return nil
 	})},
@@ -41,66 +42,67 @@ var scriptCommands = map[string]command{
 	}},
 	"flood": {2, (*Cluster).flood},
 	"read": {1, func(c *Cluster, _ *Step, args []string) error {
-		return c.Read(args[0], word(args, 1, "reader"))
+		return c.Read(args[0], argOr(args, 1, "reader"))
 	}},
-	"add":      {2, on((*Cluster).addLearner)},
-	"promote":  {2, on((*Cluster).promote)},
-	"remove":   {2, on((*Cluster).remove)},
-	"transfer": {1, on((*Cluster).transfer)},
-	"snapshot": {1, on((*Cluster).snapshot)},
+	"add":      {2, onNode((*Cluster).addLearner)},
+	"promote":  {2, onNode((*Cluster).promote)},
+	"remove":   {2, onNode((*Cluster).remove)},
+	"transfer": {1, onNode((*Cluster).transfer)},
+	"snapshot": {1, onNode((*Cluster).snapshot)},
 
 	"crash":     {1, func(c *Cluster, _ *Step, args []string) error { return c.Crash(args[0]) }},
 	"disk":      {2, func(c *Cluster, _ *Step, args []string) error { return c.setDisk(args[0], args[1]) }},
-	"finish":    {1, on((*Cluster).finish)},
-	"wipe":      {1, on((*Cluster).wipe)},
+	"finish":    {1, onNode((*Cluster).finish)},
+	"wipe":      {1, onNode((*Cluster).wipe)},
 	"log":       {2, (*Cluster).writeLog},
-	"damage":    {2, on((*Cluster).damage)},
-	"keep":      {1, on((*Cluster).keep)},
-	"rollback":  {1, on((*Cluster).rollBack)},
-	"space":     {2, on((*Cluster).setSpace)},
-	"tamper":    {2, on((*Cluster).tamper)},
-	"stick":     {1, on((*Cluster).stick)},
-	"pause":     {1, on(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, true) })},
-	"resume":    {1, on(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, false) })},
-	"partition": {1, func(c *Cluster, d *Step, _ []string) error { return c.partition(d) }},
+	"damage":    {2, onNode((*Cluster).damage)},
+	"keep":      {1, onNode((*Cluster).backUpDisk)},
+	"rollback":  {1, onNode((*Cluster).rollBack)},
+	"space":     {2, onNode((*Cluster).setSpace)},
+	"tamper":    {2, onNode((*Cluster).tamper)},
+	"stick":     {1, onNode((*Cluster).markStuck)},
+	"pause":     {1, onNode(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, true) })},
+	"resume":    {1, onNode(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, false) })},
+	"partition": {1, func(c *Cluster, step *Step, _ []string) error { return c.partition(step) }},
 	"cut":       {2, func(c *Cluster, _ *Step, args []string) error { return c.cutLink(args, true) }},
 	"mend":      {2, func(c *Cluster, _ *Step, args []string) error { return c.cutLink(args, false) }},
 	"heal":      {0, func(c *Cluster, _ *Step, _ []string) error { return c.healAll() }},
 	"hold":      {2, func(c *Cluster, _ *Step, args []string) error { return c.holdLink(args) }},
 	"release": {2, func(c *Cluster, _ *Step, args []string) error {
-		return c.release(args, word(args, 2, ""))
+		return c.release(args, argOr(args, 2, ""))
 	}},
 	"repeat": {2, func(c *Cluster, _ *Step, args []string) error { return c.release(args, "again") }},
 	"lose":   {2, func(c *Cluster, _ *Step, args []string) error { return c.release(args, "never") }},
 }
 
-func (c *Cluster) command(d *Step) error {
-	known, ok := scriptCommands[d.Cmd]
+// runCommand looks up a step's command and runs it.
+func (c *Cluster) runCommand(step *Step) error {
+	cmd, ok := scriptCommands[step.Cmd]
 	if !ok {
 		return errors.New("there is no such command")
 	}
 	var words []string
-	for _, a := range d.CmdArgs {
+	for _, a := range step.CmdArgs {
 		if len(a.Vals) == 0 {
 			words = append(words, a.Key)
 		}
 	}
-	if len(d.CmdArgs) < known.words {
-		return fmt.Errorf("needs %d words", known.words)
+	if len(step.CmdArgs) < cmd.minArgs {
+		return fmt.Errorf("needs %d words", cmd.minArgs)
 	}
-	return known.run(c, d, words)
+	return cmd.run(c, step, words)
 }
 
-// word returns the word at a position, or a default.
-func word(args []string, i int, absent string) string {
+// argOr returns args[i], or fallback if there is no such argument.
+func argOr(args []string, i int, fallback string) string {
 	if i < len(args) {
 		return args[i]
 	}
-	return absent
+	return fallback
 }
 
-// on makes a command of what is done to the node that its first word names.
-func on(do func(*Cluster, *node, []string) error) func(*Cluster, *Step, []string) error {
+// onNode returns a command that calls do for the node that its first argument names.
+func onNode(do func(*Cluster, *node, []string) error) func(*Cluster, *Step, []string) error {
 	return func(c *Cluster, _ *Step, args []string) error {
 		n, err := c.node(args[0])
 		if err != nil {
@@ -110,8 +112,9 @@ func on(do func(*Cluster, *node, []string) error) func(*Cluster, *Step, []string
 	}
 }
 
-// each makes a command of what is done to the named nodes, or to all.
-func each(do func(*Cluster, *node) error) func(*Cluster, *Step, []string) error {
+// onEachNode returns a command that calls do for each named node. Without arguments, it selects all nodes except
+// the spares.
+func onEachNode(do func(*Cluster, *node) error) func(*Cluster, *Step, []string) error {
 	return func(c *Cluster, _ *Step, args []string) error {
 		for _, name := range args {
 			if _, err := c.node(name); err != nil {
@@ -133,12 +136,13 @@ func each(do func(*Cluster, *node) error) func(*Cluster, *Step, []string) error 
 	}
 }
 
-func newScriptCluster(d *Step) (*Cluster, error) {
+// newScriptCluster creates the cluster that a script's cluster command describes.
+func newScriptCluster(step *Step) (*Cluster, error) {
 	seed := uint64(1)
 	var names, spares []string
 	var limits raft.Config
 	var every raft.Index
-	for _, a := range d.CmdArgs {
+	for _, a := range step.CmdArgs {
 		switch {
 		case len(a.Vals) == 0:
 			names = append(names, a.Key)
@@ -183,8 +187,9 @@ var limitNames = map[string]func(*raft.Config) *int{
 	"apply":       func(c *raft.Config) *int { return &c.MaxApplyBytes },
 }
 
-func (c *Cluster) setTimeouts(d *Step) error {
-	for _, a := range d.CmdArgs {
+// setTimeouts sets the next election timeouts of the named nodes.
+func (c *Cluster) setTimeouts(step *Step) error {
+	for _, a := range step.CmdArgs {
 		n, err := c.node(a.Key)
 		if err != nil {
 			return err
@@ -201,8 +206,8 @@ func (c *Cluster) setTimeouts(d *Step) error {
 	return nil
 }
 
-// timeoutDraw returns the result of the dice that makes an election timeout of so
-// many milliseconds.
+// timeoutDraw parses an election timeout in milliseconds, and returns the random number that makes a core choose
+// it.
 func timeoutDraw(text string) (int, error) {
 	millis, err := strconv.Atoi(text)
 	if err != nil || millis < 150 || millis > 300 || millis%TickMillis != 0 {
@@ -211,9 +216,9 @@ func timeoutDraw(text string) (int, error) {
 	return (millis - 150) / TickMillis, nil
 }
 
-// pass lets time pass, on the named nodes or on all; with settle, everything
-// happens that follows from it.
-func (c *Cluster) pass(args []string, settle bool) error {
+// advanceTime advances the named nodes, or all nodes, by the duration in args[0]. If settle is set, it runs the
+// cluster until it is idle after each tick.
+func (c *Cluster) advanceTime(args []string, settle bool) error {
 	millis, err := strconv.Atoi(strings.TrimSuffix(args[0], "ms"))
 	if err != nil || millis <= 0 || millis > 60_000 {
 		return fmt.Errorf("time %q is not between 1ms and 60000ms", args[0])
@@ -230,13 +235,13 @@ func (c *Cluster) pass(args []string, settle bool) error {
 	return nil
 }
 
-// elect lets time pass, untold, until a node leads: its timeouts are the
-// shortest and the others' the longest.
-func (c *Cluster) elect(d *Step, name string) error {
+// elect advances time until the named node leads and has committed its log. That node gets the shortest election
+// timeouts, and the others the longest. The transcript shows only the result.
+func (c *Cluster) elect(step *Step, name string) error {
 	out, observe := c.Out, c.observe
 	c.Out, c.observe = io.Discard, nil
 	defer func() { c.Out, c.observe = out, observe }()
-	for _, a := range d.CmdArgs[1:] {
+	for _, a := range step.CmdArgs[1:] {
 		n, err := c.node(a.Key)
 		if err != nil {
 			return err
@@ -245,7 +250,7 @@ func (c *Cluster) elect(d *Step, name string) error {
 		if err != nil {
 			return err
 		}
-		n.random.then = &draw
+		n.random.constant = &draw
 	}
 	for _, n := range c.nodes {
 		n.random.fixed = []int{15, 15, 15}
@@ -264,12 +269,12 @@ func (c *Cluster) elect(d *Step, name string) error {
 	}
 	const limit = 2000
 	for range limit {
-		if err := c.pass([]string{"10ms"}, true); err != nil {
+		if err := c.advanceTime([]string{"10ms"}, true); err != nil {
 			return err
 		}
 		if s := leader.core.Status(); s.Role == raft.Leader && s.Committed == s.Last {
 			for _, n := range c.nodes {
-				n.random.fixed, n.random.then = nil, nil
+				n.random.fixed, n.random.constant = nil, nil
 			}
 			c.observe = observe
 			c.emit(Event{Kind: Elected, Node: name, Term: s.Term})

@@ -9,56 +9,56 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// stopped refuses what can only be done to the disk of a node that is down.
-func stopped(n *node) error {
+// requireStopped returns an error if the node is running.
+func requireStopped(n *node) error {
 	if n.core != nil {
 		return fmt.Errorf("%s runs", n.name)
 	}
 	return nil
 }
 
-// damage makes the disk of a node lose its log from an entry on.
+// damage makes a stopped node's disk lose its log from the index in args[0] on.
 func (c *Cluster) damage(n *node, args []string) error {
 	v, err := strconv.ParseUint(args[0], 10, 64)
 	first := raft.Index(v)
 	if err != nil || first <= n.disk.base.Index || first > n.disk.last() {
 		return fmt.Errorf("there is no entry %q on the disk of %s", args[0], n.name)
 	}
-	if err := stopped(n); err != nil {
+	if err := requireStopped(n); err != nil {
 		return err
 	}
 	rest := *n.disk
 	rest.entries = slices.Clone(rest.entries[:first-rest.base.Index-1])
-	n.disk.lose(rest)
-	c.say("the disk of %s loses the log from entry %d on", n.name, first)
+	n.disk.replaceLog(rest)
+	c.logf("the disk of %s loses the log from entry %d on", n.name, first)
 	return nil
 }
 
-// keep remembers a node's disk as it is.
-func (c *Cluster) keep(n *node, _ []string) error {
-	kept := *n.disk
-	kept.entries = slices.Clone(kept.entries)
-	n.disk.kept = &kept
+// backUpDisk saves a copy of a node's disk for rollBack.
+func (c *Cluster) backUpDisk(n *node, _ []string) error {
+	backup := *n.disk
+	backup.entries = slices.Clone(backup.entries)
+	n.disk.backup = &backup
 	return nil
 }
 
-// rollBack puts the log back that was kept.
+// rollBack restores the log that backUpDisk saved.
 func (c *Cluster) rollBack(n *node, _ []string) error {
-	if n.disk.kept == nil {
+	if n.disk.backup == nil {
 		return fmt.Errorf("the disk of %s was not kept", n.name)
 	}
-	if err := stopped(n); err != nil {
+	if err := requireStopped(n); err != nil {
 		return err
 	}
-	rest := *n.disk.kept
+	rest := *n.disk.backup
 	rest.entries = slices.Clone(rest.entries)
-	n.disk.lose(rest)
+	n.disk.replaceLog(rest)
 	end := n.disk.end()
-	c.say("the disk of %s comes back with an older log, which ends with %s", n.name, at(end.Index, end.Term))
+	c.logf("the disk of %s comes back with an older log, which ends with %s", n.name, positionText(end.Index, end.Term))
 	return nil
 }
 
-// setSpace sets how much room a node's disk has.
+// setSpace sets the level of free space on a node's disk.
 func (c *Cluster) setSpace(n *node, args []string) error {
 	for _, space := range []raft.Space{raft.SpacePlenty, raft.SpaceLow, raft.SpaceFull} {
 		if space.String() != args[0] {
@@ -68,17 +68,17 @@ func (c *Cluster) setSpace(n *node, args []string) error {
 		if n.core != nil {
 			n.core.SetSpace(space)
 		}
-		c.say("the room on the disk of %s: %s", n.name, space)
+		c.logf("the room on the disk of %s: %s", n.name, space)
 		return nil
 	}
 	return fmt.Errorf("unknown word %q", args[0])
 }
 
-// ailments tells what is wrong with a node's disk or state, as its core sees it.
-func ailments(s *raft.Status) string {
+// problemsText lists the problems with a node's disk or state that its core reports.
+func problemsText(s *raft.Status) string {
 	var all []string
 	if s.Faulty {
-		all = append(all, "lost the log up to "+at(s.Watermark.Index, s.Watermark.Term))
+		all = append(all, "lost the log up to "+positionText(s.Watermark.Index, s.Watermark.Term))
 	}
 	if s.Space != raft.SpacePlenty {
 		all = append(all, "room on disk "+s.Space.String())

@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// setDisk makes a node's disk keep Writes back, or finish them.
+// setDisk sets a disk's speed. A slow disk keeps Writes pending, and any other speed finishes them.
 func (c *Cluster) setDisk(name, speed string) error {
 	n, err := c.node(name)
 	if err != nil {
@@ -17,16 +17,16 @@ func (c *Cluster) setDisk(name, speed string) error {
 	}
 	n.slowDisk = speed == "slow"
 	c.emit(Event{Kind: DiskChanged, Node: name, Text: speed})
-	c.say("the disk of %s is %s", name, speed)
+	c.logf("the disk of %s is %s", name, speed)
 	if !n.slowDisk && n.core != nil {
 		c.FinishWrites(n)
 	}
 	return nil
 }
 
-// finish lets a slow disk finish its oldest Writes, or all.
+// finish makes the oldest args[0] pending Writes durable, or all of them without an argument.
 func (c *Cluster) finish(n *node, args []string) error {
-	count := len(n.heldBack)
+	count := len(n.pendingWrites)
 	if len(args) > 0 {
 		v, err := strconv.Atoi(args[0])
 		if err != nil || v < 1 || v > count {
@@ -38,20 +38,19 @@ func (c *Cluster) finish(n *node, args []string) error {
 	return nil
 }
 
-// wipe empties the disk of a node that is down. Its ID stays, which no real node
-// does: its disk would mint another.
+// wipe empties the disk of a stopped node. The node keeps its ID, whereas a real node would generate a new one.
 func (c *Cluster) wipe(n *node, _ []string) error {
 	if n.core != nil {
 		return fmt.Errorf("%s runs", n.name)
 	}
 	n.disk = &disk{}
-	c.say("the disk of %s is empty", n.name)
+	c.logf("the disk of %s is empty", n.name)
 	return nil
 }
 
-// writeLog puts a log on the disk of a node that is down. Entries of the same index
-// and term are the same on every node.
-func (c *Cluster) writeLog(d *Step, args []string) error {
+// writeLog replaces a stopped node's log after entry 1. Each argument after the node's name is an entry's term,
+// or TERM*COUNT for several entries. Entries of the same index and term are the same on every node.
+func (c *Cluster) writeLog(step *Step, args []string) error {
 	n, err := c.node(args[0])
 	if err != nil {
 		return err
@@ -78,7 +77,7 @@ func (c *Cluster) writeLog(d *Step, args []string) error {
 		}
 		n.disk.hardState.Term = raft.Term(term)
 	}
-	for _, a := range d.CmdArgs {
+	for _, a := range step.CmdArgs {
 		if a.Key == "term" {
 			term, err := strconv.Atoi(a.Vals[0])
 			if err != nil || raft.Term(term) < n.disk.hardState.Term {
@@ -90,25 +89,25 @@ func (c *Cluster) writeLog(d *Step, args []string) error {
 	return nil
 }
 
-// setPaused stops a node as SIGSTOP does: messages to it wait.
+// setPaused pauses or resumes a node, like SIGSTOP and SIGCONT. Messages to a paused node wait.
 func (c *Cluster) setPaused(n *node, paused bool) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}
 	n.paused = paused
 	if paused {
-		c.say("%s stands still", n.name)
+		c.logf("%s stands still", n.name)
 	} else {
-		c.say("%s goes on", n.name)
+		c.logf("%s goes on", n.name)
 	}
 	return nil
 }
 
 // partition cuts every link between the given groups.
-func (c *Cluster) partition(d *Step) error {
+func (c *Cluster) partition(step *Step) error {
 	group := map[raft.MemberID]int{}
 	var sides []string
-	for i, a := range d.CmdArgs {
+	for i, a := range step.CmdArgs {
 		names := strings.Split(a.Key, ",")
 		for _, name := range names {
 			n, err := c.node(name)
@@ -125,11 +124,11 @@ func (c *Cluster) partition(d *Step) error {
 		}
 	}
 	c.emit(Event{Kind: Partitioned, Text: strings.Join(sides, " and ")})
-	c.say("the network is cut into %s", strings.Join(sides, " and "))
+	c.logf("the network is cut into %s", strings.Join(sides, " and "))
 	return nil
 }
 
-// link returns the direction that two words name.
+// link returns the directed link from the node args[0] to the node args[1].
 func (c *Cluster) link(args []string) ([2]raft.MemberID, error) {
 	from, err := c.node(args[0])
 	if err != nil {
@@ -142,7 +141,7 @@ func (c *Cluster) link(args []string) ([2]raft.MemberID, error) {
 	return [2]raft.MemberID{from.id, to.id}, nil
 }
 
-// cutLink cuts or mends one direction.
+// cutLink cuts or restores a link in one direction.
 func (c *Cluster) cutLink(args []string, cut bool) error {
 	link, err := c.link(args)
 	if err != nil {
@@ -150,9 +149,9 @@ func (c *Cluster) cutLink(args []string, cut bool) error {
 	}
 	c.cut[link] = cut
 	if cut {
-		c.say("nothing from %s reaches %s", args[0], args[1])
+		c.logf("nothing from %s reaches %s", args[0], args[1])
 	} else {
-		c.say("%s reaches %s again", args[0], args[1])
+		c.logf("%s reaches %s again", args[0], args[1])
 	}
 	return nil
 }
@@ -160,11 +159,11 @@ func (c *Cluster) cutLink(args []string, cut bool) error {
 func (c *Cluster) healAll() error {
 	clear(c.cut)
 	c.emit(Event{Kind: Healed})
-	c.say("the network is whole again")
+	c.logf("the network is whole again")
 	return nil
 }
 
-// kindNames are the words for kinds of messages.
+// kindNames maps the script's names for kinds of message to those kinds.
 var kindNames = map[string]raft.MessageKind{
 	"pre-vote": raft.KindPreVote, "pre-vote-reply": raft.KindPreVoteReply,
 	"vote": raft.KindRequestVote, "vote-reply": raft.KindRequestVoteReply,
@@ -176,13 +175,13 @@ var kindNames = map[string]raft.MessageKind{
 	"state-hash": raft.KindStateHash,
 }
 
-// holdLink makes messages on a link wait.
+// holdLink delays the messages on a link, or only the kinds that args[2:] names.
 func (c *Cluster) holdLink(args []string) error {
 	link, err := c.link(args)
 	if err != nil {
 		return err
 	}
-	h := hold{link: link}
+	h := holdRule{link: link}
 	for _, name := range args[2:] {
 		kind, ok := kindNames[name]
 		if !ok {
@@ -194,10 +193,15 @@ func (c *Cluster) holdLink(args []string) error {
 	return nil
 }
 
-// release does with what waits on a link what how says: nothing special, and
-// backwards, let it go on and end the hold; again lets copies go on; never loses
-// it.
-func (c *Cluster) release(args []string, how string) error {
+// release handles the delayed messages of a link according to mode:
+//
+//   - "" sends them in order.
+//   - "backwards" sends them in reverse order.
+//   - "again" sends copies, and keeps the originals.
+//   - "never" drops them.
+//
+// Every mode except "again" also stops delaying messages on the link.
+func (c *Cluster) release(args []string, mode string) error {
 	link, err := c.link(args)
 	if err != nil {
 		return err
@@ -213,16 +217,16 @@ func (c *Cluster) release(args []string, how string) error {
 	if len(freed) == 0 {
 		return fmt.Errorf("nothing waits from %s to %s", args[0], args[1])
 	}
-	switch how {
+	switch mode {
 	case "":
 	case "backwards":
 		slices.Reverse(freed)
 	case "again":
-		c.wire = append(c.wire, freed...)
-		c.say("%d messages from %s to %s arrive, and will again", len(freed), args[0], args[1])
+		c.inFlight = append(c.inFlight, freed...)
+		c.logf("%d messages from %s to %s arrive, and will again", len(freed), args[0], args[1])
 		return nil
 	case "never":
-		c.say("%d messages from %s to %s are lost", len(freed), args[0], args[1])
+		c.logf("%d messages from %s to %s are lost", len(freed), args[0], args[1])
 		for i := range freed {
 			if freed[i].Kind == raft.KindInstallSnapshot {
 				c.snapshotSent(&freed[i], false)
@@ -230,13 +234,13 @@ func (c *Cluster) release(args []string, how string) error {
 		}
 		freed = nil
 	default:
-		return fmt.Errorf("unknown word %q", how)
+		return fmt.Errorf("unknown word %q", mode)
 	}
 	if len(freed) > 0 {
-		c.say("%d messages from %s reach %s", len(freed), args[0], args[1])
+		c.logf("%d messages from %s reach %s", len(freed), args[0], args[1])
 	}
-	c.wire = append(c.wire, freed...)
+	c.inFlight = append(c.inFlight, freed...)
 	c.held = rest
-	c.holds = slices.DeleteFunc(c.holds, func(h hold) bool { return h.link == link })
+	c.holds = slices.DeleteFunc(c.holds, func(h holdRule) bool { return h.link == link })
 	return nil
 }

@@ -8,14 +8,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// operator is the client who changes the membership and hands leadership over.
+// operator is the name of the client that requests membership changes and leadership transfers.
 const operator = "the operator"
 
 // addSpare adds a node with an empty disk that is part of no configuration.
 func (c *Cluster) addSpare(name string, seed uint64) { c.addNode(name, seed).spare = true }
 
-// flood lets many clients propose at once, of commands of a given size.
-func (c *Cluster) flood(d *Step, args []string) error {
+// flood submits proposals from args[1] clients at once to the node args[0]. The option bytes sets each command's
+// size.
+func (c *Cluster) flood(step *Step, args []string) error {
 	n, err := c.node(args[0])
 	if err != nil {
 		return err
@@ -25,7 +26,7 @@ func (c *Cluster) flood(d *Step, args []string) error {
 		return fmt.Errorf("%q clients", args[1])
 	}
 	bytes := 8
-	for _, a := range d.CmdArgs {
+	for _, a := range step.CmdArgs {
 		if a.Key == "bytes" {
 			if bytes, err = strconv.Atoi(a.Vals[0]); err != nil || bytes < 1 || bytes > 8<<20 {
 				return fmt.Errorf("%q bytes", a.Vals[0])
@@ -35,9 +36,9 @@ func (c *Cluster) flood(d *Step, args []string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}
-	c.say("%d clients ask %s, %d bytes each", count, n.name, bytes)
+	c.logf("%d clients ask %s, %d bytes each", count, n.name, bytes)
 	for i := range count {
-		id := c.await(n, fmt.Sprintf("flood-%d", i+1))
+		id := c.addWaiter(n, fmt.Sprintf("flood-%d", i+1))
 		n.core.Propose(raft.Proposal{ID: id, Data: []byte(strings.Repeat("x", bytes))})
 	}
 	return nil
@@ -72,8 +73,8 @@ func (c *Cluster) change(n *node, change raft.Change, what string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}
-	c.say("the operator asks %s %s", n.name, what)
-	n.core.ChangeMembership(c.await(n, operator), change)
+	c.logf("the operator asks %s %s", n.name, what)
+	n.core.ChangeMembership(c.addWaiter(n, operator), change)
 	return nil
 }
 
@@ -89,29 +90,29 @@ func (c *Cluster) transfer(n *node, args []string) error {
 		}
 		to, name = other.id, other.name
 	}
-	c.say("the operator asks %s to hand over to %s", n.name, name)
-	n.core.TransferLeadership(c.await(n, operator), to)
-	c.noteRole(n)
+	c.logf("the operator asks %s to hand over to %s", n.name, name)
+	n.core.TransferLeadership(c.addWaiter(n, operator), to)
+	c.recordRole(n)
 	return nil
 }
 
-// snapshot lets a node write its state down and compact its log up to it, save for
-// some entries before it.
+// snapshot takes a snapshot of a node's state and compacts its log. The optional args[0] is the number of
+// applied entries to keep.
 func (c *Cluster) snapshot(n *node, args []string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}
-	keep, err := strconv.Atoi(word(args, 0, "0"))
+	keep, err := strconv.Atoi(argOr(args, 0, "0"))
 	if err != nil || keep < 0 || raft.Index(keep) > n.applied-n.disk.base.Index {
-		return fmt.Errorf("%q entries of %d", word(args, 0, "0"), n.applied-n.disk.base.Index)
+		return fmt.Errorf("%q entries of %d", argOr(args, 0, "0"), n.applied-n.disk.base.Index)
 	}
 	if n.core.Durable() < n.applied {
 		return fmt.Errorf("%s has only %d entries on disk and applied %d", n.name, n.core.Durable(), n.applied)
 	}
 	meta, base := n.core.SnapshotMeta(n.applied), n.core.SnapshotMeta(n.applied-raft.Index(keep))
-	n.disk.take(meta, base, n.value, n.tampered)
+	n.disk.saveSnapshot(meta, base, n.value, n.tampered)
 	n.core.SnapshotSaved(meta, base.Index)
-	c.say("%s takes a snapshot at %s with %s, and compacts its log up to %d",
-		n.name, at(meta.Index, meta.Term), membershipText(&meta.Membership), base.Index)
+	c.logf("%s takes a snapshot at %s with %s, and compacts its log up to %d",
+		n.name, positionText(meta.Index, meta.Term), membershipText(&meta.Membership), base.Index)
 	return nil
 }

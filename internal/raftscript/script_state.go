@@ -7,9 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// hash tells a node's core what its state is, at the indexes where that is compared. A
-// register is its own hash.
-func (c *Cluster) hash(n *node) {
+// reportHash passes a node's state hash to its core at every multiple of hashEvery. The register's value serves
+// as the hash.
+func (c *Cluster) reportHash(n *node) {
 	if c.hashEvery == 0 || n.applied%c.hashEvery != 0 {
 		return
 	}
@@ -18,7 +18,7 @@ func (c *Cluster) hash(n *node) {
 	n.core.StateHashed(s)
 }
 
-// hashText writes a hash that is a register.
+// hashText formats a state hash as the register value that it contains.
 func hashText(s *raft.StateHash) string {
 	value := string(s.Sum[:])
 	for len(value) > 0 && value[len(value)-1] == 0 {
@@ -30,7 +30,7 @@ func hashText(s *raft.StateHash) string {
 	return fmt.Sprintf("%s at %d", value, s.Index)
 }
 
-// tamper changes a node's state behind its back.
+// tamper changes a node's register without a log entry, to simulate a diverged state.
 func (c *Cluster) tamper(n *node, args []string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
@@ -39,22 +39,23 @@ func (c *Cluster) tamper(n *node, args []string) error {
 		return errors.New("that is its value")
 	}
 	n.value, n.tampered = args[0], true
-	c.say("the value of %s turns into %s", n.name, n.value)
+	c.logf("the value of %s turns into %s", n.name, n.value)
 	return nil
 }
 
-// stick lets a node's state machine give up on the log.
-func (c *Cluster) stick(n *node, _ []string) error {
+// markStuck simulates a state machine that can't apply further entries.
+func (c *Cluster) markStuck(n *node, _ []string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}
-	c.say("the state of %s can't follow the log any further", n.name)
+	c.logf("the state of %s can't follow the log any further", n.name)
 	n.core.StateStuck()
-	c.noteRole(n)
+	c.recordRole(n)
 	return nil
 }
 
-// snapshotIfWanted takes the snapshot that a parked member waits for, and leaves the log.
+// snapshotIfWanted takes a snapshot if a parked (quarantined) follower needs one for its repair. It compacts
+// nothing.
 func (c *Cluster) snapshotIfWanted(n *node) error {
 	if !n.core.SnapshotWanted() || n.core.Durable() < n.applied {
 		return nil
@@ -62,7 +63,8 @@ func (c *Cluster) snapshotIfWanted(n *node) error {
 	return c.snapshot(n, []string{fmt.Sprint(n.applied - n.disk.base.Index)})
 }
 
-// parkedText tells whether a follower is parked, and what it asks for.
+// parkedText formats the part of a heartbeat reply that says whether the follower is parked, and which snapshot
+// it wants.
 func parkedText(m *raft.Message) string {
 	switch {
 	case !m.Parked:

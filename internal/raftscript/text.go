@@ -8,20 +8,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// messageText tells a message in the words of the Raft paper.
+// messageText formats a message in the terms of the Raft paper.
 func messageText(m *raft.Message) string {
 	switch m.Kind {
 	case raft.KindPreVote:
-		return fmt.Sprintf("PreVote for term %d, my log ends with %s", m.Term, at(m.LogIndex, m.LogTerm))
+		return fmt.Sprintf("PreVote for term %d, my log ends with %s", m.Term, positionText(m.LogIndex, m.LogTerm))
 	case raft.KindRequestVote:
-		return fmt.Sprintf("RequestVote in term %d, my log ends with %s", m.Term, at(m.LogIndex, m.LogTerm))
+		return fmt.Sprintf("RequestVote in term %d, my log ends with %s", m.Term, positionText(m.LogIndex, m.LogTerm))
 	case raft.KindPreVoteReply:
-		return fmt.Sprintf("PreVote %s in term %d", granted(m), m.Term)
+		return fmt.Sprintf("PreVote %s in term %d", voteText(m), m.Term)
 	case raft.KindRequestVoteReply:
-		return fmt.Sprintf("vote %s in term %d", granted(m), m.Term)
+		return fmt.Sprintf("vote %s in term %d", voteText(m), m.Term)
 	case raft.KindAppendEntries:
 		return fmt.Sprintf("AppendEntries in term %d after %s: %s, committed %d",
-			m.Term, at(m.LogIndex, m.LogTerm), entriesText(m.Entries), m.Commit)
+			m.Term, positionText(m.LogIndex, m.LogTerm), entriesText(m.Entries), m.Commit)
 	case raft.KindAppendEntriesReply:
 		if m.Reason == raft.ReasonOldTerm {
 			return fmt.Sprintf("AppendEntries refused, it is term %d", m.Term)
@@ -31,7 +31,7 @@ func messageText(m *raft.Message) string {
 		}
 		if m.Reject {
 			return fmt.Sprintf("AppendEntries refused in term %d: no match at %d, try %s",
-				m.Term, m.RejectedIndex, at(m.LogIndex, m.LogTerm))
+				m.Term, m.RejectedIndex, positionText(m.LogIndex, m.LogTerm))
 		}
 		return fmt.Sprintf("AppendEntries accepted in term %d, durable up to %d", m.Term, m.LogIndex)
 	case raft.KindHeartbeat:
@@ -56,7 +56,7 @@ func messageText(m *raft.Message) string {
 			if r.Reason != raft.ReasonNone {
 				results = append(results, "refused, "+r.Reason.String())
 			} else {
-				results = append(results, "it is entry "+at(r.Index, r.Term))
+				results = append(results, "it is entry "+positionText(r.Index, r.Term))
 			}
 		}
 		return strings.Join(results, ", ")
@@ -72,16 +72,16 @@ func messageText(m *raft.Message) string {
 		}
 		return "my value is " + hashText(&m.State)
 	case raft.KindInstallSnapshot:
-		return fmt.Sprintf("InstallSnapshot of %s", at(m.Snapshot.Index, m.Snapshot.Term))
+		return fmt.Sprintf("InstallSnapshot of %s", positionText(m.Snapshot.Index, m.Snapshot.Term))
 	default:
 		return fmt.Sprintf("message of kind %d", m.Kind)
 	}
 }
 
-// at writes an entry's place as index/term.
-func at(i raft.Index, t raft.Term) string { return fmt.Sprintf("%d/t%d", i, t) }
+// positionText formats an index and a term, such as "5/t2".
+func positionText(i raft.Index, t raft.Term) string { return fmt.Sprintf("%d/t%d", i, t) }
 
-func granted(m *raft.Message) string {
+func voteText(m *raft.Message) string {
 	if m.Reject {
 		return "refused (" + m.Reason.String() + ")"
 	}
@@ -100,7 +100,7 @@ func entriesText(entries []raft.Entry) string {
 	return listText(parts)
 }
 
-// listText joins texts; of a long list it gives the ends.
+// listText joins parts with commas. It omits the middle of a long list.
 func listText(parts []string) string {
 	const longest, ends = 12, 3
 	if len(parts) > longest {
@@ -113,15 +113,15 @@ func listText(parts []string) string {
 func entryText(e *raft.Entry) string {
 	switch e.Kind {
 	case raft.EntryNoOp:
-		return at(e.Index, e.Term) + " no-op"
+		return positionText(e.Index, e.Term) + " no-op"
 	case raft.EntryMembership:
-		return at(e.Index, e.Term) + " " + membershipText(e.Membership)
+		return positionText(e.Index, e.Term) + " " + membershipText(e.Membership)
 	default:
-		return at(e.Index, e.Term) + " " + commandText(e.Data)
+		return positionText(e.Index, e.Term) + " " + commandText(e.Data)
 	}
 }
 
-// commandText writes a command, of a long one the length.
+// commandText returns a command as text, or only its length if it is long.
 func commandText(data []byte) string {
 	const longest = 24
 	if len(data) > longest {
@@ -130,8 +130,8 @@ func commandText(data []byte) string {
 	return string(data)
 }
 
-// membershipText writes a configuration as {A B C}, a joint one with both its
-// halves, and learners behind it.
+// membershipText formats a configuration as {A B C}, followed by its learners. A joint configuration shows the
+// old and the new voters.
 func membershipText(m *raft.Membership) string {
 	names := func(ids []raft.MemberID) string {
 		var all []string
@@ -151,8 +151,8 @@ func membershipText(m *raft.Membership) string {
 	return text
 }
 
-// writeText tells what a Write changes on a disk that had the hard state before. It leaves out the
-// commit index, which every Write carries.
+// writeText describes what a Write changes, given the disk's previous hard state. It omits the commit index,
+// which every Write carries.
 func writeText(c *Cluster, w *raft.Write, before raft.HardState) string {
 	before.Commit = w.HardState.Commit
 	changed := w.HardStateChanged && w.HardState != before
@@ -170,7 +170,7 @@ func writeText(c *Cluster, w *raft.Write, before raft.HardState) string {
 		parts = append(parts, entriesText(w.Entries))
 	}
 	if w.Snapshot != nil {
-		parts = append(parts, "the snapshot at "+at(w.Snapshot.Index, w.Snapshot.Term))
+		parts = append(parts, "the snapshot at "+positionText(w.Snapshot.Index, w.Snapshot.Term))
 	}
 	return strings.Join(parts, "; ")
 }

@@ -11,7 +11,7 @@ import (
 type View struct {
 	Millis  int          `json:"millis"`
 	Members []MemberView `json:"members"`
-	// QuietHeartbeats is set while heartbeats travel without events.
+	// QuietHeartbeats is set while heartbeats produce no events.
 	QuietHeartbeats bool `json:"quietHeartbeats,omitempty"`
 }
 
@@ -25,12 +25,14 @@ type MemberView struct {
 	Term  raft.Term `json:"term"`
 	Vote  string    `json:"vote,omitempty"`
 	Value string    `json:"value,omitempty"`
-	// Side is the position of the first member that this one can reach.
+	// Side identifies the member's side of a partition: it is the index in Members of the first member that it
+	// can reach.
 	Side     int  `json:"side"`
 	SlowDisk bool `json:"slowDisk,omitempty"`
-	// TimeoutMillis is the election timeout, or 0 if none runs. LeftMillis is what remains.
+	// TimeoutMillis is the election timeout, or 0 if no election timer runs.
 	TimeoutMillis int `json:"timeoutMillis"`
-	LeftMillis    int `json:"leftMillis"`
+	// LeftMillis is the time until that timeout.
+	LeftMillis int `json:"leftMillis"`
 	// Log omits entry 1, the first membership.
 	Log []EntryView `json:"log"`
 }
@@ -79,7 +81,7 @@ func (c *Cluster) viewOf(n *node) (m MemberView, err error) {
 		if e.Index > 1 {
 			m.Log = append(m.Log, EntryView{
 				Index: e.Index, Term: e.Term, Command: commandText(e.Data),
-				Saved: n.disk.holds(e.Index, e.Term), Committed: e.Index <= committed,
+				Saved: n.disk.hasEntry(e.Index, e.Term), Committed: e.Index <= committed,
 			})
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// hush leaves kinds of messages out of the story.
-func (c *Cluster) hush(what string) error {
-	switch what {
+// setQuiet omits a category of messages, or all events, from the transcript.
+func (c *Cluster) setQuiet(category string) error {
+	switch category {
 	case "heartbeats":
 		c.quiet[raft.KindHeartbeat], c.quiet[raft.KindHeartbeatReply] = true, true
 	case "replies":
@@ -23,7 +23,7 @@ func (c *Cluster) hush(what string) error {
 	case "all":
 		c.mute = true
 	default:
-		return fmt.Errorf("unknown word %q", what)
+		return fmt.Errorf("unknown word %q", category)
 	}
 	return nil
 }
@@ -42,22 +42,22 @@ func (c *Cluster) writeState() error {
 		if value == "" {
 			value = "none"
 		}
-		entries, err := n.log()
+		entries, err := n.logTexts()
 		if err != nil {
 			return err
 		}
-		ailing := ailments(&s)
-		if ailing != "" {
-			ailing = "  " + ailing
+		problems := problemsText(&s)
+		if problems != "" {
+			problems = "  " + problems
 		}
 		fmt.Fprintf(c.Out, "%s  %-12s term %d  vote %-6s  leader %-6s  committed %d  value %s  log [%s]%s\n",
-			n.name, s.Role, s.Term, c.nameOf(s.Vote), c.nameOf(s.Leader), s.Committed, value, listText(entries), ailing)
+			n.name, s.Role, s.Term, c.nameOf(s.Vote), c.nameOf(s.Leader), s.Committed, value, listText(entries), problems)
 	}
 	return nil
 }
 
-// log tells a node's log, as its core sees it, without the first configuration.
-func (n *node) log() ([]string, error) {
+// logTexts formats the entries in a core's log, except for the first configuration.
+func (n *node) logTexts() ([]string, error) {
 	s := n.core.Status()
 	var texts []string
 	if s.Base > 0 {
@@ -75,7 +75,7 @@ func (n *node) log() ([]string, error) {
 	return texts, nil
 }
 
-// writeFollowers writes what a leader knows of each other member.
+// writeFollowers writes a leader's replication progress for each other member.
 func (c *Cluster) writeFollowers(n *node) {
 	for _, f := range n.core.Status().Followers {
 		full := ""
@@ -86,36 +86,36 @@ func (c *Cluster) writeFollowers(n *node) {
 	}
 }
 
-// expect checks sentences, one a line. Each must be true.
+// expect checks one assertion per line, and returns an error for the first that fails. See checkAssertion.
 func (c *Cluster) expect(input string) error {
 	for line := range strings.Lines(input) {
 		line = strings.TrimSpace(line)
 		if line == "" {
 			continue
 		}
-		ok, seen, err := c.expectation(line)
+		ok, actual, err := c.checkAssertion(line)
 		if err != nil {
 			return fmt.Errorf("%q: %w", line, err)
 		}
 		if !ok {
-			return fmt.Errorf("%q is not true: %s\n%s", line, seen, c.told)
+			return fmt.Errorf("%q is not true: %s\n%s", line, actual, c.transcript)
 		}
 	}
-	c.told = nil
+	c.transcript = nil
 	return nil
 }
 
-// expectation tells whether a sentence is true, and what is seen instead:
+// checkAssertion reports whether an assertion holds, and describes the actual state. The forms are:
 //
-//	nobody leads                 no node that runs does
-//	told TEXT | untold TEXT      since the last expect, the story holds it or not
+//	nobody leads                 no running node is leader
+//	told TEXT | untold TEXT      the transcript since the last expect has TEXT, or lacks it
 //	A leads | follows B | is Candidate
 //	A term 3 | committed 4 | ends 5/t2 | value 7 | voted B
 //	A counts {A B C}             its active configuration
 //	A suffers TEXT               what is wrong with its disk or state, or "nothing"
 //	A told client-1 TEXT         what it answered; "nothing" when it did not
-//	A pauses B | probes B | replicates B
-func (c *Cluster) expectation(line string) (bool, string, error) {
+//	A snapshots B | probes B | replicates B
+func (c *Cluster) checkAssertion(line string) (bool, string, error) {
 	first, rest, _ := strings.Cut(line, " ")
 	switch {
 	case line == "nobody leads":
@@ -125,21 +125,22 @@ func (c *Cluster) expectation(line string) (bool, string, error) {
 		}
 		return true, "", nil
 	case first == "told":
-		return strings.Contains(string(c.told), rest), "it was not told", nil
+		return strings.Contains(string(c.transcript), rest), "it was not told", nil
 	case first == "untold":
-		return !strings.Contains(string(c.told), rest), "it was told", nil
+		return !strings.Contains(string(c.transcript), rest), "it was told", nil
 	}
 	n, err := c.node(first)
 	if err != nil {
 		return false, "", err
 	}
 	verb, object, _ := strings.Cut(rest, " ")
-	seen, err := c.seen(n, verb, &object)
-	return seen == object, fmt.Sprintf("%s %s %s", first, verb, seen), err
+	actual, err := c.actualValue(n, verb, &object)
+	return actual == object, fmt.Sprintf("%s %s %s", first, verb, actual), err
 }
 
-// seen returns what a verb says of a node. It may complete the object.
-func (c *Cluster) seen(n *node, verb string, object *string) (string, error) {
+// actualValue returns the property of a node that an assertion's verb selects, for comparison with *object. The
+// verb "leads" has no object, so actualValue sets one.
+func (c *Cluster) actualValue(n *node, verb string, object *string) (string, error) {
 	if verb == "told" {
 		client, _, _ := strings.Cut(strings.TrimPrefix(*object, "the "), " ")
 		if client == "operator" {
@@ -168,12 +169,12 @@ func (c *Cluster) seen(n *node, verb string, object *string) (string, error) {
 	case "committed":
 		return strconv.FormatUint(uint64(s.Committed), 10), nil
 	case "ends":
-		return c.endOf(n)
+		return c.lastEntryText(n)
 	case "value":
 		return n.value, nil
 	case "suffers":
-		if ailing := ailments(&s); ailing != "" {
-			return ailing, nil
+		if problems := problemsText(&s); problems != "" {
+			return problems, nil
 		}
 		return "nothing", nil
 	case "voted":
@@ -192,15 +193,15 @@ func (c *Cluster) seen(n *node, verb string, object *string) (string, error) {
 	}
 }
 
-// endOf returns the place of a node's last entry.
-func (c *Cluster) endOf(n *node) (string, error) {
+// lastEntryText formats the position of a node's last entry.
+func (c *Cluster) lastEntryText(n *node) (string, error) {
 	s := n.core.Status()
 	if s.Last == s.Base {
-		return at(s.Base, n.disk.base.Term), nil
+		return positionText(s.Base, n.disk.base.Term), nil
 	}
 	entries, err := n.core.Entries(s.Last, s.Last+1)
 	if err != nil {
 		return "", err
 	}
-	return at(s.Last, entries[0].Term), nil
+	return positionText(s.Last, entries[0].Term), nil
 }

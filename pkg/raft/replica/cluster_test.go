@@ -14,9 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// world is a cluster of loops on one goroutine, with disks in memory and a
-// network that a random source plays with. It checks, at every step, what must
-// always hold.
+// world simulates a cluster of loops on one goroutine, with in-memory disks and a randomized network. It checks
+// the invariants at every step.
 type world struct {
 	t      *testing.T
 	random *rand.Rand
@@ -46,8 +45,7 @@ type world struct {
 	lost int
 }
 
-// outcome is what a caller was told about its proposal, and how often it was
-// applied.
+// outcome records the answer to a proposal, and how often the proposal was applied.
 type outcome struct {
 	id      raft.RequestID
 	node    *member
@@ -111,12 +109,12 @@ func newWorld(t *testing.T, seed uint64, size int) *world {
 // spares is how many nodes begin outside the cluster, with nothing on disk.
 const spares = 2
 
-// member is how a node stands in the membership.
+// member returns the node's entry in a membership.
 func (n *member) member() raft.Member {
 	return raft.Member{ID: n.id, Name: fmt.Sprintf("n%d", n.index), Address: "x:1"}
 }
 
-// orders counts what was asked about the membership, for the tests of tests.
+// orderCount counts requested and completed admin requests, to check that the schedules exercise them.
 type orderCount struct{ asked, done int }
 
 func must(t *testing.T, err error) {
@@ -164,8 +162,8 @@ func (w *world) crash(n *member) {
 	n.loop, n.write, n.works = nil, nil, nil
 }
 
-// act carries out what a node wants done, and leaves what takes time for later.
-func (w *world) act(n *member) {
+// performEffects performs a node's effects, and queues the slow ones for later steps.
+func (w *world) performEffects(n *member) {
 	effects, err := n.loop.Effects()
 	must(w.t, err)
 	s := n.loop.Status()
@@ -178,7 +176,7 @@ func (w *world) act(n *member) {
 	w.wire = append(w.wire, effects.Send...)
 	w.wire = append(w.wire, effects.Stream...)
 	if effects.Write != nil {
-		if n.space == raft.SpaceFull && needsRoom(effects.Write) {
+		if n.space == raft.SpaceFull && needsSpace(effects.Write) {
 			w.t.Fatalf("%s writes %d entries to a full disk", n.id, len(effects.Write.Entries))
 		}
 		n.write = effects.Write
@@ -197,12 +195,12 @@ func (w *world) act(n *member) {
 		n.loop.Handle(replica.SnapshotSaved{Meta: effects.SaveSnapshot.Meta, Base: first - 1, Err: err})
 	}
 	for _, a := range effects.Answers {
-		w.answered(n, a)
+		w.checkAnswer(n, a)
 	}
 }
 
-// answered checks what a caller is told.
-func (w *world) answered(n *member, a replica.Answer) {
+// checkAnswer checks the answer that a caller gets.
+func (w *world) checkAnswer(n *member, a replica.Answer) {
 	if w.orders[a.ID] {
 		delete(w.orders, a.ID)
 		if a.Err == nil {
@@ -292,8 +290,8 @@ func (w *world) applyEntry(n *member, e *raft.Entry) any {
 	return result
 }
 
-// checkAnswered checks that nobody waits for what an entry says is answered, and
-// that one name stands for one command.
+// checkAnswered checks that all proposals up to an entry's Origin.Answered have their answer, and that an origin
+// identifies only one command.
 func (w *world) checkAnswered(e *raft.Entry) {
 	if e.Kind != raft.EntryCommand {
 		return
@@ -326,7 +324,7 @@ func (w *world) restore(n *member, want raft.SnapshotMeta) {
 	}
 }
 
-// deliver hands over message i; a snapshot travels with its file.
+// deliver delivers message i. A snapshot travels with its file.
 func (w *world) deliver(i int, keep bool) {
 	m := w.wire[i]
 	if !keep {
@@ -357,9 +355,9 @@ func (w *world) deliver(i int, keep bool) {
 	}
 }
 
-// order asks a node, mostly a leader, for a random change of the membership that
-// is possible as far as it knows, or to hand over.
-func (w *world) order(n *member) {
+// requestAdminChange asks a node, usually a leader, for a leadership transfer or for a random membership change
+// that is valid in its view.
+func (w *world) requestAdminChange(n *member) {
 	for _, other := range w.nodes {
 		if other.loop != nil && other.loop.Status().Role == raft.Leader && w.random.IntN(5) > 0 {
 			n = other

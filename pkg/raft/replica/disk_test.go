@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// gauged is a storage that tells how much room its disk has.
-type gauged struct {
+// gaugedStorage is a storage that reports its level of free disk space.
+type gaugedStorage struct {
 	rafttest.Storage
 	space atomic.Uint32
 	// late counts the Writes with entries since the disk was full.
@@ -23,32 +23,31 @@ type gauged struct {
 }
 
 // Space implements replica.SpaceGauge.
-func (g *gauged) Space() raft.Space { return raft.Space(g.space.Load()) }
+func (g *gaugedStorage) Space() raft.Space { return raft.Space(g.space.Load()) }
 
-func (g *gauged) set(space raft.Space) {
+func (g *gaugedStorage) set(space raft.Space) {
 	g.late.Store(0)
 	g.space.Store(uint32(space))
 }
 
-// needsRoom tells whether a Write holds what a full disk doesn't take: any entry but
-// the no-ops that open terms.
-func needsRoom(w *raft.Write) bool {
+// needsSpace reports whether a Write holds entries other than no-ops, which a full disk must not get.
+func needsSpace(w *raft.Write) bool {
 	return slices.ContainsFunc(w.Entries, func(e raft.Entry) bool { return e.Kind != raft.EntryNoOp })
 }
 
-// startGauged starts a cluster whose disks have gauges. On a full one no entry may
-// be saved but those of the Write that finds it full, and those that open a term.
-func startGauged(t *testing.T, size int) (*running, []*gauged) {
+// startGauged starts a cluster of gaugedStorages. A full disk may get only no-ops, and the one Write that finds
+// it full.
+func startGauged(t *testing.T, size int) (*testCluster, []*gaugedStorage) {
 	t.Helper()
-	var gauges []*gauged
+	var gauges []*gaugedStorage
 	c := startCluster(t, size, func(o *replica.Options) {
-		g := &gauged{Storage: o.Storage}
+		g := &gaugedStorage{Storage: o.Storage}
 		gauges = append(gauges, g)
 		o.Storage = g
 	})
 	for i, g := range gauges {
 		c.disks[i].SetFaults(rafttest.StorageFaults{BeforeSave: func(w *raft.Write) error {
-			if needsRoom(w) && g.Space() == raft.SpaceFull && g.late.Add(1) > 1 {
+			if needsSpace(w) && g.Space() == raft.SpaceFull && g.late.Add(1) > 1 {
 				t.Errorf("%d more entries are saved on the full disk of replica %d", len(w.Entries), i)
 			}
 			return nil
@@ -121,7 +120,7 @@ func TestAWriteThatFindsTheDiskFullIsTheLastOne(t *testing.T) {
 		c.leader()
 		r := c.replicas[0]
 		time.Sleep(soon)
-		// Between two looks at the gauge: the core still believes in plenty.
+		// The disk fills between two measurements, so the core still assumes SpacePlenty.
 		gauges[0].set(raft.SpaceFull)
 		if _, _, err := r.Propose(t.Context(), []byte("x")); err != nil {
 			t.Errorf("Propose before the full disk was noticed: %v", err)
@@ -141,7 +140,7 @@ func TestAWriteThatFindsTheDiskFullIsTheLastOne(t *testing.T) {
 	})
 }
 
-func TestALeaderWithAFullDiskHandsOver(t *testing.T) {
+func TestFullDiskTransfersLeadership(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 3)
 		was := c.leader()
@@ -172,7 +171,7 @@ func TestReadsGoOnWhenALeaderIsElectedOnFullDisks(t *testing.T) {
 		if _, _, err := c.replicas[was].Propose(t.Context(), []byte("before")); err != nil {
 			t.Fatal(err)
 		}
-		// A follower whose disk has no room for what its leader has can't take what the next leader begins with.
+		// A follower that can't store the old leader's entries can't append the next leader's no-op either.
 		time.Sleep(soon)
 		for _, g := range gauges {
 			g.set(raft.SpaceFull)
@@ -197,7 +196,7 @@ func TestReadsGoOnWhenALeaderIsElectedOnFullDisks(t *testing.T) {
 }
 
 // On virtual time: the budget is 500 ms, and the rest is generous.
-func TestALeaderWhoseDiskHangsHandsOver(t *testing.T) {
+func TestStalledDiskTransfersLeadership(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		was := c.leader()

@@ -22,7 +22,7 @@
 // # Failures
 //
 // As the disk fills (SpaceGauge), the replica refuses first the commands that add bytes and
-// then all commands, with ErrDiskFull. On a full disk it writes only entries that open a
+// then all commands, with ErrDiskFull. On a full disk it writes only the no-op that starts a
 // term. Reads continue, and writes resume when there is space. With a Trimmer, writes first
 // wait while the member frees space; see reclaim.
 //

@@ -14,8 +14,7 @@ var (
 	// ErrOverloaded: too many requests wait, or too much of the log is not
 	// committed.
 	ErrOverloaded = errors.New("overloaded")
-	// ErrDiskFull: the leader's disk, or those of too many members, have no room for
-	// what the command adds.
+	// ErrDiskFull: the leader's disk, or too many members' disks, lack space for the command.
 	ErrDiskFull = errors.New("disk full")
 	// ErrTooLarge: the command exceeds the limit of one log entry.
 	ErrTooLarge = errors.New("command too large")

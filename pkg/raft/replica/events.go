@@ -12,7 +12,7 @@ type Event interface{ event() }
 // Tick advances time by one tick.
 type Tick struct{}
 
-// TimeIs sets the time for the stamps on a leader's entries: the wall clock in milliseconds
+// TimeIs sets the time for the timestamps on a leader's entries: the wall clock in milliseconds
 // since 1970, and a monotonic clock in milliseconds. It has no other effect.
 type TimeIs struct{ WallMillis, MonotonicMillis uint64 }
 
@@ -59,11 +59,11 @@ type Cancelled struct{ ID raft.RequestID }
 // Saved reports that a Write and all before it are durable.
 type Saved struct{ ID raft.WriteID }
 
-// SpaceMeasured reports how much room the disk has left.
+// SpaceMeasured reports the level of free disk space.
 type SpaceMeasured struct{ Space raft.Space }
 
 // HeadroomMeasured carries the result of Trimmer.Headroom. A loop that never gets one
-// never orders a trim.
+// never requests a trim.
 type HeadroomMeasured struct {
 	Bytes int64
 	Tight bool
@@ -178,7 +178,7 @@ type Answer struct {
 	Index  raft.Index
 	Result any
 	Err    error
-	// ifParked is set on answers that depend on the state. If the member parks before the answer
-	// leaves the loop, the state may be wrong, and the caller gets this error instead.
-	ifParked error
+	// errIfParked is set on answers that depend on the state. If the member parks (quarantines itself) before
+	// the answer leaves the loop, the state may be wrong, and the caller gets this error instead.
+	errIfParked error
 }

@@ -8,7 +8,7 @@ import (
 // TestFailedSnapshotIsTriedAgain has the storage fail to write a snapshot, when the
 // last one was as large as what had been applied since. Nothing is proposed afterwards.
 func TestFailedSnapshotIsTriedAgain(t *testing.T) {
-	s := newSole(t)
+	s := newSingleMember(t)
 	s.propose(12)
 	s.failure = errors.New("the disk has no room for it")
 	s.propose(12)

@@ -1,41 +1,42 @@
 package replica
 
-// forkBackup tracks the saving of a forked member's state (see raft.ParkForked).
+// forkBackup tracks the backup of a forked member's state. A member is forked if its log has another history
+// than the leader's (see raft.ParkForked).
 type forkBackup struct {
 	// saving is true from Effects.SaveFork until the ForkSaved event.
 	saving bool
-	// pauseTicks counts down the backoff after a failure.
-	pauseTicks int
+	// backoffTicks counts down the backoff after a failure.
+	backoffTicks int
 }
 
 func (f *forkBackup) tick() {
-	f.pauseTicks = max(f.pauseTicks-1, 0)
+	f.backoffTicks = max(f.backoffTicks-1, 0)
 }
 
-// planForkBackup has a forked state saved once no other work uses it. A parked member starts no such
-// work, so no event about the forked log can arrive after the leader's snapshot has replaced it.
+// planForkBackup requests the backup once no snapshot, trim or restore is running. A forked member starts no
+// more of those, so no event about the forked log can arrive after the leader's snapshot has replaced it.
 func (l *Loop) planForkBackup() {
-	if !l.core.ForkBackupDue() || l.forkBackup.saving || l.forkBackup.pauseTicks > 0 {
+	if !l.core.ForkBackupDue() || l.forkBackup.saving || l.forkBackup.backoffTicks > 0 {
 		return
 	}
-	if l.snapshots.busy || l.restoring != nil || l.restoreUnderWay {
+	if l.snapshots.busy || l.restoring != nil || l.restoreInFlight {
 		return
 	}
 	l.forkBackup.saving = true
 	l.effects.SaveFork = true
 }
 
-// forkSaved handles the result of Effects.SaveFork.
-func (l *Loop) forkSaved(e ForkSaved) {
+// handleForkSaved handles the result of Effects.SaveFork.
+func (l *Loop) handleForkSaved(e ForkSaved) {
 	l.forkBackup.saving = false
 	if e.Err != nil {
-		l.forkBackup.pauseTicks = retrySnapshotTicks
+		l.forkBackup.backoffTicks = retrySnapshotTicks
 		return
 	}
 	l.core.ForkBackupSaved()
 	// These are indexes of the forked log, which may be longer than the leader's.
 	l.snapshots.replayEnd = 0
-	l.reclaim.trimmed = 0
+	l.reclaim.trimmedIndex = 0
 	l.reclaim.startIndex = 0
 }
 

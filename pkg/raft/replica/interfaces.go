@@ -15,7 +15,7 @@ type Storage interface {
 	// none of it, or all but a suffix of its entries.
 	Save(w *raft.Write) error
 	// Entries returns the durable entries in [lo, hi), up to a total of maxBytes, but at
-	// least one. It returns an error instead of a damaged entry. The error wraps
+	// least one. It returns an error instead of a corrupt entry. The error wraps
 	// raft.ErrCompacted if SaveSnapshot has compacted the entries.
 	Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error)
 	// SaveSnapshot stores what write produces as the snapshot described by
@@ -67,9 +67,9 @@ type StateMachine interface {
 	// sees every index.
 	Apply(entries []raft.Entry) []any
 	// Snapshot returns a frozen view of the state that is written later, on
-	// another goroutine, while Apply goes on.
+	// another goroutine, while Apply continues.
 	Snapshot() (write func(io.Writer) error)
-	// Restore replaces the state by what Snapshot wrote.
+	// Restore replaces the state with the data that Snapshot wrote.
 	Restore(r io.Reader) error
 }
 

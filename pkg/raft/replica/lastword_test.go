@@ -7,8 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// parkedNode returns a member of three that was just found to differ, and has written
-// nothing of it.
+// parkedNode returns one of three members. It has just parked, and hasn't saved that yet.
 func parkedNode(t *testing.T) *member {
 	t.Helper()
 	n := newWorld(t, 0, 3).nodes[0]
@@ -45,9 +44,8 @@ func stepAs(n *member, m raft.Message) {
 	n.loop.Handle(replica.Received{Message: m})
 }
 
-// TestTheLastWordOfAMemberThatHasJustParkedSaysSo stops a member at each moment until
-// its mark is on the disk.
-func TestTheLastWordOfAMemberThatHasJustParkedSaysSo(t *testing.T) {
+// The test stops a member at each step until HardState.Parked is on disk.
+func TestLastWordSavesParkedFlag(t *testing.T) {
 	n := parkedNode(t)
 	if w := n.loop.LastWord(); w == nil || !w.HardState.Parked {
 		t.Errorf("before the mark is written the last word is %+v", w)
@@ -66,9 +64,9 @@ func TestTheLastWordOfAMemberThatHasJustParkedSaysSo(t *testing.T) {
 	}
 }
 
-// TestTheLastWordLeavesTheMarkUntilASnapshotIsInstalled stops a parked member that has
-// got a snapshot and has not put it on its disk: there lies the wrong state.
-func TestTheLastWordLeavesTheMarkUntilASnapshotIsInstalled(t *testing.T) {
+// The test stops a parked member that has received a snapshot but not installed it, so its disk still holds the
+// wrong state.
+func TestLastWordKeepsParkedFlagUntilInstall(t *testing.T) {
 	n := parkedNode(t)
 	effects, err := n.loop.Effects()
 	must(t, err)

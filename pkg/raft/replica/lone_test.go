@@ -7,30 +7,32 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// lone is member 1 of three, whose disk and state machine are at once done with
-// what they get. The test speaks for the other two.
-type lone struct {
+// scriptedMember is member 1 of three. Its disk and state machine finish their work at once, and the test acts
+// as the other two members.
+type scriptedMember struct {
 	*member
 	t *testing.T
 }
 
-func newLone(t *testing.T) lone { return lone{newWorld(t, 0, 3).nodes[0], t} }
+func newScriptedMember(t *testing.T) scriptedMember {
+	return scriptedMember{newWorld(t, 0, 3).nodes[0], t}
+}
 
-// hear hands over a message.
-func (n lone) hear(m raft.Message) {
+// receive delivers a message to the member.
+func (n scriptedMember) receive(m raft.Message) {
 	m.To = n.id
 	n.loop.Handle(replica.Received{Message: m})
 }
 
 // propose asks for a command and returns the request's ID.
-func (n lone) propose(sequence uint64, data []byte) raft.RequestID {
+func (n scriptedMember) propose(sequence uint64, data []byte) raft.RequestID {
 	id := raft.RequestID{Boot: 1, Sequence: 1<<63 + sequence}
 	n.loop.Handle(replica.Proposed{ID: id, Data: data})
 	return id
 }
 
 // work does all that is to be done, and returns what was sent and answered.
-func (n lone) work() (sent []raft.Message, answers []replica.Answer) {
+func (n scriptedMember) work() (sent []raft.Message, answers []replica.Answer) {
 	n.t.Helper()
 	for {
 		e, err := n.loop.Effects()
@@ -48,8 +50,8 @@ func (n lone) work() (sent []raft.Message, answers []replica.Answer) {
 	}
 }
 
-// offers returns what was sent on to a leader.
-func offers(sent []raft.Message) (proposals []raft.Proposal) {
+// forwardedProposals returns the proposals in the sent messages.
+func forwardedProposals(sent []raft.Message) (proposals []raft.Proposal) {
 	for i := range sent {
 		if sent[i].Kind == raft.KindPropose {
 			proposals = append(proposals, sent[i].Proposals...)
@@ -59,7 +61,7 @@ func offers(sent []raft.Message) (proposals []raft.Proposal) {
 }
 
 // onlyAnswer returns the error of the only answer, which must be that to id.
-func (n lone) onlyAnswer(id raft.RequestID) error {
+func (n scriptedMember) onlyAnswer(id raft.RequestID) error {
 	n.t.Helper()
 	_, answers := n.work()
 	if len(answers) != 1 || answers[0].ID != id {
@@ -70,16 +72,16 @@ func (n lone) onlyAnswer(id raft.RequestID) error {
 
 // lead makes the member leader of its next term, in which the others acknowledge
 // all that it has.
-func (n lone) lead() (term raft.Term) {
+func (n scriptedMember) lead() (term raft.Term) {
 	n.t.Helper()
 	for tick := 0; n.loop.Leader() != n.id; {
 		sent, _ := n.work()
 		for i := range sent {
 			switch m := &sent[i]; m.Kind {
 			case raft.KindPreVote:
-				n.hear(raft.Message{Kind: raft.KindPreVoteReply, From: m.To, Term: m.Term})
+				n.receive(raft.Message{Kind: raft.KindPreVoteReply, From: m.To, Term: m.Term})
 			case raft.KindRequestVote:
-				n.hear(raft.Message{Kind: raft.KindRequestVoteReply, From: m.To, Term: m.Term})
+				n.receive(raft.Message{Kind: raft.KindRequestVoteReply, From: m.To, Term: m.Term})
 			}
 		}
 		if len(sent) == 0 {
@@ -92,7 +94,7 @@ func (n lone) lead() (term raft.Term) {
 	sent, _ := n.work()
 	for i := range sent {
 		if m := &sent[i]; m.Kind == raft.KindAppendEntries {
-			n.hear(raft.Message{
+			n.receive(raft.Message{
 				Kind: raft.KindAppendEntriesReply, From: m.To, Term: m.Term, Session: m.Session, Boot: uint64(m.To),
 				LogIndex: n.loop.Status().Last,
 			})

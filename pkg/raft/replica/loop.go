@@ -28,13 +28,13 @@ type Loop struct {
 	// restoring is a received snapshot that the state machine must restore. It waits here until the
 	// Write that installs it is durable.
 	restoring *raft.SnapshotMeta
-	// restoreUnderWay is true from when a restore goes to the state machine until its Applied event.
-	restoreUnderWay bool
+	// restoreInFlight is true from when a restore goes to the state machine until its Applied event.
+	restoreInFlight bool
 	// applying holds committed entries that have not gone to the state machine yet. They go after
 	// restoring, in order.
 	applying []ApplyWork
-	// parked is the core's parked state as of the last call of failRequestsIfParked. While it is
-	// true, new proposals, reads and snapshot requests fail at once.
+	// parked is set if the member was quarantined (see raft.ParkCause) at the last call of failRequestsIfParked.
+	// While it is set, new proposals, reads and snapshot requests fail at once.
 	parked bool
 
 	effects Effects
@@ -82,48 +82,49 @@ func (l *Loop) Handle(event Event) {
 	case Proposed:
 		l.propose(e)
 	case ReadAsked:
-		l.askRead(e)
+		l.requestRead(e)
 	case ChangeAsked:
-		l.askChange(e)
+		l.requestChange(e)
 	case TransferAsked:
-		l.askTransfer(e)
+		l.requestTransfer(e)
 	case SnapshotAsked:
-		l.askSnapshot(e)
+		l.requestSnapshot(e)
 	case TrimAsked:
-		l.askTrim(e)
+		l.requestTrim(e)
 	case Cancelled:
 		l.cancel(e.ID)
 	case Saved:
-		l.saved(e.ID)
+		l.handleSaved(e.ID)
 	case SpaceMeasured:
-		l.spaceMeasured(e.Space)
+		l.handleSpaceMeasured(e.Space)
 	case HeadroomMeasured:
 		l.reclaim.measured, l.reclaim.headroom = true, e
 	case Trimmed:
-		l.trimmed(e)
+		l.handleTrimmed(e)
 	case Applied:
-		l.appliedWork(e)
+		l.handleApplied(e)
 	case Restored:
 		l.snapshots.sizeBytes = e.SizeBytes
 	case Viewed:
-		l.snapshots.viewed = &e
+		l.snapshots.view = &e
 	case SnapshotSaved:
-		l.snapshotSaved(e)
+		l.handleSnapshotSaved(e)
 	case ForkSaved:
-		l.forkSaved(e)
+		l.handleForkSaved(e)
 	case SnapshotSent:
 		l.core.SnapshotSent(e.To, e.Err == nil)
 	}
 }
 
+// cancel answers the request of a caller that has stopped waiting.
 func (l *Loop) cancel(id raft.RequestID) {
 	if p := l.proposals.byID[id]; p != nil && p.postponed {
 		p.giveUp(l, ErrOverloaded)
 	} else if p != nil {
 		p.giveUp(l, ErrNoLeader)
 	}
-	if one := l.readers.byID[id]; one != nil {
-		l.cancelRead(one)
+	if caller := l.readers.byID[id]; caller != nil {
+		l.cancelRead(caller)
 	}
 	if o := l.adminRequests.byID[id]; o != nil {
 		l.cancelAdminRequest(o)
@@ -131,27 +132,27 @@ func (l *Loop) cancel(id raft.RequestID) {
 	l.cancelSnapshot(id)
 }
 
-// appliedWork handles the state machine's report that an ApplyWork is done.
-func (l *Loop) appliedWork(e Applied) {
+// handleApplied handles the state machine's report that an ApplyWork is done.
+func (l *Loop) handleApplied(e Applied) {
 	if e.Work.Restore != nil {
-		l.restoreUnderWay = false
+		l.restoreInFlight = false
 		l.applied = e.Work.Restore.Index
-		l.snapshots.restored(l.applied)
-		l.settleSnapshots(l.applied)
-		l.settleRestored(e.Work.Restore)
-		l.settleRestoredChange(e.Work.Restore)
+		l.snapshots.resetAfterRestore(l.applied)
+		l.resolveSnapshotRequests(l.applied)
+		l.retryAfterRestore(e.Work.Restore)
+		l.resolveRestoredChange(e.Work.Restore)
 	} else if n := len(e.Work.Entries); n > 0 {
-		restoreFollows := l.restoring != nil || l.restoreUnderWay
+		restoreFollows := l.restoring != nil || l.restoreInFlight
 		if !restoreFollows {
 			l.forwardSelfCheck(e)
 		}
 		l.applied = e.Work.Entries[n-1].Index
-		l.snapshots.applied(e.Work.Entries, l.options.CommandBytes)
-		l.settleApplied(e.Work.Entries, e.Results)
-		l.settleChange(e.Work.Entries)
+		l.snapshots.countApplied(e.Work.Entries, l.options.CommandBytes)
+		l.resolveAppliedProposals(e.Work.Entries, e.Results)
+		l.resolveAppliedChange(e.Work.Entries)
 		if restoreFollows {
 			// A snapshot will be restored after these entries. The core has already moved on to that
-			// snapshot, so it must not hear of their older index.
+			// snapshot, so it must not be given their older index.
 			return
 		}
 	}
@@ -177,9 +178,9 @@ func (l *Loop) answer(a Answer) {
 	l.effects.Answers = append(l.effects.Answers, a)
 }
 
-// LastWord returns the final Write of a clean shutdown. It updates the commit index on disk,
-// so a member that restarts alone knows what it may apply. It also saves the parked mark,
-// which a pending Write may lack. On a full disk it saves only the mark.
+// LastWord returns the final Write of a clean shutdown. It updates the commit index on disk, so that a member
+// that restarts alone knows what it may apply. It also saves HardState.Parked, which a pending Write may lack.
+// On a full disk, only that flag justifies a Write.
 //
 // LastWord returns nil if the disk is already up to date, or if a snapshot is waiting to be
 // installed, because the disk then still holds the previous state.

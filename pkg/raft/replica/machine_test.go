@@ -8,8 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// machine is a state machine as raft.Origin demands it: it carries out the first
-// copy of each command, and forgets no more than it may.
+// machine is a state machine that deduplicates by raft.Origin. It applies the first copy of each command, and
+// keeps each result as long as required.
 type machine struct {
 	// Log holds what each entry did: its command, or nothing.
 	Log      []string

@@ -8,28 +8,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// TestProposalPlacedBehindALaterTermsSnapshotIsOfferedAgain restores a snapshot that
-// ends before the place of a proposal, in a later term: it can't stand there.
-func TestProposalPlacedBehindALaterTermsSnapshotIsOfferedAgain(t *testing.T) {
-	n := newLone(t)
-	n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 5})
+// A restored snapshot ends before a proposal's index but in a later term, so the proposal's entry must have been
+// overwritten.
+func TestProposalIsRetriedAfterLaterTermSnapshot(t *testing.T) {
+	n := newScriptedMember(t)
+	n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 5})
 	id := n.propose(1, []byte("x"))
 	sent, _ := n.work()
-	first := offers(sent)
+	first := forwardedProposals(sent)
 	if len(first) != 1 {
 		t.Fatalf("a proposal is sent on as %+v", first)
 	}
-	n.hear(raft.Message{Kind: raft.KindProposeReply, From: 2, Term: 5, Results: []raft.ProposalResult{{ID: first[0].ID, Index: 20, Term: 5}}})
+	n.receive(raft.Message{Kind: raft.KindProposeReply, From: 2, Term: 5, Results: []raft.ProposalResult{{ID: first[0].ID, Index: 20, Term: 5}}})
 	n.work()
-	n.hear(raft.Message{Kind: raft.KindInstallSnapshot, From: 3, Term: 6, Snapshot: &raft.SnapshotMeta{
+	n.receive(raft.Message{Kind: raft.KindInstallSnapshot, From: 3, Term: 6, Snapshot: &raft.SnapshotMeta{
 		Index: 15, Term: 6, Membership: n.loop.Membership().Membership, MembershipIndex: 1,
 	}})
 	sent, _ = n.work()
-	again := offers(sent)
+	again := forwardedProposals(sent)
 	if len(again) != 1 || again[0].Origin != first[0].Origin {
 		t.Fatalf("after the snapshot it is offered as %+v, want %+v again", again, first[0].Origin)
 	}
-	n.hear(raft.Message{
+	n.receive(raft.Message{
 		Kind: raft.KindAppendEntries, From: 3, Term: 6, LogIndex: 15, LogTerm: 6, Commit: 16,
 		Entries: []raft.Entry{{Index: 16, Term: 6, Kind: raft.EntryCommand, Data: again[0].Data, Origin: again[0].Origin}},
 	})
@@ -38,31 +38,31 @@ func TestProposalPlacedBehindALaterTermsSnapshotIsOfferedAgain(t *testing.T) {
 	}
 	n.propose(2, []byte("y"))
 	sent, _ = n.work()
-	if next := offers(sent); len(next) != 1 || next[0].Origin.Answered != again[0].Origin.Sequence {
+	if next := forwardedProposals(sent); len(next) != 1 || next[0].Origin.Answered != again[0].Origin.Sequence {
 		t.Errorf("the next proposal is offered as %+v, want all up to %d answered", next, again[0].Origin.Sequence)
 	}
 }
 
-// TestDoubtfulProposalsThatAreRefusedWait loses an offer, so that no refusal of a
-// later one is the last word, and refuses all that follow.
-func TestDoubtfulProposalsThatAreRefusedWait(t *testing.T) {
+// The first attempt is lost and all later ones are refused. No refusal is final, because the first attempt may
+// be in the log.
+func TestUncertainProposalBacksOffAfterRefusal(t *testing.T) {
 	for _, reason := range []raft.Reason{raft.ReasonDiskFull, raft.ReasonOverloaded, raft.ReasonTooLarge} {
-		n := newLone(t)
-		n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 5})
+		n := newScriptedMember(t)
+		n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 5})
 		id := n.propose(1, []byte("x"))
 		n.work() // Lost on the way.
 		leader, term, offered, last := raft.MemberID(2), raft.Term(5), 0, 0
 		run := func(ticks int) {
 			for i := range ticks {
 				n.loop.Handle(replica.Tick{})
-				n.hear(raft.Message{Kind: raft.KindHeartbeat, From: leader, Term: term})
+				n.receive(raft.Message{Kind: raft.KindHeartbeat, From: leader, Term: term})
 				sent, answers := n.work()
 				if len(answers) > 0 {
 					t.Fatalf("%s: a refusal in doubt is answered: %+v", reason, answers)
 				}
-				for _, p := range offers(sent) {
+				for _, p := range forwardedProposals(sent) {
 					offered, last = offered+1, i
-					n.hear(raft.Message{Kind: raft.KindProposeReply, From: leader, Term: term, Results: []raft.ProposalResult{{ID: p.ID, Reason: reason}}})
+					n.receive(raft.Message{Kind: raft.KindProposeReply, From: leader, Term: term, Results: []raft.ProposalResult{{ID: p.ID, Reason: reason}}})
 				}
 			}
 		}
@@ -83,16 +83,15 @@ func TestDoubtfulProposalsThatAreRefusedWait(t *testing.T) {
 	}
 }
 
-// TestRefusalByAFormerLeaderIsNoProof refuses a proposal as a member does that has
-// appended it, stepped down, and gets the same message once more.
+// The refusal comes from a member that appended the proposal, stepped down, and then received a duplicate.
 func TestRefusalByAFormerLeaderIsNoProof(t *testing.T) {
-	refused := func(t *testing.T) (lone, raft.RequestID) {
-		n := newLone(t)
-		n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 5})
+	refused := func(t *testing.T) (scriptedMember, raft.RequestID) {
+		n := newScriptedMember(t)
+		n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 5})
 		id := n.propose(1, []byte("x"))
 		sent, _ := n.work()
-		n.hear(raft.Message{Kind: raft.KindProposeReply, From: 2, Term: 6, Results: []raft.ProposalResult{
-			{ID: offers(sent)[0].ID, Reason: raft.ReasonNotLeader},
+		n.receive(raft.Message{Kind: raft.KindProposeReply, From: 2, Term: 6, Results: []raft.ProposalResult{
+			{ID: forwardedProposals(sent)[0].ID, Reason: raft.ReasonNotLeader},
 		}})
 		n.work()
 		return n, id
@@ -106,20 +105,20 @@ func TestRefusalByAFormerLeaderIsNoProof(t *testing.T) {
 	})
 	t.Run("until a later term shows that it is not", func(t *testing.T) {
 		n, id := refused(t)
-		n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 3, Term: 6})
+		n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 3, Term: 6})
 		sent, _ := n.work()
 		n.loop.Handle(replica.Tick{})
 		more, _ := n.work()
-		again := offers(append(sent, more...))
+		again := forwardedProposals(append(sent, more...))
 		if len(again) != 1 {
 			t.Fatalf("the next leader is offered %+v", again)
 		}
-		n.hear(raft.Message{
+		n.receive(raft.Message{
 			Kind: raft.KindAppendEntries, From: 3, Term: 6, LogIndex: 1, Commit: 2,
 			Entries: []raft.Entry{{Index: 2, Term: 6, Kind: raft.EntryNoOp}},
 		})
 		n.work()
-		n.hear(raft.Message{Kind: raft.KindProposeReply, From: 3, Term: 6, Results: []raft.ProposalResult{
+		n.receive(raft.Message{Kind: raft.KindProposeReply, From: 3, Term: 6, Results: []raft.ProposalResult{
 			{ID: again[0].ID, Reason: raft.ReasonOverloaded},
 		}})
 		if err := n.onlyAnswer(id); !errors.Is(err, replica.ErrOverloaded) {

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// onceMachine runs a machine that carries out each command once.
+// onceMachine runs a machine that applies each command once.
 type onceMachine struct {
 	echo
 	machine machine
@@ -29,7 +29,7 @@ func (o *onceMachine) Apply(entries []raft.Entry) []any {
 	return results
 }
 
-// count tells how often a command was carried out.
+// count returns how often a command was applied.
 func (o *onceMachine) count(command string) (n int) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -42,7 +42,7 @@ func (o *onceMachine) count(command string) (n int) {
 }
 
 // startOnce starts a cluster of such machines.
-func startOnce(t *testing.T, size int, adjust func(*replica.Options)) (*running, []*onceMachine) {
+func startOnce(t *testing.T, size int, adjust func(*replica.Options)) (*testCluster, []*onceMachine) {
 	t.Helper()
 	var machines []*onceMachine
 	c := startCluster(t, size, func(o *replica.Options) {
@@ -55,8 +55,7 @@ func startOnce(t *testing.T, size int, adjust func(*replica.Options)) (*running,
 	return c, machines
 }
 
-// TestForwardedProposalOutlivesTheLossOfMessages loses, for a while, what stands
-// between a follower and the answer to its proposal.
+// The network temporarily drops messages that a follower needs to answer its proposal.
 func TestForwardedProposalOutlivesTheLossOfMessages(t *testing.T) {
 	for name, lost := range map[string]func(m *raft.Message, leader raft.MemberID) bool{
 		"the proposal":           func(m *raft.Message, _ raft.MemberID) bool { return m.Kind == raft.KindPropose },
@@ -94,7 +93,7 @@ func TestForwardedProposalOutlivesTheLossOfMessages(t *testing.T) {
 	}
 }
 
-func TestProposalsOutliveHandOvers(t *testing.T) {
+func TestProposalsSurviveLeadershipTransfers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, machines := startOnce(t, 3, nil)
 		c.leader()
@@ -130,9 +129,8 @@ func TestProposalsOutliveHandOvers(t *testing.T) {
 	})
 }
 
-// TestNoMoreIsUnderWayThanTheStateMachineRemembers lets a disk hang while more
-// proposals come than may be under way.
-func TestNoMoreIsUnderWayThanTheStateMachineRemembers(t *testing.T) {
+// A disk hangs while more proposals arrive than may be in flight.
+func TestProposalsInFlightAreBounded(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const asked = raft.MaxUnanswered + 500
 		seen := &recorder{}
@@ -169,9 +167,8 @@ func TestNoMoreIsUnderWayThanTheStateMachineRemembers(t *testing.T) {
 	})
 }
 
-// TestRefusalOfASecondOfferIsNoProof lets a proposal get into the leader's log, where
-// it fills the uncommitted part, while nobody hears of it.
-func TestRefusalOfASecondOfferIsNoProof(t *testing.T) {
+// A proposal enters the leader's log and fills its uncommitted limit, but the proposer gets no reply.
+func TestRefusedRetryIsNotFinal(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, machines := startOnce(t, 3, func(o *replica.Options) { o.Core.MaxUncommittedBytes = 100 })
 		leader := raft.MemberID(c.leader() + 1)
@@ -221,15 +218,15 @@ func TestProposalInARestoredSnapshotIsAnswered(t *testing.T) {
 			}
 		}
 		for _, n := range w.nodes {
-			// Nothing but the leader's word of the place comes through.
+			// Only the leader's reply with the entry's index arrives.
 			w.cut[[2]int{n.index, follower.index}] = true
 		}
 		command := w.propose(follower)
-		w.act(follower)
+		w.performEffects(follower)
 		for len(w.wire) > 0 {
 			w.deliver(0, false)
 		}
-		w.act(leader)
+		w.performEffects(leader)
 		for i := range w.wire {
 			if w.wire[i].Kind == raft.KindProposeReply && placed {
 				follower.loop.Handle(replica.Received{Message: w.wire[i]})

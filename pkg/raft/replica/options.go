@@ -10,7 +10,7 @@ import (
 
 // LoopOptions configure a Loop. A limit of zero selects its default.
 type LoopOptions struct {
-	// Core configures the Raft core. State is what the storage held at startup.
+	// Core configures the Raft core. State is the storage's content at startup.
 	Core  raft.Config
 	State raft.State
 	// Boot numbers this start of the member, and must be greater than every earlier start's number.

@@ -12,12 +12,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// wrong is a Sender that finds itself wrong in the goroutine of whoever delivered a
-// message, who survives that.
-type wrong struct{ replica.Sender }
+// panickingSender panics on the goroutine that delivered a message, which would recover from the panic.
+type panickingSender struct{ replica.Sender }
 
 // Send implements replica.Sender.
-func (w wrong) Send(messages []raft.Message) {
+func (w panickingSender) Send(messages []raft.Message) {
 	if strings.Contains(string(debug.Stack()), ".Receive(") {
 		panic("this cannot be")
 	}
@@ -36,6 +35,6 @@ func TestAPanicOfTheLoopEndsTheProcessThoughTheCallerWouldSurviveIt(t *testing.T
 		}
 		return
 	}
-	c := startCluster(t, 3, func(o *replica.Options) { o.Sender = wrong{o.Sender} })
+	c := startCluster(t, 3, func(o *replica.Options) { o.Sender = panickingSender{o.Sender} })
 	<-c.errs[0]
 }

@@ -6,9 +6,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// A parked member (see raft.ParkCause) serves nothing: it fails pending and new requests. The state
-// machine still applies the entries that it already has, but no caller sees the results. Parking
-// ends when another member's snapshot replaces the state.
+// A parked member is quarantined, because its state may be wrong (see raft.ParkCause). It fails pending and new
+// requests. The state machine still applies the entries that it already has, but no caller sees the results.
+// Parking ends when another member's snapshot replaces the state.
 
 // forwardSelfCheck passes the result of the state machine's SelfCheck to the core, which may park
 // the member.
@@ -29,14 +29,14 @@ func (l *Loop) failRequestsIfParked() {
 	parked := l.core.Parked() != raft.ParkNone
 	if parked && !l.parked {
 		for i, a := range l.effects.Answers {
-			if a.Err == nil && a.ifParked != nil {
-				l.effects.Answers[i] = Answer{ID: a.ID, Err: a.ifParked}
+			if a.Err == nil && a.errIfParked != nil {
+				l.effects.Answers[i] = Answer{ID: a.ID, Err: a.errIfParked}
 			}
 		}
-		for _, id := range inOrder(l.proposals.byID) {
+		for _, id := range sortedIDs(l.proposals.byID) {
 			l.proposals.byID[id].giveUp(l, ErrParked)
 		}
-		for _, id := range inOrder(l.readers.byID) {
+		for _, id := range sortedIDs(l.readers.byID) {
 			l.finishRead(l.readers.byID[id], Answer{Err: ErrParked})
 		}
 		if o := l.adminRequests.changing; o != nil {

@@ -19,11 +19,11 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// compareEvery is the distance of the indexes at which checked machines are compared.
+// compareEvery is the number of entries between comparisons of state hashes.
 const compareEvery = 8
 
-// checked is an echo that knows its hash.
-type checked struct {
+// hashingMachine is an echo that implements replica.SelfCheck.
+type hashingMachine struct {
 	echo
 	hashes []raft.StateHash
 	// delay is how long it takes for each batch, in nanoseconds.
@@ -33,7 +33,7 @@ type checked struct {
 }
 
 // Apply implements replica.StateMachine.
-func (c *checked) Apply(entries []raft.Entry) []any {
+func (c *hashingMachine) Apply(entries []raft.Entry) []any {
 	time.Sleep(time.Duration(c.delay.Load()))
 	var results []any
 	for i := range entries {
@@ -46,26 +46,26 @@ func (c *checked) Apply(entries []raft.Entry) []any {
 }
 
 // Check implements replica.SelfCheck.
-func (c *checked) Check() (hashes []raft.StateHash, stuck bool) {
+func (c *hashingMachine) Check() (hashes []raft.StateHash, stuck bool) {
 	hashes, c.hashes = c.hashes, nil
 	return hashes, c.stuck.Load()
 }
 
-func (c *checked) all() []string {
+func (c *hashingMachine) all() []string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Clone(c.entries)
 }
 
 // tamper changes what the machine has applied last.
-func (c *checked) tamper() {
+func (c *hashingMachine) tamper() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.entries[len(c.entries)-1] = "something else"
 }
 
-// carrier is a network that carries snapshots too, unless it is closed to them.
-type carrier struct {
+// snapshotNetwork is a network that also delivers snapshots, unless it is closed to them.
+type snapshotNetwork struct {
 	network  *network
 	storages map[raft.MemberID]replica.Storage
 	mu       sync.Mutex
@@ -73,10 +73,10 @@ type carrier struct {
 }
 
 // Send implements replica.Sender.
-func (c *carrier) Send(messages []raft.Message) { c.network.Send(messages) }
+func (c *snapshotNetwork) Send(messages []raft.Message) { c.network.Send(messages) }
 
 // SendSnapshot implements replica.Sender.
-func (c *carrier) SendSnapshot(m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error)) {
+func (c *snapshotNetwork) SendSnapshot(m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error)) {
 	go func() {
 		c.mu.Lock()
 		closed, storage := c.closed, c.storages[m.To]
@@ -97,27 +97,27 @@ func (c *carrier) SendSnapshot(m raft.Message, open func() (raft.SnapshotMeta, i
 	}()
 }
 
-func (c *carrier) setClosed(closed bool) {
+func (c *snapshotNetwork) setClosed(closed bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.closed = closed
 }
 
-// comparing is a cluster whose members compare their states.
-type comparing struct {
-	*running
-	carrier  *carrier
-	machines []*checked
+// hashingCluster is a cluster whose members compare their states.
+type hashingCluster struct {
+	*testCluster
+	carrier  *snapshotNetwork
+	machines []*hashingMachine
 }
 
-func startComparing(t *testing.T, size int, adjust ...func(*replica.Options)) *comparing {
+func startHashingCluster(t *testing.T, size int, adjust ...func(*replica.Options)) *hashingCluster {
 	t.Helper()
-	c := &comparing{carrier: &carrier{storages: map[raft.MemberID]replica.Storage{}}}
-	c.running = startCluster(t, size, func(o *replica.Options) {
+	c := &hashingCluster{carrier: &snapshotNetwork{storages: map[raft.MemberID]replica.Storage{}}}
+	c.testCluster = startCluster(t, size, func(o *replica.Options) {
 		for _, f := range adjust {
 			f(o)
 		}
-		m := &checked{}
+		m := &hashingMachine{}
 		c.machines = append(c.machines, m)
 		c.carrier.mu.Lock()
 		defer c.carrier.mu.Unlock()
@@ -131,7 +131,7 @@ func startComparing(t *testing.T, size int, adjust ...func(*replica.Options)) *c
 }
 
 // write writes at a member until all must have compared.
-func (c *comparing) write(at int) {
+func (c *hashingCluster) write(at int) {
 	c.t.Helper()
 	for i := range compareEvery {
 		_, _, err := c.replicas[at].Propose(c.t.Context(), fmt.Appendf(nil, "command %d", i))
@@ -140,7 +140,7 @@ func (c *comparing) write(at int) {
 }
 
 // await waits until a member is parked for a reason, or for none.
-func (c *comparing) await(member int, want raft.ParkCause) {
+func (c *hashingCluster) await(member int, want raft.ParkCause) {
 	c.t.Helper()
 	for range 1000 {
 		if c.replicas[member].Parked() == want {
@@ -151,8 +151,8 @@ func (c *comparing) await(member int, want raft.ParkCause) {
 	c.t.Fatalf("after 10 s member %d is parked for %q, want %q", member, c.replicas[member].Parked(), want)
 }
 
-// same demands that a member holds what another does.
-func (c *comparing) same(member, other int) {
+// wantSameState checks that two members have the same state.
+func (c *hashingCluster) wantSameState(member, other int) {
 	c.t.Helper()
 	at, err := c.replicas[other].ReadBarrier(c.t.Context())
 	must(c.t, err)
@@ -166,7 +166,7 @@ func (c *comparing) same(member, other int) {
 
 func TestAParkedMemberServesNothingUntilItIsHealed(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := startComparing(t, 3)
+		c := startHashingCluster(t, 3)
 		defer c.close()
 		leader := c.leader()
 		bad := (leader + 1) % 3
@@ -197,19 +197,18 @@ func TestAParkedMemberServesNothingUntilItIsHealed(t *testing.T) {
 		c.carrier.setClosed(false)
 		c.await(bad, raft.ParkNone)
 		c.write(bad)
-		c.same(bad, leader)
+		c.wantSameState(bad, leader)
 	})
 }
 
-func TestAParkedLeaderMakesWayAndWritesGoOn(t *testing.T) {
+func TestParkedLeaderStepsDownAndWritesContinue(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := startComparing(t, 3)
+		c := startHashingCluster(t, 3)
 		defer c.close()
 		bad := c.leader()
 		c.write(bad)
 		c.machines[bad].tamper()
-		// Its own state is behind the others', so it knows what they have said of theirs
-		// before its own can be told to anybody.
+		// The leader's state machine lags, so it has the others' hashes before it can return a result.
 		c.machines[bad].delay.Store(int64(50 * time.Millisecond))
 		var err error
 		for range compareEvery {
@@ -230,13 +229,13 @@ func TestAParkedLeaderMakesWayAndWritesGoOn(t *testing.T) {
 			t.Error("the parked leader leads on")
 		}
 		c.await(bad, raft.ParkNone)
-		c.same(bad, other)
+		c.wantSameState(bad, other)
 	})
 }
 
 func TestAMemberWhoseStateIsStuckParksAndAsksForNothing(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := startComparing(t, 3)
+		c := startHashingCluster(t, 3)
 		defer c.close()
 		leader := c.leader()
 		bad := (leader + 1) % 3
@@ -276,7 +275,7 @@ func (s slowSnapshots) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer
 // compare their states several times while the leader writes one snapshot.
 func TestAMemberIsHealedWhileTheLogOutrunsTheSnapshots(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		c := startComparing(t, 3, func(o *replica.Options) { o.Storage = slowSnapshots{o.Storage} })
+		c := startHashingCluster(t, 3, func(o *replica.Options) { o.Storage = slowSnapshots{o.Storage} })
 		defer c.close()
 		leader := c.leader()
 		bad := (leader + 1) % 3
@@ -298,6 +297,6 @@ func TestAMemberIsHealedWhileTheLogOutrunsTheSnapshots(t *testing.T) {
 		c.await(bad, raft.ParkNone)
 		finish()
 		c.write(bad)
-		c.same(bad, leader)
+		c.wantSameState(bad, leader)
 	})
 }

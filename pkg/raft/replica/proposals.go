@@ -18,9 +18,9 @@ type proposals struct {
 	// byAttempt finds a sent proposal by the ID of its current attempt. Each attempt has a new ID,
 	// so a duplicated refusal of an earlier attempt can't be mistaken for a refusal of this one.
 	byAttempt map[raft.RequestID]*proposal
-	// queued holds the proposals for the next flushProposals. refused holds those that a leader
-	// refused, until their pause ends.
-	queued  []*proposal
+	// queued holds the proposals for the next flushProposals.
+	queued []*proposal
+	// refused holds the proposals that a leader refused, until their backoff ends.
 	refused []*proposal
 	// open holds the proposals that have a sequence number, in order: open[i] has the number
 	// answered+1+i. All proposals with numbers up to answered are done.
@@ -29,8 +29,9 @@ type proposals struct {
 	// bytes is the size of the commands in byID.
 	bytes int
 
-	// ticks counts ticks, and appliedTerm is the term of the last applied entry.
-	ticks       uint64
+	// ticks counts the ticks since the start.
+	ticks uint64
+	// appliedTerm is the term of the last applied entry.
 	appliedTerm raft.Term
 }
 
@@ -49,10 +50,10 @@ const (
 )
 
 type proposal struct {
-	id    raft.RequestID
-	data  []byte
-	frees bool
-	state proposalState
+	id         raft.RequestID
+	data       []byte
+	freesSpace bool
+	state      proposalState
 	// sequence is the number in the proposal's raft.Origin. It is 0 before the first attempt.
 	sequence uint64
 	// attempt, term and attemptTick are the ID, the term and the tick of the last attempt.
@@ -61,22 +62,22 @@ type proposal struct {
 	attemptTick uint64
 	// index is where the leader appended the proposal.
 	index raft.Index
-	// pause is the backoff after a refusal, in ticks since the last attempt. It applies only while
-	// the term stays the same.
-	pause uint64
+	// backoffTicks is the delay after a refusal, counted from the last attempt. It applies only while the term
+	// stays the same.
+	backoffTicks uint64
 	// postponed means that the leader refused the last attempt because it was not ready, as while it
 	// frees disk space.
 	postponed bool
-	// doubtTerm is the last term in which an earlier attempt may have reached the log, or 0 if none
+	// uncertainTerm is the last term in which an earlier attempt may have reached the log, or 0 if none
 	// can have.
-	doubtTerm raft.Term
+	uncertainTerm raft.Term
 	// maybeInSnapshot means that a restored snapshot may include the proposal.
 	maybeInSnapshot bool
 }
 
 // mayBeInLog reports whether an earlier attempt may have succeeded. If so, a refusal of the last
 // attempt doesn't prove that the proposal has no effect.
-func (one *proposal) mayBeInLog() bool { return one.maybeInSnapshot || one.doubtTerm != 0 }
+func (prop *proposal) mayBeInLog() bool { return prop.maybeInSnapshot || prop.uncertainTerm != 0 }
 
 // resendTicks is how long a proposal waits for the leader's reply before it is sent again. A leader
 // replies at once, so silence means that the message or the reply was lost. A shorter wait would not
@@ -84,11 +85,11 @@ func (one *proposal) mayBeInLog() bool { return one.maybeInSnapshot || one.doubt
 const resendTicks = 100
 
 // A leader that is overloaded or out of disk space gets the proposal again after a backoff. The
-// backoff doubles from minPauseTicks to maxPauseTicks, because each attempt carries the whole
+// backoff doubles from minBackoffTicks to maxBackoffTicks, because each attempt carries the whole
 // command.
 const (
-	minPauseTicks = 20
-	maxPauseTicks = 100
+	minBackoffTicks = 20
+	maxBackoffTicks = 100
 )
 
 func newProposals(o *LoopOptions) proposals {
@@ -114,15 +115,15 @@ func (l *Loop) propose(e Proposed) {
 		l.answer(Answer{ID: e.ID, Err: ErrOverloaded})
 		return
 	}
-	one := &proposal{id: e.ID, data: e.Data, frees: e.FreesSpace}
-	p.byID[e.ID] = one
+	prop := &proposal{id: e.ID, data: e.Data, freesSpace: e.FreesSpace}
+	p.byID[e.ID] = prop
 	p.bytes += len(e.Data)
-	p.queue(one)
+	p.queue(prop)
 }
 
 // queue appends a proposal to the queue. Cancelled proposals stay in the queue, so it removes them
 // when they make up more than half of it.
-func (p *proposals) queue(one *proposal) {
+func (p *proposals) queue(prop *proposal) {
 	if len(p.queued) > 2*len(p.byID)+64 {
 		waiting := p.queued[:0]
 		for _, other := range p.queued {
@@ -133,7 +134,7 @@ func (p *proposals) queue(one *proposal) {
 		clear(p.queued[len(waiting):])
 		p.queued = waiting
 	}
-	p.queued = append(p.queued, one)
+	p.queued = append(p.queued, prop)
 }
 
 // requeue puts retries at the front of the queue. A retry already has a sequence number, and must
@@ -155,22 +156,22 @@ func (l *Loop) flushProposals() {
 	batch := make([]raft.Proposal, 0, len(p.queued))
 	n := 0
 	for ; n < len(p.queued); n++ {
-		one := p.queued[n]
-		if one.state == proposalDone {
+		prop := p.queued[n]
+		if prop.state == proposalDone {
 			continue
 		}
-		if one.sequence == 0 {
+		if prop.sequence == 0 {
 			if len(p.open) == raft.MaxUnanswered {
 				break
 			}
-			p.open = append(p.open, one)
-			one.sequence = p.answered + uint64(len(p.open))
+			p.open = append(p.open, prop)
+			prop.sequence = p.answered + uint64(len(p.open))
 		}
-		one.state, one.term, one.attemptTick, one.attempt = proposalSent, term, p.ticks, l.newID()
-		p.byAttempt[one.attempt] = one
+		prop.state, prop.term, prop.attemptTick, prop.attempt = proposalSent, term, p.ticks, l.newID()
+		p.byAttempt[prop.attempt] = prop
 		batch = append(batch, raft.Proposal{
-			ID: one.attempt, Data: one.data, FreesSpace: one.frees,
-			Origin: raft.Origin{Member: p.member, Boot: p.boot, Sequence: one.sequence, Answered: p.answered},
+			ID: prop.attempt, Data: prop.data, FreesSpace: prop.freesSpace,
+			Origin: raft.Origin{Member: p.member, Boot: p.boot, Sequence: prop.sequence, Answered: p.answered},
 		})
 	}
 	p.queued = p.queued[n:]
@@ -182,16 +183,16 @@ func (l *Loop) flushProposals() {
 	}
 }
 
-// tickProposals queues two kinds of retries: refused proposals whose pause or term has ended, and
+// tickProposals queues two kinds of retries: refused proposals whose backoff or term has ended, and
 // sent proposals that got no reply within resendTicks. A removed member will never have a leader, so
 // it fails its queued proposals.
 func (l *Loop) tickProposals() {
 	p := &l.proposals
 	p.ticks++
 	if !l.isMember() {
-		for _, one := range p.queued {
-			if one.state != proposalDone {
-				one.giveUp(l, ErrNoLeader)
+		for _, prop := range p.queued {
+			if prop.state != proposalDone {
+				prop.giveUp(l, ErrNoLeader)
 			}
 		}
 		p.queued = nil
@@ -199,34 +200,34 @@ func (l *Loop) tickProposals() {
 	_, term := l.core.Leader()
 	var retries []*proposal
 	paused := p.refused[:0]
-	for _, one := range p.refused {
+	for _, prop := range p.refused {
 		switch {
-		case one.state == proposalDone:
-		case one.term != term || p.ticks-one.attemptTick >= one.pause:
-			retries = append(retries, one)
+		case prop.state == proposalDone:
+		case prop.term != term || p.ticks-prop.attemptTick >= prop.backoffTicks:
+			retries = append(retries, prop)
 		default:
-			paused = append(paused, one)
+			paused = append(paused, prop)
 		}
 	}
 	clear(p.refused[len(paused):])
 	p.refused = paused
 	if p.ticks%(resendTicks/10) == 0 {
-		for _, one := range p.open {
-			if one.state == proposalSent && p.ticks-one.attemptTick >= resendTicks {
-				one.doubtTerm = one.term
-				retries = append(retries, p.takeBack(one))
+		for _, prop := range p.open {
+			if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
+				prop.uncertainTerm = prop.term
+				retries = append(retries, p.endAttempt(prop))
 			}
 		}
 	}
 	p.requeue(retries)
 }
 
-// takeBack ends a proposal's current attempt and marks it as queued. The caller adds it to a queue
+// endAttempt ends a proposal's current attempt and marks it as queued. The caller adds it to a queue
 // or answers it.
-func (p *proposals) takeBack(one *proposal) *proposal {
-	delete(p.byAttempt, one.attempt)
-	one.state = proposalQueued
-	return one
+func (p *proposals) endAttempt(prop *proposal) *proposal {
+	delete(p.byAttempt, prop.attempt)
+	prop.state = proposalQueued
+	return prop
 }
 
 // handleProposalResult handles the leader's reply to an attempt: appended or refused.
@@ -235,13 +236,13 @@ func (p *proposals) takeBack(one *proposal) *proposal {
 // may have appended a duplicate of the message while it still led. The caller gets a refusal as an
 // error only if no attempt may be in the log. Otherwise the proposal is retried.
 func (l *Loop) handleProposalResult(r raft.ProposalResult) {
-	one := l.proposals.byAttempt[r.ID]
-	if one == nil {
+	prop := l.proposals.byAttempt[r.ID]
+	if prop == nil {
 		return
 	}
 	if r.Reason == raft.ReasonNone {
 		delete(l.proposals.byAttempt, r.ID)
-		one.state, one.index = proposalAppended, r.Index
+		prop.state, prop.index = proposalAppended, r.Index
 		return
 	}
 	var err error
@@ -254,45 +255,47 @@ func (l *Loop) handleProposalResult(r raft.ProposalResult) {
 		err = ErrTooLarge
 	case raft.ReasonNotMember:
 		// This member was removed, so it won't see later entries.
-		l.proposals.takeBack(one).giveUp(l, ErrNoLeader)
+		l.proposals.endAttempt(prop).giveUp(l, ErrNoLeader)
 		return
 	case raft.ReasonNotLeader:
-		one.doubtTerm = one.term
+		prop.uncertainTerm = prop.term
 	}
-	if err != nil && !one.mayBeInLog() {
-		l.finish(one, Answer{Err: err})
+	if err != nil && !prop.mayBeInLog() {
+		l.finishProposal(prop, Answer{Err: err})
 		return
 	}
-	one.pause = one.nextPause(err != nil)
-	one.postponed = r.Reason == raft.ReasonNotReady
-	if one.postponed {
-		one.pause = minPauseTicks
+	prop.backoffTicks = prop.nextBackoff(err != nil)
+	prop.postponed = r.Reason == raft.ReasonNotReady
+	if prop.postponed {
+		prop.backoffTicks = minBackoffTicks
 	}
-	l.proposals.refused = append(l.proposals.refused, l.proposals.takeBack(one))
+	l.proposals.refused = append(l.proposals.refused, l.proposals.endAttempt(prop))
 }
 
-// nextPause returns the backoff after a refusal. It is 0 unless the leader had no room.
-func (one *proposal) nextPause(noRoom bool) uint64 {
-	if !noRoom {
+// nextBackoff returns the backoff after a refusal. It is 0 unless the leader lacked the capacity for the
+// proposal.
+func (prop *proposal) nextBackoff(noCapacity bool) uint64 {
+	if !noCapacity {
 		return 0
 	}
-	return min(max(2*one.pause, minPauseTicks), maxPauseTicks)
+	return min(max(2*prop.backoffTicks, minBackoffTicks), maxBackoffTicks)
 }
 
-// settleApplied answers this member's proposals among the applied entries.
+// resolveAppliedProposals answers this member's proposals among the applied entries.
 //
 // When the entries reach a new term, it also retries the proposals that were sent in an earlier one.
 // Those can no longer be committed: an attempt is appended in its own term or not at all, and terms
 // never decrease along a log.
-func (l *Loop) settleApplied(entries []raft.Entry, results []any) {
+func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 	p := &l.proposals
 	for i := range entries {
 		e := &entries[i]
 		if e.Origin.Member != p.member || e.Origin.Boot != p.boot {
 			continue
 		}
+		// For a duplicate of an answered proposal, the subtraction wraps around and fails the bounds check.
 		if at := e.Origin.Sequence - p.answered - 1; at < uint64(len(p.open)) && p.open[at].state != proposalDone {
-			l.finish(p.open[at], Answer{Index: e.Index, Result: results[i], ifParked: ErrOutcomeUnknown})
+			l.finishProposal(p.open[at], Answer{Index: e.Index, Result: results[i], errIfParked: ErrOutcomeUnknown})
 		}
 	}
 	term := entries[len(entries)-1].Term
@@ -301,42 +304,42 @@ func (l *Loop) settleApplied(entries []raft.Entry, results []any) {
 	}
 	p.appliedTerm = term
 	var retries []*proposal
-	for _, one := range p.open {
-		if one.state == proposalDone {
+	for _, prop := range p.open {
+		if prop.state == proposalDone {
 			continue
 		}
-		if one.doubtTerm < term {
-			one.doubtTerm = 0
+		if prop.uncertainTerm < term {
+			prop.uncertainTerm = 0
 		}
-		if one.state != proposalQueued && one.term < term {
-			retries = append(retries, p.takeBack(one))
+		if prop.state != proposalQueued && prop.term < term {
+			retries = append(retries, p.endAttempt(prop))
 		}
 	}
 	p.requeue(retries)
 }
 
-// settleRestored retries proposals after the state machine has restored a snapshot:
+// retryAfterRestore retries proposals after the state machine has restored a snapshot:
 //
 //   - The snapshot may include the proposal. The state machine then recognizes the retry as a
 //     duplicate, and returns the first result.
 //   - The proposal was appended after the snapshot's index, but in a term before the snapshot's.
 //     That entry was overwritten, because terms never decrease along a log.
-func (l *Loop) settleRestored(meta *raft.SnapshotMeta) {
+func (l *Loop) retryAfterRestore(meta *raft.SnapshotMeta) {
 	p := &l.proposals
 	p.appliedTerm = meta.Term
 	var retries []*proposal
-	for _, one := range p.open {
+	for _, prop := range p.open {
 		switch {
-		case one.state == proposalDone:
-		case one.state == proposalAppended && one.index > meta.Index && !one.mayBeInLog():
-			if one.term < meta.Term {
-				retries = append(retries, p.takeBack(one))
+		case prop.state == proposalDone:
+		case prop.state == proposalAppended && prop.index > meta.Index && !prop.mayBeInLog():
+			if prop.term < meta.Term {
+				retries = append(retries, p.endAttempt(prop))
 			}
-		case one.state == proposalQueued && !one.mayBeInLog():
+		case prop.state == proposalQueued && !prop.mayBeInLog():
 		default:
-			one.maybeInSnapshot = true
-			if one.state != proposalQueued {
-				retries = append(retries, p.takeBack(one))
+			prop.maybeInSnapshot = true
+			if prop.state != proposalQueued {
+				retries = append(retries, p.endAttempt(prop))
 			}
 		}
 	}
@@ -345,26 +348,26 @@ func (l *Loop) settleRestored(meta *raft.SnapshotMeta) {
 
 // giveUp stops retrying a proposal. The caller gets err if the proposal can never reach the log, and
 // ErrOutcomeUnknown otherwise.
-func (one *proposal) giveUp(l *Loop, err error) {
-	if one.state != proposalQueued || one.mayBeInLog() {
+func (prop *proposal) giveUp(l *Loop, err error) {
+	if prop.state != proposalQueued || prop.mayBeInLog() {
 		err = ErrOutcomeUnknown
 	}
-	l.finish(one, Answer{Err: err})
+	l.finishProposal(prop, Answer{Err: err})
 }
 
-// finish answers a proposal and forgets it.
-func (l *Loop) finish(one *proposal, a Answer) {
+// finishProposal answers a proposal and forgets it.
+func (l *Loop) finishProposal(prop *proposal, a Answer) {
 	p := &l.proposals
-	delete(p.byAttempt, one.attempt)
-	delete(p.byID, one.id)
-	one.state = proposalDone
-	p.bytes -= len(one.data)
-	one.data = nil
+	delete(p.byAttempt, prop.attempt)
+	delete(p.byID, prop.id)
+	prop.state = proposalDone
+	p.bytes -= len(prop.data)
+	prop.data = nil
 	for len(p.open) > 0 && p.open[0].state == proposalDone {
 		p.open[0] = nil
 		p.open = p.open[1:]
 		p.answered++
 	}
-	a.ID = one.id
+	a.ID = prop.id
 	l.answer(a)
 }

@@ -200,7 +200,7 @@ func (r *Replica) report(e Event) {
 	select {
 	case r.feedback <- e:
 		r.tryRun()
-	case <-r.ending:
+	case <-r.stopping:
 	}
 }
 
@@ -218,7 +218,7 @@ func (r *Replica) runStorage(ctx context.Context) error {
 			r.measureSpace()
 			ticker.Reset(r.nextSpaceInterval())
 		case w := <-r.writes:
-			// The disk may have filled up since the core last heard that it had room. This Write is
+			// The disk may have filled up since the last report to the core. This Write is
 			// saved anyway, or the term and vote would be stuck behind it. The storage's reserve is
 			// many times its size. measureSpace reports a full disk before the Saved event, so the
 			// core issues no further Write with entries.
@@ -292,7 +292,7 @@ func (r *Replica) restore(want raft.SnapshotMeta) (sizeBytes int64, err error) {
 	return counted.bytes, nil
 }
 
-// countingReader counts what is read through it.
+// countingReader counts the bytes that are read through it.
 type countingReader struct {
 	from  io.Reader
 	bytes int64

@@ -37,7 +37,7 @@ func TestRandomSchedulesKeepEveryPromise(t *testing.T) {
 				w.step()
 			}
 			w.heal()
-			w.demandProgress()
+			w.requireProgress()
 			w.checkOutcomes()
 			asked += w.changes.asked
 			done += w.changes.done
@@ -74,7 +74,7 @@ func (w *world) step() {
 		w.read(n)
 	case k < 960:
 		if w.changing {
-			w.order(n)
+			w.requestAdminChange(n)
 		}
 	case k < 965:
 		log := n.loop.Status()
@@ -92,10 +92,10 @@ func (w *world) step() {
 	default:
 		w.cancelOne(n)
 	}
-	w.act(n)
+	w.performEffects(n)
 	for _, other := range w.nodes {
 		if other.loop != nil && r.IntN(2) == 0 {
-			w.act(other)
+			w.performEffects(other)
 		}
 	}
 }
@@ -232,10 +232,10 @@ func (w *world) settle(ticks int) {
 		}
 		for range 20 {
 			for _, n := range w.nodes {
-				w.act(n)
+				w.performEffects(n)
 				w.save(n)
 				w.applyAll(n)
-				w.act(n)
+				w.performEffects(n)
 			}
 			for batch := len(w.wire); batch > 0; batch-- {
 				w.deliver(0, false)
@@ -265,9 +265,9 @@ func (w *world) members() []*member {
 	return members
 }
 
-// demandProgress demands that a healed cluster takes proposals and reads at every
-// voter, and that all of them agree.
-func (w *world) demandProgress() {
+// requireProgress checks that a healed cluster accepts proposals and reads at every voter, and that all voters
+// agree.
+func (w *world) requireProgress() {
 	w.settle(200)
 	members := w.members()
 	for _, n := range members {
@@ -290,7 +290,7 @@ func (w *world) demandProgress() {
 	}
 }
 
-// checkOutcomes compares what callers were told with what happened.
+// checkOutcomes compares the callers' answers with the applied commands.
 func (w *world) checkOutcomes() {
 	in := map[string]bool{}
 	for _, command := range w.members()[0].machine.Log {

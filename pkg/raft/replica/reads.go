@@ -11,9 +11,9 @@ import (
 type readers struct {
 	// byID holds the callers that have no answer yet.
 	byID map[raft.RequestID]*reader
-	// queued holds the callers for the next flushReads. refused holds those whose request the core
-	// refused, until the next tick.
-	queued  []*reader
+	// queued holds the callers for the next flushReads.
+	queued []*reader
+	// refused holds the callers whose request the core refused, until the next tick.
 	refused []*reader
 	// groups are the ReadIndex requests that the core has not answered, oldest first.
 	groups []readGroup
@@ -48,8 +48,8 @@ func newReaders(o *LoopOptions) readers {
 	return readers{byID: map[raft.RequestID]*reader{}, retryTicks: max(o.Core.ElectionTicksMin, minRetryTicks)}
 }
 
-// askRead queues a caller, or refuses it at once.
-func (l *Loop) askRead(e ReadAsked) {
+// requestRead queues a caller, or refuses it at once.
+func (l *Loop) requestRead(e ReadAsked) {
 	if l.parked {
 		l.answer(Answer{ID: e.ID, Err: ErrParked})
 		return
@@ -58,9 +58,9 @@ func (l *Loop) askRead(e ReadAsked) {
 		l.answer(Answer{ID: e.ID, Err: ErrOverloaded})
 		return
 	}
-	one := &reader{id: e.ID}
-	l.readers.byID[e.ID] = one
-	l.readers.queued = append(l.readers.queued, one)
+	caller := &reader{id: e.ID}
+	l.readers.byID[e.ID] = caller
+	l.readers.queued = append(l.readers.queued, caller)
 }
 
 // flushReads sends one ReadIndex request for all queued callers. While a request is in flight, new
@@ -87,8 +87,8 @@ func (l *Loop) flushReads() {
 func (l *Loop) tickReads() {
 	r := &l.readers
 	if !l.isMember() {
-		for _, one := range append(r.queued, r.refused...) {
-			l.finishRead(one, Answer{Err: ErrNoLeader})
+		for _, caller := range append(r.queued, r.refused...) {
+			l.finishRead(caller, Answer{Err: ErrNoLeader})
 		}
 		r.queued, r.refused = nil, nil
 	}
@@ -110,7 +110,7 @@ func (l *Loop) tickReads() {
 
 // withoutDone removes the callers that were answered.
 func withoutDone(readers []*reader) []*reader {
-	return slices.DeleteFunc(readers, func(one *reader) bool { return one.done })
+	return slices.DeleteFunc(readers, func(caller *reader) bool { return caller.done })
 }
 
 // resolveRead handles the core's answer to a ReadIndex request.
@@ -124,8 +124,8 @@ func (l *Loop) resolveRead(result raft.ReadResult) {
 	r.groups = slices.Delete(r.groups, i, i+1)
 	if result.Reason == raft.ReasonNotMember {
 		// This member was removed, so it won't get the entries up to any read index.
-		for _, one := range group.readers {
-			l.finishRead(one, Answer{Err: ErrNoLeader})
+		for _, caller := range group.readers {
+			l.finishRead(caller, Answer{Err: ErrNoLeader})
 		}
 		return
 	}
@@ -134,8 +134,8 @@ func (l *Loop) resolveRead(result raft.ReadResult) {
 		return
 	}
 	group.index = result.Index
-	for _, one := range group.readers {
-		one.confirmed = true
+	for _, caller := range group.readers {
+		caller.confirmed = true
 	}
 	at, _ := slices.BinarySearchFunc(r.waiting, group.index, func(g readGroup, index raft.Index) int {
 		if g.index <= index {
@@ -151,8 +151,8 @@ func (l *Loop) releaseReads() {
 	r := &l.readers
 	n := 0
 	for n < len(r.waiting) && r.waiting[n].index <= l.applied {
-		for _, one := range r.waiting[n].readers {
-			l.finishRead(one, Answer{Index: l.applied, ifParked: ErrParked})
+		for _, caller := range r.waiting[n].readers {
+			l.finishRead(caller, Answer{Index: l.applied, errIfParked: ErrParked})
 		}
 		n++
 	}
@@ -160,20 +160,20 @@ func (l *Loop) releaseReads() {
 }
 
 // cancelRead answers a caller that has stopped waiting.
-func (l *Loop) cancelRead(one *reader) {
-	if one.confirmed {
-		l.finishRead(one, Answer{Err: ErrNotCaughtUp})
+func (l *Loop) cancelRead(caller *reader) {
+	if caller.confirmed {
+		l.finishRead(caller, Answer{Err: ErrNotCaughtUp})
 		return
 	}
-	l.finishRead(one, Answer{Err: ErrNoLeader})
+	l.finishRead(caller, Answer{Err: ErrNoLeader})
 }
 
-func (l *Loop) finishRead(one *reader, a Answer) {
-	if one.done {
+func (l *Loop) finishRead(caller *reader, a Answer) {
+	if caller.done {
 		return
 	}
-	one.done = true
-	delete(l.readers.byID, one.id)
-	a.ID = one.id
+	caller.done = true
+	delete(l.readers.byID, caller.id)
+	a.ID = caller.id
 	l.answer(a)
 }

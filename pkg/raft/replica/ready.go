@@ -26,7 +26,7 @@ func (l *Loop) Effects() (Effects, error) {
 	for {
 		l.flushProposals()
 		l.flushReads()
-		idle := l.writing == nil && !(l.restoreUnderWay && l.core.InstallPending())
+		idle := l.writing == nil && !(l.restoreInFlight && l.core.InstallPending())
 		if !l.core.HasReady(idle) {
 			break
 		}
@@ -40,7 +40,7 @@ func (l *Loop) Effects() (Effects, error) {
 	l.releaseReads()
 	l.planSnapshot()
 	l.planForkBackup()
-	l.core.SetReclaiming(l.writesWait())
+	l.core.SetReclaiming(l.shouldDelayWrites())
 	effects := l.effects
 	l.effects = Effects{}
 	return effects, nil
@@ -83,9 +83,9 @@ func (l *Loop) send(messages []raft.Message) {
 	}
 }
 
-// saved handles the storage's report that a Write is durable, and sends the messages that waited for
+// handleSaved handles the storage's report that a Write is durable, and sends the messages that waited for
 // it.
-func (l *Loop) saved(id raft.WriteID) {
+func (l *Loop) handleSaved(id raft.WriteID) {
 	w := l.writing
 	if w == nil || w.ID != id {
 		return
@@ -103,7 +103,7 @@ func (l *Loop) releaseWork() {
 			return
 		}
 		l.effects.Apply = append(l.effects.Apply, ApplyWork{Restore: l.restoring})
-		l.restoring, l.restoreUnderWay = nil, true
+		l.restoring, l.restoreInFlight = nil, true
 	}
 	l.effects.Apply = append(l.effects.Apply, l.applying...)
 	l.applying = nil
@@ -112,13 +112,13 @@ func (l *Loop) releaseWork() {
 // Abandon answers all pending requests when the replica stops. Requests that never reached
 // the core certainly have no effect.
 func (l *Loop) Abandon() []Answer {
-	for _, id := range inOrder(l.proposals.byID) {
+	for _, id := range sortedIDs(l.proposals.byID) {
 		l.proposals.byID[id].giveUp(l, ErrStopping)
 	}
-	for _, id := range inOrder(l.readers.byID) {
+	for _, id := range sortedIDs(l.readers.byID) {
 		l.finishRead(l.readers.byID[id], Answer{Err: ErrStopping})
 	}
-	for _, id := range inOrder(l.adminRequests.byID) {
+	for _, id := range sortedIDs(l.adminRequests.byID) {
 		l.finishAdminRequest(l.adminRequests.byID[id], Answer{Err: ErrOutcomeUnknown})
 	}
 	l.failSnapshots(ErrStopping)
@@ -127,8 +127,8 @@ func (l *Loop) Abandon() []Answer {
 	return answers
 }
 
-// inOrder returns the IDs of requests in the order of their sequence numbers.
-func inOrder[T any](requests map[raft.RequestID]T) []raft.RequestID {
+// sortedIDs returns the IDs of requests in the order of their sequence numbers.
+func sortedIDs[T any](requests map[raft.RequestID]T) []raft.RequestID {
 	return slices.SortedFunc(maps.Keys(requests), func(a, b raft.RequestID) int {
 		return cmp.Compare(a.Sequence, b.Sequence)
 	})

@@ -8,26 +8,27 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 //     follows each.
 //  2. Space is low: writes wait while the member trims and takes a snapshot.
 //  3. Space is still low: writes fail with ErrDiskFull. The member takes another
-//     snapshot only after a pause, and only if something has changed.
+//     snapshot only after a backoff, and only if something has changed.
 type reclaim struct {
 	// measured is false if the storage is not a Trimmer.
 	measured bool
 	headroom HeadroomMeasured
-	// trimmed is the index of the newest snapshot when the last trim started.
-	trimmed raft.Index
-	// asked is true from a TrimAsked event until the next trim starts.
-	asked bool
+	// trimmedIndex is the index of the newest snapshot when the last trim started.
+	trimmedIndex raft.Index
+	// trimRequested is true from a TrimAsked event until the next trim starts.
+	trimRequested bool
 	// attempts counts the snapshots started since space became low.
 	attempts int
-	// busyTicks is the time spent on the last snapshot and its trim. idleTicks is the time since
-	// they finished.
+	// busyTicks is the time spent on the last snapshot and its trim.
 	busyTicks int
+	// idleTicks is the time since they finished.
 	idleTicks int
-	// startIndex is the applied index when the last snapshot started. startBytes is the headroom
-	// when the last snapshot or trim started, and failed is true if it failed.
+	// startIndex is the applied index when the last snapshot started.
 	startIndex raft.Index
+	// startBytes is the headroom when the last snapshot or trim started.
 	startBytes int64
-	failed     bool
+	// failed is set if the last snapshot or trim failed.
+	failed bool
 }
 
 const (
@@ -39,11 +40,11 @@ const (
 	// settleTicks is how long writes still wait after a snapshot or trim, so that the file system
 	// can count removed files as free space.
 	settleTicks = 50
-	// In stage 3, the pause is reclaimPauseTicks plus reclaimPauseTimes the duration of
+	// In stage 3, the backoff is reclaimPauseTicks plus reclaimPauseFactor the duration of
 	// the last attempt.
-	reclaimPauseTicks = 200
-	reclaimPauseTimes = 4
-	// reclaimRetryTicks is the pause after a failure if nothing changes: 5 min at 10 ms.
+	reclaimPauseTicks  = 200
+	reclaimPauseFactor = 4
+	// reclaimRetryTicks is the backoff after a failure if nothing changes: 5 min at 10 ms.
 	reclaimRetryTicks = 30_000
 )
 
@@ -60,13 +61,13 @@ func (l *Loop) shortOfSpace() bool {
 	return l.reclaim.measured && l.core.Space() != raft.SpacePlenty
 }
 
-// writesWait reports whether the member is in stage 2.
-func (l *Loop) writesWait() bool {
+// shouldDelayWrites reports whether the member is in stage 2, in which writes wait for space.
+func (l *Loop) shouldDelayWrites() bool {
 	c, s := &l.reclaim, &l.snapshots
 	if !l.shortOfSpace() || l.parked || c.failed || c.attempts > waitedAttempts {
 		return false
 	}
-	return s.busy || c.idleTicks < settleTicks || s.index > c.trimmed ||
+	return s.busy || c.idleTicks < settleTicks || s.index > c.trimmedIndex ||
 		c.attempts < waitedAttempts && l.applied > s.index
 }
 
@@ -75,22 +76,23 @@ func (l *Loop) writesWait() bool {
 func (l *Loop) startSnapshotOrTrim() {
 	c, s := &l.reclaim, &l.snapshots
 	short := l.shortOfSpace()
+	// After a failure, start over once there is clearly more space, or after a long wait.
 	if c.failed && (c.headroom.Bytes >= c.startBytes+2*headroomStep || c.idleTicks >= reclaimRetryTicks) {
-		c.failed, c.trimmed, c.startIndex = false, 0, 0
+		c.failed, c.trimmedIndex, c.startIndex = false, 0, 0
 	}
 	due := s.due(&l.options, l.core, l.applied)
-	if short && len(s.asked) == 0 {
+	if short && len(s.requests) == 0 {
 		due = due && !c.failed || l.snapshotMayFree()
 	}
 	switch {
-	case c.asked && c.measured:
-		c.asked = false
-		c.trimmed, s.saving, l.effects.Trim = s.index, true, true
-	case (short || c.headroom.Tight) && s.index > c.trimmed:
+	case c.trimRequested && c.measured:
+		c.trimRequested = false
+		c.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
+	case (short || c.headroom.Tight) && s.index > c.trimmedIndex:
 		if !short && !due && l.core.CatchingUp() {
 			return // A follower still needs that part of the log.
 		}
-		c.trimmed, s.saving, l.effects.Trim = s.index, true, true
+		c.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
 	case due || !short && l.halfOfHeadroomUsed():
 		if short {
 			c.attempts++
@@ -102,8 +104,8 @@ func (l *Loop) startSnapshotOrTrim() {
 	s.busy, c.idleTicks, c.startBytes = true, 0, c.headroom.Bytes
 }
 
-func (l *Loop) askTrim(e TrimAsked) {
-	l.reclaim.asked = true
+func (l *Loop) requestTrim(e TrimAsked) {
+	l.reclaim.trimRequested = true
 	l.answer(Answer{ID: e.ID})
 }
 
@@ -112,7 +114,7 @@ func (l *Loop) askTrim(e TrimAsked) {
 // snapshot is written.
 func (l *Loop) halfOfHeadroomUsed() bool {
 	c, s := &l.reclaim, &l.snapshots
-	return c.headroom.Tight && s.pauseTicks == 0 && l.replayed() && s.bytes >= max(c.headroom.Bytes, headroomStep)
+	return c.headroom.Tight && s.backoffTicks == 0 && l.replayed() && s.bytes >= max(c.headroom.Bytes, headroomStep)
 }
 
 // snapshotMayFree reports whether a snapshot is due in stages 2 and 3. One new entry is enough,
@@ -122,22 +124,22 @@ func (l *Loop) snapshotMayFree() bool {
 	if l.applied <= l.snapshots.index || c.failed && l.applied <= c.startIndex || !l.replayed() {
 		return false
 	}
-	return c.attempts < waitedAttempts && !c.failed || c.idleTicks >= reclaimPauseTicks+reclaimPauseTimes*c.busyTicks
+	return c.attempts < waitedAttempts && !c.failed || c.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*c.busyTicks
 }
 
 // replayed reports whether the member has applied the committed part of the log that it found at
 // startup.
 func (l *Loop) replayed() bool { return l.applied >= l.core.HardState(l.snapshots.replayEnd).Commit }
 
-func (l *Loop) spaceMeasured(space raft.Space) {
+func (l *Loop) handleSpaceMeasured(space raft.Space) {
 	l.core.SetSpace(space)
 	if space == raft.SpacePlenty {
 		l.reclaim.attempts = 0
 	}
-	l.core.SetReclaiming(l.writesWait())
+	l.core.SetReclaiming(l.shouldDelayWrites())
 }
 
-func (l *Loop) trimmed(e Trimmed) {
+func (l *Loop) handleTrimmed(e Trimmed) {
 	l.snapshots.busy, l.snapshots.saving = false, false
 	l.reclaim.failed = e.Err != nil
 	l.core.Compacted(e.Base)

@@ -13,38 +13,38 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// trimming is a Trimmer whose snapshots take a second.
-type trimming struct {
-	gauged
+// trimmingStorage is a Trimmer whose snapshots take a second.
+type trimmingStorage struct {
+	gaugedStorage
 	// frees makes a trim restore the space, fails makes snapshots fail.
 	frees, fails        atomic.Bool
 	snapshots, headroom atomic.Int64
 }
 
-func (s *trimming) Headroom() (int64, bool) { return s.headroom.Load(), false }
+func (s *trimmingStorage) Headroom() (int64, bool) { return s.headroom.Load(), false }
 
-func (s *trimming) Trim() (raft.Index, error) {
+func (s *trimmingStorage) Trim() (raft.Index, error) {
 	if s.frees.Load() {
 		s.set(raft.SpacePlenty)
 	}
 	return 0, nil
 }
 
-func (s *trimming) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (raft.Index, error) {
+func (s *trimmingStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (raft.Index, error) {
 	s.snapshots.Add(1)
 	time.Sleep(time.Second)
 	if s.fails.Load() {
 		return 0, errors.New("no room")
 	}
-	return s.gauged.SaveSnapshot(meta, write)
+	return s.gaugedStorage.SaveSnapshot(meta, write)
 }
 
 // startTrimming returns a follower of a new cluster, and the leader's storage.
-func startTrimming(t *testing.T) (*running, *replica.Replica, *trimming) {
+func startTrimming(t *testing.T) (*testCluster, *replica.Replica, *trimmingStorage) {
 	t.Helper()
-	var disks []*trimming
+	var disks []*trimmingStorage
 	c := startCluster(t, 2, func(o *replica.Options) {
-		s := &trimming{gauged: gauged{Storage: o.Storage}}
+		s := &trimmingStorage{gaugedStorage: gaugedStorage{Storage: o.Storage}}
 		disks, o.Storage = append(disks, s), s
 	})
 	leader := c.leader()

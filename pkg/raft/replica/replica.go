@@ -40,12 +40,12 @@ type Replica struct {
 	works    chan work
 	saves    chan SaveSnapshot
 	trims    chan struct{}
-	// wake tells runLoop that another goroutine left events in the queues.
+	// wake signals to runLoop that another goroutine left events in the queues.
 	wake chan struct{}
-	// ending is closed when Run starts to shut down. done is closed when Run has finished and every
-	// request is answered.
-	ending <-chan struct{}
-	done   chan struct{}
+	// stopping is closed when Run starts to shut down.
+	stopping <-chan struct{}
+	// done is closed when Run has finished and every request is answered.
+	done chan struct{}
 
 	// Any goroutine may read the following atomic fields.
 	membership    atomic.Pointer[raft.MembershipAt]
@@ -55,7 +55,7 @@ type Replica struct {
 	lastWakeUp    atomic.Int64
 	leaderChanges atomic.Uint64
 	parked        atomic.Uint32
-	// snapshotWanted is true while a parked member waits for a snapshot from this one.
+	// snapshotWanted is true while a quarantined member waits for a snapshot from this one.
 	snapshotWanted atomic.Bool
 	load           struct{ proposals, proposalBytes, reads atomic.Int64 }
 	// lastLeader is the last known leader. disagreement is the last index at which the members'
@@ -113,7 +113,7 @@ func New(o Options) (*Replica, error) {
 func (r *Replica) Run(parent context.Context) error {
 	defer close(r.done)
 	g, ctx := errgroup.WithContext(parent)
-	r.ending = ctx.Done()
+	r.stopping = ctx.Done()
 	if err := r.restoreAtStart(); err != nil {
 		r.abandon()
 		return err
@@ -180,7 +180,7 @@ func (r *Replica) ProposeFreeing(ctx context.Context, command []byte) (result an
 
 func (r *Replica) propose(ctx context.Context, p Proposed) (result any, index raft.Index, err error) {
 	p.ID = r.nextID()
-	a := r.ask(ctx, p.ID, p, ErrOverloaded)
+	a := r.submit(ctx, p.ID, p, ErrOverloaded)
 	return a.Result, a.Index, a.Err
 }
 
@@ -188,7 +188,7 @@ func (r *Replica) propose(ctx context.Context, p Proposed) (result any, index ra
 // acknowledged anywhere before the call. It returns the index applied by then.
 func (r *Replica) ReadBarrier(ctx context.Context) (raft.Index, error) {
 	id := r.nextID()
-	a := r.ask(ctx, id, ReadAsked{ID: id}, ErrOverloaded)
+	a := r.submit(ctx, id, ReadAsked{ID: id}, ErrOverloaded)
 	return a.Index, a.Err
 }
 
@@ -196,7 +196,7 @@ func (r *Replica) ReadBarrier(ctx context.Context) (raft.Index, error) {
 // is complete. After a *RefusedError, nothing has changed.
 func (r *Replica) ChangeMembership(ctx context.Context, change raft.Change) error {
 	id := r.nextID()
-	return r.ask(ctx, id, ChangeAsked{ID: id, Change: change}, ErrOverloaded).Err
+	return r.submit(ctx, id, ChangeAsked{ID: id, Change: change}, ErrOverloaded).Err
 }
 
 // TransferLeadership transfers leadership to a voter, or with raft.NoMember to the best
@@ -204,7 +204,7 @@ func (r *Replica) ChangeMembership(ctx context.Context, change raft.Change) erro
 // leads.
 func (r *Replica) TransferLeadership(ctx context.Context, to raft.MemberID) error {
 	id := r.nextID()
-	return r.ask(ctx, id, TransferAsked{ID: id, To: to}, ErrOverloaded).Err
+	return r.submit(ctx, id, TransferAsked{ID: id, To: to}, ErrOverloaded).Err
 }
 
 // TakeSnapshot waits until a durable snapshot holds everything that was applied before the
@@ -212,7 +212,7 @@ func (r *Replica) TransferLeadership(ctx context.Context, to raft.MemberID) erro
 // it returns ErrOutcomeUnknown, and the snapshot may still be written.
 func (r *Replica) TakeSnapshot(ctx context.Context) (raft.Index, error) {
 	id := r.nextID()
-	a := r.ask(ctx, id, SnapshotAsked{ID: id}, ErrOverloaded)
+	a := r.submit(ctx, id, SnapshotAsked{ID: id}, ErrOverloaded)
 	return a.Index, a.Err
 }
 
@@ -221,7 +221,7 @@ func (r *Replica) TakeSnapshot(ctx context.Context) (raft.Index, error) {
 // snapshot.
 func (r *Replica) RequestTrim(ctx context.Context) error {
 	id := r.nextID()
-	return r.ask(ctx, id, TrimAsked{ID: id}, ErrOverloaded).Err
+	return r.submit(ctx, id, TrimAsked{ID: id}, ErrOverloaded).Err
 }
 
 func (r *Replica) nextID() raft.RequestID {
@@ -229,10 +229,10 @@ func (r *Replica) nextID() raft.RequestID {
 	return raft.RequestID{Boot: r.boot, Sequence: 1<<63 | r.sequence.Add(1)}
 }
 
-// ask passes an event to the loop and waits for the answer. If ctx ends before the event is queued,
-// ask returns errNotQueued. If it ends later, ask cancels the request, and the loop chooses the
-// error: only it knows whether the request may still take effect.
-func (r *Replica) ask(ctx context.Context, id raft.RequestID, event Event, errNotQueued error) Answer {
+// submit passes an event to the loop and waits for the answer. If ctx ends before the event is queued, submit
+// returns errNotQueued. If it ends later, submit cancels the request, and the loop chooses the error: only the
+// loop knows whether the request may still take effect.
+func (r *Replica) submit(ctx context.Context, id raft.RequestID, event Event, errNotQueued error) Answer {
 	reply := make(chan Answer, 1)
 	select {
 	case r.requests <- request{id: id, event: event, reply: reply}:
@@ -313,17 +313,17 @@ func (r *Replica) Status(ctx context.Context) (raft.Status, error) {
 	case <-r.done:
 		return raft.Status{}, ErrStopping
 	case <-ctx.Done():
-		return raft.Status{}, errSilentLoop(ctx)
+		return raft.Status{}, errLoopUnresponsive(ctx)
 	}
 	select {
 	case status := <-reply:
 		return status, nil
 	case <-ctx.Done(): // The goroutine that holds loopMu is stuck.
-		return raft.Status{}, errSilentLoop(ctx)
+		return raft.Status{}, errLoopUnresponsive(ctx)
 	}
 }
 
-func errSilentLoop(ctx context.Context) error {
+func errLoopUnresponsive(ctx context.Context) error {
 	return fmt.Errorf("replica: the loop does not answer: %w", ctx.Err())
 }
 

@@ -25,7 +25,7 @@ func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 type network struct {
 	mu       sync.Mutex
 	replicas map[raft.MemberID]*replica.Replica
-	// lose tells which messages don't arrive.
+	// lose selects the messages to drop.
 	lose func(*raft.Message) bool
 }
 
@@ -94,8 +94,8 @@ func (e *echo) Restore(r io.Reader) error {
 	return err
 }
 
-// running is a cluster of replicas on virtual time.
-type running struct {
+// testCluster is a cluster of replicas on virtual time.
+type testCluster struct {
 	t        *testing.T
 	network  *network
 	disks    []*rafttest.MemoryDisk
@@ -104,10 +104,10 @@ type running struct {
 	stop     context.CancelFunc
 }
 
-func startCluster(t *testing.T, size int, adjust func(*replica.Options)) *running {
+func startCluster(t *testing.T, size int, adjust func(*replica.Options)) *testCluster {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	c := &running{t: t, network: &network{replicas: map[raft.MemberID]*replica.Replica{}}, stop: stop}
+	c := &testCluster{t: t, network: &network{replicas: map[raft.MemberID]*replica.Replica{}}, stop: stop}
 	var members []raft.Member
 	for i := range size {
 		members = append(members, raft.Member{ID: raft.MemberID(i + 1), Name: fmt.Sprintf("n%d", i), Address: "x:1"})
@@ -149,7 +149,7 @@ func seedDisk(t *testing.T, disk *rafttest.MemoryDisk, first *raft.Membership) {
 }
 
 // leader waits for one and returns its position.
-func (c *running) leader() int {
+func (c *testCluster) leader() int {
 	c.t.Helper()
 	for range 1000 {
 		for i, r := range c.replicas {
@@ -164,7 +164,7 @@ func (c *running) leader() int {
 }
 
 // close stops all replicas and returns their errors.
-func (c *running) close() []error {
+func (c *testCluster) close() []error {
 	c.stop()
 	var errs []error
 	for _, ended := range c.errs {
@@ -304,7 +304,7 @@ func TestClosingAnswersEveryoneWhoWaits(t *testing.T) {
 	})
 }
 
-func TestStopInGoodOrderKeepsTheCommitIndex(t *testing.T) {
+func TestCleanShutdownSavesCommitIndex(t *testing.T) {
 	// After a second, the Write of the commit index is pending.
 	for _, idle := range []time.Duration{time.Second / 2, time.Second} {
 		t.Run(idle.String(), func(t *testing.T) { testStopKeepsCommitIndex(t, idle) })

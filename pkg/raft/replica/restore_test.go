@@ -49,10 +49,10 @@ func TestSnapshotWaitsWhileAnotherIsRestored(t *testing.T) {
 	}
 }
 
-// TestOfTheSnapshotsForAParkedMemberTheLastOnesWait lets snapshots arrive for a parked
+// TestParkedMemberKeepsNewestReceivedSnapshots lets snapshots arrive for a parked
 // member while its storage writes one of its own. The storage keeps only those that
 // arrived last, so one of them must be adopted.
-func TestOfTheSnapshotsForAParkedMemberTheLastOnesWait(t *testing.T) {
+func TestParkedMemberKeepsNewestReceivedSnapshots(t *testing.T) {
 	w := newWorld(t, 0, 3)
 	n := w.nodes[0]
 	// storageKeeps is how many received snapshots badgerlog keeps.

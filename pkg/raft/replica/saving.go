@@ -29,7 +29,7 @@ func (r *Replica) runSnapshots(ctx context.Context) error {
 func (r *Replica) saveSnapshot(save SaveSnapshot) {
 	var size int64
 	first, err := r.options.Storage.SaveSnapshot(save.Meta, func(to io.Writer) error {
-		w := &throttledWriter{replica: r, to: to, rested: time.Now()}
+		w := &throttledWriter{replica: r, to: to, resumedAt: time.Now()}
 		err := save.Write(w)
 		size = w.bytes
 		return err
@@ -48,19 +48,18 @@ func (r *Replica) saveSnapshot(save SaveSnapshot) {
 }
 
 const (
-	// pieceBytes is how much a throttledWriter writes between two pauses. A state machine serializes
+	// chunkBytes is how much a throttledWriter writes between two pauses. A state machine serializes
 	// that much in about a millisecond.
-	pieceBytes = 256 << 10
-	// A pause lasts restTimes as long as the last piece took. A snapshot thus uses a quarter of a
-	// processor and of the disk's time, whatever the size of the state. maxRest caps the pause, so
-	// that a stalled disk doesn't cause a long one.
-	restTimes = 3
-	maxRest   = 100 * time.Millisecond
+	chunkBytes = 256 << 10
+	// pauseFactor is the length of a pause, relative to the time that the last chunk took. A snapshot thus uses
+	// a quarter of a CPU and of the disk's time, whatever the size of the state.
+	pauseFactor = 3
+	// maxThrottlePause caps the pause, so that a stalled disk doesn't cause a long one.
+	maxThrottlePause = 100 * time.Millisecond
 )
 
-// throttledWriter slows down the writing of a snapshot, because clients need the processor more
-// urgently. It runs at full speed while a parked member waits for the snapshot, or disk space is
-// tight.
+// throttledWriter slows down the writing of a snapshot, because clients need the CPU more urgently. It runs at
+// full speed while a parked (quarantined) member waits for the snapshot, or disk space is tight.
 //
 // It fails when the replica stops. It also fails when the member parks, because the state may then
 // be wrong.
@@ -68,29 +67,30 @@ type throttledWriter struct {
 	replica *Replica
 	to      io.Writer
 	bytes   int64
-	// piece counts the bytes since the last pause, which ended at rested.
-	piece  int
-	rested time.Time
+	// bytesSincePause counts the bytes written since resumedAt.
+	bytesSincePause int
+	// resumedAt is when the last pause ended.
+	resumedAt time.Time
 }
 
-// Write writes p, and pauses if that completes a piece.
+// Write writes p, and pauses if that completes a chunk.
 func (g *throttledWriter) Write(p []byte) (int, error) {
 	if g.replica.Parked() != raft.ParkNone {
 		return 0, ErrParked
 	}
 	select {
-	case <-g.replica.ending:
+	case <-g.replica.stopping:
 		return 0, ErrStopping
 	default:
 	}
 	n, err := g.to.Write(p)
 	g.bytes += int64(n)
-	g.piece += n
-	if g.piece >= pieceBytes && err == nil {
+	g.bytesSincePause += n
+	if g.bytesSincePause >= chunkBytes && err == nil {
 		if !g.replica.snapshotWanted.Load() && !g.replica.reported.tight.Load() {
-			time.Sleep(min(restTimes*time.Since(g.rested), maxRest))
+			time.Sleep(min(pauseFactor*time.Since(g.resumedAt), maxThrottlePause))
 		}
-		g.piece, g.rested = 0, time.Now()
+		g.bytesSincePause, g.resumedAt = 0, time.Now()
 	}
 	return n, err
 }

@@ -10,9 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// vast is a state machine whose state comes in pieces, each of which takes a
-// millisecond to make.
-type vast struct {
+// largeMachine is a state machine that writes its snapshot in chunks, each of which takes a millisecond.
+type largeMachine struct {
 	echo
 	pieces int
 	// written are those that were taken, and took is how long all of them did.
@@ -20,15 +19,15 @@ type vast struct {
 	took    time.Duration
 }
 
-const pieceOfVast = 256 << 10
+const largeMachineChunkBytes = 256 << 10
 
 // Snapshot implements replica.StateMachine.
-func (v *vast) Snapshot() func(io.Writer) error {
+func (v *largeMachine) Snapshot() func(io.Writer) error {
 	return func(w io.Writer) error {
 		start := time.Now()
 		for v.written = range v.pieces {
 			time.Sleep(time.Millisecond)
-			if _, err := w.Write(make([]byte, pieceOfVast)); err != nil {
+			if _, err := w.Write(make([]byte, largeMachineChunkBytes)); err != nil {
 				return err
 			}
 		}
@@ -39,7 +38,7 @@ func (v *vast) Snapshot() func(io.Writer) error {
 
 func TestASnapshotTakesAQuarterOfTheTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		state := &vast{pieces: 50}
+		state := &largeMachine{pieces: 50}
 		c := startCluster(t, 1, func(o *replica.Options) { o.StateMachine = state })
 		defer c.close()
 		_, _, err := c.replicas[0].Propose(t.Context(), []byte("x"))
@@ -54,7 +53,7 @@ func TestASnapshotTakesAQuarterOfTheTime(t *testing.T) {
 
 func TestAReplicaThatStopsGivesItsSnapshotUp(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		state := &vast{pieces: 1000}
+		state := &largeMachine{pieces: 1000}
 		c := startCluster(t, 1, func(o *replica.Options) { o.StateMachine = state })
 		_, _, err := c.replicas[0].Propose(t.Context(), []byte("x"))
 		must(t, err)

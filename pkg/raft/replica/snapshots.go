@@ -26,15 +26,16 @@ type snapshots struct {
 	bytes         int64
 	savingEntries int
 	savingBytes   int64
-	// busy is true during all three steps, and saving during step 3. Both are true during a trim.
-	// viewed is the view in step 2.
-	busy   bool
+	// busy is true during all three steps, and during a trim.
+	busy bool
+	// saving is true during step 3, and during a trim.
 	saving bool
-	viewed *Viewed
-	// pauseTicks counts down the backoff after a failed snapshot.
-	pauseTicks int
-	// asked holds the callers of TakeSnapshot, oldest first.
-	asked []snapshotRequest
+	// view is the frozen view in step 2.
+	view *Viewed
+	// backoffTicks counts down the backoff after a failed snapshot.
+	backoffTicks int
+	// requests holds the callers of TakeSnapshot, oldest first.
+	requests []snapshotRequest
 	// held holds the InstallSnapshot messages that Loop.receive has delayed.
 	held []raft.Message
 }
@@ -49,16 +50,17 @@ type snapshotRequest struct {
 // serves them all.
 const maxSnapshotRequests = 64
 
-// retrySnapshotTicks is the pause after a failed snapshot: 10 s at 10 ms.
+// retrySnapshotTicks is the backoff after a failed snapshot: 10 s at 10 ms.
 const retrySnapshotTicks = 1000
 
 func (s *snapshots) tick() {
-	if s.pauseTicks > 0 {
-		s.pauseTicks--
+	if s.backoffTicks > 0 {
+		s.backoffTicks--
 	}
 }
 
-func (s *snapshots) applied(entries []raft.Entry, commandBytes func([]byte) int) {
+// countApplied counts applied entries towards the next snapshot.
+func (s *snapshots) countApplied(entries []raft.Entry, commandBytes func([]byte) int) {
 	s.entries += len(entries)
 	for i := range entries {
 		e := &entries[i]
@@ -69,13 +71,13 @@ func (s *snapshots) applied(entries []raft.Entry, commandBytes func([]byte) int)
 	}
 }
 
-// restored resets the counters after a received snapshot has replaced the state. It drops a view of
+// resetAfterRestore resets the counters after a received snapshot has replaced the state. It drops a view of
 // the old state, and the backoff from a failed snapshot of that state.
-func (s *snapshots) restored(index raft.Index) {
+func (s *snapshots) resetAfterRestore(index raft.Index) {
 	s.index, s.entries, s.bytes = index, 0, 0
-	s.savingEntries, s.savingBytes, s.pauseTicks = 0, 0, 0
-	if s.viewed != nil {
-		s.viewed, s.busy = nil, false
+	s.savingEntries, s.savingBytes, s.backoffTicks = 0, 0, 0
+	if s.view != nil {
+		s.view, s.busy = nil, false
 	}
 }
 
@@ -87,17 +89,17 @@ func (s *snapshots) restored(index raft.Index) {
 // follower catches up, the log may grow to twice the snapshot's size. Otherwise compaction would
 // make the follower need one snapshot after another.
 func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) bool {
-	if len(s.asked) > 0 {
+	if len(s.requests) > 0 {
 		return !s.busy
 	}
-	if core.SnapshotWanted() && !s.busy && s.pauseTicks == 0 {
+	if core.SnapshotWanted() && !s.busy && s.backoffTicks == 0 {
 		return true
 	}
 	minLogBytes := s.sizeBytes / 4
 	if core.Space() == raft.SpacePlenty && core.CatchingUp() {
 		minLogBytes = 2 * s.sizeBytes
 	}
-	return !s.busy && s.pauseTicks == 0 && applied >= s.replayEnd && s.bytes >= minLogBytes &&
+	return !s.busy && s.backoffTicks == 0 && applied >= s.replayEnd && s.bytes >= minLogBytes &&
 		(s.entries >= o.SnapshotEntries || s.bytes >= o.SnapshotBytes)
 }
 
@@ -109,51 +111,51 @@ func (l *Loop) planSnapshot() {
 		// that is ahead of the durable log is dropped, because the entries that it waits for can't
 		// be written.
 		l.failSnapshots(ErrDiskFull)
-		if !l.reclaim.measured || s.viewed != nil && s.viewed.Index > l.core.Durable() {
-			if s.viewed != nil {
-				s.viewed, s.busy, l.reclaim.failed = nil, false, true
+		if !l.reclaim.measured || s.view != nil && s.view.Index > l.core.Durable() {
+			if s.view != nil {
+				s.view, s.busy, l.reclaim.failed = nil, false, true
 			}
 			return
 		}
 	}
 	if l.parked {
-		// The state may be wrong, so it must not be saved.
-		if s.viewed != nil {
-			s.viewed, s.busy = nil, false
+		// The member is quarantined because its state may be wrong, so that state must not be saved.
+		if s.view != nil {
+			s.view, s.busy = nil, false
 		}
 		return
 	}
 	if !s.busy && l.restoring == nil {
 		l.startSnapshotOrTrim()
 	}
-	if s.viewed == nil {
+	if s.view == nil {
 		return
 	}
-	if s.viewed.Index <= l.core.SnapshotIndex() {
+	if s.view.Index <= l.core.SnapshotIndex() {
 		// A snapshot from the leader already covers the view.
-		s.viewed, s.busy = nil, false
-		l.settleSnapshots(l.core.SnapshotIndex())
+		s.view, s.busy = nil, false
+		l.resolveSnapshotRequests(l.core.SnapshotIndex())
 		return
 	}
-	if s.viewed.Index > l.core.Durable() {
+	if s.view.Index > l.core.Durable() {
 		return
 	}
-	l.effects.SaveSnapshot = &SaveSnapshot{Meta: l.core.SnapshotMeta(s.viewed.Index), Write: s.viewed.Write}
-	s.viewed, s.saving = nil, true
+	l.effects.SaveSnapshot = &SaveSnapshot{Meta: l.core.SnapshotMeta(s.view.Index), Write: s.view.Write}
+	s.view, s.saving = nil, true
 	// Entries that are applied from now on count towards the next snapshot. If this one fails, the
 	// earlier entries count again too.
 	s.savingEntries, s.savingBytes = s.entries, s.bytes
 	s.entries, s.bytes = 0, 0
 }
 
-// snapshotSaved handles the result of a SaveSnapshot.
-func (l *Loop) snapshotSaved(e SnapshotSaved) {
+// handleSnapshotSaved handles the result of a SaveSnapshot.
+func (l *Loop) handleSnapshotSaved(e SnapshotSaved) {
 	s := &l.snapshots
 	s.busy, s.saving = false, false
 	l.reclaim.failed = e.Err != nil
 	defer l.releaseHeld()
 	if e.Err != nil {
-		s.pauseTicks = retrySnapshotTicks
+		s.backoffTicks = retrySnapshotTicks
 		s.entries += s.savingEntries
 		s.bytes += s.savingBytes
 		l.failSnapshots(e.Err)
@@ -163,48 +165,48 @@ func (l *Loop) snapshotSaved(e SnapshotSaved) {
 		s.index, s.sizeBytes = e.Meta.Index, e.SizeBytes
 	}
 	l.core.SnapshotSaved(e.Meta, e.Base)
-	l.settleSnapshots(e.Meta.Index)
+	l.resolveSnapshotRequests(e.Meta.Index)
 }
 
-// askSnapshot registers a caller that wants a snapshot of everything applied so far. It answers at
+// requestSnapshot registers a caller that wants a snapshot of everything applied so far. It answers at
 // once if the last snapshot already includes that.
-func (l *Loop) askSnapshot(e SnapshotAsked) {
+func (l *Loop) requestSnapshot(e SnapshotAsked) {
 	s := &l.snapshots
 	switch {
 	case l.parked:
 		l.answer(Answer{ID: e.ID, Err: ErrParked})
 	case l.applied <= s.index:
 		l.answer(Answer{ID: e.ID, Index: s.index})
-	case len(s.asked) >= maxSnapshotRequests:
+	case len(s.requests) >= maxSnapshotRequests:
 		l.answer(Answer{ID: e.ID, Err: ErrOverloaded})
 	default:
-		s.asked = append(s.asked, snapshotRequest{id: e.ID, index: l.applied})
+		s.requests = append(s.requests, snapshotRequest{id: e.ID, index: l.applied})
 	}
 }
 
-// settleSnapshots answers the callers whose index is included in a snapshot at index.
-func (l *Loop) settleSnapshots(index raft.Index) {
+// resolveSnapshotRequests answers the callers whose index is included in a snapshot at index.
+func (l *Loop) resolveSnapshotRequests(index raft.Index) {
 	s := &l.snapshots
-	for len(s.asked) > 0 && s.asked[0].index <= index {
-		l.answer(Answer{ID: s.asked[0].id, Index: index})
-		s.asked = s.asked[1:]
+	for len(s.requests) > 0 && s.requests[0].index <= index {
+		l.answer(Answer{ID: s.requests[0].id, Index: index})
+		s.requests = s.requests[1:]
 	}
 }
 
 // failSnapshots answers all callers with an error.
 func (l *Loop) failSnapshots(err error) {
-	for _, request := range l.snapshots.asked {
+	for _, request := range l.snapshots.requests {
 		l.answer(Answer{ID: request.id, Err: err})
 	}
-	l.snapshots.asked = nil
+	l.snapshots.requests = nil
 }
 
 // cancelSnapshot answers a caller that has stopped waiting. The snapshot may still be taken.
 func (l *Loop) cancelSnapshot(id raft.RequestID) {
 	s := &l.snapshots
-	n := slices.IndexFunc(s.asked, func(r snapshotRequest) bool { return r.id == id })
+	n := slices.IndexFunc(s.requests, func(r snapshotRequest) bool { return r.id == id })
 	if n >= 0 {
-		s.asked = slices.Delete(s.asked, n, n+1)
+		s.requests = slices.Delete(s.requests, n, n+1)
 		l.answer(Answer{ID: id, Err: ErrOutcomeUnknown})
 	}
 }

@@ -11,17 +11,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// sole is the only member of a cluster. Its disk and its state machine are at once done
-// with what they get, one entry at a time.
-type sole struct {
+// singleMember is the only member of a cluster. Its disk and state machine finish their work at once, one entry
+// at a time.
+type singleMember struct {
 	t       *testing.T
 	disk    *rafttest.MemoryDisk
 	storage rafttest.OpenedStorage
 	loop    *replica.Loop
 	boot    uint64
-	// sequence is that of the last proposal.
+	// sequence is the last proposal's sequence number.
 	sequence uint64
-	// size is that of its snapshots, and failure ends them.
+	// size is the size of its snapshots. failure, unless nil, makes them fail.
 	size         int64
 	failure      error
 	commandBytes func([]byte) int
@@ -29,17 +29,17 @@ type sole struct {
 	taken []raft.Index
 }
 
-func newSole(t *testing.T) *sole {
+func newSingleMember(t *testing.T) *singleMember {
 	t.Helper()
 	first := raft.NewMembership(raft.Member{ID: 1, Name: "a", Address: "a:1"})
-	s := &sole{t: t, disk: rafttest.NewMemoryDisk(), size: 12 * 1000}
+	s := &singleMember{t: t, disk: rafttest.NewMemoryDisk(), size: 12 * 1000}
 	seedDisk(t, s.disk, &first)
 	s.start()
 	return s
 }
 
 // start starts it, again if it ran before, and waits until it leads.
-func (s *sole) start() {
+func (s *singleMember) start() {
 	s.t.Helper()
 	if s.boot++; s.boot > 1 {
 		must(s.t, s.disk.Crash())
@@ -60,7 +60,7 @@ func (s *sole) start() {
 }
 
 // tick lets time pass, and does what there is to do.
-func (s *sole) tick(ticks int) {
+func (s *singleMember) tick(ticks int) {
 	s.t.Helper()
 	for range ticks {
 		s.loop.Handle(replica.Tick{})
@@ -69,8 +69,8 @@ func (s *sole) tick(ticks int) {
 	}
 }
 
-// step does what the loop wants, and tells whether that was anything.
-func (s *sole) step() bool {
+// step performs the loop's effects, and reports whether there were any.
+func (s *singleMember) step() bool {
 	s.t.Helper()
 	e, err := s.loop.Effects()
 	must(s.t, err)
@@ -98,7 +98,7 @@ func (s *sole) step() bool {
 }
 
 // propose writes entries of 1000 bytes.
-func (s *sole) propose(entries int) {
+func (s *singleMember) propose(entries int) {
 	s.t.Helper()
 	for range entries {
 		s.sequence++
@@ -107,8 +107,8 @@ func (s *sole) propose(entries int) {
 	s.tick(1)
 }
 
-func TestAlsoAfterAStartASnapshotWaitsUntilTheLogHasGrownByAQuarterOfTheLast(t *testing.T) {
-	s := newSole(t)
+func TestSnapshotThresholdSurvivesRestart(t *testing.T) {
+	s := newSingleMember(t)
 	s.size = 100 * 1000
 	s.propose(12)
 	s.start()
@@ -121,7 +121,7 @@ func TestAlsoAfterAStartASnapshotWaitsUntilTheLogHasGrownByAQuarterOfTheLast(t *
 }
 
 func TestAStartAppliesTheWholeLogBeforeASnapshotIsTaken(t *testing.T) {
-	s := newSole(t)
+	s := newSingleMember(t)
 	s.propose(12)
 	s.failure = errors.New("the disk has no room for it")
 	s.propose(40)
@@ -133,7 +133,7 @@ func TestAStartAppliesTheWholeLogBeforeASnapshotIsTaken(t *testing.T) {
 }
 
 func TestCompressedCommandsCountWithTheirPlainSize(t *testing.T) {
-	s := newSole(t)
+	s := newSingleMember(t)
 	s.commandBytes = func([]byte) int { return 32 << 20 }
 	s.start()
 	if s.propose(1); len(s.taken) != 0 {

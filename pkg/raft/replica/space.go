@@ -16,7 +16,7 @@ const (
 	ampleHeadroomBytes = 256 << 20
 )
 
-// reportedSpace is what the loop was last told about the disk.
+// reportedSpace holds the disk measurements that were last reported to the loop.
 type reportedSpace struct {
 	// mu keeps reports in the order of their measurements.
 	mu       sync.Mutex
@@ -64,7 +64,7 @@ func (r *Replica) nextSpaceInterval() time.Duration {
 	return spaceInterval
 }
 
-// trim carries out Effects.Trim.
+// trim executes Effects.Trim.
 func (r *Replica) trim(storage Trimmer) {
 	base, err := storage.Trim()
 	if err != nil {

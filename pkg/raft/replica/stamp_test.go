@@ -25,10 +25,10 @@ func (r *recorder) Apply(entries []raft.Entry) []any {
 	return r.echo.Apply(entries)
 }
 
-func TestEntriesBearTheTimeOfTheClockThatWasInjected(t *testing.T) {
+func TestEntryTimestampsUseInjectedClock(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		seen := &recorder{}
-		// A clock whose wall reading lies by ten years, as a badly set one does.
+		// The wall clock is wrong by ten years.
 		now := func() time.Time { return time.Now().AddDate(-10, 0, 0) }
 		c := startCluster(t, 1, func(o *replica.Options) { o.StateMachine, o.Now = seen, now })
 		c.leader()

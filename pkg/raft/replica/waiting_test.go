@@ -11,8 +11,8 @@ import (
 // TestReadsThatGaveUpAreForgotten has a follower learn how far it must apply the log
 // for each read, while it gets no entries: its disk is full for a long time.
 func TestReadsThatGaveUpAreForgotten(t *testing.T) {
-	n := newLone(t)
-	n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 1, Session: 1})
+	n := newScriptedMember(t)
+	n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 1, Session: 1})
 	n.work()
 	before := heapBytes()
 	const reads = 20_000
@@ -23,14 +23,14 @@ func TestReadsThatGaveUpAreForgotten(t *testing.T) {
 		if len(sent) == 0 || sent[len(sent)-1].Kind != raft.KindReadIndex {
 			t.Fatalf("read %d: sent %+v, want the question to the leader", i, sent)
 		}
-		n.hear(raft.Message{Kind: raft.KindReadIndexReply, From: 2, Term: 1, LogIndex: 1000, Reads: sent[len(sent)-1].Reads})
+		n.receive(raft.Message{Kind: raft.KindReadIndexReply, From: 2, Term: 1, LogIndex: 1000, Reads: sent[len(sent)-1].Reads})
 		n.work()
 		n.loop.Handle(replica.Cancelled{ID: id})
 		if err := n.onlyAnswer(id); err != replica.ErrNotCaughtUp {
 			t.Fatalf("read %d: %v, want %v", i, err, replica.ErrNotCaughtUp)
 		}
 		if i%10 == 0 {
-			n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 1, Session: 1})
+			n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 1, Session: 1})
 			n.loop.Handle(replica.Tick{})
 		}
 	}
@@ -40,11 +40,11 @@ func TestReadsThatGaveUpAreForgotten(t *testing.T) {
 	runtime.KeepAlive(n)
 }
 
-// TestReadsGatherWhileTheLeaderIsAsked has callers come while a question to the leader
-// is under way: they share the next one, which goes with the answer or the next tick.
+// Callers arrive while a ReadIndex request is in flight. They share the next request, which is sent after the
+// reply or at the next tick.
 func TestReadsGatherWhileTheLeaderIsAsked(t *testing.T) {
-	n := newLone(t)
-	n.hear(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 1, Session: 1})
+	n := newScriptedMember(t)
+	n.receive(raft.Message{Kind: raft.KindHeartbeat, From: 2, Term: 1, Session: 1})
 	n.work()
 	callers := uint64(1) << 63
 	// ask has two callers come and returns the questions that follow.
@@ -62,7 +62,7 @@ func TestReadsGatherWhileTheLeaderIsAsked(t *testing.T) {
 	if len(first) != 1 || first[0].Kind != raft.KindReadIndex {
 		t.Fatalf("two callers: sent %+v, want one question", first)
 	}
-	n.hear(raft.Message{Kind: raft.KindReadIndexReply, From: 2, Term: 1, Reads: first[0].Reads})
+	n.receive(raft.Message{Kind: raft.KindReadIndexReply, From: 2, Term: 1, Reads: first[0].Reads})
 	if second, answers := n.work(); len(answers) != 1 || len(second) != 1 || second[0].Kind != raft.KindReadIndex {
 		t.Fatalf("with the answer: answers %+v, sent %+v, want one of each", answers, second)
 	}

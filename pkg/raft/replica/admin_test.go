@@ -188,10 +188,10 @@ func TestElectionsTransfersAndQueuesAreCounted(t *testing.T) {
 	})
 }
 
-// TestChangeThatASnapshotPassedIsNotTakenForAnothers lets a leader lose its place, and
-// its change, to one that sends a snapshot from beyond and makes a change of its own.
-func TestChangeThatASnapshotPassedIsNotTakenForAnothers(t *testing.T) {
-	n := newLone(t)
+// A leader with a pending change is deposed. Its successor sends a snapshot beyond that change, and makes a
+// change of its own.
+func TestMembershipChangeOvertakenBySnapshot(t *testing.T) {
+	n := newScriptedMember(t)
 	term := n.lead()
 	before := n.loop.Membership().Membership
 	id := raft.RequestID{Boot: 1, Sequence: 1 << 63}
@@ -199,14 +199,14 @@ func TestChangeThatASnapshotPassedIsNotTakenForAnothers(t *testing.T) {
 	if _, answers := n.work(); len(answers) > 0 {
 		t.Fatalf("a change that nobody heard of is answered: %+v", answers)
 	}
-	n.hear(raft.Message{Kind: raft.KindInstallSnapshot, From: 3, Term: term + 1, Snapshot: &raft.SnapshotMeta{
+	n.receive(raft.Message{Kind: raft.KindInstallSnapshot, From: 3, Term: term + 1, Snapshot: &raft.SnapshotMeta{
 		Index: 15, Term: term + 1, Membership: before, MembershipIndex: 1,
 	}})
 	_, answers := n.work()
 	other := before
 	other.Members = append(append([]raft.Member(nil), before.Members...), raft.Member{ID: 88, Name: "y", Address: "y:1"})
 	other.Learners = []raft.MemberID{88}
-	n.hear(raft.Message{
+	n.receive(raft.Message{
 		Kind: raft.KindAppendEntries, From: 3, Term: term + 1, LogIndex: 15, LogTerm: term + 1, Commit: 16,
 		Entries: []raft.Entry{{Index: 16, Term: term + 1, Kind: raft.EntryMembership, Membership: &other}},
 	})
@@ -220,9 +220,9 @@ func TestChangeThatASnapshotPassedIsNotTakenForAnothers(t *testing.T) {
 	}
 }
 
-// TestWhoAsksARemovedMemberIsToldThatNothingHappened asks it while it still knows the
-// leader, who leads on without it, and when it knows none any more.
-func TestWhoAsksARemovedMemberIsToldThatNothingHappened(t *testing.T) {
+// Requests reach a removed member first while it still knows the leader, and then after it has forgotten the
+// leader.
+func TestRemovedMemberRefusesRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c := startCluster(t, 3, nil)
 		leader := c.replicas[c.leader()]

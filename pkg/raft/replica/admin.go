@@ -21,12 +21,12 @@ type adminRequest struct {
 	term  raft.Term
 }
 
-func (l *Loop) askChange(e ChangeAsked) {
+func (l *Loop) requestChange(e ChangeAsked) {
 	l.adminRequests.byID[e.ID] = &adminRequest{id: e.ID}
 	l.core.ChangeMembership(e.ID, e.Change)
 }
 
-func (l *Loop) askTransfer(e TransferAsked) {
+func (l *Loop) requestTransfer(e TransferAsked) {
 	l.adminRequests.byID[e.ID] = &adminRequest{id: e.ID}
 	l.core.TransferLeadership(e.ID, e.To)
 }
@@ -34,61 +34,62 @@ func (l *Loop) askTransfer(e TransferAsked) {
 // resolveAdminRequest handles a result from the core. It returns false, and does nothing, if the result
 // belongs to no admin request.
 func (l *Loop) resolveAdminRequest(r raft.ProposalResult) bool {
-	o := l.adminRequests.byID[r.ID]
-	if o == nil {
+	req := l.adminRequests.byID[r.ID]
+	if req == nil {
 		return false
 	}
 	switch {
 	case r.Reason != raft.ReasonNone:
-		l.finishAdminRequest(o, Answer{Err: &RefusedError{Reason: r.Reason}})
+		l.finishAdminRequest(req, Answer{Err: &RefusedError{Reason: r.Reason}})
 	case r.Index == 0:
-		l.finishAdminRequest(o, Answer{})
+		// A successful leadership transfer has no log entry.
+		l.finishAdminRequest(req, Answer{})
 	default:
-		o.index, o.term = r.Index, r.Term
+		req.index, req.term = r.Index, r.Term
 		if old := l.adminRequests.changing; old != nil {
 			// The core accepted a new change. So the old change's entry was either overwritten or
 			// completed by another leader, and the loop can't tell which.
 			l.finishAdminRequest(old, Answer{Err: ErrOutcomeUnknown})
 		}
-		l.adminRequests.changing = o
+		l.adminRequests.changing = req
 	}
 	return true
 }
 
-// settleChange answers the pending membership change once its final configuration is applied. That
+// resolveAppliedChange answers the pending membership change once its final configuration is applied. That
 // is the change's own entry or, after joint consensus, the entry that leaves the joint
 // configuration.
-func (l *Loop) settleChange(entries []raft.Entry) {
+func (l *Loop) resolveAppliedChange(entries []raft.Entry) {
 	for i := range entries {
-		e, o := &entries[i], l.adminRequests.changing
+		e, req := &entries[i], l.adminRequests.changing
 		switch {
-		case o == nil || e.Index < o.index:
-		case e.Index == o.index && e.Term != o.term:
-			l.finishAdminRequest(o, Answer{Err: &RefusedError{Reason: raft.ReasonNotLeader}})
+		case req == nil || e.Index < req.index:
+		case e.Index == req.index && e.Term != req.term:
+			l.finishAdminRequest(req, Answer{Err: &RefusedError{Reason: raft.ReasonNotLeader}})
 		case e.Membership != nil && !e.Membership.IsJoint():
-			l.finishAdminRequest(o, Answer{Index: e.Index})
+			l.finishAdminRequest(req, Answer{Index: e.Index})
 		}
 	}
 }
 
-// settleRestoredChange answers the pending membership change if a restored snapshot covers its
+// resolveRestoredChange answers the pending membership change if a restored snapshot covers its
 // index. The snapshot doesn't say which entry was committed there, so the outcome is unknown.
-func (l *Loop) settleRestoredChange(meta *raft.SnapshotMeta) {
-	if o := l.adminRequests.changing; o != nil && o.index <= meta.Index {
-		l.finishAdminRequest(o, Answer{Err: ErrOutcomeUnknown})
+func (l *Loop) resolveRestoredChange(meta *raft.SnapshotMeta) {
+	if req := l.adminRequests.changing; req != nil && req.index <= meta.Index {
+		l.finishAdminRequest(req, Answer{Err: ErrOutcomeUnknown})
 	}
 }
 
 // cancelAdminRequest answers a request whose caller has stopped waiting. The request may still take effect.
-func (l *Loop) cancelAdminRequest(o *adminRequest) {
-	l.finishAdminRequest(o, Answer{Err: ErrOutcomeUnknown})
+func (l *Loop) cancelAdminRequest(req *adminRequest) {
+	l.finishAdminRequest(req, Answer{Err: ErrOutcomeUnknown})
 }
 
-func (l *Loop) finishAdminRequest(o *adminRequest, a Answer) {
-	if l.adminRequests.changing == o {
+func (l *Loop) finishAdminRequest(req *adminRequest, a Answer) {
+	if l.adminRequests.changing == req {
 		l.adminRequests.changing = nil
 	}
-	delete(l.adminRequests.byID, o.id)
-	a.ID = o.id
+	delete(l.adminRequests.byID, req.id)
+	a.ID = req.id
 	l.answer(a)
 }

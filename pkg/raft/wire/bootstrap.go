@@ -12,15 +12,15 @@ type Bootstrap struct {
 	ClusterID string
 	// Initialized is set if the node already has a first configuration.
 	Initialized bool
-	// Members lists, before initialization, the node and all that it has reached, sorted by
+	// Members lists, before initialization, the node and the peers it has reached, sorted by
 	// name. Afterwards it lists the members of the active configuration, sorted by ID, and
 	// is empty while there is none.
 	Members []raft.Member
 	// FirstMembership is the configuration that the cluster began with, known
 	// to initialised nodes.
 	FirstMembership *raft.Membership
-	// MaxFeatureLevel is the newest feature level that the node's program knows.
-	// It is 0 from a program that sends neither this field nor those below.
+	// MaxFeatureLevel is the newest feature level that the node's program supports. It is 0 if the program is
+	// too old to send this field and the later ones.
 	MaxFeatureLevel uint64
 	// FirstFeatureLevel is the newest level that all members knew when the cluster
 	// formed. It is 0 if the node has started since then.
@@ -33,10 +33,11 @@ type Bootstrap struct {
 	AppliedIndex    uint64
 	MemoryUsedBytes uint64
 	VolumeUsedBytes uint64
-	// PurgedRevision is the last purge whose values the node's log and snapshots lack, or 0.
-	// PurgeDetail is why its rewrite fails or, with a revision, which other files may hold them.
+	// PurgedRevision is the last purge whose values are gone from the node's log and snapshots, or 0.
 	PurgedRevision uint64
-	PurgeDetail    string
+	// PurgeDetail says why rewriting those files fails. If PurgedRevision is set, it says which other files may
+	// still hold the values.
+	PurgeDetail string
 	// StaleCause is the likely reason why the node is stale, or empty if it isn't.
 	StaleCause string
 	// StalenessMillis is the age of a stale node's last successful read barrier.

@@ -8,14 +8,13 @@ import (
 	"github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// maxNesting is the depth of the deepest value, with room for fields to come.
-// Deeper input is refused before it can exhaust the stack.
+// maxNesting limits the depth of a value, with a margin for future fields. Deeper input is refused before it can
+// exhaust the stack.
 const maxNesting = 16
 
-// handle is the one dialect of msgpack in use: structs are arrays, and byte
-// strings are told from text. Nothing changes it after initialisation, which
-// is what makes sharing it safe.
-var handle = func() *codec.MsgpackHandle {
+// msgpackHandle configures msgpack: structs are arrays, and byte strings are distinct from text. It is safe to
+// share because it never changes after initialisation.
+var msgpackHandle = func() *codec.MsgpackHandle {
 	h := new(codec.MsgpackHandle)
 	h.WriteExt = true
 	h.StructToArray = true
@@ -34,7 +33,7 @@ type encoder struct {
 func (e *encoder) encode(v any) ([]byte, error) {
 	e.buf = e.buf[:0]
 	if e.enc == nil {
-		e.enc = codec.NewEncoderBytes(&e.buf, handle)
+		e.enc = codec.NewEncoderBytes(&e.buf, msgpackHandle)
 	} else {
 		e.enc.ResetBytes(&e.buf)
 	}
@@ -49,15 +48,14 @@ type decoder struct {
 	dec *codec.Decoder
 }
 
-// decode reads the one value that data holds into v, which must point to a
-// zero value: fields that are missing at the end of an array keep what they
-// had. Strings and byte strings in v are copies.
+// decode decodes the single value in data into v. v must point to a zero value, because fields that are missing
+// from the end of an array are left unchanged. Strings and byte strings in v are copies.
 func (d *decoder) decode(data []byte, v any) error {
 	if len(data) == 0 {
 		return fmt.Errorf("decode %T: %w", v, ErrTruncated)
 	}
 	if d.dec == nil {
-		d.dec = codec.NewDecoderBytes(data, handle)
+		d.dec = codec.NewDecoderBytes(data, msgpackHandle)
 	} else {
 		d.dec.ResetBytes(data)
 	}
@@ -70,8 +68,8 @@ func (d *decoder) decode(data []byte, v any) error {
 	return nil
 }
 
-// classify tells input that ends early from input that is wrong. The codec
-// reports the end of its input only in the text of a wrapped error.
+// classify maps a codec error to ErrTruncated or ErrMalformed. It matches the text, because the codec reports
+// the end of its input in no other way.
 func classify(err error) error {
 	if strings.Contains(err.Error(), io.EOF.Error()) {
 		return ErrTruncated

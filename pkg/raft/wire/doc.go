@@ -45,7 +45,7 @@
 //
 // # Guarantees
 //
-// Decoding never panics, and the frame limits bound its allocations. Damage, truncation,
+// Decoding never panics, and the frame limits bound its allocations. Corruption, truncation,
 // trailing bytes, excess size and unknown versions each have their own error. Equal
 // memberships, and equal snapshot descriptions, encode to equal bytes.
 //

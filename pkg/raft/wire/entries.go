@@ -15,14 +15,13 @@ type entryHead struct {
 	Kind       raft.EntryKind
 	DataBytes  uint32
 	Membership *membership
-	// The envelope: who proposed the entry, and the leader's stamp.
+	// Origin identifies the proposal, and the times are the leader's timestamps.
 	Origin        origin
 	TimeMillis    uint64
 	ElapsedMillis uint64
 }
 
-// usualHeadBytes is what the head of a command takes in msgpack: room for all heads
-// is made at once.
+// usualHeadBytes is the typical encoded size of a command's entryHead. It is used to preallocate the buffer.
 const usualHeadBytes = 64
 
 // origin mirrors raft.Origin. Fields are only ever added, and only at the end.
@@ -49,13 +48,13 @@ type Entries struct {
 // NewEntries wraps entries for sharing, without encoding them.
 func NewEntries(entries []raft.Entry) *Entries { return &Entries{entries: entries} }
 
-// Same reports whether e wraps the very slice that is passed.
+// Same reports whether e wraps the given slice itself, rather than an equal copy.
 func (e *Entries) Same(entries []raft.Entry) bool {
 	return len(e.entries) == len(entries) && (len(entries) == 0 || &e.entries[0] == &entries[0])
 }
 
-// encoded does the encoding, the first time it is called.
-func (e *Entries) encoded() error {
+// encodeOnce encodes the entries on the first call, and returns that call's error every time.
+func (e *Entries) encodeOnce() error {
 	e.once.Do(func() { e.err = e.encode() })
 	return e.err
 }
@@ -68,7 +67,7 @@ func (e *Entries) encode() error {
 	size := 0
 	for i := range e.entries {
 		entry := &e.entries[i]
-		// Counted before the conversion to 32 bits could cut it short.
+		// Check the size before the conversion to 32 bits can truncate it.
 		size += len(entry.Data)
 		if size > MaxFrameBytes {
 			return fmt.Errorf("encode entries from %d: %w: over %d bytes of data", e.entries[0].Index, ErrTooLarge, MaxFrameBytes)
@@ -91,7 +90,7 @@ func (e *Entries) encode() error {
 		return fmt.Errorf("encode entries from %d: %w: %d entries", e.entries[0].Index, ErrTooLarge, len(heads))
 	}
 	e.headBytes = len(head)
-	e.payload.pieces = make([][]byte, 0, 1+len(e.entries))
+	e.payload.buffers = make([][]byte, 0, 1+len(e.entries))
 	e.payload.add(head)
 	for i := range e.entries {
 		e.payload.add(e.entries[i].Data)
@@ -99,16 +98,16 @@ func (e *Entries) encode() error {
 	return nil
 }
 
-// decodeEntries reads entries whose heads take headBytes of what c holds. The
-// entries' data is part of c's bytes, not a copy.
-func decodeEntries(dec *decoder, c *cutter, headBytes uint32) ([]raft.Entry, error) {
+// decodeEntries consumes headBytes of entry heads from c, and then the entries' data. The returned entries share
+// that data with c.
+func decodeEntries(dec *decoder, c *payloadCursor, headBytes uint32) ([]raft.Entry, error) {
 	if headBytes == 0 {
 		return nil, nil
 	}
 	if headBytes > MaxReflectedBytes {
 		return nil, fmt.Errorf("%w: %d bytes of entry heads, limit %d", ErrTooLarge, headBytes, MaxReflectedBytes)
 	}
-	data, err := c.cut(headBytes)
+	data, err := c.next(headBytes)
 	if err != nil {
 		return nil, err
 	}
@@ -123,7 +122,7 @@ func decodeEntries(dec *decoder, c *cutter, headBytes uint32) ([]raft.Entry, err
 			Index: h.Index, Term: h.Term, Kind: h.Kind,
 			Origin: raft.Origin(h.Origin), TimeMillis: h.TimeMillis, ElapsedMillis: h.ElapsedMillis,
 		}
-		if entries[i].Data, err = c.cut(h.DataBytes); err != nil {
+		if entries[i].Data, err = c.next(h.DataBytes); err != nil {
 			return nil, fmt.Errorf("entry %d: %w", h.Index, err)
 		}
 		if h.Membership != nil {

@@ -13,7 +13,7 @@ var (
 	ErrKind = errors.New("unexpected frame")
 	// ErrTooLarge: longer than the limit that applies. Encoders return it too.
 	ErrTooLarge = errors.New("too large")
-	// ErrChecksum: the bytes were damaged on their way.
+	// ErrChecksum: the bytes were corrupted in transit.
 	ErrChecksum = errors.New("checksum mismatch")
 	// ErrTruncated: the bytes end too early.
 	ErrTruncated = errors.New("truncated")

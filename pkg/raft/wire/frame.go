@@ -9,7 +9,7 @@ import (
 	"math"
 )
 
-// Limits of what a frame may hold. Longer ones are neither written nor read.
+// Size limits of frames. Larger frames are neither written nor read.
 const (
 	// MaxFrameBytes bounds control and payload of one frame together. A
 	// command has at most 4 MiB, so one entry always fits.
@@ -33,8 +33,7 @@ const (
 	magic = 0xC5
 	// frameVersion is the version of the frame's layout.
 	frameVersion = 1
-	// knownFeatures are the feature bits that this program understands: none
-	// has been given out yet.
+	// knownFeatures holds the feature bits that this program understands. None is defined yet.
 	knownFeatures = 0
 )
 
@@ -59,22 +58,22 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// payload is the raw part of a frame, in pieces that follow each other on the
-// wire, with what is needed to put it behind any header.
+// payload is the raw part of a frame, as buffers that are written in order. It tracks their total size and
+// checksum, so that several frames can share it.
 type payload struct {
-	pieces [][]byte
-	bytes  int
-	crc    uint32
+	buffers [][]byte
+	bytes   int
+	crc     uint32
 }
 
-// add appends a piece, which must not change until the frame is written.
-func (p *payload) add(piece []byte) {
-	if len(piece) == 0 {
+// add appends a buffer, which must not change until the frame is written.
+func (p *payload) add(buf []byte) {
+	if len(buf) == 0 {
 		return
 	}
-	p.pieces = append(p.pieces, piece)
-	p.bytes += len(piece)
-	p.crc = crc32.Update(p.crc, castagnoli, piece)
+	p.buffers = append(p.buffers, buf)
+	p.bytes += len(buf)
+	p.crc = crc32.Update(p.crc, castagnoli, buf)
 }
 
 // Writer writes frames to one stream. It makes many small writes, so the
@@ -132,16 +131,16 @@ func (w *Writer) write(kind Kind, control []byte, p *payload) error {
 	if _, err := w.w.Write(control); err != nil {
 		return fmt.Errorf("write frame: %w", err)
 	}
-	for _, piece := range p.pieces {
-		if _, err := w.w.Write(piece); err != nil {
+	for _, buf := range p.buffers {
+		if _, err := w.w.Write(buf); err != nil {
 			return fmt.Errorf("write frame: %w", err)
 		}
 	}
 	return nil
 }
 
-// Reader reads frames from one stream. After an error the stream is of no
-// more use. A Reader is not safe for concurrent use.
+// Reader reads frames from one stream. After an error, the stream must be closed. A Reader is not safe for
+// concurrent use.
 type Reader struct {
 	r       io.Reader
 	limit   int
@@ -156,7 +155,7 @@ type Reader struct {
 // payload together exceed limit bytes.
 func NewReader(r io.Reader, limit int) *Reader { return &Reader{r: r, limit: limit} }
 
-// SetLimit changes the limit for the frames to come.
+// SetLimit changes the size limit for later frames.
 func (r *Reader) SetLimit(limit int) { r.limit = limit }
 
 // Next reads one frame and verifies it. It returns io.EOF when the stream ends
@@ -171,8 +170,8 @@ func (r *Reader) Next() (Frame, error) {
 	if f.control, err = r.readBody(&r.control, control); err != nil {
 		return Frame{}, err
 	}
-	// The payload of a message becomes the message's own data. That of a chunk
-	// is copied by whoever reads it, so its buffer serves for the next one.
+	// A decoded message keeps references into its payload, so it needs a new buffer. The caller copies a
+	// snapshot chunk, so that buffer is reused.
 	buffer := new([]byte)
 	if kind == KindSnapshotChunk {
 		buffer = &r.chunk
@@ -239,8 +238,7 @@ func (r *Reader) readBody(buffer *[]byte, n int) ([]byte, error) {
 	return data, nil
 }
 
-// readError gives the end of the stream within a frame its own name and leaves
-// the stream's other errors what they are.
+// readError wraps an error from reading within a frame, and maps EOF to ErrTruncated.
 func readError(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		err = ErrTruncated
@@ -248,9 +246,8 @@ func readError(err error) error {
 	return fmt.Errorf("read frame: %w", err)
 }
 
-// notProtocol tells what the bytes are instead, as far as that is plain: a TLS
-// record begins with its type, of which 20 to 23 are in use, and the major version 3
-// (RFC 8446, section 5.1).
+// notProtocol returns an ErrNotProtocol that describes the unexpected bytes. It recognizes a TLS record, which
+// begins with a type from 20 to 23 and the major version 3 (RFC 8446, section 5.1).
 func notProtocol(data []byte) error {
 	if len(data) > 1 && data[0] >= 20 && data[0] <= 23 && data[1] == 3 {
 		return fmt.Errorf("read frame: %w: the peer speaks TLS, and this node doesn't", ErrNotProtocol)
@@ -258,8 +255,8 @@ func notProtocol(data []byte) error {
 	return fmt.Errorf("read frame: %w: it begins with %.16q", ErrNotProtocol, data)
 }
 
-// Frame is a frame that arrived intact. It is valid until the next call of
-// Next; what its methods return stays valid, except for a chunk's data.
+// Frame is a received frame with a valid checksum. It is valid until the next call of Next. The values that its
+// methods return stay valid, except for a snapshot chunk's data.
 type Frame struct {
 	Kind    Kind
 	reader  *Reader
@@ -276,7 +273,7 @@ func (f *Frame) decode(kind Kind, v any) error {
 	return f.reader.dec.decode(f.control, v)
 }
 
-// decodeControl does the same for a frame that must not have a payload.
+// decodeControl is like decode, but fails if the frame has a payload.
 func (f *Frame) decodeControl(kind Kind, v any) error {
 	if err := f.decode(kind, v); err != nil {
 		return err
@@ -287,19 +284,19 @@ func (f *Frame) decodeControl(kind Kind, v any) error {
 	return nil
 }
 
-// cutter cuts a payload into pieces.
-type cutter struct{ rest []byte }
+// payloadCursor consumes a payload from front to back.
+type payloadCursor struct{ rest []byte }
 
-// cut returns the next n bytes, or an error if there are fewer. The piece has
-// no spare capacity, so appending to it can't touch its neighbour.
-func (c *cutter) cut(n uint32) ([]byte, error) {
+// next returns the next n bytes, or an error if there are fewer. The result has no spare capacity, so appending
+// to it can't overwrite the following bytes.
+func (c *payloadCursor) next(n uint32) ([]byte, error) {
 	if n > math.MaxInt32 || int(n) > len(c.rest) {
 		return nil, fmt.Errorf("%w: %d bytes wanted, %d left in the payload", ErrMalformed, n, len(c.rest))
 	}
-	piece := c.rest[:n:n]
+	buf := c.rest[:n:n]
 	c.rest = c.rest[n:]
 	if n == 0 {
 		return nil, nil
 	}
-	return piece, nil
+	return buf, nil
 }

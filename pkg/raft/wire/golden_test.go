@@ -51,7 +51,7 @@ var golden = []struct {
 	}, "c501030000000023000000008cd92d68dc001a070102030000000405c200c200c0c0c0c0060000c0c20000c294030902cdabcd"},
 }
 
-func TestFramesAreWrittenAsEver(t *testing.T) {
+func TestWriterMatchesGoldenFrames(t *testing.T) {
 	for _, g := range golden {
 		data := written(t, func(w *wire.Writer) error { return w.WriteMessage(&g.message, nil) })
 		if got := hex.EncodeToString(data); got != g.frame {

@@ -1,15 +1,14 @@
 package wire
 
-// Gossip follows the last field of a Hello or a Welcome. Older programs ignore it
-// and send none. Fields are only ever added, and only at the end.
+// Gossip carries the sender's status and the peer addresses that it knows. It follows the last field of a Hello
+// or a Welcome. Older programs ignore it and send none. Fields are only ever added, and only at the end.
 type Gossip struct {
-	// Process is random and not 0. It tells apart two processes that run on copies
-	// of one data directory.
+	// Process is a random, non-zero ID. It distinguishes two processes that run on copies of one data directory.
 	Process uint64
 	// HasLeader reports whether the sender leads or follows a leader.
 	HasLeader bool
-	// Locations lists the most important first. The writer omits those that don't
-	// fit in MaxHelloBytes.
+	// Locations lists known addresses, the most important first. The writer omits those that don't fit in
+	// MaxHelloBytes.
 	Locations []Location
 	// Current is set if the sender has recently passed a read barrier, and serves forwarded reads.
 	Current bool
@@ -45,8 +44,8 @@ const (
 	locationOverheadBytes = 16
 )
 
-// fitted returns g without the locations that exceed maxLocationsBytes.
-func (g Gossip) fitted() Gossip {
+// truncated returns g without the locations that exceed maxLocationsBytes.
+func (g Gossip) truncated() Gossip {
 	bytes := 0
 	for i, l := range g.Locations {
 		bytes += len(l.Host) + len(l.IP) + locationOverheadBytes
@@ -60,12 +59,12 @@ func (g Gossip) fitted() Gossip {
 
 // WriteHelloGossip writes h and g as one frame of KindHello.
 func (w *Writer) WriteHelloGossip(h *Hello, g Gossip) error {
-	return w.writeControl(KindHello, &helloGossip{*h, g.fitted()}, MaxHelloBytes)
+	return w.writeControl(KindHello, &helloGossip{*h, g.truncated()}, MaxHelloBytes)
 }
 
 // WriteWelcomeGossip writes v and g as one frame of KindWelcome.
 func (w *Writer) WriteWelcomeGossip(v *Welcome, g Gossip) error {
-	return w.writeControl(KindWelcome, &welcomeGossip{*v, g.fitted()}, MaxHelloBytes)
+	return w.writeControl(KindWelcome, &welcomeGossip{*v, g.truncated()}, MaxHelloBytes)
 }
 
 // HelloGossip decodes a frame of KindHello. Gossip is zero if the frame has none.

@@ -31,7 +31,7 @@ const (
 	PurposeForward Purpose = 7
 )
 
-// String returns the purpose as people read it.
+// String returns the purpose's name.
 func (p Purpose) String() string {
 	switch p {
 	case PurposeControl:
@@ -60,18 +60,18 @@ type Hello struct {
 	ClusterID   string
 	Purpose     Purpose
 	From        raft.MemberID
-	// To is the member that the sender believes to reach, or NoMember when it
-	// knows only an address.
+	// To is the member that the sender expects to reach, or NoMember if it knows only an address.
 	To raft.MemberID
 	// Boot differs at each start of the sender's process.
 	Boot uint64
-	// Name and Address are those of the sender's node. At this address a
-	// member can be answered before its membership has arrived.
-	Name    string
+	// Name is the name of the sender's node.
+	Name string
+	// Address is the sender's address. It lets the receiver reply before it has a membership that lists the
+	// sender.
 	Address string
 }
 
-// Refusal says why a connection was turned away.
+// Refusal says why a connection was rejected.
 type Refusal uint8
 
 // The refusals. Their numbers are part of the format.
@@ -82,8 +82,7 @@ const (
 	RefusedVersion Refusal = 1
 	// RefusedCluster: the peer belongs to another cluster.
 	RefusedCluster Refusal = 2
-	// RefusedMember: the peer meant another member than the one it reached, or
-	// it claims the ID of the one it reached.
+	// RefusedMember: Hello.To names another member than the receiver, or Hello.From is the receiver's own ID.
 	RefusedMember Refusal = 3
 	// RefusedBusy: a limit on connections or streams is reached. Retry later.
 	RefusedBusy Refusal = 4
@@ -91,9 +90,8 @@ const (
 	RefusedPurpose Refusal = 5
 )
 
-// Welcome answers a Hello. It names this side even when it refuses, so that
-// both sides can say what didn't match. Gossip follows its last field, so new
-// fields belong there.
+// Welcome is the reply to a Hello. It identifies its sender even in a rejection, so that both sides can report
+// the mismatch. Gossip follows its last field, so new fields belong there.
 type Welcome struct {
 	// Protocol is the version in use from here on; 0 when refused.
 	Protocol  uint16

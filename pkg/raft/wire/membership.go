@@ -9,9 +9,8 @@ import (
 // formatV1 is the first byte of every value that is stored by itself.
 const formatV1 = 1
 
-// The types below mirror those of package raft. They are types of their own so
-// that the order of fields, which is the format, stands here and nowhere else:
-// fields are only ever added, and only at the end.
+// The types below mirror types of package raft. They are separate so that only this package defines the order of
+// fields, which is the format. Fields are only ever added, and only at the end.
 
 type member struct {
 	ID      uint64
@@ -42,7 +41,7 @@ func EncodeMembership(m *raft.Membership) ([]byte, error) {
 	return encodeStored(&v)
 }
 
-// DecodeMembership reads what EncodeMembership wrote. Empty lists are nil.
+// DecodeMembership decodes the result of EncodeMembership. Empty lists are nil.
 func DecodeMembership(data []byte) (raft.Membership, error) {
 	var v membership
 	if err := decodeStored(data, &v); err != nil {
@@ -58,7 +57,7 @@ func EncodeSnapshotMeta(m *raft.SnapshotMeta) ([]byte, error) {
 	return encodeStored(&v)
 }
 
-// DecodeSnapshotMeta reads what EncodeSnapshotMeta wrote. Empty lists are nil.
+// DecodeSnapshotMeta decodes the result of EncodeSnapshotMeta. Empty lists are nil.
 func DecodeSnapshotMeta(data []byte) (raft.SnapshotMeta, error) {
 	var v snapshotMeta
 	if err := decodeStored(data, &v); err != nil {

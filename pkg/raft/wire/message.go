@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// The types below mirror those of package raft, with the bulky parts moved to
+// The types below mirror types of package raft, with the bulky parts moved to
 // the payload. Fields are only ever added, and only at the end.
 
 type message struct {
@@ -23,7 +23,7 @@ type message struct {
 	Reject        bool
 	Reason        raft.Reason
 	Transfer      bool
-	// EntryHeadBytes is how much of the payload the heads of the entries take.
+	// EntryHeadBytes is the size of the encoded entry heads at the start of the payload.
 	EntryHeadBytes uint32
 	Snapshot       *snapshotMeta
 	Proposals      []proposalHead
@@ -36,7 +36,7 @@ type message struct {
 	StateIndex raft.Index
 	StateSum   []byte
 	Parked     bool
-	// StateVersion is that of StateSum, Replaced the sender's count.
+	// StateVersion identifies the hash function of StateSum.
 	StateVersion uint32
 	Replaced     uint64
 	Told         bool
@@ -80,13 +80,12 @@ func (w *Writer) WriteMessage(m *raft.Message, shared *Entries) error {
 	if !shared.Same(m.Entries) {
 		return fmt.Errorf("write message: shared entries are not those of the message")
 	}
-	if err := shared.encoded(); err != nil {
+	if err := shared.encodeOnce(); err != nil {
 		return fmt.Errorf("write message: %w", err)
 	}
-	// The shared pieces belong to other writers too: without spare capacity,
-	// adding to them makes a copy.
+	// Other writers share the list of buffers. Clip it, so that adding to it makes a copy.
 	p := shared.payload
-	p.pieces = slices.Clip(p.pieces)
+	p.buffers = slices.Clip(p.buffers)
 	for i := range m.Proposals {
 		p.add(m.Proposals[i].Data)
 		if p.bytes > MaxFrameBytes {
@@ -149,9 +148,8 @@ func newMessage(m *raft.Message) message {
 	return out
 }
 
-// Message decodes a frame of KindMessage. The data of entries and proposals is
-// part of the frame's payload, which nothing else uses. Kinds and reasons are
-// passed on as they are: which ones exist is for package raft to say.
+// Message decodes a frame of KindMessage. The data of entries and proposals points into the frame's payload,
+// which is not reused. Message leaves the validation of kinds and reasons to package raft.
 func (f *Frame) Message() (raft.Message, error) {
 	v := &f.reader.message
 	*v = message{}
@@ -165,13 +163,13 @@ func (f *Frame) Message() (raft.Message, error) {
 	default:
 		return raft.Message{}, fmt.Errorf("decode message: %w: the hash of a state has %d bytes", ErrMalformed, n)
 	}
-	c := cutter{f.payload}
+	c := payloadCursor{f.payload}
 	var err error
 	if m.Entries, err = decodeEntries(&f.reader.dec, &c, v.EntryHeadBytes); err != nil {
 		return raft.Message{}, fmt.Errorf("decode message: %w", err)
 	}
 	for i, p := range v.Proposals {
-		if m.Proposals[i].Data, err = c.cut(p.DataBytes); err != nil {
+		if m.Proposals[i].Data, err = c.next(p.DataBytes); err != nil {
 			return raft.Message{}, fmt.Errorf("decode message: proposal %d: %w", i, err)
 		}
 	}

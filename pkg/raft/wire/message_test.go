@@ -110,7 +110,7 @@ func TestSharedEntriesOfAnotherMessageAreRefused(t *testing.T) {
 	}
 }
 
-func TestDecodedEntriesDoNotShareSpareRoom(t *testing.T) {
+func TestDecodedEntriesHaveNoSpareCapacity(t *testing.T) {
 	m := raft.Message{Kind: raft.KindAppendEntries, Entries: []raft.Entry{
 		{Index: 1, Kind: raft.EntryCommand, Data: []byte("one")},
 		{Index: 2, Kind: raft.EntryCommand, Data: []byte("two")},

@@ -14,12 +14,12 @@ type snapshotChunk struct {
 	Offset uint64
 }
 
-// snapshotEnd follows the last chunk. Without it a snapshot isn't whole.
+// snapshotEnd follows the last chunk. Without it, a snapshot is incomplete.
 type snapshotEnd struct {
 	Bytes uint64
 }
 
-// SnapshotResult is the receiver's answer to a snapshot.
+// SnapshotResult is the receiver's reply to a snapshot.
 type SnapshotResult struct {
 	// Stored is set if the receiver has made the snapshot durable.
 	Stored bool
@@ -46,7 +46,7 @@ func (w *Writer) WriteSnapshotEnd(bytes uint64) error {
 	return w.writeControl(KindSnapshotEnd, &snapshotEnd{Bytes: bytes}, MaxFrameBytes)
 }
 
-// WriteSnapshotResult writes r; a long Problem is cut.
+// WriteSnapshotResult writes r. It truncates a long Problem.
 func (w *Writer) WriteSnapshotResult(r SnapshotResult) error {
 	if len(r.Problem) > maxResultBytes {
 		r.Problem = r.Problem[:maxResultBytes]

@@ -6,7 +6,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/raftscript"
 )
 
-// TickMillis is how much virtual time one tick stands for.
+// TickMillis is the virtual duration of one tick.
 const TickMillis = raftscript.TickMillis
 
 // Cluster is a set of cores on virtual time, with a simulated network and disks.
@@ -28,7 +28,7 @@ func (c *Cluster) Start(name string) error { return c.inner().Start(name) }
 // Crash stops a node at once. It loses its unfinished Writes.
 func (c *Cluster) Crash(name string) error { return c.inner().Crash(name) }
 
-// Tick lets one tick pass on every running node, or on those named.
+// Tick advances the named nodes by one tick, or all running nodes if none is named.
 func (c *Cluster) Tick(names ...string) { c.inner().Tick(names...) }
 
 // Process does one node's pending work and reports whether it had any.
@@ -37,7 +37,7 @@ func (c *Cluster) Process(n *node) (bool, error) { return c.inner().Process((*ra
 // FinishWrites makes a node's outstanding Writes durable.
 func (c *Cluster) FinishWrites(n *node) { c.inner().FinishWrites((*raftscript.Node)(n)) }
 
-// Propose hands a client's command to a node.
+// Propose submits a client's command to a node.
 func (c *Cluster) Propose(name, client, command string) error {
 	return c.inner().Propose(name, client, command)
 }

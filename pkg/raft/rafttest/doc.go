@@ -2,5 +2,6 @@
 // on virtual time (Cluster, RunScript), a conformance kit for storages, and an in-memory
 // storage.
 //
-// It is deterministic: it uses no clock, goroutine or global randomness. Only tests import it.
+// It uses no clock or goroutine, and is deterministic except for one conformance test, which logs
+// its random seed. Only tests import it.
 package rafttest

@@ -8,8 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/raftscript"
 )
 
-// RunScript replays a transcript. A command stands on a line of its own,
-// followed by "----" and what it must write; go test -rewrite writes it anew.
+// RunScript replays a transcript. Each command is on a line of its own, followed by "----" and its expected
+// output. go test -rewrite regenerates that output.
 //
 // Time and messages
 //
@@ -19,61 +19,60 @@ import (
 //	                             each Nth index their values are compared
 //	timeouts A=(150,220) B=150   the next election timeouts, in milliseconds
 //	start [A ...]                start these nodes, or all
-//	elect B [A=150 ...]          let B become leader without telling how; the
-//	                             others then wait for it that long
+//	elect B [A=150 ...]          make B the leader, and show only the result;
+//	                             A=150 sets A's later timeouts meanwhile
 //	run 300ms [A ...]            let time pass; messages arrive at once
 //	tick 50ms [A ...]            let time pass; nothing is processed
 //	process [A ...]              let these nodes, or all, act once
-//	deliver                      hand over what is under way
-//	settle                       process and deliver until all is quiet
+//	deliver                      deliver the messages in flight
+//	settle                       process and deliver until the cluster is idle
 //	quiet heartbeats|replies|messages|all
-//	                             leave these out of the story
-//	loud                         tell everything again
+//	                             omit these from the transcript
+//	loud                         show everything again
 //
 // Requests
 //
-//	propose A client-1 SET 5     a client asks a node
-//	flood A 20 [bytes=1000]      twenty clients do
-//	read A [client]              a client asks for a fresh read
-//	add A D                      the operator asks A to let D learn
-//	promote A D | remove A D     the operator asks A to change the voters
-//	transfer A [B]               the operator asks A to hand over
-//	snapshot A [N]               a node takes one, and compacts its log up to the
+//	propose A client-1 SET 5     a client proposes a command to A
+//	flood A 20 [bytes=1000]      twenty clients propose at once
+//	read A [client]              a client asks for a read barrier
+//	add A D                      ask A to add D as a learner
+//	promote A D | remove A D     ask A to make D a voter, or to remove D
+//	transfer A [B]               ask A to transfer leadership
+//	snapshot A [N]               A takes a snapshot, and compacts all but the
 //	                             last N entries
 //
 // Faults
 //
-//	crash A                      what the disk has not finished is lost
-//	disk A slow|fast             a slow one keeps Writes back
-//	finish A [N]                 it finishes the oldest N, or all
+//	crash A                      stop A, which loses its pending Writes
+//	disk A slow|fast             a slow disk keeps Writes pending
+//	finish A [N]                 finish the oldest N pending Writes, or all
 //	wipe A                       the disk is empty, under the old ID
 //	log A 1 1 2*100 [term=3]     a disk that holds entries of these terms from
-//	                             index 2 on, in the last of these terms or a later
+//	                             index 2 on, and the last or given term as its own
 //	damage A 5                   the disk loses the log from entry 5 on
-//	keep A | rollback A          the disk comes back with the log that was kept
-//	space A plenty|low|full      how much room the disk has
-//	tamper A 7                   the value of A becomes 7, against the log
-//	stick A                      the state of A can't follow the log any further
+//	keep A | rollback A          back up the log, or restore that backup
+//	space A plenty|low|full      set the level of free disk space
+//	tamper A 7                   the value of A becomes 7, without a log entry
+//	stick A                      A's state machine can't apply further entries
 //	pause A | resume A           no time passes there, messages wait
 //	partition A,B C,D,E          cut the network into groups
-//	cut A B | mend A B           cut, and mend, one direction
-//	heal                         mend all
-//	hold A B [vote ...]          messages from A to B wait, all or these kinds
-//	release A B [backwards]      they go on, and the next ones pass
-//	repeat A B                   copies go on, the messages stay
-//	lose A B                     they are lost, and the next ones pass
+//	cut A B | mend A B           cut or restore the link from A to B
+//	heal                         restore all links
+//	hold A B [vote ...]          delay messages from A to B, all or these kinds
+//	release A B [backwards]      send the delayed messages, and stop delaying
+//	repeat A B                   send copies of the delayed messages
+//	lose A B                     drop the delayed messages, and stop delaying
 //
-// What is seen
+// Inspection
 //
 //	state                        every node: role, term, vote, log, value
-//	followers A                  what a leader knows of the others
-//	expect                       sentences on the lines below
+//	followers A                  a leader's progress for each follower
+//	expect                       check the assertions on the lines below
 //
-// The limits are inflight, append, command, uncommitted, write and apply. Package
-// internal/raftscript defines the kinds (kindNames) and sentences (expectation).
+// The limits are inflight, append, command, uncommitted, write and apply. Package internal/raftscript defines
+// the kinds of message (kindNames) and the assertions (checkAssertion).
 //
-// After each command the cluster is judged; a broken promise fails the test, and
-// so does a sentence that isn't true.
+// The test fails if a command violates one of Raft's safety properties, or if an assertion is false.
 func RunScript(t *testing.T, path string) {
 	t.Helper()
 	var runner raftscript.Runner

@@ -7,9 +7,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Storage is the Storage that package replica declares, with the same
-// contract. It is repeated here so that tests inside that package can use this
-// one; the implementations are checked against both.
+// Storage is a copy of replica.Storage, with the same contract. The copy lets tests inside package replica
+// import rafttest. The implementations are checked against both interfaces.
 type Storage interface {
 	Save(w *raft.Write) error
 	Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error)
@@ -25,21 +24,20 @@ type OpenedStorage struct {
 	Close func() error
 }
 
-// ForgetfulDisk is a StorageDisk that can lose what its storage has acknowledged,
-// as a file system or an LSM tree does that drops its newest records when it finds
-// one of them damaged. Both methods are called while no storage is open.
+// ForgetfulDisk is a StorageDisk that can lose acknowledged writes, like a file system or LSM tree that drops
+// its newest records when one of them is corrupt. Both methods are called while no storage is open.
 type ForgetfulDisk interface {
 	StorageDisk
-	// Keep remembers the log as it is.
+	// Keep saves a copy of the current log.
 	Keep() error
-	// Forget puts the log back that was kept. What the storage keeps apart from it
-	// (its watermark, term and vote) stays as it is.
+	// Forget rolls the log back to the copy that Keep saved. The watermark, term and vote are stored separately
+	// and don't change.
 	Forget() error
 }
 
 // StorageDisk is a disk that outlives its storages. One storage is open on it at a time.
 type StorageDisk interface {
-	// Open opens the storage, new or as the last one left it.
+	// Open opens a storage with the disk's current content.
 	Open() (OpenedStorage, error)
 	// Crash ends the open storage like a killed process: none of its later writes reach the
 	// disk.

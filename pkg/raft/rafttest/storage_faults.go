@@ -21,7 +21,7 @@ type StorageFaults struct {
 	BeforeSnapshotCounts func(*raft.SnapshotMeta) error
 }
 
-func run[T any](fault func(T) error, arg T) error {
+func injectFault[T any](fault func(T) error, arg T) error {
 	if fault == nil {
 		return nil
 	}
@@ -46,8 +46,8 @@ func FailSave(n int, err error) func(*raft.Write) error {
 	}
 }
 
-// StallSave returns a fault that hangs until release is called, once. A disk
-// that crashes meanwhile has not stored the write.
+// StallSave returns a fault that blocks until release is called. Call release only once. If the disk crashes
+// meanwhile, the write is not stored.
 func StallSave() (fault func(*raft.Write) error, release func()) {
 	released := make(chan struct{})
 	return func(*raft.Write) error {
@@ -75,8 +75,8 @@ func (d *MemoryDisk) Sync() {
 	d.durable = d.current
 }
 
-// Damage makes an entry unreadable, until it is truncated or compacted away: the
-// disk can't be opened, and reading it is an error.
+// Damage corrupts an entry. Opening the disk and reading the entry fail until the entry is truncated or
+// compacted.
 func (d *MemoryDisk) Damage(i raft.Index) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -95,7 +95,7 @@ func (d *MemoryDisk) Damage(i raft.Index) error {
 func (d *MemoryDisk) Keep() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.kept = d.durable
+	d.backup = d.durable
 	return nil
 }
 
@@ -103,12 +103,12 @@ func (d *MemoryDisk) Keep() error {
 func (d *MemoryDisk) Forget() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.lose(d.kept)
+	d.replaceLog(d.backup)
 	return nil
 }
 
-// LoseFrom makes the disk come back without its log from an entry on, which must
-// not be compacted. The storage that is open crashes.
+// LoseFrom removes the log from index i on, as a failing disk would. The entry at i must not be compacted. An
+// open storage crashes.
 func (d *MemoryDisk) LoseFrom(i raft.Index) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,22 +118,22 @@ func (d *MemoryDisk) LoseFrom(i raft.Index) error {
 	}
 	l.entries = slices.Clone(l.entries[:i-l.base.Index-1])
 	l.snapshots = slices.DeleteFunc(slices.Clone(l.snapshots), func(s memorySnapshot) bool { return s.meta.Index >= i })
-	d.lose(l)
+	d.replaceLog(l)
 	return nil
 }
 
-// lose puts another log in the place of the durable one. Term and vote are kept
-// apart from it, and so is the watermark.
-func (d *MemoryDisk) lose(rest memoryLog) {
-	was := d.durable.end()
+// replaceLog simulates data loss by replacing the durable log with rest. The hard state survives, and the
+// watermark records how far the log once reached.
+func (d *MemoryDisk) replaceLog(rest memoryLog) {
+	oldEnd := d.durable.end()
 	if d.durable.faulty {
-		was = d.durable.watermark
+		oldEnd = d.durable.watermark
 	}
-	rest.hard, rest.faulty, rest.watermark, rest.received = d.durable.hard, true, was, nil
-	d.durable = rest.settled()
+	rest.hard, rest.faulty, rest.watermark, rest.received = d.durable.hard, true, oldEnd, nil
+	d.durable = rest.withFaultyUpdated()
 	d.current = d.durable
 	if d.open != nil {
-		d.open.ended = ErrCrashed
+		d.open.closedErr = ErrCrashed
 		d.open = nil
 	}
 }

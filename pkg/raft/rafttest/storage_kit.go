@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// TestStorage is the conformance kit: what every Storage must do. newDisk
-// returns an empty disk for one test, which removes it when it ends.
+// TestStorage runs the conformance tests that every Storage must pass. newDisk must return an empty disk that is
+// removed when its test ends.
 func TestStorage(t *testing.T, newDisk func(t *testing.T) StorageDisk) {
 	for _, group := range [][]storageTest{logTests, snapshotTests, crashTests, faultTests, randomTests} {
 		for _, test := range group {
@@ -25,21 +25,22 @@ func TestStorage(t *testing.T, newDisk func(t *testing.T) StorageDisk) {
 	}
 }
 
-// storageTest is one promise of a Storage and the test of it.
+// storageTest tests one requirement of Storage.
 type storageTest struct {
 	name string
 	run  func(k *storageKit)
 }
 
-// storageKit is a disk under test and the storage that is open on it. Its
-// methods fail the test when the storage doesn't do what they say.
+// storageKit is the test fixture: a disk and the storage that is open on it. Its methods fail the test on an
+// unexpected error or result.
 type storageKit struct {
 	t    *testing.T
 	disk StorageDisk
 	OpenedStorage
-	// hard is the hard state of the last write, id its number.
+	// hard is the hard state that save adds to each write.
 	hard raft.HardState
-	id   raft.WriteID
+	// id is the ID of the last write.
+	id raft.WriteID
 }
 
 func (k *storageKit) open() {
@@ -54,14 +55,14 @@ func (k *storageKit) close() {
 	k.must(k.Close(), "close")
 }
 
-// reopen closes and opens the storage, and checks that it holds the same.
+// reopen closes the storage and opens it again.
 func (k *storageKit) reopen() {
 	k.t.Helper()
 	k.close()
 	k.open()
 }
 
-// crash ends the storage without a word, and opens it again.
+// crash crashes the storage and opens it again.
 func (k *storageKit) crash() {
 	k.t.Helper()
 	k.must(k.disk.Crash(), "crash")
@@ -88,8 +89,8 @@ func (k *storageKit) trySave(w raft.Write) error {
 	return k.Save(&w)
 }
 
-// vote saves a hard state alone.
-func (k *storageKit) vote(hard raft.HardState) {
+// saveHardState saves a write that holds only a hard state.
+func (k *storageKit) saveHardState(hard raft.HardState) {
 	k.t.Helper()
 	k.hard = hard
 	k.save(raft.Write{HardStateChanged: true})
@@ -101,7 +102,7 @@ func (k *storageKit) append(term raft.Term, first, last raft.Index) {
 	k.save(raft.Write{Entries: commands(term, first, last)})
 }
 
-// commands returns entries whose data tells their place.
+// commands returns the command entries from first to last. Each entry's data names its index and term.
 func commands(term raft.Term, first, last raft.Index) []raft.Entry {
 	var entries []raft.Entry
 	for i := first; i <= last; i++ {
@@ -112,8 +113,8 @@ func commands(term raft.Term, first, last raft.Index) []raft.Entry {
 	return entries
 }
 
-// holds checks that the log holds exactly these entries from first on.
-func (k *storageKit) holds(want ...raft.Entry) {
+// wantEntries checks that the log ends with exactly these entries.
+func (k *storageKit) wantEntries(want ...raft.Entry) {
 	k.t.Helper()
 	if len(want) == 0 {
 		return
@@ -124,23 +125,23 @@ func (k *storageKit) holds(want ...raft.Entry) {
 		part, err := k.Entries(lo, end, 1<<20)
 		k.must(err, "read entries")
 		if len(part) == 0 {
-			k.t.Fatalf("no entry came from %d on", lo)
+			k.t.Fatalf("Entries from %d returned nothing", lo)
 		}
 		got = append(got, part...)
 		lo += raft.Index(len(part))
 	}
 	if len(got) != len(want) {
-		k.t.Fatalf("%d entries came from %d to %d", len(got), first, end)
+		k.t.Fatalf("got %d entries for the range [%d, %d)", len(got), first, end)
 	}
 	for i := range want {
 		if !sameEntry(&got[i], &want[i]) {
-			k.t.Fatalf("entry %d of term %d, kind %d, %d bytes came for entry %d of term %d, kind %d, %d bytes",
+			k.t.Fatalf("got entry %d of term %d, kind %d, %d bytes; want entry %d of term %d, kind %d, %d bytes",
 				got[i].Index, got[i].Term, got[i].Kind, len(got[i].Data),
 				want[i].Index, want[i].Term, want[i].Kind, len(want[i].Data))
 		}
 	}
 	if _, err := k.Entries(end, end+1, 1<<20); err == nil {
-		k.t.Fatalf("entry %d is there, behind the end of the log", end)
+		k.t.Fatalf("entry %d is readable, want an error beyond the end of the log", end)
 	}
 }
 
@@ -149,9 +150,9 @@ func sameEntry(a, b *raft.Entry) bool {
 		bytes.Equal(a.Data, b.Data) && reflect.DeepEqual(a.Membership, b.Membership)
 }
 
-// found checks what the storage held when it was opened. Chain hashes are the
-// storage's own and are not compared.
-func (k *storageKit) found(want raft.State) {
+// wantState checks the State that the storage returned when it was opened. It ignores chain hashes, which depend
+// on the implementation.
+func (k *storageKit) wantState(want raft.State) {
 	k.t.Helper()
 	got := k.State
 	got.Snapshot.ChainHash, want.Snapshot.ChainHash = 0, 0
@@ -174,8 +175,8 @@ func (k *storageKit) snapshot(meta raft.SnapshotMeta, data string) raft.Index {
 	return first
 }
 
-// newest checks the newest snapshot and returns its description.
-func (k *storageKit) newest(index raft.Index, data string) raft.SnapshotMeta {
+// wantSnapshot checks the newest snapshot's index and data, and returns its metadata.
+func (k *storageKit) wantSnapshot(index raft.Index, data string) raft.SnapshotMeta {
 	k.t.Helper()
 	meta, r, err := k.OpenSnapshot()
 	k.must(err, "open snapshot")
@@ -197,8 +198,8 @@ func voters(ids ...raft.MemberID) raft.Membership {
 	return m
 }
 
-// enveloped returns the entry with an origin and a stamp.
-func enveloped(e raft.Entry) raft.Entry {
+// withMetadata returns the entry with an origin and timestamps.
+func withMetadata(e raft.Entry) raft.Entry {
 	e.Origin = raft.Origin{Member: 1<<63 | 2, Boot: 1<<62 | 3, Sequence: 1<<61 | 4, Answered: 1<<60 | 5}
 	e.TimeMillis, e.ElapsedMillis = 1<<59|6, 1<<58|7
 	return e

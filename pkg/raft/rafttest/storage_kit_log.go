@@ -9,41 +9,41 @@ import (
 
 var logTests = []storageTest{
 	{"a new storage is empty", func(k *storageKit) {
-		k.found(raft.State{Terms: []raft.TermRun{{}}})
+		k.wantState(raft.State{Terms: []raft.TermRun{{}}})
 		if _, _, err := k.OpenSnapshot(); err == nil {
 			k.t.Fatal("there is a snapshot")
 		}
 		k.reopen()
-		k.found(raft.State{Terms: []raft.TermRun{{}}})
+		k.wantState(raft.State{Terms: []raft.TermRun{{}}})
 	}},
 	{"a log begins with a configuration of term 0", func(k *storageKit) {
 		first := configuration(1, 0, voters(1, 2, 3))
 		k.save(raft.Write{Entries: []raft.Entry{first}})
-		k.holds(first)
+		k.wantEntries(first)
 		k.reopen()
-		k.holds(first)
-		k.found(raft.State{Last: 1, Terms: []raft.TermRun{{}},
+		k.wantEntries(first)
+		k.wantState(raft.State{Last: 1, Terms: []raft.TermRun{{}},
 			Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}})
 	}},
 	{"entries of every kind come back as they were", testEntryKinds},
 	{"appended entries are there after reopening", func(k *storageKit) {
-		k.vote(raft.HardState{Term: 2})
+		k.saveHardState(raft.HardState{Term: 2})
 		k.append(1, 1, 10)
 		k.append(2, 11, 300)
 		want := append(commands(1, 1, 10), commands(2, 11, 300)...)
-		k.holds(want...)
+		k.wantEntries(want...)
 		k.reopen()
-		k.holds(want...)
-		k.found(raft.State{HardState: k.hard, Last: 300, Terms: []raft.TermRun{{Term: 0}, {Term: 1, First: 1}, {Term: 2, First: 11}}})
+		k.wantEntries(want...)
+		k.wantState(raft.State{HardState: k.hard, Last: 300, Terms: []raft.TermRun{{Term: 0}, {Term: 1, First: 1}, {Term: 2, First: 11}}})
 	}},
-	{"a truncation takes the entries behind it and their terms", testTruncation},
+	{"a truncation removes the later entries and their terms", testTruncation},
 	{"truncation, entries and hard state are one write", func(k *storageKit) {
 		k.append(1, 1, 10)
 		k.hard = raft.HardState{Term: 3, Vote: 7, Commit: 4}
 		k.save(raft.Write{HardStateChanged: true, TruncateFrom: 6, Entries: commands(3, 6, 8)})
 		k.reopen()
-		k.found(raft.State{HardState: k.hard, Last: 8, Terms: []raft.TermRun{{}, {Term: 1, First: 1}, {Term: 3, First: 6}}})
-		k.holds(append(commands(1, 1, 5), commands(3, 6, 8)...)...)
+		k.wantState(raft.State{HardState: k.hard, Last: 8, Terms: []raft.TermRun{{}, {Term: 1, First: 1}, {Term: 3, First: 6}}})
+		k.wantEntries(append(commands(1, 1, 5), commands(3, 6, 8)...)...)
 	}},
 	{"a large entry is replaced by a small one and comes again", func(k *storageKit) {
 		large := func(i raft.Index, term raft.Term) raft.Entry {
@@ -52,41 +52,41 @@ var logTests = []storageTest{
 		k.save(raft.Write{Entries: []raft.Entry{large(1, 1)}})
 		k.save(raft.Write{Entries: []raft.Entry{large(2, 1)}})
 		k.save(raft.Write{TruncateFrom: 2, Entries: commands(2, 2, 3)})
-		k.holds(large(1, 1), commands(2, 2, 2)[0], commands(2, 3, 3)[0])
+		k.wantEntries(large(1, 1), commands(2, 2, 2)[0], commands(2, 3, 3)[0])
 		k.reopen()
-		k.holds(large(1, 1), commands(2, 2, 2)[0], commands(2, 3, 3)[0])
+		k.wantEntries(large(1, 1), commands(2, 2, 2)[0], commands(2, 3, 3)[0])
 		k.save(raft.Write{TruncateFrom: 2, Entries: []raft.Entry{large(2, 3)}})
 		k.reopen()
-		k.holds(large(1, 1), large(2, 3))
+		k.wantEntries(large(1, 1), large(2, 3))
 	}},
 	{"hard state is kept, the last one counts", func(k *storageKit) {
 		for term := raft.Term(1); term <= 50; term++ {
-			k.vote(raft.HardState{Term: term})
-			k.vote(raft.HardState{Term: term, Vote: raft.MemberID(term + 100)})
+			k.saveHardState(raft.HardState{Term: term})
+			k.saveHardState(raft.HardState{Term: term, Vote: raft.MemberID(term + 100)})
 		}
 		k.reopen()
-		k.found(raft.State{HardState: raft.HardState{Term: 50, Vote: 150}, Terms: []raft.TermRun{{}}})
+		k.wantState(raft.State{HardState: raft.HardState{Term: 50, Vote: 150}, Terms: []raft.TermRun{{}}})
 	}},
 	{"a write that needs no disk stores nothing", func(k *storageKit) {
-		k.vote(raft.HardState{Term: 1})
+		k.saveHardState(raft.HardState{Term: 1})
 		w := raft.Write{ID: 99, HardState: raft.HardState{Term: 1, Commit: 5}}
 		k.must(k.Save(&w), "save")
 		k.reopen()
-		k.found(raft.State{HardState: raft.HardState{Term: 1}, Terms: []raft.TermRun{{}}})
+		k.wantState(raft.State{HardState: raft.HardState{Term: 1}, Terms: []raft.TermRun{{}}})
 	}},
 	{"entries are paged by bytes, at least one at a time", testPaging},
 	{"an entry of 4 MiB fits", func(k *storageKit) {
 		entry := raft.Entry{Index: 1, Term: 1, Kind: raft.EntryCommand, Data: pattern(4 << 20)}
 		k.save(raft.Write{Entries: []raft.Entry{entry}})
-		k.holds(entry)
+		k.wantEntries(entry)
 		k.reopen()
-		k.holds(entry)
+		k.wantEntries(entry)
 	}},
 	{"a write of 4 MiB fits, of few entries or many", testLargeWrites},
-	{"a write that doesn't follow is refused, and so is each after it", testRefusals},
+	{"an invalid write fails, and so do all later writes", testRefusals},
 }
 
-// pattern returns n bytes that don't repeat where a record might end.
+// pattern returns n bytes of test data that vary with their offset, so that misplaced bytes are noticed.
 func pattern(n int) []byte {
 	data := make([]byte, n)
 	for i := range data {
@@ -104,15 +104,15 @@ func testEntryKinds(k *storageKit) {
 		{Index: 3, Term: 1, Kind: raft.EntryCommand, Data: []byte{0}},
 		configuration(4, 1, joint),
 		{Index: 5, Term: 1, Kind: raft.EntryCommand},
-		enveloped(raft.Entry{Index: 6, Term: 1, Kind: raft.EntryCommand, Data: []byte{0}}),
-		enveloped(raft.Entry{Index: 7, Term: 1, Kind: raft.EntryNoOp}),
-		enveloped(configuration(8, 1, voters(1))),
+		withMetadata(raft.Entry{Index: 6, Term: 1, Kind: raft.EntryCommand, Data: []byte{0}}),
+		withMetadata(raft.Entry{Index: 7, Term: 1, Kind: raft.EntryNoOp}),
+		withMetadata(configuration(8, 1, voters(1))),
 	}
 	k.save(raft.Write{Entries: entries})
-	k.holds(entries...)
+	k.wantEntries(entries...)
 	k.reopen()
-	k.holds(entries...)
-	k.found(raft.State{Last: 8, Terms: []raft.TermRun{{}, {Term: 1, First: 2}}, Memberships: []raft.MembershipAt{
+	k.wantEntries(entries...)
+	k.wantState(raft.State{Last: 8, Terms: []raft.TermRun{{}, {Term: 1, First: 2}}, Memberships: []raft.MembershipAt{
 		{Index: 1, Membership: voters(1)}, {Index: 4, Membership: joint}, {Index: 8, Membership: voters(1)},
 	}})
 }
@@ -122,19 +122,19 @@ func testTruncation(k *storageKit) {
 	k.save(raft.Write{Entries: []raft.Entry{configuration(6, 2, voters(1, 2))}})
 	k.append(3, 7, 40)
 	k.save(raft.Write{TruncateFrom: 6})
-	k.holds(commands(1, 1, 5)...)
+	k.wantEntries(commands(1, 1, 5)...)
 	k.reopen()
-	k.found(raft.State{Last: 5, Terms: []raft.TermRun{{}, {Term: 1, First: 1}}})
-	k.holds(commands(1, 1, 5)...)
+	k.wantState(raft.State{Last: 5, Terms: []raft.TermRun{{}, {Term: 1, First: 1}}})
+	k.wantEntries(commands(1, 1, 5)...)
 	k.append(4, 6, 8)
 	k.reopen()
-	k.holds(append(commands(1, 1, 5), commands(4, 6, 8)...)...)
+	k.wantEntries(append(commands(1, 1, 5), commands(4, 6, 8)...)...)
 	k.save(raft.Write{TruncateFrom: 1})
 	k.reopen()
-	k.found(raft.State{Terms: []raft.TermRun{{}}})
+	k.wantState(raft.State{Terms: []raft.TermRun{{}}})
 	k.append(5, 1, 2)
 	k.reopen()
-	k.holds(commands(5, 1, 2)...)
+	k.wantEntries(commands(5, 1, 2)...)
 }
 
 func testPaging(k *storageKit) {
@@ -150,7 +150,7 @@ func testPaging(k *storageKit) {
 		got, err := k.Entries(3, 21, page.maxBytes)
 		k.must(err, "read entries")
 		if len(got) != page.want || got[0].Index != 3 {
-			k.t.Fatalf("%d entries came within %d bytes, expected %d", len(got), page.maxBytes, page.want)
+			k.t.Fatalf("got %d entries within %d bytes, expected %d", len(got), page.maxBytes, page.want)
 		}
 	}
 	if got, err := k.Entries(5, 5, 1000); err != nil || len(got) != 0 {
@@ -158,7 +158,7 @@ func testPaging(k *storageKit) {
 	}
 	for _, bounds := range [][2]raft.Index{{0, 2}, {21, 22}, {5, 22}, {6, 5}} {
 		if _, err := k.Entries(bounds[0], bounds[1], 1000); err == nil {
-			k.t.Fatalf("entries %d to %d came from a log of 20", bounds[0], bounds[1])
+			k.t.Fatalf("Entries(%d, %d) succeeded on a log of 20 entries, want an error", bounds[0], bounds[1])
 		}
 	}
 }
@@ -177,9 +177,9 @@ func testLargeWrites(k *storageKit) {
 		k.save(raft.Write{Entries: w})
 		entries = append(entries, w...)
 	}
-	k.holds(entries...)
+	k.wantEntries(entries...)
 	k.reopen()
-	k.holds(entries...)
+	k.wantEntries(entries...)
 }
 
 func testRefusals(k *storageKit) {
@@ -200,7 +200,7 @@ func testRefusals(k *storageKit) {
 	} {
 		good := raft.HardState{Term: 5, Vote: 1}
 		if k.State.Last == 0 {
-			k.vote(good)
+			k.saveHardState(good)
 			k.append(5, 1, 10)
 		}
 		k.hard = bad.hard
@@ -211,9 +211,9 @@ func testRefusals(k *storageKit) {
 		if k.trySave(raft.Write{Entries: commands(5, 11, 11)}) == nil {
 			k.t.Fatalf("a write was accepted after %s", bad.what)
 		}
-		_ = k.Close() // It may tell of the failure again.
+		_ = k.Close() // Close may return the same failure.
 		k.open()
-		k.found(raft.State{HardState: good, Last: 10, Terms: []raft.TermRun{{}, {Term: 5, First: 1}}})
-		k.holds(commands(5, 1, 10)...)
+		k.wantState(raft.State{HardState: good, Last: 10, Terms: []raft.TermRun{{}, {Term: 5, First: 1}}})
+		k.wantEntries(commands(5, 1, 10)...)
 	}
 }

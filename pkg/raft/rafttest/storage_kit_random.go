@@ -21,8 +21,8 @@ var randomTests = []storageTest{
 	}},
 }
 
-// storageModel is what a storage should hold, in the plainest form: nothing is
-// ever forgotten, base only says what may be asked for.
+// storageModel is a simple reference model of a storage. It never deletes entries: base and last only limit the
+// readable range.
 type storageModel struct {
 	hard      raft.HardState
 	base      raft.SnapshotMeta
@@ -76,13 +76,12 @@ func (m *storageModel) state() raft.State {
 	return s
 }
 
-// walkStorage does random things to a storage and a model of it, and compares
-// them each time the storage was opened again. Each walk goes on where the one
-// before ended, as the log of a member does.
+// walkStorage applies random operations to a storage and to a model, and compares the two after every reopening.
+// It continues on the storage that an earlier walk left.
 func walkStorage(k *storageKit, seed uint64, steps int) {
 	k.t.Helper()
-	w := &storageWalk{storageKit: k, rand: rand.New(rand.NewPCG(seed, seed)), model: k.adopt()}
-	w.kept = w.model.hard
+	w := &storageWalk{storageKit: k, rand: rand.New(rand.NewPCG(seed, seed)), model: k.newModel()}
+	w.savedHard = w.model.hard
 	for range steps {
 		switch n := w.rand.IntN(100); {
 		case n < 60:
@@ -105,8 +104,9 @@ func walkStorage(k *storageKit, seed uint64, steps int) {
 	w.compare()
 }
 
-// adopt makes a model of what the storage holds.
-func (k *storageKit) adopt() *storageModel {
+// newModel returns a model that matches the storage. It first resets a non-empty storage by installing a
+// snapshot.
+func (k *storageKit) newModel() *storageModel {
 	k.t.Helper()
 	k.reopen()
 	m := &storageModel{hard: k.State.HardState, last: k.State.Last, entries: map[raft.Index]raft.Entry{}, data: map[raft.Index]string{}}
@@ -125,8 +125,8 @@ type storageWalk struct {
 	*storageKit
 	rand  *rand.Rand
 	model *storageModel
-	// kept is the hard state of the last write that went to the disk.
-	kept raft.HardState
+	// savedHard is the hard state of the last write that needed the disk.
+	savedHard raft.HardState
 }
 
 // write saves any of: a new hard state, a truncation, some entries.
@@ -154,10 +154,10 @@ func (w *storageWalk) write() {
 	m.hard.Commit = min(m.last, m.hard.Commit+raft.Index(w.rand.IntN(10)))
 	w.hard = m.hard
 	if !write.NeedsDisk() {
-		// Nothing of it may be kept, not even the commit index.
-		m.hard.Commit = w.kept.Commit
+		// The storage must ignore this write, including its commit index.
+		m.hard.Commit = w.savedHard.Commit
 	}
-	w.kept = m.hard
+	w.savedHard = m.hard
 	w.save(write)
 }
 
@@ -166,7 +166,7 @@ func (w *storageWalk) write() {
 func (w *storageWalk) entry(i raft.Index) raft.Entry {
 	e := raft.Entry{Index: i, Term: w.model.hard.Term, Kind: raft.EntryCommand}
 	if w.rand.IntN(2) == 0 {
-		e = enveloped(e)
+		e = withMetadata(e)
 	}
 	switch n := w.rand.IntN(60); {
 	case n == 0:
@@ -193,7 +193,7 @@ func (w *storageWalk) check() {
 	got, err := w.Entries(lo, hi, 1+w.rand.IntN(4<<20))
 	w.must(err, "read entries")
 	if len(got) == 0 {
-		w.t.Fatalf("no entry came from %d on", lo)
+		w.t.Fatalf("Entries from %d returned nothing", lo)
 	}
 	for n := range got {
 		want := m.entries[lo+raft.Index(n)]
@@ -230,7 +230,7 @@ func (w *storageWalk) installSnapshot() {
 	at := m.newest().Index + 1 + raft.Index(w.rand.IntN(200))
 	m.hard.Term++
 	m.hard.Vote, m.hard.Commit = raft.NoMember, at
-	w.hard, w.kept = m.hard, m.hard
+	w.hard, w.savedHard = m.hard, m.hard
 	meta := raft.SnapshotMeta{Index: at, Term: m.hard.Term, MembershipIndex: at / 2, Membership: voters(1, 2)}
 	m.data[at] = fmt.Sprintf("from the leader, at %d", at)
 	w.receive(meta, m.data[at])
@@ -242,13 +242,13 @@ func (w *storageWalk) installSnapshot() {
 func (w *storageWalk) compare() {
 	w.t.Helper()
 	m := w.model
-	w.found(m.state())
+	w.wantState(m.state())
 	if newest := m.newest(); newest.Index > 0 {
-		w.newest(newest.Index, m.data[newest.Index])
+		w.wantSnapshot(newest.Index, m.data[newest.Index])
 	}
 	var want []raft.Entry
 	for i := m.base.Index + 1; i <= m.last; i++ {
 		want = append(want, m.entries[i])
 	}
-	w.holds(want...)
+	w.wantEntries(want...)
 }

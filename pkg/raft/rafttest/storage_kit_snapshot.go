@@ -16,15 +16,15 @@ var snapshotTests = []storageTest{
 		k.append(1, 1, 3)
 		data := string(pattern(3<<20 + 17))
 		k.snapshot(snapshotAt(2, 1), data)
-		k.newest(2, data)
+		k.wantSnapshot(2, data)
 		k.reopen()
-		k.newest(2, data)
+		k.wantSnapshot(2, data)
 	}},
-	{"an empty snapshot is one", func(k *storageKit) {
+	{"an empty snapshot is valid", func(k *storageKit) {
 		k.append(1, 1, 3)
 		k.snapshot(snapshotAt(3, 1), "")
 		k.reopen()
-		k.newest(3, "")
+		k.wantSnapshot(3, "")
 	}},
 	{"a snapshot of another state than the log's is refused", func(k *storageKit) {
 		k.append(2, 1, 10)
@@ -34,7 +34,7 @@ var snapshotTests = []storageTest{
 				k.t.Fatalf("a snapshot at %d of term %d was accepted", meta.Index, meta.Term)
 			}
 		}
-		k.newest(5, "at 5")
+		k.wantSnapshot(5, "at 5")
 		k.append(2, 11, 12)
 	}},
 	{"a snapshot that can't be written changes nothing", func(k *storageKit) {
@@ -46,14 +46,14 @@ var snapshotTests = []storageTest{
 			return errors.Join(err, broken)
 		})
 		if !errors.Is(err, broken) {
-			k.t.Fatalf("the error is %v", err)
+			k.t.Fatalf("SaveSnapshot returned %v, want the writer's error", err)
 		}
-		k.newest(5, "at 5")
+		k.wantSnapshot(5, "at 5")
 		k.append(1, 11, 11)
 		k.snapshot(snapshotAt(9, 1), "at 9")
 		k.reopen()
-		k.newest(9, "at 9")
-		k.holds(commands(1, 6, 11)...)
+		k.wantSnapshot(9, "at 9")
+		k.wantEntries(commands(1, 6, 11)...)
 	}},
 	{"a received snapshot waits for its install, whatever was received before and after", func(k *storageKit) {
 		k.append(1, 1, 10)
@@ -66,20 +66,20 @@ var snapshotTests = []storageTest{
 			k.receive(later, "later")
 		}
 		k.save(raft.Write{HardState: raft.HardState{Term: 6}, HardStateChanged: true, Snapshot: &meta})
-		k.newest(50, "at 50")
+		k.wantSnapshot(50, "at 50")
 		k.receive(snapshotAt(150, 6), "after it")
-		k.newest(50, "at 50")
+		k.wantSnapshot(50, "at 50")
 	}},
 	{"two snapshots are never taken at once", func(k *storageKit) {
 		k.append(1, 1, 10)
 		_, err := k.SaveSnapshot(snapshotAt(5, 1), func(w io.Writer) error {
 			if _, err := k.SaveSnapshot(snapshotAt(6, 1), func(io.Writer) error { return nil }); err == nil {
-				k.t.Error("a second snapshot was taken beside the first")
+				k.t.Error("a second snapshot was taken concurrently with the first")
 			}
 			return nil
 		})
 		k.must(err, "save snapshot")
-		k.newest(5, "")
+		k.wantSnapshot(5, "")
 	}},
 	{"an open snapshot outlives later ones", func(k *storageKit) {
 		k.append(1, 1, 100)
@@ -106,13 +106,13 @@ var snapshotTests = []storageTest{
 			}
 			_ = k.Close()
 			k.open()
-			k.holds(commands(1, 1, 10)...)
+			k.wantEntries(commands(1, 1, 10)...)
 		}
 	}},
 	{"a snapshot that was begun before another was adopted is dropped", func(k *storageKit) {
 		k.append(1, 1, 10)
 		k.snapshot(snapshotAt(6, 1), "wrong at 6")
-		meta := k.newest(6, "wrong at 6")
+		meta := k.wantSnapshot(6, "wrong at 6")
 		_, err := k.SaveSnapshot(snapshotAt(8, 1), func(w io.Writer) error {
 			k.receive(meta, "right at 6")
 			k.save(raft.Write{Snapshot: &meta, KeepLog: true})
@@ -120,54 +120,54 @@ var snapshotTests = []storageTest{
 			return err
 		})
 		k.must(err, "save snapshot")
-		k.newest(6, "right at 6")
+		k.wantSnapshot(6, "right at 6")
 		k.reopen()
-		k.newest(6, "right at 6")
-		k.holds(commands(1, 7, 10)...)
+		k.wantSnapshot(6, "right at 6")
+		k.wantEntries(commands(1, 7, 10)...)
 	}},
-	{"a received snapshot counts for nothing before", func(k *storageKit) {
+	{"a received snapshot has no effect until it is installed", func(k *storageKit) {
 		k.append(1, 1, 10)
 		k.snapshot(snapshotAt(5, 1), "at 5")
 		k.receive(snapshotAt(50, 2), "at 50")
-		k.newest(5, "at 5")
+		k.wantSnapshot(5, "at 5")
 		k.reopen()
-		k.newest(5, "at 5")
-		k.holds(commands(1, 1, 10)...)
+		k.wantSnapshot(5, "at 5")
+		k.wantEntries(commands(1, 1, 10)...)
 		if k.trySave(raft.Write{Snapshot: &raft.SnapshotMeta{Index: 50, Term: 2}}) == nil {
 			k.t.Fatal("it was installed after the storage was opened again")
 		}
 		_ = k.Close()
 		k.open()
-		k.holds(commands(1, 1, 10)...)
+		k.wantEntries(commands(1, 1, 10)...)
 	}},
 	{"a snapshot is installed though the next has been received", func(k *storageKit) {
 		k.receive(snapshotAt(50, 2), "at 50")
 		k.receive(snapshotAt(60, 2), "at 60")
 		k.hard.Term = 2
 		k.save(raft.Write{HardStateChanged: true, Snapshot: &raft.SnapshotMeta{Index: 50, Term: 2}})
-		k.newest(50, "at 50")
+		k.wantSnapshot(50, "at 50")
 		k.save(raft.Write{Snapshot: &raft.SnapshotMeta{Index: 60, Term: 2}})
 		k.reopen()
-		k.newest(60, "at 60")
+		k.wantSnapshot(60, "at 60")
 	}},
 	{"a stream that breaks off leaves nothing", func(k *storageKit) {
 		k.append(1, 1, 10)
 		broken := errors.New("connection reset")
 		stream := io.MultiReader(strings.NewReader("at"), iotest.ErrReader(broken))
 		if err := k.ReceiveSnapshot(context.Background(), snapshotAt(50, 2), stream); !errors.Is(err, broken) {
-			k.t.Fatalf("the error is %v", err)
+			k.t.Fatalf("ReceiveSnapshot returned %v, want the stream's error", err)
 		}
 		ctx, cancel := context.WithCancelCause(context.Background())
 		cancel(broken)
 		if err := k.ReceiveSnapshot(ctx, snapshotAt(50, 2), strings.NewReader("at 50")); !errors.Is(err, broken) {
-			k.t.Fatalf("the error is %v", err)
+			k.t.Fatalf("ReceiveSnapshot returned %v, want the context's cause", err)
 		}
 		if k.trySave(raft.Write{Snapshot: &raft.SnapshotMeta{Index: 50, Term: 2}}) == nil {
-			k.t.Fatal("it was installed")
+			k.t.Fatal("an incomplete snapshot was installed")
 		}
 		_ = k.Close()
 		k.open()
-		k.holds(commands(1, 1, 10)...)
+		k.wantEntries(commands(1, 1, 10)...)
 	}},
 	{"a snapshot that an installed one overtakes is dropped", func(k *storageKit) {
 		k.append(1, 1, 10)
@@ -181,14 +181,14 @@ var snapshotTests = []storageTest{
 			k.t.Fatalf("the first index is %d, error %v", first, err)
 		}
 		k.reopen()
-		k.newest(20, "at 20")
-		k.found(raft.State{HardState: k.hard, Snapshot: snapshotAt(20, 2), Base: 20, Last: 20,
+		k.wantSnapshot(20, "at 20")
+		k.wantState(raft.State{HardState: k.hard, Snapshot: snapshotAt(20, 2), Base: 20, Last: 20,
 			Terms: []raft.TermRun{{Term: 2, First: 20}}, Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}})
 	}},
 	{"equal logs have equal chain hashes", testChainHash},
 }
 
-// snapshotAt describes a snapshot whose configuration is that of entry 1.
+// snapshotAt returns the metadata of a snapshot with three voters, configured at index 1.
 func snapshotAt(i raft.Index, term raft.Term) raft.SnapshotMeta {
 	return raft.SnapshotMeta{Index: i, Term: term, Membership: voters(1, 2, 3), MembershipIndex: 1}
 }
@@ -208,7 +208,7 @@ func testCompaction(k *storageKit) {
 	if first := k.snapshot(snapshotAt(60, 1), "at 60"); first != 1 {
 		k.t.Fatalf("after the first snapshot the log begins at %d, expected all of it", first)
 	}
-	k.holds(want...)
+	k.wantEntries(want...)
 	if first := k.snapshot(snapshotAt(90, 1), "at 90"); first != 61 {
 		k.t.Fatalf("after the second snapshot the log begins at %d, expected 61", first)
 	}
@@ -218,8 +218,8 @@ func testCompaction(k *storageKit) {
 	}
 	check := func() {
 		k.t.Helper()
-		k.newest(120, "at 120")
-		k.holds(want[90:]...)
+		k.wantSnapshot(120, "at 120")
+		k.wantEntries(want[90:]...)
 		if _, err := k.Entries(90, 95, 1000); !errors.Is(err, raft.ErrCompacted) {
 			k.t.Fatalf("a compacted entry: error %v, expected ErrCompacted", err)
 		}
@@ -227,7 +227,7 @@ func testCompaction(k *storageKit) {
 	check()
 	k.reopen()
 	check()
-	k.found(raft.State{HardState: k.hard, Snapshot: later, Base: 90, Last: 150,
+	k.wantState(raft.State{HardState: k.hard, Snapshot: later, Base: 90, Last: 150,
 		Terms: []raft.TermRun{{Term: 1, First: 90}, {Term: 2, First: 101}},
 		Memberships: []raft.MembershipAt{
 			{Index: 1, Membership: voters(1, 2, 3)}, {Index: 101, Membership: voters(4, 5, 6)},
@@ -235,7 +235,7 @@ func testCompaction(k *storageKit) {
 	k.snapshot(raft.SnapshotMeta{Index: 150, Term: 2, Membership: voters(4, 5, 6), MembershipIndex: 101}, "at 150")
 	k.save(raft.Write{TruncateFrom: 149, Entries: commands(3, 149, 149)})
 	k.reopen()
-	k.holds(append(want[120:148:148], commands(3, 149, 149)...)...)
+	k.wantEntries(append(want[120:148:148], commands(3, 149, 149)...)...)
 }
 
 func testInstall(k *storageKit) {
@@ -246,29 +246,29 @@ func testInstall(k *storageKit) {
 		k.hard = raft.HardState{Term: raft.Term(at), Commit: at}
 		k.receive(snapshotAt(at, 2), "from the leader")
 		k.save(raft.Write{HardStateChanged: true, Snapshot: &raft.SnapshotMeta{Index: at, Term: 2}})
-		k.newest(at, "from the leader")
+		k.wantSnapshot(at, "from the leader")
 		if _, err := k.Entries(at, at+1, 1000); err == nil {
 			k.t.Fatal("an entry came from an empty log")
 		}
 		want := raft.State{HardState: k.hard, Snapshot: snapshotAt(at, 2), Base: at, Last: at,
 			Terms: []raft.TermRun{{Term: 2, First: at}}, Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}}
 		k.reopen()
-		k.found(want)
+		k.wantState(want)
 		k.append(3, at+1, at+50)
-		k.holds(commands(3, at+1, at+50)...)
+		k.wantEntries(commands(3, at+1, at+50)...)
 		if first := k.snapshot(snapshotAt(at+10, 3), "own"); first != at+1 {
 			k.t.Fatalf("after a snapshot of its own the log begins at %d, expected %d", first, at+1)
 		}
 		k.reopen()
-		k.newest(at+10, "own")
-		k.holds(commands(3, at+1, at+50)...)
+		k.wantSnapshot(at+10, "own")
+		k.wantEntries(commands(3, at+1, at+50)...)
 	}
 }
 
 func testAdoption(k *storageKit) {
 	k.append(1, 1, 100)
 	k.snapshot(snapshotAt(60, 1), "wrong at 60")
-	right := k.newest(60, "wrong at 60")
+	right := k.wantSnapshot(60, "wrong at 60")
 	k.snapshot(snapshotAt(80, 1), "wrong at 80")
 	k.hard.Parked = true
 	for _, proof := range []raft.StateHash{{}, {Index: 40, Version: 3, Sum: [32]byte{1, 31: 2}}} {
@@ -283,18 +283,18 @@ func testAdoption(k *storageKit) {
 	k.append(1, 101, 110)
 	k.hard.Parked, k.hard.Proof = false, raft.StateHash{}
 	k.save(raft.Write{HardStateChanged: true, Snapshot: &right, KeepLog: true})
-	k.newest(60, "right at 60")
+	k.wantSnapshot(60, "right at 60")
 	k.append(1, 111, 120)
-	k.holds(commands(1, 61, 120)...)
+	k.wantEntries(commands(1, 61, 120)...)
 	want := raft.State{HardState: k.hard, Snapshot: right, Base: 60, Last: 120,
 		Terms: []raft.TermRun{{Term: 1, First: 60}}, Memberships: []raft.MembershipAt{{Index: 1, Membership: voters(1, 2, 3)}}}
 	k.crash()
-	k.found(want)
-	k.newest(60, "right at 60")
-	k.holds(commands(1, 61, 120)...)
+	k.wantState(want)
+	k.wantSnapshot(60, "right at 60")
+	k.wantEntries(commands(1, 61, 120)...)
 	k.snapshot(snapshotAt(90, 1), "right at 90")
 	k.reopen()
-	k.newest(90, "right at 90")
+	k.wantSnapshot(90, "right at 90")
 }
 
 func testChainHash(k *storageKit) {
@@ -306,16 +306,15 @@ func testChainHash(k *storageKit) {
 		}
 		at := entries[len(entries)-1]
 		k.snapshot(snapshotAt(at.Index, at.Term), "")
-		return k.newest(at.Index, "").ChainHash
+		return k.wantSnapshot(at.Index, "").ChainHash
 	}
 	one := hash(commands(1, 1, 5), false)
 	two := hash(commands(1, 6, 10), false)
 	if one == 0 || one == two {
 		k.t.Fatalf("the chain hashes at 5 and 10 are %x and %x", one, two)
 	}
-	// A member that got the log up to 5 as a snapshot and the rest as entries
-	// has the same hash at 10, one with another entry has not, whatever it is in
-	// which the entry differs.
+	// A member that received the log up to 5 as a snapshot, and the rest as entries, must have the same hash at
+	// 10. A change to an entry's data, timestamps or origin must change the hash.
 	for n, change := range []func(*raft.Entry){
 		nil,
 		func(e *raft.Entry) { e.Data = append(e.Data, '!') },

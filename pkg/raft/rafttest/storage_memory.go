@@ -17,23 +17,22 @@ import (
 var (
 	// ErrCrashed is the error of every call on a storage whose disk crashed.
 	ErrCrashed = errors.New("rafttest: the disk crashed")
-	// ErrDamagedEntry is the error of reading an entry that Damage has hit.
+	// ErrDamagedEntry is the error of reading an entry that Damage has corrupted.
 	ErrDamagedEntry = errors.New("rafttest: the entry is damaged")
 	// ErrNoSnapshot is the error of opening a snapshot when there is none.
 	ErrNoSnapshot = errors.New("rafttest: there is no snapshot")
 )
 
-// MemoryDisk is a StorageDisk in memory. Its storages are as strict about what
-// they accept as the real ones. Faults are injected by Faults, Lazy and Damage.
-// It is safe for concurrent use and starts no goroutine.
+// MemoryDisk is an in-memory StorageDisk. Its storages validate writes as strictly as the real ones. SetFaults,
+// SetLazy and Damage inject faults. It is safe for concurrent use and starts no goroutine.
 type MemoryDisk struct {
 	mu sync.Mutex
-	// current is what storages see, durable what a crash leaves. They differ
-	// only while the disk is lazy.
+	// current is the content that an open storage sees.
 	current memoryLog
+	// durable is the content that survives a crash. It differs from current only after SetLazy(true).
 	durable memoryLog
-	// kept is what Forget goes back to.
-	kept   memoryLog
+	// backup is the content that Keep saved for Forget.
+	backup memoryLog
 	lazy   bool
 	faults StorageFaults
 	open   *memoryStorage
@@ -42,8 +41,7 @@ type MemoryDisk struct {
 // NewMemoryDisk returns an empty disk.
 func NewMemoryDisk() *MemoryDisk { return &MemoryDisk{} }
 
-// Open implements StorageDisk. It fails while a damaged entry lies in the log,
-// and while another storage is open.
+// Open implements StorageDisk. It fails if the log has a corrupt entry, or another storage is open.
 func (d *MemoryDisk) Open() (OpenedStorage, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -66,23 +64,23 @@ func (d *MemoryDisk) Crash() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.open != nil {
-		d.open.ended = ErrCrashed
+		d.open.closedErr = ErrCrashed
 		d.open = nil
 	}
 	d.current = d.durable
 	return nil
 }
 
-// memoryLog is the content of a disk. It is a value: changing one makes
-// another, which may share memory with it.
+// memoryLog is the content of a disk. Its with methods return a modified copy, which may share memory with the
+// original.
 type memoryLog struct {
 	hard raft.HardState
 	base raft.SnapshotMeta
-	// entries are those after base.
+	// entries is the log after base.
 	entries   []memoryEntry
 	snapshots []memorySnapshot
 	received  []memorySnapshot
-	// faulty logs have lost what they held up to the watermark.
+	// faulty is set if the log has lost entries. It once reached watermark.
 	faulty    bool
 	watermark raft.LogPosition
 	// installs counts the snapshots that were installed or adopted.
@@ -117,8 +115,8 @@ func (l *memoryLog) end() raft.LogPosition {
 	return raft.LogPosition{Index: l.last(), Term: term}
 }
 
-// settled returns the log without its fault, if it holds enough again.
-func (l memoryLog) settled() memoryLog {
+// withFaultyUpdated returns the log with faulty cleared if it has reached the watermark again.
+func (l memoryLog) withFaultyUpdated() memoryLog {
 	if l.faulty && l.end().UpToDate(l.watermark) {
 		l.faulty, l.watermark = false, raft.LogPosition{}
 	}
@@ -158,15 +156,15 @@ func (l *memoryLog) state() raft.State {
 	return s
 }
 
-// saved returns the log after a write.
-func (l memoryLog) saved(w *raft.Write) (memoryLog, error) {
+// withWrite returns the log after a write, or an error if the write is invalid.
+func (l memoryLog) withWrite(w *raft.Write) (memoryLog, error) {
 	old, hard := l.hard, w.HardState
 	if hard.Term < old.Term || hard.Term == old.Term && old.Vote != raft.NoMember && hard.Vote != old.Vote {
 		return l, fmt.Errorf("term %d with vote %s after term %d with vote %s", hard.Term, hard.Vote, old.Term, old.Vote)
 	}
 	l.hard = hard
 	if w.Snapshot != nil {
-		return l.installed(w)
+		return l.withInstalledSnapshot(w)
 	}
 	keep := l.last()
 	if w.TruncateFrom != 0 {
@@ -176,7 +174,7 @@ func (l memoryLog) saved(w *raft.Write) (memoryLog, error) {
 		return l, fmt.Errorf("truncation behind entry %d of a log that holds entries after %d up to %d", keep, l.base.Index, l.last())
 	}
 	if keep < l.last() {
-		// Clipped, so that appending leaves the entries of other values alone.
+		// Clip, so that appending doesn't overwrite the entries of other copies.
 		l.entries = slices.Clip(l.entries[:keep-l.base.Index])
 	}
 	for _, e := range w.Entries {
@@ -186,10 +184,11 @@ func (l memoryLog) saved(w *raft.Write) (memoryLog, error) {
 		}
 		l.entries = append(l.entries, memoryEntry{Entry: e, chain: chainHash(chain, &e)})
 	}
-	return l.settled(), nil
+	return l.withFaultyUpdated(), nil
 }
 
-func (l memoryLog) installed(w *raft.Write) (memoryLog, error) {
+// withInstalledSnapshot returns the log after a write that installs a received snapshot.
+func (l memoryLog) withInstalledSnapshot(w *raft.Write) (memoryLog, error) {
 	n := slices.IndexFunc(l.received, func(s memorySnapshot) bool {
 		return s.meta.Index == w.Snapshot.Index && s.meta.Term == w.Snapshot.Term
 	})
@@ -211,12 +210,11 @@ func (l memoryLog) installed(w *raft.Write) (memoryLog, error) {
 	l.snapshots = []memorySnapshot{l.received[n]}
 	l.entries = rest
 	l.installs++
-	return l.settled(), nil
+	return l.withFaultyUpdated(), nil
 }
 
-// compacted returns the log after a snapshot was taken, which keeps the log
-// back to the snapshot before.
-func (l memoryLog) compacted(s memorySnapshot) memoryLog {
+// withSnapshot returns the log with a new local snapshot, compacted up to the previous snapshot.
+func (l memoryLog) withSnapshot(s memorySnapshot) memoryLog {
 	if older, ok := l.newest(); ok {
 		l.entries = slices.Clone(l.entries[older.meta.Index-l.base.Index:])
 		l.base = older.meta
@@ -227,7 +225,7 @@ func (l memoryLog) compacted(s memorySnapshot) memoryLog {
 	return l
 }
 
-// chainHash is any function of the log; only this storage compares its values.
+// chainHash extends a chain hash by one entry. It need not match the real storage's hash function.
 func chainHash(chain uint64, e *raft.Entry) uint64 {
 	h := fnv.New64a()
 	for _, v := range []uint64{
@@ -246,9 +244,10 @@ func chainHash(chain uint64, e *raft.Entry) uint64 {
 // memoryStorage is one storage on a MemoryDisk.
 type memoryStorage struct {
 	disk *MemoryDisk
-	// ended, unless nil, is the error of every call; failed that of Save.
-	ended        error
-	failed       error
+	// closedErr is set after a close or crash, and fails all later reads and writes.
+	closedErr error
+	// saveErr is set after a failed Save, and fails all later saves.
+	saveErr      error
 	snapshotting bool
 }
 
@@ -257,20 +256,20 @@ var errMemoryClosed = errors.New("rafttest: the storage is closed")
 func (s *memoryStorage) close() error {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
-	if s.ended == nil {
-		s.ended = errMemoryClosed
+	if s.closedErr == nil {
+		s.closedErr = errMemoryClosed
 		s.disk.open = nil
 		s.disk.durable = s.disk.current
 	}
 	return nil
 }
 
-// do runs f on the content of the disk, unless the storage has ended.
-func (s *memoryStorage) do(f func(l *memoryLog) error) error {
+// withLog calls f with the disk's content under the lock, unless the storage is closed or has crashed.
+func (s *memoryStorage) withLog(f func(l *memoryLog) error) error {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
-	if s.ended != nil {
-		return s.ended
+	if s.closedErr != nil {
+		return s.closedErr
 	}
 	if err := f(&s.disk.current); err != nil {
 		return err
@@ -282,14 +281,14 @@ func (s *memoryStorage) do(f func(l *memoryLog) error) error {
 }
 
 func (s *memoryStorage) Save(w *raft.Write) error {
-	faults, err := s.begin()
+	faults, err := s.beginSave()
 	if err != nil || !w.NeedsDisk() {
 		return err
 	}
-	err = run(faults.BeforeSave, w)
+	err = injectFault(faults.BeforeSave, w)
 	if err == nil {
-		err = s.do(func(l *memoryLog) error {
-			next, err := l.saved(w)
+		err = s.withLog(func(l *memoryLog) error {
+			next, err := l.withWrite(w)
 			if err == nil {
 				*l = next
 			}
@@ -297,28 +296,29 @@ func (s *memoryStorage) Save(w *raft.Write) error {
 		})
 	}
 	if err == nil {
-		err = run(faults.AfterSave, w)
+		err = injectFault(faults.AfterSave, w)
 	}
 	if err != nil {
 		s.disk.mu.Lock()
 		defer s.disk.mu.Unlock()
-		s.failed = fmt.Errorf("save: %w", err)
-		return s.failed
+		s.saveErr = fmt.Errorf("save: %w", err)
+		return s.saveErr
 	}
 	return nil
 }
 
-func (s *memoryStorage) begin() (StorageFaults, error) {
+// beginSave returns the faults to inject, and an error if the storage can no longer save.
+func (s *memoryStorage) beginSave() (StorageFaults, error) {
 	s.disk.mu.Lock()
 	defer s.disk.mu.Unlock()
-	if s.ended != nil {
-		return StorageFaults{}, s.ended
+	if s.closedErr != nil {
+		return StorageFaults{}, s.closedErr
 	}
-	return s.disk.faults, s.failed
+	return s.disk.faults, s.saveErr
 }
 
 func (s *memoryStorage) Entries(lo, hi raft.Index, maxBytes int) (entries []raft.Entry, err error) {
-	err = s.do(func(l *memoryLog) error {
+	err = s.withLog(func(l *memoryLog) error {
 		if lo <= l.base.Index && lo <= hi && hi <= l.last()+1 {
 			return fmt.Errorf("entries %d to %d of a log that holds those after %d: %w", lo, hi, l.base.Index, raft.ErrCompacted)
 		}
@@ -357,12 +357,12 @@ func (s *memoryStorage) ChainHash(index raft.Index) (uint64, bool) {
 }
 
 func (s *memoryStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (first raft.Index, err error) {
-	faults, err := s.begin()
+	faults, err := s.beginSave()
 	if err != nil {
 		return 0, err
 	}
 	var before uint64
-	err = s.do(func(l *memoryLog) error {
+	err = s.withLog(func(l *memoryLog) error {
 		newest, _ := l.newest()
 		if s.snapshotting || meta.Index <= newest.meta.Index || meta.Index > l.last() {
 			return fmt.Errorf("a snapshot at %d of a log from %d to %d, another running: %t", meta.Index, newest.meta.Index, l.last(), s.snapshotting)
@@ -380,13 +380,13 @@ func (s *memoryStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Write
 	var data bytes.Buffer
 	err = write(&data)
 	if err == nil {
-		err = run(faults.BeforeSnapshotCounts, &meta)
+		err = injectFault(faults.BeforeSnapshotCounts, &meta)
 	}
-	return first, errors.Join(err, s.do(func(l *memoryLog) error {
+	return first, errors.Join(err, s.withLog(func(l *memoryLog) error {
 		s.snapshotting = false
-		// One that another log was installed over is dropped.
+		// Drop this snapshot if a received snapshot was installed while it was being written.
 		if err == nil && l.installs == before {
-			*l = l.compacted(memorySnapshot{meta, data.Bytes()})
+			*l = l.withSnapshot(memorySnapshot{meta, data.Bytes()})
 		}
 		first = l.base.Index + 1
 		return nil
@@ -395,7 +395,7 @@ func (s *memoryStorage) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Write
 
 // Trim removes the older snapshot and the log up to the newest.
 func (s *memoryStorage) Trim() (base raft.Index, err error) {
-	err = s.do(func(l *memoryLog) error {
+	err = s.withLog(func(l *memoryLog) error {
 		if newest, ok := l.newest(); ok {
 			l.entries = slices.Clone(l.entries[newest.meta.Index-l.base.Index:])
 			l.base, l.snapshots = newest.meta, []memorySnapshot{newest}
@@ -407,7 +407,7 @@ func (s *memoryStorage) Trim() (base raft.Index, err error) {
 }
 
 func (s *memoryStorage) OpenSnapshot() (meta raft.SnapshotMeta, r io.ReadCloser, err error) {
-	err = s.do(func(l *memoryLog) error {
+	err = s.withLog(func(l *memoryLog) error {
 		newest, ok := l.newest()
 		if !ok {
 			return ErrNoSnapshot
@@ -423,7 +423,7 @@ func (s *memoryStorage) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotM
 	if err := errors.Join(context.Cause(ctx), err); err != nil {
 		return err
 	}
-	return s.do(func(l *memoryLog) error {
+	return s.withLog(func(l *memoryLog) error {
 		l.received = append(slices.Clip(l.received[max(0, len(l.received)-3):]), memorySnapshot{meta, data})
 		return nil
 	})

@@ -112,7 +112,7 @@ func TestACrashOfALazyDiskLosesWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-func TestADamagedEntryIsAnErrorWhenReadAndWhenOpened(t *testing.T) {
+func TestMemoryDiskReportsCorruptEntry(t *testing.T) {
 	disk := rafttest.NewMemoryDisk()
 	s := openMemory(t, disk)
 	for i := raft.Index(1); i <= 5; i++ {
@@ -137,7 +137,7 @@ func TestADamagedEntryIsAnErrorWhenReadAndWhenOpened(t *testing.T) {
 	}
 }
 
-func TestASnapshotThatNothingNamesCountsForNothing(t *testing.T) {
+func TestMemoryDiskDiscardsUnreferencedSnapshot(t *testing.T) {
 	disk := rafttest.NewMemoryDisk()
 	s := openMemory(t, disk)
 	if err := s.Save(entry(1)); err != nil {

@@ -205,7 +205,7 @@ var reasonTexts = [...]string{
 	ReasonInvalid:        "the request is invalid",
 	ReasonDiskFull:       "the disk is full",
 
-	ReasonMembershipChanged: "the membership is another one by now",
+	ReasonMembershipChanged: "the membership has changed in the meantime",
 	ReasonParked:            "the member is parked",
 }
 

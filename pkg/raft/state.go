@@ -80,7 +80,7 @@ type MembershipAt struct {
 
 // ErrCompacted means that a LogReader no longer has the entry lo. The storage has saved a
 // snapshot and compacted the log, but the driver hasn't called SnapshotSaved yet.
-var ErrCompacted = errors.New("the log was compacted beyond that")
+var ErrCompacted = errors.New("the requested log entry was compacted")
 
 // LogReader reads entries that have left the core's memory. They are durable,
 // and the core never asks for an index that a pending Write may still change.

@@ -12,7 +12,7 @@
 //   - Bodies, headers, concurrent requests and waits all have limits.
 //   - A watch sends each revision in its scope once, in order, as one event. It can resume
 //     on any member while history has its cursor, and otherwise sends resync.
-//   - Values appear only in replies to their readers. A local read is never called fresh.
+//   - Values appear only in replies to their readers. A local read's headers say that it is local.
 //   - A page of another origin can't write through a visitor's browser. An unknown host
 //     name gets 421, which stops DNS rebinding.
 //

@@ -44,7 +44,7 @@ func (h *Handler) LeaveDocuments(n int64) {
 // RenderedBytes is the weight of the rendered prefixes that are kept or in use.
 func (h *Handler) RenderedBytes() int64 { return h.Load().RenderedBytes }
 
-// Route is a row of the table of what is served.
+// Route is a row of the route table.
 type Route struct {
 	Methods        []string
 	Path           string
@@ -53,7 +53,7 @@ type Route struct {
 	Rights         []access.Right
 }
 
-// Routes returns the table of what is served.
+// Routes returns the route table.
 func Routes() (list []Route) {
 	for _, row := range routes {
 		list = append(list, Route{row.methods, row.path, row.query, row.headers, row.body != noBody, row.body == jsonBody, row.needs.rights})
@@ -61,11 +61,10 @@ func Routes() (list []Route) {
 	return list
 }
 
-// Meaningful are the headers of which a row lists those that it understands.
-func Meaningful() []string { return meaningful }
+// Meaningful returns the headers that each route must either support or refuse.
+func Meaningful() []string { return semanticHeaders }
 
-// PathOf returns the path of the table that a request's path falls under, empty
-// when none does, with what stands for its names.
+// PathOf returns the route pattern that matches a path, or "", and the values of its variables.
 func PathOf(path string) (pattern string, names map[string]string) {
 	for _, one := range resources {
 		to, ok, _ := one.match(path)
@@ -81,8 +80,7 @@ func PathOf(path string) (pattern string, names map[string]string) {
 	return "", nil
 }
 
-// Codes are all codes of problems with their statuses. In place of "invalid"
-// stands what is invalid.
+// Codes maps every error code to its status. Responses extend the code "invalid", as in "invalid_key".
 func Codes() map[string]int {
 	codes := map[string]int{}
 	for _, k := range problem.Kinds() {
@@ -91,14 +89,14 @@ func Codes() map[string]int {
 	return codes
 }
 
-// IsInvalid tells whether a code stands for "invalid".
+// IsInvalid reports whether a code extends "invalid".
 func IsInvalid(code string) bool { return strings.HasPrefix(code, problem.Invalid.Code+"_") }
 
-// EncodedBytes is what the encodings that watches share take.
+// EncodedBytes returns the size of the event cache.
 func (h *Handler) EncodedBytes() int64 { return h.Load().EncodedBytes }
 
-// EncodingsMade is how many there have been.
+// EncodingsMade returns the number of events ever cached.
 func (h *Handler) EncodingsMade() int64 { return h.Load().Encodings }
 
-// AddRouteWithoutNeeds builds a table from such a row.
-func AddRouteWithoutNeeds() { newResources([]route{{methods: reading, path: "/v1/new"}}) }
+// AddRouteWithoutNeeds builds a table whose route declares no permissions.
+func AddRouteWithoutNeeds() { newResources([]route{{methods: readMethods, path: "/v1/new"}}) }

@@ -21,20 +21,21 @@ import (
 type Handler struct {
 	Options
 	gate  *gate.Gate
-	hosts hosts
+	hosts hostAllowlist
 	// clusterHeader is ClusterID as a header's value.
 	clusterHeader []string
-	// encodings caches the events that watches share.
-	encodings *encodings
+	// eventCache holds the encoded events that watches share.
+	eventCache *eventCache
 	// forwardedPolls enforces maxForwardedPolls.
 	forwardedPolls *semaphore.Weighted
-	// browsers refuses writes from pages of other origins.
-	browsers http.CrossOriginProtection
+	// originCheck refuses writes from web pages of other origins.
+	originCheck http.CrossOriginProtection
 
-	// parked counts the parked polls and watches. Their connections close when ending is done.
-	parked sync.WaitGroup
-	ending context.Context // it is the handler's own
-	end    context.CancelFunc
+	// detached counts the long polls and watches that have taken over their connections from net/http. Their
+	// connections close when shutdownCtx is canceled.
+	detached      sync.WaitGroup
+	shutdownCtx   context.Context // It belongs to the handler, not to a request.
+	closeDetached context.CancelFunc
 }
 
 // New returns the API's handler, or an error that names an unusable option.
@@ -47,10 +48,10 @@ func New(o Options) (*Handler, error) {
 	if err != nil {
 		return nil, fmt.Errorf("http api options: %w", err)
 	}
-	ending, end := context.WithCancel(context.Background())
+	shutdownCtx, closeDetached := context.WithCancel(context.Background())
 	return &Handler{
-		Options: o, gate: g, hosts: newHosts(o.Hosts), encodings: newEncodings(o.MaxEventBytes),
-		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls), ending: ending, end: end,
+		Options: o, gate: g, hosts: newHostAllowlist(o.Hosts), eventCache: newEventCache(o.MaxEventBytes),
+		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls), shutdownCtx: shutdownCtx, closeDetached: closeDetached,
 		clusterHeader: []string{o.ClusterID},
 	}, nil
 }
@@ -65,7 +66,7 @@ type Load struct {
 // Load returns the current work without blocking.
 func (h *Handler) Load() Load {
 	l := Load{Load: h.gate.Load()}
-	l.EncodedBytes, l.Encodings = h.encodings.load()
+	l.EncodedBytes, l.Encodings = h.eventCache.load()
 	return l
 }
 
@@ -75,8 +76,8 @@ type Decisions = gate.Decisions
 // Decisions returns the counts since New.
 func (h *Handler) Decisions() Decisions { return h.gate.Decisions() }
 
-// Compare returns what the candidate of a view's channel does to a request's document. It
-// shares the cache and the limits of renders.
+// Compare reports how a channel's candidate release would change the document that a reader requests. It shares
+// the cache and the limits of renders.
 func (h *Handler) Compare(ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request) (rollout.Effect, error) {
 	return h.gate.Compare(ctx, view, c, r)
 }
@@ -92,8 +93,8 @@ func (h *Handler) Drain() { h.gate.Drain() }
 // connections. Call it after the servers have stopped.
 func (h *Handler) End(ctx context.Context) {
 	h.Drain()
-	defer context.AfterFunc(ctx, h.end)()
-	h.parked.Wait()
+	defer context.AfterFunc(ctx, h.closeDetached)()
+	h.detached.Wait()
 }
 
 func (h *Handler) isDraining() bool {
@@ -118,18 +119,18 @@ func (h *Handler) isBehindPeer() bool {
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	h.setAlways(w.Header())
-	// net/http passes over a length beside chunks. What comes after such a request may
-	// be a part of it for whoever passed it on (RFC 9112, section 6.1).
+	h.setCommonHeaders(w.Header())
+	// net/http ignores Content-Length in a chunked request, but a proxy may not have. The two could then
+	// disagree on where the next request starts, so close the connection (RFC 9112, section 6.1).
 	if r.ProtoMajor == 1 && (h.closesConnections() || len(r.TransferEncoding) > 0) {
 		w.Header()["Connection"] = closeConnection
 	}
-	if err := h.serve(w, r); err != nil && !errors.Is(err, errParked) {
-		h.refuse(w, r, err)
+	if err := h.serve(w, r); err != nil && !errors.Is(err, errDetached) {
+		h.writeError(w, r, err)
 	}
 }
 
-// serve answers a request, or returns an error and has written nothing.
+// serve responds to a request. If it returns an error, it has written nothing.
 func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if !h.hosts.allow(r.Host) {
 		return problem.UnknownHost.Because("%q is not a host name of this server", r.Host)
@@ -138,8 +139,8 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	defer h.gate.Leave()
-	if err := h.browsers.Check(r); err != nil {
-		return crossOrigin(r, err)
+	if err := h.originCheck.Check(r); err != nil {
+		return crossOriginError(r, err)
 	}
 	if h.serveConsole(w, r) {
 		return nil
@@ -148,7 +149,7 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
-	err = h.guard(row, w, r, to)
+	err = h.authorizeAndServe(row, w, r, to)
 	if err != nil && row.path == watchPath {
 		return h.refuseWatch(w, r, to, err)
 	}

@@ -46,9 +46,9 @@ func wantAudit(t *testing.T, log string, want ...string) {
 	}
 }
 
-func TestReportModeAuditsEveryUnmetNeed(t *testing.T) {
+func TestReportModeAuditsEveryMissingPermission(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t)
+		a := newEnforcedAPI(t)
 		log := a.startAudit()
 		a.protect(access.Open)
 		a.grant("a", access.Write)
@@ -67,7 +67,7 @@ func TestReportModeAuditsEveryUnmetNeed(t *testing.T) {
 }
 
 func TestTheAuditHasRefusalsChangesAndRequestedReads(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	log := a.startAudit()
 	id := a.app(getOf("/v1/kv/pay/a")).problem(t).RequestID
 	refusal := log()
@@ -86,7 +86,7 @@ func TestTheAuditHasRefusalsChangesAndRequestedReads(t *testing.T) {
 }
 
 func TestATokenWithoutTLSCountsUntilTheModeIsEnforced(t *testing.T) {
-	a := guarded(t, access.Read)
+	a := newEnforcedAPI(t, access.Read)
 	a.reconfigure(func(o *httpapi.Options) { o.Identity = a.newIdentity(identity.Options{HTTPS: true}) })
 	a.app(getOf("/v1/kv/pay/a")).wantText(t, `"cause":"plaintext"`)
 	a.protect(access.Report, access.Read)
@@ -98,7 +98,7 @@ func TestATokenWithoutTLSCountsUntilTheModeIsEnforced(t *testing.T) {
 
 func TestTokensAndValuesReachNoLog(t *testing.T) {
 	for _, mode := range []access.Mode{access.Report, access.Enforced} {
-		a := guarded(t)
+		a := newEnforcedAPI(t)
 		a.protect(mode)
 		log := a.startAudit()
 		for _, token := range []string{adminToken, appToken, "secret", "secret.secret.secret"} {
@@ -121,7 +121,7 @@ func TestTokensAndValuesReachNoLog(t *testing.T) {
 // BenchmarkGuardedGet measures the handler alone: a read in open mode without a
 // token, and in enforced mode with each kind of known token.
 func BenchmarkGuardedGet(b *testing.B) {
-	a := guarded(b)
+	a := newEnforcedAPI(b)
 	for _, c := range []struct {
 		name, token string
 		mode        access.Mode

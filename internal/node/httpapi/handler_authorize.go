@@ -18,17 +18,18 @@ import (
 
 var errStaleWrite = problem.TooStale.Because("this member is stale, and didn't propose the write")
 
-// guard serves a request as a call of the gate, under its row's needs.
-func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to target) error {
+// authorizeAndServe starts a gate.Call for a request, checks the permissions that its route requires, and runs
+// the route's handler.
+func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.Request, to target) error {
 	if row.needs.scope == public {
-		return h.serveRow(row, w, r, to)
+		return h.serveRoute(row, w, r, to)
 	}
 	request := gate.Request{
 		Credentials: identity.CredentialsOf(r), ReplyHeader: w.Header(), Namespace: to.namespace, Method: r.Method,
-		AllowAnonymous: row.needs.scope == anyCaller, Changes: !slices.Contains(reading, r.Method) && !to.query.Has("dry-run"),
+		AllowAnonymous: row.needs.scope == anyCaller, Changes: !slices.Contains(readMethods, r.Method) && !to.query.Has("dry-run"),
 	}
 	request.Changes = request.Changes && row.path != "/v1/check"
-	if !slices.Contains(reading, r.Method) {
+	if !slices.Contains(readMethods, r.Method) {
 		var err error
 		if request.Reason, err = readReason(r.Header); err != nil {
 			return err
@@ -53,17 +54,18 @@ func (h *Handler) guard(row *route, w http.ResponseWriter, r *http.Request, to t
 	default:
 		err = h.admitAndServe(row, w, r, to)
 	}
-	if errors.Is(err, errParked) {
+	if errors.Is(err, errDetached) {
 		return err
 	}
 	if err != nil && slices.Contains(row.query, "consistency") && h.isBehindPeer() {
-		err = blameStaleness(err)
+		err = explainStaleness(err)
 	}
 	return to.call.End(err)
 }
 
-// blameStaleness corrects the error of a read at a stale member that has a current peer.
-func blameStaleness(err error) error {
+// explainStaleness rewrites a read's error to name staleness as the cause. It is used when this member is stale
+// and a peer is current.
+func explainStaleness(err error) error {
 	if isAccessDenied(err) {
 		// Clients take a denial as final, but this member may only lack a new token or permission.
 		return problem.TooStale.Because("this member is stale, and its access rules, which may be old, deny the request")
@@ -74,14 +76,16 @@ func blameStaleness(err error) error {
 	return err
 }
 
+// admitAndServe checks the route's permissions, and then serves the request.
 func (h *Handler) admitAndServe(row *route, w http.ResponseWriter, r *http.Request, to target) error {
 	if err := row.needs.admit(r.Context(), to); err != nil {
 		return err
 	}
-	return h.serveRow(row, w, r, to)
+	return h.serveRoute(row, w, r, to)
 }
 
-func (h *Handler) serveRow(row *route, w http.ResponseWriter, r *http.Request, to target) error {
+// serveRoute runs a route's handler. It applies the limit on large pages, and the If-Match header.
+func (h *Handler) serveRoute(row *route, w http.ResponseWriter, r *http.Request, to target) error {
 	if wantsLargePage(to) {
 		if err := h.gate.EnterLargeRead(r.Context()); err != nil {
 			return err
@@ -100,8 +104,9 @@ func wantsLargePage(to target) bool {
 	return err == nil && limit > config.DefaultListLimit
 }
 
-// admit admits the request, unless its body names the needs.
-func (n needs) admit(ctx context.Context, to target) error {
+// admit checks that the caller has the required permissions. If the request's body names the keys, admit does
+// nothing, and the route's handler must check them.
+func (n routePermissions) admit(ctx context.Context, to target) error {
 	if n.scope == inBody {
 		return nil
 	}

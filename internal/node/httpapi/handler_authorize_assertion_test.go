@@ -14,9 +14,9 @@ import (
 
 const operatorToken = "operator-secret-for-the-tests-of-httpapi"
 
-// managed is a store with pay/a that accepts operatorToken.
-func managed(t *testing.T, mode access.Mode) *api {
-	a := guarded(t)
+// newOperatorAPI is a store with pay/a that accepts operatorToken.
+func newOperatorAPI(t *testing.T, mode access.Mode) *api {
+	a := newEnforcedAPI(t)
 	a.protect(mode)
 	file := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(file, []byte(operatorToken), 0o600); err != nil {
@@ -28,7 +28,7 @@ func managed(t *testing.T, mode access.Mode) *api {
 
 func TestOnlyTheOperatorAssertsAndOnlyWithinTheRules(t *testing.T) {
 	for mode, local := range map[access.Mode]int{access.Open: 200, access.Report: 200, access.Enforced: 403} {
-		a := managed(t, mode)
+		a := newOperatorAPI(t, mode)
 		for _, c := range []struct {
 			token, assertion, method, target string
 			status                           int
@@ -59,7 +59,7 @@ func TestOnlyTheOperatorAssertsAndOnlyWithinTheRules(t *testing.T) {
 
 func TestAnAssertedWatchEndsWithItsRuleInOpenMode(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := managed(t, access.Open)
+		a := newOperatorAPI(t, access.Open)
 		a.setAccess("pay", access.Document{Rules: []access.Rule{{Who: []string{"configexports:shop"}, May: []access.Right{access.Read}, Keys: []string{""}}}})
 		w := a.watch(t, as(operatorToken, getOf("/v1/watch/pay?from=1", "Conclave-Assert: configexports:shop")))
 		a.protect(access.Open)
@@ -91,7 +91,7 @@ func TestAWriteUnderAConfigSetNamesTheOwner(t *testing.T) {
 		"no change":   {as(adminToken, post("/v1/txn", `{"namespace":"pay","then":[{"op":"get","key":"app/db/url"}]}`)), ""},
 		"the owner":   {as(operatorToken, jsonPut("/v1/kv/pay/app/db/url", "2", "Conclave-Assert: configsets:pay/db")), ""},
 	} {
-		a := managed(t, access.Enforced)
+		a := newOperatorAPI(t, access.Enforced)
 		a.grant("", access.Write)
 		for range 2 {
 			a.do(as(operatorToken, jsonPut("/v1/kv/pay/app/db/url", "{}", "Conclave-Assert: configsets:pay/db")))

@@ -42,15 +42,15 @@ func (a *api) reconfigure(change func(*httpapi.Options)) {
 	}
 }
 
-// guarded is an enforced store with pay/a at revision 1.
-func guarded(t testing.TB, rights ...access.Right) *api {
+// newEnforcedAPI is an enforced store with pay/a at revision 1.
+func newEnforcedAPI(t testing.TB, rights ...access.Right) *api {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	a.protect(access.Enforced, rights...)
 	return a
 }
 
-// appMay gives rights to token:app and to the ServiceAccount.
+// appMay gives permissions to token:app and to the ServiceAccount.
 func appMay(key string, rights ...access.Right) []access.Rule {
 	if len(rights) == 0 {
 		return nil
@@ -58,7 +58,7 @@ func appMay(key string, rights ...access.Right) []access.Rule {
 	return []access.Rule{{Who: []string{"token:app", "serviceaccount:" + account}, May: rights, Keys: []string{key}}}
 }
 
-// protect sets the store's document: a mode, appToken for an hour, and its rights everywhere.
+// protect sets the store's document: a mode, appToken for an hour, and its permissions everywhere.
 func (a *api) protect(mode access.Mode, rights ...access.Right) {
 	if a.store.Current().Settings.FeatureLevel < 3 {
 		if _, err := a.store.PutSettings(a.t.Context(), config.PutSettings{Settings: config.Settings{FeatureLevel: 3}}); err != nil {
@@ -80,8 +80,8 @@ func (a *api) setAccess(namespace string, d access.Document) {
 	}
 }
 
-// unseen commits one write that the member sees only after its next barrier or proposal.
-func (a *api) unseen(write func()) {
+// commitUnseen commits one write that the member sees only after its next barrier or proposal.
+func (a *api) commitUnseen(write func()) {
 	a.fake.set(func(f *fakeReplicator) { f.behind = true })
 	before := a.store.Revision()
 	if write(); a.store.Revision() != before {
@@ -90,16 +90,16 @@ func (a *api) unseen(write func()) {
 	a.fake.set(func(f *fakeReplicator) { f.behind = false })
 }
 
-// loss is one way in which token:app loses its access in a store that was in mode.
-type loss struct {
+// accessLoss is one way in which token:app loses its access in a store that was in mode.
+type accessLoss struct {
 	name   string
 	mode   access.Mode
 	status int
 	edit   func(*access.Document)
 }
 
-func losses() []loss {
-	return []loss{
+func accessLosses() []accessLoss {
+	return []accessLoss{
 		{"rule removed", access.Enforced, 403, func(d *access.Document) { d.Rules = nil }},
 		{"mode raised", access.Open, 403, func(d *access.Document) { d.Rules, d.Mode = nil, access.Enforced }},
 		{"token removed", access.Enforced, 401, func(d *access.Document) { d.Tokens = []access.Token{} }},
@@ -109,7 +109,7 @@ func losses() []loss {
 	}
 }
 
-func (l loss) apply(a *api) {
+func (l accessLoss) apply(a *api) {
 	d := *a.store.Current().Access().Document("")
 	l.edit(&d)
 	a.setAccess("", d)

@@ -17,7 +17,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// specifiedRights states each route's rights independently of the route table.
+// specifiedRights states each route's permissions independently of the route table.
 func specifiedRights(method, path string) []access.Right {
 	switch resource := strings.Split(path+"/", "/")[2]; {
 	case slices.Contains([]string{"", "cluster", "login", "whoami", "can-i", "namespaces", "activity"}, resource):
@@ -37,21 +37,21 @@ func specifiedRights(method, path string) []access.Right {
 }
 
 // everyRoute runs a test, on a fake clock, for each method of each row and for its
-// dry run. The request uses all of the row's rights.
+// dry run. The request uses all of the row's permissions.
 func everyRoute(t *testing.T, test func(t *testing.T, q request, rights []access.Right)) {
 	samples := append([]request{
 		jsonPost("/v1/txn", `{"namespace":"pay","then":[{"op":"put","key":"b","text":"2"},{"op":"get","key":"a"}]}`),
 		jsonPost("/v1/rollback/pay", `{"from":1,"to":0}`),
-	}, wholesome()...)
+	}, validRequests()...)
 	for _, row := range httpapi.Routes() {
 		i := slices.IndexFunc(samples, func(q request) bool { return reflect.DeepEqual(routeOf(q), row) })
 		if i < 0 {
-			t.Fatalf("wholesome has no request for %v %s", row.Methods, row.Path)
+			t.Fatalf("validRequests has no request for %v %s", row.Methods, row.Path)
 		}
 		q := as(appToken, samples[i])
 		targets := []string{q.target}
 		if slices.Contains(row.Query, "dry-run") {
-			targets = append(targets, ask(q.target, "?dry-run=1"))
+			targets = append(targets, withQuery(q.target, "?dry-run=1"))
 		}
 		for _, q.method = range row.Methods {
 			for _, q.target = range targets {
@@ -63,8 +63,8 @@ func everyRoute(t *testing.T, test func(t *testing.T, q request, rights []access
 	}
 }
 
-// filled has a key, a schema, settings, a release and a channel in pay. Its watches end by themselves.
-func filled(t *testing.T, mode access.Mode, rights ...access.Right) *api {
+// newPopulatedAPI has a key, a schema, settings, a release and a channel in pay. Its watches end by themselves.
+func newPopulatedAPI(t *testing.T, mode access.Mode, rights ...access.Right) *api {
 	a := newAPI(t, nil)
 	a.do(jsonPut("/v1/kv/pay/a", "{}")).want(t, 201, "")
 	a.do(jsonPut("/v1/schemas/pay/x/", "{}")).want(t, 201, "")
@@ -86,13 +86,13 @@ func (r reply) wantServed(t *testing.T) {
 
 func TestEveryRouteWithEveryRightMissing(t *testing.T) {
 	everyRoute(t, func(t *testing.T, q request, rights []access.Right) {
-		filled(t, access.Enforced, rights...).do(q).wantServed(t)
+		newPopulatedAPI(t, access.Enforced, rights...).do(q).wantServed(t)
 		for i, missing := range access.Rights() {
 			held := slices.Delete(access.Rights(), i, i+1)
-			if missing == access.Write && strings.HasPrefix(q.target, "/v1/revert/") { // Either right will do.
+			if missing == access.Write && strings.HasPrefix(q.target, "/v1/revert/") { // Either permission will do.
 				held = slices.DeleteFunc(held, func(r access.Right) bool { return r == access.Rollback })
 			}
-			a := filled(t, access.Enforced, held...)
+			a := newPopulatedAPI(t, access.Enforced, held...)
 			a.setAccess("shop", access.Document{Rules: appMay("", access.Rights()...)})
 			before := a.fake.proposals
 			got := a.do(q)
@@ -108,7 +108,7 @@ func TestEveryRouteWithEveryRightMissing(t *testing.T) {
 	})
 }
 
-func TestARouteWithoutNeedsCannotExist(t *testing.T) {
+func TestRouteWithoutPermissionsPanics(t *testing.T) {
 	defer func() {
 		if cause := fmt.Sprint(recover()); !strings.Contains(cause, "declares no needs") {
 			t.Errorf("panic: %s", cause)
@@ -120,7 +120,7 @@ func TestARouteWithoutNeedsCannotExist(t *testing.T) {
 func TestRefusalsAreIdenticalForPresentAndAbsentKeys(t *testing.T) {
 	requestID := regexp.MustCompile(`"requestId":"[^"]*"`)
 	everyRoute(t, func(t *testing.T, q request, rights []access.Right) {
-		present, absent := filled(t, access.Enforced), newAPI(t, nil)
+		present, absent := newPopulatedAPI(t, access.Enforced), newAPI(t, nil)
 		for absent.protect(access.Enforced); absent.store.Revision() < present.store.Revision(); {
 			absent.do(as(adminToken, jsonPut("/v1/kv/shop/a", "1"))).wantServed(t)
 		}
@@ -137,13 +137,13 @@ func TestRefusalsAreIdenticalForPresentAndAbsentKeys(t *testing.T) {
 
 func TestALaggingMemberDecidesByTheAcknowledgedRules(t *testing.T) {
 	everyRoute(t, func(t *testing.T, q request, rights []access.Right) {
-		a := filled(t, access.Enforced)
-		a.unseen(func() { a.protect(access.Enforced, rights...) })
+		a := newPopulatedAPI(t, access.Enforced)
+		a.commitUnseen(func() { a.protect(access.Enforced, rights...) })
 		a.do(q).wantServed(t)
-		for _, loss := range losses() {
-			a := filled(t, loss.mode, rights...)
+		for _, loss := range accessLosses() {
+			a := newPopulatedAPI(t, loss.mode, rights...)
 			before := a.store.Revision()
-			a.unseen(func() { loss.apply(a) })
+			a.commitUnseen(func() { loss.apply(a) })
 			if got := a.do(q); rights != nil && (got.status != loss.status || a.store.Revision() != before+1) {
 				t.Errorf("%s: status %d, %d new revisions: %s", loss.name, got.status, a.store.Revision()-before, got.body)
 			}
@@ -155,7 +155,7 @@ func TestOpenAndReportServeAnyCredentials(t *testing.T) {
 	everyRoute(t, func(t *testing.T, q request, rights []access.Right) {
 		for mode, mark := range map[access.Mode]string{access.Open: "", access.Report: "would-refuse"} {
 			for _, token := range []string{"", "wrong", access.TokenPrefix + "unknown", identitytest.New(t).Token(account)} {
-				got := filled(t, mode).do(as(token, q))
+				got := newPopulatedAPI(t, mode).do(as(token, q))
 				if slices.Contains(rights, access.Access) || token != "" && (q.target == "/v1/whoami" || q.target == "/v1/can-i") {
 					got.want(t, 401, "-")
 				} else if got.wantServed(t); rights != nil {
@@ -167,7 +167,7 @@ func TestOpenAndReportServeAnyCredentials(t *testing.T) {
 }
 
 func TestAnEnforcedNamespaceLeavesOtherClientsAlone(t *testing.T) {
-	a := filled(t, access.Open)
+	a := newPopulatedAPI(t, access.Open)
 	a.setAccess("shop", access.Document{Mode: access.Enforced})
 	for target, status := range map[string]int{"/v1/kv/pay/a": 200, "/v1/cluster": 200, "/v1/kv/shop/a": 401, "/v1/settings": 401} {
 		a.do(getOf(target)).want(t, status, "-")
@@ -175,7 +175,7 @@ func TestAnEnforcedNamespaceLeavesOtherClientsAlone(t *testing.T) {
 }
 
 func TestARuleCoversOnlyItsKeyOrFolder(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	a.setAccess("pay", access.Document{Rules: append(appMay("db/", access.Read), appMay("app", access.Read)...)})
 	for prefix, status := range map[string]int{"db/": 200, "db/u": 200, "db": 403, "db0": 403, "app": 403, "app/": 403, "": 403} {
 		for _, route := range []string{"keys/pay?", "keys/pay?search=x&", "render/pay?", "watch/pay?", "diff/pay?from=0&", "revisions/pay?"} {
@@ -187,8 +187,8 @@ func TestARuleCoversOnlyItsKeyOrFolder(t *testing.T) {
 	a.app(getOf("/v1/keys/pay")).wantText(t, `it has read on \"db/\", \"app\"`)
 }
 
-func TestTheJudgedPathIsTheServedPath(t *testing.T) {
-	a := guarded(t)
+func TestAuthorizedPathIsServedPath(t *testing.T) {
+	a := newEnforcedAPI(t)
 	a.put("db/url", "1")
 	a.grant("db/", access.Read)
 	for path, status := range map[string]int{
@@ -199,8 +199,8 @@ func TestTheJudgedPathIsTheServedPath(t *testing.T) {
 	a.do(getOf("/v1/kv/pay/a", "User-Agent: conclave-node", "X-Forwarded-For: 127.0.0.1", "Conclave-Author: admin")).want(t, 401, "-")
 }
 
-func TestATransactionNeedsTheRightsOfBothBranches(t *testing.T) {
-	a := guarded(t)
+func TestTxnNeedsPermissionsForBothBranches(t *testing.T) {
+	a := newEnforcedAPI(t)
 	a.grant("a", access.Write)
 	const put = `{"namespace":"pay","then":[{"op":"put","key":"a","text":"2"}]`
 	for rest, lack := range map[string]string{
@@ -242,11 +242,11 @@ func TestAWriterWithoutReadLearnsNoStoredData(t *testing.T) {
 }
 
 func TestTheDecisionComesBeforeEveryCache(t *testing.T) {
-	a := guarded(t, access.Read, access.Write)
+	a := newEnforcedAPI(t, access.Read, access.Write)
 	keyed := request{method: "PUT", target: "/v1/kv/pay/b", header: []string{"Idempotency-Key: k"}}
 	a.app(keyed).want(t, 201, "")
 	if got := a.do(as(adminToken, keyed)); got.status == 201 {
-		t.Error("another caller got the kept answer")
+		t.Error("another caller got the stored result of the idempotency key")
 	}
 	cached := []request{keyed, getOf("/v1/render/pay"), getOf("/v1/render/pay", "If-None-Match: *"), getOf("/v1/kv/pay/a", `If-None-Match: "1"`),
 		getOf("/v1/kv/pay/a?revision=1", `If-Match: "1"`)}
@@ -261,7 +261,7 @@ func TestTheDecisionComesBeforeEveryCache(t *testing.T) {
 
 func TestInvalidCredentialsAre401WithTheirCause(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t)
+		a := newEnforcedAPI(t)
 		q := getOf("/v1/kv/pay/a")
 		a.do(q).wantHeader(t, map[string]string{"WWW-Authenticate": `Bearer realm="conclave"`})
 		a.setAccess("pay", access.Document{Rules: []access.Rule{{Who: []string{"anonymous"}, May: []access.Right{access.Read}, Keys: []string{""}}}})
@@ -283,7 +283,7 @@ func TestInvalidCredentialsAre401WithTheirCause(t *testing.T) {
 
 func TestRefusalsShareBarriersAndNeedNoQuorum(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t, access.Read)
+		a := newEnforcedAPI(t, access.Read)
 		refuse := func(rounds int) time.Duration {
 			start := time.Now()
 			var callers sync.WaitGroup
@@ -319,12 +319,12 @@ func TestRefusalsShareBarriersAndNeedNoQuorum(t *testing.T) {
 	})
 }
 
-func TestAWriteBesideARuleChangeSucceedsWithItsAuthor(t *testing.T) {
+func TestWriteDuringRuleChangeKeepsAuthor(t *testing.T) {
 	for _, mode := range []access.Mode{access.Open, access.Enforced} {
-		a := filled(t, mode)
+		a := newPopulatedAPI(t, mode)
 		a.setAccess("", access.Document{Mode: mode})
 		for range 2 { // First the token is new, then only the revision of the rules.
-			a.unseen(func() { a.protect(mode, access.Read, access.Write) })
+			a.commitUnseen(func() { a.protect(mode, access.Read, access.Write) })
 			a.app(jsonPut("/v1/kv/pay/a", "1")).want(t, 200, "")
 			a.app(getOf("/v1/kv/pay/a")).wantHeader(t, map[string]string{"Conclave-Author": "token:app"})
 		}

@@ -15,14 +15,14 @@ import (
 )
 
 // startWaits opens a waiting read of a key and one of a rendered prefix.
-func startWaits(t *testing.T, a *api, token string) []*watching {
-	return []*watching{
+func startWaits(t *testing.T, a *api, token string) []*testWatch {
+	return []*testWatch{
 		a.watch(t, as(token, getOf("/v1/kv/pay/a?wait=10m", `If-None-Match: "1"`))),
 		a.watch(t, as(token, getOf("/v1/render/pay?wait=10m", "If-None-Match: *"))),
 	}
 }
 
-func wantEnded(t *testing.T, waits []*watching, status int) {
+func wantEnded(t *testing.T, waits []*testWatch, status int) {
 	t.Helper()
 	for _, w := range waits {
 		if !w.over() || w.status != status {
@@ -31,11 +31,11 @@ func wantEnded(t *testing.T, waits []*watching, status int) {
 	}
 }
 
-func TestWatchesAndWaitsEndWithTheirRight(t *testing.T) {
-	for _, loss := range losses() {
+func TestWatchesAndWaitsEndOnPermissionLoss(t *testing.T) {
+	for _, loss := range accessLosses() {
 		for _, idle := range []bool{true, false} {
 			bubble.Test(t, func(t *testing.T) {
-				a := guarded(t)
+				a := newEnforcedAPI(t)
 				a.protect(loss.mode, access.Read)
 				w, waits := a.watch(t, as(appToken, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, appToken)
 				a.grant("other", access.Write)
@@ -43,7 +43,7 @@ func TestWatchesAndWaitsEndWithTheirRight(t *testing.T) {
 				if idle {
 					loss.apply(a)
 				} else {
-					a.unseen(func() { loss.apply(a) })
+					a.commitUnseen(func() { loss.apply(a) })
 					a.put("a", "later") // Both revisions appear together.
 				}
 				w.want("bye forbidden")
@@ -55,7 +55,7 @@ func TestWatchesAndWaitsEndWithTheirRight(t *testing.T) {
 
 func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t, access.Read)
+		a := newEnforcedAPI(t, access.Read)
 		a.handler.BookmarkInterval = 10 * time.Hour
 		pod := a.issuer.Token(account)
 		time.Sleep(59 * time.Minute)
@@ -73,9 +73,9 @@ func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {
 	})
 }
 
-func TestLongListingsEndWithTheirRight(t *testing.T) {
+func TestLongListingsEndOnPermissionLoss(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t, access.Read)
+		a := newEnforcedAPI(t, access.Read)
 		for i := range 10 {
 			a.put(fmt.Sprint("big/", i), n(100<<10))
 		}
@@ -93,7 +93,7 @@ func TestLongListingsEndWithTheirRight(t *testing.T) {
 }
 
 func TestAWatchOnItsOwnConnectionKeepsItsCaller(t *testing.T) {
-	a := guarded(t, access.Read)
+	a := newEnforcedAPI(t, access.Read)
 	r, _ := http.NewRequestWithContext(t.Context(), "GET", a.serve()+"/v1/watch/pay?from=1", nil)
 	setHeader(r, as(appToken, getOf("", "Accept: application/x-ndjson")).header)
 	response, err := (&http.Client{Timeout: time.Minute}).Do(r)
@@ -105,7 +105,7 @@ func TestAWatchOnItsOwnConnectionKeepsItsCaller(t *testing.T) {
 	next := func() reply {
 		for {
 			if line, _ := lines.ReadString('\n'); !strings.Contains(line, "bookmark") {
-				theContract(t).checkLine(t, "WatchLine", line)
+				sharedContract(t).checkLine(t, "WatchLine", line)
 				return reply{body: line}
 			}
 		}
@@ -119,7 +119,7 @@ func TestAWatchOnItsOwnConnectionKeepsItsCaller(t *testing.T) {
 
 func TestIdleWatchesAndWaitsEndWithTheirSigningKey(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t, access.Read)
+		a := newEnforcedAPI(t, access.Read)
 		token := a.issuer.Token(account)
 		w, waits := a.watch(t, as(token, getOf("/v1/watch/pay?from=1"))), startWaits(t, a, token)
 		a.issuer.Publish(func(f *admin.IdentityFile) { f.Keys[0] = identitytest.New(t).Key })

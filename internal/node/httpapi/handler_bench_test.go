@@ -12,8 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// discard is a ResponseWriter that costs nothing, so that what is measured is
-// ours. It is used again and again, as a connection is.
+// discard is a ResponseWriter that costs nothing, so that only the handler is measured. It is reused, like a
+// connection.
 type discard struct{ header http.Header }
 
 func (d *discard) Header() http.Header         { return d.header }
@@ -47,7 +47,7 @@ func BenchmarkGet(b *testing.B) {
 	}
 }
 
-// BenchmarkServerGet measures a local get over a real connection beside a bare
+// BenchmarkServerGet measures a local get over a real connection against a bare
 // handler that answers with the same bytes and headers.
 func BenchmarkServerGet(b *testing.B) {
 	a := newAPI(b, func(_ *config.StoreOptions, o *httpapi.Options) { o.Logger = nil })

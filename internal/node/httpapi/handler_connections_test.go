@@ -49,25 +49,25 @@ func dial(t *testing.T, address string) client {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
-	// Whatever a test waits for has come long before, or never will.
+	// The deadline only keeps a failing test from hanging.
 	if err := conn.SetDeadline(time.Now().Add(time.Minute)); err != nil {
 		t.Fatal(err)
 	}
 	return client{conn, bufio.NewReader(conn)}
 }
 
-// say sends text.
-func (c client) say(t *testing.T, text string) {
+// sendText sends text.
+func (c client) sendText(t *testing.T, text string) {
 	t.Helper()
 	if _, err := io.WriteString(c.Conn, text); err != nil {
 		t.Fatal(err)
 	}
 }
 
-// answer reads one reply to a GET, and answerTo to any method.
-func (c client) answer(t *testing.T) reply { return c.answerTo(t, http.MethodGet) }
+// readReply reads the response to a GET. readReplyTo does so for any method.
+func (c client) readReply(t *testing.T) reply { return c.readReplyTo(t, http.MethodGet) }
 
-func (c client) answerTo(t *testing.T, method string) reply {
+func (c client) readReplyTo(t *testing.T, method string) reply {
 	t.Helper()
 	response, err := http.ReadResponse(c.Reader, &http.Request{Method: method})
 	if err != nil {
@@ -96,7 +96,7 @@ func isTimeout(err error) bool {
 	return errors.As(err, &timeout) && timeout.Timeout()
 }
 
-func TestConnectionsNobodyUsesMakeRoomForOthers(t *testing.T) {
+func TestIdleConnectionsAreDisplaced(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	address, bounds := boundedServer(t, a.handler, 3)
@@ -105,16 +105,16 @@ func TestConnectionsNobodyUsesMakeRoomForOthers(t *testing.T) {
 	get := func(c client) {
 		t.Helper()
 		before := bounds.Idle()
-		c.say(t, aGet)
-		c.answer(t).want(t, 200, "1")
+		c.sendText(t, aGet)
+		c.readReply(t).want(t, 200, "1")
 		waitFor(t, "the end of a request", func() bool { return bounds.Idle() == before })
 	}
 	used, slow, silent := dial(t, address), dial(t, address), dial(t, address)
 	waitFor(t, "three connections", func() bool { return bounds.Idle() == 3 })
-	for _, c := range []client{slow, silent, used} { // in this order they stand idle
+	for _, c := range []client{slow, silent, used} { // They become idle in this order.
 		get(c)
 	}
-	slow.say(t, aGet[:20]) // a head that doesn't end is no request
+	slow.sendText(t, aGet[:20]) // Incomplete headers don't count as a request.
 	for i := range 5 {
 		get(used)
 		next := dial(t, address)
@@ -134,15 +134,15 @@ func TestConnectionsWithARequestAreNeverDisplaced(t *testing.T) {
 	a.put("a", "1")
 	address, bounds := boundedServer(t, a.handler, 2)
 	watching, waiting := dial(t, address), dial(t, address)
-	watching.say(t, "GET /v1/watch/pay HTTP/1.1\r\nHost: localhost\r\n\r\n")
-	waiting.say(t, "GET /v1/kv/pay/a?wait=10m HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: \"1\"\r\n\r\n")
+	watching.sendText(t, "GET /v1/watch/pay HTTP/1.1\r\nHost: localhost\r\n\r\n")
+	waiting.sendText(t, "GET /v1/kv/pay/a?wait=10m HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: \"1\"\r\n\r\n")
 	waitFor(t, "both to wait", func() bool { return a.store.Watching() == 2 })
 	next := dial(t, address)
-	next.say(t, aGet)
+	next.sendText(t, aGet)
 	a.put("a", "2")
-	waiting.answer(t).want(t, 200, "2")
-	// Now it has no request any more, and its place is taken.
-	next.answer(t).want(t, 200, "2")
+	waiting.readReply(t).want(t, 200, "2")
+	// The connection is idle now, so a new one takes its slot.
+	next.readReply(t).want(t, 200, "2")
 	waiting.isClosed(t)
 	a.put("a", "3")
 	response, err := http.ReadResponse(watching.Reader, nil)
@@ -163,13 +163,13 @@ func TestConnectionsWithARequestAreNeverDisplaced(t *testing.T) {
 	}
 }
 
-// TestAClientReadsToTheEndWhyItsHeadIsTooLong has the server answer before it has read all
+// TestOversizedHeadersGetCompleteError has the server answer before it has read all
 // that the client sent.
-func TestAClientReadsToTheEndWhyItsHeadIsTooLong(t *testing.T) {
+func TestOversizedHeadersGetCompleteError(t *testing.T) {
 	address, _ := boundedServer(t, newAPI(t, nil).handler, 1)
 	c := dial(t, address)
-	c.say(t, "GET /v1/kv/pay/a HTTP/1.1\r\nHost: localhost\r\n"+strings.Repeat("X: y\r\n", 8000)+"\r\n")
-	if got := c.answer(t); got.status != http.StatusRequestHeaderFieldsTooLarge {
+	c.sendText(t, "GET /v1/kv/pay/a HTTP/1.1\r\nHost: localhost\r\n"+strings.Repeat("X: y\r\n", 8000)+"\r\n")
+	if got := c.readReply(t); got.status != http.StatusRequestHeaderFieldsTooLarge {
 		t.Errorf("status %d", got.status)
 	}
 }

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-func TestASecondTeamWaitsBesideOneThatHoldsEverySlot(t *testing.T) {
+func TestWatchSlotsAreSharedFairly(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(s *config.StoreOptions, _ *httpapi.Options) { s.MaxWatches = 4 })
 		const noisyPoll, absent = "/v1/kv/noisy/a?wait=60s", `If-None-Match: "0"`
@@ -25,11 +25,11 @@ func TestASecondTeamWaitsBesideOneThatHoldsEverySlot(t *testing.T) {
 
 		watch := a.watch(t, getOf("/v1/watch/pay"))
 		if oldest.want("bye overloaded"); !oldest.over() || oldest.cut || !second.waiting() {
-			t.Fatal("the watch must end the oldest waiter in order, and no other")
+			t.Fatal("the watch must end the oldest waiter cleanly, and no other")
 		}
 		poll := a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`)
 		if second.waiting() || !poll.waiting() {
-			t.Fatal("the long poll didn't take the place of the next oldest waiter")
+			t.Fatal("the long poll didn't take the slot of the next oldest waiter")
 		}
 		(<-second.answer).want(t, 304, "")
 
@@ -56,13 +56,13 @@ func TestStalledReadersGiveWayToOtherRenders(t *testing.T) {
 	var stalled []*http.Response
 	for i := range 20 { // The default cache holds at most 15 of these documents.
 		reader := dial(t, address)
-		reader.say(t, fmt.Sprintf("GET /v1/render/pay?prefix=large/&overlay=%d/ HTTP/1.1\r\nHost: localhost\r\n\r\n", i))
+		reader.sendText(t, fmt.Sprintf("GET /v1/render/pay?prefix=large/&overlay=%d/ HTTP/1.1\r\nHost: localhost\r\n\r\n", i))
 		response, err := http.ReadResponse(reader.Reader, nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if response.StatusCode != http.StatusOK {
-			t.Fatalf("beside %d stalled readers, a render got %s", i, response.Status)
+			t.Fatalf("with %d stalled readers, a render got %s", i, response.Status)
 		}
 		stalled = append(stalled, response)
 	}

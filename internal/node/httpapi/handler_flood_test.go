@@ -17,9 +17,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// slowly are requests that clients send without reading the replies, or not to
-// their ends.
-var slowly = map[string]string{
+// slowRequests holds requests that clients don't finish sending, or whose responses they don't read.
+var slowRequests = map[string]string{
 	"page":     "GET /v1/keys/pay?values=1 HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	"envelope": "GET /v1/kv/pay/k1?meta=1 HTTP/1.1\r\nHost: localhost\r\n\r\n",
 	"value":    "GET /v1/kv/pay/k1 HTTP/1.1\r\nHost: localhost\r\n\r\n",
@@ -35,25 +34,23 @@ var slowly = map[string]string{
 	"nothing":  "",
 }
 
-// flooding is how many clients of each kind there are. Under the race detector thirty
-// take so long to be served that the first are given up before the last begin.
-// flooding is the number of slow clients of each of 13 kinds.
-var flooding = tier.Size(8, 30)
+// floodClients is the number of slow clients of each of 13 kinds. Under the race detector, thirty take so long
+// to serve that the first time out before the last start.
+var floodClients = tier.Size(8, 30)
 
-// idle tells whether a kind of slow client never ends its request's head.
+// idle reports whether a kind of slow client never ends its request's head.
 func idle(name string) bool { return name == "head" || name == "nothing" }
 
-// TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut opens many connections
-// of each kind, more than may be.
-func TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut(t *testing.T) {
+// The test opens connections of each kind, together more than the limit.
+func TestSlowClientFloodIsBounded(t *testing.T) {
 	const mostBytes = 256 << 20
-	each := flooding
+	each := floodClients
 	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.Logger = nil })
 	for i := range 3 { // six bytes of JSON for each byte
 		a.put(fmt.Sprint("k", i), strings.Repeat("\x01", config.MaxValueBytes))
 	}
 	a.put("text/a", strings.Repeat("v", config.MaxValueBytes))
-	address, bounds := boundedServer(t, a.handler, each*len(slowly)-each/2)
+	address, bounds := boundedServer(t, a.handler, each*len(slowRequests)-each/2)
 	before := heldBytes()
 	var flood []net.Conn
 	defer func() {
@@ -75,10 +72,10 @@ func TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut(t *testing.T) {
 			if err := c.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
 				t.Fatal(err)
 			}
-			go func() { _, _ = c.Write([]byte(slowly[name])) }() // which the server may refuse to read
+			go func() { _, _ = c.Write([]byte(slowRequests[name])) }() // which the server may refuse to read
 		}
 	}
-	for name := range slowly {
+	for name := range slowRequests {
 		if !idle(name) {
 			open(name)
 		}
@@ -87,8 +84,8 @@ func TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut(t *testing.T) {
 		l := a.handler.Load()
 		return l.Streams == int64(each) && l.Waiting == int64(each)
 	})
-	// Too many now; a request that is still on its way could be taken for one of these.
-	for name := range slowly {
+	// This exceeds the limit. A request still in flight could be mistaken for one of these idle connections.
+	for name := range slowRequests {
 		if idle(name) {
 			open(name)
 		}
@@ -99,8 +96,8 @@ func TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut(t *testing.T) {
 	})
 	for range 20 {
 		c := dial(t, address)
-		c.say(t, strings.Replace(aGet, "/a ", "/text/a ", 1))
-		c.answer(t).want(t, 200, "-")
+		c.sendText(t, strings.Replace(aGet, "/a ", "/text/a ", 1))
+		c.readReply(t).want(t, 200, "-")
 	}
 	if held := heldBytes() - before; held > mostBytes {
 		t.Errorf("%d MiB are held for %d slow clients, want %d at most", held>>20, len(flood), mostBytes>>20)
@@ -109,7 +106,7 @@ func TestAFloodOfSlowClientsTakesBoundedMemoryAndKeepsNobodyOut(t *testing.T) {
 	}
 }
 
-// heldBytes is what is in use and not garbage.
+// heldBytes returns the live memory.
 func heldBytes() int64 {
 	runtime.GC()
 	var m runtime.MemStats
@@ -117,9 +114,9 @@ func heldBytes() int64 {
 	return int64(m.HeapAlloc + m.StackInuse)
 }
 
-// TestEverythingSlowEndsWhenTheServerDoes stops a server that has requests of each
-// kind under way, as a node does: it drains, waits a while, and closes the rest.
-func TestEverythingSlowEndsWhenTheServerDoes(t *testing.T) {
+// TestShutdownEndsSlowRequests stops a server that has requests of each
+// kind in flight, as a node does: it drains, waits a while, and closes the rest.
+func TestShutdownEndsSlowRequests(t *testing.T) {
 	a := newAPI(t, nil)
 	for i := range 3 {
 		a.put(fmt.Sprint("k", i), strings.Repeat("\x01", config.MaxValueBytes))
@@ -131,7 +128,7 @@ func TestEverythingSlowEndsWhenTheServerDoes(t *testing.T) {
 	server := httpserver.New(a.handler, nil)
 	ended := make(chan error, 1)
 	go func() { ended <- server.Serve(httpserver.NewConnections(1000).Listen(server, l)) }()
-	for name, text := range slowly {
+	for name, text := range slowRequests {
 		c := dial(t, l.Addr().String())
 		if err := c.Conn.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
 			t.Fatal(name, err)
@@ -140,10 +137,10 @@ func TestEverythingSlowEndsWhenTheServerDoes(t *testing.T) {
 	}
 	tag := a.do(request{method: "GET", target: "/v1/render/pay?prefix=none"}).header.Get("ETag")
 	waiting := dial(t, l.Addr().String())
-	waiting.say(t, "GET /v1/render/pay?prefix=none&wait=10m HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: "+tag+"\r\n\r\n")
+	waiting.sendText(t, "GET /v1/render/pay?prefix=none&wait=10m HTTP/1.1\r\nHost: localhost\r\nIf-None-Match: "+tag+"\r\n\r\n")
 	waitFor(t, "requests", func() bool { l := a.handler.Load(); return l.Streams == 1 && l.Waiting == 2 })
 	a.handler.Drain()
-	waiting.answer(t).want(t, 304, "") // soon, and in good order
+	waiting.readReply(t).want(t, 304, "") // It ends soon, and cleanly.
 	draining, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 	defer cancel()
 	if err := server.Shutdown(draining); err != nil {

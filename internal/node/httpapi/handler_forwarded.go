@@ -33,7 +33,7 @@ func (h *Handler) ServeForwarded(ctx context.Context, w http.ResponseWriter, req
 		return err
 	}
 	defer h.gate.Leave()
-	h.setAlways(w.Header())
+	h.setCommonHeaders(w.Header())
 	to.forwarded = request
 	to.call = h.gate.Begin(ctx, gate.Request{
 		Credentials: credentials, ReplyHeader: w.Header(), Namespace: to.namespace, Method: r.Method,
@@ -42,7 +42,7 @@ func (h *Handler) ServeForwarded(ctx context.Context, w http.ResponseWriter, req
 	if err == nil || isMemberFailure(err) {
 		return err
 	}
-	h.refuse(w, r, err)
+	h.writeError(w, r, err)
 	return nil
 }
 

@@ -38,15 +38,15 @@ type Forwarder interface {
 type hedge struct {
 	handler *Handler
 	call    *gate.Call
-	// request is nil in a long poll, which keeps only head.
+	// request is nil in a long poll, which keeps only the encoded request line and headers in head.
 	request *http.Request
 	head    []byte
-	// reported is set after a long poll's first read.
+	// reported is set after a long poll's first read, which sends the reader's report to the leader.
 	reported bool
 	// maxStaleness is the value of stale-if-error, or 0.
 	maxStaleness time.Duration
-	// noFallback is the reason why stale-if-error didn't apply when it was due.
-	noFallback error
+	// fallbackErr is the reason why stale-if-error didn't apply when it was due.
+	fallbackErr error
 	// response is set when the read has ended with gate.ErrForwarded.
 	response *forward.Response
 }
@@ -61,21 +61,21 @@ func (h *Handler) serveHedged(row *route, w http.ResponseWriter, r *http.Request
 	to.call.SetHedge(to.hedge)
 	err = row.needs.admit(r.Context(), to)
 	if err == nil {
-		err = h.serveRow(row, w, r, to)
+		err = h.serveRoute(row, w, r, to)
 	} else if isAccessDenied(err) && h.isBehindPeer() {
 		// This member may lack a new token or permission, so the peer's rules decide.
 		err = to.hedge.forwardDenied(r.Context(), err)
 	}
 	if errors.Is(err, errUseLocal) {
-		return h.serveRow(row, w, r, withLocalConsistency(to))
+		return h.serveRoute(row, w, r, withLocalConsistency(to))
 	}
 	if errors.Is(err, gate.ErrForwarded) {
 		return to.hedge.relay(w)
 	}
-	// After errParked, another goroutine owns the hedge.
-	failed := err != nil && !errors.Is(err, errParked)
-	if failed && to.hedge.noFallback != nil && isMemberFailure(err) {
-		return fmt.Errorf("%w; %w", err, to.hedge.noFallback)
+	// After errDetached, another goroutine owns the hedge.
+	failed := err != nil && !errors.Is(err, errDetached)
+	if failed && to.hedge.fallbackErr != nil && isMemberFailure(err) {
+		return fmt.Errorf("%w; %w", err, to.hedge.fallbackErr)
 	}
 	return err
 }
@@ -85,9 +85,9 @@ func isAccessDenied(err error) bool {
 	return status == http.StatusUnauthorized || status == http.StatusForbidden
 }
 
-// detach frees the request before a long poll. A long poll ignores stale-if-error, because its
-// client already has a value.
-func (e *hedge) detach() {
+// releaseRequest drops the reference to the http.Request, so that a long poll doesn't keep it in memory. It also
+// disables stale-if-error, because a long poll's client already has a value.
+func (e *hedge) releaseRequest() {
 	e.head = forward.EncodeHead(e.request)
 	e.request = nil
 	e.maxStaleness = 0
@@ -116,8 +116,8 @@ func (e *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
 			if e.maxStaleness == 0 {
 				continue
 			}
-			e.noFallback = checkFallback(e.handler.gate.Standing().Staleness, e.maxStaleness)
-			if e.noFallback == nil {
+			e.fallbackErr = checkFallback(e.handler.gate.Standing().Staleness, e.maxStaleness)
+			if e.fallbackErr == nil {
 				return errUseLocal
 			}
 		}

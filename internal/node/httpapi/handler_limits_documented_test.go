@@ -14,16 +14,16 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// probe is a request at a limit and the same one beyond it.
+// probe is a pair of requests: one exactly at a limit, and one just over it.
 type probe struct {
 	// limit is the name in docs/reference/limits.md.
 	limit    string
 	at, over request
-	// status and code are those of the one that is over. The other gets another
-	// code, or success.
+	// status and code are expected for the request over the limit. The other request must succeed, or get
+	// another code.
 	status int
 	code   string
-	// says is what tells the refusal from others of the same code.
+	// says is a text that distinguishes this error from others with the same code.
 	says string
 }
 
@@ -42,8 +42,7 @@ func (o operation) asAdmin(namespace, name string) request {
 	return as(adminToken, q)
 }
 
-// probes are those of all limits that one request can meet, for each operation that
-// has them.
+// probes returns a probe for each operation and each limit that a single request can reach.
 func probes() (list []probe) {
 	add := func(limit string, status int, code, says string, make func(n int) request, most int) {
 		list = append(list, probe{limit, make(most), make(most + 1), status, code, says})
@@ -64,7 +63,7 @@ func probes() (list []probe) {
 			return q
 		}
 		if o.method == "HEAD" {
-			continue // whose reply shows no code
+			continue // Its response has no error code.
 		}
 		if strings.Contains(o.Path, "{namespace}") {
 			add("namespace name", 400, "invalid_namespace", "", func(i int) request { return path(n(i), "a") }, 63)
@@ -115,7 +114,7 @@ func probes() (list []probe) {
 	return append(list, bodyProbes()...)
 }
 
-// jsonProbes are those of a body that is one JSON value.
+// jsonProbes returns the probes for the limits of a JSON body.
 func jsonProbes(o operation, q request) []probe {
 	bodied := func(body string) request {
 		q.body = body
@@ -149,7 +148,7 @@ func jsonProbes(o operation, q request) []probe {
 	}
 }
 
-// bodyProbes are those of limits of one operation, in what it is sent.
+// bodyProbes returns the probes for the limits of individual operations' bodies.
 func bodyProbes() (list []probe) {
 	add := func(limit string, status int, code string, make func(n int) request, most int) {
 		list = append(list, probe{limit, make(most), make(most + 1), status, code, ""})
@@ -187,19 +186,18 @@ func bodyProbes() (list []probe) {
 	return list
 }
 
-// shownElsewhere are the limits that it takes more than a request to meet, with the
-// tests that do, here or in pkg/config.
-var shownElsewhere = map[string]string{
+// testedElsewhere maps the limits that a single request can't reach to their tests, here or in pkg/config.
+var testedElsewhere = map[string]string{
 	"operations or conditions per transaction": "TestTheTransactionLimitFollowsTheLevel",
 
 	"releases per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
 	"releases below feature level 7":          "TestReleasesStopAtTheirLimits",
 	"channels per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
 	"channels below feature level 7":          "TestChannelLimits",
-	"schemas per namespace":                   "TestLimitsOfWhatIsThereAreMetExactly",
+	"schemas per namespace":                   "TestStoredDataLimitsAreExact",
 	"idempotency keys per namespace":          "TestANamespaceWithTooManyKeptResultsRefusesMore",
-	"keys per revision":                       "TestLimitsOfWhatIsThereAreMetExactly",
-	"bytes per revision":                      "TestLimitsOfWhatIsThereAreMetExactly",
+	"keys per revision":                       "TestStoredDataLimitsAreExact",
+	"bytes per revision":                      "TestStoredDataLimitsAreExact",
 	"default store quota":                     "TestAQuotaThatIsFullIs507AndDeletesGoOn",
 	"default history age":                     "TestHistoryIsKeptForSevenDaysOrTenThousandRevisions",
 	"default history revisions":               "TestHistoryIsKeptForSevenDaysOrTenThousandRevisions",
@@ -210,14 +208,14 @@ var shownElsewhere = map[string]string{
 	"streamed listing":                        "TestAStreamThatIsNotReadIsCutOffWithoutItsEnd",
 	"bookmark interval":                       "TestAWatchTellsHowFarItHasCome",
 	"time for a watcher to read 64 KiB":       "TestAStuckReaderIsDroppedAndASlowOneIsNot",
-	"read timeout":                            "TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries",
+	"read timeout":                            "TestIdenticalRendersShareOneDocument",
 	"write timeout":                           "TestEveryStatusIsAnsweredAsDocumented",
-	"request headers":                         "TestStrangeRequestsAreRefusedAndLeaveTheNextAlone",
-	"connections per node":                    "TestConnectionsNobodyUsesMakeRoomForOthers",
+	"request headers":                         "TestAmbiguousRequestsSmuggleNothing",
+	"connections per node":                    "TestIdleConnectionsAreDisplaced",
 	"concurrent requests per node":            "TestRequestsAtATimeAreLimited",
-	"streamed listings per node":              "TestStreamsTakeNoPlaceOfOtherRequests",
-	"watches and waiting reads per node":      "TestWatchersAreLimitedAndLeaveTheirPlaceWhenTheyGo",
-	"concurrent renders and patches per node": "TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries",
+	"streamed listings per node":              "TestStreamsDoNotCountAsRequests",
+	"watches and waiting reads per node":      "TestWatchSlotsAreLimitedAndReleased",
+	"concurrent renders and patches per node": "TestIdenticalRendersShareOneDocument",
 	"render cache per node":                   "TestRenderedPrefixesInMemoryAreLimitedTogether",
 	"buffered request bodies per node":        "TestBodiesInMemoryAreLimitedTogether",
 	"buffered replies per node":               "TestRepliesInMemoryAreLimitedTogether",
@@ -248,7 +246,7 @@ func testSources(t *testing.T) string {
 	return all.String()
 }
 
-func TestEveryDocumentedLimitIsShown(t *testing.T) {
+func TestEveryDocumentedLimitHasTest(t *testing.T) {
 	page, err := os.ReadFile("../../../docs/reference/limits.md")
 	if err != nil {
 		t.Fatal(err)
@@ -264,11 +262,11 @@ func TestEveryDocumentedLimitIsShown(t *testing.T) {
 		if !isRow || name == "what" {
 			continue
 		}
-		if rows++; !met[name] && shownElsewhere[name] == "" {
-			t.Errorf("nobody shows the limit %q", name)
+		if rows++; !met[name] && testedElsewhere[name] == "" {
+			t.Errorf("no test covers the limit %q", name)
 		}
 	}
-	for name, test := range shownElsewhere {
+	for name, test := range testedElsewhere {
 		if !strings.Contains(table, "| "+name+" | ") || !strings.Contains(sources, "func "+test+"(") {
 			t.Errorf("the limit %q or its test %s is gone", name, test)
 		}
@@ -307,7 +305,7 @@ func TestEveryLimitOfARequestIsMetExactly(t *testing.T) {
 	}
 }
 
-func TestLimitsOfWhatIsThereAreMetExactly(t *testing.T) {
+func TestStoredDataLimitsAreExact(t *testing.T) {
 	a := newAPI(t, nil)
 	base := a.serve()
 	for i := range 256 {
@@ -370,7 +368,7 @@ func TestHostileDocumentsAreRefused(t *testing.T) {
 	} {
 		send(t, base, jsonPut("/v1/schemas/pay/", schema)).wantProblem(t, 400, "invalid_schema")
 	}
-	// Of RE2 the time is linear: elsewhere this one takes longer than the world stands.
+	// RE2 takes linear time. A backtracking engine would never finish this pattern.
 	send(t, base, jsonPut("/v1/schemas/pay/", `{"properties":{"x":{"pattern":"^(a+)+$"}}}`)).want(t, 201, "")
 	send(t, base, patchOf(`{"y":1}`, "If-Match: *")).want(t, 200, "")
 	for mediaType, body := range map[string]string{"application/json": deep, "application/yaml": bomb} {

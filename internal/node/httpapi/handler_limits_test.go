@@ -64,7 +64,7 @@ func TestBodiesAreLimitedInSizeAndTime(t *testing.T) {
 	}
 }
 
-func TestTheTimeToSendARequestCutsNothingElseShort(t *testing.T) {
+func TestServerReadTimeoutLimitsOnlyRequest(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("waiting", "1")
 	a.fake.set(func(f *fakeReplicator) { f.delay = 2 * shortTimeout })
@@ -178,7 +178,7 @@ func TestOptionsThatCannotBeUsedAreNamed(t *testing.T) {
 	}
 }
 
-func TestAFailureOfOurOwnIsLoggedAndNotShown(t *testing.T) {
+func TestInternalErrorIsLoggedNotSent(t *testing.T) {
 	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.Cluster = fakeStatus{err: errBroken} })
 	got := a.do(request{method: "GET", target: "/v1/cluster"})
 	got.wantProblem(t, 500, "internal")

@@ -14,48 +14,52 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// errParked tells a handler's callers that another goroutine now owns the call and the reply.
-var errParked = errors.New("the request is parked")
+// errDetached tells a handler's callers that another goroutine now owns the call and the reply.
+var errDetached = errors.New("the request is detached")
 
-// parked is a poll or watch that goes on outside its server. See httpserver.Parked.
-type parked struct {
+// detachedConn is the connection of a long poll or watch that has been hijacked from net/http, so that waiting
+// needs little memory.
+type detachedConn struct {
 	*httpserver.Parked
 	handler *Handler
-	// unwatch stops End from closing the connection.
-	unwatch func() bool
+	// stopAbort keeps Handler.End from closing the connection.
+	stopAbort func() bool
 }
 
-// park returns nil if the request can't be parked, as in tests without a connection. Otherwise call leave last.
-func (h *Handler) park(w http.ResponseWriter, r *http.Request) *parked {
-	h.parked.Add(1) // while the server still knows of the request
+// detach takes over a request's connection from net/http. The caller must call release when the request is done.
+// detach returns nil if it can't take the connection, as in tests that have none.
+func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
+	h.detached.Add(1) // Count it while net/http still tracks the request, so that End can't miss it.
 	conn := httpserver.Park(w, r)
 	if conn == nil {
-		h.parked.Done()
+		h.detached.Done()
 		return nil
 	}
-	return &parked{conn, h, context.AfterFunc(h.ending, conn.Abort)}
+	return &detachedConn{conn, h, context.AfterFunc(h.shutdownCtx, conn.Abort)}
 }
 
-// leave ends a parked request. After a panic, which cause holds, it closes the connection as net/http does.
-func (p *parked) leave(cause any) {
+// release ends a detached request. cause is the result of recover. After a panic, release closes the connection,
+// as net/http does.
+func (p *detachedConn) release(cause any) {
 	if cause != nil {
 		p.Abort()
 		p.handler.Logger.Error("a waiting request panicked", "cause", cause, "stack", string(debug.Stack()))
 	}
-	p.unwatch()
-	p.handler.parked.Done()
+	p.stopAbort()
+	p.handler.detached.Done()
 }
 
 // poller is a read that may wait for a change. It must not refer to its http.Request.
 type poller interface {
-	// look reads, keeps the result, and reports whether that is new to the client.
-	// An unchanged result may be dropped, so it must need no release.
-	look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (changed bool, err error)
+	// readOnce reads from the store, saves the result, and reports whether the result is new to the client. An
+	// unchanged result may be dropped, so it must hold nothing that needs releasing.
+	readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (changed bool, err error)
 	// reply sends the last result, or returns an error and has written nothing.
 	reply(w http.ResponseWriter) error
 }
 
-// poll serves a read when its result is new to the client, or when the wait is over.
+// poll serves a long poll: it responds when the read's result is new to the client, or when the wait times out.
+// It returns errDetached if another goroutine will respond.
 func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate.WaitOptions, read poller) error {
 	wait, err := to.call.Wait(o)
 	if err != nil {
@@ -63,27 +67,30 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 	}
 	p := &longPoll{call: to.call, hedge: to.hedge, wait: wait, read: read, method: r.Method, path: r.URL.Path}
 	if p.hedge != nil {
-		p.hedge.detach()
+		p.hedge.releaseRequest()
 	}
-	h.allowWait(w, o.Longest)
+	h.extendWriteDeadline(w, o.Longest)
 	defer func() {
 		if wait != nil {
 			wait.Close()
 		}
 	}()
 	for {
-		done, err := p.look(r.Context())
-		// A poll that is done parks too, or a fleet that is behind would fill the server with idle connections.
-		p.parked = h.park(w, r)
-		if p.parked != nil {
+		done, err := p.readOnce(r.Context())
+		// Detach even if the poll is already done. Otherwise many lagging readers would fill the server with
+		// idle connections.
+		p.detachedConn = h.detach(w, r)
+		if p.detachedConn != nil {
+			// The new goroutine now closes the wait. It also needs its own count against MaxRequests, because
+			// Handler.serve releases the request's count on return.
 			wait = nil
 			h.gate.Rejoin()
 			if done {
-				go p.proceed(func(context.Context) (bool, error) { return true, err })
+				go p.respondOrSleep(func(context.Context) (bool, error) { return true, err })
 			} else {
 				go p.sleep()
 			}
-			return errParked
+			return errDetached
 		}
 		if err != nil {
 			p.delayUnchanged(r.Context(), err)
@@ -99,7 +106,7 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 
 // longPoll is the state of a waiting read.
 type longPoll struct {
-	*parked
+	*detachedConn
 	call         *gate.Call
 	wait         *gate.Wait
 	read         poller
@@ -108,8 +115,9 @@ type longPoll struct {
 	hedge *hedge
 }
 
-func (p *longPoll) look(ctx context.Context) (done bool, err error) {
-	done, err = p.wait.Look(func(fresh config.ReadOptions) (bool, error) { return p.read.look(ctx, p.call, fresh) })
+// readOnce reads from the store, and reports whether the poll should respond now.
+func (p *longPoll) readOnce(ctx context.Context) (done bool, err error) {
+	done, err = p.wait.Look(func(readOpts config.ReadOptions) (bool, error) { return p.read.readOnce(ctx, p.call, readOpts) })
 	if p.hedge != nil {
 		p.hedge.reported = true
 	}
@@ -123,18 +131,19 @@ func (p *longPoll) delayUnchanged(ctx context.Context, err error) {
 	}
 }
 
-// sleep needs a goroutine of its own, because a goroutine keeps the stack that a read has grown.
+// sleep waits until the result may have changed, and then reads again. Run it in a new goroutine, because a
+// goroutine that has done a read keeps its grown stack.
 func (p *longPoll) sleep() {
 	p.wait.Sleep(p.Context())
-	p.handler.gate.Leave() // A fleet in the queue would exceed MaxRequests, and its next polls would get 503.
-	endTurn := p.Wake()
-	defer endTurn()
+	p.handler.gate.Leave() // Many polls that queue to wake would exceed MaxRequests, and new polls would get 503.
+	releasePermit := p.Wake()
+	defer releasePermit()
 	p.handler.gate.Rejoin()
-	p.proceed(p.look)
+	p.respondOrSleep(p.readOnce)
 }
 
-// proceed replies if look is done, and otherwise sleeps again.
-func (p *longPoll) proceed(look func(context.Context) (done bool, err error)) {
+// respondOrSleep calls readOnce. It sends the response if the poll is done, and otherwise sleeps again.
+func (p *longPoll) respondOrSleep(readOnce func(context.Context) (done bool, err error)) {
 	again := false
 	closeWait := sync.OnceFunc(p.wait.Close)
 	defer func() {
@@ -144,9 +153,9 @@ func (p *longPoll) proceed(look func(context.Context) (done bool, err error)) {
 		}
 		closeWait()
 		p.handler.gate.Leave()
-		p.leave(recover())
+		p.release(recover())
 	}()
-	done, err := look(p.Context())
+	done, err := readOnce(p.Context())
 	again = !done
 	if again {
 		return
@@ -163,7 +172,7 @@ func (p *longPoll) proceed(look func(context.Context) (done bool, err error)) {
 		err = p.hedge.relay(p.Parked)
 	}
 	if err = p.call.End(err); err != nil {
-		p.handler.refuse(p.Parked, &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}, err)
+		p.handler.writeError(p.Parked, &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}, err)
 	}
 	p.Finish()
 }

@@ -60,25 +60,25 @@ func TestConnectionServesFurtherRequestsAfterAPoll(t *testing.T) {
 		c, revision := connect(), a.put("a", "0")
 		for i := range 20 {
 			value := strings.Repeat("x", i*1000)
-			c.say(t, aPoll("GET", "HTTP/1.1", revision, ""))
+			c.sendText(t, aPoll("GET", "HTTP/1.1", revision, ""))
 			a.awaitWaiting(t, 1)
 			revision = a.put("a", value)
-			c.answer(t).want(t, 200, value)
+			c.readReply(t).want(t, 200, value)
 			if i%2 == 0 {
-				c.say(t, aGet)
-				c.answer(t).want(t, 200, value)
+				c.sendText(t, aGet)
+				c.readReply(t).want(t, 200, value)
 			}
 		}
-		c.say(t, strings.Replace(aPoll("GET", "HTTP/1.1", revision, ""), "10m", "20ms", 1))
-		c.answer(t).want(t, 304, "")
-		c.say(t, aPoll("HEAD", "HTTP/1.1", revision, ""))
+		c.sendText(t, strings.Replace(aPoll("GET", "HTTP/1.1", revision, ""), "10m", "20ms", 1))
+		c.readReply(t).want(t, 304, "")
+		c.sendText(t, aPoll("HEAD", "HTTP/1.1", revision, ""))
 		a.awaitWaiting(t, 1)
 		a.put("a", "head")
-		if got := c.answerTo(t, http.MethodHead); got.status != 200 || got.header.Get("Content-Length") != "4" {
+		if got := c.readReplyTo(t, http.MethodHead); got.status != 200 || got.header.Get("Content-Length") != "4" {
 			t.Errorf("HEAD: %+v", got)
 		}
-		c.say(t, aGet)
-		c.answer(t).want(t, 200, "head")
+		c.sendText(t, aGet)
+		c.readReply(t).want(t, 200, "head")
 		if open, displaced := bounds.Open(); open != 1 || displaced != 0 {
 			t.Errorf("%d connections are open and %d were displaced", open, displaced)
 		}
@@ -94,15 +94,15 @@ func TestRequestsPipelinedBehindAPollAreServedInOrder(t *testing.T) {
 			if together {
 				first, rest = first+rest, ""
 			}
-			c.say(t, first)
+			c.sendText(t, first)
 			a.awaitWaiting(t, 1)
-			c.say(t, rest)
+			c.sendText(t, rest)
 			a.put("a", "1")
-			c.answer(t).want(t, 200, "1")
+			c.readReply(t).want(t, 200, "1")
 			a.awaitWaiting(t, 1)
 			a.put("a", "2")
 			for range 1 + gets {
-				c.answer(t).want(t, 200, "2")
+				c.readReply(t).want(t, 200, "2")
 			}
 		}
 	})
@@ -112,23 +112,23 @@ func TestPollClosesItsConnectionWhenAskedTo(t *testing.T) {
 	overBoth(t, func(t *testing.T, a *api, _ *httpserver.Connections, connect func() client) {
 		for version, more := range map[string]string{"HTTP/1.0": "", "HTTP/1.1": "Connection: close\r\n"} {
 			c := connect()
-			c.say(t, aPoll("GET", version, a.put("a", "0"), more))
+			c.sendText(t, aPoll("GET", version, a.put("a", "0"), more))
 			a.awaitWaiting(t, 1)
 			a.put("a", "1")
-			c.answer(t).want(t, 200, "1")
+			c.readReply(t).want(t, 200, "1")
 			c.isClosed(t)
 		}
 	})
 }
 
-func TestClientsThatLeaveFreeTheirPlaces(t *testing.T) {
+func TestDisconnectReleasesSlots(t *testing.T) {
 	overBoth(t, func(t *testing.T, a *api, bounds *httpserver.Connections, connect func() client) {
 		polling, watching, served := connect(), connect(), connect()
-		served.say(t, aPoll("GET", "HTTP/1.1", a.put("a", "0"), ""))
+		served.sendText(t, aPoll("GET", "HTTP/1.1", a.put("a", "0"), ""))
 		a.awaitWaiting(t, 1)
-		polling.say(t, aPoll("GET", "HTTP/1.1", a.put("a", "1"), ""))
-		served.answer(t).want(t, 200, "1")
-		watching.say(t, "GET /v1/watch/pay HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		polling.sendText(t, aPoll("GET", "HTTP/1.1", a.put("a", "1"), ""))
+		served.readReply(t).want(t, 200, "1")
+		watching.sendText(t, "GET /v1/watch/pay HTTP/1.1\r\nHost: localhost\r\n\r\n")
 		a.awaitWaiting(t, 2)
 		for _, c := range []net.Conn{polling, watching, served} {
 			c.Close()
@@ -144,13 +144,13 @@ func TestReadersThatFallBehindKeepTheirConnections(t *testing.T) {
 		a.put("a", "0")
 		for i := range readers {
 			readers[i] = connect()
-			readers[i].say(t, aPoll("GET", "HTTP/1.1", 99, ""))
-			readers[i].answer(t).want(t, 200, "0")
+			readers[i].sendText(t, aPoll("GET", "HTTP/1.1", 99, ""))
+			readers[i].readReply(t).want(t, 200, "0")
 		}
 		a.put("a", "1")
 		for _, c := range readers {
-			c.say(t, aPoll("GET", "HTTP/1.1", 99, ""))
-			c.answer(t).want(t, 200, "1")
+			c.sendText(t, aPoll("GET", "HTTP/1.1", 99, ""))
+			c.readReply(t).want(t, 200, "1")
 		}
 		if open, displaced := bounds.Open(); open != len(readers) || displaced != 0 {
 			t.Errorf("%d connections are open and %d were displaced", open, displaced)
@@ -165,7 +165,7 @@ func TestWaitingReadersExceedTheLimitOfServedConnections(t *testing.T) {
 		revision := a.put("a", "0")
 		for i := range readers {
 			c := connect()
-			c.say(t, aPoll("GET", "HTTP/1.1", revision, ""))
+			c.sendText(t, aPoll("GET", "HTTP/1.1", revision, ""))
 			go func() {
 				for next := revision + 1; ; next++ {
 					response, err := http.ReadResponse(c.Reader, nil)

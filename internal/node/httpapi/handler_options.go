@@ -34,14 +34,14 @@ type Options struct {
 	Identity *identity.Authenticator
 	// Audit receives access decisions; default none.
 	Audit *audit.Log
-	// InitialAccessMode is the floor of all modes until the store has a minimumMode.
+	// InitialAccessMode is the minimum access mode until the store has a minimumMode.
 	InitialAccessMode access.Mode
-	// Hold returns the error that readers get for now, or nil. Admins and ConfigSets
-	// are exempt. Default: no hold.
+	// Hold returns an error while reads are blocked, as after a restore, and nil otherwise. Admins, ConfigSets
+	// and ConfigChannels are exempt. By default reads are never blocked.
 	Hold func() error
 	// Readers takes readers' reports and lists them. By default reports are dropped.
 	Readers gate.Readers
-	// Rollouts takes the passes of checks, and reports progress. By default passes are dropped.
+	// Rollouts receives the results of rollout checks, and reports progress. By default results are dropped.
 	Rollouts gate.Rollouts
 	// Staleness says whether this member is stale. By default it never is.
 	Staleness *staleness.Signal
@@ -53,57 +53,51 @@ type Options struct {
 	// Console serves the paths under /console/, which it gets unchanged. It must set
 	// its own Content-Security-Policy. Default none.
 	Console http.Handler
-	// Hosts are the names by which clients may call this server, besides IP
-	// addresses and localhost, without ports. "name.*" takes in every name that
-	// begins with "name.".
+	// Hosts lists the host names, without ports, that clients may use in addition to IP addresses and localhost.
+	// The pattern "name.*" matches every name that starts with "name.".
 	Hosts []string
-	// Logger gets what needs an operator's eye, and at debug level every
-	// refusal; default none.
+	// Logger receives internal errors and, at debug level, every error response. By default nothing is logged.
 	Logger *slog.Logger
-	// WriteTimeout is how long a put or delete may take until its outcome is
-	// called unknown; default 10 s.
+	// WriteTimeout limits a write. After it, the write's outcome is reported as unknown. Default 10 s.
 	WriteTimeout time.Duration
 	// ReadTimeout is how long a linear or session read may take; default 5 s.
 	ReadTimeout time.Duration
-	// MaxRequests is how many requests are served at a time; those that wait
-	// for a change don't count, for the store bounds them, nor do streams. Default 4096.
+	// MaxRequests limits concurrent requests. Streams and requests that wait for a change don't count, because
+	// they have their own limits. Default 4096.
 	MaxRequests int
-	// MaxStreams is how many listings are streamed at a time, each of which may take
-	// ten minutes and keeps the state of its revision; default 256.
+	// MaxStreams limits concurrent streamed listings. Each may last ten minutes, and keeps its revision's state
+	// in memory. Default 256.
 	MaxStreams int
-	// MaxBodyBytes is what the bodies of all requests being served may take
-	// together; default 64 MiB, at least config.MaxValueBytes.
+	// MaxBodyBytes limits the total size of all request bodies in progress. Default 64 MiB; the minimum is
+	// config.MaxValueBytes.
 	MaxBodyBytes int64
-	// MaxReplyBytes is what the replies to batches being sent may take together;
-	// default 64 MiB, at least 16 MiB.
+	// MaxReplyBytes limits the total size of the batch responses and forwarded responses that are being sent.
+	// Default 64 MiB; the minimum is 16 MiB.
 	MaxReplyBytes int64
-	// MaxDocuments is how many requests at a time may read values as documents:
-	// one takes up to 130 MB of memory for up to a second. Default 2.
+	// MaxDocuments limits the requests that parse stored values concurrently. Each needs up to 130 MB of memory
+	// for up to a second. Default 2.
 	MaxDocuments int
-	// MaxRenderedBytes is what rendered prefixes that are kept or being sent may
-	// take together, with their gzip copies and the compressors; default 64 MiB, and at
-	// least that.
+	// MaxRenderedBytes limits the memory of rendered documents that are cached or being sent, including their
+	// gzip copies and the compressors. The default and minimum is 64 MiB.
 	MaxRenderedBytes int64
-	// MaxEventBytes is what the encoded revisions that watches share may take
-	// together; default 32 MiB. Of one that takes more than an eighth, each watch
-	// makes its own, piece by piece.
+	// MaxEventBytes limits the cache of encoded revisions that watches share. A revision above an eighth of the
+	// limit isn't cached, and each watch encodes it in chunks. Default 32 MiB.
 	MaxEventBytes int64
-	// WatchWriteTimeout is how long a watch's client may take to accept a piece of
-	// at most 64 KiB before it is dropped; default 15 s.
+	// WatchWriteTimeout is how long a watch's client may take to accept a chunk of at most 64 KiB before it is
+	// disconnected. Default 15 s.
 	WatchWriteTimeout time.Duration
-	// BookmarkInterval is how often a watch tells how far it has come at the
-	// least, and that it is alive; it varies down to the half. Default 10 s.
+	// BookmarkInterval is the longest time between a watch's bookmark events, which report its progress and
+	// serve as a heartbeat. Jitter shortens it by up to half. Default 10 s.
 	BookmarkInterval time.Duration
 }
 
-// minRenderedBytes is room for one document of the largest kind, with its gzip copy
-// and what its buffer has to spare.
+// minRenderedBytes fits the largest possible document, with its gzip copy and its buffer's spare capacity.
 const minRenderedBytes = 64 << 20
 
-// Cluster tells what the cluster looks like from here.
+// Cluster reports the cluster's status as this member sees it.
 type Cluster interface {
-	// Cluster returns the local view. It needs no quorum, and an error only
-	// means that this member can't say, even about itself.
+	// Cluster returns this member's view, which needs no quorum. An error means that the member can't even
+	// report its own status.
 	Cluster(ctx context.Context) (ClusterStatus, error)
 }
 
@@ -141,7 +135,7 @@ func (o *Options) Validate() error {
 	return nil
 }
 
-// checkHostPattern refuses what would never match, such as a name with a port.
+// checkHostPattern refuses a pattern that can never match, such as a name with a port.
 func checkHostPattern(pattern string) error {
 	name := strings.TrimSuffix(pattern, ".*")
 	if name == "" || strings.ContainsAny(name, "*:/@ ") {
@@ -150,7 +144,7 @@ func checkHostPattern(pattern string) error {
 	return nil
 }
 
-// withDefaults returns the options with every zero replaced.
+// withDefaults returns the options with defaults in place of zero values.
 func (o Options) withDefaults() Options {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

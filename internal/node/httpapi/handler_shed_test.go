@@ -12,7 +12,7 @@ func TestSheddingClosesSlowReadersBeforeOthers(t *testing.T) {
 	address, bounds := boundedServer(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(large) }), 12)
 	idle := []client{dial(t, address), dial(t, address), dial(t, address), dial(t, address)}
 	slow := dial(t, address)
-	slow.say(t, aGet)
+	slow.sendText(t, aGet)
 	for deadline := time.Now().Add(time.Minute); bounds.KernelBytes() == 0 || bounds.ShedSlow() == 0; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatal("the slow reader was not found")

@@ -38,7 +38,7 @@ func TestStaleMemberWakesLongPolls(t *testing.T) {
 	})
 }
 
-func TestStaleMemberRelaysToParkedPoll(t *testing.T) {
+func TestStaleMemberRelaysToDetachedPoll(t *testing.T) {
 	p := newPair(t)
 	p.member.reconfigure(func(o *httpapi.Options) { o.ReadTimeout = time.Second })
 	p.peer.put("a", "2")

@@ -30,30 +30,28 @@ func TestMain(m *testing.M) {
 	goleak.VerifyTestMain(m, goleak.IgnoreAnyFunction("net/http.(*conn).closeWriteAndWait"))
 }
 
-// fakeReplicator is a cluster of one that applies what is proposed, unless it
-// was told to fail.
+// fakeReplicator is a one-member cluster that applies every proposal, unless a fault is set.
 type fakeReplicator struct {
 	mu    sync.Mutex
 	state *config.State
 	index uint64
 
-	// refusal is the answer to every proposal, without applying it; loss is
-	// the answer to one that is applied; silence answers nothing until the
-	// caller gives up.
+	// Faults of proposals: refusal is returned without applying the command, loss is returned after applying it,
+	// and silence blocks until the caller gives up.
 	refusal error
-	// full refuses what adds bytes, as a cluster whose disks run low does.
+	// full refuses writes that add bytes, like a cluster that is low on disk space.
 	full    bool
 	loss    error
 	silence bool
-	// outcome, unless it is 0, is what every proposal comes to.
+	// outcome, unless it is 0, is the outcome of every proposal.
 	outcome config.Outcome
 	// delay is how long a proposal takes, unless its caller gives up first.
 	delay time.Duration
-	// barrier is the answer to every read barrier.
+	// barrier is the error of every read barrier.
 	barrier error
 	// leaderless hides the leader.
 	leaderless bool
-	// proposals counts those that came.
+	// proposals counts the calls of Propose.
 	proposals int
 	// behind hides what is applied until the next barrier or proposal without it.
 	behind, hidden bool
@@ -128,7 +126,7 @@ func (f *fakeReplicator) set(change func(*fakeReplicator)) {
 	change(f)
 }
 
-// fakeStatus is a cluster of one member that has nothing to hide.
+// fakeStatus reports a one-member cluster, or fails with err.
 type fakeStatus struct{ err error }
 
 func (f fakeStatus) Cluster(context.Context) (httpapi.ClusterStatus, error) {
@@ -139,7 +137,7 @@ func (f fakeStatus) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	}, f.err
 }
 
-// api is a handler over a store that works.
+// api is the test fixture: a handler on a real store.
 type api struct {
 	t       testing.TB
 	fake    *fakeReplicator
@@ -149,7 +147,7 @@ type api struct {
 	issuer  *identitytest.Issuer
 }
 
-// newAPI makes one; change, unless nil, changes its options first.
+// newAPI returns a fixture. change, unless nil, edits its options first.
 func newAPI(t testing.TB, change func(*config.StoreOptions, *httpapi.Options)) *api {
 	t.Helper()
 	state := config.NewState()
@@ -207,7 +205,7 @@ func (a *api) serveWithin(readTimeout time.Duration) string {
 	return server.URL
 }
 
-// closeAtEnd closes a server that listens through httpserver.Connections. Parked connections
+// closeAtEnd closes a server that listens through httpserver.Connections. Detached connections
 // return through a second accept loop, and httptest can panic if that accepts during its Close.
 func closeAtEnd(t testing.TB, server *httptest.Server) {
 	t.Cleanup(func() {
@@ -216,7 +214,7 @@ func closeAtEnd(t testing.TB, server *httptest.Server) {
 	})
 }
 
-// put writes a key past the HTTP API and returns its revision.
+// put writes a key directly to the store, and returns its revision.
 func (a *api) put(key, value string) uint64 {
 	a.t.Helper()
 	result, err := a.store.Put(context.Background(), config.Put{Namespace: "pay", Key: key, Value: []byte(value), MediaType: "text/plain"})
@@ -236,7 +234,7 @@ type request struct {
 	body   string
 }
 
-// reply is what came back.
+// reply is a recorded response.
 type reply struct {
 	status int
 	header http.Header
@@ -262,15 +260,14 @@ type problemBody struct {
 	Revision                                                   uint64
 }
 
-// send sends a request to a server at base, and holds request and reply to the
-// document that describes the API.
+// send sends a request to the server at base, and validates the request and response against openapi.json.
 func send(t testing.TB, base string, q request) reply {
 	t.Helper()
 	got, err := trySend(context.Background(), base, q)
 	if err != nil {
 		t.Fatal(err)
 	}
-	theContract(t).check(t, q, got)
+	sharedContract(t).check(t, q, got)
 	return got
 }
 
@@ -337,7 +334,7 @@ func (r reply) wantProblem(t testing.TB, status int, code string) {
 	}
 }
 
-// quoted returns the entity tag of a revision.
+// quoted returns the ETag of a revision.
 func quoted(revision uint64) string { return fmt.Sprintf("%q", fmt.Sprint(revision)) }
 
 // manualClock is a clock that a test moves.

@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// taggedTargets are the resources that have entity tags.
+// taggedTargets are the resources that have ETags.
 var taggedTargets = []string{
 	"/v1/kv/pay/a", "/v1/kv/pay/a?meta=1", "/v1/render/pay", "/v1/schemas/pay/db/", "/v1/settings", "/v1/settings/pay", "/openapi.json",
 }
@@ -19,9 +19,9 @@ func createTagged(a *api) {
 	a.do(jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`)).want(a.t, 201, "")
 }
 
-func readMismatches() (list []documented) {
+func readMismatches() (list []statusCase) {
 	for _, target := range taggedTargets {
-		list = append(list, documented{
+		list = append(list, statusCase{
 			name: "read of another tag at " + target, request: request{method: "GET", target: target, header: []string{`If-Match: "77"`}},
 			prepare: createTagged, status: 412, code: "revision_mismatch", outcome: "rejected",
 		})
@@ -111,7 +111,7 @@ func TestAnEventSourceWithAPrunedFromRecovers(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
-		forget(a)
+		resetHistory(a)
 		// An EventSource reconnects to the same URL with the last ID that it saw.
 		lastID := ""
 		connect := func() (kinds string) {

@@ -14,30 +14,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// form is a representation of a key. Each has entity tags of its own, since
-// one tag must never stand for two sequences of bytes.
-type form uint8
+// representation is the form in which a key is sent. Each representation has its own ETags, because one ETag
+// must never identify two different bodies.
+type representation uint8
 
 const (
-	// formRaw is the value's own bytes; its tag is the quoted modification
-	// revision.
-	formRaw form = iota
-	// formEntry is the JSON envelope; its tag has envelopeMark added.
+	// formRaw is the bare value. Its ETag is the quoted modification revision, such as "42".
+	formRaw representation = iota
+	// formEntry is a JSON envelope with the value and its metadata. Its ETag looks like "42.meta".
 	formEntry
 )
 
-// envelopeMark tells the tags of envelopes from those of values.
-const envelopeMark = ".meta"
+// envelopeSuffix distinguishes an envelope's ETag from the bare value's.
+const envelopeSuffix = ".meta"
 
-// etag returns the entity tag of a key at a modification revision. Revision 0
-// is that of an absent key, which so has a tag too, and one can wait for it to
-// change.
-func etag(revision uint64, f form) string {
+// etag returns a key's ETag at a modification revision. An absent key has revision 0, so it has an ETag too, and
+// a client can wait for the key's creation.
+func etag(revision uint64, f representation) string {
 	var buf [32]byte
 	b := append(buf[:0], '"')
 	b = strconv.AppendUint(b, revision, 10)
 	if f == formEntry {
-		b = append(b, envelopeMark...)
+		b = append(b, envelopeSuffix...)
 	}
 	return string(append(b, '"'))
 }
@@ -55,14 +53,13 @@ type entityTag struct {
 	weak   bool
 }
 
-// maxTags bounds a list of entity tags.
+// maxTags limits the number of ETags in a header.
 const maxTags = 32
 
 // listSeparators stand between the elements of a list.
 const listSeparators = ", \t"
 
-// readTags reads a list of entity tags from a header. It returns nil when the
-// header is absent.
+// readTags parses a header's list of ETags. It returns nil if the header is absent.
 func readTags(header http.Header, name string) (*tagList, error) {
 	lines := header[textproto.CanonicalMIMEHeaderKey(name)]
 	if len(lines) == 0 {
@@ -96,7 +93,7 @@ func readTags(header http.Header, name string) (*tagList, error) {
 	}
 }
 
-// cutTag splits the first entity tag from a list.
+// cutTag splits the first ETag from a list.
 func cutTag(text string) (tag entityTag, rest string, err error) {
 	opaque, weak := strings.CutPrefix(text, "W/")
 	if text == "" {
@@ -120,7 +117,7 @@ func cutTag(text string) (tag entityTag, rest string, err error) {
 	return tag, strings.TrimLeft(rest, listSeparators), nil
 }
 
-// proxySuffixes are what Apache and Caddy append to an ETag when they compress a response.
+// proxySuffixes lists the suffixes that Apache and Caddy append to an ETag when they compress a response.
 var proxySuffixes = []string{`-gzip"`, `-br"`, `-zstd"`}
 
 // trimProxySuffix returns a quoted ETag as the node sent it: "7-gzip" becomes "7".
@@ -135,9 +132,8 @@ func trimProxySuffix(tag string) string {
 	return tag
 }
 
-// includes tells whether the list names the representation with this tag, of
-// a key that exists or not. Weak tags count: what is the same byte for byte is
-// the same.
+// includes reports whether the list matches an ETag, using the weak comparison. "*" matches only if the resource
+// exists. A nil list matches nothing.
 func (l *tagList) includes(tag string, exists bool) bool {
 	if l == nil {
 		return false
@@ -153,11 +149,11 @@ func (l *tagList) includes(tag string, exists bool) bool {
 	return false
 }
 
-// neverRevision is the revision of a tag that was never given out.
+// neverRevision matches no key's revision. It stands for a weak or invalid ETag.
 const neverRevision = math.MaxUint64
 
-// precondition reads If-Match and If-None-Match of a write.
-func precondition(header http.Header) (config.Precondition, error) {
+// readPrecondition parses a write's If-Match and If-None-Match headers.
+func readPrecondition(header http.Header) (config.Precondition, error) {
 	var none config.Precondition
 	match, err := readTags(header, "If-Match")
 	if err != nil {
@@ -185,11 +181,10 @@ func precondition(header http.Header) (config.Precondition, error) {
 	}
 }
 
-// revision returns the modification revision that a tag stands for. A tag of
-// the envelope stands for the same write as the value's. By RFC 9110 a weak tag
-// never matches in If-Match, nor does one that was never given out.
+// revision returns the modification revision in the ETag of a value or its envelope. It returns neverRevision
+// for an ETag that this API can't have issued, and for a weak ETag, which never matches in If-Match (RFC 9110).
 func (t entityTag) revision() uint64 {
-	digits := strings.TrimSuffix(strings.Trim(t.opaque, `"`), envelopeMark)
+	digits := strings.TrimSuffix(strings.Trim(t.opaque, `"`), envelopeSuffix)
 	revision, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil || t.weak || strconv.FormatUint(revision, 10) != digits {
 		return neverRevision

@@ -14,14 +14,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// documentedStatuses are all that the API may answer with, whatever it is sent.
+// documentedStatuses lists every status that the API may send for any input.
 var documentedStatuses = []int{200, 201, 204, 304, 400, 403, 404, 405, 409, 412, 413, 415, 421, 422, 428, 429, 503, 504, 507}
 
 // FuzzRequest sends arbitrary bytes as the head of a request. Whatever net/http
 // takes for a request must get a documented answer, and a key that was written
 // must be there to read under the same path.
 func FuzzRequest(f *testing.F) {
-	for _, c := range slices.Concat(successes(), refusals(), schemaAnswers(), settingsAnswers()) {
+	for _, c := range slices.Concat(successes(), clientErrorCases(), schemaCases(), settingsCases()) {
 		f.Add(c.method+" "+c.target+" HTTP/1.1\r\nHost: localhost\r\n"+strings.Join(c.header, "\r\n"), c.body[:min(len(c.body), 100)])
 	}
 	f.Add("PUT http://localhost/v1/kv/pay/a HTTP/1.1\r\nHost: x", "v")
@@ -32,9 +32,9 @@ func FuzzRequest(f *testing.F) {
 		if err != nil {
 			return // not a request
 		}
-		r = inHaste(r)
-		fresh := httptest.NewRequest(http.MethodGet, "/", strings.NewReader(body))
-		r.Body, r.ContentLength = fresh.Body, fresh.ContentLength
+		r = withoutWaiting(r)
+		readOpts := httptest.NewRequest(http.MethodGet, "/", strings.NewReader(body))
+		r.Body, r.ContentLength = readOpts.Body, readOpts.ContentLength
 		a := fuzzAPI(t)
 		w := httptest.NewRecorder()
 		a.handler.ServeHTTP(w, r)
@@ -56,11 +56,10 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// FuzzBatch sends arbitrary bytes as the body of a batch. What is granted must be
-// granted by the document, and have an answer to each item; the rest is told to
-// be malformed or to name what can't be.
+// FuzzBatch sends arbitrary bytes as a batch's body. An accepted body must be valid by openapi.json, and get a
+// result for each item. Any other body must get a client error.
 func FuzzBatch(f *testing.F) {
-	c := theContract(f)
+	c := sharedContract(f)
 	for _, seed := range []string{
 		`{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","prefix":""}]}`, `{"items":[{"namespace":"pay","key":"\ud83d\ude00"}]}`,
 		`{"items":[{"namespace":"pay","key":"a","key":"b"}]}`, `{"Items":[{"namespace":"pay","key":"\ud800"}]}`, `{"items":[{"key":1.5e9}]}`, `[[[[{}]]]]`, "",
@@ -90,10 +89,9 @@ func FuzzBatch(f *testing.F) {
 	})
 }
 
-// FuzzRead sends arbitrary queries and headers of a read. What is granted must
-// be granted by the document.
+// FuzzRead sends reads with arbitrary queries and headers. An accepted read must be valid by openapi.json.
 func FuzzRead(f *testing.F) {
-	c := theContract(f)
+	c := sharedContract(f)
 	for _, query := range []string{"consistency=bounded&max-staleness=2s", "meta=1", "values=1&limit=3&prefix=a", "consistency=session&min-revision=1", "max-staleness=1h1.5m", "format=env&prefix=a"} {
 		f.Add(query, "application/x-ndjson")
 		f.Add(query, "application/vnd.conclave.entry+json;q=0.3")
@@ -117,10 +115,9 @@ func FuzzRead(f *testing.F) {
 	})
 }
 
-// FuzzPatch sends arbitrary bytes as a merge patch. Applied twice it does what it
-// does once, and what it leaves is JSON.
+// FuzzPatch sends arbitrary bytes as a merge patch. A patch must be idempotent, and leave valid JSON.
 func FuzzPatch(f *testing.F) {
-	c := theContract(f)
+	c := sharedContract(f)
 	for _, seed := range []string{`{"a":null,"b":{"c":[1]}}`, `[1e400]`, `{"a":{"a":{"x":1.50}},"a":1}`, `null`, `"\ud800"`, ``, ` {} `} {
 		f.Add(seed)
 	}

@@ -9,21 +9,21 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/problem"
 )
 
-// hosts are the names by which a server may be called. They are compared
-// without case, port and final dot.
-type hosts struct {
+// hostAllowlist holds the host names that clients may use. Comparisons ignore the letter case, the port and a
+// trailing dot.
+type hostAllowlist struct {
 	names map[string]bool
-	// beginnings end with a dot.
-	beginnings []string
+	// prefixes holds the patterns "name.*" without the star.
+	prefixes []string
 }
 
-// newHosts takes patterns as in Options.Hosts.
-func newHosts(patterns []string) hosts {
-	h := hosts{names: map[string]bool{"localhost": true}}
+// newHostAllowlist parses the patterns of Options.Hosts.
+func newHostAllowlist(patterns []string) hostAllowlist {
+	h := hostAllowlist{names: map[string]bool{"localhost": true}}
 	for _, pattern := range patterns {
 		pattern = strings.ToLower(pattern)
-		if beginning, ok := strings.CutSuffix(pattern, "*"); ok {
-			h.beginnings = append(h.beginnings, beginning)
+		if prefix, ok := strings.CutSuffix(pattern, "*"); ok {
+			h.prefixes = append(h.prefixes, prefix)
 		} else {
 			h.names[strings.TrimSuffix(pattern, ".")] = true
 		}
@@ -31,9 +31,9 @@ func newHosts(patterns []string) hosts {
 	return h
 }
 
-// allow tells whether a Host header names this server. Addresses always do: a
-// name that an attacker controls is what must not.
-func (h hosts) allow(host string) bool {
+// allow reports whether a Host header names this server. IP addresses are always allowed, because DNS rebinding
+// needs a name that the attacker controls.
+func (h hostAllowlist) allow(host string) bool {
 	name := host
 	if strings.LastIndexByte(host, ':') >= 0 {
 		if without, _, err := net.SplitHostPort(host); err == nil {
@@ -51,17 +51,17 @@ func (h hosts) allow(host string) bool {
 	if h.names[name] {
 		return true
 	}
-	for _, beginning := range h.beginnings {
-		if strings.HasPrefix(name, beginning) && len(name) > len(beginning) {
+	for _, prefix := range h.prefixes {
+		if strings.HasPrefix(name, prefix) && len(name) > len(prefix) {
 			return true
 		}
 	}
 	return false
 }
 
-// crossOrigin explains a refused write from a browser. Over plain HTTP, browsers omit
+// crossOriginError explains a refused write from a browser. Over plain HTTP, browsers omit
 // Sec-Fetch-Site, so Origin must equal Host. A proxy that rewrites Host breaks that.
-func crossOrigin(r *http.Request, cause error) error {
+func crossOriginError(r *http.Request, cause error) error {
 	if r.Header.Get("Sec-Fetch-Site") != "" {
 		return problem.CrossOrigin.Because("a web page of another origin sent the request: %v", cause)
 	}

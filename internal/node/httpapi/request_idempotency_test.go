@@ -8,8 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// sameAnswer tells whether two replies say the same about a write.
-func sameAnswer(t *testing.T, first, second reply) {
+// wantSameResult checks that two responses report the same result of a write.
+func wantSameResult(t *testing.T, first, second reply) {
 	t.Helper()
 	if first.status != second.status || withoutID(first.body) != withoutID(second.body) {
 		t.Errorf("first %d %q, and again %d %q", first.status, first.body, second.status, second.body)
@@ -21,13 +21,13 @@ func sameAnswer(t *testing.T, first, second reply) {
 	}
 }
 
-// withoutID returns a problem without what names the one request.
+// withoutID returns an error's body without its request ID.
 func withoutID(body string) string {
 	rest, _, _ := strings.Cut(body, `,"requestId"`)
 	return rest
 }
 
-func TestAWriteSentAgainWithItsKeyGetsItsFirstAnswer(t *testing.T) {
+func TestIdempotentRetryGetsFirstResult(t *testing.T) {
 	write := func(method, key, body string, header ...string) request {
 		if method == "PATCH" {
 			header = append(header, "Content-Type: application/merge-patch+json")
@@ -62,15 +62,15 @@ func TestAWriteSentAgainWithItsKeyGetsItsFirstAnswer(t *testing.T) {
 				first := send(t, base, c.request)
 				first.want(t, c.status, "-")
 				revision := a.store.Revision()
-				// Others write, in a way that the write would now do something else.
+				// Change the store, so that running the write again would give another result.
 				if c.request.method != "PATCH" || c.status < 300 {
 					a.putJSON("a", `{"x":3}`)
 					a.putJSON("new", `{"x":3}`)
 					a.putJSON("none", `{"x":3}`)
 					revision += 3
 				}
-				sameAnswer(t, first, send(t, base, c.request))
-				sameAnswer(t, first, send(t, base, c.request))
+				wantSameResult(t, first, send(t, base, c.request))
+				wantSameResult(t, first, send(t, base, c.request))
 				if now := a.store.Revision(); now != revision {
 					t.Errorf("revision %d became %d", revision, now)
 				}
@@ -100,6 +100,6 @@ func TestAnIdempotencyKeyBelongsToOneWriteOfItsNamespace(t *testing.T) {
 	for name, q := range maps.All(other) {
 		t.Run(name, func(t *testing.T) { send(t, base, keyed(q)).wantProblem(t, 422, "idempotency_key_reused") })
 	}
-	send(t, base, keyed(elsewhere(put, "/v1/kv/shop/b"))).want(t, 201, "")
-	send(t, base, elsewhere(put, "/v1/kv/pay/c")).want(t, 201, "") // without the key
+	send(t, base, keyed(withTarget(put, "/v1/kv/shop/b"))).want(t, 201, "")
+	send(t, base, withTarget(put, "/v1/kv/pay/c")).want(t, 201, "") // without the key
 }

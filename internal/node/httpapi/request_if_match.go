@@ -19,14 +19,14 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 	if err != nil {
 		return err
 	}
-	if !slices.Contains(reading, r.Method) {
-		return match.explain(row.serve(h, w, r, to))
+	if !slices.Contains(readMethods, r.Method) {
+		return match.explainWeakTag(row.serve(h, w, r, to))
 	}
 	if to.query.Has("wait") {
 		return problem.Unsupported.Because("If-Match is not supported with wait; use If-None-Match")
 	}
 	r = r.Clone(r.Context())
-	r.Header.Del("Prefer") // for the same reason
+	r.Header.Del("Prefer") // Prefer may ask for a wait too.
 	reply := &matchedReply{ResponseWriter: w, match: match}
 	if err := row.serve(h, reply, r, to); err != nil || reply.matches() {
 		return err
@@ -35,7 +35,7 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 	for _, name := range []string{"Etag", "Vary", "Content-Encoding", "Conclave-Keys", "Conclave-Release", "Conclave-Channel", "Conclave-Sources", "Conclave-Warning"} {
 		w.Header().Del(name)
 	}
-	return match.explain(&mismatchError{current})
+	return match.explainWeakTag(&mismatchError{current})
 }
 
 // mismatchError is a failed If-Match of a read.
@@ -47,7 +47,7 @@ func (e *mismatchError) Error() string {
 
 func (e *mismatchError) Unwrap() error { return config.ErrConflict }
 
-// matchedReply discards a reply whose entity tag fails If-Match.
+// matchedReply discards a reply whose ETag fails If-Match.
 type matchedReply struct {
 	http.ResponseWriter
 	match *tagList
@@ -77,8 +77,9 @@ func (m *matchedReply) Write(data []byte) (int, error) {
 // Unwrap lets http.ResponseController set deadlines.
 func (m *matchedReply) Unwrap() http.ResponseWriter { return m.ResponseWriter }
 
-// explain names a weak tag as the cause of a failed If-Match.
-func (l *tagList) explain(err error) error {
+// explainWeakTag wraps the error of a failed If-Match if the list has a weak ETag. It returns other errors
+// unchanged.
+func (l *tagList) explainWeakTag(err error) error {
 	weak := slices.IndexFunc(l.tags, func(t entityTag) bool { return t.weak })
 	if weak < 0 || !errors.Is(err, config.ErrConflict) {
 		return err
@@ -102,7 +103,7 @@ func (e *weakTagError) Unwrap() error { return e.cause }
 // describeMismatch adds the cause of a failed If-Match to a problem.
 func (p *problemBody) describeMismatch(r *http.Request, err error) {
 	if conflict, ok := errors.AsType[*config.ConflictError](err); ok {
-		if text := failedCondition(r, conflict.Current); text != "" {
+		if text := describeFailedCondition(r, conflict.Current); text != "" {
 			p.Detail = strings.Replace(p.Detail, conflict.Error(), text, 1)
 		}
 	}
@@ -114,9 +115,9 @@ func (p *problemBody) describeMismatch(r *http.Request, err error) {
 	}
 }
 
-// failedCondition compares a write's condition header with the current revision.
-// It returns "" if the condition is in the body.
-func failedCondition(r *http.Request, current uint64) string {
+// describeFailedCondition says how a write's condition header differs from the current revision. It returns ""
+// if the condition is in the body.
+func describeFailedCondition(r *http.Request, current uint64) string {
 	subject := "the resource"
 	if strings.HasPrefix(r.URL.Path, "/v1/kv/") {
 		subject = "the key"

@@ -21,13 +21,13 @@ import (
 const (
 	// maxJSONDepth bounds the nesting of objects and arrays in a request.
 	maxJSONDepth = 16
-	// maxJSONItems bounds the items of an array, of which no request takes more than
-	// 1000. The decoder makes tens of bytes of each, however short it is.
+	// maxJSONItems limits the items of an array. No request needs more than 1000, and the decoder allocates tens
+	// of bytes for even the shortest item.
 	maxJSONItems = 1024
 )
 
-// readJSON reads a body of at most maxBytes that is one JSON value (RFC 8259)
-// with the fields of into and no others.
+// readJSON decodes a request's body into the struct that into points to. The body must be one JSON value (RFC
+// 8259) of at most maxBytes, without unknown fields.
 func (h *Handler) readJSON(r *http.Request, maxBytes int64, into any) error {
 	body, err := h.gate.ReadBody(r.Body, r.ContentLength, maxBytes)
 	if err != nil {
@@ -45,10 +45,9 @@ func decodeBody(body []byte, into any) error {
 	return nil
 }
 
-// decodeJSON refuses what others read and change in silence: bytes that aren't
-// UTF-8, half a surrogate pair, a name given twice in one object or in another case,
-// null, names that into doesn't have, and what follows the value. into is made of
-// structs, slices and pointers.
+// decodeJSON decodes strictly. It refuses input that lenient decoders silently alter or ignore: invalid UTF-8,
+// unpaired surrogates, null, trailing data, and field names that are duplicate, unknown or in the wrong letter
+// case. into must consist of structs, slices and pointers.
 func decodeJSON(data []byte, into any) error {
 	if !utf8.Valid(data) {
 		return errors.New("it is not UTF-8")
@@ -56,17 +55,16 @@ func decodeJSON(data []byte, into any) error {
 	if err := checkSurrogates(data); err != nil {
 		return err
 	}
-	if err := checkShape(data); err != nil { // before much is made of it
+	if err := checkShape(data); err != nil { // Check before the decoder allocates much.
 		return jsonError(data, err)
 	}
-	// Lines of base64 are what the command of that name writes.
+	// Allow line breaks in base64, because the base64 command writes them.
 	return jsonError(data, json.Unmarshal(data, into, json.RejectUnknownMembers(true), legacy.ParseBytesWithLooseRFC4648(true)))
 }
 
-// checkShape walks over the value and refuses one that is nested too deeply, an array
-// of too many items, null, and what follows the value.
+// checkShape scans a JSON value, and refuses deep nesting, long arrays, null and trailing data.
 func checkShape(data []byte) error {
-	// Repeated names are for the decoder to find, which remembers known ones only.
+	// Leave duplicate names to json.Unmarshal, which needs to remember only the known fields.
 	d := jsontext.NewDecoder(bytes.NewBuffer(data), jsontext.AllowDuplicateNames(true))
 	for {
 		token, err := d.ReadToken()
@@ -96,39 +94,39 @@ func jsonError(data []byte, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return errors.New("unexpected end of JSON")
 	}
-	if wrong, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
+	if jsonErr, ok := errors.AsType[*jsontext.SyntacticError](err); ok {
 		if errors.Is(err, jsontext.ErrDuplicateName) {
-			return fmt.Errorf("duplicate field %.80q at byte %d", wrong.JSONPointer.LastToken(), wrong.ByteOffset)
+			return fmt.Errorf("duplicate field %.80q at byte %d", jsonErr.JSONPointer.LastToken(), jsonErr.ByteOffset)
 		}
-		if at := wrong.ByteOffset; !strings.HasPrefix(wrong.Err.Error(), "invalid") && at < int64(len(data)) {
-			return fmt.Errorf("invalid character %q at byte %d: %w", data[at], at, wrong.Err)
+		if at := jsonErr.ByteOffset; !strings.HasPrefix(jsonErr.Err.Error(), "invalid") && at < int64(len(data)) {
+			return fmt.Errorf("invalid character %q at byte %d: %w", data[at], at, jsonErr.Err)
 		}
-		return fmt.Errorf("%w, at byte %d", wrong.Err, wrong.ByteOffset)
+		return fmt.Errorf("%w, at byte %d", jsonErr.Err, jsonErr.ByteOffset)
 	}
-	wrong, ok := errors.AsType[*json.SemanticError](err)
+	jsonErr, ok := errors.AsType[*json.SemanticError](err)
 	if !ok {
 		return err
 	}
 	if errors.Is(err, json.ErrUnknownName) {
-		return fmt.Errorf("unknown field %.80q, at byte %d", wrong.JSONPointer.LastToken(), wrong.ByteOffset)
+		return fmt.Errorf("unknown field %.80q, at byte %d", jsonErr.JSONPointer.LastToken(), jsonErr.ByteOffset)
 	}
 	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
-		return fmt.Errorf("field %.200q, near byte %d: %w", wrong.JSONPointer, wrong.ByteOffset, corrupt)
+		return fmt.Errorf("field %.200q, near byte %d: %w", jsonErr.JSONPointer, jsonErr.ByteOffset, corrupt)
 	}
-	if t := wrong.GoType; wrong.JSONKind == jsontext.KindNumber && t != nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
-		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent", wrong.JSONPointer, wrong.ByteOffset)
+	if t := jsonErr.GoType; jsonErr.JSONKind == jsontext.KindNumber && t != nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
+		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent", jsonErr.JSONPointer, jsonErr.ByteOffset)
 	}
-	return fmt.Errorf("field %.200q, near byte %d: unexpected %s", wrong.JSONPointer, wrong.ByteOffset, jsonKinds[wrong.JSONKind])
+	return fmt.Errorf("field %.200q, near byte %d: unexpected %s", jsonErr.JSONPointer, jsonErr.ByteOffset, jsonKinds[jsonErr.JSONKind])
 }
 
-// jsonKinds are the names of kinds of values.
+// jsonKinds names the JSON types for error messages.
 var jsonKinds = map[jsontext.Kind]string{
 	jsontext.KindString: "string", jsontext.KindNumber: "number", jsontext.KindTrue: "bool", jsontext.KindFalse: "bool",
 	jsontext.KindBeginObject: "object", jsontext.KindBeginArray: "array",
 }
 
-// checkSurrogates refuses \uD800 to \uDFFF where they aren't the two halves of a
-// pair in order, for no text has such a character.
+// checkSurrogates refuses an escape from \uD800 to \uDFFF that isn't part of a valid surrogate pair, because it
+// encodes no character.
 func checkSurrogates(data []byte) error {
 	for i := 0; i < len(data); i++ {
 		next := bytes.IndexByte(data[i:], '\\')
@@ -138,7 +136,7 @@ func checkSurrogates(data []byte) error {
 		i += next
 		switch half := escapedSurrogate(data[i:]); {
 		case half == 0:
-			i++ // what is escaped begins nothing
+			i++ // Skip the escaped character, which may be another backslash.
 		case half == 'h' && escapedSurrogate(data[i+6:]) == 'l':
 			i += 11
 		default:
@@ -148,8 +146,8 @@ func checkSurrogates(data []byte) error {
 	return nil
 }
 
-// escapedSurrogate tells whether data begins with the escaped high ('h') or low
-// ('l') half of a pair, or with neither (0).
+// escapedSurrogate returns 'h' if data starts with an escaped high surrogate, 'l' for a low surrogate, and 0
+// otherwise.
 func escapedSurrogate(data []byte) byte {
 	if len(data) < 6 || data[1] != 'u' || data[0] != '\\' || data[2]|0x20 != 'd' {
 		return 0

@@ -25,8 +25,8 @@ func TestEveryMethodOnEveryPathIsAnsweredByTheTable(t *testing.T) {
 				continue
 			}
 			c := dial(t, base)
-			c.say(t, method+" "+path+" HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
-			got := c.answerTo(t, method)
+			c.sendText(t, method+" "+path+" HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
+			got := c.readReplyTo(t, method)
 			checkEveryReply(t, got)
 			want, code := 405, "method_not_allowed"
 			if served == nil {
@@ -48,8 +48,8 @@ func sameSet(a, b []string) bool {
 	return slices.Equal(slices.Sorted(slices.Values(a)), slices.Sorted(slices.Values(b)))
 }
 
-// What TestStrangeRequests sends: a put that must not happen, heads to go before it,
-// and a body in chunks.
+// Parts of the ambiguous requests: a smuggled put that must not be applied, headers that precede it, and a
+// chunked body.
 const (
 	hiddenPut = "PUT /v1/kv/pay/smuggled HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\n\r\nx"
 	putHead   = "PUT /v1/kv/pay/a HTTP/1.1\r\nHost: localhost\r\n"
@@ -58,15 +58,15 @@ const (
 
 func inChunks(body string) string { return fmt.Sprintf("%x\r\n%s\r\n0\r\n\r\n", len(body), body) }
 
-// strange is what a client sends on one connection, with the statuses of the replies
-// until that is closed.
-type strange struct {
+// rawExchange holds the bytes that a client sends on one connection, and the statuses that it gets until the
+// connection closes.
+type rawExchange struct {
 	text string
 	want []int
 }
 
-// strangeFrames are requests whose end isn't clear, or not the same to everybody.
-var strangeFrames = map[string]strange{
+// ambiguousFrames holds requests on whose end parsers may disagree.
+var ambiguousFrames = map[string]rawExchange{
 	"length and chunks":            {putHead + "Content-Length: 5\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n" + hiddenPut, []int{201}},
 	"chunks and more":              {putHead + "Transfer-Encoding: chunked\r\n\r\n" + inChunks("v") + hiddenPut, []int{201}},
 	"two lengths":                  {putHead + "Content-Length: 0\r\nContent-Length: 60\r\n\r\n" + hiddenPut, []int{400}},
@@ -92,9 +92,8 @@ var strangeFrames = map[string]strange{
 	"garbage after a request":      {getHead + "\r\n\x00\x01garbage\r\n\r\n" + hiddenPut, []int{404, 400}},
 }
 
-// strangeTargets are requests whose meaning isn't clear, or not the same to
-// everybody.
-var strangeTargets = map[string]strange{
+// ambiguousTargets holds requests on whose meaning parsers may disagree.
+var ambiguousTargets = map[string]rawExchange{
 	"no host":                       {"GET /v1/kv/pay/a HTTP/1.1\r\n\r\n", []int{400}},
 	"two hosts":                     {"GET /v1/kv/pay/a HTTP/1.1\r\nHost: localhost\r\nHost: evil.example\r\n\r\n", []int{400}},
 	"host with a path":              {"GET /v1/kv/pay/a HTTP/1.1\r\nHost: localhost/x\r\n\r\n", []int{400}},
@@ -133,17 +132,17 @@ var strangeTargets = map[string]strange{
 	"semicolon in the query":        {"GET /v1/kv/pay/a?meta=1;wait=1s HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n", []int{400}},
 }
 
-// TestStrangeRequestsAreRefusedAndLeaveTheNextAlone sends, on one connection each,
+// TestAmbiguousRequestsSmuggleNothing sends, on one connection each,
 // what intermediaries and servers have been known to understand differently, with a
 // put behind it that must not happen.
-func TestStrangeRequestsAreRefusedAndLeaveTheNextAlone(t *testing.T) {
-	all := maps.Clone(strangeFrames)
-	maps.Copy(all, strangeTargets)
+func TestAmbiguousRequestsSmuggleNothing(t *testing.T) {
+	all := maps.Clone(ambiguousFrames)
+	maps.Copy(all, ambiguousTargets)
 	for name, c := range all {
 		t.Run(name, func(t *testing.T) {
 			a := newAPI(t, nil)
 			c2 := dial(t, a.serve())
-			c2.say(t, c.text)
+			c2.sendText(t, c.text)
 			_ = c2.Conn.(interface{ CloseWrite() error }).CloseWrite() // unless the server has closed it
 			var got []int
 			for {
@@ -162,7 +161,7 @@ func TestStrangeRequestsAreRefusedAndLeaveTheNextAlone(t *testing.T) {
 				t.Errorf("the replies are %v, want %v", got, c.want)
 			}
 			if a.do(request{method: "GET", target: "/v1/kv/pay/smuggled"}).status != 404 {
-				t.Error("the hidden request was carried out")
+				t.Error("the smuggled request was applied")
 			}
 		})
 	}

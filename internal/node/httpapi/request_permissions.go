@@ -14,27 +14,31 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// needs is what a row of the route table requires of its caller.
-type needs struct {
+// routePermissions describes the permissions that a route requires, and on which keys.
+type routePermissions struct {
 	scope  scope
 	rights []access.Right
 }
 
-// scope says where a request names the keys that its rights must cover.
+// scope says where a request names the keys on which it needs permissions.
 type scope uint8
 
 const (
-	// public routes need nothing.
+	// public routes need no credentials.
 	public scope = iota + 1
 	// anyCaller routes accept anonymous, and check only credentials that are sent.
 	anyCaller
 	// anyIdentity routes need valid credentials under the store's default mode.
 	anyIdentity
+	// pathKey is the key in the request's path.
 	pathKey
+	// pathPrefix is the prefix in the request's path.
 	pathPrefix
+	// queryPrefix is the query parameter prefix.
 	queryPrefix
-	// These three are queryPrefix, or else the layers of the named channel, of any channel, or of
-	// the named or any release. Their handlers check each item that they return.
+	// The next three scopes accept permissions on queryPrefix, or else on the layers (the list of prefixes) of
+	// an item. That item is the named channel, any channel, and the named or any release, respectively. Their
+	// handlers must check each item that they return.
 	prefixOrChannel
 	prefixOrChannels
 	prefixOrReleases
@@ -42,17 +46,21 @@ const (
 	queryLayers
 	// wholeNamespace is the path's namespace, or the store if the path has none.
 	wholeNamespace
-	// inBody routes pass their needs to Call.Admit. Until then the call refuses everything.
+	// inBody routes name their keys in the body. The handler must pass the required permissions to Call.Admit.
+	// Until then, the call refuses every read and write.
 	inBody
 )
 
-func on(s scope, rights ...access.Right) needs { return needs{s, rights} }
+// on returns the requirement of some permissions on a scope.
+func on(s scope, rights ...access.Right) routePermissions { return routePermissions{s, rights} }
 
-// declared reports whether a row has a scope, and rights if the scope has keys.
-func (n needs) declared() bool { return n.scope != 0 && (n.scope >= pathKey) == (len(n.rights) > 0) }
+// isDeclared reports whether the scope is set, with permissions if and only if the scope has keys.
+func (n routePermissions) isDeclared() bool {
+	return n.scope != 0 && (n.scope >= pathKey) == (len(n.rights) > 0)
+}
 
-// appendTo adds the needs that a request's path and query name.
-func (n needs) appendTo(list []access.Need, to target) ([]access.Need, error) {
+// appendTo appends the permissions that a request needs on the keys in its path and query.
+func (n routePermissions) appendTo(list []access.Need, to target) ([]access.Need, error) {
 	name := to.name
 	if n.scope == queryPrefix || n.scope == queryLayers {
 		name = to.query.Get("prefix")
@@ -69,7 +77,7 @@ func (n needs) appendTo(list []access.Need, to target) ([]access.Need, error) {
 	return appendOverlays(list, to)
 }
 
-// appendOverlays adds read on each overlay of a render.
+// appendOverlays appends the read permission on each overlay of a render.
 func appendOverlays(list []access.Need, to target) ([]access.Need, error) {
 	overlays := to.query["overlay"]
 	if len(overlays) > document.MaxOverlays {
@@ -87,7 +95,8 @@ func appendOverlays(list []access.Need, to target) ([]access.Need, error) {
 	return list, nil
 }
 
-// appendSources adds read on each key of each layer of a render, whether it exists or not.
+// appendSources appends the read permission on each named key in each layer of a render, whether or not the key
+// exists.
 func appendSources(list []access.Need, to target) ([]access.Need, error) {
 	if _, err := appendOverlays(nil, to); err != nil {
 		return nil, err
@@ -117,7 +126,7 @@ func appendSources(list []access.Need, to target) ([]access.Need, error) {
 	return list, nil
 }
 
-// need is a right on the item, which must have passed its check.
+// need returns a permission on the item's key or prefix. The item must be valid.
 func (i *batchItem) need(right access.Right) access.Need {
 	if i.Key != nil {
 		return access.Need{Right: right, Namespace: i.Namespace, Name: *i.Key}
@@ -132,7 +141,8 @@ func (b *batchBody) needs() (list []access.Need) {
 	return list
 }
 
-// txnNeeds covers the conditions and both branches, whichever will run.
+// txnNeeds returns the permissions for a transaction's conditions and both its branches, regardless of which
+// branch will run.
 func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 	for _, condition := range txn.If {
 		list = append(list, access.Need{Right: access.Read, Namespace: txn.Namespace, Name: condition.Key})
@@ -147,7 +157,7 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
 	tooLong := max(len(txn.If), len(txn.Then)+len(txn.Else)) > config.MaxLargeTxnOperations
 	if len(list) == 0 || tooLong || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
-		// Unchecked names must not reach the audit log. Encode names the fault.
+		// Invalid names must not reach the audit log. EncodeAt returns the validation error.
 		_, err = txn.EncodeAt(config.FeatureLevel)
 	}
 	if len(list) == 0 {
@@ -156,8 +166,8 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 	return list, err
 }
 
-// rollbackNeeds adds read for a dry run, which shows values, and for the condition
-// From, which tells whether keys with a given start have changed.
+// rollbackNeeds returns the permissions for a rollback. A dry run also needs the read permission, because it
+// shows values. So does the condition From, which reveals whether keys under a prefix have changed.
 func rollbackNeeds(r *config.Rollback, dryRun bool) []access.Need {
 	list := []access.Need{{Right: access.Rollback, Namespace: r.Namespace, Name: r.Prefix, Prefix: true}}
 	if dryRun || r.From != 0 {
@@ -166,7 +176,8 @@ func rollbackNeeds(r *config.Rollback, dryRun bool) []access.Need {
 	return list
 }
 
-// admitByLayers admits a request by its query's prefix, or by the layers of an item in the scope.
+// admitByLayers checks a permission on the query's prefix, or else on the layers of a channel or release in the
+// scope.
 func (s scope) admitByLayers(ctx context.Context, to target, right access.Right) error {
 	within := to.query.Get("prefix")
 	if err := config.CheckPrefix(within); err != nil {
@@ -177,7 +188,7 @@ func (s scope) admitByLayers(ctx context.Context, to target, right access.Right)
 	})
 }
 
-// extents returns the extents of the channels or releases that a request names.
+// extents returns the prefix and layers of each channel or release that a request names.
 func (s scope) extents(view *config.View, to target) (extents []gate.Extent) {
 	if s == prefixOrReleases {
 		for _, release := range view.Releases(to.namespace) {

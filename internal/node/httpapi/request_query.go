@@ -12,13 +12,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxQueryBytes bounds the query: the longest prefix and cursor, every byte of
-// them percent-encoded.
+// maxQueryBytes limits the query. It fits the longest prefix and cursor, fully percent-encoded.
 const maxQueryBytes = 8 << 10
 
-// readQuery parses the query and refuses parameters that aren't among allowed,
-// since one that is ignored would change the meaning of a request in silence.
-// It returns nil for the usual request, which has none.
+// readQuery parses the query, and returns nil if there is none. It refuses parameters that aren't in allowed,
+// because ignoring one would silently change the request's meaning.
 func readQuery(r *http.Request, allowed ...string) (url.Values, error) {
 	if r.URL.RawQuery == "" {
 		return nil, nil
@@ -38,6 +36,7 @@ func readQuery(r *http.Request, allowed ...string) (url.Values, error) {
 			}
 			return nil, problem.Unsupported.Because("query parameter %.80q is not supported on this %s; supported: %s", name, r.Method, offered)
 		}
+		// Only a render's overlay and key may be repeated.
 		if len(values) > 1 && name != "overlay" && (name != "key" || !slices.Contains(allowed, "overlay")) {
 			return nil, problem.Malformed.Because("query parameter %s is given %d times", name, len(values))
 		}
@@ -45,8 +44,8 @@ func readQuery(r *http.Request, allowed ...string) (url.Values, error) {
 	return query, nil
 }
 
-// flag reads a parameter that is switched on by 1.
-func flag(query url.Values, name string) (bool, error) {
+// readFlag parses a boolean parameter, which must be 1 or absent.
+func readFlag(query url.Values, name string) (bool, error) {
 	if !query.Has(name) {
 		return false, nil
 	}
@@ -56,7 +55,7 @@ func flag(query url.Values, name string) (bool, error) {
 	return true, nil
 }
 
-// readRevision reads the revision that an answer must be as of, 0 for the newest.
+// readRevision parses the parameter revision. It returns 0, meaning the newest, if that is absent.
 func readRevision(query url.Values) (uint64, error) {
 	if !query.Has("revision") {
 		return 0, nil
@@ -68,7 +67,8 @@ func readRevision(query url.Values) (uint64, error) {
 	return revision, nil
 }
 
-// readRelease reads a parameter that names a release in place of the parameter revision.
+// readRelease parses a parameter that names a release. The arguments release and revision are the names of two
+// parameters that exclude each other.
 func readRelease(query url.Values, release, revision string) (string, error) {
 	if !query.Has(release) {
 		return "", nil
@@ -79,8 +79,8 @@ func readRelease(query url.Values, release, revision string) (string, error) {
 	return query.Get(release), config.CheckReleaseName(query.Get(release))
 }
 
-// readAsOf reads the parameters revision and release. It reports whether there is
-// one, so that the answer can't change.
+// readAsOf parses the parameters revision and release into o. It reports whether either is present, in which
+// case the result can never change.
 func readAsOf(to target, o *config.ReadOptions) (fixed bool, err error) {
 	if o.At, err = readRevision(to.query); err != nil {
 		return false, err
@@ -107,7 +107,7 @@ func isLinearizable(query url.Values) bool {
 	return !query.Has("consistency") || query.Get("consistency") == "linear"
 }
 
-// readOptions reads how fresh an answer must be.
+// readOptions parses a read's consistency parameters.
 func readOptions(query url.Values) (config.ReadOptions, error) {
 	var o config.ReadOptions
 	switch name := query.Get("consistency"); {

@@ -16,51 +16,50 @@ const (
 	replyGrace = 30 * time.Second
 )
 
-// wait is a request's wish to wait for a change.
-type wait struct {
-	// longest is 0 for a request that doesn't wait.
-	longest time.Duration
-	// applied is the preference of the client that was honoured, if it was one.
-	applied string
+// waitRequest says how long a request wants to wait for a change.
+type waitRequest struct {
+	// timeout is 0 for a request that doesn't wait.
+	timeout time.Duration
+	// preferenceApplied is the response's Preference-Applied header, if the wait came from Prefer.
+	preferenceApplied string
 }
 
-// readWait reads the parameter wait, which is an order, and the header Prefer,
-// which is a wish. conditional tells whether the client said what it knows;
-// without that there is nothing to wait for.
-func readWait(r *http.Request, to target, conditional bool) (wait, error) {
+// readWait parses the parameter wait, or else the header Prefer. An unusable parameter is an error, but an
+// unusable preference is ignored or capped. conditional says whether the client named the version that it has.
+// Without that, there is no change to wait for.
+func readWait(r *http.Request, to target, conditional bool) (waitRequest, error) {
 	if to.forwarded != nil {
-		return wait{}, nil // A forwarded read must free its connection at once.
+		return waitRequest{}, nil // A forwarded read must free its connection at once.
 	}
 	query := to.query
 	if query.Has("wait") {
-		longest, err := time.ParseDuration(query.Get("wait"))
+		timeout, err := time.ParseDuration(query.Get("wait"))
 		switch {
 		case err != nil:
-			return wait{}, problem.Malformed.Because("wait %.80q is not a duration such as 60s", query.Get("wait"))
-		case longest < 0 || longest > maxWait:
-			return wait{}, problem.Unsupported.Because("wait is %v and must be between 0 and %v", longest, maxWait)
+			return waitRequest{}, problem.Malformed.Because("wait %.80q is not a duration such as 60s", query.Get("wait"))
+		case timeout < 0 || timeout > maxWait:
+			return waitRequest{}, problem.Unsupported.Because("wait is %v and must be between 0 and %v", timeout, maxWait)
 		case !conditional:
-			return wait{}, problem.Malformed.Because("wait needs If-None-Match with the ETag of your last read")
+			return waitRequest{}, problem.Malformed.Because("wait needs If-None-Match with the ETag of your last read")
 		}
-		return wait{longest: longest}, nil
+		return waitRequest{timeout: timeout}, nil
 	}
 	if !conditional {
-		return wait{}, nil
+		return waitRequest{}, nil
 	}
-	seconds, wished := preferredWait(r.Header["Prefer"])
-	if !wished {
-		return wait{}, nil
+	seconds, found := preferredWait(r.Header["Prefer"])
+	if !found {
+		return waitRequest{}, nil
 	}
 	seconds = min(seconds, uint64(maxWait/time.Second))
-	return wait{
-		longest: time.Duration(seconds) * time.Second,
-		applied: "wait=" + strconv.FormatUint(seconds, 10),
+	return waitRequest{
+		timeout:           time.Duration(seconds) * time.Second,
+		preferenceApplied: "wait=" + strconv.FormatUint(seconds, 10),
 	}, nil
 }
 
-// preferredWait finds wait=N among preferences (RFC 7240). What can't be read
-// is passed over, as a preference may be.
-func preferredWait(lines []string) (seconds uint64, wished bool) {
+// preferredWait finds wait=N in the Prefer header. It ignores invalid preferences, as RFC 7240 allows.
+func preferredWait(lines []string) (seconds uint64, found bool) {
 	for _, line := range lines {
 		for preference := range strings.SplitSeq(line, ",") {
 			name, value, _ := strings.Cut(preference, "=")
@@ -76,8 +75,8 @@ func preferredWait(lines []string) (seconds uint64, wished bool) {
 	return 0, false
 }
 
-// allowWait moves the connection's write deadline past a wait.
-func (h *Handler) allowWait(w http.ResponseWriter, longest time.Duration) {
+// extendWriteDeadline moves the connection's write deadline past a wait.
+func (h *Handler) extendWriteDeadline(w http.ResponseWriter, timeout time.Duration) {
 	// A writer without deadlines, as in a test, doesn't cut the wait short.
-	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(longest + h.ReadTimeout + replyGrace))
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(timeout + h.ReadTimeout + replyGrace))
 }

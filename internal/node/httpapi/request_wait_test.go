@@ -11,22 +11,22 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// polling is a request that waits, and its answer.
-type polling struct {
+// pendingPoll is a long poll in progress.
+type pendingPoll struct {
 	answer chan reply
 	began  time.Time
 }
 
 // poll begins a request and returns when it waits, or has been answered.
-func (a *api) poll(target string, header ...string) *polling {
-	p := &polling{answer: make(chan reply, 1), began: time.Now()}
+func (a *api) poll(target string, header ...string) *pendingPoll {
+	p := &pendingPoll{answer: make(chan reply, 1), began: time.Now()}
 	go func() { p.answer <- a.do(request{method: "GET", target: target, header: header}) }()
 	synctest.Wait()
 	return p
 }
 
-// waiting tells whether there is no answer yet.
-func (p *polling) waiting() bool { return len(p.answer) == 0 }
+// waiting reports whether the poll has no response yet.
+func (p *pendingPoll) waiting() bool { return len(p.answer) == 0 }
 
 func TestAWaitingReadIsAnsweredByTheChange(t *testing.T) {
 	for name, c := range map[string]struct {
@@ -130,7 +130,7 @@ func TestDrainingEndsWaitingReadsSpreadOverTwoSeconds(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("a", "1")
-		var all []*polling
+		var all []*pendingPoll
 		for range 50 {
 			all = append(all, a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`))
 		}
@@ -175,17 +175,17 @@ func TestMoreWaitingReadsThanAllowedAreTurnedAway(t *testing.T) {
 		<-second.answer
 		third := a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`)
 		if !third.waiting() {
-			t.Error("no place was given back")
+			t.Error("no watch slot was released")
 		}
 		<-third.answer
 	})
 }
 
-func TestWaitingReadsTakeNoPlaceAmongTheRequestsBeingServed(t *testing.T) {
+func TestLongPollsDoNotCountAsRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxRequests = 1 })
 		a.put("a", "1")
-		var all []*polling
+		var all []*pendingPoll
 		for range 10 {
 			all = append(all, a.poll("/v1/kv/pay/a?wait=60s", `If-None-Match: "1"`))
 		}

@@ -8,8 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// readIdempotencyKey reads the header Idempotency-Key, empty when there is none.
-// It is taken as it stands, quotes included.
+// readIdempotencyKey returns the header Idempotency-Key verbatim, including any quotes, or "" if it is absent.
 func readIdempotencyKey(header http.Header) (string, error) {
 	lines := header["Idempotency-Key"]
 	switch len(lines) {
@@ -22,8 +21,7 @@ func readIdempotencyKey(header http.Header) (string, error) {
 	}
 }
 
-// checkDryRun refuses a dry run with an idempotency key: there is no result that
-// could be kept.
+// checkDryRun refuses a dry run with an idempotency key, because a dry run stores no result.
 func checkDryRun(dryRun bool, idempotency string) error {
 	if dryRun && idempotency != "" {
 		return problem.Unsupported.Because("Idempotency-Key is not supported with dry-run")

@@ -13,12 +13,12 @@ const entryMediaType = "application/vnd.conclave.entry+json"
 
 // form returns the representation of an entry, which may be nil, that the client
 // prefers. The default is the value's own bytes.
-func (k *keyRead) form(entry *config.Entry) form {
+func (k *keyRead) form(entry *config.Entry) representation {
 	valueType := ""
 	if entry != nil {
 		valueType = entry.MediaType
 	}
-	if k.meta || prefers(k.accept, entryMediaType, valueType) {
+	if k.wantsEnvelope || prefers(k.accept, entryMediaType, valueType) {
 		return formEntry
 	}
 	return formRaw
@@ -27,17 +27,17 @@ func (k *keyRead) form(entry *config.Entry) form {
 // prefers reports whether the lines of an Accept header name mediaType and rank it at
 // least as high as the resource's default type. A range such as */* doesn't name it.
 func prefers(accept []string, mediaType, defaultType string) bool {
-	wanted, named := weight(accept, mediaType)
+	wanted, named := acceptWeight(accept, mediaType)
 	if !named || wanted == 0 {
 		return false
 	}
-	other, _ := weight(accept, defaultType)
+	other, _ := acceptWeight(accept, defaultType)
 	return wanted >= other
 }
 
-// weight returns the q value of the most specific range that covers a media type (RFC 9110,
+// acceptWeight returns the q value of the most specific range that covers a media type (RFC 9110,
 // section 12.5.1), and whether that range is the type itself. It ignores other parameters.
-func weight(accept []string, mediaType string) (q float64, named bool) {
+func acceptWeight(accept []string, mediaType string) (q float64, named bool) {
 	const anyType, anySubtype, exact = 1, 2, 3
 	mediaType, _, _ = strings.Cut(mediaType, ";")
 	group, _, _ := strings.Cut(mediaType, "/")
@@ -79,16 +79,16 @@ func qValue(parameters string) float64 {
 }
 
 // write sends the entry in the form that was asked for.
-func (k *keyRead) write(w http.ResponseWriter, entry *config.Entry, standing config.Standing) {
+func (k *keyRead) write(w http.ResponseWriter, entry *config.Entry, meta config.Standing) {
 	if k.form(entry) == formEntry {
-		d := newDocument(w, standing, entryMediaType)
+		d := newJSONWriter(w, meta, entryMediaType)
 		d.entry(k.namespace, entry)
 		d.end()
 		return
 	}
 	w.Header()["Content-Type"] = []string{entry.MediaType}
 	setLength(w.Header(), len(entry.Value))
-	_, _ = w.Write(entry.Value) // the client may be gone; there is nobody else to tell
+	_, _ = w.Write(entry.Value) // A write error means that the client has disconnected.
 }
 
 // entryBody is the JSON envelope of an entry, without its value.

@@ -18,7 +18,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// methodNotAllowed names the methods that would do.
+// methodNotAllowed returns a 405 error that lists the allowed methods.
 func methodNotAllowed(r *http.Request, allowed ...string) error {
 	return &problem.Error{
 		Kind: problem.MethodNotAllowed, Detail: fmt.Sprintf("%.20q is not one of %s", r.Method, strings.Join(allowed, ", ")),
@@ -26,21 +26,22 @@ func methodNotAllowed(r *http.Request, allowed ...string) error {
 	}
 }
 
-// absentError is the answer to a read of what doesn't exist.
+// absentError is the error for a read of a missing resource. It carries the response's read metadata and ETag,
+// so that a client can wait for the resource's creation.
 type absentError struct {
 	standing config.Standing
 	etag     string
-	// what is config.ErrNotFound if nil.
-	what error
+	// cause defaults to config.ErrNotFound.
+	cause error
 }
 
 func (e *absentError) Error() string { return e.Unwrap().Error() }
 
 func (e *absentError) Unwrap() error {
-	if e.what == nil {
+	if e.cause == nil {
 		return config.ErrNotFound
 	}
-	return e.what
+	return e.cause
 }
 
 // problemBody is the body of an error (RFC 9457).
@@ -54,18 +55,18 @@ type problemBody struct {
 	Retryable bool   `json:"retryable"`
 	// Cause is the reason for a 401 or 410.
 	Cause string `json:"cause,omitempty"`
-	// CurrentETag is what a failed precondition met.
+	// CurrentETag is the resource's actual ETag after a failed precondition.
 	CurrentETag string `json:"currentETag,omitempty"`
-	// Errors are what is wrong with a value, or values, by a schema.
+	// Errors lists the schema violations.
 	Errors []client.Violation `json:"errors,omitempty"`
-	// OldestRevision is the oldest that can be read at, after one that can't.
+	// OldestRevision is the oldest readable revision. It is set if the requested revision is pruned.
 	OldestRevision uint64 `json:"oldestRevision,omitempty"`
 	Revision       uint64 `json:"revision"`
 	RequestID      string `json:"requestId"`
 }
 
-// refuse answers a request that failed.
-func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
+// writeError logs a request's error, and sends it as application/problem+json.
+func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	k := problem.KindOf(err)
 	p := problemBody{
 		Title: k.Title, Status: k.Status, Detail: err.Error(), Code: k.Code, Outcome: "rejected",
@@ -74,20 +75,20 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	if k.Unknown && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsHarmless(err) {
 		p.Outcome = "unknown"
 	}
-	standing := h.gate.Standing()
+	meta := h.gate.Standing()
 	header := w.Header()
 	if absent := (*absentError)(nil); errors.As(err, &absent) {
-		standing = absent.standing
+		meta = absent.standing
 		header.Set("ETag", absent.etag)
 	}
 	if refused := (*problem.RefusedError)(nil); errors.As(err, &refused) {
-		standing = written(refused.Result)
+		meta = metaOfWrite(refused.Result)
 	}
 	if conflict := (*config.ConflictError)(nil); errors.As(err, &conflict) {
 		p.CurrentETag = etag(conflict.Current, formRaw)
 	}
 	p.describeMismatch(r, err)
-	p.challenge(header, err)
+	p.addChallenge(header, err)
 	if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
 		p.OldestRevision = pruned.Oldest
 	}
@@ -99,30 +100,29 @@ func (h *Handler) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	}
 	p.addRemedy(k, err)
 	p.Type = "/problems/" + strings.ReplaceAll(p.Code, "_", "-")
-	p.Revision = standing.Revision
-	setStanding(header, standing)
-	if own := (*problem.Error)(nil); errors.As(err, &own) && own.Allow != "" {
-		header.Set("Allow", own.Allow)
+	p.Revision = meta.Revision
+	setMetaHeaders(header, meta)
+	if problemErr := (*problem.Error)(nil); errors.As(err, &problemErr) && problemErr.Allow != "" {
+		header.Set("Allow", problemErr.Allow)
 	}
 	if k.Status == http.StatusServiceUnavailable || k.Status == http.StatusTooManyRequests {
 		header.Set("Retry-After", strconv.Itoa(retryAfterSeconds()))
 	}
 	timedOutWhileStale := k.Status == http.StatusGatewayTimeout && h.Staleness.Phase() != staleness.Current
 	if k.Elsewhere || timedOutWhileStale {
-		// Behind a Service or a balancer the next attempt would come back here otherwise.
+		// Behind a Service or load balancer, only a new connection can reach another member.
 		header["Connection"] = closeConnection
 	}
 	if k.Status == http.StatusUnauthorized {
 		// Only a new connection can present a renewed client certificate.
 		header["Connection"] = closeConnection
 	}
-	h.logRefusal(r, k, p.RequestID, err)
+	h.logError(r, k, p.RequestID, err)
 	discardBody(r)
 	h.writeProblem(w, &p)
 }
 
-// retryAfterSeconds is jittered, so that those who were refused together don't
-// come back together.
+// retryAfterSeconds returns a random Retry-After value, so that refused clients don't all retry at once.
 func retryAfterSeconds() int { return 1 + rand.IntN(3) }
 
 func (h *Handler) writeProblem(w http.ResponseWriter, p *problemBody) {
@@ -134,12 +134,12 @@ func (h *Handler) writeProblem(w http.ResponseWriter, p *problemBody) {
 	header.Set("Content-Type", "application/problem+json")
 	header.Set("Content-Length", strconv.Itoa(len(body)))
 	w.WriteHeader(p.Status)
-	_, _ = w.Write(body) // the client may be gone; there is nobody else to tell
+	_, _ = w.Write(body) // A write error means that the client has disconnected.
 }
 
-// logRefusal logs our own failures for the operator, and the rest for those
-// who look for it: a flood of refusals must not become a flood of log.
-func (h *Handler) logRefusal(r *http.Request, k *problem.Kind, requestID string, err error) {
+// logError logs an error response. Only internal errors are logged above debug level, so that a flood of bad
+// requests doesn't flood the log.
+func (h *Handler) logError(r *http.Request, k *problem.Kind, requestID string, err error) {
 	level := slog.LevelDebug
 	if k == problem.Internal {
 		level = slog.LevelError
@@ -165,14 +165,14 @@ func discardBody(r *http.Request) {
 	_, _ = io.CopyN(io.Discard, r.Body, maxDiscardBytes) // EOF is the expected error.
 }
 
-// challenge completes a 401 (RFC 6750, section 3).
-func (p *problemBody) challenge(header http.Header, err error) {
-	own, ok := errors.AsType[*problem.Error](err)
-	if !ok || own.Cause == "" {
+// addChallenge adds the cause and the WWW-Authenticate header to a 401 (RFC 6750, section 3).
+func (p *problemBody) addChallenge(header http.Header, err error) {
+	problemErr, ok := errors.AsType[*problem.Error](err)
+	if !ok || problemErr.Cause == "" {
 		return
 	}
 	value := `Bearer realm="conclave"`
-	p.Cause = own.Cause
+	p.Cause = problemErr.Cause
 	if p.Cause != problem.CauseMissing {
 		value += `, error="invalid_token"`
 	}

@@ -7,71 +7,73 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// encodings lets watches share the encoding of a revision: it is made once for
-// all who see the same of it. What is held is bounded, and counts for as long as
-// anybody is still sending it. When there is no room, a watch encodes for itself,
-// piece by piece.
-type encodings struct {
+// eventCache lets watches share a revision's JSON. A revision is encoded once for all watches that see the same
+// changes. An evicted entry counts against the limit until its last watch has sent it. If an entry doesn't fit,
+// each watch encodes the revision itself, in chunks.
+type eventCache struct {
 	limit int64
 
 	mu sync.Mutex
-	// held is the weight of all that exist, and made counts all that ever did.
-	held  int64
-	made  int64
-	byKey map[encodingKey]*encoding
-	// order holds those in byKey, oldest first.
-	order []*encoding
+	// usedBytes is the weight of all entries that are cached or still being sent.
+	usedBytes int64
+	// created counts the entries ever created.
+	created int64
+	byKey   map[eventKey]*cachedEvent
+	// order holds the entries of byKey, oldest first.
+	order []*cachedEvent
 }
 
-// encodingKey names what is seen of a revision.
-type encodingKey struct {
+// eventKey identifies the part of a revision that a watch sees.
+type eventKey struct {
 	revision  uint64
 	namespace string
-	// prefix is empty when all of the namespace's changes are seen.
+	// prefix is empty if the watch sees all of the revision's changes in the namespace.
 	prefix string
-	// corrections is that of the follower: a wrong state may have had another revision there.
+	// corrections counts the replacements of a diverged state; see config.Follower.Corrections. The diverged
+	// state may have had different changes under the same revision number.
 	corrections uint64
 }
 
-// encoding is the changes of a revision as JSON, separated by commas.
-type encoding struct {
-	key  encodingKey
+// cachedEvent holds a revision's changes as JSON objects, separated by commas.
+type cachedEvent struct {
+	key  eventKey
 	once sync.Once
 	// bytes may be read once acquire has returned.
 	bytes []byte
 
-	// weight, users and kept (whether it is in byKey) are under encodings.mu.
+	// eventCache.mu guards the remaining fields.
 	weight int64
 	users  int
-	kept   bool
+	// cached is true while the entry is in byKey.
+	cached bool
 }
 
-// encodingShare is the part of the limit that one encoding may have, and
-// encodingOverhead is what each counts beside its bytes.
 const (
-	encodingShare    = 8
+	// encodingShare limits one entry to 1/encodingShare of the cache.
+	encodingShare = 8
+	// encodingOverhead is added to each entry's bytes to get its weight.
 	encodingOverhead = 512
 )
 
-func newEncodings(limit int64) *encodings {
-	return &encodings{limit: limit, byKey: map[encodingKey]*encoding{}}
+func newEventCache(limit int64) *eventCache {
+	return &eventCache{limit: limit, byKey: map[eventKey]*cachedEvent{}}
 }
 
-// load returns the weight of all that exist, and how many were ever made.
-func (c *encodings) load() (bytes, made int64) {
+// load returns the bytes in use, and the number of entries ever created.
+func (c *eventCache) load() (bytes, made int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.held, c.made
+	return c.usedBytes, c.created
 }
 
-// acquire returns the shared encoding of a revision as a watch sees it, or nil
-// when there is no room for one. The caller gives it back by release.
-func (c *encodings) acquire(s *watchStream, revision *config.Revision, whole bool) *encoding {
-	key := encodingKey{revision: revision.Number, namespace: s.request.Namespace, corrections: s.follower.Corrections()}
+// acquire returns the shared encoding of a revision as a watch sees it, or nil if it doesn't fit the cache. The
+// caller must release it. whole is true if the watch's prefix filtered out no change.
+func (c *eventCache) acquire(s *watchStream, revision *config.Revision, whole bool) *cachedEvent {
+	key := eventKey{revision: revision.Number, namespace: s.request.Namespace, corrections: s.follower.Corrections()}
 	if !whole {
 		key.prefix = s.request.Prefix
 	}
-	e := c.take(key, revision)
+	e := c.getOrReserve(key, revision)
 	if e == nil {
 		return nil
 	}
@@ -86,13 +88,13 @@ func (c *encodings) acquire(s *watchStream, revision *config.Revision, whole boo
 			}
 		}
 		e.bytes = b.Bytes()
-		c.reweigh(e, int64(b.Cap())+encodingOverhead)
+		c.setWeight(e, int64(b.Cap())+encodingOverhead)
 	})
 	return e
 }
 
-// estimate is about what an encoding weighs.
-func estimate(revision *config.Revision) int64 {
+// estimateWeight returns the approximate memory of a revision's encoding, in bytes.
+func estimateWeight(revision *config.Revision) int64 {
 	weight := int64(encodingOverhead)
 	for c := range revision.Changes() {
 		weight += 200 + int64(len(c.Entry.Key)+len(c.Entry.Author)+len(c.Entry.Value)*4/3)
@@ -100,55 +102,57 @@ func estimate(revision *config.Revision) int64 {
 	return weight
 }
 
-// take finds an encoding, or makes room for one that is yet to be made.
-func (c *encodings) take(key encodingKey, revision *config.Revision) *encoding {
+// getOrReserve returns the entry for a key, and counts the caller as a user. It adds an empty entry if there is
+// none, evicting the oldest as needed. It returns nil if the entry doesn't fit.
+func (c *eventCache) getOrReserve(key eventKey, revision *config.Revision) *cachedEvent {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e := c.byKey[key]
 	if e == nil {
-		weight := estimate(revision)
+		weight := estimateWeight(revision)
 		if weight > c.limit/encodingShare {
 			return nil
 		}
-		for c.held+weight > c.limit && len(c.order) > 0 {
+		for c.usedBytes+weight > c.limit && len(c.order) > 0 {
 			c.evictOldest()
 		}
-		if c.held+weight > c.limit {
-			return nil // all that remains is being sent
+		if c.usedBytes+weight > c.limit {
+			return nil // The remaining bytes belong to evicted entries that are still being sent.
 		}
-		e = &encoding{key: key, weight: weight, kept: true}
+		e = &cachedEvent{key: key, weight: weight, cached: true}
 		c.byKey[key] = e
 		c.order = append(c.order, e)
-		c.held += weight
-		c.made++
+		c.usedBytes += weight
+		c.created++
 	}
 	e.users++
 	return e
 }
 
-func (c *encodings) evictOldest() {
+func (c *eventCache) evictOldest() {
 	oldest := c.order[0]
 	c.order[0] = nil
 	c.order = c.order[1:]
 	delete(c.byKey, oldest.key)
-	oldest.kept = false
+	oldest.cached = false
 	if oldest.users == 0 {
-		c.held -= oldest.weight
+		c.usedBytes -= oldest.weight
 	}
 }
 
-func (c *encodings) reweigh(e *encoding, weight int64) {
+// setWeight replaces an entry's estimated weight with its actual weight.
+func (c *eventCache) setWeight(e *cachedEvent, weight int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.held += weight - e.weight
+	c.usedBytes += weight - e.weight
 	e.weight = weight
 }
 
-func (c *encodings) release(e *encoding) {
+func (c *eventCache) release(e *cachedEvent) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	e.users--
-	if e.users == 0 && !e.kept {
-		c.held -= e.weight
+	if e.users == 0 && !e.cached {
+		c.usedBytes -= e.weight
 	}
 }

@@ -15,19 +15,18 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// eventPieceBytes of a value are encoded at a time, so that a watch of large
-// values takes no more memory than one of small ones. Base64 turns it into whole
-// groups.
-const eventPieceBytes = 12 << 10
+// eventChunkBytes is how much of a value is encoded at a time, so that large values need no more memory than
+// small ones. It is a multiple of 3, so base64 adds no padding between chunks.
+const eventChunkBytes = 12 << 10
 
 var (
 	// Without the charset, Python's requests decodes a text type as Latin-1.
 	eventsType  = []string{eventsMediaType + "; charset=utf-8"}
-	linesType   = []string{streamMediaType}
+	ndjsonType  = []string{streamMediaType}
 	noBuffering = []string{"no"}
 )
 
-// changeBody is what a watch shows of a key, without its value.
+// changeBody is a changed key in a watch event, without its value.
 type changeBody struct {
 	Op             string `json:"op"`
 	Key            string `json:"key"`
@@ -38,8 +37,8 @@ type changeBody struct {
 	By             string `json:"by,omitempty"`
 }
 
-// operation names what made an entry.
-func operation(e *config.Entry) string {
+// operationName returns "delete" for a tombstone, and otherwise "put".
+func operationName(e *config.Entry) string {
 	if e.Deleted() {
 		return "delete"
 	}
@@ -60,7 +59,7 @@ func marshalLine(value any) ([]byte, error) {
 // writeChange encodes an entry as a change.
 func writeChange(w io.Writer, e *config.Entry) error {
 	head, err := marshalLine(changeBody{
-		Op: operation(e), Key: e.Key, Revision: e.ModRevision,
+		Op: operationName(e), Key: e.Key, Revision: e.ModRevision,
 		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
 	})
 	if err != nil {
@@ -76,7 +75,7 @@ func writeChange(w io.Writer, e *config.Entry) error {
 	return writeValue(w, e.Value)
 }
 
-// writeValue adds a value to an object that lacks its closing brace, and the brace.
+// writeValue appends a value to an open JSON object, as the field text or base64, and closes the object.
 func writeValue(w io.Writer, value []byte) error {
 	if utf8.Valid(value) {
 		return writeText(w, value)
@@ -90,15 +89,15 @@ func writeText(w io.Writer, value []byte) error {
 		return err
 	}
 	for len(value) > 0 {
-		n := min(len(value), eventPieceBytes)
+		n := min(len(value), eventChunkBytes)
 		for n < len(value) && !utf8.RuneStart(value[n]) {
 			n--
 		}
-		piece, err := marshalLine(string(value[:n]))
+		chunk, err := marshalLine(string(value[:n]))
 		if err != nil {
 			return err
 		}
-		if _, err := w.Write(piece[1 : len(piece)-1]); err != nil { // without the quotes
+		if _, err := w.Write(chunk[1 : len(chunk)-1]); err != nil { // without the quotes
 			return err
 		}
 		value = value[n:]
@@ -113,7 +112,7 @@ func writeBase64(w io.Writer, value []byte) error {
 		return err
 	}
 	for len(value) > 0 {
-		n := min(len(value), eventPieceBytes)
+		n := min(len(value), eventChunkBytes)
 		if _, err := w.Write(base64.StdEncoding.AppendEncode(nil, value[:n])); err != nil {
 			return err
 		}
@@ -123,52 +122,49 @@ func writeBase64(w io.Writer, value []byte) error {
 	return err
 }
 
-// eventSink is where events go: the reply of a request, or a connection.
+// eventSink is the destination of a watch's events.
 type eventSink interface {
 	io.Writer
 	Flush() error
 	SetWriteDeadline(t time.Time) error
 }
 
-// replySink is the reply of a request.
+// replySink adapts an http.ResponseWriter to eventSink.
 type replySink struct {
 	http.ResponseWriter
 	*http.ResponseController
 }
 
-// eventWriter writes events to a client, as server-sent events (the HTML standard,
-// section 9.2) or one JSON document a line. After the first error it writes
-// nothing more; flush returns that.
+// eventWriter writes a watch's events as server-sent events (the HTML standard, section 9.2) or as
+// newline-delimited JSON. After the first error it writes nothing more, and flush returns the error.
 type eventWriter struct {
-	to    eventSink
-	lines bool
-	// timeout is how long the client may take to accept a piece.
+	to     eventSink
+	ndjson bool
+	// timeout is how long the client may take to accept one chunk.
 	timeout time.Duration
-	// until is when the client must have taken what is being sent, zero for no
-	// such moment.
-	until time.Time
-	err   error
-	// held is what is yet to be written, nil between two bursts.
-	held *bytes.Buffer
+	// deadline limits the sending of the whole initial state. It is zero at other times.
+	deadline time.Time
+	err      error
+	// buffer holds unwritten output. It is nil after a flush.
+	buffer *bytes.Buffer
 }
 
-// eventBufferBytes are held before they are written.
+// eventBufferBytes is the size of an eventWriter's buffer.
 const eventBufferBytes = 4 << 10
 
-// eventBuffers are lent to the watches that have something to send, which few have
-// at a time.
+// eventBuffers pools the buffers, because few watches are sending at any one time.
 var eventBuffers = sync.Pool{New: func() any { return bytes.NewBuffer(make([]byte, 0, eventBufferBytes)) }}
 
-func newEventWriter(to eventSink, lines bool, timeout time.Duration) *eventWriter {
-	return &eventWriter{to: to, lines: lines, timeout: timeout}
+func newEventWriter(to eventSink, ndjson bool, timeout time.Duration) *eventWriter {
+	return &eventWriter{to: to, ndjson: ndjson, timeout: timeout}
 }
 
-// Write implements io.Writer. The error may be that of an earlier write.
+// Write implements io.Writer. It may return an earlier write's error.
 func (e *eventWriter) Write(data []byte) (int, error) {
 	if len(data) <= eventBufferBytes {
-		e.room(len(data)).Write(data)
+		e.reserve(len(data)).Write(data)
 	} else {
-		e.room(eventBufferBytes) // what is held comes first
+		e.reserve(eventBufferBytes) // Send the buffered output first.
 		e.send(data)
 	}
 	return len(data), e.err
@@ -179,71 +175,72 @@ func (e *eventWriter) text(parts ...string) {
 	for _, part := range parts {
 		size += len(part)
 	}
-	room := e.room(size)
+	buffer := e.reserve(size)
 	for _, part := range parts {
-		room.WriteString(part)
+		buffer.WriteString(part)
 	}
 }
 
-// room returns a buffer for so many bytes, at most eventBufferBytes.
-func (e *eventWriter) room(size int) *bytes.Buffer {
-	if e.held == nil {
-		e.held = eventBuffers.Get().(*bytes.Buffer)
+// reserve returns the buffer, after sending its contents if size more bytes wouldn't fit. size must be at most
+// eventBufferBytes.
+func (e *eventWriter) reserve(size int) *bytes.Buffer {
+	if e.buffer == nil {
+		e.buffer = eventBuffers.Get().(*bytes.Buffer)
 	}
-	if e.held.Len()+size > eventBufferBytes {
-		e.send(e.held.Bytes())
-		e.held.Reset()
+	if e.buffer.Len()+size > eventBufferBytes {
+		e.send(e.buffer.Bytes())
+		e.buffer.Reset()
 	}
-	return e.held
+	return e.buffer
 }
 
-// send writes in pieces, each with a deadline of its own.
+// send writes data in chunks, each with its own deadline.
 func (e *eventWriter) send(data []byte) {
 	for e.err == nil && len(data) > 0 {
 		now := time.Now()
-		if !e.until.IsZero() && now.After(e.until) {
-			e.err = fmt.Errorf("the initial state took longer than %v", maxStream)
+		if !e.deadline.IsZero() && now.After(e.deadline) {
+			e.err = fmt.Errorf("the initial state took longer than %v", maxStreamDuration)
 			break
 		}
 		_ = e.to.SetWriteDeadline(now.Add(e.timeout))
 		n := 0
-		n, e.err = e.to.Write(data[:min(len(data), streamPieceBytes)])
+		n, e.err = e.to.Write(data[:min(len(data), streamChunkBytes)])
 		data = data[n:]
 	}
 }
 
-// flush sends what was written on its way.
+// flush sends the buffered output to the client, and returns the buffer to the pool.
 func (e *eventWriter) flush() error {
 	if e.err == nil {
 		_ = e.to.SetWriteDeadline(time.Now().Add(e.timeout))
-		if e.held != nil {
-			_, e.err = e.to.Write(e.held.Bytes())
+		if e.buffer != nil {
+			_, e.err = e.to.Write(e.buffer.Bytes())
 		}
 		if e.err == nil {
 			e.err = e.to.Flush()
 		}
-		// None between two events: it would end an idle stream of HTTP/2.
+		// Clear the deadline between events, or it would end an idle HTTP/2 stream.
 		_ = e.to.SetWriteDeadline(time.Time{})
 	}
-	if e.held != nil {
-		e.held.Reset()
-		eventBuffers.Put(e.held)
-		e.held = nil
+	if e.buffer != nil {
+		e.buffer.Reset()
+		eventBuffers.Put(e.buffer)
+		e.buffer = nil
 	}
 	return e.err
 }
 
-// end gives the time to end the reply.
-func (e *eventWriter) end() { _ = e.to.SetWriteDeadline(time.Now().Add(e.timeout)) }
+// setFinalDeadline sets the deadline for writing the end of the response.
+func (e *eventWriter) setFinalDeadline() { _ = e.to.SetWriteDeadline(time.Now().Add(e.timeout)) }
 
-// beginChanges begins an event that holds the changes of a revision, or a part
-// of the initial state if that is 0: such an event is no place to resume from.
+// beginChanges starts the change event of a revision. Revision 0 starts a part of the initial state, which has
+// no ID because a client can't resume from it.
 func (e *eventWriter) beginChanges(revision uint64) {
 	number := strconv.FormatUint(revision, 10)
 	switch {
-	case e.lines && revision > 0:
+	case e.ndjson && revision > 0:
 		e.text(`{"event":"change","revision":`, number, `,"changes":[`)
-	case e.lines:
+	case e.ndjson:
 		e.text(`{"event":"change","changes":[`)
 	case revision > 0:
 		e.text("id: ", number, "\nevent: change\ndata: [")
@@ -252,7 +249,7 @@ func (e *eventWriter) beginChanges(revision uint64) {
 	}
 }
 
-// change adds a change to the event that was begun.
+// change adds a change to the event that beginChanges started.
 func (e *eventWriter) change(entry *config.Entry, comma bool) {
 	if comma {
 		e.text(",")
@@ -263,33 +260,33 @@ func (e *eventWriter) change(entry *config.Entry, comma bool) {
 }
 
 func (e *eventWriter) endChanges() {
-	if e.lines {
+	if e.ndjson {
 		e.text("]}\n")
 	} else {
 		e.text("]\n\n")
 	}
 }
 
-// progress is the event "sync" or "bookmark": everything up to a revision was
-// sent, and the client can resume from there.
+// progress writes a sync or bookmark event. Both mean that all changes up to the revision were sent, so the
+// client can resume from there.
 func (e *eventWriter) progress(event string, revision uint64, staleness time.Duration) {
 	number := strconv.FormatUint(revision, 10)
 	extra := ""
 	if staleness != config.NeverFresh {
 		extra = `,"stalenessMillis":` + stalenessMillis(staleness)
 	}
-	if e.lines {
+	if e.ndjson {
 		e.text(`{"event":"`, event, `","revision":`, number, extra, "}\n")
 	} else {
 		e.text("id: ", number, "\nevent: ", event, "\ndata: {\"revision\":", number, extra, "}\n\n")
 	}
 }
 
-// resync says that the client has to read the state anew. The id, which may be empty,
-// replaces the one that a browser would resume from.
+// resync writes the event that makes the client read the whole state again. id, which may be empty, replaces the
+// event ID from which a browser would resume.
 func (e *eventWriter) resync(oldest uint64, id string) {
 	number := strconv.FormatUint(oldest, 10)
-	if e.lines {
+	if e.ndjson {
 		e.text(`{"event":"resync","oldestRevision":`, number, "}\n")
 		return
 	}
@@ -299,21 +296,21 @@ func (e *eventWriter) resync(oldest uint64, id string) {
 	e.text("id", id, "\nevent: resync\ndata: {\"oldestRevision\":", number, "}\n\n")
 }
 
-// bye says why the stream ends here and when to come back.
+// bye writes the last event, which says why the stream ends and when to reconnect.
 func (e *eventWriter) bye(reason string, after time.Duration) {
 	millis := strconv.FormatInt(after.Milliseconds(), 10)
 	fields := `"reason":"` + reason + `","reconnectAfterMs":` + millis + "}\n"
-	if e.lines {
+	if e.ndjson {
 		e.text(`{"event":"bye",`, fields)
 	} else {
 		e.text("retry: ", millis, "\nevent: bye\ndata: {", fields, "\n")
 	}
 }
 
-// hint tells how long to wait before coming back after a loss. Lines have no such
-// thing.
-func (e *eventWriter) hint(after time.Duration) {
-	if !e.lines {
+// retryHint sets the client's delay before it reconnects after a lost connection. Only server-sent events have
+// such a field.
+func (e *eventWriter) retryHint(after time.Duration) {
+	if !e.ndjson {
 		e.text("retry: ", strconv.FormatInt(after.Milliseconds(), 10), "\n\n")
 	}
 }

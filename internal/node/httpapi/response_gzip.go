@@ -46,40 +46,40 @@ func acceptsGzip(r *http.Request) bool {
 // Content-Length must come in one Write.
 type listingReply struct {
 	http.ResponseWriter
-	compressors     rendercache.Compressors
-	accepted, begun bool
-	// stream is nil unless the reply is compressed piece by piece.
+	compressors           rendercache.Compressors
+	gzipAccepted, started bool
+	// stream is nil unless the response is being compressed.
 	stream *rendercache.GzipStream
 }
 
 func (h *Handler) newListingReply(w http.ResponseWriter, r *http.Request) *listingReply {
-	return &listingReply{ResponseWriter: w, compressors: h.gate.Compressors(), accepted: acceptsGzip(r)}
+	return &listingReply{ResponseWriter: w, compressors: h.gate.Compressors(), gzipAccepted: acceptsGzip(r)}
 }
 
 // begin chooses the encoding. A small listing is the same for every Accept-Encoding.
 func (l *listingReply) begin(large bool) {
-	l.begun = true
+	l.started = true
 	if !large {
 		l.Header()["Vary"] = varyAccept
 		return
 	}
 	l.Header()["Vary"] = varyAcceptAndEncoding
-	if l.accepted {
+	if l.gzipAccepted {
 		l.Header()["Content-Encoding"] = gzipEncoding
 		l.stream = l.compressors.NewStream()
 	}
 }
 
 func (l *listingReply) Write(data []byte) (int, error) {
-	_, whole := l.Header()["Content-Length"]
-	if !l.begun {
-		l.begin(!whole || len(data) >= minGzipBytes)
+	_, hasLength := l.Header()["Content-Length"]
+	if !l.started {
+		l.begin(!hasLength || len(data) >= minGzipBytes)
 	}
 	if l.stream == nil {
 		return l.ResponseWriter.Write(data)
 	}
 	l.stream.Add(data)
-	if !whole {
+	if !hasLength {
 		_, err := l.stream.WriteTo(l.ResponseWriter)
 		return len(data), err
 	}

@@ -127,7 +127,7 @@ func TestStalledStreamsHoldNoCompressor(t *testing.T) {
 	base, before := a.serve(), liveHeapBytes()
 	const streams = 6
 	for range streams {
-		dial(t, base).say(t, "GET /v1/keys/pay?values=1 HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n"+withGzip+"\r\n\r\n")
+		dial(t, base).sendText(t, "GET /v1/keys/pay?values=1 HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n"+withGzip+"\r\n\r\n")
 	}
 	waitFor(t, "the streams", func() bool { return a.handler.Load().Streams == streams })
 	a.do(getOf("/v1/render/pay?prefix=text/", withGzip)).wantHeader(t, map[string]string{"Content-Encoding": "gzip"})

@@ -8,8 +8,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// Header values that are the same every time are made once. Nothing writes to
-// them: a Header replaces or appends to a slice, it doesn't change one.
+// Constant header values are allocated once. Sharing them is safe, because http.Header replaces or appends to a
+// slice, and never changes its elements.
 var (
 	noSniff         = []string{"nosniff"}
 	sandbox         = []string{"sandbox"}
@@ -18,7 +18,7 @@ var (
 	closeConnection = []string{"close"}
 	dryRunOn        = []string{"1"}
 	leaderKnown     = []string{"known"}
-	leaderGone      = []string{"unknown"}
+	leaderUnknown   = []string{"unknown"}
 
 	levelValues = map[config.Level][]string{
 		config.Linear:  {config.Linear.String()},
@@ -28,9 +28,9 @@ var (
 	}
 )
 
-// setAlways sets the headers of every reply. They keep a browser from running a stored
+// setCommonHeaders sets the headers of every reply. They keep a browser from running a stored
 // value as a page, and a proxy such as Envoy from compressing it and dropping its ETag.
-func (h *Handler) setAlways(header http.Header) {
+func (h *Handler) setCommonHeaders(header http.Header) {
 	header["X-Content-Type-Options"] = noSniff
 	header["Content-Security-Policy"] = sandbox
 	header["Cache-Control"] = noCache
@@ -39,11 +39,12 @@ func (h *Handler) setAlways(header http.Header) {
 	}
 }
 
-// setStanding says what the answer is worth.
-func setStanding(header http.Header, s config.Standing) {
+// setMetaHeaders sets the headers with the read metadata: the revision, the consistency, whether a leader is
+// known, and the staleness.
+func setMetaHeaders(header http.Header, s config.Standing) {
 	header["Conclave-Revision"] = []string{strconv.FormatUint(s.Revision, 10)}
 	header["Conclave-Consistency"] = levelValues[s.Level]
-	header["Conclave-Leader"] = leaderGone
+	header["Conclave-Leader"] = leaderUnknown
 	if s.LeaderKnown {
 		header["Conclave-Leader"] = leaderKnown
 	}
@@ -52,7 +53,7 @@ func setStanding(header http.Header, s config.Standing) {
 	}
 }
 
-// stalenessMillis rounds up, so that nothing is shown fresher than it is.
+// stalenessMillis formats a staleness in milliseconds. It rounds up, so that data never looks newer than it is.
 func stalenessMillis(d time.Duration) string {
 	if d == config.NeverFresh {
 		return "unknown"

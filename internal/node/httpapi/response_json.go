@@ -11,91 +11,92 @@ import (
 
 const jsonMediaType = "application/json"
 
-// documentPieceBytes of a document are gathered before they are sent.
-const documentPieceBytes = 32 << 10
+// jsonChunkBytes is how much a jsonWriter buffers before it sends.
+const jsonChunkBytes = 32 << 10
 
-// documentWriter sends a JSON document piece by piece, so that a client that reads
-// slowly keeps only a piece of it in memory, whatever the size of the values in
-// it. A document of one piece is sent with its length.
-type documentWriter struct {
+// jsonWriter sends a JSON response in chunks, so that a slow client keeps only one chunk in memory, however
+// large the values are. A response that fits one chunk gets a Content-Length.
+type jsonWriter struct {
 	to    http.ResponseWriter
-	piece []byte
-	// begun tells that a piece was sent, and err why no more can be.
-	begun bool
-	err   error
-	// hides, unless nil, selects the values that the document leaves out.
-	hides hider
+	chunk []byte
+	// started is set once a chunk was sent.
+	started bool
+	// err is the first write error. Nothing is sent after it.
+	err error
+	// hides, unless nil, selects the values that the response omits.
+	hides hideFunc
 }
 
-// hider reports whether a reply leaves out a key's value.
-type hider func(namespace, key string) bool
+// hideFunc reports whether a reply leaves out a key's value.
+type hideFunc func(namespace, key string) bool
 
-// hiddenValue stands in place of a value, and closes its object.
+// hiddenValue replaces an omitted value, and closes its object.
 const hiddenValue = `,"hidden":true}`
 
-// hiderOf honours the header Prefer: hide-sensitive.
-func hiderOf(r *http.Request, to target) hider {
+// sensitiveFilter returns a function that hides sensitive values if the request has the header Prefer:
+// hide-sensitive.
+func sensitiveFilter(r *http.Request, to target) hideFunc {
 	wanted := slices.Contains(r.Header["Prefer"], "hide-sensitive")
 	return func(namespace, key string) bool { return wanted && to.call.IsSensitive(namespace, key) }
 }
 
-// newDocument begins a document; nothing may be refused after it. The caller ends
-// it by end.
-func newDocument(w http.ResponseWriter, standing config.Standing, mediaType string) *documentWriter {
-	setStanding(w.Header(), standing)
+// newJSONWriter sets the headers and starts a response. The handler must not return an error afterwards, and
+// must call end.
+func newJSONWriter(w http.ResponseWriter, meta config.Standing, mediaType string) *jsonWriter {
+	setMetaHeaders(w.Header(), meta)
 	w.Header()["Content-Type"] = []string{mediaType}
-	return &documentWriter{to: w}
+	return &jsonWriter{to: w}
 }
 
-// hiding makes the document leave out values.
-func (d *documentWriter) hiding(hides hider) *documentWriter {
+// withFilter makes the writer omit the values that hides selects.
+func (d *jsonWriter) withFilter(hides hideFunc) *jsonWriter {
 	d.hides = hides
 	return d
 }
 
-// Write implements io.Writer. It fails when the client is gone, which nobody else
-// wants to know.
-func (d *documentWriter) Write(data []byte) (int, error) {
+// Write implements io.Writer. An error means that the client has disconnected, so callers may ignore it.
+func (d *jsonWriter) Write(data []byte) (int, error) {
 	if d.err != nil {
 		return 0, d.err
 	}
-	if len(d.piece)+len(data) > documentPieceBytes {
+	if len(d.chunk)+len(data) > jsonChunkBytes {
 		d.send()
 	}
-	d.piece = append(d.piece, data...)
+	d.chunk = append(d.chunk, data...)
 	return len(data), d.err
 }
 
-func (d *documentWriter) send() {
-	if len(d.piece) == 0 || d.err != nil {
+func (d *jsonWriter) send() {
+	if len(d.chunk) == 0 || d.err != nil {
 		return
 	}
-	d.begun = true
-	_, d.err = d.to.Write(d.piece)
-	d.piece = d.piece[:0]
+	d.started = true
+	_, d.err = d.to.Write(d.chunk)
+	d.chunk = d.chunk[:0]
 }
 
-func (d *documentWriter) end() {
-	if !d.begun {
-		setLength(d.to.Header(), len(d.piece))
+// end sends the rest of the response.
+func (d *jsonWriter) end() {
+	if !d.started {
+		setLength(d.to.Header(), len(d.chunk))
 	}
 	d.send()
 }
 
-func (d *documentWriter) text(s string) { _, _ = d.Write([]byte(s)) } // the error stays with the writer
+func (d *jsonWriter) text(s string) { _, _ = d.Write([]byte(s)) } // d.err keeps the error.
 
-// value adds what can always be encoded.
-func (d *documentWriter) value(v any) {
-	_, _ = d.Write(mustEncode(v)) // the error stays with the writer
+// value writes v as JSON. It panics if v can't be encoded.
+func (d *jsonWriter) value(v any) {
+	_, _ = d.Write(mustEncode(v)) // d.err keeps the error.
 }
 
-// open adds an object without its closing brace.
-func (d *documentWriter) open(v any) {
+// openObject adds an object without its closing brace.
+func (d *jsonWriter) openObject(v any) {
 	encoded := mustEncode(v)
-	_, _ = d.Write(encoded[:len(encoded)-1]) // the error stays with the writer
+	_, _ = d.Write(encoded[:len(encoded)-1]) // d.err keeps the error.
 }
 
-// mustEncode is for our own types, of strings and numbers.
+// mustEncode returns v as JSON, or panics. Use it only for response types made of strings and numbers.
 func mustEncode(v any) []byte {
 	encoded, err := json.Marshal(v)
 	if err != nil {
@@ -104,42 +105,42 @@ func mustEncode(v any) []byte {
 	return encoded
 }
 
-// field adds a member that isn't the first of its object.
-func (d *documentWriter) field(name string, v any) {
+// field writes a comma and a field.
+func (d *jsonWriter) field(name string, v any) {
 	d.text(`,"` + name + `":`)
 	d.value(v)
 }
 
-// revision adds the member revision, which isn't the first of its object.
-func (d *documentWriter) revision(name string, revision uint64) {
+// revision writes a comma and a field whose value is a revision.
+func (d *jsonWriter) revision(name string, revision uint64) {
 	d.text(`,"` + name + `":` + strconv.FormatUint(revision, 10))
 }
 
 // next adds the cursor of the next page, if there is one.
-func (d *documentWriter) next(cursor string) {
+func (d *jsonWriter) next(cursor string) {
 	if cursor != "" {
 		d.field("next", cursor)
 	}
 }
 
-// valued adds an object of head's members and a value of the store, which is text
-// when it is UTF-8 and else base64.
-func (d *documentWriter) valued(head any, namespace string, e *config.Entry) {
-	d.open(head)
+// objectWithValue writes an object with head's fields and an entry's value. The value is text if it is UTF-8,
+// and otherwise base64.
+func (d *jsonWriter) objectWithValue(head any, namespace string, e *config.Entry) {
+	d.openObject(head)
 	if d.hides != nil && d.hides(namespace, e.Key) {
 		d.text(hiddenValue)
 		return
 	}
-	_ = writeValue(d, e.Value) // the error stays with the writer
+	_ = writeValue(d, e.Value) // d.err keeps the error.
 }
 
 // entry adds an entry with its value.
-func (d *documentWriter) entry(namespace string, e *config.Entry) {
-	d.valued(newEntryBody(namespace, e), namespace, e)
+func (d *jsonWriter) entry(namespace string, e *config.Entry) {
+	d.objectWithValue(newEntryBody(namespace, e), namespace, e)
 }
 
-// sides adds the entries before and after a change, unless they are nil.
-func (d *documentWriter) sides(namespace string, before, after *config.Entry) {
+// beforeAndAfter adds the entries before and after a change, unless they are nil.
+func (d *jsonWriter) beforeAndAfter(namespace string, before, after *config.Entry) {
 	if before != nil {
 		d.text(`,"before":`)
 		d.entry(namespace, before)
@@ -150,8 +151,8 @@ func (d *documentWriter) sides(namespace string, before, after *config.Entry) {
 	}
 }
 
-// each adds an array with an item for each of n.
-func (d *documentWriter) each(name string, n int, item func(i int)) {
+// array writes a comma and an array field. It calls item to write each of the n items.
+func (d *jsonWriter) array(name string, n int, item func(i int)) {
 	d.text(`,"` + name + `":[`)
 	for i := range n {
 		if i > 0 {
@@ -162,11 +163,12 @@ func (d *documentWriter) each(name string, n int, item func(i int)) {
 	d.text("]")
 }
 
-// writeList sends a namespace's items as the member name. It describes them one at a time, since they may take megabytes.
-func writeList[Item, Body any](w http.ResponseWriter, standing config.Standing, namespace, name string, items []Item, describe func(Item) Body) {
-	d := newDocument(w, standing, jsonMediaType)
-	d.open(map[string]string{"namespace": namespace})
-	d.each(name, len(items), func(i int) { d.value(describe(items[i])) })
+// writeList responds with a namespace's items in an array field. It encodes one item at a time, because together
+// they may take megabytes.
+func writeList[Item, Body any](w http.ResponseWriter, meta config.Standing, namespace, name string, items []Item, describe func(Item) Body) {
+	d := newJSONWriter(w, meta, jsonMediaType)
+	d.openObject(map[string]string{"namespace": namespace})
+	d.array(name, len(items), func(i int) { d.value(describe(items[i])) })
 	d.text("}")
 	d.end()
 }

@@ -13,8 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// TestRendersThatWaitHoldABoundedAmountOfMemory asks for more documents of many keys
-// than there is room for lists of them, while none can be made.
+// While no parser is free, the test requests more large renders than there is memory for their lists of keys.
 func TestRendersThatWaitHoldABoundedAmountOfMemory(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxDocuments = 1 })
@@ -23,7 +22,7 @@ func TestRendersThatWaitHoldABoundedAmountOfMemory(t *testing.T) {
 			a.put(fmt.Sprintf("%s/%d", long, i), "")
 		}
 		if !a.handler.OccupyDocuments(1) {
-			t.Fatal("the turn is taken")
+			t.Fatal("OccupyDocuments = false, want a free parser")
 		}
 		began, atOnce, late := time.Now(), 0, 0
 		var mu sync.Mutex
@@ -57,20 +56,19 @@ func TestRendersThatWaitHoldABoundedAmountOfMemory(t *testing.T) {
 	})
 }
 
-// TestStreamsTakeNoPlaceOfOtherRequests lets as many clients as may be stream a
-// listing that they don't read.
-func TestStreamsTakeNoPlaceOfOtherRequests(t *testing.T) {
+// The test opens the maximum number of streamed listings, and doesn't read them.
+func TestStreamsDoNotCountAsRequests(t *testing.T) {
 	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxRequests, o.MaxStreams = 1, 3 })
 	a.fill(8)
 	base := a.serve()
 	const stream = "GET /v1/keys/pay?values=1 HTTP/1.1\r\nHost: localhost\r\nAccept: application/x-ndjson\r\n\r\n"
 	for i := range 3 {
-		dial(t, base).say(t, stream)
+		dial(t, base).sendText(t, stream)
 		waitFor(t, "a stream", func() bool { l := a.handler.Load(); return l.Streams == int64(i+1) && l.Requests == 0 })
 	}
 	next := func(q request) reply {
 		got := send(t, base, q)
-		// A long answer is with the client before its request has given its place back.
+		// The client may get a long response before the request has released its slot.
 		waitFor(t, "the place", func() bool { return a.handler.Load().Requests == 0 })
 		return got
 	}
@@ -79,7 +77,7 @@ func TestStreamsTakeNoPlaceOfOtherRequests(t *testing.T) {
 	refused := next(ndjson("GET", "/v1/keys/pay"))
 	refused.wantProblem(t, 503, "overloaded")
 	if after := refused.header.Get("Retry-After"); after == "" {
-		t.Error("nobody says when to come back")
+		t.Error("the response lacks Retry-After")
 	}
 	next(request{method: "GET", target: "/v1/kv/pay/k000"}).want(t, 200, "-")
 }

@@ -14,44 +14,43 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// route is one row of the table of what is served. What it doesn't list is
-// refused before its handler is called: other methods, other query parameters,
-// and those headers that would change the meaning of a request.
+// route is one row of the route table. A request is refused before the handler runs if it has a method, a query
+// parameter or one of semanticHeaders that the row doesn't list.
 type route struct {
-	// methods are one, or GET with HEAD; path is as resource explains it.
+	// methods holds one method, or GET and HEAD.
 	methods []string
-	path    string
-	// query are the parameters that are understood.
+	// path is a pattern; see resource.
+	path string
+	// query lists the supported query parameters.
 	query []string
-	// headers are those of meaningful that are understood.
+	// headers lists the supported semanticHeaders.
 	headers []string
 	body    bodyKind
-	needs   needs
+	needs   routePermissions
 	serve   func(*Handler, http.ResponseWriter, *http.Request, target) error
 	// hedged is set if a linearizable read may be forwarded, and honors stale-if-error.
 	hedged bool
 }
 
-// bodyKind is what a request's body is.
+// bodyKind says which request body a route accepts.
 type bodyKind uint8
 
 const (
-	// noBody requests are refused when they have one.
+	// noBody refuses a request with a body.
 	noBody bodyKind = iota
-	// valueBody is bytes of any type, or of those that the handler takes.
+	// valueBody accepts any media type. The handler may restrict it.
 	valueBody
-	// jsonBody is refused unless the client calls it application/json, which a
-	// page in a browser can't without asking first.
+	// jsonBody requires application/json, which a browser can't send to another origin without a CORS preflight.
 	jsonBody
 )
 
-// target is what a request's path and query name, checked.
+// target holds a request's validated path and query, and the state that its handler needs.
 type target struct {
 	namespace string
-	// name is the key or prefix, where the path has one.
+	// name is the key, prefix, release or channel in the path, if any.
 	name  string
 	query url.Values
-	// call is the way to the store's data. It is nil on a public route.
+	// call gives access to the store. It is nil on a public route.
 	call *gate.Call
 	// hedge is nil unless this member may forward the read.
 	hedge *hedge
@@ -59,24 +58,22 @@ type target struct {
 	forwarded *forward.Request
 }
 
-// reading are the methods of a read.
-var reading = []string{http.MethodGet, http.MethodHead}
+var readMethods = []string{http.MethodGet, http.MethodHead}
 
-// conditions are the headers of a conditional request, and keyed those of a write that
-// can be sent again.
+// The sets of semanticHeaders that many routes support.
 var (
-	conditions = []string{"If-Match", "If-None-Match"}
-	keyed      = []string{"If-Match", "If-None-Match", "Idempotency-Key"}
+	conditionalHeaders     = []string{"If-Match", "If-None-Match"}
+	idempotentWriteHeaders = []string{"If-Match", "If-None-Match", "Idempotency-Key"}
 )
 
-// routes is the table. A row here needs its operation in openapi.json.
+// routes is the route table. Each row needs a matching operation in openapi.json.
 var routes = []route{
 	{
-		methods: reading, path: "/v1/kv/{namespace}/{key}", query: keyParameters, headers: conditions,
+		methods: readMethods, path: "/v1/kv/{namespace}/{key}", query: keyParameters, headers: conditionalHeaders,
 		needs: on(pathKey, access.Read), serve: (*Handler).getKey, hedged: true,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"}, headers: keyed, body: valueBody,
+		methods: []string{http.MethodPut}, path: "/v1/kv/{namespace}/{key}", query: []string{"dry-run"}, headers: idempotentWriteHeaders, body: valueBody,
 		needs: on(pathKey, access.Write), serve: (*Handler).putKey,
 	},
 	{
@@ -86,11 +83,11 @@ var routes = []route{
 		needs: on(pathKey, access.Write, access.Read), serve: (*Handler).patchKey,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/kv/{namespace}/{key}", headers: keyed,
+		methods: []string{http.MethodDelete}, path: "/v1/kv/{namespace}/{key}", headers: idempotentWriteHeaders,
 		needs: on(pathKey, access.Write), serve: (*Handler).deleteKey,
 	},
 	{
-		methods: reading, path: "/v1/keys/{namespace}", query: listParameters,
+		methods: readMethods, path: "/v1/keys/{namespace}", query: listParameters,
 		needs: on(queryPrefix, access.Read), serve: (*Handler).listKeys, hedged: true,
 	},
 	{
@@ -98,31 +95,31 @@ var routes = []route{
 		needs: on(inBody, access.Read), serve: (*Handler).readBatch,
 	},
 	{
-		methods: reading, path: "/v1/render/{namespace}", query: renderParameters, headers: conditions,
+		methods: readMethods, path: "/v1/render/{namespace}", query: renderParameters, headers: conditionalHeaders,
 		needs: on(queryLayers, access.Read), serve: (*Handler).getRender, hedged: true,
 	},
 	{
-		methods: reading, path: "/v1/readers/{namespace}", query: readersParameters,
+		methods: readMethods, path: "/v1/readers/{namespace}", query: readersParameters,
 		needs: on(prefixOrChannel, access.Read), serve: (*Handler).listReaders,
 	},
-	{methods: reading, path: watchPath, query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
+	{methods: readMethods, path: watchPath, query: watchParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).watch},
 	{
-		methods: reading, path: "/v1/history/{namespace}/{key}", query: historyParameters,
+		methods: readMethods, path: "/v1/history/{namespace}/{key}", query: historyParameters,
 		needs: on(pathKey, access.Read), serve: (*Handler).getHistory,
 	},
 	{
-		methods: reading, path: "/v1/revisions/{namespace}", query: revisionsParameters,
+		methods: readMethods, path: "/v1/revisions/{namespace}", query: revisionsParameters,
 		needs: on(queryPrefix, access.Read), serve: (*Handler).listRevisions,
 	},
-	{methods: reading, path: "/v1/activity", query: activityParameters, needs: on(anyCaller), serve: (*Handler).getActivity},
-	{methods: reading, path: "/v1/revision-at/{namespace}", query: revisionAtParameters, needs: on(anyCaller), serve: (*Handler).getRevisionAt},
+	{methods: readMethods, path: "/v1/activity", query: activityParameters, needs: on(anyCaller), serve: (*Handler).getActivity},
+	{methods: readMethods, path: "/v1/revision-at/{namespace}", query: revisionAtParameters, needs: on(anyCaller), serve: (*Handler).getRevisionAt},
 	{methods: []string{http.MethodPost}, path: "/v1/check", body: jsonBody, needs: on(inBody, access.Read, access.Write), serve: (*Handler).postCheck},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/revert/{namespace}", query: []string{"dry-run"},
 		headers: []string{"Idempotency-Key"}, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).postRevert,
 	},
-	{methods: reading, path: "/v1/diff/{namespace}", query: diffParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).getDiff},
+	{methods: readMethods, path: "/v1/diff/{namespace}", query: diffParameters, needs: on(queryPrefix, access.Read), serve: (*Handler).getDiff},
 	{
 		methods: []string{http.MethodPost}, path: "/v1/txn", headers: []string{"Idempotency-Key"}, body: jsonBody,
 		needs: on(inBody, access.Read, access.Write), serve: (*Handler).postTxn,
@@ -133,11 +130,11 @@ var routes = []route{
 		needs: on(inBody, access.Rollback, access.Read), serve: (*Handler).postRollback,
 	},
 	{
-		methods: reading, path: "/v1/releases/{namespace}", query: releaseParameters,
+		methods: readMethods, path: "/v1/releases/{namespace}", query: releaseParameters,
 		needs: on(prefixOrReleases, access.Read), serve: (*Handler).listReleases,
 	},
 	{
-		methods: reading, path: "/v1/releases/{namespace}/{name}", query: releaseParameters,
+		methods: readMethods, path: "/v1/releases/{namespace}/{name}", query: releaseParameters,
 		needs: on(prefixOrReleases, access.Read), serve: (*Handler).getRelease,
 	},
 	{
@@ -149,158 +146,157 @@ var routes = []route{
 		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteRelease,
 	},
 	{
-		methods: reading, path: "/v1/channels/{namespace}", query: releaseParameters,
+		methods: readMethods, path: "/v1/channels/{namespace}", query: releaseParameters,
 		needs: on(prefixOrChannels, access.Read), serve: (*Handler).listChannels,
 	},
 	{
-		methods: reading, path: "/v1/channels/{namespace}/{channel}", query: channelParameters,
+		methods: readMethods, path: "/v1/channels/{namespace}/{channel}", query: channelParameters,
 		needs: on(prefixOrChannel, access.Read), serve: (*Handler).getChannel,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditions, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).putChannel,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditions,
+		methods: []string{http.MethodDelete}, path: "/v1/channels/{namespace}/{channel}", query: []string{"prefix"}, headers: conditionalHeaders,
 		needs: on(queryPrefix, access.Write, access.Read), serve: (*Handler).deleteChannel,
 	},
 	{
-		methods: []string{http.MethodPost}, path: "/v1/rollouts/{namespace}/{channel}", query: []string{"prefix"}, headers: conditions, body: jsonBody,
+		methods: []string{http.MethodPost}, path: "/v1/rollouts/{namespace}/{channel}", query: []string{"prefix"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(inBody, access.Write, access.Read), serve: (*Handler).postRollout,
 	},
 	{
-		methods: reading, path: "/v1/schemas/{namespace}", query: readParameters,
+		methods: readMethods, path: "/v1/schemas/{namespace}", query: readParameters,
 		needs: on(wholeNamespace, access.Read), serve: (*Handler).listSchemas,
 	},
 	{
-		methods: reading, path: "/v1/schemas/{namespace}/{prefix}", query: readParameters, headers: conditions,
+		methods: readMethods, path: "/v1/schemas/{namespace}/{prefix}", query: readParameters, headers: conditionalHeaders,
 		needs: on(pathPrefix, access.Read), serve: (*Handler).getSchema,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}", query: []string{"dry-run"}, headers: keyed, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/schemas/{namespace}/{prefix}", query: []string{"dry-run"}, headers: idempotentWriteHeaders, body: jsonBody,
 		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).putSchema,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/schemas/{namespace}/{prefix}", headers: keyed,
+		methods: []string{http.MethodDelete}, path: "/v1/schemas/{namespace}/{prefix}", headers: idempotentWriteHeaders,
 		needs: on(pathPrefix, access.Schemas, access.Read), serve: (*Handler).deleteSchema,
 	},
 	{
-		methods: reading, path: "/v1/settings", query: readParameters, headers: conditions,
+		methods: readMethods, path: "/v1/settings", query: readParameters, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).getSettings,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/settings", headers: conditions, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/settings", headers: conditionalHeaders, body: jsonBody,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).putSettings,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/settings", headers: conditions,
+		methods: []string{http.MethodDelete}, path: "/v1/settings", headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteSettings,
 	},
 	{
-		methods: reading, path: "/v1/settings/{namespace}", query: readParameters, headers: conditions,
+		methods: readMethods, path: "/v1/settings/{namespace}", query: readParameters, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).getNamespaceSettings,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/settings/{namespace}", headers: conditions, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/settings/{namespace}", headers: conditionalHeaders, body: jsonBody,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).putNamespaceSettings,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/settings/{namespace}", headers: conditions,
+		methods: []string{http.MethodDelete}, path: "/v1/settings/{namespace}", headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Settings), serve: (*Handler).deleteNamespaceSettings,
 	},
-	{methods: reading, path: "/v1/namespaces", query: namespacesParameters, needs: on(anyCaller), serve: (*Handler).listNamespaces},
-	{methods: reading, path: "/v1/usage", query: usageParameters, needs: on(wholeNamespace, access.Read), serve: (*Handler).getUsage},
+	{methods: readMethods, path: "/v1/namespaces", query: namespacesParameters, needs: on(anyCaller), serve: (*Handler).listNamespaces},
+	{methods: readMethods, path: "/v1/usage", query: usageParameters, needs: on(wholeNamespace, access.Read), serve: (*Handler).getUsage},
 	{
-		methods: reading, path: "/v1/usage/{namespace}", query: usageParameters,
+		methods: readMethods, path: "/v1/usage/{namespace}", query: usageParameters,
 		needs: on(wholeNamespace, access.Read), serve: (*Handler).getNamespaceUsage,
 	},
 	{methods: []string{http.MethodPost}, path: "/v1/purge/{namespace}", needs: on(wholeNamespace, access.Access), serve: (*Handler).postPurge},
-	{methods: reading, path: "/v1/purge/{namespace}", query: readParameters, needs: on(wholeNamespace, access.Access), serve: (*Handler).getPurge},
+	{methods: readMethods, path: "/v1/purge/{namespace}", query: readParameters, needs: on(wholeNamespace, access.Access), serve: (*Handler).getPurge},
 	{
-		methods: reading, path: "/v1/access", query: readParameters, headers: conditions,
+		methods: readMethods, path: "/v1/access", query: readParameters, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/access", query: []string{"dry-run"}, headers: conditions, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/access", query: []string{"dry-run"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
 	},
 	{
-		methods: reading, path: "/v1/access/{namespace}", query: readParameters, headers: conditions,
+		methods: readMethods, path: "/v1/access/{namespace}", query: readParameters, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).getAccess,
 	},
 	{
-		methods: []string{http.MethodPut}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditions, body: jsonBody,
+		methods: []string{http.MethodPut}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditionalHeaders, body: jsonBody,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).putAccess,
 	},
 	{
-		methods: []string{http.MethodDelete}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditions,
+		methods: []string{http.MethodDelete}, path: "/v1/access/{namespace}", query: []string{"dry-run"}, headers: conditionalHeaders,
 		needs: on(wholeNamespace, access.Access), serve: (*Handler).deleteAccess,
 	},
-	{methods: reading, path: "/v1/whoami", query: []string{"namespace"}, needs: on(anyIdentity), serve: (*Handler).getWhoami},
+	{methods: readMethods, path: "/v1/whoami", query: []string{"namespace"}, needs: on(anyIdentity), serve: (*Handler).getWhoami},
 	{methods: []string{http.MethodPost}, path: "/v1/can-i", body: jsonBody, needs: on(anyIdentity), serve: (*Handler).postCanI},
-	{methods: reading, path: "/v1/cluster", query: []string{"survey"}, needs: on(anyIdentity), serve: (*Handler).getCluster},
-	{methods: reading, path: "/v1/login", needs: on(public), serve: (*Handler).getLogin},
-	{methods: reading, path: "/openapi.json", headers: conditions, needs: on(public), serve: (*Handler).getDocument},
+	{methods: readMethods, path: "/v1/cluster", query: []string{"survey"}, needs: on(anyIdentity), serve: (*Handler).getCluster},
+	{methods: readMethods, path: "/v1/login", needs: on(public), serve: (*Handler).getLogin},
+	{methods: readMethods, path: "/openapi.json", headers: conditionalHeaders, needs: on(public), serve: (*Handler).getOpenAPI},
 }
 
-// resource is a path of the table with all its rows. A path without variables
-// stands for itself. One with {namespace}, or {namespace} and a second name,
-// stands for all paths with the same beginning: what follows is the namespace up
-// to the next slash, and the last name has the rest, slashes included. Where both
-// begin alike, the first slash tells them apart.
+// resource groups the routes of one path pattern. A pattern without variables matches only itself. A pattern
+// with variables matches every path with its pathPrefix: the namespace extends to the next slash, and a second
+// variable takes the rest, including slashes.
 type resource struct {
-	beginning string
-	// twin is set when another one has the same beginning.
-	twin bool
-	// names are the path's variables in order, none, one or two.
+	pathPrefix string
+	// sharesPrefix is set if another pattern has the same pathPrefix. A slash after the namespace then selects
+	// the pattern with two variables.
+	sharesPrefix bool
+	// names lists the pattern's variables in order. There are at most two.
 	names  []string
 	routes []*route
-	// methods are all that are served, for the header Allow.
+	// methods lists the methods of all routes, for the Allow header.
 	methods []string
 }
 
-// resources are the paths of routes, in order.
+// resources holds the route table, grouped by path pattern.
 var resources = newResources(routes)
 
 func newResources(table []route) (list []*resource) {
 	byPath := map[string]*resource{}
 	for i := range table {
 		row := &table[i]
-		if !row.needs.declared() {
+		if !row.needs.isDeclared() {
 			panic("httpapi: the route " + row.path + " declares no needs")
 		}
-		one := byPath[row.path]
-		if one == nil {
-			one = &resource{}
+		res := byPath[row.path]
+		if res == nil {
+			res = &resource{}
 			var variables string
-			one.beginning, variables, _ = strings.Cut(row.path, "{")
+			res.pathPrefix, variables, _ = strings.Cut(row.path, "{")
 			if variables != "" {
-				one.names = strings.Split(strings.TrimSuffix(variables, "}"), "}/{")
+				res.names = strings.Split(strings.TrimSuffix(variables, "}"), "}/{")
 			}
-			byPath[row.path] = one
+			byPath[row.path] = res
 			for _, other := range list {
-				if len(one.names)*len(other.names) > 0 && other.beginning == one.beginning {
-					one.twin, other.twin = true, true
+				if len(res.names)*len(other.names) > 0 && other.pathPrefix == res.pathPrefix {
+					res.sharesPrefix, other.sharesPrefix = true, true
 				}
 			}
-			list = append(list, one)
+			list = append(list, res)
 		}
-		one.routes = append(one.routes, row)
-		one.methods = append(one.methods, row.methods...)
+		res.routes = append(res.routes, row)
+		res.methods = append(res.methods, row.methods...)
 	}
 	return list
 }
 
-// match cuts a path up and checks the names in it.
+// match reports whether a path matches the pattern. If so, it extracts and validates the variables.
 func (o *resource) match(path string) (to target, ok bool, err error) {
 	if len(o.names) == 0 {
-		return to, path == o.beginning, nil
+		return to, path == o.pathPrefix, nil
 	}
-	rest, ok := strings.CutPrefix(path, o.beginning)
+	rest, ok := strings.CutPrefix(path, o.pathPrefix)
 	if !ok {
 		return to, false, nil
 	}
-	if o.twin && strings.Contains(rest, "/") != (len(o.names) > 1) {
+	if o.sharesPrefix && strings.Contains(rest, "/") != (len(o.names) > 1) {
 		return to, false, nil
 	}
 	to.namespace = rest
@@ -322,41 +318,41 @@ func (o *resource) match(path string) (to target, ok bool, err error) {
 	return to, true, config.CheckPrefix(to.name)
 }
 
-// findRoute returns the row and the target of a request, or says what is wrong. The
-// path was percent-decoded once; it is cut up as it is.
+// findRoute returns a request's route and target. net/http has percent-decoded the path once, and findRoute
+// doesn't clean it.
 func findRoute(r *http.Request) (*route, target, error) {
-	for _, one := range resources {
-		to, ok, err := one.match(r.URL.Path)
+	for _, res := range resources {
+		to, ok, err := res.match(r.URL.Path)
 		if err != nil {
 			return nil, to, err
 		}
 		if !ok {
 			continue
 		}
-		for _, row := range one.routes {
+		for _, row := range res.routes {
 			if slices.Contains(row.methods, r.Method) {
 				to.query, err = row.check(r)
 				return row, to, err
 			}
 		}
-		return nil, to, methodNotAllowed(r, one.methods...)
+		return nil, to, methodNotAllowed(r, res.methods...)
 	}
 	return nil, target{}, problem.NoEndpoint.Because(
 		"no endpoint at %.200q; keys are at /v1/kv/{namespace}/{key}", r.URL.Path)
 }
 
-// meaningful are the headers that change what a request means, so that to
-// ignore one would do something else than what was asked for.
-var meaningful = []string{"If-Match", "If-None-Match", "Idempotency-Key", "Content-Range"}
+// semanticHeaders lists the headers that change a request's meaning. A route must support or refuse each of
+// them, and never ignore one.
+var semanticHeaders = []string{"If-Match", "If-None-Match", "Idempotency-Key", "Content-Range"}
 
-// check refuses what the row doesn't offer, and returns the query.
+// check refuses parameters, headers and bodies that the route doesn't support. It returns the parsed query.
 func (row *route) check(r *http.Request) (url.Values, error) {
 	query, err := readQuery(r, row.query...)
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range meaningful {
-		if _, there := r.Header[name]; there && !slices.Contains(row.headers, name) {
+	for _, name := range semanticHeaders {
+		if _, present := r.Header[name]; present && !slices.Contains(row.headers, name) {
 			return nil, problem.Unsupported.Because("header %s is not supported on this endpoint", name)
 		}
 	}
@@ -371,13 +367,13 @@ func (row *route) check(r *http.Request) (url.Values, error) {
 			"Content-Encoding %.80q is not supported", encoding)
 	}
 	if row.body == jsonBody {
-		return query, checkType(r.Header.Get("Content-Type"), "application/json")
+		return query, checkContentType(r.Header.Get("Content-Type"), "application/json")
 	}
 	return query, nil
 }
 
-// checkType refuses all types but one.
-func checkType(contentType, want string) error {
+// checkContentType returns an error unless a Content-Type header has the wanted media type.
+func checkContentType(contentType, want string) error {
 	if name, _, err := mime.ParseMediaType(contentType); err != nil || name != want {
 		return problem.UnsupportedMediaType.Because("Content-Type is %.80q and must be %s", contentType, want)
 	}

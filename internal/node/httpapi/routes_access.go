@@ -17,11 +17,11 @@ import (
 
 // getAccess serves the access document of a namespace or of the store.
 func (h *Handler) getAccess(w http.ResponseWriter, r *http.Request, to target) error {
-	known, err := readTags(r.Header, "If-None-Match")
+	ifNoneMatch, err := readTags(r.Header, "If-None-Match")
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get the access document: %w", err)
 	}
@@ -33,7 +33,7 @@ func (h *Handler) getAccess(w http.ResponseWriter, r *http.Request, to target) e
 			shown.Groups[name] = []string{} // not null
 		}
 	}
-	return writeSettings(w, standing, known, revision, shown)
+	return writeSettings(w, meta, ifNoneMatch, revision, shown)
 }
 
 func parseAccess(namespace string, data []byte) (*access.Document, error) {
@@ -67,12 +67,13 @@ func (h *Handler) deleteAccess(w http.ResponseWriter, r *http.Request, to target
 	return h.changeAccess(w, r, to, nil)
 }
 
+// changeAccess replaces an access document, or removes it if document is nil.
 func (h *Handler) changeAccess(w http.ResponseWriter, r *http.Request, to target, document *access.Document) error {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return err
 	}
-	dryRun, err := flag(to.query, "dry-run")
+	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (h *Handler) changeAccess(w http.ResponseWriter, r *http.Request, to target
 		return err
 	}
 	header := w.Header()
-	setStanding(header, written(result))
+	setMetaHeaders(header, metaOfWrite(result))
 	if dryRun {
 		header["Conclave-Dry-Run"] = dryRunOn
 	} else if document != nil {

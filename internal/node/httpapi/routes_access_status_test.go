@@ -18,7 +18,7 @@ func withDocuments(a *api) {
 }
 
 // accessWriteFaults are the faults of a write that reads first.
-func accessWriteFaults() []documented {
+func accessWriteFaults() []statusCase {
 	list := append(writeFaults(),
 		failure("whose read fails", func(f *fakeReplicator) { f.barrier = errBroken }, request{}, 500, "internal", "rejected", false),
 		failure("whose read is late", func(f *fakeReplicator) { f.barrier = config.ErrNotCaughtUp }, request{}, 504, "not_caught_up", "rejected", true))
@@ -37,14 +37,14 @@ func accessWriteFaults() []documented {
 	return list
 }
 
-// refusalsEverywhere are the refusals of every guarded operation.
-func refusalsEverywhere(t *testing.T) (list []documented) {
+// accessErrorCases returns the access errors of every operation that needs a permission.
+func accessErrorCases(t *testing.T) (list []statusCase) {
 	foreign := identitytest.New(t).Token(account)
-	for _, q := range wholesome() {
+	for _, q := range validRequests() {
 		if q.target == "/openapi.json" || q.target == "/v1/login" {
 			continue
 		}
-		add := func(token string, status int, code string, retry bool) *documented {
+		add := func(token string, status int, code string, retry bool) *statusCase {
 			list = append(list, failure(q.method+" "+q.target+" "+code, nil, as(token, q), status, code, "rejected", retry))
 			d := &list[len(list)-1]
 			d.prepare = func(a *api) { a.protect(access.Enforced) }
@@ -63,7 +63,7 @@ func refusalsEverywhere(t *testing.T) (list []documented) {
 	return list
 }
 
-func accessAnswers() (list []documented) {
+func accessCases() (list []statusCase) {
 	prepare := withDocuments
 	add := func(status int, code string, requests ...request) {
 		for _, q := range requests {

@@ -9,7 +9,7 @@ import (
 )
 
 func TestAccessDocumentsAreReplacedUnderTheirRevision(t *testing.T) {
-	a := guarded(t, access.Access)
+	a := newEnforcedAPI(t, access.Access)
 	const path, body = "/v1/access/new", `{"mode":"report"}`
 	a.app(jsonPut(path+"?dry-run=1", body)).wantHeader(t, map[string]string{"Conclave-Dry-Run": "1"})
 	absent := a.app(getOf(path))
@@ -25,7 +25,7 @@ func TestAccessDocumentsAreReplacedUnderTheirRevision(t *testing.T) {
 }
 
 func TestAdminCannotBeLockedOutAndOwnsTheMinimumMode(t *testing.T) {
-	a := guarded(t, access.Access)
+	a := newEnforcedAPI(t, access.Access)
 	minimum := jsonPut("/v1/access", `{"minimumMode":"enforced"}`)
 	a.app(minimum).wantProblem(t, 403, "forbidden")
 	a.do(as(adminToken, minimum)).want(t, 200, "")
@@ -36,9 +36,9 @@ func TestAdminCannotBeLockedOutAndOwnsTheMinimumMode(t *testing.T) {
 }
 
 func TestWhoamiAndCanIExplainTheRules(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	base := a.serve()
-	a.unseen(func() { a.grant("db/", access.Read) })
+	a.commitUnseen(func() { a.grant("db/", access.Read) })
 	send(t, base, as(appToken, getOf("/v1/whoami?namespace=pay"))).wantText(t,
 		`"who":"token:app"`, `"expires"`, `"mode":"enforced","grants":[{"may":["read"],"keys":["db/"]}]`)
 	const draft = `"policy":{"rules":[{"who":["user:ci"],"may":["read"],"keys":[""]}]}`
@@ -54,7 +54,7 @@ func TestWhoamiAndCanIExplainTheRules(t *testing.T) {
 }
 
 func TestNamespacesAreThoseThatTheCallerCanUse(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	base := a.serve()
 	a.do(as(adminToken, jsonPut("/v1/kv/private/a", "1"))).want(t, 201, "")
 	a.grant("db/", access.Read)
@@ -70,7 +70,7 @@ func TestNamespacesAreThoseThatTheCallerCanUse(t *testing.T) {
 }
 
 func TestRepliesNameTheAuthor(t *testing.T) {
-	a := guarded(t, access.Read, access.Write)
+	a := newEnforcedAPI(t, access.Read, access.Write)
 	base := a.serve()
 	a.app(jsonPut("/v1/kv/pay/a", "2")).want(t, 200, "")
 	for _, route := range []string{"kv/pay/a?meta=1", "keys/pay", "history/pay/a", "revisions/pay", "diff/pay?from=1"} {
@@ -88,8 +88,8 @@ func TestRevisionsShowOnlyThePrefix(t *testing.T) {
 	for i := range 101 {
 		values[fmt.Sprint("db/", i)] = "1"
 	}
-	a.together(values)
-	a.together(map[string]string{"db/0": "", "other": "2"})
+	a.putTogether(values)
+	a.putTogether(map[string]string{"db/0": "", "other": "2"})
 	a.put("other", "3")
 	send(t, base, getOf("/v1/revisions/pay?prefix=db/&limit=1")).wantText(t, `"changes":[{"key":"db/0","deleted":true}],"changed":1}],"next":2}`)
 	last := send(t, base, getOf("/v1/revisions/pay?prefix=db/&before=2"))
@@ -99,18 +99,18 @@ func TestRevisionsShowOnlyThePrefix(t *testing.T) {
 }
 
 func TestAPutOfRulesNeverUndoesAConcurrentRevocation(t *testing.T) {
-	a := guarded(t, access.Read)
+	a := newEnforcedAPI(t, access.Read)
 	// The revocation commits after the PUT has read the document.
 	a.fake.afterBarrier = func() {
 		a.fake.afterBarrier = nil
-		a.unseen(func() { losses()[3].apply(a) })
+		a.commitUnseen(func() { accessLosses()[3].apply(a) })
 	}
 	a.do(as(adminToken, jsonPut("/v1/access", `{"auditReads":true}`))).want(t, 200, "")
 	a.do(as(adminToken, getOf("/v1/access"))).wantText(t, `"auditReads":true`, `"revocations":[{"who":"token:app"`)
 }
 
 func TestANewWildcardIsRefusedAndAStoredOneStaysEditable(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	a.grant("old/*/env/", access.Read)
 	for key, status := range map[string]int{"app/*/env/": 400, "app/*.json": 400, "app/+/env/": 400, "c++/": 200} {
 		body := `{"rules":[{"who":["token:app"],"may":["read"],"keys":["old/*/env/","` + key + `"]}]}`

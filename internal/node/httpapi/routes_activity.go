@@ -34,12 +34,13 @@ type activityBody struct {
 	Event     *client.ActivityEvent `json:"event,omitempty"`
 }
 
-// activityRead is a read of the activity, and its last result.
+// activityRead is a read of the activity feed, with its latest result. It implements poller.
 type activityRead struct {
 	options        config.ActivityOptions
 	values, events bool
 	// bodies refer to no value, so a slow client keeps none in memory.
-	bodies      []activityBody
+	bodies []activityBody
+	// next is the next page's cursor. floor, unless 0, is the revision at which history was pruned.
 	next, floor uint64
 	standing    config.Standing
 }
@@ -50,14 +51,14 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	if read.options, err = readActivity(to.query); err != nil {
 		return err
 	}
-	if read.values, err = flag(to.query, "values"); err != nil {
+	if read.values, err = readFlag(to.query, "values"); err != nil {
 		return err
 	}
-	if read.events, err = flag(to.query, "events"); err != nil {
+	if read.events, err = readFlag(to.query, "events"); err != nil {
 		return err
 	}
 	read.events = read.events || to.query.Has("kind")
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return err
 	}
@@ -65,10 +66,10 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
-	// Only an admitted caller takes a place among the waiting.
-	if found, err := read.look(r.Context(), to.call, fresh); err != nil {
+	// Read once before polling. The read checks permissions, so a denied caller takes no watch slot.
+	if found, err := read.readOnce(r.Context(), to.call, readOpts); err != nil {
 		return err
-	} else if found || wait.longest == 0 {
+	} else if found || wait.timeout == 0 {
 		return read.reply(w)
 	}
 	scopes := []config.Scope{config.WatchAll()}
@@ -78,11 +79,11 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 			scopes = append(scopes, config.WatchChannels(o.Namespace))
 		}
 	}
-	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: wait.longest, Fresh: fresh}, read)
+	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: wait.timeout, Fresh: readOpts}, read)
 }
 
-func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (found bool, err error) {
-	page, standing, err := call.Activity(ctx, a.options, a.events, fresh)
+func (a *activityRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (found bool, err error) {
+	page, meta, err := call.Activity(ctx, a.options, a.events, readOpts)
 	if err != nil {
 		return false, fmt.Errorf("read the activity: %w", err)
 	}
@@ -90,8 +91,8 @@ func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.R
 	if err != nil {
 		return false, err
 	}
-	a.options.After = max(a.options.After, standing.Revision) // The next read skips what this one saw.
-	a.bodies, a.next, a.floor, a.standing = make([]activityBody, len(page.Revisions)), page.Next, page.Floor, standing
+	a.options.After = max(a.options.After, meta.Revision) // The next read skips what this one saw.
+	a.bodies, a.next, a.floor, a.standing = make([]activityBody, len(page.Revisions)), page.Next, page.Floor, meta
 	for i := range a.bodies {
 		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
 	}
@@ -99,9 +100,9 @@ func (a *activityRead) look(ctx context.Context, call *gate.Call, fresh config.R
 }
 
 func (a *activityRead) reply(w http.ResponseWriter) error {
-	d := newDocument(w, a.standing, jsonMediaType)
+	d := newJSONWriter(w, a.standing, jsonMediaType)
 	d.text(fmt.Sprintf(`{"revision":%d`, a.standing.Revision))
-	d.each("revisions", len(a.bodies), func(i int) { d.value(a.bodies[i]) })
+	d.array("revisions", len(a.bodies), func(i int) { d.value(a.bodies[i]) })
 	if a.next != 0 {
 		d.revision("next", a.next)
 	}
@@ -154,13 +155,14 @@ func readActivity(query url.Values) (o config.ActivityOptions, err error) {
 	if query.Has("wait") && (!query.Has("after") || query.Has("before") || query.Has("until")) {
 		return o, problem.Malformed.Because("wait needs after, the revision of your last reply, and takes neither before nor until")
 	}
-	if query.Has("wait") && o.Limit > config.DefaultListLimit { // It would keep one of the few turns of large pages.
+	// The wait would hold one of the few permits for large pages.
+	if query.Has("wait") && o.Limit > config.DefaultListLimit {
 		return o, problem.Unsupported.Because("with wait, limit must be at most %d", config.DefaultListLimit)
 	}
 	return o, nil
 }
 
-// readTime returns the zero time for an absent parameter.
+// readTime parses an RFC 3339 parameter. It returns the zero time if the parameter is absent.
 func readTime(query url.Values, name string) (time.Time, error) {
 	if !query.Has(name) {
 		return time.Time{}, nil
@@ -225,7 +227,7 @@ func describeEvent(e config.Event) string {
 	return text
 }
 
-// describeKinds describes an event that has no kind policy.
+// describeKinds describes an event whose kinds don't include "policy".
 func describeKinds(e config.Event) string {
 	var parts []string
 	for _, kind := range e.Kinds {
@@ -264,13 +266,13 @@ func (h *Handler) getRevisionAt(w http.ResponseWriter, r *http.Request, to targe
 	if err != nil {
 		return err
 	}
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return err
 	}
-	revision, standing, err := to.call.RevisionIn(r.Context(), to.namespace, t, fresh)
+	revision, meta, err := to.call.RevisionIn(r.Context(), to.namespace, t, readOpts)
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, standing, map[string]uint64{"revision": revision})
+	return writeJSON(w, meta, map[string]uint64{"revision": revision})
 }

@@ -74,7 +74,7 @@ held|token:a|restored|channel live is held, and serves no release`
 	}
 }
 
-func TestAnEventNeedsTheRightsOfWhatItDescribes(t *testing.T) {
+func TestActivityEventNeedsPermissionOnSubject(t *testing.T) {
 	r := newReviewWithEvents(t)
 	r.ok("a", writeOf("app/k", "1"))
 	r.ok("a", actionOf("start"))

@@ -10,10 +10,9 @@ import (
 )
 
 const (
-	// maxBatchItems is how many keys and prefixes one batch may ask for, and
-	// maxBatchBytes the size of its body: that many of the longest names, all
-	// of them escaped.
+	// maxBatchItems limits the keys and prefixes in one batch.
 	maxBatchItems = 256
+	// maxBatchBytes limits a batch's body. It fits maxBatchItems of the longest names, escaped.
 	maxBatchBytes = 1 << 20
 	// maxReplyBytes bounds a reply that isn't streamed.
 	maxReplyBytes = 16 << 20
@@ -63,11 +62,11 @@ var batchParameters = append([]string{"revision", "release"}, readParameters...)
 // each item in order, {"entry":...} for a key, null when it is absent, and
 // {"entries":[...]} for a prefix. All of it is as of one revision.
 func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) error {
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return err
 	}
-	if _, err = readAsOf(to, &fresh); err != nil {
+	if _, err = readAsOf(to, &readOpts); err != nil {
 		return err
 	}
 	var batch batchBody
@@ -80,25 +79,24 @@ func (h *Handler) readBatch(w http.ResponseWriter, r *http.Request, to target) e
 	if err := to.call.Admit(r.Context(), batch.needs()); err != nil {
 		return err
 	}
-	fresh.ReleaseNamespace = batch.Items[0].Namespace
-	view, standing, err := to.call.View(r.Context(), fresh)
+	readOpts.ReleaseNamespace = batch.Items[0].Namespace
+	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
 		return problem.Harmless(fmt.Errorf("read a batch: %w", err))
 	}
-	reply := replyBuffer{gate: h.gate, hides: hiderOf(r, to)}
+	reply := replyBuffer{gate: h.gate, hides: sensitiveFilter(r, to)}
 	defer reply.release()
-	if err := reply.batch(&batch, view, standing.Revision); err != nil {
+	if err := reply.batch(&batch, view, meta.Revision); err != nil {
 		return problem.Harmless(err)
 	}
-	setStanding(w.Header(), standing)
+	setMetaHeaders(w.Header(), meta)
 	w.Header().Set("Content-Type", "application/json")
 	setLength(w.Header(), len(reply.bytes))
-	_, _ = w.Write(reply.bytes) // the client may be gone; there is nobody else to tell
+	_, _ = w.Write(reply.bytes) // A write error means that the client has disconnected.
 	return nil
 }
 
-// batch writes the results of a batch as of a revision that the view can be read
-// at.
+// batch writes a batch's results at a revision, which must be readable in the view.
 func (b *replyBuffer) batch(batch *batchBody, view *config.View, revision uint64) error {
 	b.text(fmt.Sprintf(`{"revision":%d,"results":[`, revision))
 	for i := range batch.Items {
@@ -145,11 +143,11 @@ func (b *replyBuffer) result(item *batchItem, view *config.View, revision uint64
 	b.text("]}")
 }
 
-// replyBuffer gathers a reply piece by piece, within the limit of one reply and
-// of all together. After the first error it takes nothing more.
+// replyBuffer buffers a response, within maxReplyBytes and the gate's limit on all buffered responses. After the
+// first error it ignores further writes.
 type replyBuffer struct {
 	gate  *gate.Gate
-	hides hider
+	hides hideFunc
 	bytes []byte
 	err   error
 }
@@ -173,24 +171,24 @@ func (b *replyBuffer) entry(namespace string, e *config.Entry) {
 		b.text(hiddenValue)
 		return
 	}
-	_ = writeValue(b, e.Value) // the error stays with the buffer
+	_ = writeValue(b, e.Value) // b.err keeps the error.
 }
 
 // Write implements io.Writer.
-func (b *replyBuffer) Write(piece []byte) (int, error) {
-	b.append(piece)
-	return len(piece), b.err
+func (b *replyBuffer) Write(chunk []byte) (int, error) {
+	b.append(chunk)
+	return len(chunk), b.err
 }
 
-func (b *replyBuffer) append(piece []byte) {
+func (b *replyBuffer) append(chunk []byte) {
 	switch {
 	case b.err != nil:
-	case len(b.bytes)+len(piece) > maxReplyBytes:
+	case len(b.bytes)+len(chunk) > maxReplyBytes:
 		b.fail(problem.ReplyTooLarge.Because("the reply exceeds %d bytes", maxReplyBytes))
 	default:
-		b.err = b.gate.ReserveReply(len(piece))
+		b.err = b.gate.ReserveReply(len(chunk))
 		if b.err == nil {
-			b.bytes = append(b.bytes, piece...)
+			b.bytes = append(b.bytes, chunk...)
 		}
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-func TestABatchAnswersEachItemInItsPlaceAtOneRevision(t *testing.T) {
+func TestBatchReturnsItemsInOrderAtOneRevision(t *testing.T) {
 	a := newAPI(t, nil)
 	for _, key := range []string{"db/url", "db/user", "api/url"} {
 		a.put(key, "v-"+key)
@@ -30,7 +30,7 @@ func TestABatchAnswersEachItemInItsPlaceAtOneRevision(t *testing.T) {
 	got.wantHeader(t, map[string]string{"Conclave-Revision": "3", "Conclave-Consistency": "linear", "Content-Type": "application/json"})
 }
 
-func TestABatchCanBeOfThePast(t *testing.T) {
+func TestBatchAtPastRevision(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "old")
 	a.put("b", "old")
@@ -41,7 +41,7 @@ func TestABatchCanBeOfThePast(t *testing.T) {
 	got.wantHeader(t, map[string]string{"Conclave-Revision": "1"})
 }
 
-func TestABatchIsAsFreshAsAskedFor(t *testing.T) {
+func TestBatchConsistency(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	base := a.serve()
@@ -56,7 +56,7 @@ func TestABatchIsAsFreshAsAskedFor(t *testing.T) {
 	batch("?consistency=session&min-revision=1").wantHeader(t, map[string]string{"Conclave-Consistency": "session"})
 }
 
-func TestABatchTakesSoManyItemsAndBytesAndNoMore(t *testing.T) {
+func TestBatchSizeLimits(t *testing.T) {
 	base := newAPI(t, nil).serve()
 	items := func(n int) string {
 		longest := strings.Repeat(`\u0061`, config.MaxKeyBytes) // escaped, a byte takes six

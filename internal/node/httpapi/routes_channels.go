@@ -16,12 +16,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A request to a channel needs its permissions on the query's prefix. A channel outside that prefix
-// counts as absent. For reads and rollouts, permissions on the layers also do; see gate/layers.go.
+// A request to a channel needs its permissions on the query's prefix. A channel outside that prefix counts as
+// absent. For reads and rollouts, permissions on the channel's layers (the prefixes that it serves) suffice too;
+// see gate/layers.go.
 
 const (
 	maxChannelBodyBytes = 16 << 10
-	// channelAttempts is how often a change is decided while the leader moves the channel.
+	// channelAttempts limits the attempts of a change that conflicts with concurrent updates, such as the
+	// leader's advancing a rollout.
 	channelAttempts = 5
 )
 
@@ -45,12 +47,13 @@ type channelBody struct {
 	Revision uint64     `json:"revision"`
 	Policy   policyBody `json:"policy"`
 	// Stable and Previous are names of releases.
-	Stable      string       `json:"stable,omitempty"`
-	Previous    string       `json:"previous,omitempty"`
-	StableSince uint64       `json:"stableSince,omitempty"`
-	Held        string       `json:"held,omitempty"`
-	Rollout     *rolloutBody `json:"rollout,omitempty"`
-	// Withdrawn answers the parameter withdrawn.
+	Stable      string `json:"stable,omitempty"`
+	Previous    string `json:"previous,omitempty"`
+	StableSince uint64 `json:"stableSince,omitempty"`
+	// Held, unless empty, is the reason why the channel serves no release.
+	Held    string       `json:"held,omitempty"`
+	Rollout *rolloutBody `json:"rollout,omitempty"`
+	// Withdrawn is set only if the request has withdrawn=1.
 	Withdrawn *gate.Withdrawn `json:"withdrawn,omitempty"`
 }
 
@@ -165,7 +168,7 @@ func noChannel(to target) error {
 }
 
 func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target) error {
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("list the channels of %s: %w", to.namespace, err)
 	}
@@ -175,12 +178,12 @@ func (h *Handler) listChannels(w http.ResponseWriter, r *http.Request, to target
 			list = append(list, c)
 		}
 	}
-	writeList(w, standing, to.namespace, "channels", list, func(c *config.Channel) channelBody { return describeChannel(view, to.namespace, c) })
+	writeList(w, meta, to.namespace, "channels", list, func(c *config.Channel) channelBody { return describeChannel(view, to.namespace, c) })
 	return nil
 }
 
 func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) error {
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get channel %s of %s: %w", to.name, to.namespace, err)
 	}
@@ -202,20 +205,21 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 			body.Rollout.CannotApprove = err.Error()
 		}
 	}
-	return writeJSON(w, standing, body)
+	return writeJSON(w, meta, body)
 }
 
 // channelChange returns the next record from the current one, which is nil if the channel
 // is absent. It returns the current record to change nothing, and nil to remove it.
 type channelChange func(context.Context, *config.View, *config.Channel) (*config.Channel, error)
 
-// channelFinder returns the channel that a request may change, a config.ErrNoChannel or a refusal.
+// channelFinder returns the channel that a request may change. It fails with config.ErrNoChannel or an access
+// error.
 type channelFinder func(*config.View, target) (*config.Channel, error)
 
 // changeChannel applies a change to the newest record, and returns the write's result.
 // If-Match makes it conditional on the channel's revision.
 func changeChannel(r *http.Request, to target, find channelFinder, change channelChange) (config.Result, error) {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return config.Result{}, err
 	}
@@ -247,7 +251,7 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 	return config.Result{}, fmt.Errorf("%w: channel %s kept changing during the request; retry", config.ErrOverloaded, to.name)
 }
 
-// replyChannel answers a change with the channel as this member now has it.
+// replyChannel responds to a change with this member's current record of the channel.
 func replyChannel(w http.ResponseWriter, r *http.Request, to target, result config.Result) error {
 	view, _, err := to.call.View(r.Context(), config.ReadOptions{Level: config.Local})
 	var c *config.Channel
@@ -260,11 +264,10 @@ func replyChannel(w http.ResponseWriter, r *http.Request, to target, result conf
 	if err != nil { // The change was applied, so the reply must not say "rejected".
 		return fmt.Errorf("%w: the channel can't be read after the change: %s", config.ErrOutcomeUnknown, err.Error())
 	}
-	return writeJSON(w, written(result), describeChannel(view, to.namespace, c))
+	return writeJSON(w, metaOfWrite(result), describeChannel(view, to.namespace, c))
 }
 
-// putChannel creates a channel or replaces its policy. Without a prefix in the query, the
-// policy's prefix takes its place.
+// putChannel creates a channel or replaces its policy. The query's prefix defaults to the policy's.
 func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) error {
 	var body policyBody
 	if err := h.readJSON(r, maxChannelBodyBytes, &body); err != nil {
@@ -325,7 +328,7 @@ func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to targe
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
@@ -333,9 +336,10 @@ func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to targe
 // channelParameters are the query parameters of a read of one channel.
 var channelParameters = append([]string{"withdrawn", "release", "revision"}, releaseParameters...)
 
-// readWithdrawn answers the parameter withdrawn. It returns nil without it.
+// readWithdrawn returns the withdrawn changes that a rollout would bring back. It returns nil unless the request
+// has withdrawn=1.
 func readWithdrawn(r *http.Request, to target, view *config.View, channel *config.Channel) (*gate.Withdrawn, error) {
-	asked, err := flag(to.query, "withdrawn")
+	asked, err := readFlag(to.query, "withdrawn")
 	if err != nil {
 		return nil, err
 	}
@@ -362,7 +366,7 @@ func readWithdrawn(r *http.Request, to target, view *config.View, channel *confi
 
 // checkSource refuses a release or revision that a rollout can't start from. As for a
 // start, a release outside the query's prefix counts as absent. The running rollout's
-// candidate is the exception: whoever may read the channel may read its keys there.
+// candidate is exempt, because a caller that may read the channel may read the candidate's keys too.
 func checkSource(to target, view *config.View, name string, revision uint64) error {
 	if revision != 0 {
 		return view.CheckRevisionIn(to.namespace, revision)

@@ -185,7 +185,7 @@ func TestLayersOnLaggingMember(t *testing.T) {
 		if old := e.store.Current().Channel("pay", "next"); old != nil {
 			change.IfRevision = old.Revision
 		}
-		e.unseen(func() {
+		e.commitUnseen(func() {
 			if _, err := e.store.SetChannel(t.Context(), change); err != nil {
 				t.Fatal(err)
 			}
@@ -304,7 +304,7 @@ func TestLayersEveryRouteProtectsProd(t *testing.T) {
 			e.ok("admin", rolloutOf("prod", action))
 		}
 		e.handler.Drain() // Watches end by themselves.
-		requests := wholesome()
+		requests := validRequests()
 		for _, prefix := range []string{"", "prod/", "base/", "staging/"} {
 			requests = append(requests, e.requestsToProd(prefix)...)
 		}

@@ -20,7 +20,7 @@ func withChannel(a *api) {
 }
 
 // afterChannel runs withChannel and changes a key before each case's fault.
-func afterChannel(list []documented) []documented {
+func afterChannel(list []statusCase) []statusCase {
 	for i, d := range list {
 		list[i].fault, list[i].prepare = nil, func(a *api) {
 			withChannel(a)
@@ -35,9 +35,9 @@ func afterChannel(list []documented) []documented {
 	return list
 }
 
-func channelAnswers() (list []documented) {
+func channelCases() (list []statusCase) {
 	const other, start = "/v1/channels/pay/other", `{"action":"start"}`
-	add := func(status int, code string, requests ...request) []documented {
+	add := func(status int, code string, requests ...request) []statusCase {
 		for _, q := range requests {
 			list = append(list, failure(q.method+" "+q.target+" "+code, nil, q, status, code, "rejected", status == 504))
 		}
@@ -77,7 +77,7 @@ func channelAnswers() (list []documented) {
 	list[len(list)-1].prepare = held
 	add(409, "release_in_use", deleteOf("/v1/releases/pay/first"))
 	add(409, "release_exists", act(`{"action":"start","revision":6}`))[0].prepare = func(a *api) { a.do(jsonPut("/v1/releases/pay/live-r6", `{"prefix":"a"}`)) }
-	add(410, "pruned", act(`{"action":"start","revision":1}`))[0].prepare = forget
+	add(410, "pruned", act(`{"action":"start","revision":1}`))[0].prepare = resetHistory
 	const stale = `If-Match: "77"`
 	add(412, "revision_mismatch", jsonPut(liveChannel, "{}", stale), deleteOf(liveChannel, stale), act(start, stale))
 	add(413, "too_large", jsonPut(other, "{}"+strings.Repeat(" ", 16<<10)), act(start+strings.Repeat(" ", 16<<10)))

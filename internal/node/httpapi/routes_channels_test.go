@@ -162,12 +162,12 @@ func TestStartReusesAndPrunesReleases(t *testing.T) {
 	}
 }
 
-func TestChannelNeedsRightsOnItsPrefix(t *testing.T) {
+func TestChannelNeedsPermissionsOnItsPrefix(t *testing.T) {
 	a := rollingOut(t)
 	a.protect(access.Enforced)
 	attempts := func(query string) []request {
 		list := []request{
-			getOf(liveChannel + query), getOf(ask("/v1/render/pay?channel=live", query)), deleteOf(liveChannel + query),
+			getOf(liveChannel + query), getOf(withQuery("/v1/render/pay?channel=live", query)), deleteOf(liveChannel + query),
 			jsonPost(liveRollout+query, `{"action":"pass","rollout":8,"step":1,"check":"c"}`),
 		}
 		for _, action := range []string{"start", "promote", "withdraw", "undo"} {

@@ -10,26 +10,26 @@ import (
 
 // postCheck serves /v1/check, the dry run of a transaction.
 func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) error {
-	held, err := h.gate.ReadBody(r.Body, r.ContentLength, min(maxTxnBytes, h.MaxBodyBytes))
+	rawBody, err := h.gate.ReadBody(r.Body, r.ContentLength, min(maxTxnBytes, h.MaxBodyBytes))
 	if err != nil {
 		return problem.Harmless(err)
 	}
-	defer held.Release()
-	_, txn, err := admitTxn(r.Context(), to.call, held.Bytes)
-	held.Bytes = nil
+	defer rawBody.Release()
+	_, txn, err := admitTxn(r.Context(), to.call, rawBody.Bytes)
+	rawBody.Bytes = nil
 	if err != nil {
 		return problem.Harmless(err)
 	}
-	found, standing, err := to.call.Inspect(r.Context(), txn)
-	held.Release()
+	inspection, meta, err := to.call.Inspect(r.Context(), txn)
+	rawBody.Release()
 	if err != nil {
 		return problem.Harmless(err)
 	}
 	reply := client.CheckResult{
-		Revision: standing.Revision, Accepted: found.Accepted, Changed: len(found.Changed),
-		Findings: []client.Finding{}, More: found.More,
+		Revision: meta.Revision, Accepted: inspection.Accepted, Changed: len(inspection.Changed),
+		Findings: []client.Finding{}, More: inspection.More,
 	}
-	for _, f := range found.Findings {
+	for _, f := range inspection.Findings {
 		body := client.Finding{
 			Kind: string(f.Kind), Severity: "error", Key: f.Key, OtherKey: f.OtherKey,
 			Line: f.Line, Column: f.Column, Pointer: f.Pointer, Message: f.Message,
@@ -38,9 +38,9 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 			body.Severity = "warning"
 		}
 		if f.Kind == gate.FindingOwner {
-			body.ConfigSet = found.Owners[f.Key]
+			body.ConfigSet = inspection.Owners[f.Key]
 		}
 		reply.Findings = append(reply.Findings, body)
 	}
-	return writeJSON(w, standing, reply)
+	return writeJSON(w, meta, reply)
 }

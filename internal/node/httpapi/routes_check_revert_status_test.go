@@ -22,7 +22,7 @@ func revertPost(query, revision string, header ...string) request {
 func withReasons(a *api) { a.do(jsonPut("/v1/settings", `{"featureLevel":5}`)) }
 
 // linearFaults are the faults of a read that has no parameter for its consistency.
-func linearFaults() (list []documented) {
+func linearFaults() (list []statusCase) {
 	for _, d := range readFaults() {
 		if d.target == "" {
 			list = append(list, d)
@@ -31,10 +31,10 @@ func linearFaults() (list []documented) {
 	return list
 }
 
-func changeAnswers() (list []documented) {
+func changeCases() (list []statusCase) {
 	var prepare func(*api)
 	add := func(status int, code string, requests ...request) {
-		for _, d := range refused(status, code, requests...) {
+		for _, d := range errorCases(status, code, requests...) {
 			d.prepare, d.retry = prepare, status == 503 || status == 504
 			list = append(list, d)
 		}
@@ -69,7 +69,7 @@ func changeAnswers() (list []documented) {
 	add(200, "", revert)
 	prepare = func(a *api) { withReasons(a); a.put("a", "later") }
 	add(412, "revision_mismatch", revert)
-	prepare = func(a *api) { withReasons(a); forget(a) }
+	prepare = func(a *api) { withReasons(a); resetHistory(a) }
 	add(410, "pruned", revert, revertPost("", "1", "Idempotency-Key: x"), getOf("/v1/revision-at/pay?time=1970-01-01T00:00:00Z"))
 	prepare = func(a *api) {
 		a.do(jsonPut("/v1/kv/pay/a", "2"))
@@ -99,13 +99,13 @@ func changeAnswers() (list []documented) {
 }
 
 // reasonsBelowTheirLevel sends a reason with every write to a store at level 4.
-func reasonsBelowTheirLevel() (list []documented) {
-	for _, q := range wholesome() {
+func reasonsBelowTheirLevel() (list []statusCase) {
+	for _, q := range validRequests() {
 		if q.method == http.MethodGet || strings.Contains("/v1/batch /v1/can-i /v1/check "+liveChannel+liveRollout, q.target) {
 			continue
 		}
 		q.header = append([]string{"Conclave-Reason: why"}, q.header...)
-		d := refused(409, "feature_level", q)[0]
+		d := errorCases(409, "feature_level", q)[0]
 		d.prepare = func(a *api) { withRelease(a); withDocuments(a) }
 		list = append(list, d)
 	}

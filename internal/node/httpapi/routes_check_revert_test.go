@@ -40,7 +40,7 @@ func brief(r sdk.CheckResult) string {
 	return strings.Join(lines, "; ")
 }
 
-// Each verdict is compared with what the real write and the real render then do.
+// Each check's result is compared with what the real write and the real render then do.
 func TestACheckPredictsTheWriteAndTheRender(t *testing.T) {
 	const yaml, text = "application/yaml", "text/plain"
 	for _, c := range []struct{ body, want string }{
@@ -107,7 +107,7 @@ func TestADryRunOfAPutKeepsItsStatusAndWarns(t *testing.T) {
 }
 
 func TestACheckNamesTheConfigSetAndHidesWhatTheCallerMayNotRead(t *testing.T) {
-	a := managed(t, access.Enforced)
+	a := newOperatorAPI(t, access.Enforced)
 	a.protect(access.Enforced, access.Read, access.Write)
 	owned := config.WithAuthority(t.Context(), config.Authority{Author: "configset:pay/app"})
 	if _, err := a.store.Put(owned, config.Put{Namespace: "pay", Key: "app/db/hidden"}); err != nil {
@@ -189,7 +189,7 @@ func activityKeys(t *testing.T, a *api, token, query string) string {
 }
 
 func TestActivityShowsOnlyWhatTheCallerMayRead(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	a.grant("db/", access.Read, access.Write)
 	a.do(as(adminToken, txnPost(thenOps(putOp("db/pool", "text/plain", "32"), putOp("other", "text/plain", "x"))))).want(t, 200, "-")
 	a.do(as(adminToken, jsonPut("/v1/kv/shop/b", "1"))).want(t, 201, "")
@@ -230,7 +230,7 @@ func TestActivitySummarizesValuesButNoSensitiveOnes(t *testing.T) {
 
 func TestActivityWaitsForAChangeThatTheCallerMayRead(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t)
+		a := newEnforcedAPI(t)
 		a.grant("db/", access.Read)
 		wait := func(query string) chan reply {
 			replies := make(chan reply, 1)
@@ -278,11 +278,11 @@ func TestARevertUndoesOneRevisionAndStopsAtALaterChange(t *testing.T) {
 	}
 	a.do(getOf("/v1/render/pay")).want(t, 200, `{"gone":"back","later":"stays","pool":"32"}`+"\n")
 	a.do(getOf("/v1/history/pay/pool")).wantText(t, `"reason":"revert of revision 4"`)
-	forget(a)
+	resetHistory(a)
 	a.do(revertPost("", "4")).wantProblem(t, 410, "pruned")
 }
 
-func TestARevertNeedsRightsOnEachKeyAndNamesNoHiddenOne(t *testing.T) {
+func TestRevertChecksEachKeyAndHidesUnreadable(t *testing.T) {
 	for _, c := range []struct {
 		status int
 		rules  []access.Rule

@@ -5,20 +5,21 @@ import (
 	"net/http"
 )
 
-// ClusterStatus is what one member sees of its cluster.
+// ClusterStatus is one member's view of its cluster.
 type ClusterStatus struct {
 	ClusterID string `json:"clusterID"`
-	// Name is the member that answers, Version its program's.
-	Name    string `json:"name"`
+	// Name is the responding member's name.
+	Name string `json:"name"`
+	// Version is the version of the member's program.
 	Version string `json:"version"`
-	// Ready tells whether this member serves clients, with the reason when not.
+	// Ready reports whether this member serves clients. If not, NotReadyReason says why.
 	Ready          bool   `json:"ready"`
 	NotReadyReason string `json:"notReadyReason,omitempty"`
-	// Leader is the name of the leader that the member follows, empty when it
-	// knows none; Term is the newest that it knows.
+	// Leader is the leader's name, or empty if the member knows none.
 	Leader string `json:"leader"`
-	Term   uint64 `json:"term"`
-	// Revision is filled in by this package: the store's, at this member.
+	// Term is the newest Raft term that the member knows.
+	Term uint64 `json:"term"`
+	// Revision is the store's revision at this member. This package fills it in.
 	Revision uint64 `json:"revision"`
 	// FeatureLevel is filled in by this package too.
 	FeatureLevel uint64 `json:"featureLevel"`
@@ -28,18 +29,18 @@ type ClusterStatus struct {
 	Members      []ClusterMember `json:"members"`
 }
 
-// ClusterMember is one place in the cluster.
+// ClusterMember describes one member of the cluster.
 type ClusterMember struct {
 	MemberID string `json:"memberID"`
 	Name     string `json:"name"`
 	// Role is Voter or Learner.
 	Role string `json:"role"`
-	// MatchIndex is how far the member's log is known to agree with the
-	// leader's, and SinceContactMillis how long ago the leader last heard from
-	// it. Only a leader knows them.
-	MatchIndex         uint64 `json:"matchIndex,omitempty"`
+	// MatchIndex is the last index at which the member's log is known to match the leader's. Only the leader
+	// reports it.
+	MatchIndex uint64 `json:"matchIndex,omitempty"`
+	// SinceContactMillis is the time since the leader last heard from the member. Only the leader reports it.
 	SinceContactMillis *int64 `json:"sinceContactMillis,omitempty"`
-	// Reachable says whether the member answered the last survey. It is nil without one.
+	// Reachable says whether the member responded to the last status poll (?survey=1). It is nil without a poll.
 	Reachable *bool `json:"reachable,omitempty"`
 	// The remaining fields are the member's own report. Zero means unknown or no limit.
 	Version          string `json:"version,omitempty"`
@@ -59,7 +60,7 @@ type ClusterMember struct {
 
 // getCluster serves /v1/cluster.
 func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, to target) error {
-	survey, err := flag(to.query, "survey")
+	survey, err := readFlag(to.query, "survey")
 	if err != nil {
 		return err
 	}
@@ -73,7 +74,7 @@ func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, to target) 
 	if status.Members == nil {
 		status.Members = []ClusterMember{}
 	}
-	standing := h.gate.Standing()
-	status.Revision, status.FeatureLevel = standing.Revision, h.gate.FeatureLevel()
-	return writeJSON(w, standing, status)
+	meta := h.gate.Standing()
+	status.Revision, status.FeatureLevel = meta.Revision, h.gate.FeatureLevel()
+	return writeJSON(w, meta, status)
 }

@@ -9,7 +9,7 @@ import (
 const consolePath = "/console/"
 
 // serveConsole serves the web console and the redirects to it. It reports whether
-// the request was one of those. The console needs no right, because it reads and
+// the request was one of those. The console needs no permission, because it reads and
 // writes the store through the API.
 func (h *Handler) serveConsole(w http.ResponseWriter, r *http.Request) bool {
 	if h.Console == nil {
@@ -21,7 +21,7 @@ func (h *Handler) serveConsole(w http.ResponseWriter, r *http.Request) bool {
 		h.Console.ServeHTTP(w, r)
 		return true
 	}
-	if r.URL.Path != "/" && r.URL.Path != "/console" || !slices.Contains(reading, r.Method) {
+	if r.URL.Path != "/" && r.URL.Path != "/console" || !slices.Contains(readMethods, r.Method) {
 		return false
 	}
 	if r.URL.Path == "/" && !prefers(r.Header["Accept"], "text/html", jsonMediaType) {

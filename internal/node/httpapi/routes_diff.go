@@ -11,11 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// differenceHead is what a key that differs is shown with, before its entries.
+// differenceHead is a changed key in a diff, without its entries.
 type differenceHead struct {
 	Key    string `json:"key"`
 	Change string `json:"change"`
-	// Reason is that of the key's last change up to To.
+	// Reason is the message of the key's last change up to the diff's end revision.
 	Reason string `json:"reason,omitempty"`
 }
 
@@ -28,10 +28,10 @@ func newDifferenceHead(view *config.View, namespace string, d config.Difference,
 	return head
 }
 
-// diffParameters are the query parameters of a difference.
+// diffParameters are the query parameters of a diff.
 var diffParameters = append([]string{"from", "to", "from-release", "to-release", "prefix", "limit", "cursor"}, readParameters...)
 
-// readDiff understands the query. A To of 0 stands for the newest revision.
+// readDiff parses a diff's query. A To of 0 means the newest revision.
 func readDiff(to target) (o config.DiffOptions, err error) {
 	query := to.query
 	o.Prefix = query.Get("prefix")
@@ -74,41 +74,41 @@ func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) err
 	if err != nil {
 		return err
 	}
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return err
 	}
-	// The later of both must be here; View says so if it can't be.
+	// This member must have the later of the two revisions. View fails otherwise.
 	if o.FromRelease == "" && o.ToRelease == "" {
-		fresh.At, fresh.ReleaseNamespace = max(o.From, o.To), to.namespace
+		readOpts.At, readOpts.ReleaseNamespace = max(o.From, o.To), to.namespace
 	}
-	view, standing, err := to.call.View(r.Context(), fresh)
+	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", to.namespace, o.Prefix, err)
 	}
 	if o.To == 0 && o.ToRelease == "" {
 		o.To = view.Revision
 	}
-	standing.Revision = view.Revision
-	return writeDiff(w, view, standing, to.namespace, o, hiderOf(r, to))
+	meta.Revision = view.Revision
+	return writeDiff(w, view, meta, to.namespace, o, sensitiveFilter(r, to))
 }
 
-// writeDiff sends a page of what differs between two revisions.
-func writeDiff(w http.ResponseWriter, view *config.View, standing config.Standing, namespace string, o config.DiffOptions, hides hider) error {
+// writeDiff sends one page of the diff between two revisions.
+func writeDiff(w http.ResponseWriter, view *config.View, meta config.Standing, namespace string, o config.DiffOptions, hides hideFunc) error {
 	page, err := view.Diff(namespace, o)
 	if err != nil {
 		return fmt.Errorf("diff of %s/%s: %w", namespace, o.Prefix, err)
 	}
 	o.From, o.To = page.From, page.To
-	d := newDocument(w, standing, jsonMediaType).hiding(hides)
+	d := newJSONWriter(w, meta, jsonMediaType).withFilter(hides)
 	d.text(`{"namespace":`)
 	d.value(namespace)
 	d.revision("from", o.From)
 	d.revision("to", o.To)
-	d.each("changes", len(page.Differences), func(i int) {
-		one := page.Differences[i]
-		d.open(newDifferenceHead(view, namespace, one, o.To))
-		d.sides(namespace, one.Before, one.After)
+	d.array("changes", len(page.Differences), func(i int) {
+		difference := page.Differences[i]
+		d.openObject(newDifferenceHead(view, namespace, difference, o.To))
+		d.beforeAndAfter(namespace, difference.Before, difference.After)
 		d.text("}")
 	})
 	if page.Next != "" {
@@ -119,13 +119,13 @@ func writeDiff(w http.ResponseWriter, view *config.View, standing config.Standin
 	return nil
 }
 
-// diffCursor holds the revisions of the first page, so that all pages are of the
-// same, and the last key that was compared.
+// diffCursor encodes the last key compared and the diff's two revisions, so that all pages compare the same
+// revisions.
 func diffCursor(o config.DiffOptions, last string) string {
 	return base64.RawURLEncoding.EncodeToString(fmt.Appendf(nil, "%d %d %s", o.From, o.To, last))
 }
 
-// readDiffCursor reads a cursor that must continue a difference with these options.
+// readDiffCursor parses a cursor into o. The cursor must belong to a diff with the same options.
 func readDiffCursor(cursor string, o *config.DiffOptions) error {
 	if len(cursor) > 2*config.MaxKeyBytes {
 		return errBadCursor("it is too long")

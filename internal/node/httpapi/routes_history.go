@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// historicEntry is what one revision made of a key, without its value.
+// historicEntry is one version in a key's history, without its value.
 type historicEntry struct {
 	Revision uint64 `json:"revision"`
 	Op       string `json:"op"`
@@ -24,7 +24,7 @@ type historicEntry struct {
 
 func newHistoricEntry(view *config.View, e *config.Entry) historicEntry {
 	return historicEntry{
-		Revision: e.ModRevision, Reason: view.ReasonAt(e.ModRevision), Op: operation(e), Time: time.UnixMilli(int64(e.TimeMillis)).UTC().Format(time.RFC3339Nano),
+		Revision: e.ModRevision, Reason: view.ReasonAt(e.ModRevision), Op: operationName(e), Time: time.UnixMilli(int64(e.TimeMillis)).UTC().Format(time.RFC3339Nano),
 		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
 	}
 }
@@ -42,12 +42,12 @@ func (h *Handler) getHistory(w http.ResponseWriter, r *http.Request, to target) 
 	if limit < 0 || limit > config.MaxListLimit {
 		return errBadLimit(limit)
 	}
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return err
 	}
 	cursor := to.query.Get("cursor")
-	view, standing, err := to.call.View(r.Context(), fresh)
+	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
 		return fmt.Errorf("history of %s/%s: %w", to.namespace, to.name, err)
 	}
@@ -59,9 +59,9 @@ func (h *Handler) getHistory(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	entries, next := historyPage(view, to, upTo, limit)
 	if len(entries) == 0 && cursor == "" {
-		return &absentError{standing: standing, etag: etag(0, formRaw)}
+		return &absentError{standing: meta, etag: etag(0, formRaw)}
 	}
-	writeHistory(newDocument(w, standing, jsonMediaType).hiding(hiderOf(r, to)), view, to, entries, next)
+	writeHistory(newJSONWriter(w, meta, jsonMediaType).withFilter(sensitiveFilter(r, to)), view, to, entries, next)
 	return nil
 }
 
@@ -84,18 +84,18 @@ func historyPage(view *config.View, to target, upTo uint64, limit int) (entries 
 	return entries, ""
 }
 
-// writeHistory sends a page of what a key was, newest first.
-func writeHistory(d *documentWriter, view *config.View, to target, entries []*config.Entry, next string) {
+// writeHistory sends a page of a key's versions, newest first.
+func writeHistory(d *jsonWriter, view *config.View, to target, entries []*config.Entry, next string) {
 	d.text(`{"namespace":`)
 	d.value(to.namespace)
 	d.field("key", to.name)
 	d.revision("revision", view.Revision)
-	d.each("entries", len(entries), func(i int) {
+	d.array("entries", len(entries), func(i int) {
 		head := newHistoricEntry(view, entries[i])
 		if entries[i].Deleted() {
 			d.value(head)
 		} else {
-			d.valued(head, to.namespace, entries[i])
+			d.objectWithValue(head, to.namespace, entries[i])
 		}
 	})
 	d.next(next)

@@ -49,12 +49,12 @@ func (p historyPage) shown() string {
 	return strings.Join(out, " ")
 }
 
-func TestAHistoryTellsWhatAKeyWasNewestFirst(t *testing.T) {
+func TestHistoryListsVersionsNewestFirst(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	a.put("b", "x")
 	a.put("a", "2")
-	a.together(map[string]string{"a": ""})
+	a.putTogether(map[string]string{"a": ""})
 	a.put("a", "3")
 	var whole historyPage
 	got := a.read("/v1/history/pay/a", &whole)
@@ -120,12 +120,12 @@ func (p diffPage) shown() string {
 	return strings.Join(out, " ")
 }
 
-func TestADiffTellsWhatReadsDifferently(t *testing.T) {
+func TestDiffListsChangedKeys(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("db/a", "1")
 	a.put("db/b", "1")
 	a.put("same", "1")
-	a.together(map[string]string{"db/a": "2", "db/b": "", "db/c": "new", "same": "2"})
+	a.putTogether(map[string]string{"db/a": "2", "db/b": "", "db/c": "new", "same": "2"})
 	a.put("same", "1")
 	for query, want := range map[string]string{
 		"from=3": "db/a:1>2 db/b:1> db/c:>new", "from=3&prefix=db/b": "db/b:1>", "from=4&to=3&prefix=db/": "db/a:2>1 db/b:>1 db/c:new>",
@@ -169,7 +169,7 @@ func TestAReadOfThePastIsAsOfItsRevision(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	a.put("a", "2")
-	a.together(map[string]string{"a": "", "b": "x"})
+	a.putTogether(map[string]string{"a": "", "b": "x"})
 	for target, want := range map[string]string{"/v1/kv/pay/a?revision=1": "1", "/v1/kv/pay/a?revision=2": "2", "/v1/kv/pay/b?revision=3": "x"} {
 		got := a.do(request{method: "GET", target: target})
 		got.want(t, 200, want)
@@ -183,7 +183,7 @@ func TestAReadOfThePastIsAsOfItsRevision(t *testing.T) {
 	if len(listing.Entries) != 1 || listing.Entries[0].Text != "2" {
 		t.Errorf("the listing of revision 2 is %+v", listing)
 	}
-	forget(a)
+	resetHistory(a)
 	got := a.do(request{method: "GET", target: "/v1/kv/pay/a?revision=2"})
 	got.wantProblem(t, 410, "pruned")
 	var problem struct{ OldestRevision uint64 }

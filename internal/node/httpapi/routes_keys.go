@@ -19,14 +19,14 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 	if err != nil {
 		return err
 	}
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return err
 	}
-	if _, err = readAsOf(to, &fresh); err != nil {
+	if _, err = readAsOf(to, &readOpts); err != nil {
 		return err
 	}
-	times, err := flag(to.query, "times")
+	times, err := readFlag(to.query, "times")
 	if err != nil {
 		return err
 	}
@@ -34,13 +34,13 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 		if times {
 			return problem.Unsupported.Because("times is not supported on a stream; ask for application/json")
 		}
-		return h.streamKeys(w, r, to, list, fresh)
+		return h.streamKeys(w, r, to, list, readOpts)
 	}
 	search := to.query.Get("search")
 	if err := checkSearch(search, list); err != nil {
 		return err
 	}
-	page, standing, err := to.call.List(r.Context(), to.namespace, search, list, fresh)
+	page, meta, err := to.call.List(r.Context(), to.namespace, search, list, readOpts)
 	if err != nil {
 		return err
 	}
@@ -55,7 +55,7 @@ func (h *Handler) listKeys(w http.ResponseWriter, r *http.Request, to target) er
 		}
 	}
 	reply := h.newListingReply(w, r)
-	writePage(newDocument(reply, standing, jsonMediaType).hiding(hiderOf(r, to)), to.namespace, &page, standing.Revision, list.Values, reasons)
+	writePage(newJSONWriter(reply, meta, jsonMediaType).withFilter(sensitiveFilter(r, to)), to.namespace, &page, meta.Revision, list.Values, reasons)
 	reply.end()
 	return nil
 }
@@ -70,20 +70,20 @@ func checkSearch(text string, list config.ListOptions) error {
 	return nil
 }
 
-// writePage sends a page of a listing, whose revision all pages have. The last one
-// has no next. With reasons, each entry also gets its time and reason.
-func writePage(d *documentWriter, namespace string, page *config.Page, revision uint64, values bool, reasons []string) {
+// writePage sends one page of a listing. All pages have the same revision, and the last page has no next cursor.
+// If reasons is not nil, each entry also gets its time and reason.
+func writePage(d *jsonWriter, namespace string, page *config.Page, revision uint64, values bool, reasons []string) {
 	d.text(`{"namespace":`)
 	d.value(namespace)
 	d.revision("revision", revision)
-	d.each("entries", len(page.Entries), func(i int) {
+	d.array("entries", len(page.Entries), func(i int) {
 		e := page.Entries[i]
 		body := newEntryBody(namespace, e)
 		if reasons != nil {
 			body.Time, body.Reason = formatMillis(e.TimeMillis), reasons[i]
 		}
 		if values {
-			d.valued(body, namespace, e)
+			d.objectWithValue(body, namespace, e)
 		} else {
 			d.value(body)
 		}
@@ -99,14 +99,14 @@ func listOptions(query url.Values) (config.ListOptions, error) {
 		Prefix: query.Get("prefix"), Delimiter: query.Get("delimiter"), Cursor: query.Get("cursor"),
 	}
 	var err error
-	if o.Values, err = flag(query, "values"); err != nil {
+	if o.Values, err = readFlag(query, "values"); err != nil {
 		return o, err
 	}
 	o.Limit, err = readLimit(query)
 	return o, err
 }
 
-// readLimit reads how many items a page has at most, 0 for the default.
+// readLimit parses the page size. It returns 0, meaning the default, if the parameter is absent.
 func readLimit(query url.Values) (int, error) {
 	if !query.Has("limit") {
 		return 0, nil
@@ -119,8 +119,8 @@ func readLimit(query url.Values) (int, error) {
 }
 
 // writeJSON sends a small JSON document.
-func writeJSON(w http.ResponseWriter, standing config.Standing, document any) error {
-	d := newDocument(w, standing, jsonMediaType)
+func writeJSON(w http.ResponseWriter, meta config.Standing, document any) error {
+	d := newJSONWriter(w, meta, jsonMediaType)
 	d.value(document)
 	d.end()
 	return nil

@@ -31,7 +31,7 @@ func searchPages(t *testing.T, a *api, query string) (pages []string) {
 
 func TestSearchMatchesKeysAndTextInAnyCase(t *testing.T) {
 	a := newAPI(t, nil)
-	a.together(map[string]string{"a/Pool": "1", "b": "none", "c": "the POOL", "d": "pool\xff", "e": "pool", "f": "οδος"})
+	a.putTogether(map[string]string{"a/Pool": "1", "b": "none", "c": "the POOL", "d": "pool\xff", "e": "pool", "f": "οδος"})
 	for query, want := range map[string]string{
 		"search=pOOl": "a/Pool c e", "search=pool&limit=1": "a/Pool|c|e", "search=pool&limit=2": "a/Pool c|e",
 		"search=pool&prefix=a/": "a/Pool", "search=.*": "", "search=" + url.QueryEscape("ΟΔΟΣ"): "f",

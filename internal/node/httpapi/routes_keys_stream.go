@@ -15,13 +15,13 @@ import (
 const (
 	// streamMediaType is newline-delimited JSON: one document a line.
 	streamMediaType = "application/x-ndjson"
-	// streamPieceBytes are written at a time, and streamGrace is how long the
-	// client may take to accept them.
-	streamPieceBytes = 64 << 10
-	streamGrace      = 30 * time.Second
-	// maxStream is the longest that one stream may take, since it keeps the
+	// streamChunkBytes is the size of one write to the client.
+	streamChunkBytes = 64 << 10
+	// streamGrace is how long the client may take to accept one chunk.
+	streamGrace = 30 * time.Second
+	// maxStreamDuration is the longest that one stream may take, since it keeps the
 	// state of its revision in memory.
-	maxStream = 10 * time.Minute
+	maxStreamDuration = 10 * time.Minute
 )
 
 // streamEnd is the last line of a stream of entries. Without it the stream was
@@ -33,11 +33,10 @@ type streamEnd struct {
 	Entries int `json:"entries"`
 }
 
-// streamKeys answers a listing with a line for each entry, all of them as of one
-// revision, however many they are. Nothing is gathered: a line is made when
-// the lines before it are on their way. Since its client may take its time, a stream
-// counts among the streams and not among the requests.
-func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, list config.ListOptions, fresh config.ReadOptions) error {
+// streamKeys sends a whole listing at one revision, with one line for each entry. It encodes lines only as fast
+// as the client reads them. Because that may take long, the request counts against MaxStreams instead of
+// MaxRequests.
+func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, list config.ListOptions, readOpts config.ReadOptions) error {
 	for _, name := range []string{"limit", "cursor", "delimiter", "search"} {
 		if to.query.Has(name) {
 			return problem.Unsupported.Because("query parameter %s is not supported with %s, which has no pages", name, streamMediaType)
@@ -46,11 +45,11 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	if err := config.CheckPrefix(list.Prefix); err != nil {
 		return err
 	}
-	view, standing, err := to.call.View(r.Context(), fresh)
+	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
 		return fmt.Errorf("stream %s/%s: %w", to.namespace, list.Prefix, err)
 	}
-	entries, err := view.Scan(to.namespace, list.Prefix, standing.Revision)
+	entries, err := view.Scan(to.namespace, list.Prefix, meta.Revision)
 	if err != nil {
 		return fmt.Errorf("stream %s/%s: %w", to.namespace, list.Prefix, err)
 	}
@@ -58,10 +57,10 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 		return err
 	}
 	defer h.gate.LeaveStream()
-	setStanding(w.Header(), standing)
+	setMetaHeaders(w.Header(), meta)
 	reply := h.newListingReply(w, r)
 	reply.begin(worthCompressing(entries, list.Values))
-	w.Header()["Content-Type"] = linesType
+	w.Header()["Content-Type"] = ndjsonType
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
 		return nil
@@ -73,11 +72,11 @@ func (h *Handler) streamKeys(w http.ResponseWriter, r *http.Request, to target, 
 	for entry := range entries {
 		count++
 		if to.call.Recheck() != nil || lines.entry(to.namespace, entry, list.Values) != nil {
-			lines.cut()
+			lines.abort()
 		}
 	}
-	if err := errors.Join(lines.write(streamEnd{End: true, Revision: standing.Revision, Entries: count}), lines.buffer.Flush()); err != nil {
-		lines.cut()
+	if err := errors.Join(lines.write(streamEnd{End: true, Revision: meta.Revision, Entries: count}), lines.buffer.Flush()); err != nil {
+		lines.abort()
 	}
 	reply.end()
 	return nil
@@ -99,8 +98,7 @@ func worthCompressing(entries iter.Seq[*config.Entry], withValues bool) bool {
 	return false
 }
 
-// lineWriter writes a stream of lines and moves the deadline of the connection
-// on with each piece that is accepted.
+// lineWriter writes newline-delimited JSON. It extends the connection's write deadline for each chunk.
 type lineWriter struct {
 	to         http.ResponseWriter
 	controller *http.ResponseController
@@ -110,11 +108,11 @@ type lineWriter struct {
 
 func newLineWriter(w http.ResponseWriter) *lineWriter {
 	l := &lineWriter{to: w, controller: http.NewResponseController(w), began: time.Now()}
-	l.buffer = bufio.NewWriterSize(l, streamPieceBytes)
+	l.buffer = bufio.NewWriterSize(l, streamChunkBytes)
 	return l
 }
 
-// entry adds an entry as a line. A long value goes on its way piece by piece.
+// entry writes an entry as one line. A long value is sent in chunks.
 func (l *lineWriter) entry(namespace string, e *config.Entry, withValue bool) error {
 	if !withValue {
 		return l.write(newEntryBody(namespace, e))
@@ -146,12 +144,12 @@ func (l *lineWriter) write(document any) error {
 func (l *lineWriter) Write(data []byte) (written int, err error) {
 	for written < len(data) {
 		now := time.Now()
-		if now.Sub(l.began) > maxStream {
-			return written, fmt.Errorf("the stream took longer than %v", maxStream)
+		if now.Sub(l.began) > maxStreamDuration {
+			return written, fmt.Errorf("the stream took longer than %v", maxStreamDuration)
 		}
-		// A writer without deadlines, as in a test, is waited for.
+		// A writer without deadlines, as in a test, just blocks.
 		_ = l.controller.SetWriteDeadline(now.Add(streamGrace))
-		n, err := l.to.Write(data[written:min(len(data), written+streamPieceBytes)])
+		n, err := l.to.Write(data[written:min(len(data), written+streamChunkBytes)])
 		written += n
 		if err != nil {
 			return written, err
@@ -160,6 +158,6 @@ func (l *lineWriter) Write(data []byte) (written int, err error) {
 	return written, nil
 }
 
-// cut ends the connection without the end that HTTP gives a whole reply, so that
-// the client sees that lines are missing.
-func (l *lineWriter) cut() { panic(http.ErrAbortHandler) }
+// abort closes the connection without completing the HTTP response, so that the client notices the missing
+// lines. It doesn't return.
+func (l *lineWriter) abort() { panic(http.ErrAbortHandler) }

@@ -67,7 +67,7 @@ func TestAStreamHoldsTheWholeListingAndSaysSo(t *testing.T) {
 	send(t, base, ndjson("HEAD", "/v1/keys/pay")).want(t, 200, "")
 }
 
-func TestOnlyAWishForLinesIsAnsweredWithLines(t *testing.T) {
+func TestListingStreamsOnlyOnRequest(t *testing.T) {
 	base := newAPI(t, nil).serve()
 	for accept, want := range map[string]string{
 		"*/*": "application/json", "application/*": "application/json", "application/json": "application/json", "application/x-ndjson;q=0": "application/json",
@@ -78,31 +78,30 @@ func TestOnlyAWishForLinesIsAnsweredWithLines(t *testing.T) {
 	}
 }
 
-// pieceWriter is a connection whose client takes its time.
-type pieceWriter struct {
+// slowWriter is a connection with a slow client.
+type slowWriter struct {
 	*httptest.ResponseRecorder
-	// accept is called with each piece before it is taken.
-	accept   func(piece []byte) error
+	// accept is called before each chunk is written.
+	accept   func(chunk []byte) error
 	deadline time.Time
 }
 
-func (p *pieceWriter) Write(piece []byte) (int, error) {
-	if err := p.accept(piece); err != nil {
+func (p *slowWriter) Write(chunk []byte) (int, error) {
+	if err := p.accept(chunk); err != nil {
 		return 0, err
 	}
-	return p.ResponseRecorder.Write(piece)
+	return p.ResponseRecorder.Write(chunk)
 }
 
-func (p *pieceWriter) SetWriteDeadline(at time.Time) error {
+func (p *slowWriter) SetWriteDeadline(at time.Time) error {
 	p.deadline = at
 	return nil
 }
 
-// stream serves a stream of everything to a connection. cut tells whether it was
-// cut off instead of ended.
-func (a *api) stream(accept func(*pieceWriter, []byte) error) (w *pieceWriter, cut bool) {
-	w = &pieceWriter{ResponseRecorder: httptest.NewRecorder()}
-	w.accept = func(piece []byte) error { return accept(w, piece) }
+// stream serves a streamed listing of all keys. cut reports whether the stream was aborted.
+func (a *api) stream(accept func(*slowWriter, []byte) error) (w *slowWriter, cut bool) {
+	w = &slowWriter{ResponseRecorder: httptest.NewRecorder()}
+	w.accept = func(chunk []byte) error { return accept(w, chunk) }
 	r := httptest.NewRequest(http.MethodGet, "/v1/keys/pay?values=1", nil)
 	r.Host = "localhost"
 	r.Header.Set("Accept", "application/x-ndjson")
@@ -130,14 +129,14 @@ func TestAStreamShowsOneRevisionAndGathersNothing(t *testing.T) {
 	a := newAPI(t, nil)
 	a.fill(10)
 	pieces := 0
-	w, cut := a.stream(func(_ *pieceWriter, piece []byte) error {
+	w, cut := a.stream(func(_ *slowWriter, chunk []byte) error {
 		if pieces++; pieces == 2 {
 			a.put("k000", "changed meanwhile")
 			a.put("k009", "changed meanwhile")
 			a.put("new", "v")
 		}
-		if len(piece) > 64<<10 {
-			t.Errorf("a piece of %d bytes", len(piece))
+		if len(chunk) > 64<<10 {
+			t.Errorf("a chunk of %d bytes", len(chunk))
 		}
 		return nil
 	})
@@ -146,7 +145,7 @@ func TestAStreamShowsOneRevisionAndGathersNothing(t *testing.T) {
 		t.Errorf("the stream shows what came after it began, and ends with %q", body[max(0, len(body)-100):])
 	}
 	if pieces < 150 || a.handler.Serving() != 0 {
-		t.Errorf("%d pieces, %d requests left", pieces, a.handler.Serving())
+		t.Errorf("%d chunks, %d requests left", pieces, a.handler.Serving())
 	}
 }
 
@@ -154,9 +153,9 @@ func TestAStreamGoesOnAsLongAsItsReaderTakesSomething(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.fill(1)
-		w, cut := a.stream(func(w *pieceWriter, _ []byte) error {
+		w, cut := a.stream(func(w *slowWriter, _ []byte) error {
 			if left := time.Until(w.deadline); left != 30*time.Second {
-				t.Errorf("%v are left for a piece", left)
+				t.Errorf("%v are left for a chunk", left)
 			}
 			time.Sleep(29 * time.Second)
 			return nil
@@ -172,13 +171,13 @@ func TestAStreamThatIsNotReadIsCutOffWithoutItsEnd(t *testing.T) {
 		a := newAPI(t, nil)
 		a.fill(10)
 		began := time.Now()
-		w, cut := a.stream(func(*pieceWriter, []byte) error { time.Sleep(29 * time.Second); return nil })
+		w, cut := a.stream(func(*slowWriter, []byte) error { time.Sleep(29 * time.Second); return nil })
 		if took := time.Since(began); !cut || took > 11*time.Minute || strings.Contains(w.Body.String(), `"end"`) {
-			t.Errorf("slow as may be: cut %v after %v", cut, took)
+			t.Errorf("slowest allowed reader: aborted %v after %v", cut, took)
 		}
-		w, cut = a.stream(func(*pieceWriter, []byte) error { return errors.New("the deadline passed") })
+		w, cut = a.stream(func(*slowWriter, []byte) error { return errors.New("the deadline passed") })
 		if !cut || w.Body.Len() > 0 {
-			t.Errorf("not at all: cut %v after %d bytes", cut, w.Body.Len())
+			t.Errorf("stalled reader: aborted %v after %d bytes", cut, w.Body.Len())
 		}
 		if n := a.handler.Serving(); n != 0 {
 			t.Errorf("%d requests are left", n)

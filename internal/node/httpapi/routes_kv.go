@@ -11,18 +11,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// keyRead is a read of one key as the request wants it.
+// keyRead is a parsed request to read one key, with its latest result. It implements poller.
 type keyRead struct {
 	namespace, key string
-	// meta and accept choose the representation.
-	meta   bool
-	accept []string
-	fresh  config.ReadOptions
-	// known are the entity tags that the client has, nil without any.
-	known *tagList
-	wait  wait
-	// entry and standing are the last result. entry is nil if the key is absent.
-	entry    *config.Entry
+	// wantsEnvelope (?meta=1) and the Accept header choose the representation.
+	wantsEnvelope bool
+	accept        []string
+	readOpts      config.ReadOptions
+	// ifNoneMatch holds the ETags that the client has, or nil.
+	ifNoneMatch *tagList
+	wait        waitRequest
+	// entry is the latest result, or nil if the key is absent.
+	entry *config.Entry
+	// standing holds that result's revision, consistency and staleness.
 	standing config.Standing
 }
 
@@ -31,72 +32,71 @@ var keyParameters = append([]string{"meta", "wait", "revision", "release"}, read
 
 // getKey serves GET and HEAD of /v1/kv/{namespace}/{key}.
 func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) error {
-	read, err := readKeyRead(r, to)
+	read, err := parseKeyRead(r, to)
 	if err != nil {
 		return err
 	}
-	if read.wait.longest > 0 {
+	if read.wait.timeout > 0 {
 		scopes := []config.Scope{config.WatchKey(to.namespace, to.name)}
-		return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: read.wait.longest, Fresh: read.fresh}, read)
+		return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Longest: read.wait.timeout, Fresh: read.readOpts}, read)
 	}
-	if read.entry, read.standing, err = to.call.Get(r.Context(), to.namespace, to.name, read.fresh); err != nil {
+	if read.entry, read.standing, err = to.call.Get(r.Context(), to.namespace, to.name, read.readOpts); err != nil {
 		return err
 	}
 	return read.reply(w)
 }
 
-func (k *keyRead) look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (changed bool, err error) {
-	k.entry, k.standing, err = call.Get(ctx, k.namespace, k.key, fresh)
+func (k *keyRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (changed bool, err error) {
+	k.entry, k.standing, err = call.Get(ctx, k.namespace, k.key, readOpts)
 	_, changed = k.changed(k.entry)
 	return changed, err
 }
 
-// readKeyRead understands a GET or HEAD.
-func readKeyRead(r *http.Request, to target) (*keyRead, error) {
+// parseKeyRead parses a GET or HEAD request for a key.
+func parseKeyRead(r *http.Request, to target) (*keyRead, error) {
 	read := &keyRead{namespace: to.namespace, key: to.name, accept: r.Header["Accept"]}
 	var err error
-	if read.meta, err = flag(to.query, "meta"); err != nil {
+	if read.wantsEnvelope, err = readFlag(to.query, "meta"); err != nil {
 		return nil, err
 	}
-	if read.fresh, err = readOptions(to.query); err != nil {
+	if read.readOpts, err = readOptions(to.query); err != nil {
 		return nil, err
 	}
-	if read.known, err = readTags(r.Header, "If-None-Match"); err != nil {
+	if read.ifNoneMatch, err = readTags(r.Header, "If-None-Match"); err != nil {
 		return nil, err
 	}
-	if fixed, err := readAsOf(to, &read.fresh); fixed || err != nil {
+	if fixed, err := readAsOf(to, &read.readOpts); fixed || err != nil {
 		return read, err
 	}
-	read.wait, err = readWait(r, to, read.known != nil)
+	read.wait, err = readWait(r, to, read.ifNoneMatch != nil)
 	return read, err
 }
 
-// changed tells whether the client doesn't have this entry, or its absence,
-// yet, and returns the entity tag.
+// changed returns an entry's ETag, and reports whether it is new to the client. entry is nil for an absent key.
 func (k *keyRead) changed(entry *config.Entry) (tag string, changed bool) {
 	revision := uint64(0)
 	if entry != nil {
 		revision = entry.ModRevision
 	}
 	tag = etag(revision, k.form(entry))
-	return tag, !k.known.includes(tag, entry != nil)
+	return tag, !k.ifNoneMatch.includes(tag, entry != nil)
 }
 
-// reply answers with the entry, or with 304 when the client has it, or with
-// the error that says that there is none.
+// reply sends the entry, or 304 if the client is up to date. Otherwise the key is absent, and reply returns an
+// absentError.
 func (k *keyRead) reply(w http.ResponseWriter) error {
-	entry, standing := k.entry, k.standing
-	standing.Level = k.fresh.Level // A wait keeps the requested level; see gate.Wait.
+	entry, meta := k.entry, k.standing
+	meta.Level = k.readOpts.Level // A wait keeps the requested level; see gate.Wait.
 	tag, changed := k.changed(entry)
 	header := w.Header()
 	header["Vary"] = varyAccept
 	if changed && entry == nil {
-		return &absentError{standing: standing, etag: tag}
+		return &absentError{standing: meta, etag: tag}
 	}
-	setStanding(header, standing)
+	setMetaHeaders(header, meta)
 	header["Etag"] = []string{tag}
-	if k.wait.applied != "" {
-		header.Set("Preference-Applied", k.wait.applied)
+	if k.wait.preferenceApplied != "" {
+		header.Set("Preference-Applied", k.wait.preferenceApplied)
 	}
 	if !changed {
 		w.WriteHeader(http.StatusNotModified)
@@ -105,7 +105,7 @@ func (k *keyRead) reply(w http.ResponseWriter) error {
 	if entry.Author != "" {
 		header["Conclave-Author"] = []string{entry.Author}
 	}
-	k.write(w, entry, standing)
+	k.write(w, entry, meta)
 	return nil
 }
 
@@ -113,19 +113,19 @@ func (k *keyRead) reply(w http.ResponseWriter) error {
 func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) error {
 	put := config.Put{Namespace: to.namespace, Key: to.name, MediaType: r.Header.Get("Content-Type")}
 	var err error
-	if put.If, err = precondition(r.Header); err != nil {
+	if put.If, err = readPrecondition(r.Header); err != nil {
 		return err
 	}
 	if put.Idempotency, err = readIdempotencyKey(r.Header); err != nil {
 		return err
 	}
 	if put.MediaType != "" {
-		// Before the body, which may be long.
+		// Check this before reading the body, which may be large.
 		if err := config.CheckMediaType(put.MediaType); err != nil {
 			return err
 		}
 	}
-	dryRun, err := flag(to.query, "dry-run")
+	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
 		return err
 	}
@@ -151,27 +151,26 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.Header()["Etag"] = []string{etag(result.Revision, formRaw)}
-	putStatus(w, result)
+	writePutStatus(w, result)
 	return nil
 }
 
-// tryPut answers as the put would be answered now, and puts nothing. There is no
-// revision that an entity tag could be of.
+// tryPut serves the dry run of a put. The response has no ETag, because no revision is created.
 func tryPut(ctx context.Context, w http.ResponseWriter, call *gate.Call, put config.Put) error {
 	result, err := call.TryPut(ctx, put)
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
-	putStatus(w, result)
+	writePutStatus(w, result)
 	return nil
 }
 
-// putStatus tells whether the key was made.
-func putStatus(w http.ResponseWriter, result config.Result) {
+// writePutStatus responds with 201 if the put created the key, and otherwise with 200.
+func writePutStatus(w http.ResponseWriter, result config.Result) {
 	w.Header().Set("Content-Length", "0")
 	if result.Created() {
 		w.WriteHeader(http.StatusCreated)
@@ -182,7 +181,7 @@ func putStatus(w http.ResponseWriter, result config.Result) {
 
 // deleteKey removes a key.
 func (h *Handler) deleteKey(w http.ResponseWriter, r *http.Request, to target) error {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return err
 	}
@@ -194,18 +193,18 @@ func (h *Handler) deleteKey(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// written is the standing of the answer to a write, which was replicated and
-// so had a leader.
-func written(result config.Result) config.Standing {
+// metaOfWrite returns the read metadata for a write's response. The write was replicated, so it is linearizable
+// and had a leader.
+func metaOfWrite(result config.Result) config.Standing {
 	return config.Standing{Revision: result.Revision, Level: config.Linear, LeaderKnown: true}
 }
 
-// setLength sets the length of the body to come.
+// setLength sets the Content-Length header.
 func setLength(header http.Header, length int) {
 	header["Content-Length"] = []string{strconv.Itoa(length)}
 }

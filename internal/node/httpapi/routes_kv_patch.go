@@ -11,28 +11,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// patchMediaType is the one form of a patch that is taken (RFC 7396).
+// patchMediaType is the only supported patch format: JSON Merge Patch (RFC 7396).
 const patchMediaType = "application/merge-patch+json"
 
-// maxPatchAttempts is how often a patch of whatever the value is (If-Match: *)
-// is tried while others write to the key.
+// maxPatchAttempts limits the attempts of a patch with If-Match: * that conflicts with concurrent writes.
 const maxPatchAttempts = 8
 
-// keyPatch is a patch of one key as the request wants it.
+// keyPatch is a parsed request to patch one key.
 type keyPatch struct {
 	call           *gate.Call
 	namespace, key string
-	// any stands for If-Match: *; otherwise revision is that of the tag.
-	any         bool
+	// any is set for If-Match: *.
+	any bool
+	// revision is the revision in If-Match, unless any is set.
 	revision    uint64
 	idempotency string
 	dryRun      bool
 }
 
-// patchKey changes a JSON value by a merge patch, on the condition that it is the
-// value that the client knows. The media type stays as it is.
+// patchKey applies a merge patch to a JSON value, if the value satisfies If-Match. The media type doesn't
+// change.
 func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) error {
-	if err := checkType(r.Header.Get("Content-Type"), patchMediaType); err != nil {
+	if err := checkContentType(r.Header.Get("Content-Type"), patchMediaType); err != nil {
 		w.Header().Set("Accept-Patch", patchMediaType) // RFC 5789, section 2.2
 		return err
 	}
@@ -50,7 +50,7 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 	for attempt := 1; ; attempt++ {
 		put, err := p.apply(ctx, body.Bytes)
 		if errors.Is(err, config.ErrOutcomeUnknown) {
-			return err // it may have been applied when it was sent before
+			return err // An earlier request with the same idempotency key may have been applied.
 		}
 		if err == nil {
 			// A small patch can produce a large value.
@@ -69,21 +69,21 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 		if err != nil {
 			return err
 		}
-		setStanding(w.Header(), written(result))
+		setMetaHeaders(w.Header(), metaOfWrite(result))
 		w.Header()["Etag"] = []string{etag(result.Revision, formRaw)}
-		putStatus(w, result)
+		writePutStatus(w, result)
 		return nil
 	}
 }
 
-// readPatch understands a PATCH.
+// readPatch parses a PATCH request's headers and query.
 func readPatch(r *http.Request, to target) (*keyPatch, error) {
 	p := &keyPatch{call: to.call, namespace: to.namespace, key: to.name}
 	var err error
 	if p.idempotency, err = readIdempotencyKey(r.Header); err != nil {
 		return nil, err
 	}
-	if p.dryRun, err = flag(to.query, "dry-run"); err != nil {
+	if p.dryRun, err = readFlag(to.query, "dry-run"); err != nil {
 		return nil, err
 	}
 	if err := checkDryRun(p.dryRun, p.idempotency); err != nil {
@@ -143,9 +143,9 @@ func (p *keyPatch) base(ctx context.Context) (*config.Entry, error) {
 		return nil, config.ErrNotFound
 	}
 	if p.idempotency != "" {
-		// A patch that was applied and is sent again is for a value that is no more.
-		// Of that it makes the same write as at first, which gets the same answer.
-		// History keeps it for that: longer than answers, unless it has no room.
+		// This may be a retry of a patch that was applied, and so replaced its own base. Patching the old base
+		// again yields the identical write, for which the store returns the first result. History outlasts
+		// idempotency records, unless it runs out of space.
 		for entry := range view.History(p.namespace, p.key, p.revision) {
 			if entry.ModRevision == p.revision && !entry.Deleted() {
 				return entry, nil

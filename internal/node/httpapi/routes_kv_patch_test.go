@@ -9,7 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// putJSON writes a JSON value past the HTTP API and returns its revision.
+// putJSON writes a JSON value directly to the store and returns its revision.
 func (a *api) putJSON(key, value string) uint64 {
 	a.t.Helper()
 	result, err := a.store.Put(a.t.Context(), config.Put{
@@ -74,7 +74,7 @@ func TestADryRunOfAPatchWritesNothing(t *testing.T) {
 	a.putJSON("a", `{"x":1}`)
 	base := a.serve()
 	dry := func(patch, tag string) reply {
-		return send(t, base, elsewhere(patchOf(patch, "If-Match: "+tag), "/v1/kv/pay/a?dry-run=1"))
+		return send(t, base, withTarget(patchOf(patch, "If-Match: "+tag), "/v1/kv/pay/a?dry-run=1"))
 	}
 	got := dry(`{"x":2}`, `"1"`)
 	got.want(t, 200, "")
@@ -92,7 +92,7 @@ func TestARefusedPatchTellsWhyAndQuotesNothing(t *testing.T) {
 	a.putJSON("a", `{}`)
 	base := a.serve()
 	for key, says := range map[string]string{"text": `"text/plain"`, "broken": "byte 13", "deep": "nested deeper than 64"} {
-		got := send(t, base, elsewhere(patchOf(`{}`, "If-Match: *"), "/v1/kv/pay/"+key))
+		got := send(t, base, withTarget(patchOf(`{}`, "If-Match: *"), "/v1/kv/pay/"+key))
 		got.wantProblem(t, 409, "not_patchable")
 		if detail := got.problem(t).Detail; !strings.Contains(detail, says) || strings.Contains(got.body, "secret") {
 			t.Errorf("%s: detail %q, want it to say %s and no value", key, detail, says)
@@ -116,7 +116,7 @@ func TestAPatchThatMayHaveBeenAppliedBeforeIsNotCalledRejected(t *testing.T) {
 	patch := patchOf(`{"x":1}`, `If-Match: "1"`, "Idempotency-Key: once")
 	base := a.serve()
 	send(t, base, patch).want(t, 200, "")
-	forget(a)
+	resetHistory(a)
 	got := send(t, base, patch)
 	got.wantProblem(t, 504, "outcome_unknown")
 	if outcome := got.problem(t).Outcome; outcome != "unknown" {
@@ -124,22 +124,21 @@ func TestAPatchThatMayHaveBeenAppliedBeforeIsNotCalledRejected(t *testing.T) {
 	}
 }
 
-// patchOf is a patch of the key that is there.
+// patchOf returns a patch of the fixture's existing key.
 func patchOf(body string, header ...string) request {
 	return request{method: "PATCH", target: "/v1/kv/pay/a", header: append(header, "Content-Type: application/merge-patch+json"), body: body}
 }
 
-// elsewhere is the request with another target.
-func elsewhere(q request, target string) request {
+// withTarget returns the request with another target.
+func withTarget(q request, target string) request {
 	q.target = target
 	return q
 }
 
-// patchRefusals are what patches, and writes with an idempotency key, are refused
-// for.
-func patchRefusals() (list []documented) {
+// patchErrorCases returns the error cases of patches, and of writes with an idempotency key.
+func patchErrorCases() (list []statusCase) {
 	add := func(status int, code string, requests ...request) {
-		list = append(list, refused(status, code, requests...)...)
+		list = append(list, errorCases(status, code, requests...)...)
 	}
 	at := func(method, target string, header ...string) request {
 		return request{method: method, target: target, header: header}
@@ -149,11 +148,11 @@ func patchRefusals() (list []documented) {
 	add(400, "malformed", at("PUT", "/v1/kv/pay/a", "Idempotency-Key: x", "Idempotency-Key: y"), patchOf("{}", "If-Match: 1"), patchOf("{}", `If-Match: "1"`, "If-Match: x"))
 	add(400, "unsupported", patchOf("{}", "If-Match: *", "Idempotency-Key: x"), patchOf("{}", `If-Match: "1", "2"`), patchOf("{}", `If-Match: "1"`, "If-None-Match: *"))
 	add(400, "invalid_merge_patch", patchOf(`{"w":`, `If-Match: "1"`), patchOf("", `If-Match: "1"`), patchOf(`{"w":1,"w":2}`, `If-Match: "1"`))
-	add(404, "key_not_found", elsewhere(patchOf("{}", `If-Match: "0"`), "/v1/kv/pay/none"))
+	add(404, "key_not_found", withTarget(patchOf("{}", `If-Match: "0"`), "/v1/kv/pay/none"))
 	add(412, "revision_mismatch", patchOf("{}", `If-Match: "0"`), patchOf("{}", `If-Match: W/"1"`), patchOf("{}", `If-Match: "2"`),
-		elsewhere(patchOf("{}", "If-Match: *"), "/v1/kv/pay/none"))
-	add(400, "invalid_namespace", elsewhere(patchOf("{}", "If-Match: *"), "/v1/kv/Pay/a"))
-	add(400, "invalid_key", elsewhere(patchOf("{}", "If-Match: *"), "/v1/kv/pay/a/"))
+		withTarget(patchOf("{}", "If-Match: *"), "/v1/kv/pay/none"))
+	add(400, "invalid_namespace", withTarget(patchOf("{}", "If-Match: *"), "/v1/kv/Pay/a"))
+	add(400, "invalid_key", withTarget(patchOf("{}", "If-Match: *"), "/v1/kv/pay/a/"))
 	add(413, "too_large", patchOf(strings.Repeat(" ", config.MaxValueBytes+1), `If-Match: "1"`))
 	add(415, "unsupported_media_type", at("PATCH", "/v1/kv/pay/a", `If-Match: "1"`, "Content-Type: application/json"), at("PATCH", "/v1/kv/pay/a"))
 	add(415, "unsupported_encoding", patchOf("{}", `If-Match: "1"`, "Content-Encoding: gzip"))

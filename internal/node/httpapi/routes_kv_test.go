@@ -227,7 +227,7 @@ func TestASessionReadWaitsForItsRevision(t *testing.T) {
 	got.wantHeader(t, map[string]string{"Conclave-Consistency": "session", "Conclave-Revision": "2"})
 }
 
-func TestADryRunTellsWhatAPutWouldDoAndDoesNothing(t *testing.T) {
+func TestPutDryRun(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	base := a.serve()

@@ -48,7 +48,7 @@ func sameRows(t *testing.T, name, heading string, want []string) {
 	}
 	for _, row := range got {
 		if !slices.Contains(want, row) {
-			t.Errorf("%s, %q has what is not so:\n%s", name, heading, row)
+			t.Errorf("%s, %q has a row that differs from the code:\n%s", name, heading, row)
 		}
 	}
 	if len(got) < 20 {
@@ -111,7 +111,7 @@ func apiLimits() []apiLimit {
 		{"schema", size(config.MaxSchemaBytes)},
 		{"schemas per namespace", config.MaxSchemas},
 		{"access document", size(access.MaxDocumentBytes)},
-		{"can-i body", size(maxQuestionBytes)},
+		{"can-i body", size(maxCanIBytes)},
 		{"settings body", size(maxSettingsBytes)},
 		{"idempotency keys per namespace", config.MaxKeptResults},
 		{"keys per revision", config.MaxRevisionChanges},
@@ -138,7 +138,7 @@ func apiLimits() []apiLimit {
 		{"batch items", maxBatchItems},
 		{"batch body", size(maxBatchBytes)},
 		{"non-streamed reply", size(maxReplyBytes)},
-		{"streamed listing", maxStream},
+		{"streamed listing", maxStreamDuration},
 		{"wait for a change", maxWait},
 		{"bookmark interval", o.BookmarkInterval},
 		{"time for a watcher to read 64 KiB", o.WatchWriteTimeout},

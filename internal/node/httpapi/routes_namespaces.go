@@ -14,7 +14,8 @@ var namespacesParameters = append([]string{"limit", "cursor"}, readParameters...
 
 // namespacesBody is a page of namespaces. Next is the first name of the next page.
 type namespacesBody struct {
-	// Namespaces are namespaceUsageBody, or namespaceName without read on all keys.
+	// Namespaces holds a namespaceUsageBody for each namespace, or only a namespaceName if the caller may not
+	// read all its keys.
 	Namespaces []any  `json:"namespaces"`
 	Next       string `json:"next,omitempty"`
 }
@@ -37,7 +38,7 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 	if cursor != "" && config.CheckNamespace(cursor) != nil {
 		return &config.InvalidError{What: "cursor", Reason: fmt.Sprintf("%.80q is not a cursor; pass next from the previous page unchanged", cursor)}
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("list namespaces: %w", err)
 	}
@@ -59,7 +60,7 @@ func (h *Handler) listNamespaces(w http.ResponseWriter, r *http.Request, to targ
 		}
 		page.Namespaces = append(page.Namespaces, item)
 	}
-	return writeJSON(w, standing, page)
+	return writeJSON(w, meta, page)
 }
 
 func usageOf(n config.Namespace) namespaceUsageBody {

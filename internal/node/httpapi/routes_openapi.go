@@ -7,30 +7,30 @@ import (
 	"net/http"
 )
 
-// openAPI describes this API to programs (OpenAPI 3.1). It is written by hand
-// and held to the handler by a test, in both directions.
+// openAPI is the API's OpenAPI 3.1 document. It is written by hand. A test checks that it describes exactly what
+// the handler serves.
 //
 //go:embed openapi.json
 var openAPI []byte
 
-// documentTag is the document's entity tag.
-var documentTag = fmt.Sprintf(`"%.16x"`, sha256.Sum256(openAPI))
+// openAPIETag is the ETag of openAPI.
+var openAPIETag = fmt.Sprintf(`"%.16x"`, sha256.Sum256(openAPI))
 
-// getDocument serves /openapi.json.
-func (h *Handler) getDocument(w http.ResponseWriter, r *http.Request, _ target) error {
-	known, err := readTags(r.Header, "If-None-Match")
+// getOpenAPI serves /openapi.json.
+func (h *Handler) getOpenAPI(w http.ResponseWriter, r *http.Request, _ target) error {
+	ifNoneMatch, err := readTags(r.Header, "If-None-Match")
 	if err != nil {
 		return err
 	}
 	header := w.Header()
-	setStanding(header, h.gate.Standing())
-	header.Set("ETag", documentTag)
-	if known.includes(documentTag, true) {
+	setMetaHeaders(header, h.gate.Standing())
+	header.Set("ETag", openAPIETag)
+	if ifNoneMatch.includes(openAPIETag, true) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
 	header.Set("Content-Type", "application/json")
 	setLength(header, len(openAPI))
-	_, _ = w.Write(openAPI) // the client may be gone; there is nobody else to tell
+	_, _ = w.Write(openAPI) // A write error means that the client has disconnected.
 	return nil
 }

@@ -17,13 +17,13 @@ import (
 // secret is a value that only its readers may see.
 const secret = "value-that-nobody-else-may-see"
 
-// operation is a method of a row of the table of what is served.
+// operation is one method of a route.
 type operation struct {
 	method string
 	httpapi.Route
 }
 
-// allOperations are those of the table, in its order.
+// allOperations returns the route table's operations, in order.
 func allOperations() (list []operation) {
 	for _, row := range httpapi.Routes() {
 		for _, method := range row.Methods {
@@ -40,13 +40,12 @@ func (o operation) aim(namespace, name string) string {
 	return names.Replace(o.Path)
 }
 
-// FuzzOperation sends each operation arbitrary names, queries, headers and bodies.
-// It must get an answer that is documented for that operation, in the form of one,
-// which quotes no value unless it was granted, changes nothing if it says so, and
-// leaves nothing behind.
+// FuzzOperation sends each operation arbitrary names, queries, headers and bodies. The response must be
+// well-formed and documented for that operation. An error must quote no value, a rejected request must change
+// nothing, and no request may leak resources.
 func FuzzOperation(f *testing.F) {
 	operations := allOperations()
-	for _, d := range slices.Concat(successes(), refusals(), schemaAnswers(), settingsAnswers(), watchRefusals(), accessAnswers()) {
+	for _, d := range slices.Concat(successes(), clientErrorCases(), schemaCases(), settingsCases(), watchErrorCases(), accessCases()) {
 		where, err := url.Parse(d.target)
 		if err != nil {
 			continue
@@ -59,7 +58,7 @@ func FuzzOperation(f *testing.F) {
 			}
 		}
 	}
-	c := theContract(f)
+	c := sharedContract(f)
 	f.Fuzz(func(t *testing.T, which uint8, namespace, name, query, header, body string) {
 		o := operations[int(which)%len(operations)]
 		if strings.ContainsAny(query, " \r\n\t\x00#") || strings.Contains(header, "\r\n\r\n") {
@@ -70,7 +69,7 @@ func FuzzOperation(f *testing.F) {
 		if err != nil {
 			return // net/http refuses it
 		}
-		r = inHaste(r)
+		r = withoutWaiting(r)
 		bytes := httptest.NewRequest(http.MethodPost, "/", strings.NewReader(body))
 		r.Body, r.ContentLength = bytes.Body, bytes.ContentLength
 		a := fuzzAPI(t)
@@ -82,9 +81,9 @@ func FuzzOperation(f *testing.F) {
 	})
 }
 
-// inHaste makes a request that may wait one of a client that has left, so that it
-// doesn't.
-func inHaste(r *http.Request) *http.Request {
+// withoutWaiting makes a request that may wait look as if its client had disconnected, so that it returns at
+// once.
+func withoutWaiting(r *http.Request) *http.Request {
 	query := r.URL.Query()
 	if !strings.HasPrefix(r.URL.Path, "/v1/watch/") && !query.Has("wait") && !query.Has("min-revision") && r.Header.Get("Prefer") == "" {
 		return r
@@ -94,7 +93,7 @@ func inHaste(r *http.Request) *http.Request {
 	return r.WithContext(gone)
 }
 
-// checkOperation holds an answer to what FuzzOperation says.
+// checkOperation checks a response for the properties that FuzzOperation lists.
 func checkOperation(t *testing.T, c *contract, a *api, r *http.Request, w *httptest.ResponseRecorder, before uint64) {
 	t.Helper()
 	path, _ := httpapi.PathOf(r.URL.Path)

@@ -22,10 +22,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 )
 
-// contract holds what the handler does to what its document says.
+// contract validates requests and responses against openapi.json.
 type contract struct {
 	document *openapi3.T
-	// seen are the answers that came, as answer names them.
+	// seen holds the responses so far, by responseKey.
 	mu   sync.Mutex
 	seen map[string]bool
 }
@@ -35,8 +35,8 @@ var shared struct {
 	contract *contract
 }
 
-// theContract is the one that all replies to send are held to.
-func theContract(t testing.TB) *contract {
+// sharedContract returns the contract against which send validates every response.
+func sharedContract(t testing.TB) *contract {
 	t.Helper()
 	shared.once.Do(func() { shared.contract = newContract(t) })
 	if shared.contract == nil {
@@ -45,9 +45,9 @@ func theContract(t testing.TB) *contract {
 	return shared.contract
 }
 
-// answer names one documented way in which an operation ends. code is that of
-// the problem, empty for a success.
-func answer(method, path, status, code string) string {
+// responseKey identifies one documented response of an operation. code is the error code, or empty for a
+// success.
+func responseKey(method, path, status, code string) string {
 	return strings.TrimSpace(method + " " + path + ": " + status + " " + code)
 }
 
@@ -70,7 +70,7 @@ func newContract(t testing.TB) *contract {
 	return &contract{document: document, seen: map[string]bool{}}
 }
 
-// check validates a reply, and the request too if it was granted.
+// check validates a response, and also the request if it succeeded.
 func (c *contract) check(t testing.TB, q request, got reply) {
 	t.Helper()
 	where, err := url.Parse(q.target)
@@ -95,7 +95,7 @@ func (c *contract) check(t testing.TB, q request, got reply) {
 	}
 	if got.status < 400 {
 		if err := openapi3filter.ValidateRequest(context.Background(), input); err != nil {
-			t.Errorf("%s %s was granted, and by the document: %v", q.method, q.target, err)
+			t.Errorf("%s %s succeeded, but violates openapi.json: %v", q.method, q.target, err)
 		}
 	}
 	code := ""
@@ -103,7 +103,7 @@ func (c *contract) check(t testing.TB, q request, got reply) {
 		code = got.problem(t).Code
 	}
 	c.mu.Lock()
-	c.seen[answer(q.method, path, strconv.Itoa(got.status), code)] = true
+	c.seen[responseKey(q.method, path, strconv.Itoa(got.status), code)] = true
 	c.mu.Unlock()
 	c.checkReply(t, input, got)
 	if q.method == http.MethodHead {
@@ -161,11 +161,10 @@ func (c *contract) checkEvents(t testing.TB, body string) {
 	}
 }
 
-// everywhere are the responses to what no operation takes.
-var everywhere = map[int]string{404: "NoSuchEndpoint", 405: "MethodNotAllowed"}
+// fallbackResponses names the responses to requests that match no operation.
+var fallbackResponses = map[int]string{404: "NoSuchEndpoint", 405: "MethodNotAllowed"}
 
-// route finds the operation of a request. What no operation takes must get one
-// of two responses that are documented for all paths.
+// route finds a request's operation. A request without one must get one of fallbackResponses.
 func (c *contract) route(path, method string) *routers.Route {
 	route := &routers.Route{Spec: c.document, Path: path, Method: method, PathItem: c.document.Paths.Value(path)}
 	status := 404
@@ -176,7 +175,7 @@ func (c *contract) route(path, method string) *routers.Route {
 		status = 405
 	}
 	if route.Operation == nil {
-		response := c.document.Components.Responses[everywhere[status]]
+		response := c.document.Components.Responses[fallbackResponses[status]]
 		hosts := c.document.Components.Responses["UnknownHost"]
 		origins := c.document.Components.Responses["CrossOrigin"]
 		route.PathItem = &openapi3.PathItem{}
@@ -202,7 +201,7 @@ func (c *contract) checkReply(t testing.TB, input *openapi3filter.RequestValidat
 	options := *input.Options
 	answered := *input
 	if q.Method == http.MethodHead || got.status == http.StatusNotModified {
-		// The library passes over what has no body. Its headers count too.
+		// The library skips responses without a body, but their headers must be checked too.
 		options.ExcludeResponseBody = true
 		answered.Request = q.Clone(context.Background())
 		answered.Request.Method = http.MethodGet
@@ -216,11 +215,11 @@ func (c *contract) checkReply(t testing.TB, input *openapi3filter.RequestValidat
 		Body: io.NopCloser(strings.NewReader(got.body)),
 	})
 	if err != nil {
-		t.Errorf("%s %s: by the document: %v", q.Method, q.URL, err)
+		t.Errorf("%s %s: the response violates openapi.json: %v", q.Method, q.URL, err)
 	}
 }
 
-// hasHeader tells whether a response documents a header, in whatever case.
+// hasHeader reports whether a response documents a header, ignoring letter case.
 func hasHeader(response *openapi3.Response, name string) bool {
 	for documented := range response.Headers {
 		if strings.EqualFold(documented, name) {
@@ -230,7 +229,7 @@ func hasHeader(response *openapi3.Response, name string) bool {
 	return false
 }
 
-// undocumentedHeaders belong to HTTP itself or are told once for all replies.
+// undocumentedHeaders belong to HTTP itself or are documented once for all replies.
 var undocumentedHeaders = []string{
 	"Content-Type", "Content-Length", "Date", "Connection", "Transfer-Encoding",
 	"X-Content-Type-Options", "Content-Security-Policy", "Cache-Control", "Conclave-Access", "Conclave-Sensitive",
@@ -256,8 +255,8 @@ func (c *contract) wantAllSeen(t *testing.T) {
 				codes = []string{""}
 			}
 			for _, code := range codes {
-				if !c.seen[answer(method, path, status, code)] {
-					t.Errorf("documented, and no test gets it: %s", answer(method, path, status, code))
+				if !c.seen[responseKey(method, path, status, code)] {
+					t.Errorf("documented, and no test gets it: %s", responseKey(method, path, status, code))
 				}
 			}
 		}
@@ -290,7 +289,7 @@ func schemasOf(refs openapi3.SchemaRefs) (list []*openapi3.Schema) {
 }
 
 func TestTheDocumentHasTheRoutesOfTheHandlerAndNoOthers(t *testing.T) {
-	c := theContract(t)
+	c := sharedContract(t)
 	served := map[string]httpapi.Route{}
 	for _, row := range httpapi.Routes() {
 		for _, method := range row.Methods {
@@ -318,7 +317,7 @@ func TestTheDocumentHasTheRoutesOfTheHandlerAndNoOthers(t *testing.T) {
 		}
 		body := operation.RequestBody
 		if (body != nil) != row.HasBody || row.JSON != (body != nil && body.Value.Content["application/json"] != nil) {
-			t.Errorf("%s: the document doesn't tell the body of the table's row: %+v", name, row)
+			t.Errorf("%s: openapi.json and the route disagree on the body: %+v", name, row)
 		}
 	})
 	for name := range served {
@@ -335,18 +334,18 @@ func TestTheDocumentHasTheProblemCodesOfTheHandlerAndNoOthers(t *testing.T) {
 			}
 		}
 	}
-	c := theContract(t)
+	c := sharedContract(t)
 	c.operations(func(_, _ string, _ *openapi3.PathItem, operation *openapi3.Operation) {
 		for status, response := range operation.Responses.Map() {
 			note(status, response)
 		}
 	})
-	for status, name := range everywhere {
+	for status, name := range fallbackResponses {
 		note(strconv.Itoa(status), c.document.Components.Responses[name])
 	}
 	maps.DeleteFunc(documented, func(code string, status int) bool { return httpapi.IsInvalid(code) && status == 400 })
 	served := httpapi.Codes()
-	delete(served, "invalid") // a code each for what is invalid stands in its place
+	delete(served, "invalid") // Responses use specific codes instead, such as invalid_key.
 	if !maps.Equal(documented, served) {
 		t.Errorf("the document has the codes\n%v\nand served are\n%v", documented, served)
 	}

@@ -18,7 +18,7 @@ const (
 	DiskUnreachable = client.DiskUnreachable
 )
 
-// PurgedDisk is what one member says about its disk.
+// PurgedDisk is the state of one member's disk after a purge.
 type PurgedDisk = client.PurgedDisk
 
 // postPurge serves POST of /v1/purge/{namespace}.
@@ -27,18 +27,19 @@ func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, written(result), client.PurgeResult{Revision: result.Revision, Floor: result.Current})
+	return writeJSON(w, metaOfWrite(result), client.PurgeResult{Revision: result.Revision, Floor: result.Current})
 }
 
 // getPurge serves GET of /v1/purge/{namespace}.
 func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) error {
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	body := client.PurgeStatus{Members: []PurgedDisk{}}
 	if err == nil {
 		body.Revision, body.Floor = view.PurgeOf(to.namespace), view.Floor(to.namespace)
 	}
 	if body.Revision != 0 && h.Disks != nil {
-		// A later purge of any namespace also drops from the files what this one has removed since.
+		// A purge of any namespace rewrites the files. So a later purge also erases the data that this namespace
+		// has removed since its own purge.
 		removal := view.LastRemoval(to.namespace)
 		body.Revision = max(body.Revision, min(removal, view.Purged.Revision))
 		var disks []PurgedDisk
@@ -54,5 +55,5 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 		return fmt.Errorf("get the status of the purge: %w", err)
 	}
 	body.Complete = len(body.Members) > 0 && !slices.ContainsFunc(body.Members, func(d PurgedDisk) bool { return d.State != DiskRewritten })
-	return writeJSON(w, standing, body)
+	return writeJSON(w, meta, body)
 }

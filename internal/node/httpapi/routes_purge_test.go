@@ -17,14 +17,14 @@ func purgeOf(namespace string) request {
 	return as(adminToken, request{method: "POST", target: "/v1/purge/" + namespace})
 }
 
-// purgeAnswers are what the routes of purges and shares alone answer.
-func purgeAnswers() []documented {
+// purgeCases returns the cases that are specific to purges and history usage.
+func purgeCases() []statusCase {
 	disks := func(_ *config.StoreOptions, o *httpapi.Options) {
 		o.Disks = func(context.Context, uint64) ([]httpapi.PurgedDisk, error) {
 			return []httpapi.PurgedDisk{{Name: "a", State: httpapi.DiskLeftovers, Detail: "delete log.damaged-1"}}, nil
 		}
 	}
-	return slices.Concat([]documented{
+	return slices.Concat([]statusCase{
 		{name: "purge", request: purgeOf("pay"), status: 200, prepare: withChannel},
 		{name: "no purge yet", request: as(adminToken, getOf(purgePay)), status: 200},
 		{name: "disks", request: as(adminToken, getOf(purgePay)), status: 200, options: disks, prepare: func(a *api) { withChannel(a); a.do(purgeOf("pay")) }},
@@ -32,8 +32,8 @@ func purgeAnswers() []documented {
 		{name: "share", request: getOf("/v1/usage/pay?history=1"), status: 200},
 		failure("purge below its level", nil, purgeOf("pay"), 409, "feature_level", "rejected", false),
 	},
-		refused(400, "invalid_namespace", purgeOf("Pay"), as(adminToken, getOf("/v1/purge/Pay"))),
-		refused(400, "malformed", getOf("/v1/usage?history=2"), getOf("/v1/usage/pay?history=2")))
+		errorCases(400, "invalid_namespace", purgeOf("Pay"), as(adminToken, getOf("/v1/purge/Pay"))),
+		errorCases(400, "malformed", getOf("/v1/usage?history=2"), getOf("/v1/usage/pay?history=2")))
 }
 
 func TestAFloodLeavesEveryRouteToAnotherNamespacesHistory(t *testing.T) {

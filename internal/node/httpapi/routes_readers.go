@@ -22,8 +22,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// readReader reads the headers Conclave-Reader and Conclave-Reader-Facts of a render, if it has them.
-func (q *renderRead) readReader(header http.Header) error {
+// parseReaderHeaders reads the headers Conclave-Reader and Conclave-Reader-Facts of a render, if it has them.
+func (q *renderRead) parseReaderHeaders(header http.Header) error {
 	lines, facts := header["Conclave-Reader"], header["Conclave-Reader-Facts"]
 	switch {
 	case len(lines) == 0 && len(facts) > 0:
@@ -42,7 +42,7 @@ func (q *renderRead) readReader(header http.Header) error {
 			return problem.Malformed.Because("Conclave-Reader-Facts: %v", err)
 		}
 	}
-	report.Started = report.Started && q.known == nil
+	report.Started = report.Started && q.ifNoneMatch == nil
 	report.Request = readertable.Request{
 		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
 		Format: string(q.Format), Profile: q.Profile, Separator: q.Separator, KeepCase: q.KeepCase,
@@ -51,25 +51,25 @@ func (q *renderRead) readReader(header http.Header) error {
 	if q.channel != nil {
 		report.Request.Channel = q.channel.name
 	}
-	if q.wait.longest > readertable.MaxPoll {
-		q.wait.longest = readertable.MaxPoll
-		if q.wait.applied != "" {
-			q.wait.applied = fmt.Sprint("wait=", readertable.MaxPoll.Seconds())
+	if q.wait.timeout > readertable.MaxPoll {
+		q.wait.timeout = readertable.MaxPoll
+		if q.wait.preferenceApplied != "" {
+			q.wait.preferenceApplied = fmt.Sprint("wait=", readertable.MaxPoll.Seconds())
 		}
 	}
 	return nil
 }
 
-// report passes on the reader's verdict with the result of the request's first render. Later
-// renders of a wait prove nothing, because the reader may be dead by then. They only tell the
-// leader that the reader was sent a candidate.
-func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRender, err error) {
-	later, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
+// report sends the reader's verdict (whether it accepted its document) to the leader after the request's first
+// render. Later renders of a long poll don't confirm the verdict, because the reader may have died meanwhile.
+// They only notify the leader that the reader was sent a candidate.
+func (q *renderRead) report(ctx context.Context, call *gate.Call, result *renderResult, err error) {
+	alreadyReported, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
 	q.reported = true
 	if q.reader == nil || q.Explain || err != nil && !unrenderable {
 		return
 	}
-	r, current, release, choice := *q.reader, false, q.fresh.Release, rollout.Choice{}
+	r, current, release, choice := *q.reader, false, q.readOpts.Release, rollout.Choice{}
 	if q.channel != nil {
 		if !call.MayReport(q.channel.served.Channel, q.Layers) {
 			return
@@ -78,18 +78,19 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, found *foundRe
 		release = choice.Release
 	}
 	switch {
-	case ctx.Err() != nil && (later || r.State != readertable.Rejected):
+	case ctx.Err() != nil && (alreadyReported || r.State != readertable.Rejected):
 		return // The reader has moved on to a newer verdict.
-	case later && (choice.Rollout == 0 || found.doc == nil || r.State == readertable.Leaving):
+	case alreadyReported && (choice.Rollout == 0 || result.doc == nil || r.State == readertable.Leaving):
 		return
-	case later:
+	case alreadyReported:
 		r.Sent = true
 	case unrenderable && r.State != readertable.Leaving:
 		r.State, r.Reason, current = readertable.Rejected, "check", true
-	case err == nil && found.doc == nil && !found.missing && q.known != nil && len(q.known.tags) == 1:
+	case err == nil && result.doc == nil && !result.missing && q.ifNoneMatch != nil && len(q.ifNoneMatch.tags) == 1:
+		// The reader's only ETag matches, so its verdict is about the current document.
 		current = true
 	}
-	call.Report(choice.Stamp(r, current, found.standing.Revision), release, choice.StableThrough())
+	call.Report(choice.Stamp(r, current, result.standing.Revision), release, choice.StableThrough())
 }
 
 // readersParameters are the query parameters of /v1/readers.
@@ -139,7 +140,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
+	view, meta, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
 	var page readertable.Page
 	if err == nil {
 		c := view.Channel(to.namespace, query.Channel)
@@ -165,7 +166,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 		body.Counts[state] = page.Counts[state]
 	}
 	for i := range page.Rows {
-		body.Readers[i] = readerOf(to.call, &page.Rows[i])
+		body.Readers[i] = describeReader(to.call, &page.Rows[i])
 		body.Readers[i].AgeMillis = page.Now.Sub(page.Rows[i].Seen).Milliseconds()
 	}
 	for _, d := range page.Documents {
@@ -179,10 +180,12 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	if page.Next != nil {
 		body.Next = fmt.Sprint(page.Next.Request, ".", base64.RawURLEncoding.EncodeToString([]byte(page.Next.Who)))
 	}
-	return writeJSON(w, standing, body)
+	return writeJSON(w, meta, body)
 }
 
-func readerOf(call *gate.Call, row *readertable.Listed) readerBody {
+// describeReader converts a row of the leader's table of readers, and omits the names that the caller may not
+// read.
+func describeReader(call *gate.Call, row *readertable.Listed) readerBody {
 	request, f := row.Request, &row.Facts
 	body := readerBody{
 		Name: row.Name, Identity: row.Identity, State: row.State, Reason: row.Reason, ExitStatus: f.ExitStatus, Revision: row.Revision,

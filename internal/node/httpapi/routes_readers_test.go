@@ -83,7 +83,7 @@ func TestAWaitReportsOnceAndEndsWithinThirtySeconds(t *testing.T) {
 }
 
 func TestReadersNeedTheRightToReadThePrefix(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	table := a.keepReaders()
 	a.grant("app/", access.Read)
 	const header = "Conclave-Reader: r; state=rejected"

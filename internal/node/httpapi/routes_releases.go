@@ -11,10 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxReleaseBodyBytes has room for the longest prefix, all of it escaped.
+// maxReleaseBodyBytes limits the body of a PUT. It fits the longest prefix, escaped.
 const maxReleaseBodyBytes = 4 << 10
 
-// releaseParameters includes prefix. A release outside it counts as absent; see gate/layers.go.
+// releaseParameters are the query parameters of reads of releases and channels. An item outside the prefix
+// counts as absent; see gate/layers.go.
 var releaseParameters = append([]string{"prefix"}, readParameters...)
 
 type releaseBody struct {
@@ -39,36 +40,36 @@ func describeRelease(r *config.Release) releaseBody {
 
 // visibleReleases returns the readable releases within the query's prefix, oldest first.
 func visibleReleases(r *http.Request, to target) ([]*config.Release, config.Standing, error) {
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
-		return nil, standing, fmt.Errorf("read the releases of %s: %w", to.namespace, err)
+		return nil, meta, fmt.Errorf("read the releases of %s: %w", to.namespace, err)
 	}
 	var list []*config.Release
-	for _, one := range view.Releases(to.namespace) {
-		if to.call.Sees(to.query.Get("prefix"), gate.ReleaseExtent(one)) {
-			list = append(list, one)
+	for _, release := range view.Releases(to.namespace) {
+		if to.call.Sees(to.query.Get("prefix"), gate.ReleaseExtent(release)) {
+			list = append(list, release)
 		}
 	}
-	return list, standing, nil
+	return list, meta, nil
 }
 
 func (h *Handler) listReleases(w http.ResponseWriter, r *http.Request, to target) error {
-	list, standing, err := visibleReleases(r, to)
+	list, meta, err := visibleReleases(r, to)
 	if err != nil {
 		return err
 	}
-	writeList(w, standing, to.namespace, "releases", list, describeRelease)
+	writeList(w, meta, to.namespace, "releases", list, describeRelease)
 	return nil
 }
 
 func (h *Handler) getRelease(w http.ResponseWriter, r *http.Request, to target) error {
-	list, standing, err := visibleReleases(r, to)
+	list, meta, err := visibleReleases(r, to)
 	if err != nil {
 		return err
 	}
-	for _, one := range list {
-		if one.Name == to.name {
-			return writeJSON(w, standing, describeRelease(one))
+	for _, release := range list {
+		if release.Name == to.name {
+			return writeJSON(w, meta, describeRelease(release))
 		}
 	}
 	return fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, to.name, to.namespace, to.query.Get("prefix"))
@@ -104,7 +105,7 @@ func (h *Handler) putRelease(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	setLength(w.Header(), 0)
 	w.WriteHeader(http.StatusCreated)
 	return nil
@@ -121,7 +122,7 @@ func (h *Handler) deleteRelease(w http.ResponseWriter, r *http.Request, to targe
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

@@ -13,7 +13,7 @@ func withRelease(a *api) {
 }
 
 // afterRelease runs withRelease before each case's fault.
-func afterRelease(list []documented) []documented {
+func afterRelease(list []statusCase) []statusCase {
 	for i, d := range list {
 		list[i].fault, list[i].prepare = nil, func(a *api) {
 			if withRelease(a); d.fault != nil {
@@ -37,9 +37,9 @@ func usesOfRelease(name string) []request {
 	}
 }
 
-func releaseAnswers() (list []documented) {
+func releaseCases() (list []statusCase) {
 	const v1, v2 = "/v1/releases/pay/v1", "/v1/releases/pay/v2"
-	add := func(status int, code string, requests ...request) *documented {
+	add := func(status int, code string, requests ...request) *statusCase {
 		for _, q := range requests {
 			list = append(list, failure(q.method+" "+q.target+" "+code, nil, q, status, code, "rejected", status == 504))
 		}
@@ -59,7 +59,7 @@ func releaseAnswers() (list []documented) {
 	add(400, "invalid_revision", jsonPut(v2, `{"revision":18446744073709551615}`))
 	add(404, "key_not_found", jsonPut(v2, `{"prefix":"typo/"}`))
 	add(409, "release_exists", jsonPut(v1, "{}"))
-	add(410, "pruned", jsonPut(v2, `{"revision":1}`)).prepare = forget
+	add(410, "pruned", jsonPut(v2, `{"revision":1}`)).prepare = resetHistory
 	add(413, "too_large", jsonPut(v2, "{}"+strings.Repeat(" ", 4<<10)))
 	add(415, "unsupported_encoding", jsonPut(v2, "{}", "Content-Encoding: gzip"))
 	add(415, "unsupported_media_type", request{method: "PUT", target: v2, body: "{}"})

@@ -15,7 +15,7 @@ func TestEveryReadOfAReleaseOutlivesKeysAndHistory(t *testing.T) {
 	withRelease(a)
 	a.do(getOf("/v1/render/pay")).wantText(t, "released")
 	a.do(jsonPost("/v1/rollback/pay", `{"to":0}`)).want(t, 200, "-")
-	forget(a)
+	resetHistory(a)
 	base := a.serve()
 	for _, q := range []request{
 		getOf("/v1/kv/pay/a?release=v1"), oneKey("?release=v1"), getOf("/v1/render/pay?release=v1"),
@@ -38,7 +38,7 @@ func TestEveryReadOfAReleaseOutlivesKeysAndHistory(t *testing.T) {
 	send(t, base, getOf("/v1/render/pay?release=v1")).wantText(t, "other")
 }
 
-func TestAReleaseGivesNoRightsAndNoPartialAnswers(t *testing.T) {
+func TestReleaseGivesNoPermissionsOrPartialResults(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "secret")
 	a.put("app/k", "own")

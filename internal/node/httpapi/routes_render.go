@@ -21,21 +21,23 @@ var renderParameters = append([]string{
 	"prefix", "overlay", "key", "profile", "separator", "format", "names", "explain", "wait", "revision", "release", "channel",
 }, readParameters...)
 
-// renderRead is a read of a prefix as one document.
+// renderRead is a parsed request to render a prefix as one document, with its latest result. It implements
+// poller.
 type renderRead struct {
 	rendercache.Key
-	fresh config.ReadOptions
-	// known are the entity tags that the client has, nil without any.
-	known *tagList
-	wait  wait
-	gzip  bool
-	// channel is nil unless the render reads through one.
+	readOpts config.ReadOptions
+	// ifNoneMatch holds the ETags that the client has, or nil.
+	ifNoneMatch *tagList
+	wait        waitRequest
+	gzip        bool
+	// channel is nil unless the request names a channel.
 	channel *channelRead
-	// reader is nil without Conclave-Reader. reported is set after the first render.
-	reader   *readertable.Report
+	// reader is the report in the Conclave-Reader header, or nil.
+	reader *readertable.Report
+	// reported is set after the first render.
 	reported bool
-	// found is the last result.
-	found foundRender
+	// result is the latest result.
+	result renderResult
 }
 
 // getRender serves GET and HEAD of /v1/render/{namespace}.
@@ -44,34 +46,34 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	if err := read.readReader(r.Header); err != nil {
+	if err := read.parseReaderHeaders(r.Header); err != nil {
 		return err
 	}
-	if read.wait.longest > 0 {
+	if read.wait.timeout > 0 {
 		return h.poll(w, r, to, read.waitOptions(to.call), read)
 	}
-	if _, err := read.look(r.Context(), to.call, read.fresh); err != nil {
+	if _, err := read.readOnce(r.Context(), to.call, read.readOpts); err != nil {
 		return err
 	}
 	return read.reply(w)
 }
 
-func (q *renderRead) look(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (changed bool, err error) {
-	q.found, changed, err = q.find(ctx, call, fresh)
-	q.report(ctx, call, &q.found, err)
+func (q *renderRead) readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (changed bool, err error) {
+	q.result, changed, err = q.renderAndCompare(ctx, call, readOpts)
+	q.report(ctx, call, &q.result, err)
 	return changed || q.channel.endsWait(), err
 }
 
 func (q *renderRead) reply(w http.ResponseWriter) error {
-	if q.found.missing {
-		return &absentError{standing: q.found.standing, etag: absentTag[0], what: fmt.Errorf(
+	if q.result.missing {
+		return &absentError{standing: q.result.standing, etag: absentTag[0], cause: fmt.Errorf(
 			"%w: no layer has the file (looked for %.1024q); write it, or correct key, prefix and overlay", config.ErrNotFound, clipKeys(q.Sources()))}
 	}
-	q.send(w, q.found)
+	q.send(w, q.result)
 	return nil
 }
 
-// readRender understands a request for a rendered prefix. The guard has checked the prefixes.
+// readRender parses a render request. The permission check has already validated the prefixes.
 func readRender(r *http.Request, to target) (*renderRead, error) {
 	query := to.query
 	read := &renderRead{gzip: acceptsGzip(r)}
@@ -100,16 +102,16 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	if read.channel, err = readChannel(query); err != nil {
 		return nil, err
 	}
-	if read.fresh, err = readOptions(query); err != nil {
+	if read.readOpts, err = readOptions(query); err != nil {
 		return nil, err
 	}
-	if read.known, err = readTags(r.Header, "If-None-Match"); err != nil {
+	if read.ifNoneMatch, err = readTags(r.Header, "If-None-Match"); err != nil {
 		return nil, err
 	}
-	if fixed, err := readAsOf(to, &read.fresh); fixed || err != nil {
+	if fixed, err := readAsOf(to, &read.readOpts); fixed || err != nil {
 		return read, err
 	}
-	read.wait, err = readWait(r, to, read.known != nil)
+	read.wait, err = readWait(r, to, read.ifNoneMatch != nil)
 	return read, err
 }
 
@@ -166,11 +168,11 @@ func readNames(query url.Values, format document.Format) (keepCase bool, err err
 	}
 }
 
-// absentTag is the ETag of a file that no layer has, as of an absent key.
+// absentTag is the ETag of a file that no layer has. It equals an absent key's ETag.
 var absentTag = []string{`"0"`}
 
-// foundRender is the result of a render.
-type foundRender struct {
+// renderResult is the result of a render.
+type renderResult struct {
 	// doc must be released. It is nil if the client has the document, whose ETag is then tag.
 	doc                     *rendercache.Document
 	tag, keyCounts, sources []string
@@ -180,80 +182,80 @@ type foundRender struct {
 	standing config.Standing
 }
 
-// find renders the document, and reports whether it is new to the client.
-func (q *renderRead) find(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (found foundRender, changed bool, err error) {
-	doc, standing, err := q.render(ctx, call, fresh)
+// renderAndCompare renders the document, and reports whether it is new to the client.
+func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (result renderResult, changed bool, err error) {
+	doc, meta, err := q.render(ctx, call, readOpts)
 	if err != nil {
-		return foundRender{standing: standing}, false, err
+		return renderResult{standing: meta}, false, err
 	}
-	standing.Level = q.fresh.Level // A wait keeps the requested level; see gate.Wait.
+	meta.Level = q.readOpts.Level // A wait keeps the requested level; see gate.Wait.
 	if doc.Absent {
 		defer doc.Release()
-		found = foundRender{tag: absentTag, keyCounts: doc.KeyCounts, missing: !q.known.includes(absentTag[0], false), standing: standing}
-		return found, found.missing, nil
+		result = renderResult{tag: absentTag, keyCounts: doc.KeyCounts, missing: !q.ifNoneMatch.includes(absentTag[0], false), standing: meta}
+		return result, result.missing, nil
 	}
-	found = foundRender{doc: doc, keyCounts: doc.KeyCounts, sources: doc.Sources, compress: q.gzip && len(doc.Plain.Body) >= minGzipBytes, standing: standing}
-	found.tag = q.knownTag(doc.Plain.Tag, found.compress)
-	if found.tag != nil {
+	result = renderResult{doc: doc, keyCounts: doc.KeyCounts, sources: doc.Sources, compress: q.gzip && len(doc.Plain.Body) >= minGzipBytes, standing: meta}
+	result.tag = q.matchingTag(doc.Plain.Tag, result.compress)
+	if result.tag != nil {
 		doc.Release() // A wait need not keep the document in memory.
-		found.doc = nil
+		result.doc = nil
 	}
-	return found, found.doc != nil, nil
+	return result, result.doc != nil, nil
 }
 
 // send sends and releases the document, or answers 304.
-func (q *renderRead) send(w http.ResponseWriter, found foundRender) {
+func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	header := w.Header()
-	setStanding(header, found.standing)
-	header["Etag"], header["Conclave-Keys"], header["Vary"] = found.tag, found.keyCounts, varyEncoding
+	setMetaHeaders(header, result.standing)
+	header["Etag"], header["Conclave-Keys"], header["Vary"] = result.tag, result.keyCounts, varyEncoding
 	q.channel.setHeaders(header)
-	if found.sources != nil {
-		header["Conclave-Sources"] = found.sources
+	if result.sources != nil {
+		header["Conclave-Sources"] = result.sources
 	}
-	if q.wait.applied != "" {
-		header.Set("Preference-Applied", q.wait.applied)
+	if q.wait.preferenceApplied != "" {
+		header.Set("Preference-Applied", q.wait.preferenceApplied)
 	}
-	if found.doc == nil {
+	if result.doc == nil {
 		w.WriteHeader(http.StatusNotModified)
 		return
 	}
-	defer found.doc.Release()
-	encoded := &found.doc.Plain
-	if found.compress {
-		encoded = found.doc.Gzipped()
+	defer result.doc.Release()
+	encoded := &result.doc.Plain
+	if result.compress {
+		encoded = result.doc.Gzipped()
 	}
-	header["Etag"], header["Content-Type"], header["Content-Length"] = encoded.Tag, found.doc.Type, encoded.Length
-	for _, warning := range found.doc.Warnings {
+	header["Etag"], header["Content-Type"], header["Content-Length"] = encoded.Tag, result.doc.Type, encoded.Length
+	for _, warning := range result.doc.Warnings {
 		header.Add("Conclave-Warning", warning)
 	}
 	if encoded.Encoding != nil {
 		header["Content-Encoding"] = encoded.Encoding
 	}
-	found.doc.Send(w, encoded.Body, func() {
+	result.doc.Send(w, encoded.Body, func() {
 		// The blocked write fails, and the server closes the connection short of Content-Length.
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
 	})
 }
 
-// knownTag returns the ETag of a 304, or nil if the client has the document in no
-// encoding. A cache serves its copy with that tag, so the client must accept it.
-func (q *renderRead) knownTag(plain []string, compress bool) (tag []string) {
-	if q.known == nil {
+// matchingTag returns the ETag for a 304, or nil if the client doesn't have the document in any encoding. An
+// HTTP cache serves its copy with that ETag, so the ETag must belong to an encoding that the client accepts.
+func (q *renderRead) matchingTag(plain []string, compress bool) (tag []string) {
+	if q.ifNoneMatch == nil {
 		return nil
 	}
-	if q.known.any && compress {
+	if q.ifNoneMatch.any && compress {
 		return []string{rendercache.GzipTag(plain[0])}
 	}
-	if q.known.any {
+	if q.ifNoneMatch.any {
 		return plain
 	}
-	for _, known := range q.known.tags {
-		if !rendercache.SameContent(known.opaque, plain[0]) {
+	for _, clientTag := range q.ifNoneMatch.tags {
+		if !rendercache.SameContent(clientTag.opaque, plain[0]) {
 			continue
 		}
 		tag = plain
-		if compress && known.opaque != plain[0] {
-			return []string{known.opaque}
+		if compress && clientTag.opaque != plain[0] {
+			return []string{clientTag.opaque}
 		}
 	}
 	return tag

@@ -106,7 +106,7 @@ func TestACachedAnswerEqualsAFreshOne(t *testing.T) {
 	tier.CI(t)
 	seen := map[string]int{}
 	for seed := range tier.Size[uint64](4, 100) {
-		h := &cacheHistory{api: guarded(t), Rand: rand.New(rand.NewPCG(seed, 0))}
+		h := &cacheHistory{api: newEnforcedAPI(t), Rand: rand.New(rand.NewPCG(seed, 0))}
 		h.keepLittleHistory()
 		h.grant("", access.Read)
 		h.save()
@@ -114,7 +114,7 @@ func TestACachedAnswerEqualsAFreshOne(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		fresh, tags := &api{handler: uncached}, map[string]string{}
+		readOpts, tags := &api{handler: uncached}, map[string]string{}
 		for step := range 500 {
 			if kind, err := h.step(); err == nil {
 				seen[kind]++
@@ -127,7 +127,7 @@ func TestACachedAnswerEqualsAFreshOne(t *testing.T) {
 				if uncached.DropCaches(); uncached.RenderedBytes() != 0 {
 					t.Fatal("a document was not released")
 				}
-				got, want := h.app(q), fresh.app(q)
+				got, want := h.app(q), readOpts.app(q)
 				if comparableReply(t, got) != comparableReply(t, want) {
 					t.Fatalf("seed %d, step %d, %v:\ncached %v\nfresh  %v", seed, step, q, got, want)
 				}
@@ -181,7 +181,7 @@ func TestAChangeIsRenderedAndCompressedOnceFor5000Waiters(t *testing.T) {
 			a.put(fmt.Sprint("base/", i), "1")
 		}
 		known := "If-None-Match: " + a.do(getOf(layered, withGzip)).header.Get("ETag")
-		var waiters []*polling
+		var waiters []*pendingPoll
 		for range 5000 {
 			waiters = append(waiters, a.poll(layered+"&wait=60s", known, withGzip))
 		}

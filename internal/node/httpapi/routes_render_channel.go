@@ -15,18 +15,19 @@ import (
 
 var varyReader = []string{"Accept-Encoding, Conclave-Reader, Conclave-Reader-Facts"}
 
-// channelRead is the part of a render that reads through a channel.
+// channelRead holds the state of a render whose release is chosen by a channel.
 type channelRead struct {
 	name string
 	// served is the result of the last render.
 	served gate.Served
-	// advises is set for a reader with facts, and uncounted if its reports don't count.
-	advises, uncounted bool
-	// moved is set once a named reader must poll again, even if its document is unchanged.
-	moved bool
+	// sendsAdvice is set if the reader sent Conclave-Reader-Facts, and so gets the Conclave-Channel header.
+	// uncounted is set if the channel ignores the reader's reports.
+	sendsAdvice, uncounted bool
+	// mustRepoll is set once a named reader must poll again, even if its document is unchanged.
+	mustRepoll bool
 }
 
-// readChannel returns nil for a render without the parameter channel.
+// readChannel parses the parameter channel. It returns nil if the parameter is absent.
 func readChannel(query url.Values) (*channelRead, error) {
 	if !query.Has("channel") {
 		return nil, nil
@@ -37,39 +38,39 @@ func readChannel(query url.Values) (*channelRead, error) {
 	return &channelRead{name: query.Get("channel")}, config.CheckChannelName(query.Get("channel"))
 }
 
-// waitOptions returns what a render waits for. A release never changes, so a channel's
+// waitOptions returns the options of a long poll. A release never changes, so a channel's
 // reader waits only for the channel.
 func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
-		return gate.WaitOptions{Scopes: q.Scopes(), Longest: q.wait.longest, Fresh: q.fresh}
+		return gate.WaitOptions{Scopes: q.Scopes(), Longest: q.wait.timeout, Fresh: q.readOpts}
 	}
-	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.longest {
-		q.wait = wait{longest: limit}
+	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
+		q.wait = waitRequest{timeout: limit}
 	}
-	return gate.WaitOptions{Scopes: []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)}, Longest: q.wait.longest, Fresh: q.fresh}
+	return gate.WaitOptions{Scopes: []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)}, Longest: q.wait.timeout, Fresh: q.readOpts}
 }
 
 // render returns the document, which the caller must release.
-func (q *renderRead) render(ctx context.Context, call *gate.Call, fresh config.ReadOptions) (*rendercache.Document, config.Standing, error) {
+func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (*rendercache.Document, config.Standing, error) {
 	c := q.channel
 	if c == nil {
-		return call.Render(ctx, q.Key, fresh)
+		return call.Render(ctx, q.Key, readOpts)
 	}
-	doc, standing, served, err := call.RenderChannel(ctx, q.Key, fresh, c.name, q.reader)
+	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
 	// A reader reports only at the start of a poll, and must learn that its candidate became stable.
-	c.moved = q.reader != nil && (c.served.Release != "" && served.Choice != c.served.Choice || served.MaxWait < q.wait.longest)
+	c.mustRepoll = q.reader != nil && (c.served.Release != "" && served.Choice != c.served.Choice || served.MaxWait < q.wait.timeout)
 	c.served = served
-	c.advises = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
-	if c.advises {
+	c.sendsAdvice = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
+	if c.sendsAdvice {
 		c.uncounted = !call.Reports(served.Channel) || !call.MayReport(served.Channel, q.Layers)
 	}
-	return doc, standing, err
+	return doc, meta, err
 }
 
 // endsWait reports whether a wait ends without a new document.
-func (c *channelRead) endsWait() bool { return c != nil && c.moved }
+func (c *channelRead) endsWait() bool { return c != nil && c.mustRepoll }
 
-// setHeaders names the release. A nil channelRead sets nothing.
+// setHeaders sets the headers that describe the served release and its channel. A nil channelRead sets nothing.
 func (c *channelRead) setHeaders(header http.Header) {
 	if c == nil {
 		return
@@ -80,12 +81,13 @@ func (c *channelRead) setHeaders(header http.Header) {
 	}
 	header["Conclave-Release"] = []string{release}
 	header["Vary"] = varyReader
-	if c.advises {
+	if c.sendsAdvice {
 		header["Conclave-Channel"] = []string{c.advice()}
 	}
 }
 
-// advice returns the value of the header Conclave-Channel.
+// advice returns the Conclave-Channel header, which gives a reader the channel's policy and its own role in the
+// rollout.
 func (c *channelRead) advice() string {
 	s, p := &c.served, &c.served.Channel.Policy
 	advice := fmt.Appendf(nil, "level=%d; bake-ms=%d; timeout-ms=%d; silence-ms=%d; tolerance=%d",
@@ -111,7 +113,8 @@ func (c *channelRead) advice() string {
 	return string(advice)
 }
 
-// RenderFailure names the key and field for which Compare found a request broken, or returns "".
+// RenderFailure names the key and field that keep a channel's candidate from rendering for a reader, or returns
+// "". Call it after Compare has returned rollout.Broken.
 func (h *Handler) RenderFailure(
 	ctx context.Context, view *config.View, c *config.Channel, r *readertable.Request,
 ) string {

@@ -74,7 +74,7 @@ func TestAReaderWaitsForAFileAndLearnsOfALostSource(t *testing.T) {
 }
 
 func TestAFileNeedsReadOnItsKeysAlone(t *testing.T) {
-	a := guarded(t)
+	a := newEnforcedAPI(t)
 	a.put("base/app.yaml", "a: 1\n")
 	allow := func(keys ...string) {
 		rules := appMay("", access.Read)

@@ -15,7 +15,7 @@ import (
 const layered = "/v1/render/pay?prefix=base/&overlay=prod/&overlay=eu/"
 
 func TestLayersAreReadAtOneRevisionAndExplained(t *testing.T) {
-	a := guarded(t, access.Read, access.Write)
+	a := newEnforcedAPI(t, access.Read, access.Write)
 	first := a.put("base/a", "1")
 	a.put("base/b", "1")
 	a.app(request{method: "PUT", target: "/v1/kv/pay/prod/b", body: "2"})
@@ -52,7 +52,7 @@ func TestAWaitCoversEveryOverlayWithOneWatch(t *testing.T) {
 
 func TestEveryLayerNeedsRead(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		a := guarded(t)
+		a := newEnforcedAPI(t)
 		allow := func(keys ...string) {
 			rules := appMay("", access.Read)
 			rules[0].Keys = keys

@@ -15,7 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-// remove deletes a key past the HTTP API.
+// remove deletes a key directly in the store.
 func (a *api) remove(key string) {
 	a.t.Helper()
 	if _, err := a.store.Delete(context.Background(), config.Delete{Namespace: "pay", Key: key}); err != nil {
@@ -55,7 +55,7 @@ func TestTheTagOfARenderedPrefixChangesExactlyWhenItsBytesDo(t *testing.T) {
 	a := newAPI(t, nil)
 	base := a.serve()
 	tags := map[string]string{}
-	look := func(query string) {
+	readOnce := func(query string) {
 		t.Helper()
 		got := send(t, base, request{method: "GET", target: "/v1/render/pay?prefix=api/" + query})
 		got.want(t, 200, "-")
@@ -73,17 +73,17 @@ func TestTheTagOfARenderedPrefixChangesExactlyWhenItsBytesDo(t *testing.T) {
 		func() { a.put("api/b", "1") }, func() { a.remove("api/b") }, func() { a.put("api/a", "1") }, func() { a.remove("api/a") },
 	} {
 		change()
-		look("")
-		look("&consistency=local")
-		look("&format=yaml")
-		look("&format=env")
+		readOnce("")
+		readOnce("&consistency=local")
+		readOnce("&format=yaml")
+		readOnce("&format=env")
 	}
 	if len(tags) != 3*4-1 { // JSON and YAML of nothing are alike
 		t.Errorf("%d documents: %q", len(tags), tags)
 	}
 }
 
-func TestARenderedPrefixCanBeOfThePast(t *testing.T) {
+func TestRenderAtPastRevision(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("a", "1")
 	a.put("b", "1")
@@ -114,7 +114,7 @@ func TestKeysThatCannotBeOneDocumentAreNamedWithoutTheirValues(t *testing.T) {
 		"prefix=one/&format=env": {`"one/a-b"`, `"one/a_b"`}, "prefix=shell/&format=env": {`"shell/path"`}, "prefix=nul/&format=env": {`"nul/a"`},
 		"prefix=type/": {`"type/a"`},
 	} {
-		for range 2 { // made, and kept
+		for range 2 { // The second response comes from the cache.
 			got := send(t, base, request{method: "GET", target: "/v1/render/pay?" + query})
 			got.wantProblem(t, 409, "render_conflict")
 			for _, key := range keys {
@@ -147,7 +147,7 @@ func TestAWaitingRenderIsAnsweredWhenItsBytesChange(t *testing.T) {
 			t.Fatal("answered before the bytes changed")
 		}
 		a.put("api/b", "2")
-		for p, applied := range map[*polling]string{linear: "", wish: "wait=60"} {
+		for p, applied := range map[*pendingPoll]string{linear: "", wish: "wait=60"} {
 			got := <-p.answer
 			got.want(t, 200, `{"a":"1","b":"2"}`+"\n")
 			got.wantHeader(t, map[string]string{"Conclave-Revision": "4", "Preference-Applied": applied})
@@ -159,7 +159,7 @@ func TestAWaitingRenderIsAnsweredWhenItsBytesChange(t *testing.T) {
 	})
 }
 
-func TestAWaitingRenderIsToldThatTheKeysAreNoDocumentAnyMore(t *testing.T) {
+func TestWaitingRenderReportsConflict(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
 		a.put("api/a", "1")
@@ -171,9 +171,8 @@ func TestAWaitingRenderIsToldThatTheKeysAreNoDocumentAnyMore(t *testing.T) {
 	})
 }
 
-// TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries: with no turn to be had,
-// a document that was made is served all the same, and no other.
-func TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries(t *testing.T) {
+// While no parser is free, only cached documents are served.
+func TestIdenticalRendersShareOneDocument(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxDocuments = 1 })
 		a.put("api/a", "1")
@@ -181,7 +180,7 @@ func TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries(t *testing.T) {
 		ask := func(query string) reply { return a.do(request{method: "GET", target: "/v1/render/pay?" + query}) }
 		ask("prefix=api/").want(t, 200, "{\"a\":\"1\"}\n")
 		if !a.handler.OccupyDocuments(1) {
-			t.Fatal("the turn was not given back")
+			t.Fatal("the parser was not released")
 		}
 		a.put("b", "2")
 		ask("prefix=api/").want(t, 200, "{\"a\":\"1\"}\n")
@@ -192,7 +191,7 @@ func TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries(t *testing.T) {
 		if waited := time.Since(began); waited != 10*time.Second {
 			t.Errorf("two requests were refused after %v, want after the time of two reads", waited)
 		}
-		// Many come, and the first of them leaves before its turn.
+		// Many requests wait, and the first is canceled before it gets a parser.
 		ctx, leave := context.WithCancel(context.Background())
 		var all sync.WaitGroup
 		all.Go(func() {
@@ -210,7 +209,7 @@ func TestADocumentIsMadeOnceForAllWhoWantItOfTheSameEntries(t *testing.T) {
 		a.handler.LeaveDocuments(1)
 		all.Wait()
 		if !a.handler.OccupyDocuments(1) {
-			t.Error("a turn was not given back")
+			t.Error("a parser was not released")
 		}
 	})
 }
@@ -231,10 +230,10 @@ func TestRenderedPrefixesInMemoryAreLimitedTogether(t *testing.T) {
 	}
 }
 
-// renderRefusals are what a rendered prefix alone is refused for.
-func renderRefusals() (list []documented) {
+// renderErrorCases returns the error cases that are specific to renders.
+func renderErrorCases() (list []statusCase) {
 	add := func(status int, code string, requests ...request) {
-		list = append(list, refused(status, code, requests...)...)
+		list = append(list, errorCases(status, code, requests...)...)
 	}
 	at := func(target string, header ...string) request {
 		return request{method: "GET", target: target, header: header}

@@ -36,7 +36,7 @@ type undoHead struct {
 
 // postRevert serves /v1/revert/{namespace}.
 func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) error {
-	dryRun, err := flag(to.query, "dry-run")
+	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
 		return err
 	}
@@ -62,9 +62,9 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 			return problem.Harmless(err)
 		}
 		defer h.gate.LeaveLargeRead()
-		plan, standing, err := to.call.TryRevert(r.Context(), revert)
+		plan, meta, err := to.call.TryRevert(r.Context(), revert)
 		if err == nil {
-			writePreview(w, standing, revert, plan)
+			writePreview(w, meta, revert, plan)
 		}
 		return err
 	}
@@ -72,10 +72,11 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return err
 	}
-	return writeJSON(w, written(result), client.RevertResult{Reverted: revert.Revision, Revision: result.Revision, Changed: int(result.Changes)})
+	return writeJSON(w, metaOfWrite(result), client.RevertResult{Reverted: revert.Revision, Revision: result.Revision, Changed: int(result.Changes)})
 }
 
-func writePreview(w http.ResponseWriter, standing config.Standing, revert config.Revert, plan config.RevertPlan) {
+// writePreview responds to a revert's dry run with the changes that the revert would make.
+func writePreview(w http.ResponseWriter, meta config.Standing, revert config.Revert, plan config.RevertPlan) {
 	var shown []config.Undo
 	size := 0
 	for _, u := range plan.Undos[:min(len(plan.Undos), maxPreviewKeys)] {
@@ -90,15 +91,15 @@ func writePreview(w http.ResponseWriter, standing config.Standing, revert config
 		shown = append(shown, u)
 	}
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
-	d := newDocument(w, standing, jsonMediaType)
-	d.open(previewHead{
-		Namespace: revert.Namespace, Reverts: revert.Revision, Revision: standing.Revision,
+	d := newJSONWriter(w, meta, jsonMediaType)
+	d.openObject(previewHead{
+		Namespace: revert.Namespace, Reverts: revert.Revision, Revision: meta.Revision,
 		Time: formatMillis(plan.TimeMillis), By: plan.Author, Reason: plan.Reason, Changed: len(plan.Undos), Conflicts: plan.Conflicts,
 	})
-	d.each("changes", len(shown), func(i int) {
+	d.array("changes", len(shown), func(i int) {
 		u := shown[i]
-		d.open(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict, Refusal: u.Refusal})
-		d.sides(revert.Namespace, u.Now, u.Then)
+		d.openObject(undoHead{Key: u.Key, Change: changeName(u.Now, u.Then), Conflict: u.Conflict, Refusal: u.Refusal})
+		d.beforeAndAfter(revert.Namespace, u.Now, u.Then)
 		if u.Merged != nil {
 			d.text(`,"merged":`)
 			d.entry(revert.Namespace, u.Merged)

@@ -35,7 +35,7 @@ func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to targe
 			return err
 		}
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("list the revisions of %s/%s: %w", to.namespace, o.Prefix, err)
 	}
@@ -43,7 +43,7 @@ func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to targe
 	if err != nil {
 		return err
 	}
-	d := newDocument(w, standing, jsonMediaType)
+	d := newJSONWriter(w, meta, jsonMediaType)
 	d.text(`{"revisions":[`)
 	for i := range page.Revisions {
 		if i > 0 {

@@ -10,8 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxRollbackBytes is the size of the largest body of a rollback: the longest
-// prefix and reason, all of them escaped.
+// maxRollbackBytes limits a rollback's body. It fits the longest prefix and reason, escaped.
 const maxRollbackBytes = 16 << 10
 
 // rollbackBody is the body of a rollback.
@@ -41,7 +40,7 @@ func (b *rollbackBody) setTarget(rollback *config.Rollback) error {
 
 // postRollback serves /v1/rollback/{namespace}.
 func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target) error {
-	dryRun, err := flag(to.query, "dry-run")
+	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
 		return err
 	}
@@ -73,7 +72,7 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 		return err
 	}
 	if dryRun {
-		return tryRollback(r.Context(), w, to.call, rollback, hiderOf(r, to))
+		return tryRollback(r.Context(), w, to.call, rollback, sensitiveFilter(r, to))
 	}
 	result, err := to.call.Rollback(r.Context(), rollback)
 	if err != nil {
@@ -82,19 +81,19 @@ func (h *Handler) postRollback(w http.ResponseWriter, r *http.Request, to target
 	if rollback.ToRelease != "" {
 		rollback.To = result.Current
 	}
-	return writeJSON(w, written(result), client.RollbackResult{To: rollback.To, Revision: result.Revision, Changed: int(result.Changes)})
+	return writeJSON(w, metaOfWrite(result), client.RollbackResult{To: rollback.To, Revision: result.Revision, Changed: int(result.Changes)})
 }
 
-// tryRollback answers as the rollback would be answered now, with the first page of
-// what it would change, and changes nothing. GET /v1/diff has the other pages.
-func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback, hides hider) error {
-	view, standing, err := call.TryRollback(ctx, rollback)
+// tryRollback serves the dry run of a rollback. It responds with the first page of the changes that the rollback
+// would make. GET /v1/diff serves the other pages.
+func tryRollback(ctx context.Context, w http.ResponseWriter, call *gate.Call, rollback config.Rollback, hides hideFunc) error {
+	view, meta, err := call.TryRollback(ctx, rollback)
 	if err != nil {
 		return err
 	}
 	o := config.DiffOptions{Prefix: rollback.Prefix, From: view.Revision, To: rollback.To, ToRelease: rollback.ToRelease}
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
-	if err := writeDiff(w, view, standing, rollback.Namespace, o, hides); err != nil {
+	if err := writeDiff(w, view, meta, rollback.Namespace, o, hides); err != nil {
 		return problem.Harmless(err)
 	}
 	return nil

@@ -18,7 +18,7 @@ import (
 // actionBody is a request to a rollout.
 type actionBody gate.RolloutAction
 
-// check refuses the fields that the action would ignore.
+// check validates the action, and refuses fields that the action would ignore.
 func (b *actionBody) check() error {
 	used := actionBody{Action: b.Action, Rollout: b.Rollout}
 	fields := "rollout"
@@ -116,7 +116,7 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	return replyChannel(w, r, to, result)
 }
 
-// permission returns what the action needs on its channel. An approver only reads.
+// permission returns the permission that the action needs on its channel. An approval needs only read.
 func (b *actionBody) permission() access.Right {
 	if b.Action == gate.ActionApprove {
 		return access.Read
@@ -131,15 +131,15 @@ func (b *actionBody) admit(r *http.Request, to target) error {
 	if err != nil || b.Action != gate.ActionApprove {
 		return err
 	}
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err == nil && (condition == config.Precondition{} || condition == config.IfExists()) {
 		return problem.Malformed.Because("approve needs If-Match with the channel's revision from before you read the diff")
 	}
 	return err
 }
 
-// checkUndo refuses an undo after a withdrawal, unless the caller has seen the channel.
-// It probably means the withdrawn change, and would revert the good one before it.
+// checkUndo refuses an undo after a withdrawal, unless the request names the rollout or has If-Match. The caller
+// probably wants to undo the withdrawn change, but would revert the good change before it.
 func (b *actionBody) checkUndo(c *config.Channel, conditional bool) error {
 	if b.Action != "undo" || b.Rollout != 0 || conditional || c.Rollout.State != config.RolloutWithdrawn || c.Previous.Name == "" {
 		return nil

@@ -118,7 +118,7 @@ func TestNobodyApprovesTheirOwnChange(t *testing.T) {
 			r.ok("a", writeOf("app/k", "new"))
 			r.ok("b", actionOf("start"))
 			r.ok("b", writeOf("app/k", "later"))
-			if forget(r.api); r.store.Current().Oldest() <= written {
+			if resetHistory(r.api); r.store.Current().Oldest() <= written {
 				r.t.Fatal("history still holds the write")
 			}
 		}, "changed app/k"},
@@ -212,7 +212,7 @@ func TestAnApprovalThatRacesAStartCoversNothing(t *testing.T) {
 	r.wantServed("first")
 }
 
-func TestOnlyTheRightAccessChangesAGuard(t *testing.T) {
+func TestChangingApproversNeedsAccessPermission(t *testing.T) {
 	r := newReview(t)
 	r.publish("first")
 	r.ok("a", jsonPut(liveChannel, guardedPolicy))

@@ -13,7 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// schemaMediaType is what an attached schema is sent as.
+// schemaMediaType is the Content-Type of a schema in a response.
 const schemaMediaType = "application/schema+json"
 
 // schemasBody lists the schemas of a namespace, without their documents.
@@ -29,18 +29,18 @@ type schemaBody struct {
 	Bytes    int    `json:"bytes"`
 }
 
-// viewFor returns a view that is as fresh as the query demands.
+// viewFor returns a view of the store with the consistency that the query asks for.
 func viewFor(r *http.Request, to target) (*config.View, config.Standing, error) {
-	fresh, err := readOptions(to.query)
+	readOpts, err := readOptions(to.query)
 	if err != nil {
 		return nil, config.Standing{}, err
 	}
-	return to.call.View(r.Context(), fresh)
+	return to.call.View(r.Context(), readOpts)
 }
 
 // listSchemas serves GET of /v1/schemas/{namespace}.
 func (h *Handler) listSchemas(w http.ResponseWriter, r *http.Request, to target) error {
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("list the schemas of %s: %w", to.namespace, err)
 	}
@@ -51,38 +51,38 @@ func (h *Handler) listSchemas(w http.ResponseWriter, r *http.Request, to target)
 			Time: time.UnixMilli(int64(s.TimeMillis)).UTC().Format(time.RFC3339Nano),
 		})
 	}
-	return writeJSON(w, standing, body)
+	return writeJSON(w, meta, body)
 }
 
 // getSchema serves GET of /v1/schemas/{namespace}/{prefix}.
 func (h *Handler) getSchema(w http.ResponseWriter, r *http.Request, to target) error {
-	known, err := readTags(r.Header, "If-None-Match")
+	ifNoneMatch, err := readTags(r.Header, "If-None-Match")
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get the schema of %s/%s: %w", to.namespace, to.name, err)
 	}
 	attached := view.Schema(to.namespace, to.name)
 	if attached == nil {
-		return &absentError{standing: standing, etag: etag(0, formRaw), what: noSchema(to)}
+		return &absentError{standing: meta, etag: etag(0, formRaw), cause: noSchema(to)}
 	}
-	return writeTagged(w, standing, known, etag(attached.Revision, formRaw), schemaMediaType, attached.Document)
+	return writeWithETag(w, meta, ifNoneMatch, etag(attached.Revision, formRaw), schemaMediaType, attached.Document)
 }
 
-// writeTagged sends a document with its entity tag, or 304 when the client has it.
-func writeTagged(w http.ResponseWriter, standing config.Standing, known *tagList, tag, mediaType string, document []byte) error {
+// writeWithETag sends a body with its ETag, or 304 if the client already has it.
+func writeWithETag(w http.ResponseWriter, meta config.Standing, ifNoneMatch *tagList, tag, mediaType string, document []byte) error {
 	header := w.Header()
-	setStanding(header, standing)
+	setMetaHeaders(header, meta)
 	header["Etag"] = []string{tag}
-	if known.includes(tag, true) {
+	if ifNoneMatch.includes(tag, true) {
 		w.WriteHeader(http.StatusNotModified)
 		return nil
 	}
 	header["Content-Type"] = []string{mediaType}
 	setLength(header, len(document))
-	_, _ = w.Write(document) // the client may be gone; there is nobody else to tell
+	_, _ = w.Write(document) // A write error means that the client has disconnected.
 	return nil
 }
 
@@ -94,13 +94,13 @@ func noSchema(to target) error {
 func (h *Handler) putSchema(w http.ResponseWriter, r *http.Request, to target) error {
 	attach := config.AttachSchema{Namespace: to.namespace, Prefix: to.name}
 	var err error
-	if attach.If, err = precondition(r.Header); err != nil {
+	if attach.If, err = readPrecondition(r.Header); err != nil {
 		return err
 	}
 	if attach.Idempotency, err = readIdempotencyKey(r.Header); err != nil {
 		return err
 	}
-	dryRun, err := flag(to.query, "dry-run")
+	dryRun, err := readFlag(to.query, "dry-run")
 	if err != nil {
 		return err
 	}
@@ -120,17 +120,17 @@ func (h *Handler) putSchema(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
-	writtenOver(w, result)
+	writeUpsertResult(w, result)
 	return nil
 }
 
-// trySchema answers as putSchema would, and attaches nothing.
+// trySchema serves the dry run of putSchema.
 func trySchema(ctx context.Context, w http.ResponseWriter, call *gate.Call, attach config.AttachSchema) error {
 	result, err := call.TryAttachSchema(ctx, attach)
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
 	setLength(w.Header(), 0)
 	if result.Current == 0 {
@@ -139,11 +139,11 @@ func trySchema(ctx context.Context, w http.ResponseWriter, call *gate.Call, atta
 	return nil
 }
 
-// writtenOver answers a write of what has a revision and no version: 201 if there
-// was nothing before.
-func writtenOver(w http.ResponseWriter, result config.Result) {
+// writeUpsertResult responds to a write of a schema or of settings, which have a revision but no version. The
+// status is 201 if the write created the resource.
+func writeUpsertResult(w http.ResponseWriter, result config.Result) {
 	header := w.Header()
-	setStanding(header, written(result))
+	setMetaHeaders(header, metaOfWrite(result))
 	header["Etag"] = []string{etag(result.Revision, formRaw)}
 	setLength(header, 0)
 	if result.Current == 0 {
@@ -151,11 +151,11 @@ func writtenOver(w http.ResponseWriter, result config.Result) {
 	}
 }
 
-// deleteSchema takes a schema off its prefix.
+// deleteSchema detaches a schema from its prefix.
 func (h *Handler) deleteSchema(w http.ResponseWriter, r *http.Request, to target) error {
 	detach := config.DetachSchema{Namespace: to.namespace, Prefix: to.name}
 	var err error
-	if detach.If, err = precondition(r.Header); err != nil {
+	if detach.If, err = readPrecondition(r.Header); err != nil {
 		return err
 	}
 	if detach.Idempotency, err = readIdempotencyKey(r.Header); err != nil {
@@ -168,15 +168,15 @@ func (h *Handler) deleteSchema(w http.ResponseWriter, r *http.Request, to target
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }
 
-// violations returns what an error says of values and schemas, nil when nothing.
+// violations returns the schema violations in an error, or nil.
 func violations(err error) (list []client.Violation) {
-	if wrong := (*config.SchemaError)(nil); errors.As(err, &wrong) {
-		for _, v := range wrong.Violations {
+	if schemaErr := (*config.SchemaError)(nil); errors.As(err, &schemaErr) {
+		for _, v := range schemaErr.Violations {
 			list = append(list, client.Violation{
 				Pointer: v.InstancePointer, SchemaPointer: v.SchemaPointer, Message: v.Message,
 			})

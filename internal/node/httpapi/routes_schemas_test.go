@@ -63,7 +63,7 @@ func TestAValueThatDoesNotSatisfyItsSchemaIsRefusedWithPlacesAndWithoutValues(t 
 	base := a.serve()
 	send(t, base, jsonPut("/v1/kv/pay/db/main", `{"port":1}`)).want(t, 201, "")
 	send(t, base, jsonPut("/v1/schemas/pay/db/", portSchema)).want(t, 201, "")
-	patch := elsewhere(patchOf(`{"port":"secret"}`, "If-Match: *"), "/v1/kv/pay/db/main")
+	patch := withTarget(patchOf(`{"port":"secret"}`, "If-Match: *"), "/v1/kv/pay/db/main")
 	dry := patch
 	dry.target += "?dry-run=1"
 	for name, c := range map[string]struct {
@@ -88,7 +88,7 @@ func TestAValueThatDoesNotSatisfyItsSchemaIsRefusedWithPlacesAndWithoutValues(t 
 				t.Errorf("errors %v, want %v", list, want)
 			}
 			if strings.Contains(got.body, "secret") || strings.Contains(a.log.String(), "secret") {
-				t.Errorf("the value is told: %s", got.body)
+				t.Errorf("the error quotes the value: %s", got.body)
 			}
 		})
 	}
@@ -121,11 +121,11 @@ func TestASchemaSentAgainWithItsKeyIsAttachedOnce(t *testing.T) {
 	first.want(t, 201, "")
 	send(t, base, request{method: "DELETE", target: "/v1/schemas/pay/db/"}).want(t, 204, "")
 	a.putJSON("db/a", `[]`) // which no longer satisfies it
-	sameAnswer(t, first, send(t, base, attach))
+	wantSameResult(t, first, send(t, base, attach))
 	send(t, base, request{method: "GET", target: "/v1/schemas/pay/db/"}).wantProblem(t, 404, "schema_not_found")
 }
 
-// attach puts a schema into the store past the HTTP API.
+// attach attaches a schema directly in the store.
 func attach(a *api) {
 	if _, err := a.store.AttachSchema(context.Background(), config.AttachSchema{Namespace: "pay", Prefix: "db/", Document: []byte("{}")}); err != nil {
 		a.t.Fatal(err)
@@ -139,8 +139,8 @@ func refuseAll(a *api) {
 	}
 }
 
-// schemaAnswers are what the endpoints of schemas alone answer.
-func schemaAnswers() []documented {
+// schemaCases returns the cases that are specific to the schema routes.
+func schemaCases() []statusCase {
 	get := request{method: "GET", target: "/v1/schemas/pay/db/"}
 	known := get
 	known.header = []string{"If-None-Match: *"}
@@ -151,7 +151,7 @@ func schemaAnswers() []documented {
 	}
 	txn := jsonPost("/v1/txn", `{"namespace":"pay","then":[{"op":"put","key":"db/x","text":"1"}]}`)
 	outcome := func(o config.Outcome) func(*fakeReplicator) { return func(f *fakeReplicator) { f.outcome = o } }
-	return slices.Concat([]documented{
+	return slices.Concat([]statusCase{
 		{name: "list of schemas", request: request{method: "GET", target: "/v1/schemas/pay"}, status: 200, prepare: attach},
 		{name: "schema", request: get, status: 200, prepare: attach},
 		{name: "unchanged schema", request: known, status: 304, prepare: attach},
@@ -195,19 +195,19 @@ func schemaAnswers() []documented {
 			prepare: refuseAll,
 		},
 	},
-		refused(422, "schema_violation", jsonPut("/v1/schemas/pay/a", `{"properties":{"v":false}}`)),
-		refused(404, "schema_not_found", get, gone),
-		refused(400, "invalid_namespace", at("GET", "/v1/schemas/Pay"), at("GET", "/v1/schemas/"), at("GET", "/v1/schemas/Pay/a"), at("PUT", "/v1/schemas/Pay/a"), at("DELETE", "/v1/schemas//a")),
-		refused(400, "invalid_prefix", at("GET", "/v1/schemas/pay//a"), at("PUT", "/v1/schemas/pay/a//"), at("DELETE", "/v1/schemas/pay/a/../b")),
-		refused(400, "invalid_schema", put(""), put("{"), put("[]"), put(`{"type":"text"}`), put(`{"$ref":"http://evil.example/x"}`)),
-		refused(400, "invalid_idempotency_key", put("{}", "Idempotency-Key: "), at("DELETE", get.target, "Idempotency-Key: ")),
-		refused(400, "malformed", put("{}", `If-Match: "1"`, "If-None-Match: *"), at("GET", get.target, "If-None-Match: 1"), at("DELETE", get.target, "If-Match: 1")),
-		refused(400, "unsupported", at("GET", get.target+"?revision=1"), put("{}", `If-None-Match: "1"`), at("GET", "/v1/schemas/pay", "If-None-Match: *")),
-		refused(405, "method_not_allowed", at("PUT", "/v1/schemas/pay"), at("PATCH", get.target), at("POST", get.target)),
-		refused(412, "revision_mismatch", put("{}", `If-Match: "9"`), at("DELETE", get.target, "If-Match: *")),
-		refused(413, "too_large", put(strings.Repeat(" ", config.MaxSchemaBytes+1))),
-		refused(415, "unsupported_media_type", request{method: "PUT", target: get.target, body: "{}"}),
-		refused(415, "unsupported_encoding", put("{}", "Content-Encoding: gzip")),
+		errorCases(422, "schema_violation", jsonPut("/v1/schemas/pay/a", `{"properties":{"v":false}}`)),
+		errorCases(404, "schema_not_found", get, gone),
+		errorCases(400, "invalid_namespace", at("GET", "/v1/schemas/Pay"), at("GET", "/v1/schemas/"), at("GET", "/v1/schemas/Pay/a"), at("PUT", "/v1/schemas/Pay/a"), at("DELETE", "/v1/schemas//a")),
+		errorCases(400, "invalid_prefix", at("GET", "/v1/schemas/pay//a"), at("PUT", "/v1/schemas/pay/a//"), at("DELETE", "/v1/schemas/pay/a/../b")),
+		errorCases(400, "invalid_schema", put(""), put("{"), put("[]"), put(`{"type":"text"}`), put(`{"$ref":"http://evil.example/x"}`)),
+		errorCases(400, "invalid_idempotency_key", put("{}", "Idempotency-Key: "), at("DELETE", get.target, "Idempotency-Key: ")),
+		errorCases(400, "malformed", put("{}", `If-Match: "1"`, "If-None-Match: *"), at("GET", get.target, "If-None-Match: 1"), at("DELETE", get.target, "If-Match: 1")),
+		errorCases(400, "unsupported", at("GET", get.target+"?revision=1"), put("{}", `If-None-Match: "1"`), at("GET", "/v1/schemas/pay", "If-None-Match: *")),
+		errorCases(405, "method_not_allowed", at("PUT", "/v1/schemas/pay"), at("PATCH", get.target), at("POST", get.target)),
+		errorCases(412, "revision_mismatch", put("{}", `If-Match: "9"`), at("DELETE", get.target, "If-Match: *")),
+		errorCases(413, "too_large", put(strings.Repeat(" ", config.MaxSchemaBytes+1))),
+		errorCases(415, "unsupported_media_type", request{method: "PUT", target: get.target, body: "{}"}),
+		errorCases(415, "unsupported_encoding", put("{}", "Content-Encoding: gzip")),
 	)
 }
 

@@ -16,7 +16,7 @@ func withSecrets(t *testing.T) *api {
 	if _, err := a.store.PutSettings(t.Context(), config.PutSettings{Settings: config.Settings{FeatureLevel: config.SensitiveLevel}}); err != nil {
 		t.Fatal(err)
 	}
-	a.together(map[string]string{"app/url": "hunter2", "secrets/db": "hunter2"})
+	a.putTogether(map[string]string{"app/url": "hunter2", "secrets/db": "hunter2"})
 	a.protect(access.Open, access.Rights()...)
 	a.setAccess("pay", access.Document{Sensitive: []string{"secrets/"}})
 	return a
@@ -34,9 +34,9 @@ func TestEveryRouteOfKeysEnforcesAndNamesASensitivePrefix(t *testing.T) {
 			return
 		}
 		for _, mode := range []access.Mode{access.Open, access.Report} {
-			a := filled(t, mode, rights...)
+			a := newPopulatedAPI(t, mode, rights...)
 			// A member that hasn't seen the change yet must apply it too.
-			a.unseen(func() { a.setAccess("pay", access.Document{Sensitive: []string{"a"}}) })
+			a.commitUnseen(func() { a.setAccess("pay", access.Document{Sensitive: []string{"a"}}) })
 			for _, token := range []string{"", "wrong"} {
 				refused := a.do(as(token, q))
 				refused.want(t, 401, "-")
@@ -106,7 +106,7 @@ func TestAWatchOrWaitLearnsOfANewSensitivePrefixBeforeItsValues(t *testing.T) {
 		known, anonymous := a.watch(t, as(appToken, watch)), a.watch(t, watch)
 		unaffected := a.watch(t, as(appToken, getOf("/v1/watch/pay?prefix=secrets/&from=4")))
 		wait := a.watch(t, as(appToken, getOf("/v1/kv/pay/app/key?wait=10m", `If-None-Match: "0"`)))
-		a.unseen(func() { a.setAccess("pay", access.Document{Sensitive: []string{"secrets/", "app/key"}}) })
+		a.commitUnseen(func() { a.setAccess("pay", access.Document{Sensitive: []string{"secrets/", "app/key"}}) })
 		a.put("app/key", "hunter2") // Both revisions appear together.
 		known.want("bye draining")
 		anonymous.want("bye forbidden")
@@ -149,7 +149,7 @@ func TestErrorsQuoteNoNameFromASensitiveValue(t *testing.T) {
 func TestAReplyLeavesOutSensitiveValuesOnRequest(t *testing.T) {
 	a := withSecrets(t)
 	a.app(jsonPut("/v1/releases/pay/v1", "{}")).want(t, 201, "-")
-	a.together(map[string]string{"app/url": "public", "secrets/db": "changed"})
+	a.putTogether(map[string]string{"app/url": "public", "secrets/db": "changed"})
 	post := func(target, body string) request {
 		q := jsonPut(target, body)
 		q.method = "POST"

@@ -11,10 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxSettingsBytes bounds the body that brings settings.
+// maxSettingsBytes limits the body of a request that writes settings.
 const maxSettingsBytes = 4 << 10
 
-// Settings relates the store's settings to the members of the cluster.
+// Settings checks the store's settings against the limits of the cluster's members.
 type Settings interface {
 	// PutSettings is config.Store.PutSettings with the members' limits and feature
 	// levels taken into account.
@@ -23,8 +23,8 @@ type Settings interface {
 	Warning() string
 }
 
-// warnOfSettings uses a header, because clients send the body back in a PUT and
-// its entity tag doesn't cover the members' limits.
+// warnOfSettings adds a Conclave-Warning if the settings don't fit a member. The warning can't go in the body,
+// because clients send the body back in a PUT, and its ETag doesn't cover the members' limits.
 func (h *Handler) warnOfSettings(w http.ResponseWriter) {
 	if h.Settings == nil {
 		return
@@ -34,8 +34,8 @@ func (h *Handler) warnOfSettings(w http.ResponseWriter) {
 	}
 }
 
-// settingsBody are the settings of the store. When they are written, one that is
-// absent or 0 gets its default, and the feature level stays.
+// settingsBody holds the store's settings. In a write, an absent or zero field gets its default, except for the
+// feature level, which stays unchanged.
 type settingsBody struct {
 	QuotaBytes              int64  `json:"quotaBytes"`
 	HistoryAgeMillis        uint64 `json:"historyAgeMillis"`
@@ -45,37 +45,37 @@ type settingsBody struct {
 	FeatureLevel            uint64 `json:"featureLevel"`
 }
 
-// namespaceSettingsBody are the settings of a namespace.
+// namespaceSettingsBody holds a namespace's settings.
 type namespaceSettingsBody struct {
 	QuotaBytes int64 `json:"quotaBytes"`
 }
 
-// writeSettings sends settings with their revision as the entity tag.
-func writeSettings(w http.ResponseWriter, standing config.Standing, known *tagList, revision uint64, settings any) error {
+// writeSettings sends settings with their revision as the ETag.
+func writeSettings(w http.ResponseWriter, meta config.Standing, ifNoneMatch *tagList, revision uint64, settings any) error {
 	document, err := json.Marshal(settings)
 	if err != nil {
 		return fmt.Errorf("encode settings: %w", err)
 	}
-	return writeTagged(w, standing, known, etag(revision, formRaw), "application/json", document)
+	return writeWithETag(w, meta, ifNoneMatch, etag(revision, formRaw), "application/json", document)
 }
 
 // getSettings serves GET of /v1/settings.
 func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request, to target) error {
-	known, err := readTags(r.Header, "If-None-Match")
+	ifNoneMatch, err := readTags(r.Header, "If-None-Match")
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get settings: %w", err)
 	}
 	h.warnOfSettings(w)
-	return writeSettings(w, standing, known, view.SettingsRevision, settingsBody(view.Settings))
+	return writeSettings(w, meta, ifNoneMatch, view.SettingsRevision, settingsBody(view.Settings))
 }
 
 // putSettings replaces the settings of the store.
 func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target) error {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return err
 	}
@@ -93,7 +93,7 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	h.warnOfSettings(w)
 	if level := h.gate.FeatureLevel(); levelOne && level > 1 {
 		w.Header().Add("Conclave-Warning", fmt.Sprintf("the feature level can't be lowered and stays at %d", level))
@@ -103,9 +103,9 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	return nil
 }
 
-// deleteSettings gives the store the default settings.
+// deleteSettings resets the store's settings to their defaults.
 func (h *Handler) deleteSettings(w http.ResponseWriter, r *http.Request, to target) error {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return err
 	}
@@ -113,7 +113,7 @@ func (h *Handler) deleteSettings(w http.ResponseWriter, r *http.Request, to targ
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	h.warnOfSettings(w)
 	w.WriteHeader(http.StatusNoContent)
 	return nil
@@ -121,19 +121,19 @@ func (h *Handler) deleteSettings(w http.ResponseWriter, r *http.Request, to targ
 
 // getNamespaceSettings serves GET of /v1/settings/{namespace}.
 func (h *Handler) getNamespaceSettings(w http.ResponseWriter, r *http.Request, to target) error {
-	known, err := readTags(r.Header, "If-None-Match")
+	ifNoneMatch, err := readTags(r.Header, "If-None-Match")
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get the settings of %s: %w", to.namespace, err)
 	}
 	namespace := view.Namespace(to.namespace)
 	if namespace.SettingsRevision == 0 {
-		return &absentError{standing: standing, etag: etag(0, formRaw), what: noSettings(to)}
+		return &absentError{standing: meta, etag: etag(0, formRaw), cause: noSettings(to)}
 	}
-	return writeSettings(w, standing, known, namespace.SettingsRevision, namespaceSettingsBody(namespace.Settings))
+	return writeSettings(w, meta, ifNoneMatch, namespace.SettingsRevision, namespaceSettingsBody(namespace.Settings))
 }
 
 func noSettings(to target) error {
@@ -143,7 +143,7 @@ func noSettings(to target) error {
 // putNamespaceSettings replaces the settings of a namespace, which need not have
 // any keys.
 func (h *Handler) putNamespaceSettings(w http.ResponseWriter, r *http.Request, to target) error {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return err
 	}
@@ -158,13 +158,13 @@ func (h *Handler) putNamespaceSettings(w http.ResponseWriter, r *http.Request, t
 	if err != nil {
 		return err
 	}
-	writtenOver(w, result)
+	writeUpsertResult(w, result)
 	return nil
 }
 
-// deleteNamespaceSettings takes the settings of a namespace away.
+// deleteNamespaceSettings removes a namespace's settings.
 func (h *Handler) deleteNamespaceSettings(w http.ResponseWriter, r *http.Request, to target) error {
-	condition, err := precondition(r.Header)
+	condition, err := readPrecondition(r.Header)
 	if err != nil {
 		return err
 	}
@@ -175,7 +175,7 @@ func (h *Handler) deleteNamespaceSettings(w http.ResponseWriter, r *http.Request
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), written(result))
+	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil
 }

@@ -35,7 +35,7 @@ func TestSettingsAreReadReplacedOnConditionAndReset(t *testing.T) {
 	got.wantHeader(t, map[string]string{"Etag": `"1"`})
 	send(t, base, request{method: "GET", target: "/v1/settings?consistency=local", header: []string{`If-None-Match: "1"`}}).want(t, 304, "")
 
-	// What is absent has its default again.
+	// An omitted setting returns to its default.
 	send(t, base, jsonPut("/v1/settings", `{"quotaBytes":1048576}`)).want(t, 200, "")
 	send(t, base, get).want(t, 200, strings.Replace(defaultSettings, `"quotaBytes":268435456`, `"quotaBytes":1048576`, 1))
 	send(t, base, request{method: "DELETE", target: "/v1/settings"}).want(t, 204, "")
@@ -62,7 +62,7 @@ func TestANamespaceHasAQuotaWhileItsSettingsSaySo(t *testing.T) {
 	if detail := full.problem(t).Detail; !strings.Contains(detail, "namespace") {
 		t.Errorf("detail %q doesn't tell which quota", detail)
 	}
-	send(t, base, elsewhere(big, "/v1/kv/shop/a")).want(t, 201, "")
+	send(t, base, withTarget(big, "/v1/kv/shop/a")).want(t, 201, "")
 	send(t, base, jsonPut("/v1/settings/pay", `{"quotaBytes":8192}`, `If-Match: "1"`)).want(t, 200, "")
 	send(t, base, big).want(t, 201, "")
 	send(t, base, request{method: "DELETE", target: "/v1/settings/pay", header: []string{`If-Match: "1"`}}).wantProblem(t, 412, "revision_mismatch")
@@ -71,7 +71,7 @@ func TestANamespaceHasAQuotaWhileItsSettingsSaySo(t *testing.T) {
 	send(t, base, get).wantProblem(t, 404, "settings_not_found")
 }
 
-func TestUsageIsToldBesideWhatItMayBe(t *testing.T) {
+func TestUsageIncludesQuotas(t *testing.T) {
 	a := newAPI(t, nil)
 	base := a.serve()
 	usage := func(target string) map[string]any {
@@ -100,10 +100,10 @@ func TestUsageIsToldBesideWhatItMayBe(t *testing.T) {
 	}
 }
 
-// FuzzSettings sends arbitrary bytes as settings. What is granted is granted by the
-// document too, and read back is a document that can be sent again.
+// FuzzSettings sends arbitrary bytes as settings. Accepted settings must be valid by openapi.json, and reading
+// them must yield a body that can be sent again.
 func FuzzSettings(f *testing.F) {
-	c := theContract(f)
+	c := sharedContract(f)
 	for _, seed := range []string{
 		defaultSettings, `{}`, `{"quotaBytes":1048576,"featureLevel":0}`, `{"quotaBytes":null}`, `{"historyBytes":-1}`, `{"historyRevisions":1e3}`,
 		`{"quotaBytes":1.5}`, `[]`, `null`, ``, `{"quotaBytes":18446744073709551616}`,
@@ -129,59 +129,59 @@ func FuzzSettings(f *testing.F) {
 	})
 }
 
-// settle gives a namespace settings past the HTTP API.
-func settle(a *api) {
+// putNamespaceSettings writes a namespace's settings directly to the store.
+func putNamespaceSettings(a *api) {
 	put := config.PutNamespaceSettings{Namespace: "pay", NamespaceSettings: config.NamespaceSettings{QuotaBytes: 1 << 20}}
 	if _, err := a.store.PutNamespaceSettings(context.Background(), put); err != nil {
 		a.t.Fatal(err)
 	}
 }
 
-// settingsAnswers are what the endpoints of settings and usage alone answer.
-func settingsAnswers() (list []documented) {
+// settingsCases returns the cases that are specific to the settings and usage routes.
+func settingsCases() (list []statusCase) {
 	const all, one = "/v1/settings", "/v1/settings/pay"
 	at := func(method, target string, header ...string) request {
 		return jsonPut(target, `{"quotaBytes":1048576}`, header...).as(method)
 	}
 	outcome := func(o config.Outcome) func(*fakeReplicator) { return func(f *fakeReplicator) { f.outcome = o } }
-	list = []documented{
+	list = []statusCase{
 		{name: "settings", request: at("GET", all), status: 200},
 		{name: "unchanged settings", request: at("GET", all, `If-None-Match: "0"`), status: 304},
 		{name: "put settings", request: at("PUT", all), status: 200},
 		{name: "reset settings", request: at("DELETE", all), status: 204},
-		{name: "settings of a namespace", request: at("GET", one), status: 200, prepare: settle},
-		{name: "unchanged settings of a namespace", request: at("GET", one, "If-None-Match: *"), status: 304, prepare: settle},
+		{name: "settings of a namespace", request: at("GET", one), status: 200, prepare: putNamespaceSettings},
+		{name: "unchanged settings of a namespace", request: at("GET", one, "If-None-Match: *"), status: 304, prepare: putNamespaceSettings},
 		{name: "first settings of a namespace", request: at("PUT", one), status: 201},
-		{name: "other settings of a namespace", request: at("PUT", one), status: 200, prepare: settle},
-		{name: "no more settings of a namespace", request: at("DELETE", one), status: 204, prepare: settle},
+		{name: "other settings of a namespace", request: at("PUT", one), status: 200, prepare: putNamespaceSettings},
+		{name: "no more settings of a namespace", request: at("DELETE", one), status: 204, prepare: putNamespaceSettings},
 		{name: "readers", request: at("GET", "/v1/readers/pay?state=silent&behind=1&channel=live&cursor=1.YQ"), status: 200},
 		{name: "namespaces", request: at("GET", "/v1/namespaces?limit=1&cursor=a"), status: 200},
 		{name: "usage", request: at("GET", "/v1/usage"), status: 200},
-		{name: "usage of a namespace", request: at("GET", "/v1/usage/pay"), status: 200, prepare: settle},
+		{name: "usage of a namespace", request: at("GET", "/v1/usage/pay"), status: 200, prepare: putNamespaceSettings},
 		failure("settings of a lower level", outcome(config.OutcomeFeatureLevel), at("PUT", all), 409, "feature_level", "rejected", false),
 		failure("settings of too many", outcome(config.OutcomeTooMany), at("PUT", one), 507, "too_many", "rejected", false),
 	}
 	for _, target := range []string{all, one} {
 		list = slices.Concat(list,
-			refused(400, "invalid_settings", jsonPut(target, `{"quotaBytes":1}`), jsonPut(target, `{"quotaBytes":-1}`)),
-			refused(400, "malformed", jsonPut(target, `{"quotaBytes":"1"}`), jsonPut(target, `{"quota":1}`), jsonPut(target, ``), jsonPut(target, `[]`),
+			errorCases(400, "invalid_settings", jsonPut(target, `{"quotaBytes":1}`), jsonPut(target, `{"quotaBytes":-1}`)),
+			errorCases(400, "malformed", jsonPut(target, `{"quotaBytes":"1"}`), jsonPut(target, `{"quota":1}`), jsonPut(target, ``), jsonPut(target, `[]`),
 				at("GET", target, "If-None-Match: 1"), at("DELETE", target, "If-Match: 1"), at("PUT", target, "If-Match: 1")),
-			refused(400, "unsupported", at("PUT", target, "Idempotency-Key: x"), at("DELETE", target, "Idempotency-Key: x"), at("GET", target+"?wait=1s")),
-			refused(412, "revision_mismatch", at("PUT", target, `If-Match: "9"`), at("DELETE", target, `If-Match: "9"`)),
-			refused(413, "too_large", jsonPut(target, strings.Repeat(" ", 4<<10+1))),
-			refused(415, "unsupported_media_type", request{method: "PUT", target: target, body: "{}"}),
-			refused(415, "unsupported_encoding", jsonPut(target, "{}", "Content-Encoding: gzip")),
-			refused(405, "method_not_allowed", at("POST", target), at("PATCH", target)))
+			errorCases(400, "unsupported", at("PUT", target, "Idempotency-Key: x"), at("DELETE", target, "Idempotency-Key: x"), at("GET", target+"?wait=1s")),
+			errorCases(412, "revision_mismatch", at("PUT", target, `If-Match: "9"`), at("DELETE", target, `If-Match: "9"`)),
+			errorCases(413, "too_large", jsonPut(target, strings.Repeat(" ", 4<<10+1))),
+			errorCases(415, "unsupported_media_type", request{method: "PUT", target: target, body: "{}"}),
+			errorCases(415, "unsupported_encoding", jsonPut(target, "{}", "Content-Encoding: gzip")),
+			errorCases(405, "method_not_allowed", at("POST", target), at("PATCH", target)))
 	}
 	return slices.Concat(list,
-		refused(400, "malformed", jsonPut(one, "{}"), jsonPut(one, `{"quotaBytes":0}`), jsonPut(one, `{"quotaBytes":null}`)),
-		refused(400, "invalid_settings", jsonPut(all, fmt.Sprintf(`{"featureLevel":%d}`, config.FeatureLevel+1))),
-		refused(404, "settings_not_found", at("GET", one), at("DELETE", one)),
-		refused(400, "invalid_namespace", at("GET", "/v1/settings/"), at("PUT", "/v1/settings/Pay"), at("DELETE", "/v1/settings/pay/a"), at("GET", "/v1/usage/Pay")),
-		refused(400, "invalid_limit", at("GET", "/v1/namespaces?limit=1001"), at("GET", "/v1/namespaces?limit=-1")),
-		refused(400, "invalid_namespace", at("GET", "/v1/readers/P")),
-		refused(400, "invalid_prefix", at("GET", "/v1/readers/pay?prefix=/")),
-		refused(400, "invalid_limit", at("GET", "/v1/readers/pay?limit=1001")),
-		refused(400, "invalid_cursor", at("GET", "/v1/namespaces?cursor=A"), at("GET", "/v1/readers/pay?cursor=A")),
-		refused(400, "unsupported", at("GET", "/v1/usage", "If-None-Match: *")))
+		errorCases(400, "malformed", jsonPut(one, "{}"), jsonPut(one, `{"quotaBytes":0}`), jsonPut(one, `{"quotaBytes":null}`)),
+		errorCases(400, "invalid_settings", jsonPut(all, fmt.Sprintf(`{"featureLevel":%d}`, config.FeatureLevel+1))),
+		errorCases(404, "settings_not_found", at("GET", one), at("DELETE", one)),
+		errorCases(400, "invalid_namespace", at("GET", "/v1/settings/"), at("PUT", "/v1/settings/Pay"), at("DELETE", "/v1/settings/pay/a"), at("GET", "/v1/usage/Pay")),
+		errorCases(400, "invalid_limit", at("GET", "/v1/namespaces?limit=1001"), at("GET", "/v1/namespaces?limit=-1")),
+		errorCases(400, "invalid_namespace", at("GET", "/v1/readers/P")),
+		errorCases(400, "invalid_prefix", at("GET", "/v1/readers/pay?prefix=/")),
+		errorCases(400, "invalid_limit", at("GET", "/v1/readers/pay?limit=1001")),
+		errorCases(400, "invalid_cursor", at("GET", "/v1/namespaces?cursor=A"), at("GET", "/v1/readers/pay?cursor=A")),
+		errorCases(400, "unsupported", at("GET", "/v1/usage", "If-None-Match: *")))
 }

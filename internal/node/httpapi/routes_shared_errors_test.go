@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// wholesome is a request for each operation that is granted by itself.
-func wholesome() []request {
+// validRequests returns a valid request for each operation.
+func validRequests() []request {
 	return []request{
 		{method: "GET", target: "/v1/kv/pay/a"},
 		{method: "PUT", target: "/v1/kv/pay/a", body: "v"},
@@ -68,8 +68,8 @@ func wholesome() []request {
 	}
 }
 
-// ask adds a query to a target that may have one.
-func ask(target, query string) string {
+// withQuery adds a query to a target that may have one.
+func withQuery(target, query string) string {
 	if strings.Contains(target, "?") {
 		query = strings.Replace(query, "?", "&", 1)
 	}
@@ -78,20 +78,20 @@ func ask(target, query string) string {
 
 // faultsEverywhere are the failures that any operation may meet, or any that
 // reads or writes the store.
-func faultsEverywhere() (list []documented) {
-	add := func(d documented, name string, q request) {
+func faultsEverywhere() (list []statusCase) {
+	add := func(d statusCase, name string, q request) {
 		d.name, d.request, d.outcome = q.method+" "+q.target+" "+name, q, "rejected"
 		list = append(list, d)
 	}
-	for _, q := range wholesome() {
-		rejected := func(status int, code string) documented { return documented{status: status, code: code} }
+	for _, q := range validRequests() {
+		rejected := func(status int, code string) statusCase { return statusCase{status: status, code: code} }
 		strange := q
 		strange.header = append([]string{"Host: evil.example"}, q.header...)
 		add(rejected(421, "unknown_host"), "at a strange host", strange)
 		strange = q
-		strange.target = ask(q.target, "?%zz")
+		strange.target = withQuery(q.target, "?%zz")
 		add(rejected(400, "malformed"), "with a broken query", strange)
-		strange.target = ask(q.target, "?colour=red")
+		strange.target = withQuery(q.target, "?colour=red")
 		add(rejected(400, "unsupported"), "with an unknown parameter", strange)
 		full := rejected(503, "overloaded")
 		full.retry, full.prepare = true, func(a *api) { a.handler.Occupy(1 << 20) }
@@ -103,7 +103,7 @@ func faultsEverywhere() (list []documented) {
 		}
 		switch {
 		case q.target == "/v1/cluster":
-			broken := documented{status: 500, code: "internal"}
+			broken := statusCase{status: 500, code: "internal"}
 			broken.options = func(_ *config.StoreOptions, o *httpapi.Options) { o.Cluster = fakeStatus{err: errBroken} }
 			add(broken, "that fails", q)
 		case q.target == "/openapi.json", q.target == "/v1/login", q.target == "/v1/whoami", q.target == "/v1/can-i":
@@ -133,7 +133,7 @@ func faultsEverywhere() (list []documented) {
 		default:
 			for _, d := range readFaults() {
 				asked := q
-				asked.target = ask(q.target, d.target)
+				asked.target = withQuery(q.target, d.target)
 				add(d, d.name, asked)
 			}
 		}
@@ -141,11 +141,10 @@ func faultsEverywhere() (list []documented) {
 	return list
 }
 
-// readFaults are what every read of the store may meet. Each target is a query
-// to add.
-func readFaults() (list []documented) {
+// readFaults returns the failures that every read can have. Each target is a query to append.
+func readFaults() (list []statusCase) {
 	barrier := func(err error, status int, code string, query string) {
-		list = append(list, documented{
+		list = append(list, statusCase{
 			name: "with a barrier that fails: " + code, fault: func(f *fakeReplicator) { f.barrier = err },
 			request: request{target: query}, status: status, code: code, retry: status != 500,
 		})
@@ -155,12 +154,12 @@ func readFaults() (list []documented) {
 	barrier(config.ErrNotCaughtUp, 504, "not_caught_up", "")
 	barrier(config.ErrNoLeader, 503, "too_stale", "?consistency=bounded&max-staleness=1s")
 	barrier(errBroken, 500, "internal", "")
-	return append(list, documented{
+	return append(list, statusCase{
 		name: "before it has caught up", request: request{target: "?consistency=local"}, status: 503, code: "not_ready", retry: true,
 		options: func(o *config.StoreOptions, _ *httpapi.Options) { o.Ready = func() error { return config.ErrNotReady } },
-	}, documented{
+	}, statusCase{
 		name: "of a parked member", status: 503, code: "parked", retry: true, fault: park,
-	}, documented{
+	}, statusCase{
 		name: "with too many that wait", request: request{target: "?consistency=session&min-revision=99"}, status: 429, code: "too_many_watchers", retry: true,
 		options: func(o *config.StoreOptions, _ *httpapi.Options) { o.MaxWatches = 1 },
 		prepare: func(a *api) {
@@ -173,10 +172,10 @@ func readFaults() (list []documented) {
 	})
 }
 
-// writeFaults are what every write may meet.
-func writeFaults() (list []documented) {
+// writeFaults returns the failures that every write can have.
+func writeFaults() (list []statusCase) {
 	refuse := func(err error, status int, code string) {
-		list = append(list, documented{
+		list = append(list, statusCase{
 			name: "that is refused: " + code, fault: func(f *fakeReplicator) { f.refusal = err },
 			status: status, code: code, outcome: "rejected", retry: status == 503,
 		})
@@ -185,25 +184,25 @@ func writeFaults() (list []documented) {
 	refuse(config.ErrStopping, 503, "stopping")
 	refuse(config.ErrDiskFull, 507, "disk_full")
 	refuse(config.ErrMemoryFull, 507, "memory_full")
-	return append(list, documented{
+	return append(list, statusCase{
 		name: "of a parked member", status: 503, code: "parked", outcome: "rejected", retry: true, fault: park,
-	}, documented{
+	}, statusCase{
 		name: "of a stale member", status: 503, code: "too_stale", outcome: "rejected", retry: true,
 		options: func(_ *config.StoreOptions, o *httpapi.Options) {
 			o.Forwarder = &forward.Client{Monitor: new(onePeer)}
 			o.Staleness = staleness.NewSignal()
 		},
 		prepare: func(a *api) { a.handler.Staleness.Set(staleness.Stale) },
-	}, documented{
+	}, statusCase{
 		name: "whose answer is lost", status: 504, code: "outcome_unknown", outcome: "unknown",
 		fault: func(f *fakeReplicator) { f.loss = config.ErrOutcomeUnknown },
 	})
 }
 
-// keyedFaults are what every write that takes an idempotency key may meet.
-func keyedFaults() (list []documented) {
+// keyedFaults returns the failures that every write with an idempotency key can have.
+func keyedFaults() (list []statusCase) {
 	for code, outcome := range map[string]config.Outcome{"idempotency_full": config.OutcomeIdempotencyFull, "idempotency_key_reused": config.OutcomeIdempotencyReused} {
-		list = append(list, documented{
+		list = append(list, statusCase{
 			name: "that is refused: " + code, fault: func(f *fakeReplicator) { f.outcome = outcome },
 			status: 422, code: code, outcome: "rejected",
 		})
@@ -214,15 +213,15 @@ func keyedFaults() (list []documented) {
 	return list
 }
 
-// park makes the member meet a command that it doesn't know.
+// park parks (quarantines) the member by applying a command that it doesn't know.
 func park(f *fakeReplicator) {
 	f.index++
 	f.state.Apply(f.index, config.Stamp{}, config.Origin{}, []byte{200, 1, 0x90})
 	f.state.Publish()
 }
 
-// forget lets history begin anew, as a recovery does.
-func forget(a *api) {
+// resetHistory discards the history, as a recovery does.
+func resetHistory(a *api) {
 	recovery := config.Recover{TimeMicros: 1}
 	command, err := recovery.Encode()
 	if err != nil {

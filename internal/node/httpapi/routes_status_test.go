@@ -14,20 +14,19 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// documented is one status that the API may answer with, and how to get it.
-type documented struct {
+// statusCase is a documented response, and a request that causes it.
+type statusCase struct {
 	name  string
 	fault func(*fakeReplicator)
 	// options and prepare, unless nil, change the API before and after it is
 	// made.
 	options func(*config.StoreOptions, *httpapi.Options)
 	prepare func(*api)
-	// aim, unless nil, tells the target that depends on what is stored. It is
-	// called before prepare.
+	// aim, unless nil, returns a target that depends on the stored data. It is called before prepare.
 	aim func(*api) string
 	request
 	status int
-	// code is that of the problem, empty for a success.
+	// code is the error code, or empty for a success.
 	code    string
 	outcome string
 	// retry says whether the problem is called retryable.
@@ -36,11 +35,11 @@ type documented struct {
 	timesOut bool
 }
 
-func successes() []documented {
+func successes() []statusCase {
 	at := func(method, target string, header ...string) request {
 		return request{method: method, target: target, header: header, body: map[string]string{"PUT": "v"}[method]}
 	}
-	return slices.Concat([]documented{
+	return slices.Concat([]statusCase{
 		{name: "read", request: at("GET", "/v1/kv/pay/a"), status: 200},
 		{name: "head", request: at("HEAD", "/v1/kv/pay/a"), status: 200},
 		{name: "bounded read", request: at("GET", "/v1/kv/pay/a?consistency=bounded&max-staleness=1h"), status: 200},
@@ -48,7 +47,7 @@ func successes() []documented {
 		{name: "stream", request: at("GET", "/v1/keys/pay?values=1", "Accept: application/x-ndjson"), status: 200},
 		{name: "watch until a drain", request: at("GET", "/v1/watch/pay?initial=1"), status: 200, prepare: func(a *api) { a.handler.Drain() }},
 		{name: "watch until a drain in lines", request: at("GET", "/v1/watch/pay?from=0", "Accept: application/x-ndjson"), status: 200, prepare: func(a *api) { a.handler.Drain() }},
-		{name: "watch from what is pruned", request: at("GET", "/v1/watch/pay", "Last-Event-ID: 0"), status: 200, prepare: forget},
+		{name: "watch from what is pruned", request: at("GET", "/v1/watch/pay", "Last-Event-ID: 0"), status: 200, prepare: resetHistory},
 		{name: "batch", request: jsonPost("/v1/batch", `{"items":[{"namespace":"pay","key":"a"},{"namespace":"pay","key":"b"},{"namespace":"pay","prefix":""},{"namespace":"no","prefix":"x/"}]}`), status: 200},
 		{name: "batch of the past", request: oneKey("?revision=1&consistency=local"), status: 200},
 		{name: "render", request: at("GET", "/v1/render/pay"), status: 200},
@@ -77,10 +76,10 @@ func oneKey(query string) request {
 	return jsonPost("/v1/batch"+query, `{"items":[{"namespace":"pay","key":"a"}]}`)
 }
 
-func refusals() []documented {
-	var list []documented
+func clientErrorCases() []statusCase {
+	var list []statusCase
 	add := func(status int, code string, requests ...request) {
-		list = append(list, refused(status, code, requests...)...)
+		list = append(list, errorCases(status, code, requests...)...)
 	}
 	at := func(method, target string, header ...string) request {
 		return request{method: method, target: target, header: header}
@@ -129,11 +128,11 @@ func refusals() []documented {
 		request{method: "POST", target: "/v1/batch", body: `{"items":[]}`})
 	add(415, "unsupported_encoding", jsonPost("/v1/batch", "x", "Content-Encoding: gzip"), at("PUT", "/v1/kv/pay/a", "Content-Encoding: gzip"))
 	add(421, "unknown_host", at("GET", "/v1/kv/pay/a", "Host: evil.example"), at("PUT", "/v1/kv/pay/a", "Host: cfg.prod.svcx"))
-	return slices.Concat(list, watchRefusals(), pastRefusals(), txnRefusals(), renderRefusals(), patchRefusals())
+	return slices.Concat(list, watchErrorCases(), pastErrorCases(), txnErrorCases(), renderErrorCases(), patchErrorCases())
 }
 
-func failure(name string, fault func(*fakeReplicator), q request, status int, code, outcome string, retry bool) documented {
-	return documented{name: name, fault: fault, request: q, status: status, code: code, outcome: outcome, retry: retry}
+func failure(name string, fault func(*fakeReplicator), q request, status int, code, outcome string, retry bool) statusCase {
+	return statusCase{name: name, fault: fault, request: q, status: status, code: code, outcome: outcome, retry: retry}
 }
 
 // secondPage returns the target of the second page of a listing.
@@ -146,7 +145,7 @@ func secondPage(a *api) string {
 	return "/v1/keys/pay?limit=1&cursor=" + p.Next
 }
 
-func failures() []documented {
+func failures() []statusCase {
 	put := request{method: "PUT", target: "/v1/kv/pay/a", body: "v"}
 	get := request{method: "GET", target: "/v1/kv/pay/a"}
 	trial := request{method: "PUT", target: "/v1/kv/pay/a?dry-run=1", body: "v"}
@@ -154,13 +153,13 @@ func failures() []documented {
 	refuse := func(err error) func(*fakeReplicator) { return func(f *fakeReplicator) { f.refusal = err } }
 	barrier := func(err error) func(*fakeReplicator) { return func(f *fakeReplicator) { f.barrier = err } }
 	lose := func(err error) func(*fakeReplicator) { return func(f *fakeReplicator) { f.loss = err } }
-	return []documented{
+	return []statusCase{
 		failure("render without memory", barrier(config.ErrMemoryFull), request{method: "GET", target: "/v1/render/pay"}, 507, "memory_full", "rejected", false),
 		failure("patch that is late", barrier(config.ErrNotCaughtUp), patchOf("{}", `If-Match: "1"`), 504, "not_caught_up", "rejected", true),
 		failure("patch whose reading fails", barrier(errBroken), patchOf("{}", `If-Match: "1"`), 500, "internal", "rejected", false),
 		failure("patch beyond the quota", func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }, patchOf("{}", `If-Match: "1"`), 507, "quota_exceeded", "rejected", false),
 		{
-			name: "patch of what isn't JSON", request: elsewhere(patchOf("{}", `If-Match: "2"`), "/v1/kv/pay/text"),
+			name: "patch of what isn't JSON", request: withTarget(patchOf("{}", `If-Match: "2"`), "/v1/kv/pay/text"),
 			status: 409, code: "not_patchable", outcome: "rejected", prepare: func(a *api) { a.put("text", "{}") },
 		},
 		failure("put without a leader", refuse(config.ErrNoLeader), put, 503, "no_leader", "rejected", true),
@@ -180,11 +179,11 @@ func failures() []documented {
 		failure("trial with an error nobody knows", barrier(errBroken), trial, 500, "internal", "rejected", false),
 		failure("put beyond the quota", func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }, put, 507, "quota_exceeded", "rejected", false),
 		{
-			name: "batch of what is forgotten", request: oneKey("?revision=1"), status: 410, code: "pruned", outcome: "rejected", prepare: forget,
+			name: "batch of what is forgotten", request: oneKey("?revision=1"), status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory,
 		},
 		{
 			name: "render of what is forgotten", request: request{method: "GET", target: "/v1/render/pay?revision=1"},
-			status: 410, code: "pruned", outcome: "rejected", prepare: forget,
+			status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory,
 		},
 		{
 			name: "render of too much", request: request{method: "GET", target: "/v1/render/pay"}, status: 413, code: "reply_too_large", outcome: "rejected",
@@ -196,7 +195,7 @@ func failures() []documented {
 		},
 		{
 			name: "page of what is forgotten", request: request{method: "GET"}, aim: secondPage,
-			status: 410, code: "pruned", outcome: "rejected", prepare: forget,
+			status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory,
 		},
 		{
 			name: "batch of too much", request: bigBatch, status: 413, code: "reply_too_large", outcome: "rejected",
@@ -210,8 +209,8 @@ func failures() []documented {
 	}
 }
 
-func timeouts() []documented {
-	return []documented{
+func timeouts() []statusCase {
+	return []statusCase{
 		{
 			name: "patch with all turns taken", request: patchOf("{}", `If-Match: "1"`), status: 503, code: "overloaded", outcome: "rejected", retry: true,
 			prepare: func(a *api) { a.handler.OccupyDocuments(2) }, timesOut: true,
@@ -229,18 +228,18 @@ func timeouts() []documented {
 
 func TestEveryStatusIsAnsweredAsDocumented(t *testing.T) {
 	tier.CI(t)
-	for _, one := range slices.Concat(successes(), refusals(), failures(), timeouts(), schemaAnswers(), releaseAnswers(), channelAnswers(), settingsAnswers(), purgeAnswers(), changeAnswers(), faultsEverywhere(), readMismatches(), accessAnswers(), refusalsEverywhere(t)) {
+	for _, one := range slices.Concat(successes(), clientErrorCases(), failures(), timeouts(), schemaCases(), releaseCases(), channelCases(), settingsCases(), purgeCases(), changeCases(), faultsEverywhere(), readMismatches(), accessCases(), accessErrorCases(t)) {
 		one.run(t)
 		if one.method == http.MethodGet {
 			one.method, one.name = http.MethodHead, "HEAD: "+one.name
 			one.run(t)
 		}
 	}
-	theContract(t).wantAllSeen(t)
+	sharedContract(t).wantAllSeen(t)
 }
 
-// run sends the request and holds the answer to what is documented.
-func (d documented) run(t *testing.T) {
+// run sends the request, and checks the response.
+func (d statusCase) run(t *testing.T) {
 	t.Run(d.name, func(t *testing.T) {
 		a := newAPI(t, func(s *config.StoreOptions, o *httpapi.Options) {
 			if d.timesOut {
@@ -289,7 +288,7 @@ func checkEveryReply(t *testing.T, got reply) {
 	switch level := got.header.Get("Conclave-Consistency"); level {
 	case "local", "bounded":
 		if got.header.Get("Conclave-Staleness-Ms") == "" {
-			t.Error("the answer doesn't tell its staleness")
+			t.Error("the response lacks Conclave-Staleness-Ms")
 		}
 	case "linear", "session":
 	default:
@@ -297,7 +296,7 @@ func checkEveryReply(t *testing.T, got reply) {
 	}
 }
 
-func checkProblem(t *testing.T, c documented, got reply) {
+func checkProblem(t *testing.T, c statusCase, got reply) {
 	t.Helper()
 	if c.method == http.MethodHead {
 		return
@@ -310,7 +309,7 @@ func checkProblem(t *testing.T, c documented, got reply) {
 		t.Errorf("problem %+v lacks a request ID, a title or its type", p)
 	}
 	if strings.Contains(got.body, "value-that") || strings.Contains(got.body, errBroken.Error()) && c.status == 500 {
-		t.Errorf("problem %s tells too much", got.body)
+		t.Errorf("problem %s reveals too much", got.body)
 	}
 	after, _ := strconv.Atoi(got.header.Get("Retry-After"))
 	if wanted := c.status == 503 || c.status == 429; wanted != (after >= 1 && after <= 3) {
@@ -366,7 +365,7 @@ func TestAMemberThatMeetsAnUnknownCommandServesNothing(t *testing.T) {
 	}
 }
 
-func TestWhoeverCanBeServedElsewhereIsLetGo(t *testing.T) {
+func TestMemberFailureClosesConnection(t *testing.T) {
 	a := newAPI(t, nil)
 	for err, connection := range map[error]string{
 		config.ErrNoLeader: "close", config.ErrStopping: "close", config.ErrParked: "close", config.ErrOverloaded: "",

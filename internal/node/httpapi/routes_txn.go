@@ -12,10 +12,10 @@ import (
 )
 
 const (
-	// maxTxnBytes is the size of the largest body of a transaction: what a command
-	// may hold, in base64 or escaped a little.
+	// maxTxnBytes limits a transaction's body. It fits the largest command with its values in base64, or lightly
+	// escaped.
 	maxTxnBytes = 8 << 20
-	// maxTxnReplyBytes of values are shown in the reply to a transaction.
+	// maxTxnReplyBytes limits the total size of the values in a transaction's response.
 	maxTxnReplyBytes = config.MaxValueBytes
 )
 
@@ -27,7 +27,7 @@ type txnBody struct {
 	Else      []txnOperation `json:"else"`
 }
 
-// txnCondition is what must hold of a key: one of the three.
+// txnCondition is a condition on a key. Exactly one of Revision, Version and Exists must be set.
 type txnCondition struct {
 	Key      string  `json:"key"`
 	Revision *uint64 `json:"revision"`
@@ -35,7 +35,7 @@ type txnCondition struct {
 	Exists   *bool   `json:"exists"`
 }
 
-// txnOperation is a step. A put has a value, as text or base64.
+// txnOperation is a put, delete or get. A put has its value in either Text or Base64.
 type txnOperation struct {
 	Op     string  `json:"op"`
 	Key    string  `json:"key"`
@@ -121,7 +121,7 @@ func (b *txnBody) txn() (config.Txn, error) {
 	return txn, nil
 }
 
-// admitTxn decodes a transaction, and admits the call for its keys.
+// admitTxn decodes a transaction, and checks the caller's permissions on its keys.
 func admitTxn(ctx context.Context, call *gate.Call, data []byte) (body txnBody, txn config.Txn, err error) {
 	if err := decodeBody(data, &body); err != nil {
 		return body, txn, err
@@ -142,40 +142,40 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	if err != nil {
 		return err
 	}
-	held, err := h.gate.ReadBody(r.Body, r.ContentLength, min(maxTxnBytes, h.MaxBodyBytes))
+	rawBody, err := h.gate.ReadBody(r.Body, r.ContentLength, min(maxTxnBytes, h.MaxBodyBytes))
 	if err != nil {
 		return err
 	}
-	// The decoded values count against the limit until the store has answered.
-	defer held.Release()
-	body, txn, err := admitTxn(r.Context(), to.call, held.Bytes)
-	held.Bytes = nil
+	// The decoded values count against MaxBodyBytes until the store returns.
+	defer rawBody.Release()
+	body, txn, err := admitTxn(r.Context(), to.call, rawBody.Bytes)
+	rawBody.Bytes = nil
 	if err != nil {
 		return err
 	}
 	txn.Idempotency = idempotency
 	result, entries, err := to.call.Txn(r.Context(), txn)
-	held.Release()
+	rawBody.Release()
 	if err != nil {
 		return err
 	}
-	done := body.Then
+	executed := body.Then
 	if !result.Txn.Succeeded {
-		done = body.Else
+		executed = body.Else
 	}
-	// A slow client must not keep the values in memory, because they no longer count.
-	for i := range done {
-		done[i].Text, done[i].Base64 = nil, nil
+	// Drop the values, which no longer count against MaxBodyBytes. A slow client would keep them in memory.
+	for i := range executed {
+		executed[i].Text, executed[i].Base64 = nil, nil
 	}
 	namespace, size := txn.Namespace, 0
-	d := newDocument(w, written(result), jsonMediaType)
+	d := newJSONWriter(w, metaOfWrite(result), jsonMediaType)
 	d.text(`{"succeeded":`)
 	d.value(result.Txn.Succeeded)
 	d.revision("revision", result.Revision)
-	d.each("results", len(done), func(i int) {
-		d.open(client.OperationResult{Op: done[i].Op, Key: done[i].Key, Revision: result.Txn.Operations[i].Revision})
+	d.array("results", len(executed), func(i int) {
+		d.openObject(client.OperationResult{Op: executed[i].Op, Key: executed[i].Key, Revision: result.Txn.Operations[i].Revision})
 		// A get also returns its entry, if the entry is still known and fits the response.
-		if e := entries[i]; e != nil && done[i].Op == "get" {
+		if e := entries[i]; e != nil && executed[i].Op == "get" {
 			size += len(e.Value)
 			if size <= maxTxnReplyBytes {
 				d.text(`,"entry":`)

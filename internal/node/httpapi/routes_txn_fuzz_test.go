@@ -11,7 +11,7 @@ import (
 // FuzzTxn sends arbitrary bodies as transactions and rollbacks. Whatever they say,
 // the answer is a documented one, and a refusal changes nothing.
 func FuzzTxn(f *testing.F) {
-	for _, d := range slices.Concat(txnSuccesses(), txnRefusals()) {
+	for _, d := range slices.Concat(txnSuccesses(), txnErrorCases()) {
 		f.Add(d.body[:min(len(d.body), 1000)])
 	}
 	f.Fuzz(func(t *testing.T, body string) {

@@ -9,8 +9,8 @@ import (
 // txnPost is a transaction in the namespace pay.
 func txnPost(rest string) request { return jsonPost("/v1/txn", `{"namespace":"pay",`+rest+`}`) }
 
-func txnSuccesses() []documented {
-	return []documented{
+func txnSuccesses() []statusCase {
+	return []statusCase{
 		{name: "transaction", request: txnPost(`"if":[{"key":"a","revision":1},{"key":"b","exists":false}],"then":[{"op":"put","key":"b","text":"x"},{"op":"get","key":"a"},{"op":"delete","key":"c"},{"op":"get","key":"d"}]`), status: 200},
 		{name: "transaction that takes its else", request: txnPost(`"if":[{"key":"a","version":2}],"then":[{"op":"put","key":"b","base64":"/w=="}],"else":[{"op":"get","key":"a"}]`), status: 200},
 		{name: "rollback", request: jsonPost("/v1/rollback/pay", `{"to":0,"reason":"it was wrong"}`), status: 200},
@@ -18,9 +18,9 @@ func txnSuccesses() []documented {
 	}
 }
 
-func txnRefusals() (list []documented) {
+func txnErrorCases() (list []statusCase) {
 	add := func(status int, code string, requests ...request) {
-		list = append(list, refused(status, code, requests...)...)
+		list = append(list, errorCases(status, code, requests...)...)
 	}
 	const op = `{"op":"put","key":"a","text":"2"}`
 	add(400, "malformed", txnPost(`"then":{}`), txnPost(`"then":[{"op":"put","key":"a"}]`), txnPost(`"then":[{"op":"put","key":"a","text":"","base64":""}]`),
@@ -43,20 +43,20 @@ func txnRefusals() (list []documented) {
 	add(415, "unsupported_media_type", request{method: "POST", target: "/v1/txn", body: "{}"}, request{method: "POST", target: "/v1/rollback/pay", body: "{}"})
 	add(415, "unsupported_encoding", jsonPost("/v1/txn", "x", "Content-Encoding: gzip"), jsonPost("/v1/rollback/pay", "x", "Content-Encoding: gzip"))
 	for _, q := range []request{txnPost(`"then":[` + op + `]`), jsonPost("/v1/rollback/pay", `{"to":0}`)} {
-		full := refused(507, "quota_exceeded", q)
+		full := errorCases(507, "quota_exceeded", q)
 		full[0].fault = func(f *fakeReplicator) { f.outcome = config.OutcomeQuota }
 		list = append(list, full...)
 	}
 	for _, query := range []string{"", "?dry-run=1"} {
-		changed := refused(412, "revision_mismatch", jsonPost("/v1/rollback/pay"+query, `{"from":1,"to":0}`))
+		changed := errorCases(412, "revision_mismatch", jsonPost("/v1/rollback/pay"+query, `{"from":1,"to":0}`))
 		changed[0].prepare = func(a *api) { a.put("a", "changed") }
 		list = append(list, changed[0])
-		late := refused(504, "revision_not_reached", jsonPost("/v1/rollback/pay"+query, `{"to":2}`))
+		late := errorCases(504, "revision_not_reached", jsonPost("/v1/rollback/pay"+query, `{"to":2}`))
 		late[0].retry = true
-		gone := documented{name: "rollback to what is pruned" + query, request: jsonPost("/v1/rollback/pay"+query, `{"to":1}`), status: 410, code: "pruned", outcome: "rejected", prepare: forget}
+		gone := statusCase{name: "rollback to what is pruned" + query, request: jsonPost("/v1/rollback/pay"+query, `{"to":1}`), status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory}
 		list = append(list, late[0], gone)
 	}
-	for err, d := range map[error]documented{config.ErrNotCaughtUp: {status: 504, code: "not_caught_up", retry: true}, errBroken: {status: 500, code: "internal"}} {
+	for err, d := range map[error]statusCase{config.ErrNotCaughtUp: {status: 504, code: "not_caught_up", retry: true}, errBroken: {status: 500, code: "internal"}} {
 		d.name, d.request, d.outcome = "dry run of a rollback: "+d.code, jsonPost("/v1/rollback/pay?dry-run=1", `{"to":0}`), "rejected"
 		d.fault = func(f *fakeReplicator) { f.barrier = err }
 		list = append(list, d)

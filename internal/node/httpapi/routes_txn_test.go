@@ -41,7 +41,7 @@ func TestATransactionChangesItsKeysAsOneRevision(t *testing.T) {
 	got := a.post("/v1/txn", body, &done)
 	got.wantHeader(t, map[string]string{"Conclave-Revision": "3"})
 	if !done.Succeeded || done.Revision != 3 || len(done.Results) != 4 {
-		t.Fatalf("it did %+v", done)
+		t.Fatalf("the transaction returned %+v", done)
 	}
 	put, deleted, found, none := done.Results[0], done.Results[1], done.Results[2], done.Results[3]
 	if put.Op != "put" || put.Key != "b" || put.Revision != 3 || put.Entry != nil || deleted.Revision != 0 ||
@@ -53,11 +53,11 @@ func TestATransactionChangesItsKeysAsOneRevision(t *testing.T) {
 
 	a.post("/v1/txn", body, &done)
 	if done.Succeeded || done.Revision != 3 || len(done.Results) != 1 || done.Results[0].Entry.Text != "x" {
-		t.Errorf("its else did %+v", done)
+		t.Errorf("the else branch returned %+v", done)
 	}
 }
 
-func TestATransactionIsCarriedOutOncePerIdempotencyKey(t *testing.T) {
+func TestTxnAppliesOncePerIdempotencyKey(t *testing.T) {
 	a := newAPI(t, nil)
 	q := jsonPost("/v1/txn", `{"namespace":"pay","if":[{"key":"a","exists":false}],"then":[{"op":"put","key":"a","text":"1"}]}`, "Idempotency-Key: once")
 	first := a.do(q)
@@ -73,18 +73,18 @@ func TestARollbackShowsWhatItWouldDoAndDoesIt(t *testing.T) {
 	a.put("db/a", "1")
 	a.put("db/b", "1")
 	a.put("else", "1")
-	a.together(map[string]string{"db/a": "2", "db/b": "", "db/c": "new", "else": "2"})
+	a.putTogether(map[string]string{"db/a": "2", "db/b": "", "db/c": "new", "else": "2"})
 	const body = `{"to":3,"prefix":"db/","reason":"it was wrong"}`
 	var would diffPage
 	a.post("/v1/rollback/pay?dry-run=1", body, &would).wantHeader(t, map[string]string{"Conclave-Revision": "4", "Conclave-Dry-Run": "1"})
 	const want = "db/a:2>1 db/b:>1 db/c:new>"
 	if would.shown() != want || would.From != 4 || would.To != 3 || a.store.Revision() != 4 {
-		t.Errorf("it would do %q", would.shown())
+		t.Errorf("the dry run returned %q", would.shown())
 	}
 	var done struct{ To, Revision, Changed uint64 }
 	a.post("/v1/rollback/pay", body, &done).wantHeader(t, map[string]string{"Conclave-Revision": "5", "Conclave-Dry-Run": ""})
 	if done.To != 3 || done.Revision != 5 || done.Changed != 3 {
-		t.Errorf("it did %+v", done)
+		t.Errorf("the rollback returned %+v", done)
 	}
 	var did diffPage
 	a.read("/v1/diff/pay?from=4&to=5", &did)
@@ -102,12 +102,12 @@ func TestARollbackShowsWhatItWouldDoAndDoesIt(t *testing.T) {
 	}
 	a.post("/v1/rollback/pay", body, &done)
 	if done.Revision != 5 || done.Changed != 0 {
-		t.Errorf("again it did %+v", done)
+		t.Errorf("the repeated rollback returned %+v", done)
 	}
 	a.do(jsonPost("/v1/rollback/pay", `{"from":4,"to":3}`)).wantProblem(t, 412, "revision_mismatch")
 	a.post("/v1/rollback/pay", `{"from":5,"to":3}`, &done)
 	if done.Revision != 6 || done.Changed != 1 {
-		t.Errorf("as it was seen it did %+v", done)
+		t.Errorf("the conditional rollback returned %+v", done)
 	}
 }
 

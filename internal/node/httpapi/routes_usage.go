@@ -11,11 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// usageBody is what the store holds, beside what it may.
+// usageBody reports the store's usage and quotas.
 type usageBody struct {
 	Keys  int   `json:"keys"`
 	Bytes int64 `json:"bytes"`
-	// QuotaBytes is what Bytes may come to.
+	// QuotaBytes is the limit on Bytes.
 	QuotaBytes        int64                  `json:"quotaBytes"`
 	HistoryBytes      int64                  `json:"historyBytes"`
 	HistoryQuotaBytes int64                  `json:"historyQuotaBytes"`
@@ -24,12 +24,12 @@ type usageBody struct {
 	History           *[]client.HistoryShare `json:"history,omitempty"`
 }
 
-// namespaceUsageBody is what a namespace holds, beside what it may.
+// namespaceUsageBody reports a namespace's usage and quota.
 type namespaceUsageBody struct {
 	Namespace string `json:"namespace"`
 	Keys      int    `json:"keys"`
 	Bytes     int64  `json:"bytes"`
-	// QuotaBytes is absent where only the store's quota holds.
+	// QuotaBytes is omitted if only the store's quota applies.
 	QuotaBytes int64                `json:"quotaBytes,omitempty"`
 	Schemas    int                  `json:"schemas"`
 	History    *client.HistoryShare `json:"history,omitempty"`
@@ -37,11 +37,11 @@ type namespaceUsageBody struct {
 
 // getUsage serves GET of /v1/usage.
 func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) error {
-	history, err := flag(to.query, "history")
+	history, err := readFlag(to.query, "history")
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get usage: %w", err)
 	}
@@ -53,16 +53,16 @@ func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) er
 		shares := largestShares(view, to)
 		body.History = &shares
 	}
-	return writeJSON(w, standing, body)
+	return writeJSON(w, meta, body)
 }
 
 // getNamespaceUsage serves GET of /v1/usage/{namespace}.
 func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to target) error {
-	history, err := flag(to.query, "history")
+	history, err := readFlag(to.query, "history")
 	if err != nil {
 		return err
 	}
-	view, standing, err := viewFor(r, to)
+	view, meta, err := viewFor(r, to)
 	if err != nil {
 		return fmt.Errorf("get the usage of %s: %w", to.namespace, err)
 	}
@@ -71,21 +71,22 @@ func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to t
 		share := shareOf(view, to.namespace)
 		body.History = &share
 	}
-	return writeJSON(w, standing, body)
+	return writeJSON(w, meta, body)
 }
 
-// maxShares is the most namespaces that the store's usage lists.
+// maxShares limits the namespaces whose history usage /v1/usage lists.
 const maxShares = 100
 
-// usageParameters are the query parameters of both usage routes. Released schemas forbid
-// new fields, so a reply has the shares of history only on request.
+// usageParameters are the query parameters of both usage routes. Released OpenAPI schemas forbid new fields, so
+// a response includes each namespace's history usage only on request.
 var usageParameters = append([]string{"history"}, readParameters...)
 
+// shareOf returns a namespace's history usage.
 func shareOf(view *config.View, namespace string) client.HistoryShare {
 	return client.HistoryShare{Namespace: namespace, Bytes: view.HistoryBytesOf(namespace), Floor: view.Floor(namespace)}
 }
 
-// largestShares returns those of the namespaces that the caller may read, largest first.
+// largestShares returns the history usage of up to maxShares namespaces that the caller may read, largest first.
 func largestShares(view *config.View, to target) []client.HistoryShare {
 	shares := []client.HistoryShare{}
 	for namespace, bytes := range view.HistoryShares() {

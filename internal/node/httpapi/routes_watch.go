@@ -16,15 +16,14 @@ import (
 
 const (
 	watchPath = "/v1/watch/{namespace}"
-	// watchBurst is how many revisions are sent before a watch looks up for
-	// anything else.
+	// watchBurst is how many revisions a watch sends before it checks its timers and other signals.
 	watchBurst = 64
-	// initialEventBytes is about what an event of the initial state holds.
+	// initialEventBytes is the approximate size of one event of the initial state.
 	initialEventBytes = 64 << 10
-	// reconnectSpread is the time over which clients are asked to come back.
+	// reconnectSpread is the maximum jitter of the reconnect delay that clients are given.
 	reconnectSpread = 2 * time.Second
-	// reconnectLeast is the least that they are asked to wait after a loss.
-	reconnectLeast = time.Second
+	// minReconnectDelay is the least time that clients are asked to wait after a lost connection.
+	minReconnectDelay = time.Second
 	// eventsMediaType is the media type of server-sent events.
 	eventsMediaType = "text/event-stream"
 	// restartID is the Last-Event-ID that asks for the state, as initial=1 does.
@@ -37,27 +36,27 @@ const (
 // watchParameters are the query parameters of a watch.
 var watchParameters = append([]string{"prefix", "from", "initial"}, readParameters...)
 
-// watchRequest is a watch as the request wants it.
+// watchRequest is a parsed request for a watch.
 type watchRequest struct {
 	gate.FollowOptions
-	// timed is set by cursorTimeHeader.
-	timed bool
-	// initial: it begins with the state.
+	// wantsTimes is set if a request for server-sent events has cursorTimeHeader.
+	wantsTimes bool
+	// initial is set if the watch starts by sending the current state.
 	initial bool
-	// lines are wanted instead of server-sent events.
-	lines bool
+	// ndjson selects newline-delimited JSON instead of server-sent events.
+	ndjson bool
 	// resyncID is the id of the event resync: empty or restartID.
 	resyncID string
 }
 
-// readWatch understands a request for a watch. The header Last-Event-ID, which a
-// browser sends when it comes back, is newer than what its query says.
+// readWatch parses a watch request. The header Last-Event-ID overrides the query, because a browser reconnects
+// with its original URL.
 func readWatch(r *http.Request, to target) (q watchRequest, err error) {
-	q.Namespace, q.Prefix, q.lines = to.namespace, to.query.Get("prefix"), prefers(r.Header["Accept"], streamMediaType, eventsMediaType)
+	q.Namespace, q.Prefix, q.ndjson = to.namespace, to.query.Get("prefix"), prefers(r.Header["Accept"], streamMediaType, eventsMediaType)
 	if err := config.CheckPrefix(q.Prefix); err != nil {
 		return q, err
 	}
-	if q.initial, err = flag(to.query, "initial"); err != nil {
+	if q.initial, err = readFlag(to.query, "initial"); err != nil {
 		return q, err
 	}
 	if q.Fresh, err = readOptions(to.query); err != nil {
@@ -73,7 +72,7 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 		q.Resumes = true
 		// An EventSource reconnects to the same URL. After an empty id it would ask
 		// for the pruned revision again.
-		if _, eventSource := weight(r.Header["Accept"], eventsMediaType); eventSource {
+		if _, eventSource := acceptWeight(r.Header["Accept"], eventsMediaType); eventSource {
 			q.resyncID = restartID
 		}
 	}
@@ -89,11 +88,11 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 		if q.FromTime, err = strconv.ParseUint(text, 10, 64); err != nil {
 			return q, problem.Malformed.Because("%s %.80q is not the time of an event; send 0 if you have none", cursorTimeHeader, text)
 		}
-		q.timed = !q.lines
+		q.wantsTimes = !q.ndjson
 	}
 	if q.Resumes && !to.query.Has("consistency") {
-		// Whatever is missing comes as soon as it is here. Clients that lost a
-		// member and come to this one together need no barrier each.
+		// A resumed watch gets missing revisions as soon as this member applies them. So it needs no read
+		// barrier, which helps when many clients fail over at once.
 		q.Fresh.Level = config.Local
 	}
 	return q, nil
@@ -108,72 +107,72 @@ func readCursor(name, text string) (uint64, error) {
 	return revision, nil
 }
 
-// watch serves /v1/watch/{namespace}: what changes under a prefix, for as long as
-// the client listens.
+// watch serves /v1/watch/{namespace}. It streams the changes under a prefix until the client disconnects.
 func (h *Handler) watch(w http.ResponseWriter, r *http.Request, to target) error {
 	q, err := readWatch(r, to)
 	if err != nil {
 		return err
 	}
-	follower, view, standing, err := to.call.Follow(r.Context(), q.FollowOptions)
+	follower, view, meta, err := to.call.Follow(r.Context(), q.FollowOptions)
 	if err != nil {
 		return err
 	}
-	setStanding(w.Header(), standing)
-	setStream(w.Header(), q.lines)
+	setMetaHeaders(w.Header(), meta)
+	setStreamHeaders(w.Header(), q.ndjson)
 	s := &watchStream{handler: h, request: &q, follower: follower}
 	if !q.initial {
-		view = nil // which must not be kept in memory
+		view = nil // A long watch must not keep the view in memory.
 	}
 	if r.Method != http.MethodHead {
-		if conn := h.park(w, r); conn != nil {
+		if conn := h.detach(w, r); conn != nil {
 			conn.Header()["Connection"] = closeConnection
 			conn.WriteHeader(http.StatusOK)
-			go s.serveParked(conn, view)
+			go s.serveDetached(conn, view)
 			return nil
 		}
 	}
 	return s.serve(w, r, view)
 }
 
-// serveParked serves a watch to its end, and closes the connection.
-func (s *watchStream) serveParked(conn *parked, initial *config.View) {
-	defer func() { conn.leave(recover()) }()
+// serveDetached serves a watch on a connection that was taken over from net/http, and then closes the
+// connection.
+func (s *watchStream) serveDetached(conn *detachedConn, initial *config.View) {
+	defer func() { conn.release(recover()) }()
 	defer s.follower.Close()
-	s.out = newEventWriter(replySink{conn, http.NewResponseController(conn)}, s.request.lines, s.handler.WatchWriteTimeout)
+	s.out = newEventWriter(replySink{conn, http.NewResponseController(conn)}, s.request.ndjson, s.handler.WatchWriteTimeout)
 	if err := s.run(conn.Context(), initial); err != nil {
-		conn.Abort() // The client must not take what it has for an orderly end.
+		conn.Abort() // The client must not mistake this for a clean end.
 		return
 	}
-	s.out.end()
+	s.out.setFinalDeadline()
 	conn.Finish()
 }
 
-// serve serves a watch within its request.
+// serve serves a watch whose connection wasn't detached, in the request's goroutine.
 func (s *watchStream) serve(w http.ResponseWriter, r *http.Request, initial *config.View) error {
 	defer s.follower.Close()
 	w.WriteHeader(http.StatusOK)
 	if r.Method == http.MethodHead {
 		return nil
 	}
-	// From here on it counts among the watches, not the requests.
+	// From here on, only the limit on watches applies, not MaxRequests.
 	s.handler.gate.Leave()
 	defer s.handler.gate.Rejoin()
-	s.out = newEventWriter(replySink{w, http.NewResponseController(w)}, s.request.lines, s.handler.WatchWriteTimeout)
+	s.out = newEventWriter(replySink{w, http.NewResponseController(w)}, s.request.ndjson, s.handler.WatchWriteTimeout)
 	if err := s.run(r.Context(), initial); err != nil {
-		// The client must not take what it has for an orderly end.
+		// The client must not mistake this for a clean end.
 		panic(http.ErrAbortHandler)
 	}
-	s.out.end()
+	s.out.setFinalDeadline()
 	return nil
 }
 
-// setStream sets the headers of a stream of events.
-func setStream(header http.Header, lines bool) {
+// setStreamHeaders sets the headers of a stream of events.
+func setStreamHeaders(header http.Header, ndjson bool) {
 	header["Vary"] = varyAccept
 	header["X-Accel-Buffering"] = noBuffering
-	if lines {
-		header["Content-Type"] = linesType
+	if ndjson {
+		header["Content-Type"] = ndjsonType
 	} else {
 		header["Content-Type"] = eventsType
 	}
@@ -187,10 +186,10 @@ type watchStream struct {
 	out      *eventWriter
 }
 
-// run sends events until the stream ends. Its error means that the client isn't
-// there any more or is too slow, and nothing more can be said to it.
+// run sends events until the stream ends. An error usually means that the client has disconnected or is too
+// slow. Nothing more can be sent then.
 func (s *watchStream) run(ctx context.Context, initial *config.View) error {
-	s.out.hint(reconnectLeast + rand.N(reconnectSpread))
+	s.out.retryHint(minReconnectDelay + rand.N(reconnectSpread))
 	if initial != nil {
 		if ended, err := s.sendState(initial); ended || err != nil {
 			return err
@@ -204,9 +203,10 @@ func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 	return s.follow(ctx)
 }
 
-// sendState sends what is under the prefix in one view, and then its revision.
+// sendState sends all of a view's keys under the prefix, followed by a sync event. ended is true if the caller
+// lost its access meanwhile.
 func (s *watchStream) sendState(view *config.View) (ended bool, err error) {
-	s.out.until = time.Now().Add(maxStream)
+	s.out.deadline = time.Now().Add(maxStreamDuration)
 	entries, err := view.Scan(s.request.Namespace, s.request.Prefix, view.Revision)
 	if err != nil {
 		return false, err
@@ -233,18 +233,18 @@ func (s *watchStream) sendState(view *config.View) (ended bool, err error) {
 		s.out.endChanges()
 	}
 	s.progress("sync", view.Revision)
-	s.out.until = time.Time{}
+	s.out.deadline = time.Time{}
 	return false, s.out.err
 }
 
-// follow sends what the follower tells.
+// follow sends new revisions and periodic bookmarks until the watch ends.
 func (s *watchStream) follow(ctx context.Context) error {
 	draining := s.handler.gate.Draining()
 	interval := s.handler.BookmarkInterval
-	// Between a half and the whole of it, so that not all watches wake together.
+	// Jitter the interval, so that not all watches wake together.
 	tick := time.NewTimer(interval/2 + rand.N(interval/2+1))
 	defer tick.Stop()
-	var over <-chan time.Time
+	var drainDeadline <-chan time.Time
 	var expiry <-chan time.Time
 	var expires time.Time
 	stale := staleTimer{signal: s.handler.Staleness, openedAt: time.Now()}
@@ -256,11 +256,12 @@ func (s *watchStream) follow(ctx context.Context) error {
 		if end := s.follower.Call.Caller().Expires; expiry == nil || !end.Equal(expires) {
 			expiry, expires = s.follower.Call.Expiry(), end
 		}
+		// The first three cases only wake the loop. sendRevisions then checks the caller's access again.
 		select {
 		case <-s.follower.Call.TrustChanged():
 		case <-expiry:
 			expiry = nil
-		case <-s.follower.Changed(): // also at a change of the rules
+		case <-s.follower.Changed(): // It also fires when the access rules change.
 		case <-tick.C:
 			tick.Reset(interval/2 + rand.N(interval/2+1))
 			if ended, err := s.bookmark(ctx); ended || err != nil {
@@ -270,23 +271,23 @@ func (s *watchStream) follow(ctx context.Context) error {
 			draining = nil
 			spread := time.NewTimer(rand.N(gate.DrainSpread))
 			defer spread.Stop()
-			over = spread.C
+			drainDeadline = spread.C
 		case <-stale.phaseChanged:
 			stale.update()
 		case <-stale.expired:
 			return s.endStale(ctx)
 		case <-s.follower.Displaced():
 			return s.bye(problem.Overloaded.Code)
-		case <-over:
+		case <-drainDeadline:
 			return s.bye("draining")
 		case <-ctx.Done():
-			return nil // nobody is listening
+			return nil // The client has disconnected.
 		}
 	}
 }
 
-// sendRevisions sends what is new, up to a burst. ended tells that the stream is
-// over, because history no longer has what comes next or the caller lost its right.
+// sendRevisions sends up to watchBurst new revisions. ended is true if the stream is over: the next revision is
+// pruned, the caller lost its access, or this member is parked (quarantined).
 func (s *watchStream) sendRevisions() (ended bool, err error) {
 	for sent := 0; sent < watchBurst; sent++ {
 		revision, whole, err := s.follower.Next()
@@ -316,14 +317,13 @@ func (s *watchStream) sendRevisions() (ended bool, err error) {
 	return false, s.out.flush()
 }
 
-// send sends one revision, in the encoding that other watches of it use too if
-// there is room for one.
+// send sends one revision as a change event. It uses the shared event cache if the revision fits.
 func (s *watchStream) send(revision *config.Revision, whole bool) error {
 	s.sendTime(revision.TimeMillis)
 	s.out.beginChanges(revision.Number)
-	if shared := s.handler.encodings.acquire(s, revision, whole); shared != nil {
-		_, _ = s.out.Write(shared.bytes) // the error stays with the writer
-		s.handler.encodings.release(shared)
+	if shared := s.handler.eventCache.acquire(s, revision, whole); shared != nil {
+		_, _ = s.out.Write(shared.bytes) // s.out.err keeps the error.
+		s.handler.eventCache.release(shared)
 	} else {
 		comma := false
 		for c := range revision.Changes() {
@@ -335,16 +335,17 @@ func (s *watchStream) send(revision *config.Revision, whole bool) error {
 	return s.out.err
 }
 
-// bookmark tells how far the watch has come, unless this member can't serve any
-// more: then the client is sent to another.
+// bookmark sends the watch's current revision. If this member can no longer serve, bookmark ends the stream
+// instead, so that the client moves to another member.
 func (s *watchStream) bookmark(ctx context.Context) (ended bool, err error) {
-	refusal := s.handler.gate.Ready(ctx)
-	// Comes first: whoever was told what is wrong must not go on from there elsewhere.
+	readyErr := s.handler.gate.Ready(ctx)
+	// Do this before acting on readyErr. A client that got revisions from a diverged state must get resync, and
+	// not resume from them at another member.
 	if ended, err := s.sendRevisions(); ended || err != nil {
 		return ended, err
 	}
-	if refusal != nil {
-		return true, s.bye(problem.KindOf(refusal).Code)
+	if readyErr != nil {
+		return true, s.bye(problem.KindOf(readyErr).Code)
 	}
 	s.progress("bookmark", s.follower.Cursor())
 	return false, s.out.flush()
@@ -356,11 +357,10 @@ func (s *watchStream) progress(event string, revision uint64) {
 	s.out.progress(event, revision, s.stalenessAt(event, revision))
 }
 
-// stalenessAt returns the staleness that an event states, or config.NeverFresh if it states none.
-// Released schemas forbid new fields. So a current member states it only to the Go client, which ignores
-// unknown fields.
+// stalenessAt returns the staleness to put in an event, or config.NeverFresh to omit it. Released OpenAPI
+// schemas forbid new fields. So a current member sends it only to the Go client, which ignores unknown fields.
 func (s *watchStream) stalenessAt(event string, revision uint64) time.Duration {
-	wanted := s.request.timed || s.handler.Staleness.Phase() != staleness.Current
+	wanted := s.request.wantsTimes || s.handler.Staleness.Phase() != staleness.Current
 	if event != "bookmark" || !wanted {
 		return config.NeverFresh
 	}
@@ -373,13 +373,12 @@ func (s *watchStream) stalenessAt(event string, revision uint64) time.Duration {
 
 // sendTime starts an event with the time of its revision, if the client asked for that.
 func (s *watchStream) sendTime(millis uint64) {
-	if s.request.timed && millis != 0 {
+	if s.request.wantsTimes && millis != 0 {
 		s.out.text("time: ", strconv.FormatUint(millis, 10), "\n")
 	}
 }
 
-// bye ends the stream and asks the client to come back, at another moment than
-// others.
+// bye ends the stream, and asks the client to reconnect after a random delay.
 func (s *watchStream) bye(reason string) error {
 	s.out.bye(reason, rand.N(reconnectSpread))
 	return s.out.flush()

@@ -15,7 +15,7 @@ func TestWatchesSayGoodbyeBeforeTheEnd(t *testing.T) {
 	a := newAPI(t, nil)
 	l := listen(t, a.serve(), request{target: "/v1/watch/pay"})
 	if !l.response.Close {
-		t.Error("the client may take it that the connection can be used again")
+		t.Error("the response lacks Connection: close")
 	}
 	a.handler.End(t.Context())
 	if n := a.store.Watching(); n != 0 {

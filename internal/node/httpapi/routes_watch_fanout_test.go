@@ -98,7 +98,7 @@ func TestManyWatchesOfOnePrefix(t *testing.T) {
 
 func micros(n int64) time.Duration { return time.Duration(n) * time.Microsecond }
 
-// memoryInUse is what the heap and the stacks take.
+// memoryInUse returns the size of the heap and the stacks.
 func memoryInUse() uint64 {
 	runtime.GC()
 	var m runtime.MemStats
@@ -106,7 +106,7 @@ func memoryInUse() uint64 {
 	return m.HeapInuse + m.StackInuse
 }
 
-// cpuTime is what this process has used, where the system tells it.
+// cpuTime returns this process's CPU time, if the system reports it.
 func cpuTime(t *testing.T) time.Duration {
 	stat, err := os.ReadFile("/proc/self/stat")
 	if err != nil {
@@ -181,7 +181,7 @@ func connectWatcher(t *testing.T, address string, slow bool) *watcher {
 		return nil
 	}
 	if slow {
-		// So that it isn't the system's buffers that keep up.
+		// Otherwise the kernel's buffers would hide the client's slowness.
 		if err := connection.(*net.TCPConn).SetReadBuffer(4 << 10); err != nil {
 			t.Error(err)
 		}
@@ -214,7 +214,7 @@ func (w *watcher) find(t *testing.T, beginning string) string {
 	}
 }
 
-// read reads the changes of all writes; a slow one rests after each.
+// read reads the changes of all writes. A slow watcher sleeps after each.
 func (w *watcher) read(t *testing.T, writes int, slowness time.Duration) {
 	for next := 1; next <= writes && !t.Failed(); next++ {
 		if id := w.find(t, "id: "); id != fmt.Sprint(next) {

@@ -7,10 +7,10 @@ import (
 	"testing"
 )
 
-// FuzzWatch asks for the headers of watches with arbitrary queries, cursors and
-// forms: every answer is a documented one, and no place among the watches is lost.
+// FuzzWatch requests the headers of watches with arbitrary queries, cursors and formats. Every response must be
+// documented, and no watch slot may leak.
 func FuzzWatch(f *testing.F) {
-	for _, d := range slices.Concat(watchRefusals(), pastRefusals()) {
+	for _, d := range slices.Concat(watchErrorCases(), pastErrorCases()) {
 		_, query, _ := strings.Cut(d.target, "?")
 		f.Add(query, "", "")
 	}

@@ -111,13 +111,12 @@ func readEvent(t testing.TB, r *bufio.Reader, lines bool) (e event, ok bool) {
 	}
 }
 
-// watching is a watch under way without a network, so that a test can own the
-// clock.
-type watching struct {
+// testWatch is a running watch without a network, so that a test can control the clock.
+type testWatch struct {
 	t     testing.TB
 	lines bool
 	leave context.CancelFunc
-	// ended is closed when the stream has ended; cut tells how.
+	// ended is closed when the stream has ended. cut is then set if it was aborted.
 	ended chan struct{}
 	cut   bool
 
@@ -133,11 +132,11 @@ type watching struct {
 	largest  int
 }
 
-func (w *watching) Header() http.Header { return w.header }
+func (w *testWatch) Header() http.Header { return w.header }
 
-func (w *watching) WriteHeader(status int) { w.status = status }
+func (w *testWatch) WriteHeader(status int) { w.status = status }
 
-func (w *watching) Write(data []byte) (int, error) {
+func (w *testWatch) Write(data []byte) (int, error) {
 	time.Sleep(w.pause)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -149,21 +148,21 @@ func (w *watching) Write(data []byte) (int, error) {
 	return len(data), nil
 }
 
-func (w *watching) FlushError() error { return nil }
+func (w *testWatch) FlushError() error { return nil }
 
-func (w *watching) SetWriteDeadline(at time.Time) error {
+func (w *testWatch) SetWriteDeadline(at time.Time) error {
 	w.deadline = at
 	return nil
 }
 
-// watch begins a watch that ends with the test, and waits until it is at rest.
-func (a *api) watch(t testing.TB, q request) *watching { return a.slowWatch(t, q, 0) }
+// watch starts a watch that ends with the test, and waits until it is idle.
+func (a *api) watch(t testing.TB, q request) *testWatch { return a.slowWatch(t, q, 0) }
 
-// slowWatch is watch by a client that takes its time for each piece.
-func (a *api) slowWatch(t testing.TB, q request, pause time.Duration) *watching {
+// slowWatch is like watch, but the client sleeps before it accepts each chunk.
+func (a *api) slowWatch(t testing.TB, q request, pause time.Duration) *testWatch {
 	t.Helper()
 	ctx, leave := context.WithCancel(context.Background())
-	w := &watching{t: t, leave: leave, ended: make(chan struct{}), header: http.Header{}, pause: pause, deadline: time.Now().Add(time.Hour)}
+	w := &testWatch{t: t, leave: leave, ended: make(chan struct{}), header: http.Header{}, pause: pause, deadline: time.Now().Add(time.Hour)}
 	r := httptest.NewRequest("GET", q.target, nil).WithContext(ctx)
 	r.Host = "localhost"
 	setHeader(r, q.header)
@@ -185,8 +184,8 @@ func (a *api) slowWatch(t testing.TB, q request, pause time.Duration) *watching 
 	return w
 }
 
-// events returns what has come since it was last asked, once all is at rest.
-func (w *watching) events() (list []event) {
+// events waits until the watch is idle, and returns the events since the last call.
+func (w *testWatch) events() (list []event) {
 	w.t.Helper()
 	synctest.Wait()
 	w.mu.Lock()
@@ -205,7 +204,7 @@ func (w *watching) events() (list []event) {
 }
 
 // want compares events as String shows them, the ones that were put aside left out.
-func (w *watching) want(want ...string) {
+func (w *testWatch) want(want ...string) {
 	w.t.Helper()
 	var got []string
 	for _, e := range w.events() {
@@ -216,7 +215,7 @@ func (w *watching) want(want ...string) {
 	}
 }
 
-func (w *watching) over() bool {
+func (w *testWatch) over() bool {
 	synctest.Wait()
 	select {
 	case <-w.ended:
@@ -226,8 +225,8 @@ func (w *watching) over() bool {
 	}
 }
 
-// together changes several keys in one revision; an empty value deletes.
-func (a *api) together(values map[string]string) uint64 {
+// putTogether changes several keys in one revision; an empty value deletes.
+func (a *api) putTogether(values map[string]string) uint64 {
 	a.t.Helper()
 	txn := config.Txn{Namespace: "pay"}
 	for _, key := range slices.Sorted(mapKeys(values)) {

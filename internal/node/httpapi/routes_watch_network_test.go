@@ -18,8 +18,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// listening is a client of a watch on a real connection.
-type listening struct {
+// watchClient is a client of a watch on a real connection.
+type watchClient struct {
 	t        testing.TB
 	response *http.Response
 	reader   *bufio.Reader
@@ -28,7 +28,7 @@ type listening struct {
 }
 
 // listen opens a watch.
-func listen(t testing.TB, base string, q request) *listening {
+func listen(t testing.TB, base string, q request) *watchClient {
 	t.Helper()
 	ctx, leave := context.WithTimeout(context.Background(), 2*time.Minute)
 	r, err := http.NewRequestWithContext(ctx, http.MethodGet, base+q.target, nil)
@@ -45,11 +45,11 @@ func listen(t testing.TB, base string, q request) *listening {
 	if response.StatusCode != http.StatusOK {
 		t.Fatalf("status %d", response.StatusCode)
 	}
-	return &listening{t: t, response: response, reader: bufio.NewReader(response.Body)}
+	return &watchClient{t: t, response: response, reader: bufio.NewReader(response.Body)}
 }
 
 // next waits for an event; false is the end of the stream.
-func (l *listening) next() (e event, ok bool) {
+func (l *watchClient) next() (e event, ok bool) {
 	l.t.Helper()
 	for e.Event == "" {
 		if e, ok = readEvent(l.t, l.reader, false); !ok {
@@ -82,7 +82,7 @@ func TestAWatchIsResumedWithoutLossOverLostConnections(t *testing.T) {
 	defer writing.Wait()
 	writing.Go(func() {
 		for i := range writes {
-			a.together(map[string]string{"db/a": fmt.Sprint(i), "db/b": strings.Repeat("v", 100), "other": "x"})
+			a.putTogether(map[string]string{"db/a": fmt.Sprint(i), "db/b": strings.Repeat("v", 100), "other": "x"})
 		}
 	})
 	last := "0"
@@ -131,17 +131,17 @@ func TestAReaderThatStopsIsDroppedAndHoldsUpNobody(t *testing.T) {
 			}
 		}
 		if i > 1000 {
-			t.Fatal("the one that stopped is held for ever")
+			t.Fatal("the stalled client was never disconnected")
 		}
 	}
 }
 
-func TestWatchersAreLimitedAndLeaveTheirPlaceWhenTheyGo(t *testing.T) {
+func TestWatchSlotsAreLimitedAndReleased(t *testing.T) {
 	a := newAPI(t, func(s *config.StoreOptions, o *httpapi.Options) {
 		s.MaxWatches, o.BookmarkInterval = 3, 10*time.Millisecond
 	})
 	base := a.serve()
-	var list []*listening
+	var list []*watchClient
 	for range 3 {
 		list = append(list, listen(t, base, request{target: "/v1/watch/pay"}))
 	}
@@ -150,7 +150,7 @@ func TestWatchersAreLimitedAndLeaveTheirPlaceWhenTheyGo(t *testing.T) {
 	list[0].response.Body.Close()
 	for deadline := time.Now().Add(time.Minute); a.store.Watching() == 3; time.Sleep(time.Millisecond) {
 		if time.Now().After(deadline) {
-			t.Fatal("the place of one that left isn't given back")
+			t.Fatal("a disconnected client's watch slot wasn't released")
 		}
 	}
 	listen(t, base, request{target: "/v1/watch/pay"})

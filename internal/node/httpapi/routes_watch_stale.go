@@ -72,26 +72,26 @@ func (s *watchStream) endStale(ctx context.Context) error {
 // refuseWatch handles the error of a watch that didn't start. A standard EventSource never reconnects
 // after an error status. So if a resumed watch may succeed at another member, refuseWatch responds with
 // 200 and bye. Otherwise it returns the error. The Go client fails over sooner on an error status.
-func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target, refusal error) error {
+func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target, startErr error) error {
 	q, err := readWatch(r, to)
 	resumed := q.Resumes || r.Header.Get("Last-Event-Id") == restartID
-	mayBeEventSource := r.Method == http.MethodGet && !q.lines && !q.timed
-	kind := problem.KindOf(refusal)
+	mayBeEventSource := r.Method == http.MethodGet && !q.ndjson && !q.wantsTimes
+	kind := problem.KindOf(startErr)
 	tryElsewhere := kind.Elsewhere || kind == problem.NotCaughtUp
 	if err != nil || !resumed || !mayBeEventSource || !tryElsewhere {
-		return refusal
+		return startErr
 	}
 	reason := problem.TooStale.Code
 	if kind == problem.NotReady || kind == problem.Parked {
 		reason = kind.Code
 	}
-	setStanding(w.Header(), h.gate.Standing())
-	setStream(w.Header(), false)
+	setMetaHeaders(w.Header(), h.gate.Standing())
+	setStreamHeaders(w.Header(), false)
 	w.Header()["Connection"] = closeConnection
 	w.WriteHeader(http.StatusOK)
 	out := newEventWriter(replySink{w, http.NewResponseController(w)}, false, h.WatchWriteTimeout)
-	out.bye(reason, reconnectLeast+rand.N(reconnectSpread))
+	out.bye(reason, minReconnectDelay+rand.N(reconnectSpread))
 	_ = out.flush() // A write error means that the client has disconnected.
-	out.end()
+	out.setFinalDeadline()
 	return nil
 }

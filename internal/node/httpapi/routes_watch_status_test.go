@@ -5,10 +5,10 @@ import (
 	"strings"
 )
 
-// refused are requests that are refused with a status and code.
-func refused(status int, code string, requests ...request) (list []documented) {
+// errorCases returns cases in which each request fails with a status and code.
+func errorCases(status int, code string, requests ...request) (list []statusCase) {
 	for _, q := range requests {
-		list = append(list, documented{
+		list = append(list, statusCase{
 			name: fmt.Sprintf("%s %.60s %.60s", q.method, q.target, q.header), request: q,
 			status: status, code: code, outcome: "rejected",
 		})
@@ -16,9 +16,9 @@ func refused(status int, code string, requests ...request) (list []documented) {
 	return list
 }
 
-func watchRefusals() (list []documented) {
+func watchErrorCases() (list []statusCase) {
 	add := func(status int, code string, requests ...request) {
-		list = append(list, refused(status, code, requests...)...)
+		list = append(list, errorCases(status, code, requests...)...)
 	}
 	get := func(target string, header ...string) request {
 		return request{method: "GET", target: target, header: header}
@@ -32,17 +32,17 @@ func watchRefusals() (list []documented) {
 	return list
 }
 
-// pastSuccesses are reads of what was: a is at revision 1.
-func pastSuccesses() []documented {
+// pastSuccesses returns reads of past revisions. Key a is at revision 1.
+func pastSuccesses() []statusCase {
 	get := func(target string, header ...string) request {
 		return request{method: "GET", target: target, header: header}
 	}
 	more := func(a *api) {
 		a.put("a", "2")
-		a.together(map[string]string{"a": "", "b": "\xff"})
+		a.putTogether(map[string]string{"a": "", "b": "\xff"})
 		a.put("a", "4")
 	}
-	return []documented{
+	return []statusCase{
 		{name: "read of the past", request: get("/v1/kv/pay/a?revision=1"), status: 200, prepare: more},
 		{name: "listing of the past", request: get("/v1/keys/pay?revision=1"), status: 200, prepare: more},
 		{name: "stream of the past", request: get("/v1/keys/pay?revision=2", "Accept: application/x-ndjson"), status: 200, prepare: more},
@@ -55,7 +55,7 @@ func pastSuccesses() []documented {
 	}
 }
 
-func pastRefusals() (list []documented) {
+func pastErrorCases() (list []statusCase) {
 	get := func(targets ...string) (list []request) {
 		for _, target := range targets {
 			list = append(list, request{method: "GET", target: target})
@@ -63,7 +63,7 @@ func pastRefusals() (list []documented) {
 		return list
 	}
 	add := func(status int, code string, targets ...string) {
-		list = append(list, refused(status, code, get(targets...)...)...)
+		list = append(list, errorCases(status, code, get(targets...)...)...)
 	}
 	add(400, "malformed", "/v1/kv/pay/a?revision=0", "/v1/kv/pay/a?revision=x", "/v1/keys/pay?revision=-1", "/v1/history/pay/a?limit=0", "/v1/diff/pay",
 		"/v1/diff/pay?from=x", "/v1/diff/pay?from=1&to=0", "/v1/history/pay/a?consistency=session")
@@ -81,7 +81,7 @@ func pastRefusals() (list []documented) {
 		list[i].retry = list[i].status == 504
 	}
 	for _, q := range get("/v1/kv/pay/a?revision=1", "/v1/keys/pay?revision=1", "/v1/diff/pay?from=1") {
-		list = append(list, documented{name: q.target + " of what is pruned", request: q, status: 410, code: "pruned", outcome: "rejected", prepare: forget})
+		list = append(list, statusCase{name: q.target + " of what is pruned", request: q, status: 410, code: "pruned", outcome: "rejected", prepare: resetHistory})
 	}
 	return list
 }

@@ -31,7 +31,7 @@ func TestAWatchSendsEachRevisionAsOneEvent(t *testing.T) {
 				}
 				a.put("db/url", "x")
 				w.want("change 2: db/url=x")
-				a.together(map[string]string{"db/url": "", "app": "é\n\u2028<", "bin": "\xff\x00"})
+				a.putTogether(map[string]string{"db/url": "", "app": "é\n\u2028<", "bin": "\xff\x00"})
 				w.want("change 3: app=é\n\u2028< bin=ff00 db/url-")
 				a.put("app", "")
 				events := w.events()
@@ -54,7 +54,7 @@ func TestAWatchIsFilteredByItsPrefixExactly(t *testing.T) {
 		other := a.watch(t, request{target: "/v1/watch/shop"})
 		a.put("db", "1")
 		a.put("dba", "1")
-		a.together(map[string]string{"a": "1", "db/a": "1", "db/b": "1", "e": "1"})
+		a.putTogether(map[string]string{"a": "1", "db/a": "1", "db/b": "1", "e": "1"})
 		w.want("bookmark 0", "change 3: db/a=1 db/b=1")
 		other.want("bookmark 0")
 	})
@@ -105,7 +105,7 @@ func TestTheInitialStateIsSentThenSyncThenWhatCameAfterIt(t *testing.T) {
 	})
 }
 
-// TestTheInitialStateIsOfOneViewHoweverSlowlyItIsRead writes between the pieces.
+// TestTheInitialStateIsOfOneViewHoweverSlowlyItIsRead writes between the chunks.
 func TestTheInitialStateIsOfOneViewHoweverSlowlyItIsRead(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
@@ -172,17 +172,17 @@ func TestAWatchWhoseCursorIsPrunedIsToldToResync(t *testing.T) {
 		a.put("a", "1")
 		idle := a.watch(t, request{target: "/v1/watch/pay"})
 		idle.want("bookmark 1")
-		forget(a)
+		resetHistory(a)
 		oldest := a.store.Revision()
 		late := a.watch(t, request{target: "/v1/watch/pay?from=1"})
 		lines := a.watch(t, request{target: "/v1/watch/pay?from=1", header: []string{"Accept: application/x-ndjson"}})
-		for _, w := range []*watching{idle, late, lines} {
+		for _, w := range []*testWatch{idle, late, lines} {
 			events := w.events()
 			if len(events) != 1 || events[0].String() != fmt.Sprint("resync ", oldest) || events[0].ID != "" || !w.lines && !events[0].emptyIDs {
 				t.Errorf("events %+v", events)
 			}
 			if !w.over() || w.cut {
-				t.Error("the stream doesn't end in order")
+				t.Error("the stream doesn't end cleanly")
 			}
 		}
 	})
@@ -191,7 +191,7 @@ func TestAWatchWhoseCursorIsPrunedIsToldToResync(t *testing.T) {
 func TestADrainSendsWatchesAwayOneByOne(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, nil)
-		var watches []*watching
+		var watches []*testWatch
 		for range 100 {
 			watches = append(watches, a.watch(t, request{target: "/v1/watch/pay"}))
 		}
@@ -236,9 +236,9 @@ func TestAMemberThatCannotServeSaysBye(t *testing.T) {
 	})
 }
 
-// TestWhoeverWatchesAStateThatIsOutvotedBeginsAnew whether the watch has more to tell or
-// not: what it told may never have been, so nobody may go on from there elsewhere.
-func TestWhoeverWatchesAStateThatIsOutvotedBeginsAnew(t *testing.T) {
+// Every watch of a diverged state must resync, even if it has nothing more to send. Its events may have been
+// wrong, so its client must not resume from them at another member.
+func TestWatchOfDivergedStateResyncs(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		var outvoted atomic.Bool
 		a := newAPI(t, func(o *config.StoreOptions, _ *httpapi.Options) {
@@ -264,7 +264,7 @@ func TestWhoeverWatchesAStateThatIsOutvotedBeginsAnew(t *testing.T) {
 	})
 }
 
-func TestWhoeverResumesAtAHealedMemberGetsTheRightRevisions(t *testing.T) {
+func TestWatchResumesCorrectlyAtRepairedMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a, right := newAPI(t, nil), newAPI(t, nil)
 		before := a.watch(t, request{target: "/v1/watch/pay"})
@@ -325,19 +325,19 @@ func TestAnInitialStateMayNotTakeForEver(t *testing.T) {
 		w := a.slowWatch(t, request{target: "/v1/watch/pay?initial=1"}, 14*time.Second)
 		time.Sleep(11 * time.Minute)
 		if !w.over() || !w.cut {
-			t.Error("it holds its view for ever")
+			t.Error("the watch never timed out, and still holds its view")
 		}
 	})
 }
 
-func TestLargeRevisionsAreSentInPieces(t *testing.T) {
+func TestLargeRevisionsAreSentInChunks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxEventBytes = 1 << 20 })
 		w := a.watch(t, request{target: "/v1/watch/pay"})
 		a.put("gone", "1")
 		w.events()
 		text, binary := strings.Repeat("é\"\x01日", 100_000), strings.Repeat("\xff\x00a", 200_001)
-		a.together(map[string]string{"binary": binary, "text": text, "gone": ""})
+		a.putTogether(map[string]string{"binary": binary, "text": text, "gone": ""})
 		events := w.events()
 		if len(events) != 1 || len(events[0].Changes) != 3 {
 			t.Fatalf("%d events", len(events))
@@ -346,23 +346,23 @@ func TestLargeRevisionsAreSentInPieces(t *testing.T) {
 			t.Error("the values came differently")
 		}
 		if w.largest > 96<<10 {
-			t.Errorf("a piece of %d bytes", w.largest)
+			t.Errorf("a chunk of %d bytes", w.largest)
 		}
 	})
 }
 
-func TestWatchesOfTheSameShareOneEncodingWithinTheLimit(t *testing.T) {
+func TestWatchesShareEventCacheWithinLimit(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		const limit = 128 << 10
 		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxEventBytes = limit })
-		var watches []*watching
+		var watches []*testWatch
 		for i := range 40 {
 			watches = append(watches, a.watch(t, request{target: "/v1/watch/pay?prefix=" + []string{"", "a", "b"}[i%3]}))
 		}
 		synctest.Wait()
 		for i := range 200 {
 			value := strings.Repeat(fmt.Sprint(i%10), rand.IntN(4<<10))
-			a.together(map[string]string{"a": value, "ab": value, "b": value})
+			a.putTogether(map[string]string{"a": value, "ab": value, "b": value})
 			synctest.Wait()
 			if held := a.handler.EncodedBytes(); held > limit+limit/4 {
 				t.Fatalf("%d bytes are held", held)

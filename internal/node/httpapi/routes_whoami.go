@@ -15,8 +15,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxQuestionBytes is room for a draft document and the other fields.
-const maxQuestionBytes = access.MaxDocumentBytes + 16<<10
+// maxCanIBytes limits the body of /v1/can-i. It fits a draft access document and the other fields.
+const maxCanIBytes = access.MaxDocumentBytes + 16<<10
 
 // getWhoami serves /v1/whoami.
 func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) error {
@@ -26,7 +26,7 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 			return err
 		}
 	}
-	standing, err := to.call.AdmitQuestion(r.Context(), namespace, nil)
+	meta, err := to.call.AdmitQuestion(r.Context(), namespace, nil)
 	if err != nil {
 		return err
 	}
@@ -35,15 +35,15 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 	for _, team := range caller.Teams.Names() {
 		groups = append(groups, access.TeamPrefix+team) // No group's name has a colon.
 	}
-	return writeJSON(w, standing, client.Identity{
+	return writeJSON(w, meta, client.Identity{
 		Who: caller.Name, Groups: groups, Expires: caller.Expires.UTC(), Pod: caller.Pod,
 		TokenID: caller.TokenID, Mode: policy.Mode(namespace), Grants: policy.GrantsFor(caller, namespace),
 		Warning: identity.Warning(caller),
 	})
 }
 
-// question is the body of /v1/can-i.
-type question struct {
+// canIRequest is the body of /v1/can-i.
+type canIRequest struct {
 	Right     access.Right   `json:"right"`
 	Namespace string         `json:"namespace"`
 	Key       *string        `json:"key"`
@@ -52,9 +52,9 @@ type question struct {
 	Policy    jsontext.Value `json:"policy"`
 }
 
-// need checks the question. Without a key or prefix it is about the whole namespace,
-// and without a namespace about the store.
-func (q *question) need() (access.Need, error) {
+// need validates the request, and returns the permission that it asks about. Without a key or prefix, that
+// covers the whole namespace. Without a namespace, it covers the store.
+func (q *canIRequest) need() (access.Need, error) {
 	if err := access.CheckRight(q.Right); err != nil {
 		return access.Need{}, problem.Malformed.Because("the body: right: %v", err)
 	}
@@ -75,12 +75,12 @@ func (q *question) need() (access.Need, error) {
 
 // postCanI serves /v1/can-i.
 func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) error {
-	body, err := h.gate.ReadBody(r.Body, r.ContentLength, maxQuestionBytes)
+	body, err := h.gate.ReadBody(r.Body, r.ContentLength, maxCanIBytes)
 	if err != nil {
 		return err
 	}
-	defer body.Release() // A draft policy counts against the limit until it is answered.
-	var q question
+	defer body.Release() // A draft policy counts against MaxBodyBytes until the response is sent.
+	var q canIRequest
 	if err := decodeBody(body.Bytes, &q); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) er
 	if q.As != "" || q.Policy != nil {
 		needs = append(needs, access.Need{Right: access.Access, Namespace: q.Namespace, Prefix: true})
 	}
-	standing, err := to.call.AdmitQuestion(r.Context(), q.Namespace, needs)
+	meta, err := to.call.AdmitQuestion(r.Context(), q.Namespace, needs)
 	if err != nil {
 		return err
 	}
@@ -111,17 +111,18 @@ func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) er
 	if q.As != "" {
 		caller = access.Caller{Name: q.As}
 	}
-	return writeJSON(w, standing, explain(policy, caller, need))
+	return writeJSON(w, meta, explainPermission(policy, caller, need))
 }
 
-func explain(policy *access.Policy, caller access.Caller, need access.Need) client.Permission {
+// explainPermission says whether a policy gives a caller a permission, and why.
+func explainPermission(policy *access.Policy, caller access.Caller, need access.Need) client.Permission {
 	d, who := policy.DecideFor(caller, need), caller.Name
-	answer := client.Permission{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
+	result := client.Permission{Allowed: d.Allowed, Who: who, Mode: d.Mode, Rule: d.Rule(), Detail: fmt.Sprintf("%s has %s", who, need)}
 	if !d.Allowed {
-		answer.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need)
+		result.Detail = gate.DescribeLack(policy, caller, need) + gate.DescribeSensitive(policy, need)
 		if d.Passes() {
-			answer.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
+			result.Detail += fmt.Sprintf("; mode %s serves the request anyway", d.Mode)
 		}
 	}
-	return answer
+	return result
 }

@@ -15,7 +15,7 @@ import (
 // maxAccessAttempts limits the retries of a change while others replace the document.
 const maxAccessAttempts = 8
 
-// InvalidAccess returns the error for a faulty access document.
+// InvalidAccess returns the error for an invalid access document.
 func InvalidAccess(reason string) error {
 	return &config.InvalidError{What: "access document", Reason: reason}
 }
@@ -62,7 +62,8 @@ func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun b
 	return result, problem.Harmless(err)
 }
 
-// checkModes refuses the changes of modes that the right access doesn't cover.
+// checkModes refuses changes for which the access permission isn't enough: a deletion that would weaken a
+// namespace's protection, and a change of minimumMode by anyone but admin.
 func (c *Call) checkModes(view *config.View, set *config.SetAccess) error {
 	mode, fallback := c.policy.Mode(set.Namespace), c.policy.DefaultMode()
 	switch {
@@ -76,11 +77,11 @@ func (c *Call) checkModes(view *config.View, set *config.SetAccess) error {
 	return nil
 }
 
-// VisibleNamespaces returns, in order, the first count namespaces from a name on
-// that aren't enforced or in which the caller has a right.
+// VisibleNamespaces returns up to count sorted namespaces, starting at from. It omits the enforced namespaces in
+// which the caller has no permission.
 func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []string {
-	hasRight := func(name string) bool { return c.invalid == nil && len(c.policy.GrantsFor(c.caller, name)) > 0 }
-	everywhere := hasRight("")
+	hasPermission := func(name string) bool { return c.authErr == nil && len(c.policy.GrantsFor(c.caller, name)) > 0 }
+	everywhere := hasPermission("")
 	var names []string
 	if everywhere || c.policy.DefaultMode() != access.Enforced {
 		for n := range view.NamespacesFrom(from) {
@@ -95,7 +96,7 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 		}
 	}
 	for _, name := range c.policy.Namespaces() {
-		if name >= from && (everywhere || c.policy.Mode(name) != access.Enforced || hasRight(name)) {
+		if name >= from && (everywhere || c.policy.Mode(name) != access.Enforced || hasPermission(name)) {
 			names = append(names, name)
 		}
 	}
@@ -103,27 +104,26 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 	return names[:min(len(names), count)]
 }
 
-// RequireIdentity decides again on a request without needs, and now refuses anonymous
-// unless the store's default mode admits it.
+// RequireIdentity checks a request that needs no permission again. This time it refuses an anonymous caller,
+// unless the store's default mode allows one.
 func (c *Call) RequireIdentity(ctx context.Context) error {
 	c.request.AllowAnonymous = false
 	return c.Admit(ctx, nil)
 }
 
-// AdmitQuestion admits a question about access under the newest rules that this
-// member can get. It refuses invalid credentials in every mode, so that callers can
-// test them before the rules are enforced.
+// AdmitQuestion is Admit for whoami and can-i. It first fetches the newest rules that this member can get. It
+// refuses invalid credentials in every mode, so that callers can test them before the rules are enforced.
 func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []access.Need) (config.Standing, error) {
 	c.request.Changes = false
 	c.catchUp(ctx)
 	if err := c.Admit(ctx, needs); err != nil {
 		return config.Standing{}, err
 	}
-	_, standing, err := c.View(ctx, config.ReadOptions{Level: config.Local})
-	if err == nil && c.invalid != nil && (c.cause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
+	_, meta, err := c.View(ctx, config.ReadOptions{Level: config.Local})
+	if err == nil && c.authErr != nil && (c.authFailureCause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
 		c.decision = denied
 		c.request.ReplyHeader.Del("Conclave-Access")
-		err = c.refusal()
+		err = c.denialError()
 	}
-	return standing, err
+	return meta, err
 }

@@ -9,32 +9,33 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// viewOfAny returns a view for a caller that may read at least one key of a namespace. The
-// caller must then admit the keys that it uses.
-func (c *Call) viewOfAny(ctx context.Context, namespace string, fresh config.ReadOptions) (*config.View, config.Standing, error) {
+// viewIfAnyReadable returns a view if the client may read at least one key of a namespace. The calling code must
+// then pass the keys that it uses to Admit.
+func (c *Call) viewIfAnyReadable(ctx context.Context, namespace string, readOpts config.ReadOptions) (*config.View, config.Standing, error) {
 	c.request.AllowAnonymous = true
 	if err := c.Admit(ctx, nil); err != nil {
 		return nil, config.Standing{}, err
 	}
-	view, standing, err := c.View(ctx, fresh)
-	whole := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
+	view, meta, err := c.View(ctx, readOpts)
+	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
 	switch {
 	case err != nil:
 	case namespace == "":
-		// A missing token must not look like a quiet store.
+		// A missing token must not look like a store without activity.
 		if c.caller.Name == access.Anonymous && len(c.VisibleNamespaces(view, "", 1)) == 0 {
 			err = c.RequireIdentity(ctx)
 		}
-	case c.May(whole) || !c.mayReadPart(namespace):
-		err = c.Admit(ctx, []access.Need{whole})
+	case c.May(readAll) || !c.mayReadPart(namespace):
+		err = c.Admit(ctx, []access.Need{readAll})
 	}
-	return view, standing, err
+	return view, meta, err
 }
 
+// mayReadPart reports whether the caller may read any key of a namespace.
 func (c *Call) mayReadPart(namespace string) bool {
 	reads := func(g access.Grant) bool { return slices.Contains(g.May, access.Read) }
 	return c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined ||
-		c.invalid == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads)
+		c.authErr == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads)
 }
 
 // ActivityPage is a page whose changes have no values. Summarize reads them one at a time.
@@ -43,14 +44,14 @@ type ActivityPage struct {
 	view *config.View
 }
 
-// Activity returns a page of the changes that the caller may read. The keys on the page
-// become the call's needs, so the audit log has them. events adds the events that the caller may see.
-func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bool, fresh config.ReadOptions) (ActivityPage, config.Standing, error) {
-	view, standing, err := c.viewOfAny(ctx, o.Namespace, fresh)
+// Activity returns a page of the changes that the caller may read. It passes the page's keys to Admit, so that
+// the audit log has them. If events is set, the page includes the events that the caller may see.
+func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bool, readOpts config.ReadOptions) (ActivityPage, config.Standing, error) {
+	view, meta, err := c.viewIfAnyReadable(ctx, o.Namespace, readOpts)
 	if err != nil {
-		return ActivityPage{}, standing, err
+		return ActivityPage{}, meta, err
 	}
-	standing.Revision = view.Revision
+	meta.Revision = view.Revision
 	o.Caller, o.Readable = c.author(), func(namespace, key string) bool {
 		return c.May(access.Need{Right: access.Read, Namespace: namespace, Name: key, Prefix: key == ""})
 	}
@@ -66,13 +67,13 @@ func (c *Call) Activity(ctx context.Context, o config.ActivityOptions, events bo
 		}
 	}
 	if len(needs) > 0 {
-		c.recorded = undecided // A wait has recorded its decision without these keys.
+		c.recorded = undecided // Audit again, because a long poll has recorded its decision without these keys.
 		err = c.Admit(ctx, needs)
 	}
-	return ActivityPage{page, view}, standing, err
+	return ActivityPage{page, view}, meta, err
 }
 
-// maySee asks for the rights that a read of an event's channel, schema or access rules needs.
+// maySee reports whether the caller may read the channel, schema or access rules that an event is about.
 func (c *Call) maySee(namespace string, e config.Event) bool {
 	if len(e.Layers) > 0 {
 		return c.mayReadAll(namespace, e.Layers...)
@@ -119,11 +120,11 @@ func (c *Call) Summarize(ctx context.Context, page ActivityPage, values bool) ([
 }
 
 // RevisionIn returns the revision of a namespace at a time.
-func (c *Call) RevisionIn(ctx context.Context, namespace string, t time.Time, fresh config.ReadOptions) (uint64, config.Standing, error) {
-	view, standing, err := c.viewOfAny(ctx, namespace, fresh)
+func (c *Call) RevisionIn(ctx context.Context, namespace string, t time.Time, readOpts config.ReadOptions) (uint64, config.Standing, error) {
+	view, meta, err := c.viewIfAnyReadable(ctx, namespace, readOpts)
 	if err != nil {
-		return 0, standing, err
+		return 0, meta, err
 	}
 	revision, err := view.RevisionIn(namespace, t)
-	return revision, standing, err
+	return revision, meta, err
 }

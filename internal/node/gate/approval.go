@@ -12,7 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// ActionApprove is the action for SetAction that is audited although it needs only read.
+// ActionApprove is the rollout action that approves a release. It is audited although it needs only the read
+// permission.
 const ActionApprove = "approve"
 
 // Approve returns a view's channel with the caller's approval, for SetChannel. It writes
@@ -27,16 +28,17 @@ func (c *Call) Approve(view *config.View, namespace string, channel *config.Chan
 	if err := c.checkApprover(namespace, channel); err != nil {
 		return nil, err
 	}
-	part, err := rollout.Involvement(view, namespace, channel, c.author())
+	involvement, err := rollout.Involvement(view, namespace, channel, c.author())
 	if err != nil {
 		return nil, err
 	}
-	if part != "" {
-		return nil, problem.Forbidden.Because("%s %s, so another approver must approve it", c.author(), part)
+	if involvement != "" {
+		return nil, problem.Forbidden.Because("%s %s, so another approver must approve it", c.author(), involvement)
 	}
 	return rollout.Approve(channel, c.author()), nil
 }
 
+// checkApprover returns an error unless the caller is one of a channel's approvers.
 func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
 	if err := c.CheckNamed(namespace, channel); err != nil {
 		return err
@@ -47,8 +49,8 @@ func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
 	return nil
 }
 
-// CheckNamed refuses a guarded channel whose keys can be written without credentials. One
-// person could then make a change anonymously, and approve it under a name.
+// RequireNamedAuthors returns an error if a channel has approvers, but its keys can be written without
+// credentials. One person could then make a change anonymously, and approve it under their name.
 func (c *Call) CheckNamed(namespace string, channel *config.Channel) error {
 	if !channel.Guarded() {
 		return nil
@@ -77,9 +79,9 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 	return nil
 }
 
-// admitGuardChange adds the right access to the needs of a change that sets approvers, or
-// that changes the policy of a guarded channel or deletes it.
-func (c *Call) admitGuardChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
+// admitApprovalPolicyChange requires the access permission if a change sets approvers, or if it deletes a
+// channel with approvers or changes its policy.
+func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
 	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
 	if !old.Guarded() && !next.Guarded() || old != nil && next != nil && old.Policy.Equal(&next.Policy) || slices.Contains(c.needs, need) {
 		return nil
@@ -87,13 +89,14 @@ func (c *Call) admitGuardChange(ctx context.Context, old *config.Channel, change
 	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{need}))
 }
 
-// checkGuard judges a change again, under the rules with which it will be applied. A
-// withdrawal, an undo and the removal of approvers pass in every mode.
-func (c *Call) checkGuard(old *config.Channel, change *config.SetChannel) error {
+// recheckApproval repeats the approval checks under the rules with which a change will be applied. A withdrawal,
+// an undo and the removal of approvers are allowed in every mode.
+func (c *Call) recheckApproval(old *config.Channel, change *config.SetChannel) error {
 	switch next := change.Channel; {
 	case !next.Guarded():
 		return nil
 	case !old.Guarded() || next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0:
+		// The change adds approvers, or starts a rollout.
 		return c.CheckNamed(change.Namespace, next)
 	case next.Rollout.ApprovedBy != old.Rollout.ApprovedBy:
 		return c.checkApprover(change.Namespace, old)

@@ -39,7 +39,7 @@ func (g *Gate) Decisions() Decisions {
 }
 
 func (c *decisionCounts) add(v decision, cause identity.Cause) {
-	if v != unguarded {
+	if v != unchecked {
 		c.decisions[v].Add(1)
 	}
 	if cause != "" {
@@ -49,14 +49,14 @@ func (c *decisionCounts) add(v decision, cause identity.Cause) {
 	}
 }
 
-// requestIDs names failed requests, so that a client's report can be found in the log.
-// boot is random, so IDs differ between members and restarts.
+// requestIDs generates IDs for failed and audited requests, so that a client's error can be found in the log.
+// The prefix is random, so IDs differ between members and restarts.
 type requestIDs struct {
-	boot uint64
-	last atomic.Uint32
+	prefix uint64
+	last   atomic.Uint32
 }
 
-func (r *requestIDs) next() string { return fmt.Sprintf("%016x-%08x", r.boot, r.last.Add(1)) }
+func (r *requestIDs) next() string { return fmt.Sprintf("%016x-%08x", r.prefix, r.last.Add(1)) }
 
 // auditedError carries the request ID of an audit line to the reply.
 type auditedError struct {
@@ -74,25 +74,27 @@ func (g *Gate) RequestID(err error) string {
 	return g.requestIDs.next()
 }
 
-// record counts and audits the decision if it is new. It passes on the request's error.
+// record counts and audits the access decision, unless it is already recorded. It returns err, wrapped with the
+// request ID if the call has an audit line.
 func (c *Call) record(err error) error {
 	if c.decision == c.recorded {
 		return err
 	}
 	c.recorded = c.decision
-	c.gate.decisions.add(c.decision, c.cause())
+	c.gate.decisions.add(c.decision, c.authFailureCause())
 	if len(c.needs) == 0 && c.decision >= wouldRefuse {
 		c.audit(access.Need{}, c.decision, "", err)
 	}
-	refusalSeen := false
+	denialAudited := false
 	for _, need := range c.needs {
-		if c.decision < wouldRefuse && !c.audits(need) {
+		if c.decision < wouldRefuse && !c.shouldAudit(need) {
 			continue
 		}
 		d := c.policy.DecideFor(c.caller, need)
-		// Rules are suggested from reported needs, so each has a line. A refusal has one.
-		if v := c.decisionOf(d); v == wouldRefuse || v == denied && !refusalSeen || c.decision != denied && c.audits(need) {
-			refusalSeen = refusalSeen || v == denied
+		// In report mode, each missing permission gets a line, because rules are suggested from those lines. A
+		// denied request gets a line for only its first denied permission.
+		if v := c.decisionOf(d); v == wouldRefuse || v == denied && !denialAudited || c.decision != denied && c.shouldAudit(need) {
+			denialAudited = denialAudited || v == denied
 			c.audit(need, v, d.Rule(), err)
 		}
 	}
@@ -102,27 +104,28 @@ func (c *Call) record(err error) error {
 	return err
 }
 
-// audits reports whether a need that passes goes to the audit log. Writes of keys
-// don't, because history has their author.
-func (c *Call) audits(need access.Need) bool {
+// shouldAudit reports whether the use of a granted permission goes to the audit log. Writes of keys don't,
+// because history has their author.
+func (c *Call) shouldAudit(need access.Need) bool {
 	if need.Right == access.Read {
 		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
 	}
 	return c.request.Changes && (need.Right != access.Write || c.request.Release != "" || c.request.Channel != "")
 }
 
-var auditDecisions = [...]string{unguarded: audit.Allowed, allowed: audit.Allowed, wouldRefuse: audit.WouldRefuse, denied: audit.Refused}
+var auditDecisions = [...]string{unchecked: audit.Allowed, allowed: audit.Allowed, wouldRefuse: audit.WouldRefuse, denied: audit.Refused}
 
+// audit writes one line to the audit log.
 func (c *Call) audit(need access.Need, v decision, rule string, err error) {
 	if c.requestID == "" {
 		c.requestID = c.gate.requestIDs.next()
 	}
 	caller := c.caller
-	if invalid, ok := errors.AsType[*identity.Error](c.invalid); ok && invalid.Caller.Name != "" {
+	if invalid, ok := errors.AsType[*identity.Error](c.authErr); ok && invalid.Caller.Name != "" {
 		caller = invalid.Caller
 	}
 	entry := audit.For(caller, need)
-	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome = c.requestID, auditDecisions[v], rule, string(c.cause()), "ok"
+	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome = c.requestID, auditDecisions[v], rule, string(c.authFailureCause()), "ok"
 	if c.request.Release != "" || c.request.Channel != "" || c.request.Method == ActionPurge {
 		entry.Release, entry.Channel, entry.Method = c.request.Release, c.request.Channel, c.request.Method
 	}

@@ -17,9 +17,9 @@ type Request struct {
 	Credentials identity.Credentials
 	// ReplyHeader gets the headers that the gate sets, such as Conclave-Access and Conclave-Warning. It may be nil.
 	ReplyHeader http.Header
-	// Namespace is the one in the path, if any.
+	// Namespace is the namespace in the request's path, if any.
 	Namespace string
-	// AllowAnonymous admits a request without needs even if it has no credentials.
+	// AllowAnonymous accepts a request without credentials, if it needs no permission.
 	AllowAnonymous bool
 	// Changes is false for reads and dry runs.
 	Changes bool
@@ -29,42 +29,45 @@ type Request struct {
 	Release, Channel, Method string
 }
 
-// Call is one request's way to the store. It holds the caller, the needs and the latest
-// decision on them. One goroutine uses it, from Begin to End.
+// Call gives one request access to the store. It holds the caller's identity, the permissions that the request
+// needs, and the latest access decision. One goroutine uses it, from Begin to End.
 type Call struct {
 	gate    *Gate
 	request Request
 	needs   []access.Need
-	// inline saves most requests an allocation for needs.
-	inline [2]access.Need
+	// inlineNeeds saves most requests an allocation for needs.
+	inlineNeeds [2]access.Need
 
-	// caller and invalid are the result of authentication under policy.
-	policy  *access.Policy
-	caller  access.Caller
-	invalid error
+	// policy holds the access rules under which the caller was last authenticated.
+	policy *access.Policy
+	caller access.Caller
+	// authErr says why the credentials are invalid, or is nil.
+	authErr error
 	// trustChanged is closed when signing keys, CAs or the admin token change.
 	trustChanged <-chan struct{}
-	caughtUp     bool
-	// writing is set once WriteTimeout applies in place of ReadTimeout.
+	// caughtUp is set once catchUp has run.
+	caughtUp bool
+	// writing is set once WriteTimeout applies instead of ReadTimeout.
 	writing bool
 	// hedge is nil unless the call's linearizable reads have an alternative to a slow barrier.
 	hedge config.Hedge
 
+	// decision is the latest access decision, and recorded the last decision that was counted and audited.
 	decision, recorded decision
 	requestID          string
 	// sensitive is the value of Conclave-Sensitive under the latest decision.
 	sensitive string
 }
 
-// calls saves reads an allocation.
-var calls = sync.Pool{New: func() any { return new(Call) }}
+// callPool saves reads an allocation.
+var callPool = sync.Pool{New: func() any { return new(Call) }}
 
 // Begin identifies the caller. Call Admit next, and End last.
 func (g *Gate) Begin(ctx context.Context, r Request) *Call {
-	c := calls.Get().(*Call)
+	c := callPool.Get().(*Call)
 	c.gate, c.request = g, r
 	c.identify(g.policy(g.store.Current()))
-	if c.cause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) && r.Credentials.HasStoreToken() {
+	if c.authFailureCause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) && r.Credentials.HasStoreToken() {
 		// The token may be new. Its first write must have an author, in open mode too.
 		c.catchUp(ctx)
 	}
@@ -81,7 +84,7 @@ func (c *Call) promptRenewal() {
 	if identity.TokenExpiresSoon(&c.caller) {
 		header.Set("Conclave-Token-Expires", c.caller.Expires.UTC().Format(time.RFC3339))
 	}
-	if c.cause() == identity.Expired && !c.request.Credentials.HasToken() {
+	if c.authFailureCause() == identity.Expired && !c.request.Credentials.HasToken() {
 		// Outside enforced mode, no 401 would end the connection that has the expired certificate.
 		header.Set("Connection", "close")
 	}
@@ -93,7 +96,7 @@ func (c *Call) End(err error) error {
 	err = c.record(c.redact(err))
 	if !c.writing { // A write's context may outlive the request, and refers to the call.
 		*c = Call{}
-		calls.Put(c)
+		callPool.Put(c)
 	}
 	return err
 }
@@ -104,29 +107,30 @@ func (c *Call) Caller() access.Caller { return c.caller }
 // Policy returns the rules of the latest decision.
 func (c *Call) Policy() *access.Policy { return c.policy }
 
+// identify authenticates the request's credentials under a policy.
 func (c *Call) identify(policy *access.Policy) {
 	c.policy, c.caller = policy, access.Caller{Name: access.Anonymous}
 	authenticator := c.gate.options.Identity
 	if authenticator != nil {
 		c.trustChanged = authenticator.Changed()
-		c.caller, c.invalid = authenticator.Identify(c.request.Credentials, policy)
+		c.caller, c.authErr = authenticator.Identify(c.request.Credentials, policy)
 	}
-	if c.request.Credentials.Asserts() && (c.invalid != nil || authenticator == nil) {
+	if c.request.Credentials.Asserts() && (c.authErr != nil || authenticator == nil) {
 		// The operator passes the NetworkPolicy, so an open namespace must not serve it as anonymous.
 		c.caller.Confined = true
 	}
 }
 
-// cause returns why the credentials are invalid, or "".
-func (c *Call) cause() identity.Cause {
-	if invalid, ok := errors.AsType[*identity.Error](c.invalid); ok {
+// authFailureCause returns why the credentials are invalid, or "".
+func (c *Call) authFailureCause() identity.Cause {
+	if invalid, ok := errors.AsType[*identity.Error](c.authErr); ok {
 		return invalid.Cause
 	}
 	return ""
 }
 
-// outdated reports whether the credential must be verified again.
-func (c *Call) outdated() bool {
+// mustReauthenticate reports whether the credential must be verified again.
+func (c *Call) mustReauthenticate() bool {
 	select {
 	case <-c.trustChanged:
 		return true
@@ -135,11 +139,12 @@ func (c *Call) outdated() bool {
 	}
 }
 
-// TrustChanged is closed when signing keys, CAs or the admin token change. An idle
-// request then calls Recheck.
+// TrustChanged returns a channel that closes when signing keys, CAs or the admin token change. An idle request
+// must then call Recheck.
 func (c *Call) TrustChanged() <-chan struct{} { return c.trustChanged }
 
-// Expiry fires when the credential expires. An idle request then calls Recheck.
+// Expiry returns a channel that fires when the credential expires, or nil if it never does. An idle request must
+// then call Recheck.
 func (c *Call) Expiry() <-chan time.Time {
 	if c.caller.Expires.IsZero() {
 		return nil

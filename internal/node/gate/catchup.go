@@ -9,25 +9,30 @@ import (
 )
 
 const (
-	// catchUpTimeout is the longest delay of a refusal.
+	// catchUpTimeout limits how long a denial waits for newer access rules.
 	catchUpTimeout = time.Second
 	// catchUpInterval is the least time between two barriers.
 	catchUpInterval = 10 * time.Millisecond
-	// maxCatchUps requests may wait. Further ones are judged by the local rules.
+	// maxCatchUps limits the waiting requests. Further requests are checked against the local rules.
 	maxCatchUps = 256
 )
 
-// catchUps shares and paces the read barriers of refused requests, which anybody can send.
+// catchUps runs a read barrier before a request is denied, because this member may lack a new token or rule.
+// Any client can send such requests, so the barriers are shared and rate-limited.
 type catchUps struct {
 	waiting atomic.Int64
+	// started is the sequence number of the last barrier that started.
 	started atomic.Uint64
 	// lock guards the fields below.
-	lock     chan struct{}
+	lock chan struct{}
+	// finished is the sequence number of the last barrier that ended.
 	finished uint64
-	next     time.Time
+	// next is the earliest start of the next barrier.
+	next time.Time
 }
 
-// await returns after a barrier that started after the call, or when it gives up.
+// await waits for a read barrier that starts after await was called. It gives up after catchUpTimeout, without a
+// leader, or if too many requests are waiting.
 func (c *catchUps) await(ctx context.Context, store *config.Store) {
 	defer c.waiting.Add(-1)
 	if c.waiting.Add(1) > maxCatchUps || !store.LeaderKnown() {

@@ -16,7 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// Rollouts is the way to the leader's memory of running rollouts, each named by its start.
+// Rollouts gives access to the leader's in-memory state of running rollouts. A rollout's ID is its start
+// revision.
 type Rollouts interface {
 	// Progress returns the last decision's progress, or nil if there is none yet.
 	Progress(ctx context.Context, start uint64) (*rollout.Progress, error)
@@ -31,16 +32,16 @@ type CheckResult struct {
 	Pending     bool `json:"-"`
 }
 
-// progressTimeout limits the question for a rollout's progress, which a reply can do without.
+// progressTimeout limits the request to the leader for a rollout's progress, which a response can omit.
 const progressTimeout = time.Second
 
 // SetChannel replaces or removes a channel. old is the record at the change's IfRevision.
-// It adds the checks of a guarded channel; see approval.go.
+// For a channel with approvers, it also runs the checks in approval.go.
 func (c *Call) SetChannel(ctx context.Context, old *config.Channel, change config.SetChannel) (config.Result, error) {
-	if err := c.admitGuardChange(ctx, old, &change); err != nil {
+	if err := c.admitApprovalPolicyChange(ctx, old, &change); err != nil {
 		return config.Result{}, err
 	}
-	ctx, cancel := c.authorize(ctx, func(*config.View) error { return c.checkGuard(old, &change) })
+	ctx, cancel := c.authorize(ctx, func(*config.View) error { return c.recheckApproval(old, &change) })
 	defer cancel()
 	result, err := c.gate.store.SetChannel(ctx, change)
 	return result, problem.Refused(result, err)
@@ -52,8 +53,8 @@ func (c *Call) SetAction(action string, changes bool) {
 	c.request.Method, c.request.Changes = action, changes
 }
 
-// Progress returns the leader's view of a running rollout, or nil if the leader gives none.
-// The call's needs must cover the channel.
+// Progress returns the leader's view of a running rollout, or nil if it is unavailable.
+// The call must have been admitted for the channel.
 func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.Progress, error) {
 	if c.gate.options.Rollouts == nil || channel.Rollout.State != config.RolloutRunning {
 		return nil, nil
@@ -61,80 +62,82 @@ func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	progress, _ := c.gate.options.Rollouts.Progress(ctx, channel.Rollout.Start)
-	if err := c.confirm(nil); err != nil {
+	if err := c.reauthorize(nil); err != nil {
 		return nil, err
 	}
 	return progress, nil
 }
 
-// pass tells the leader a check's result.
-func (c *Call) pass(ctx context.Context, result CheckResult) error {
-	if err := c.confirm(nil); err != nil || c.gate.options.Rollouts == nil {
+// reportCheck sends a check's result to the leader.
+func (c *Call) reportCheck(ctx context.Context, result CheckResult) error {
+	if err := c.reauthorize(nil); err != nil || c.gate.options.Rollouts == nil {
 		return err
 	}
 	return problem.Harmless(c.gate.options.Rollouts.Pass(ctx, result))
 }
 
-// Served is what a channel gave a reader.
+// Served describes the release that a channel chose for a reader.
 type Served struct {
 	rollout.Choice
-	// Channel is the record that made the choice, and Level the store's feature level.
+	// Channel is the record on which the choice is based.
 	Channel *config.Channel
-	Level   uint64
-	// Candidate is set if the document is the candidate's, and differs from the stable one.
+	// Level is the store's feature level.
+	Level uint64
+	// Candidate is set if the document comes from the candidate, and differs from the stable document.
 	Candidate bool
 }
 
-// RenderChannel is Render for the release that a channel gives a reader, which may be nil. The
-// standing has the store's revision, and the document the release's. A failed render still returns the choice.
+// RenderChannel renders the release that a channel chooses for a reader. reader may be nil. The read metadata
+// has the store's revision, and the document has the release's revision. A failed render still returns the
+// choice.
 func (c *Call) RenderChannel(
-	ctx context.Context, key rendercache.Key, fresh config.ReadOptions, name string, reader *readertable.Report,
+	ctx context.Context, key rendercache.Key, readOpts config.ReadOptions, name string, reader *readertable.Report,
 ) (*rendercache.Document, config.Standing, Served, error) {
 	var served Served
 	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
-		view, standing, err := c.View(ctx, fresh)
+		view, meta, err := c.View(ctx, readOpts)
 		if err != nil {
-			return nil, standing, served, fmt.Errorf("render channel %s of %s: %w", name, key.Namespace, err)
+			return nil, meta, served, fmt.Errorf("render channel %s of %s: %w", name, key.Namespace, err)
 		}
 		channel := view.Channel(key.Namespace, name)
 		switch {
-		case channel == nil || !covers(channel, key.Layers):
-			return nil, standing, served, c.noChannelError(key.Namespace, name, channel)
+		case channel == nil || !coversLayers(channel, key.Layers):
+			return nil, meta, served, c.noChannelError(key.Namespace, name, channel)
 		case channel.Held != "":
-			return nil, standing, served, problem.ChannelHeld.Because("channel %s is held (%s); %s", name, channel.Held, endHold(channel))
+			return nil, meta, served, problem.ChannelHeld.Because("channel %s is held (%s); %s", name, channel.Held, heldChannelRemedy(channel))
 		}
 		served = (Served{Choice: rollout.Choose(channel, reader), Channel: channel, Level: view.Settings.FeatureLevel})
 		if served.Release == "" {
-			return nil, standing, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
+			return nil, meta, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete", config.ErrNoRelease, name)
 		}
 		stable := ""
 		if served.Rollout != 0 { // After an error, the document counts as changed.
-			stable, _, _ = c.gate.tagOf(ctx, deadline, key, view, channel.Stable.Name)
+			stable, _, _ = c.gate.releaseETag(ctx, deadline, key, view, channel.Stable.Name)
 		}
 		doc, err := c.gate.renderRelease(ctx, deadline, key, view, served.Release)
 		if errors.Is(err, rendercache.ErrAbandoned) {
 			continue
 		}
 		if err != nil {
-			return nil, standing, served, c.confirm(err)
+			return nil, meta, served, c.reauthorize(err)
 		}
 		served.Candidate = served.Rollout != 0 && (doc.Absent || doc.Plain.Tag[0] != stable)
-		return doc, standing, served, nil
+		return doc, meta, served, nil
 	}
 }
 
-// Reports says whether the caller's reports count for a channel.
+// IsReporter reports whether a channel's list of reporters is empty or includes the caller.
 func (c *Call) Reports(channel *config.Channel) bool {
 	return len(channel.Policy.Reporters) == 0 || c.policy.Matches(channel.Policy.Reporters, c.caller)
 }
 
-// tagOf returns the ETag of a release's document, or "" if it doesn't render. After an error, try again.
-func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (tag string, breaksSchema bool, err error) {
+// releaseETag returns the ETag of a release's document, or "" if it doesn't render. Errors are temporary.
+func (g *Gate) releaseETag(ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string) (tag string, breaksSchema bool, err error) {
 	doc, err := g.renderRelease(ctx, deadline, key, view, release)
 	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) || errors.Is(err, config.ErrMemoryFull) {
 		return "", false, err
 	} else if err != nil {
-		return "", false, nil // the answer is that it doesn't render
+		return "", false, nil // A permanent render failure is a result, not an error.
 	}
 	defer doc.Release()
 	if doc.Absent {
@@ -143,7 +146,8 @@ func (g *Gate) tagOf(ctx context.Context, deadline time.Time, key rendercache.Ke
 	return doc.Plain.Tag[0], doc.BreaksSchema, nil
 }
 
-func covers(channel *config.Channel, layers string) bool {
+// coversLayers reports whether a channel serves all prefixes that a render names.
+func coversLayers(channel *config.Channel, layers string) bool {
 	for layer := range strings.SplitSeq(layers, rendercache.LayerSeparator) {
 		if !channel.Policy.Covers(layer) {
 			return false
@@ -161,10 +165,10 @@ func (g *Gate) renderRelease(ctx context.Context, deadline time.Time, key render
 	return g.renders.Get(ctx, deadline, key, pinned, pinned.Revision)
 }
 
-// Compare returns what the candidate of a view's channel does to a request's document. It
-// reveals no value, so it needs no call. After an error, try again.
+// Compare reports how a channel's candidate release would change the document that a reader requests. It reveals
+// no value, so it needs no Call. Errors are temporary.
 func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request) (rollout.Effect, error) {
-	if !covers(channel, r.Layers) {
+	if !coversLayers(channel, r.Layers) {
 		return rollout.Unchanged, nil
 	}
 	key := renderKeyOf(r)
@@ -172,7 +176,7 @@ func (g *Gate) Compare(ctx context.Context, view *config.View, channel *config.C
 	var breaksSchema [2]bool
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
 		var err error
-		if tags[i], breaksSchema[i], err = g.tagOf(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release); err != nil {
+		if tags[i], breaksSchema[i], err = g.releaseETag(ctx, time.Now().Add(g.options.ReadTimeout), key, view, release); err != nil {
 			return rollout.Uncompared, err
 		}
 	}
@@ -192,7 +196,7 @@ func renderKeyOf(r *readertable.Request) rendercache.Key {
 	}
 }
 
-// RenderFailure names the key and field for which Compare found a request broken, or returns "".
+// RenderFailure names the key and field because of which Compare returned rollout.Broken, or returns "".
 // The text goes into logs and statuses, so it has no value, and no field of a sensitive key.
 func (g *Gate) RenderFailure(
 	ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request,
@@ -221,7 +225,8 @@ func (g *Gate) RenderFailure(
 	return ""
 }
 
-// ChannelWait returns the longest poll of a channel's named readers, by the local state.
+// ChannelWait returns the maximum duration of a long poll by a channel's named readers, according to the local
+// state.
 func (c *Call) ChannelWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
 		return rollout.Choose(channel, nil).MaxWait

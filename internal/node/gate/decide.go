@@ -16,9 +16,10 @@ type decision uint8
 
 const (
 	undecided decision = iota
-	// unguarded means that all needs are in open mode.
-	unguarded
+	// unchecked means that open mode applies to all keys of the request.
+	unchecked
 	allowed
+	// wouldRefuse means that report mode serves a request that enforced mode would deny.
 	wouldRefuse
 	denied
 )
@@ -28,37 +29,38 @@ var (
 	wouldRefuseValue = []string{"would-refuse"}
 )
 
-// Admit sets the request's needs and decides on them. Without needs, it checks only the
-// credentials. Before it refuses, it catches up, because this member may lag behind a grant.
+// Admit checks that the caller has the permissions in needs, and saves them for later rechecks. Without needs,
+// it checks only the credentials. Before it denies a request, it fetches the newest rules, because this member
+// may lack a recent grant.
 func (c *Call) Admit(ctx context.Context, needs []access.Need) error {
-	c.needs = append(c.inline[:0], needs...)
+	c.needs = append(c.inlineNeeds[:0], needs...)
 	c.decide()
 	if c.decision == denied {
 		c.catchUp(ctx)
 		c.decide()
 	}
 	if c.decision != denied {
-		return c.held()
+		return c.checkReadsBlocked()
 	}
 	if err := c.gate.Ready(ctx); err != nil {
-		// The rules of a starting or parked member prove nothing about the caller.
+		// A starting or parked (quarantined) member may have wrong rules, so this is no denial.
 		c.decision = undecided
 		return err
 	}
-	return c.refusal()
+	return c.denialError()
 }
 
-// May reports whether a further need would pass.
+// May reports whether Admit would accept an additional permission. It records nothing.
 func (c *Call) May(need access.Need) bool {
 	return c.decisionOf(c.policy.DecideFor(c.caller, need)) != denied
 }
 
 // Recheck checks and audits a long request under the newest rules.
-func (c *Call) Recheck() error { return c.record(c.confirm(nil)) }
+func (c *Call) Recheck() error { return c.record(c.reauthorize(nil)) }
 
-// decide is the access decision of every route. It looks at no key.
+// decide computes the access decision and sets its response headers. Every route uses it. It reads no key.
 func (c *Call) decide() {
-	c.decision = unguarded
+	c.decision = unchecked
 	if len(c.needs) == 0 {
 		c.decision = c.decisionOf(access.Decision{
 			Mode: c.policy.DefaultMode(), Allowed: c.request.AllowAnonymous || c.caller.Name != access.Anonymous,
@@ -72,19 +74,19 @@ func (c *Call) decide() {
 	} else {
 		delete(header, "Conclave-Access")
 	}
-	c.nameSensitive()
+	c.setSensitiveHeader()
 }
 
-// decisionOf adds the credentials to the rules' decision. Invalid credentials never
-// get the rights of anonymous, or the mistake would go unnoticed.
+// decisionOf combines the rules' decision with the access mode and the credentials' validity. Invalid
+// credentials never get the permissions of anonymous, or the mistake would go unnoticed.
 func (c *Call) decisionOf(d access.Decision) decision {
 	if c.caller.Confined {
 		d.Mode = access.Enforced
 	}
 	switch {
 	case d.Mode == access.Open:
-		return unguarded
-	case d.Allowed && c.invalid == nil:
+		return unchecked
+	case d.Allowed && c.authErr == nil:
 		return allowed
 	case d.Mode == access.Report:
 		return wouldRefuse
@@ -92,9 +94,10 @@ func (c *Call) decisionOf(d access.Decision) decision {
 	return denied
 }
 
-// held returns the error of Options.Hold for a request that needs the right to read.
-// Admins pass, and so do ConfigSets and ConfigChannels, because the hold waits for their writes.
-func (c *Call) held() error {
+// checkReadsBlocked returns the error of Options.Hold, which blocks reads after a restore, if the request needs
+// the read permission. Admins are exempt. So are ConfigSets and ConfigChannels, because the block lasts until
+// they have written.
+func (c *Call) checkReadsBlocked() error {
 	hold := c.gate.options.Hold
 	if hold == nil {
 		return nil
@@ -108,44 +111,46 @@ func (c *Call) held() error {
 	return err
 }
 
-// check returns the refusal, if any, under the rules of a view. It decides again
-// only if the rules changed or the credential is outdated.
-func (c *Call) check(view *config.View) error {
+// checkAccess returns an error if a view's rules deny the call. It decides again only if the rules have changed,
+// or the credential must be verified again.
+func (c *Call) checkAccess(view *config.View) error {
 	if c.decision == undecided {
 		return errNotAdmitted
 	}
-	if policy := c.gate.policy(view); policy != c.policy || c.outdated() {
+	if policy := c.gate.policy(view); policy != c.policy || c.mustReauthenticate() {
 		c.identify(policy)
 		c.decide()
 	}
 	if c.decision == denied {
-		return c.refusal()
+		return c.denialError()
 	}
 	return nil
 }
 
-// confirm follows a read of the store that returned err. It checks the newest
-// rules, which are at least as new as the data. A refusal replaces err.
-func (c *Call) confirm(err error) error { return cmp.Or(c.check(c.gate.store.Current()), err) }
+// reauthorize checks the call again after a read of the store that returned err. It uses the newest rules, which
+// are at least as new as the data. It returns the denial, if any, and otherwise err.
+func (c *Call) reauthorize(err error) error {
+	return cmp.Or(c.checkAccess(c.gate.store.Current()), err)
+}
 
-// flooredPolicy is a stored policy with InitialAccessMode applied.
-type flooredPolicy struct{ stored, effective *access.Policy }
+// effectivePolicy is a stored policy with InitialAccessMode applied.
+type effectivePolicy struct{ stored, effective *access.Policy }
 
-// policy returns the rules in force at a view. Unchanged rules keep their address.
+// policy returns the rules in force at a view. It returns the same pointer while the rules don't change.
 func (g *Gate) policy(view *config.View) *access.Policy {
 	stored := view.Access()
 	if g.options.InitialAccessMode == "" || stored.MinimumMode() != "" {
 		return stored
 	}
-	cached := g.floored.Load()
+	cached := g.cachedPolicy.Load()
 	if cached == nil || cached.stored != stored {
 		var d access.Document
 		if current := stored.Document(""); current != nil {
 			d = *current
 		}
 		d.MinimumMode = g.options.InitialAccessMode
-		cached = &flooredPolicy{stored, stored.With("", &d)}
-		g.floored.Store(cached)
+		cached = &effectivePolicy{stored, stored.With("", &d)}
+		g.cachedPolicy.Store(cached)
 	}
 	return cached.effective
 }

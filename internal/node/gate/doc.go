@@ -6,15 +6,16 @@
 //
 //  1. [Gate.Enter] counts it against the limit of concurrent requests.
 //  2. [Gate.Begin] identifies the caller and returns a [Call].
-//  3. [Call.Admit] decides on the rights that the request needs. Until then, the
+//  3. [Call.Admit] checks the permissions that the request needs. Until then, the
 //     call refuses every read and write.
 //  4. The handler reads or writes through the call, or waits with [Call.Wait]. Each read is
 //     checked against rules at least as new as its data. Each write is checked against
 //     the rules under which it will be applied.
 //  5. [Call.End] counts and audits the decision.
 //
-// The gate doesn't compare a read with the admitted needs. A handler must touch only the
-// keys that its needs name, even though a view holds all keys.
+// A "need" is a required permission on a key or prefix (access.Need). The gate doesn't compare a read with the
+// needs that Admit checked. A handler must touch only the keys that its needs name, even though a view holds all
+// keys.
 //
 // The files:
 //
@@ -22,8 +23,8 @@
 //	limits.go    limits on requests, streams, bodies and replies
 //	call.go      Call: its start and end, and the caller's identity
 //	decide.go    the access decision, and its rechecks
-//	catchup.go   the read barrier before a refusal
-//	refusal.go   what a refusal says, and what an error must hide
+//	catchup.go   the read barrier before a denial
+//	denial.go    what a denial says, and what an error must hide
 //	sensitive.go sensitive prefixes in headers and errors
 //	audit.go     decision counts, request IDs and audit lines
 //	read.go      View, Get, List and Render
@@ -31,10 +32,10 @@
 //	readers.go   Report and Readers
 //	write.go     Put, Delete, Txn and the other writes
 //	inspect.go   the findings of a dry run
-//	revert.go    Revert, and the rights that a revision's keys need
+//	revert.go    Revert, and the permissions that a revision's keys need
 //	activity.go  changes across namespaces, and revisions by time
 //	channel.go   changes of channels, and renders through them
-//	approval.go  who may approve a rollout, or change a guarded channel
+//	approval.go  who may approve a rollout, or change a channel that has approvers
 //	withdrawn.go the withdrawn changes that a rollout would bring back
 //	syntax.go    the warning for a written file that doesn't parse
 //	owner.go     the warning for a write to a ConfigSet's key

@@ -21,24 +21,24 @@ type FollowOptions struct {
 	From, FromTime uint64
 }
 
-// Follower reads every revision under a prefix while the caller keeps its rights. It may
-// outlive its request, and must be closed.
+// Follower is a watch cursor. It reads every revision under a prefix while the caller keeps its permissions. It
+// may outlive its request, and must be closed.
 type Follower struct {
 	*config.Follower
 	// Call is the follower's own copy, which needs no End.
-	Call  *Call
-	place *config.Place
+	Call *Call
+	slot *config.Place
 	// announced is the value of Conclave-Sensitive that the client got.
 	announced string
 }
 
-// Displaced is closed when another namespace needs the follower's place. End the watch then.
-func (f *Follower) Displaced() <-chan struct{} { return f.place.Lost() }
+// Displaced returns a channel that closes when another namespace needs this watch slot. The watch must then end.
+func (f *Follower) Displaced() <-chan struct{} { return f.slot.Lost() }
 
-// Close releases the follower and its place. Call it exactly once.
+// Close releases the cursor and its watch slot. Call it exactly once.
 func (f *Follower) Close() {
 	f.Follower.Close()
-	f.place.Release()
+	f.slot.Release()
 }
 
 // AccessLostError ends a watch whose caller is no longer admitted.
@@ -52,36 +52,37 @@ func (e *AccessLostError) Error() string { return "the watch lost its access: " 
 
 // Follow starts a watch and audits it. Unless the watch resumes, it starts at the returned view.
 func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.View, config.Standing, error) {
-	view, standing, err := c.View(ctx, o.Fresh)
+	view, meta, err := c.View(ctx, o.Fresh)
 	if err == nil && o.Resumes && o.From > view.Revision {
 		// Either this member lags, or the cursor belongs to another store.
 		if c.gate.options.Staleness.Phase() == staleness.Stale {
-			return nil, nil, standing, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)
+			return nil, nil, meta, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)
 		}
-		view, standing, err = c.View(ctx, config.ReadOptions{})
+		view, meta, err = c.View(ctx, config.ReadOptions{})
 	}
 	if err != nil {
-		return nil, nil, standing, fmt.Errorf("watch %s/%s: %w", o.Namespace, o.Prefix, err)
+		return nil, nil, meta, fmt.Errorf("watch %s/%s: %w", o.Namespace, o.Prefix, err)
 	}
 	if !o.Resumes {
 		o.From = view.Revision
 	}
-	follower, place, err := c.gate.store.FollowInPlace(o.Namespace, o.Prefix, o.From)
+	follower, slot, err := c.gate.store.FollowInPlace(o.Namespace, o.Prefix, o.From)
 	if err != nil {
-		return nil, nil, standing, err
+		return nil, nil, meta, err
 	}
 	if !follower.Continues(view) {
 		follower.Close()
-		place.Release()
-		return nil, nil, standing, fmt.Errorf("watch %s/%s: %w: a snapshot replaced the state", o.Namespace, o.Prefix, config.ErrParked)
+		slot.Release()
+		return nil, nil, meta, fmt.Errorf("watch %s/%s: %w: a snapshot replaced the state", o.Namespace, o.Prefix, config.ErrParked)
 	}
 	if o.Resumes {
 		follower.Verify(view, o.FromTime)
 	}
 	_ = c.record(nil) // It returns its argument.
-	own := *c
-	own.request.ReplyHeader, own.needs = nil, append(own.inline[:0], c.needs...)
-	return &Follower{follower, &own, place, c.sensitive}, view, standing, nil
+	// Copy the call, because End recycles the original while the watch still runs.
+	callCopy := *c
+	callCopy.request.ReplyHeader, callCopy.needs = nil, append(callCopy.inlineNeeds[:0], c.needs...)
+	return &Follower{follower, &callCopy, slot, c.sensitive}, view, meta, nil
 }
 
 // Next is config.Follower.Next, followed by Recheck. So the rules are at least as new as the revision.
@@ -101,7 +102,7 @@ func (f *Follower) Recheck() *AccessLostError {
 		return &AccessLostError{"draining"} // Released clients know no other reason to just reconnect.
 	case err == nil:
 		return nil
-	case f.Call.cause() == identity.Expired || f.Call.cause() == identity.UnknownKey:
+	case f.Call.authFailureCause() == identity.Expired || f.Call.authFailureCause() == identity.UnknownKey:
 		return &AccessLostError{"expired"}
 	case errors.Is(err, config.ErrOverloaded):
 		return &AccessLostError{problem.Overloaded.Code}

@@ -18,5 +18,5 @@ func (c *Call) ForwardedCredentials() identity.ForwardedCredentials {
 	return c.gate.options.Identity.Forwarded(c.request.Credentials)
 }
 
-// SkipAudit makes End neither count nor audit the call, because the peer that served it has.
+// SkipAudit keeps End from counting and auditing the call. The peer that served the read has done both.
 func (c *Call) SkipAudit() { c.recorded = c.decision }

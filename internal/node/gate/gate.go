@@ -50,15 +50,15 @@ type Gate struct {
 	requests, streams atomic.Int64
 	// bodies and replies count bytes. parsers counts the requests that parse stored values.
 	bodies, replies, parsers *semaphore.Weighted
-	// reverts counts those in progress.
+	// reverts limits the reverts in progress.
 	reverts *semaphore.Weighted
 	// largeReads counts the requests between EnterLargeRead and LeaveLargeRead.
 	largeReads *semaphore.Weighted
 
-	floored    atomic.Pointer[flooredPolicy]
-	catchUps   catchUps
-	decisions  decisionCounts
-	requestIDs requestIDs
+	cachedPolicy atomic.Pointer[effectivePolicy]
+	catchUps     catchUps
+	decisions    decisionCounts
+	requestIDs   requestIDs
 
 	draining  chan struct{}
 	drainOnce sync.Once
@@ -83,12 +83,12 @@ func New(o Options) (*Gate, error) {
 		options: o, store: store, renders: renders,
 		bodies: semaphore.NewWeighted(o.MaxBodyBytes), replies: semaphore.NewWeighted(o.MaxReplyBytes), parsers: parsers,
 		catchUps: catchUps{lock: make(chan struct{}, 1)}, decisions: decisionCounts{causes: map[string]uint64{}},
-		requestIDs: requestIDs{boot: rand.Uint64()}, draining: make(chan struct{}), largeReads: semaphore.NewWeighted(MaxLargeReads),
+		requestIDs: requestIDs{prefix: rand.Uint64()}, draining: make(chan struct{}), largeReads: semaphore.NewWeighted(MaxLargeReads),
 		reverts: semaphore.NewWeighted(MaxReverts),
 	}, nil
 }
 
-// Standing returns the member's revision and staleness, which need no right.
+// Standing returns the member's revision and staleness. Reading them needs no permission.
 func (g *Gate) Standing() config.Standing { return g.store.Standing() }
 
 // FeatureLevel returns the store's feature level at this member.
@@ -102,7 +102,7 @@ func (g *Gate) Ready(ctx context.Context) error {
 
 // Load is the gate's current work.
 type Load struct {
-	// Requests are being served, and Streams are listings being streamed.
+	// Requests and Streams count the requests and streamed listings in progress.
 	Requests, Streams int64
 	// Waiting counts watches and requests that wait for a change.
 	Waiting int64

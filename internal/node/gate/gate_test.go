@@ -31,17 +31,17 @@ func newGate(t *testing.T) *Gate {
 func last[A, B any](_ A, _ B, err error) error { return err }
 
 func TestACallRefusesEverythingBeforeAdmit(t *testing.T) {
-	g, ctx, fresh := newGate(t), t.Context(), config.ReadOptions{}
+	g, ctx, readOpts := newGate(t), t.Context(), config.ReadOptions{}
 	call, put := g.Begin(ctx, Request{}), config.Put{Namespace: "pay", Key: "a"}
 	_, _, _, followErr := call.Follow(ctx, FollowOptions{Namespace: "pay"})
 	_, putErr := call.Put(ctx, put)
 	_, tryErr := call.TryPut(ctx, put)
 	for name, err := range map[string]error{
-		"View":   last(call.View(ctx, fresh)),
-		"Get":    last(call.Get(ctx, "pay", "a", fresh)),
-		"List":   last(call.List(ctx, "pay", "", config.ListOptions{}, fresh)),
-		"search": last(call.List(ctx, "pay", "a", config.ListOptions{}, fresh)),
-		"Render": last(call.Render(ctx, rendercache.Key{Namespace: "pay", Format: document.JSON}, fresh)),
+		"View":   last(call.View(ctx, readOpts)),
+		"Get":    last(call.Get(ctx, "pay", "a", readOpts)),
+		"List":   last(call.List(ctx, "pay", "", config.ListOptions{}, readOpts)),
+		"search": last(call.List(ctx, "pay", "a", config.ListOptions{}, readOpts)),
+		"Render": last(call.Render(ctx, rendercache.Key{Namespace: "pay", Format: document.JSON}, readOpts)),
 		"Follow": followErr, "Put": putErr, "TryPut": tryErr,
 	} {
 		if !errors.Is(err, errNotAdmitted) {
@@ -74,9 +74,9 @@ func TestWaitReturnsTheDocumentAfterAChangeInAnyScope(t *testing.T) {
 			t.Fatal(err)
 		}
 		var revision uint64
-		read := func(fresh config.ReadOptions) (bool, error) {
-			_, standing, err := call.View(ctx, fresh)
-			revision = standing.Revision
+		read := func(readOpts config.ReadOptions) (bool, error) {
+			_, meta, err := call.View(ctx, readOpts)
+			revision = meta.Revision
 			return revision > 0, err
 		}
 		done, err := wait.Look(read)
@@ -106,9 +106,9 @@ func TestRevertsAboveTheLimitWaitAndAreRefused(t *testing.T) {
 			t.Errorf("the revert got %v, and its dry run %v", err, tryErr)
 		}
 		g.reverts.Release(1)
-		for range 2 { // The first returns its turn.
+		for range 2 { // The first call must release its permit.
 			if _, err := g.Begin(ctx, Request{}).Revert(ctx, revert); !errors.Is(err, config.ErrInvalid) {
-				t.Errorf("with a free turn, the revert of an empty store got %v", err)
+				t.Errorf("with a free permit, the revert of an empty store got %v", err)
 			}
 		}
 	})

@@ -17,21 +17,21 @@ const FindingOwner config.FindingKind = "owner"
 // maxWarnings limits the findings in the headers of a dry run.
 const maxWarnings = 8
 
-// Inspection is a dry run's result, as far as the caller may know it.
+// Inspection is a dry run's result, without the details that the caller may not read.
 type Inspection struct {
 	config.Inspection
 	// Owners maps keys to their ConfigSets.
 	Owners map[string]string
 }
 
-// Inspect is a dry run of a transaction, against a linear read.
+// Inspect does a dry run of a transaction against a linearizable view.
 func (c *Call) Inspect(ctx context.Context, txn config.Txn) (Inspection, config.Standing, error) {
-	view, standing, err := c.View(ctx, config.ReadOptions{})
+	view, meta, err := c.View(ctx, config.ReadOptions{})
 	if err != nil {
-		return Inspection{}, standing, err
+		return Inspection{}, meta, err
 	}
 	found, err := c.inspect(ctx, view, txn)
-	return found, standing, err
+	return found, meta, err
 }
 
 func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (Inspection, error) {
@@ -54,7 +54,7 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 		}
 	}
 	c.findEmptied(view, txn, &found)
-	if !c.warnsOfOwners() {
+	if !c.needsOwnerWarnings() {
 		return found, nil
 	}
 	search := ownerSearch{view: view, before: view.Revision, unowned: map[string]bool{}}
@@ -81,7 +81,8 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	if f.OtherKey == "" || c.May(read) {
 		return f, true
 	}
-	// A conditional write would show as well that the other key exists, but nothing of its value.
+	// A caller that may write the other key could learn that it exists from a conditional write. An overlay
+	// finding would also reveal something about its value.
 	shown = !strings.HasPrefix(f.Message, config.OverlayFinding) && c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
 	f.OtherKey, f.Message = "", "the key collides with one that you may not read; rename it (renders of their folder would fail)"
 	return f, shown
@@ -99,16 +100,16 @@ func (c *Call) warnOfFindings(ctx context.Context, put config.Put, err error) {
 		header.Add("Conclave-Warning", asciiLine("the syntax and the renders were not checked: "+failure.Error()))
 	}
 	for _, f := range found.Findings[:min(len(found.Findings), maxWarnings)] {
-		place := fmt.Sprintf("key %.200q", put.Key)
+		location := fmt.Sprintf("key %.200q", put.Key)
 		switch {
 		case f.Column > 0:
-			place += fmt.Sprintf(", line %d, column %d", f.Line, f.Column)
+			location += fmt.Sprintf(", line %d, column %d", f.Line, f.Column)
 		case f.Line > 0:
-			place += fmt.Sprintf(", line %d", f.Line)
+			location += fmt.Sprintf(", line %d", f.Line)
 		case f.Kind == config.FindingSchema:
-			continue // The error says as much.
+			continue // The put's error already reports this.
 		}
-		header.Add("Conclave-Warning", asciiLine(fmt.Sprintf("%s: %.500s", place, f.Message)))
+		header.Add("Conclave-Warning", asciiLine(fmt.Sprintf("%s: %.500s", location, f.Message)))
 	}
 }
 

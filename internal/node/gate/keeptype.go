@@ -9,8 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// KeptType returns the key's current media type if that is JSON or YAML and the put's value
-// parses as it, and otherwise the put's own. It reads this member's state, and needs no right to read.
+// ResolveMediaType returns the media type for a put with Prefer: keep-type. That is the key's current type if it
+// is JSON or YAML and the new value parses as such, and otherwise the put's own type. It reads this member's
+// state, and needs no read permission.
 func (c *Call) KeptType(ctx context.Context, put config.Put) (string, error) {
 	old := c.gate.store.Current().Get(put.Namespace, put.Key)
 	if old == nil || !document.IsJSON(old.MediaType) && !document.IsYAML(old.MediaType) {

@@ -11,9 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A request to channels or releases needs permissions on its query's prefix, called within here.
-// Permissions on an item's layers can replace those. A refusal always names the query's prefix, so
-// it reveals neither the layers nor whether the item exists.
+// A request to channels or releases needs permissions on its query's prefix (queryPrefix). A channel or release
+// may have layers: an ordered list of prefixes, such as base/ and prod/. Permissions on the layers suffice too.
+// A denial always names the query's prefix, so it reveals neither the layers nor whether the item exists.
 
 // Extent is the prefix and the layers of a channel or release.
 type Extent struct {
@@ -27,11 +27,12 @@ func ChannelExtent(c *config.Channel) Extent { return Extent{c.Policy.Prefix, c.
 // ReleaseExtent returns the extent of a release.
 func ReleaseExtent(r *config.Release) Extent { return Extent{r.Prefix, r.Layers.List()} }
 
-func (e Extent) hasLayerIn(within string) bool {
-	return slices.ContainsFunc(e.Layers, func(layer string) bool { return strings.HasPrefix(layer, within) })
+func (e Extent) hasLayerIn(queryPrefix string) bool {
+	return slices.ContainsFunc(e.Layers, func(layer string) bool { return strings.HasPrefix(layer, queryPrefix) })
 }
 
-// layerNeeds returns read on each layer, after write on the last if right is access.Write.
+// layerNeeds returns the read permission on each layer. For access.Write, the list starts with the write
+// permission on the last layer.
 func layerNeeds(namespace string, right access.Right, layers ...string) (needs []access.Need) {
 	if right == access.Write {
 		needs = append(needs, access.Need{Right: right, Namespace: namespace, Name: layers[len(layers)-1], Prefix: true})
@@ -42,7 +43,7 @@ func layerNeeds(namespace string, right access.Right, layers ...string) (needs [
 	return needs
 }
 
-// worstDecision returns the most severe decision that needs would get, and at least allowed.
+// worstDecision returns the most severe decision on any of the permissions. Open mode counts as allowed.
 func (c *Call) worstDecision(needs []access.Need) decision {
 	worst := allowed
 	for _, need := range needs {
@@ -55,37 +56,37 @@ func (c *Call) mayReadAll(namespace string, prefixes ...string) bool {
 	return c.worstDecision(layerNeeds(namespace, access.Read, prefixes...)) != denied
 }
 
-// Sees reports whether the prefix within selects a channel or release that the caller may read.
-func (c *Call) Sees(within string, e Extent) bool {
+// CanSee reports whether queryPrefix selects a channel or release, and the caller may read it.
+func (c *Call) Sees(queryPrefix string, e Extent) bool {
 	if len(e.Layers) == 0 {
-		return strings.HasPrefix(e.Prefix, within) && c.mayReadAll(c.request.Namespace, e.Prefix)
+		return strings.HasPrefix(e.Prefix, queryPrefix) && c.mayReadAll(c.request.Namespace, e.Prefix)
 	}
-	return e.hasLayerIn(within) && c.mayReadAll(c.request.Namespace, e.Layers...)
+	return e.hasLayerIn(queryPrefix) && c.mayReadAll(c.request.Namespace, e.Layers...)
 }
 
-// AdmitByLayers is Admit for access.Read or access.Write on the prefix within, or else on the layers
-// of one of the extents that find returns. It uses this member's state, which may be old. So the
-// handler must check each item of its own view, with Sees or Channel.
+// AdmitByLayers is Admit for access.Read or access.Write on queryPrefix, or else on the layers of one of the
+// extents that find returns. It uses this member's state, which may be old. So the handler must check each item
+// of its own view, with CanSee or Channel.
 func (c *Call) AdmitByLayers(
-	ctx context.Context, within string, right access.Right, find func(*config.View) []Extent,
+	ctx context.Context, queryPrefix string, right access.Right, find func(*config.View) []Extent,
 ) error {
-	needs := c.chooseNeeds(within, right, find)
+	needs := c.chooseNeeds(queryPrefix, right, find)
 	if c.worstDecision(needs) == denied {
 		c.catchUp(ctx) // The layers may be new.
-		needs = c.chooseNeeds(within, right, find)
+		needs = c.chooseNeeds(queryPrefix, right, find)
 	}
 	return c.Admit(ctx, needs)
 }
 
-// chooseNeeds returns the needs on the prefix within, unless some layers get a better decision.
-func (c *Call) chooseNeeds(within string, right access.Right, find func(*config.View) []Extent) []access.Need {
-	onPrefix := layerNeeds(c.request.Namespace, right, within)
+// chooseNeeds returns the permissions on queryPrefix, unless an extent's layers get a more favorable decision.
+func (c *Call) chooseNeeds(queryPrefix string, right access.Right, find func(*config.View) []Extent) []access.Need {
+	onPrefix := layerNeeds(c.request.Namespace, right, queryPrefix)
 	prefixDecision := c.worstDecision(onPrefix)
 	if prefixDecision == allowed {
 		return onPrefix
 	}
 	for _, extent := range find(c.gate.store.Current()) {
-		if !extent.hasLayerIn(within) {
+		if !extent.hasLayerIn(queryPrefix) {
 			continue
 		}
 		onLayers := layerNeeds(c.request.Namespace, right, extent.Layers...)
@@ -96,17 +97,17 @@ func (c *Call) chooseNeeds(within string, right access.Right, find func(*config.
 	return onPrefix
 }
 
-// Channel returns a view's channel, and admits the call for access.Read or access.Write on it.
-// Errors: a refusal, and config.ErrNoChannel for a caller with permissions on the prefix within.
+// Channel returns a view's channel, and admits the call for access.Read or access.Write on it. Only a caller
+// with permissions on queryPrefix can get config.ErrNoChannel. Other callers get a denial instead.
 func (c *Call) Channel(
-	ctx context.Context, view *config.View, name, within string, right access.Right,
+	ctx context.Context, view *config.View, name, queryPrefix string, right access.Right,
 ) (*config.Channel, error) {
 	namespace := c.request.Namespace
 	channel := view.Channel(namespace, name)
-	needs := layerNeeds(namespace, right, within)
-	found := channel != nil && strings.HasPrefix(channel.Policy.Prefix, within)
+	needs := layerNeeds(namespace, right, queryPrefix)
+	found := channel != nil && strings.HasPrefix(channel.Policy.Prefix, queryPrefix)
 	prefixSuffices := found && c.worstDecision(needs) == allowed
-	if !prefixSuffices && channel != nil && ChannelExtent(channel).hasLayerIn(within) {
+	if !prefixSuffices && channel != nil && ChannelExtent(channel).hasLayerIn(queryPrefix) {
 		onLayers := layerNeeds(namespace, right, channel.Policy.Layers...)
 		if c.worstDecision(onLayers) != denied {
 			needs = onLayers
@@ -117,13 +118,14 @@ func (c *Call) Channel(
 		return nil, err
 	}
 	if !found {
-		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, name, namespace, within)
+		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoChannel, name, namespace, queryPrefix)
 	}
 	return channel, nil
 }
 
-// MayReport reports whether a channel takes the caller's reports on a render of some layers.
-// Every environment may read a shared layer, so reading only that must not decide another's rollout.
+// MayReport reports whether a channel accepts the caller's reports about the rendered layers. Every environment
+// may read a shared layer, so that permission alone must not let a caller influence another environment's
+// rollout.
 func (c *Call) MayReport(channel *config.Channel, rendered string) bool {
 	policy := &channel.Policy
 	if len(policy.Layers) == 0 {
@@ -138,8 +140,8 @@ func (c *Call) MayReport(channel *config.Channel, rendered string) bool {
 	return c.mayReadAll(c.request.Namespace, last) || c.policy.Matches(policy.Reporters, c.caller)
 }
 
-// noChannelError refuses a render outside a channel, which is nil if it doesn't exist. Only a
-// caller who may read the channel's layers can tell the two cases apart.
+// noChannelError returns the error for a render whose channel is missing (nil) or doesn't serve the requested
+// prefixes. Only a caller that may read the channel's layers can tell the two cases apart.
 func (c *Call) noChannelError(namespace, name string, channel *config.Channel) error {
 	if channel != nil && len(channel.Policy.Layers) > 0 && c.mayReadAll(namespace, channel.Policy.Layers...) {
 		layers := channel.Policy.Layers

@@ -109,7 +109,7 @@ func (g *Gate) ReadBody(r io.Reader, length, maxBytes int64) (body Body, err err
 	if err := body.Grow(expected); err != nil {
 		return body, err
 	}
-	body.Bytes, err = receive(r, length, maxBytes)
+	body.Bytes, err = readFullBody(r, length, maxBytes)
 	body.shrink(int64(len(body.Bytes)))
 	return body, err
 }
@@ -134,8 +134,8 @@ func (b *Body) shrink(bytes int64) {
 	}
 }
 
-// receive reads length bytes, or up to maxBytes if length is negative.
-func receive(r io.Reader, length, maxBytes int64) ([]byte, error) {
+// readFullBody reads length bytes, or up to maxBytes if length is negative.
+func readFullBody(r io.Reader, length, maxBytes int64) ([]byte, error) {
 	if length >= 0 {
 		bytes := make([]byte, length)
 		if n, err := io.ReadFull(r, bytes); err != nil {

@@ -9,7 +9,7 @@ import (
 )
 
 const (
-	// configSetAuthor starts the author of a ConfigSet's writes.
+	// configSetAuthor is the prefix of the author name in a ConfigSet's writes.
 	configSetAuthor = "configset:"
 	// maxOwnerLookups limits the keys and directories that one write checks for an owner.
 	maxOwnerLookups = 2000
@@ -21,10 +21,10 @@ const (
 //
 // The store doesn't know the ConfigSets, only the authors of its keys. So a key counts as
 // managed if a ConfigSet wrote its previous value, or a key directly in a directory above it.
-// A ConfigSet's prefix ends in "/", so it covers such a directory whole.
+// A ConfigSet's prefix ends in "/", so it covers all of such a directory.
 func (c *Call) warnOfOwner(number uint64) {
 	header := c.request.ReplyHeader
-	if header == nil || !c.warnsOfOwners() {
+	if header == nil || !c.needsOwnerWarnings() {
 		return
 	}
 	search := ownerSearch{view: c.gate.store.Current(), before: number - 1, unowned: map[string]bool{}}
@@ -44,12 +44,14 @@ func (c *Call) warnOfOwner(number uint64) {
 	}
 }
 
-func (c *Call) warnsOfOwners() bool {
+// needsOwnerWarnings reports whether the cluster has an operator, and the caller is not itself a ConfigSet.
+func (c *Call) needsOwnerWarnings() bool {
 	authenticator := c.gate.options.Identity
 	return authenticator != nil && authenticator.HasOperator() && !strings.HasPrefix(c.caller.Resource, configSetAuthor)
 }
 
-// visibleOwner returns "" for a caller that may not read the key, because authors are for readers only.
+// visibleOwner returns name if the caller may read the key, and otherwise "". Seeing a key's author needs the
+// read permission.
 func (c *Call) visibleOwner(namespace, key, name string) string {
 	if !c.May(access.Need{Right: access.Read, Namespace: namespace, Name: key}) {
 		return ""
@@ -69,7 +71,7 @@ func managedBy(configSet string) string {
 type ownerSearch struct {
 	view   *config.View
 	before uint64
-	// unowned holds the directories that were checked in vain.
+	// unowned holds the directories in which no owner was found.
 	unowned map[string]bool
 	lookups int
 }

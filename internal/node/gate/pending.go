@@ -10,9 +10,9 @@ import (
 // maxPendingBytes keeps the headers within the buffers of proxies.
 const maxPendingBytes = 2 << 10
 
-// nameChannels adds a Conclave-Pending header for each channel whose readers lack a change
-// of a revision. It names only the channels that the caller may read.
-func (c *Call) nameChannels(number uint64) {
+// addPendingHeaders adds a Conclave-Pending header for each channel that needs a rollout before all its readers
+// get a revision's changes. It names only the channels that the caller may read.
+func (c *Call) addPendingHeaders(number uint64) {
 	view, namespace := c.gate.store.Current(), c.request.Namespace
 	if len(c.needs) > 0 { // A transaction names its namespace in its body.
 		namespace = c.needs[0].Namespace
@@ -27,8 +27,8 @@ func (c *Call) nameChannels(number uint64) {
 			continue
 		}
 		isRunning := channel.Rollout.State == config.RolloutRunning
-		if lacks(view, revision, policy, channel.Stable.Name) ||
-			(isRunning && lacks(view, revision, policy, channel.Rollout.Release.Name)) {
+		if releaseLacksChange(view, revision, policy, channel.Stable.Name) ||
+			(isRunning && releaseLacksChange(view, revision, policy, channel.Rollout.Release.Name)) {
 			value := namespace + "/" + channel.Name + "/" + url.PathEscape(policy.Prefix)
 			size += len("Conclave-Pending: \r\n") + len(value)
 			if size <= maxPendingBytes {
@@ -38,8 +38,8 @@ func (c *Call) nameChannels(number uint64) {
 	}
 }
 
-// lacks reports whether a release differs from what a revision wrote to a channel's keys.
-func lacks(view *config.View, revision *config.Revision, policy *config.ChannelPolicy, release string) bool {
+// releaseLacksChange reports whether a release differs from a revision's writes to a channel's keys.
+func releaseLacksChange(view *config.View, revision *config.Revision, policy *config.ChannelPolicy, release string) bool {
 	for change := range revision.Changes() {
 		if !policy.Covers(change.Entry.Key) {
 			continue

@@ -6,7 +6,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// ActionPurge is the Request.Method of a purge. It tells one from an access change in the audit log.
+// ActionPurge is the Request.Method of a purge. In the audit log, it distinguishes a purge from a change of
+// access rules.
 const ActionPurge = "purge"
 
 // Purge removes a namespace's history.

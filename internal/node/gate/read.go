@@ -22,74 +22,74 @@ func (c *Call) withLimits(o config.ReadOptions) config.ReadOptions {
 	return o
 }
 
-// View returns a view that is as fresh as asked, if its own rules admit the call.
-// The caller may use only the keys that the needs cover.
-func (c *Call) View(ctx context.Context, fresh config.ReadOptions) (*config.View, config.Standing, error) {
+// View returns a view with the requested consistency, if the view's access rules allow the call. The handler may
+// use only the keys that it passed to Admit.
+func (c *Call) View(ctx context.Context, readOpts config.ReadOptions) (*config.View, config.Standing, error) {
 	if !c.writing {
-		fresh = c.withLimits(fresh)
+		readOpts = c.withLimits(readOpts)
 	}
-	view, standing, err := c.gate.store.View(ctx, fresh)
+	view, meta, err := c.gate.store.View(ctx, readOpts)
 	if err != nil {
-		return nil, standing, c.confirm(err)
+		return nil, meta, c.reauthorize(err)
 	}
-	if err := c.check(view); err != nil {
-		return nil, standing, err
+	if err := c.checkAccess(view); err != nil {
+		return nil, meta, err
 	}
-	return view, standing, nil
+	return view, meta, nil
 }
 
 // Get returns a key's entry, or nil if the key is absent.
-func (c *Call) Get(ctx context.Context, namespace, key string, fresh config.ReadOptions) (*config.Entry, config.Standing, error) {
-	entry, standing, err := c.gate.store.Get(ctx, namespace, key, c.withLimits(fresh))
-	if err := c.confirm(err); err != nil {
-		return nil, standing, err
+func (c *Call) Get(ctx context.Context, namespace, key string, readOpts config.ReadOptions) (*config.Entry, config.Standing, error) {
+	entry, meta, err := c.gate.store.Get(ctx, namespace, key, c.withLimits(readOpts))
+	if err := c.reauthorize(err); err != nil {
+		return nil, meta, err
 	}
-	return entry, standing, nil
+	return entry, meta, nil
 }
 
 // List returns a page of keys. Unless search is empty, the page has only its matches.
-func (c *Call) List(ctx context.Context, namespace, search string, list config.ListOptions, fresh config.ReadOptions) (page config.Page, standing config.Standing, err error) {
-	fresh = c.withLimits(fresh)
-	ctx, cancel := context.WithTimeout(ctx, fresh.Timeout+listGrace)
+func (c *Call) List(ctx context.Context, namespace, search string, list config.ListOptions, readOpts config.ReadOptions) (page config.Page, meta config.Standing, err error) {
+	readOpts = c.withLimits(readOpts)
+	ctx, cancel := context.WithTimeout(ctx, readOpts.Timeout+listGrace)
 	defer cancel()
 	if search == "" {
-		page, standing, err = c.gate.store.List(ctx, namespace, list, fresh)
+		page, meta, err = c.gate.store.List(ctx, namespace, list, readOpts)
 	} else {
-		page, standing, err = c.gate.store.Search(ctx, namespace, search, list, fresh)
+		page, meta, err = c.gate.store.Search(ctx, namespace, search, list, readOpts)
 	}
-	if err := c.confirm(err); err != nil {
-		return config.Page{}, standing, err
+	if err := c.reauthorize(err); err != nil {
+		return config.Page{}, meta, err
 	}
-	return page, standing, nil
+	return page, meta, nil
 }
 
-// Render returns a rendered document, which the caller must release. It sets the key's
-// At and Release from fresh.
-func (c *Call) Render(ctx context.Context, key rendercache.Key, fresh config.ReadOptions) (*rendercache.Document, config.Standing, error) {
+// Render returns a rendered document, which the caller must release. It sets key.At and key.Release from
+// readOpts.
+func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.ReadOptions) (*rendercache.Document, config.Standing, error) {
 	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
-		view, standing, err := c.View(ctx, fresh)
+		view, meta, err := c.View(ctx, readOpts)
 		if err != nil {
-			return nil, standing, fmt.Errorf("render %s/%s: %w", key.Namespace, strings.ReplaceAll(key.Layers, rendercache.LayerSeparator, " + "), err)
+			return nil, meta, fmt.Errorf("render %s/%s: %w", key.Namespace, strings.ReplaceAll(key.Layers, rendercache.LayerSeparator, " + "), err)
 		}
-		key.At = fresh.At
+		key.At = readOpts.At
 		key.Release = 0
 		if view.Pinned() != nil {
 			key.Release = view.Pinned().CreateRevision
 		}
-		doc, err := c.gate.renders.Get(ctx, deadline, key, view, standing.Revision)
+		doc, err := c.gate.renders.Get(ctx, deadline, key, view, meta.Revision)
 		if errors.Is(err, rendercache.ErrAbandoned) {
 			continue
 		}
 		if err != nil {
-			return nil, standing, c.confirm(err)
+			return nil, meta, c.reauthorize(err)
 		}
-		if doc.Revision > standing.Revision {
-			standing.Revision = doc.Revision
-			if err := c.confirm(nil); err != nil { // Newer keys need the newer rules.
+		if doc.Revision > meta.Revision {
+			meta.Revision = doc.Revision
+			if err := c.reauthorize(nil); err != nil { // Newer keys need the newer rules.
 				doc.Release()
-				return nil, standing, err
+				return nil, meta, err
 			}
 		}
-		return doc, standing, nil
+		return doc, meta, nil
 	}
 }

@@ -13,7 +13,7 @@ import (
 // MaxReverts limits the reverts and their dry runs in progress. Each holds a plan of up to 10,000 keys.
 const MaxReverts = 4
 
-// enterRevert waits for a turn. After a nil error, release it.
+// enterRevert acquires a permit of g.reverts. After a nil error, the caller must release it.
 func (g *Gate) enterRevert(ctx context.Context) error {
 	if g.reverts.Acquire(ctx, 1) != nil {
 		return problem.Harmless(fmt.Errorf("%w: %d reverts are in progress; retry", config.ErrOverloaded, MaxReverts))
@@ -21,18 +21,18 @@ func (g *Gate) enterRevert(ctx context.Context) error {
 	return nil
 }
 
-// admitRevert finds the revision's keys, and admits the call for them. Each key needs
-// read, and write or rollback.
+// admitRevert plans a revert, and checks the caller's permissions on its keys. Each key needs the read
+// permission, and either write or rollback.
 func (c *Call) admitRevert(ctx context.Context, r config.Revert) (*config.View, config.Standing, config.RevertPlan, error) {
-	view, standing, err := c.viewOfAny(ctx, r.Namespace, config.ReadOptions{})
+	view, meta, err := c.viewIfAnyReadable(ctx, r.Namespace, config.ReadOptions{})
 	if err != nil {
-		return nil, standing, config.RevertPlan{}, err
+		return nil, meta, config.RevertPlan{}, err
 	}
 	plan, err := view.PlanRevert(r)
 	if err != nil {
-		return nil, standing, plan, fmt.Errorf("revert revision %d of %s: %w", r.Revision, r.Namespace, err)
+		return nil, meta, plan, fmt.Errorf("revert revision %d of %s: %w", r.Revision, r.Namespace, err)
 	}
-	return view, standing, plan, c.Admit(ctx, c.revertNeeds(r.Namespace, plan.Keys))
+	return view, meta, plan, c.Admit(ctx, c.revertNeeds(r.Namespace, plan.Keys))
 }
 
 func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need) {
@@ -46,7 +46,7 @@ func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need
 			return access.Need{Right: right, Namespace: namespace, Name: key}
 		}
 		if !c.May(need(access.Read)) {
-			return []access.Need{readAll} // The refusal must not name the key.
+			return []access.Need{readAll} // The denial must not name the key.
 		}
 		change := need(access.Write)
 		if !c.policy.DecideFor(c.caller, change).Allowed && c.policy.DecideFor(c.caller, need(access.Rollback)).Allowed {
@@ -57,7 +57,7 @@ func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need
 	return needs
 }
 
-// Revert undoes a revision. It admits the call itself.
+// Revert undoes a revision. It calls Admit itself.
 func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
@@ -65,14 +65,15 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 		return config.Result{}, err
 	}
 	defer c.gate.reverts.Release(1)
-	// Of a pruned revision, the store can only repeat the caller's earlier answer, or refuse.
+	// A retry may continue unchecked if the revision is pruned. The store can then only repeat the caller's
+	// earlier result, or refuse.
 	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
 		return config.Result{}, problem.Harmless(err)
 	}
 	return writeValues(ctx, c, r, c.gate.store.Revert)
 }
 
-// TryRevert returns what Revert would do now. It admits the call itself.
+// TryRevert returns the changes that Revert would make now. It calls Admit itself.
 func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPlan, config.Standing, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
@@ -80,7 +81,7 @@ func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPla
 		return config.RevertPlan{}, config.Standing{}, err
 	}
 	defer c.gate.reverts.Release(1)
-	view, standing, plan, err := c.admitRevert(ctx, r)
+	view, meta, plan, err := c.admitRevert(ctx, r)
 	if err == nil {
 		err = c.gate.EnterParser(ctx)
 	}
@@ -89,5 +90,5 @@ func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPla
 		c.gate.store.MergeConflicts(ctx, view, r, plan)
 		err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
 	}
-	return plan, standing, problem.Harmless(err)
+	return plan, meta, problem.Harmless(err)
 }

@@ -16,25 +16,28 @@ import (
 // RolloutAction is a request to a channel's rollout.
 type RolloutAction struct {
 	Action string `json:"action"`
-	// Release or Revision is what a start rolls out. The default is the live keys.
+	// Release or Revision selects the content that a start rolls out. The default is the live keys.
 	Release  string `json:"release"`
 	Revision uint64 `json:"revision"`
-	Now      bool   `json:"now"`
+	// Now makes a start skip the rollout's steps.
+	Now bool `json:"now"`
 	// Rollout, unless 0, is the ID that the channel's rollout must have.
 	Rollout uint64 `json:"rollout"`
 	Reason  string `json:"reason"`
-	// Check ran during Step.
+	// Check is the name of the check whose result is reported.
 	Check string `json:"check"`
-	Step  uint64 `json:"step"`
-	// Cause goes with a withdrawal or a failed check, and Retry with a retry.
+	// Step is the rollout step during which the check ran.
+	Step uint64 `json:"step"`
+	// Cause classifies a withdrawal or a failed check.
 	Cause config.WithdrawalCause `json:"cause"`
-	Retry config.RetryKind       `json:"retry"`
+	// Retry is the kind of a retry.
+	Retry config.RetryKind `json:"retry"`
 }
 
-// Act returns a view's channel after an action, for SetChannel. The channel must come from
-// Call.Channel with the same prefix within. A start may make and delete releases.
-func (c *Call) Act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
-	next, err := c.act(ctx, view, within, channel, a)
+// Act applies an action to a channel, and returns the new record for SetChannel. The channel must come from
+// Call.Channel with the same queryPrefix. A start may create and delete releases.
+func (c *Call) Act(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+	next, err := c.applyAction(ctx, view, queryPrefix, channel, a)
 	if err != nil || next == channel {
 		return next, err
 	}
@@ -47,13 +50,14 @@ func (c *Call) Act(ctx context.Context, view *config.View, within string, channe
 	return rollout.AtLevel(next, level), nil
 }
 
-func (c *Call) act(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+// applyAction returns the channel after an action, or rollout.ErrState if its state doesn't allow the action.
+func (c *Call) applyAction(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
 	r, namespace := &channel.Rollout, c.request.Namespace
 	switch {
 	case channel.Held != "" && (a.Action == "start" && !a.Now || a.Action == "undo" || a.Action == "retry"):
-		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, endHold(channel))
+		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, heldChannelRemedy(channel))
 	case a.Action == "start":
-		return c.start(ctx, view, within, channel, a)
+		return c.startRollout(ctx, view, queryPrefix, channel, a)
 	case a.Action == "hold":
 		return rollout.Hold(channel, a.Reason), nil
 	case a.Rollout != 0 && a.Rollout != r.Start:
@@ -81,19 +85,21 @@ func (c *Call) act(ctx context.Context, view *config.View, within string, channe
 	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > r.Step:
 		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q", rollout.ErrState, r.Step, channel.Policy.Checks)
 	}
-	return channel, c.pass(ctx, CheckResult{Start: r.Start, Step: a.Step, Check: a.Check, Pending: a.Action == "pending"})
+	// Only the actions pass and pending remain.
+	return channel, c.reportCheck(ctx, CheckResult{Start: r.Start, Step: a.Step, Check: a.Check, Pending: a.Action == "pending"})
 }
 
-// endHold names the ways on from a held channel.
-func endHold(channel *config.Channel) string {
+// heldChannelRemedy says how to resume a held channel, which serves no release.
+func heldChannelRemedy(channel *config.Channel) string {
 	return "run conclave rollout start with --now to serve the live keys, or with --now --release " + cmp.Or(channel.Stable.Name, "NAME") + " to serve that release"
 }
 
-func (c *Call) start(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
+// startRollout returns the channel with a rollout of the requested release or keys.
+func (c *Call) startRollout(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (*config.Channel, error) {
 	if err := c.CheckNamed(c.request.Namespace, channel); err != nil { // A refused start must leave no release.
 		return nil, err
 	}
-	release, err := c.releaseFor(ctx, view, within, channel, a)
+	release, err := c.releaseFor(ctx, view, queryPrefix, channel, a)
 	if err != nil {
 		return nil, err
 	}
@@ -108,12 +114,12 @@ func (c *Call) start(ctx context.Context, view *config.View, within string, chan
 	return next, nil
 }
 
-// releaseFor returns the release that a start names. For keys, it reuses the candidate or the
-// stable release if that has the same values, and otherwise generates one.
-func (c *Call) releaseFor(ctx context.Context, view *config.View, within string, channel *config.Channel, a *RolloutAction) (config.ReleaseRef, error) {
+// releaseFor returns the release that a start rolls out. If the action names none, releaseFor reuses the
+// candidate or the stable release if its values are the same, and otherwise creates a release.
+func (c *Call) releaseFor(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction) (config.ReleaseRef, error) {
 	namespace, none := c.request.Namespace, config.ReleaseRef{}
 	if a.Release != "" {
-		release, err := NamedRelease(view, namespace, within, channel, a.Release)
+		release, err := NamedRelease(view, namespace, queryPrefix, channel, a.Release)
 		if err != nil {
 			return none, err
 		}
@@ -132,7 +138,7 @@ func (c *Call) releaseFor(ctx context.Context, view *config.View, within string,
 			return release.Ref(), nil
 		}
 	}
-	if err := c.deleteSurplus(ctx, view, within, channel); err != nil {
+	if err := c.deleteSurplus(ctx, view, queryPrefix, channel); err != nil {
 		return none, err
 	}
 	made, err := c.MakeRelease(ctx, config.MakeRelease{
@@ -142,10 +148,11 @@ func (c *Call) releaseFor(ctx context.Context, view *config.View, within string,
 	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
 }
 
-// NamedRelease returns the release that a start names. Without layers, it must lie under the prefix
-// within. With layers, it must hold them: the caller may then read all that the channel would serve.
+// NamedRelease returns the release that a start names. If the channel has no layers, the release must lie under
+// queryPrefix. Otherwise it must contain the layers. Either way, the caller may read everything that the channel
+// would serve.
 func NamedRelease(
-	view *config.View, namespace, within string, channel *config.Channel, name string,
+	view *config.View, namespace, queryPrefix string, channel *config.Channel, name string,
 ) (*config.Release, error) {
 	release, err := view.Release(namespace, name)
 	if err != nil && !errors.Is(err, config.ErrNoRelease) {
@@ -155,19 +162,19 @@ func NamedRelease(
 	switch {
 	case len(layers) > 0 && (release == nil || !release.CanServe(&channel.Policy)):
 		return nil, fmt.Errorf("%w: %s in %s that holds the layers %q", config.ErrNoRelease, name, namespace, layers)
-	case len(layers) == 0 && (release == nil || !strings.HasPrefix(release.Prefix, within)):
-		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, name, namespace, within)
+	case len(layers) == 0 && (release == nil || !strings.HasPrefix(release.Prefix, queryPrefix)):
+		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, name, namespace, queryPrefix)
 	}
 	return release, nil
 }
 
-// deleteSurplus makes room for a channel's next generated release. A call that was admitted by the
-// channel's layers deletes only that channel's releases.
-func (c *Call) deleteSurplus(ctx context.Context, view *config.View, within string, channel *config.Channel) error {
+// deleteSurplus deletes old generated releases to make room for a channel's next one. A caller with permissions
+// on only the channel's layers deletes only that channel's releases.
+func (c *Call) deleteSurplus(ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel) error {
 	namespace := c.request.Namespace
-	admittedByPrefix := slices.Equal(c.needs, layerNeeds(namespace, access.Write, within))
+	admittedByPrefix := slices.Equal(c.needs, layerNeeds(namespace, access.Write, queryPrefix))
 	limit := config.ReleaseLimit(view.Settings.FeatureLevel)
-	for _, old := range rollout.Surplus(channel, within, view.Releases(namespace), view.Channels(namespace), limit) {
+	for _, old := range rollout.Surplus(channel, queryPrefix, view.Releases(namespace), view.Channels(namespace), limit) {
 		isOwn := old.Name == rollout.GeneratedName(channel.Name, old.Revision)
 		if !isOwn && !admittedByPrefix {
 			continue

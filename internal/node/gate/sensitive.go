@@ -10,9 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// nameSensitive sets the reply's header to the sensitive prefixes that the needs overlap.
-// It follows each decision, so the header is at least as new as the reply's data.
-func (c *Call) nameSensitive() {
+// setSensitiveHeader lists in Conclave-Sensitive the sensitive prefixes that the request overlaps. It runs after
+// each access decision, so the header is at least as new as the response's data.
+func (c *Call) setSensitiveHeader() {
 	c.sensitive = ""
 	if c.decision != denied {
 		c.sensitive = c.policy.FormatSensitive(c.needs)
@@ -24,8 +24,8 @@ func (c *Call) nameSensitive() {
 	}
 }
 
-// DescribeSensitive continues DescribeLack if only a sensitive prefix keeps the namespace's
-// mode from serving a need. Otherwise it returns "".
+// DescribeSensitive returns a suffix for DescribeMissing if the namespace's mode would serve the request, but a
+// sensitive prefix prevents that. Otherwise it returns "".
 func DescribeSensitive(policy *access.Policy, unmet ...access.Need) string {
 	for _, need := range unmet {
 		if prefixes, mode := policy.Sensitive(need), policy.Mode(need.Namespace); len(prefixes) > 0 && mode != access.Enforced {
@@ -41,32 +41,32 @@ func (c *Call) IsSensitive(namespace, key string) bool {
 	return len(c.policy.Sensitive(access.Need{Right: access.Read, Namespace: namespace, Name: key})) > 0
 }
 
-// hideNames removes from an error the member names of values that may be sensitive.
-// Errors end up in logs and statuses, whose readers need no right.
+// hideNames removes the field names of possibly sensitive values from an error. Errors end up in logs and
+// statuses, which can be read without a permission on the keys.
 func (c *Call) hideNames(err error) error {
 	if c.sensitive == "" {
 		return err
 	}
 	sensitive := func(key string) bool { return c.IsSensitive(c.needs[0].Namespace, key) }
-	if wrong, ok := errors.AsType[*config.SchemaError](err); ok { // It doesn't say which key.
-		return replaceCause(err, wrong, wrong.WithoutNames())
+	if cause, ok := errors.AsType[*config.SchemaError](err); ok { // It doesn't say which key.
+		return replaceCause(err, cause, cause.WithoutNames())
 	}
-	if wrong, ok := errors.AsType[*config.RenderError](err); ok && slices.ContainsFunc(wrong.Keys, sensitive) {
-		return replaceCause(err, wrong, wrong.WithoutNames())
+	if cause, ok := errors.AsType[*config.RenderError](err); ok && slices.ContainsFunc(cause.Keys, sensitive) {
+		return replaceCause(err, cause, cause.WithoutNames())
 	}
-	if wrong, ok := errors.AsType[*config.OffendingError](err); ok {
-		hidden := &config.OffendingError{Keys: slices.Clone(wrong.Keys), More: wrong.More}
-		for i, one := range hidden.Keys {
-			if sensitive(one.Key) {
-				hidden.Keys[i].Violation = one.WithoutNames()
+	if cause, ok := errors.AsType[*config.OffendingError](err); ok {
+		hidden := &config.OffendingError{Keys: slices.Clone(cause.Keys), More: cause.More}
+		for i, offender := range hidden.Keys {
+			if sensitive(offender.Key) {
+				hidden.Keys[i].Violation = offender.WithoutNames()
 			}
 		}
-		return replaceCause(err, wrong, hidden)
+		return replaceCause(err, cause, hidden)
 	}
 	return err
 }
 
-// replacedError has another cause in place of one. errors.As finds the new cause first.
+// replacedError is an error in which one cause was replaced. errors.As finds the new cause first.
 type replacedError struct {
 	text   string
 	causes []error

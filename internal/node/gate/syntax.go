@@ -28,30 +28,31 @@ func (c *Call) warnOfSyntax(ctx context.Context, number uint64) {
 		if warnings == maxWarnings {
 			return
 		}
-		if c.empties(view, change.Namespace, file, number) {
+		if c.becameEmpty(view, change.Namespace, file, number) {
 			warnings++
 			header.Add("Conclave-Warning", fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy))
 			continue
 		}
-		mistake, err := c.findMistake(ctx, file)
+		syntaxErr, err := c.findSyntaxError(ctx, file)
 		if err != nil {
 			return
 		}
-		if mistake == nil {
+		if syntaxErr == nil {
 			continue
 		}
 		mayRead := c.May(access.Need{Right: access.Read, Namespace: change.Namespace, Name: file.Key})
 		if !mayRead || c.IsSensitive(change.Namespace, file.Key) { // A rollback writes values that the caller never sent.
-			mistake = mistake.WithoutNames()
+			syntaxErr = syntaxErr.WithoutNames()
 		}
 		warnings++
 		header.Add("Conclave-Warning", asciiLine(fmt.Sprintf("key %.100q %s %s: %.200s",
-			file.Key, document.WrittenBroken, document.FileFormat(file), mistake.Error())))
+			file.Key, document.WrittenBroken, document.FileFormat(file), syntaxErr.Error())))
 	}
 }
 
-// empties reports whether a file is empty, but had fields up to a revision. Only a caller that may read the key learns that.
-func (c *Call) empties(view *config.View, namespace string, file document.Part, revision uint64) bool {
+// becameEmpty reports whether a file is empty, but had fields up to a revision. It returns false if the caller
+// may not read the key.
+func (c *Call) becameEmpty(view *config.View, namespace string, file document.Part, revision uint64) bool {
 	read := access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}
 	return document.IsEmptyFile(file) && c.May(read) && view.HadFields(namespace, file.Key, revision)
 }
@@ -60,15 +61,17 @@ func (c *Call) empties(view *config.View, namespace string, file document.Part, 
 func (c *Call) findEmptied(view *config.View, txn config.Txn, found *Inspection) {
 	for _, o := range slices.Concat(txn.Then, txn.Else) {
 		file := document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
-		if o.Kind == config.OperationPut && c.empties(view, txn.Namespace, file, view.Revision) && slices.Contains(found.Changed, o.Key) {
+		if o.Kind == config.OperationPut && c.becameEmpty(view, txn.Namespace, file, view.Revision) && slices.Contains(found.Changed, o.Key) {
 			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key,
 				Message: "the file had fields, and would be empty; " + document.EmptiedRemedy})
 		}
 	}
 }
 
-func (c *Call) findMistake(ctx context.Context, file document.Part) (*document.DecodeError, error) {
-	ctx, cancel := context.WithTimeout(ctx, parserPatience)
+// findSyntaxError returns a file's syntax error, or nil. It fails if no parser becomes free within
+// parserTimeout.
+func (c *Call) findSyntaxError(ctx context.Context, file document.Part) (*document.DecodeError, error) {
+	ctx, cancel := context.WithTimeout(ctx, parserTimeout)
 	defer cancel()
 	if err := c.gate.EnterParser(ctx); err != nil {
 		return nil, err
@@ -77,7 +80,7 @@ func (c *Call) findMistake(ctx context.Context, file document.Part) (*document.D
 	return c.gate.store.Workspace().Mistake(file), nil
 }
 
-// writeValues is write for a change that brings new values.
+// writeValues calls write, and then warns of syntax errors in the written values.
 func writeValues[T any](ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error)) (config.Result, error) {
 	result, err := write(ctx, c, change, method)
 	if err == nil && result.Changes > 0 {

@@ -20,67 +20,67 @@ const (
 
 // WaitOptions say what a read waits for.
 type WaitOptions struct {
-	// Scopes are the keys whose changes may change the answer. There must be at least one.
+	// Scopes lists the keys whose changes may change the result. There must be at least one.
 	Scopes []config.Scope
-	// Longest is the longest wait. It is shortened by up to a tenth, so that clients
-	// that started together don't end together.
+	// Timeout limits the wait. Jitter shortens it by up to a tenth, so that clients that started together don't
+	// end together.
 	Longest time.Duration
 	Fresh   config.ReadOptions
 }
 
-// Wait is a read that waits for a change. Call Look, and Sleep after each Look that isn't
-// done. Call Close last. One goroutine at a time uses it, and it may outlive its request.
+// Wait is a read that waits for a change. Call Poll, and Sleep after each Poll that isn't done. Call Close last.
+// One goroutine at a time uses it, and it may outlive its request.
 //
-// After a change, Look reads the local state, even for a linear read. That is correct: the
-// first read passed a barrier, so every later local state was current at some moment of the
-// request. A bounded read promises an age, so it keeps its options. The read after a timeout
-// uses Fresh again, so a member that was cut off doesn't answer "unchanged". A stale member
-// brings that timeout forward.
+// After a change, Poll reads the local state, even for a linearizable read. That is correct: the first read
+// passed a barrier, so every later local state was current at some moment of the request. A bounded read
+// promises a maximum staleness, so it keeps its options. The read after a timeout uses the requested consistency
+// again, so that a partitioned member doesn't respond "unchanged". On a stale member, the wait times out early.
 type Wait struct {
 	call    *Call
-	place   *config.Place
+	slot    *config.Place
 	options WaitOptions
-	// watch is nil before the first Look.
+	// watch is nil before the first Poll.
 	watch   *config.Watch
 	timeout *time.Timer
 	// draining is nil once it has shortened the wait.
 	draining  <-chan struct{}
-	over      bool
+	expired   bool
 	startedAt time.Time
 }
 
-// Wait starts a wait. Its time is also up when another namespace needs its config.Place.
+// Wait takes a watch slot and starts a wait. The wait ends early if another namespace needs the slot.
 func (c *Call) Wait(o WaitOptions) (*Wait, error) {
-	place, err := c.gate.store.TakePlace(c.request.Namespace, len(o.Scopes))
+	slot, err := c.gate.store.TakePlace(c.request.Namespace, len(o.Scopes))
 	if err != nil {
 		return nil, err
 	}
 	c.request.Credentials.Trim()
 	timeout := time.NewTimer(o.Longest - rand.N(o.Longest/10+1))
-	return &Wait{call: c, place: place, options: o, timeout: timeout, draining: c.gate.draining, startedAt: time.Now()}, nil
+	return &Wait{call: c, slot: slot, options: o, timeout: timeout, draining: c.gate.draining, startedAt: time.Now()}, nil
 }
 
-// Look calls read, which must use the call with the options that it gets. The wait is done
-// if read reports a change, if the time is up, or if the caller has lost its rights.
+// Poll calls read, which must read through the Call with the given options. The wait is done if read fails or
+// reports a change, if the wait has expired, or if the caller has lost its permissions.
 func (w *Wait) Look(read func(config.ReadOptions) (changed bool, err error)) (done bool, err error) {
-	fresh := w.options.Fresh
+	readOpts := w.options.Fresh
 	if w.watch != nil {
 		w.closeWatch()
-		if !w.over && fresh.Level != config.Bounded {
-			fresh = config.ReadOptions{Level: config.Local}
+		if !w.expired && readOpts.Level != config.Bounded {
+			readOpts = config.ReadOptions{Level: config.Local}
 		}
 	}
-	if !w.over { // The watch opens before the read, so that it misses no change.
-		w.watch = w.place.Watch(w.options.Scopes[0], w.options.Scopes[1:]...)
+	if !w.expired { // The watch opens before the read, so that it misses no change.
+		w.watch = w.slot.Watch(w.options.Scopes[0], w.options.Scopes[1:]...)
 	}
-	if changed, err := read(fresh); changed || err != nil || w.over {
+	if changed, err := read(readOpts); changed || err != nil || w.expired {
 		return true, err
 	}
 	err = w.call.Recheck()
 	return err != nil, err
 }
 
-// Sleep returns when there is reason to look again. Meanwhile the call doesn't count against MaxRequests.
+// Sleep blocks until the result or the caller's access may have changed, or the wait expires. Meanwhile the call
+// doesn't count against MaxRequests.
 func (w *Wait) Sleep(ctx context.Context) {
 	w.call.gate.Leave()
 	defer w.call.gate.Rejoin()
@@ -90,7 +90,7 @@ func (w *Wait) Sleep(ctx context.Context) {
 		case <-phaseChanged:
 			continue
 		case <-w.staleTimeout(phase):
-			w.over = true
+			w.expired = true
 		case <-w.watch.Changed(): // A change of the rules fires it too.
 		case <-w.call.TrustChanged():
 		case <-w.call.Expiry():
@@ -98,12 +98,12 @@ func (w *Wait) Sleep(ctx context.Context) {
 			w.draining = nil
 			w.timeout.Reset(min(w.options.Longest, rand.N(DrainSpread)))
 			continue
-		case <-w.place.Lost():
-			w.over = true
+		case <-w.slot.Lost():
+			w.expired = true
 		case <-w.timeout.C:
-			w.over = true
+			w.expired = true
 		case <-ctx.Done():
-			w.over = true
+			w.expired = true
 		}
 		return
 	}
@@ -119,7 +119,7 @@ func (w *Wait) staleTimeout(phase staleness.Phase) <-chan time.Time {
 	return time.After(w.untilMinimum() + rand.N(staleWakeSpread))
 }
 
-// untilMinimum returns the time left until the wait has lasted MinWait, or Longest if that is less.
+// untilMinimum returns the time left until the wait has lasted MinWait, or its timeout if that is less.
 func (w *Wait) untilMinimum() time.Duration {
 	return max(min(MinWait, w.options.Longest)-time.Since(w.startedAt), 0)
 }
@@ -132,11 +132,11 @@ func (w *Wait) SleepMinimum(ctx context.Context) {
 	bounded.Sleep(ctx, w.untilMinimum())
 }
 
-// Close releases the wait's place. Call it exactly once.
+// Close releases the watch slot. Call it exactly once.
 func (w *Wait) Close() {
 	w.closeWatch()
 	w.timeout.Stop()
-	w.place.Release()
+	w.slot.Release()
 }
 
 func (w *Wait) closeWatch() {

@@ -12,20 +12,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// parserPatience is how long a warning waits for a parser. The request must keep most of its time.
-const parserPatience = 500 * time.Millisecond
+// parserTimeout limits the wait for a parser that only a warning needs. It leaves the request most of its time.
+const parserTimeout = 500 * time.Millisecond
 
 // Limits of one search for withdrawn changes.
 const (
 	maxRolloutEnds      = 50
 	maxWithdrawnPages   = 10
 	maxWithdrawnChanges = 100
-	// namedWithdrawn changes are named in the warning, which must fit into a header.
-	namedWithdrawn = 5
+	// maxChangesInWarning keeps the warning short enough for a header.
+	maxChangesInWarning = 5
 )
 
 // Withdrawn lists the withdrawn or undone changes that a rollout would give to readers again.
-// A withdrawal or undo changes no key, so the keys keep such a change until somebody restores them.
+// A withdrawal or undo changes no key, so the keys keep such a change until they are restored.
 type Withdrawn struct {
 	Changes []WithdrawnChange `json:"changes"`
 	// More is set if a limit ended the search.
@@ -41,25 +41,25 @@ type WithdrawnChange struct {
 	State   string `json:"state"`
 }
 
-// retreat is a withdrawal or undo.
-type retreat struct {
+// reversal is a rollout that was withdrawn or undone.
+type reversal struct {
 	release, state string
-	// bad is that release, and good the one to which readers returned.
+	// bad is the rollout's release, and good is the release to which readers returned.
 	bad, good *config.View
-	// provedSince are the releases that completed later. A change in one of them was retried, and worked.
-	provedSince []*config.View
+	// completedSince lists the releases that completed later. A change in one of them was retried, and worked.
+	completedSince []*config.View
 }
 
-// Withdrawn compares a channel's stable release with a release, or else with the keys at a
-// revision, where 0 is the newest. The call's needs must cover the channel.
+// Withdrawn finds the withdrawn changes that a rollout of a release would bring back. If release is empty, it
+// checks the keys at a revision, where 0 is the newest. The call must have been admitted for the channel.
 func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config.Channel, release string, revision uint64) (Withdrawn, error) {
 	namespace := c.request.Namespace
 	found := Withdrawn{Changes: []WithdrawnChange{}}
-	retreats := retreatsOf(view, namespace, channel)
-	if len(retreats) == 0 {
+	reversals := reversalsOf(view, namespace, channel)
+	if len(reversals) == 0 {
 		return found, nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, parserPatience)
+	ctx, cancel := context.WithTimeout(ctx, parserTimeout)
 	defer cancel()
 	if err := c.gate.EnterParser(ctx); err != nil {
 		return found, err
@@ -77,9 +77,9 @@ func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config
 			return found, err
 		}
 		for _, d := range page.Differences {
-			at := slices.IndexFunc(retreats, func(r retreat) bool { return search.returns(r, d) })
+			at := slices.IndexFunc(reversals, func(r reversal) bool { return search.reintroduces(r, d) })
 			if at >= 0 {
-				found.Changes = append(found.Changes, WithdrawnChange{d.Key, retreats[at].release, retreats[at].state})
+				found.Changes = append(found.Changes, WithdrawnChange{d.Key, reversals[at].release, reversals[at].state})
 			}
 		}
 		if page.Next != "" {
@@ -95,8 +95,8 @@ func (c *Call) Withdrawn(ctx context.Context, view *config.View, channel *config
 	return found, nil
 }
 
-// WithdrawnIn returns the warning for an action that gives readers a release, or "". A
-// failed search must not stop a rollout, which may be the way out of an outage.
+// WithdrawnWarning returns a warning if an action would bring back withdrawn changes, and otherwise "". A failed
+// search only yields a warning too, because the rollout may be the fix for an outage.
 func (c *Call) WithdrawnIn(ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction) string {
 	release := a.Release
 	switch a.Action {
@@ -118,7 +118,7 @@ func (w *Withdrawn) describe(channel string) string {
 		return ""
 	}
 	var names []string
-	for _, change := range w.Changes[:min(len(w.Changes), namedWithdrawn)] {
+	for _, change := range w.Changes[:min(len(w.Changes), maxChangesInWarning)] {
 		names = append(names, fmt.Sprintf("%+.100q (%s with %s)", change.Key, change.State, change.Release))
 	}
 	switch rest := len(w.Changes) - len(names); {
@@ -131,8 +131,8 @@ func (w *Withdrawn) describe(channel string) string {
 		channel, strings.Join(names, ", "))
 }
 
-// retreatsOf returns a channel's withdrawals and undos whose releases still exist, newest first.
-func retreatsOf(view *config.View, namespace string, channel *config.Channel) (retreats []retreat) {
+// reversalsOf returns a channel's withdrawals and undos whose releases still exist, newest first.
+func reversalsOf(view *config.View, namespace string, channel *config.Channel) (reversals []reversal) {
 	open := func(release string) *config.View {
 		pinned, _ := view.AtRelease(namespace, release) // It is nil for a deleted release.
 		return pinned
@@ -141,7 +141,7 @@ func retreatsOf(view *config.View, namespace string, channel *config.Channel) (r
 	if stable == nil {
 		return nil
 	}
-	var proved []*config.View
+	var knownGood []*config.View
 	undone := map[string]bool{}
 	for _, end := range rolloutEnds(view, namespace, channel) {
 		release := open(end.Release)
@@ -149,13 +149,13 @@ func retreatsOf(view *config.View, namespace string, channel *config.Channel) (r
 		switch {
 		case release == nil:
 		case state != "completed":
-			retreats = append(retreats, retreat{end.Release, state, release, cmp.Or(open(end.Stable), stable), slices.Clip(proved)})
+			reversals = append(reversals, reversal{end.Release, state, release, cmp.Or(open(end.Stable), stable), slices.Clip(knownGood)})
 			undone[end.Release] = undone[end.Release] || state == "undone"
 		case !undone[end.Release]:
-			proved = append(proved, release)
+			knownGood = append(knownGood, release)
 		}
 	}
-	return retreats
+	return reversals
 }
 
 // rolloutEnds returns how a channel's rollouts ended, newest first. Each event has one kind:
@@ -171,10 +171,10 @@ func rolloutEnds(view *config.View, namespace string, channel *config.Channel) (
 		end.Kinds = slices.DeleteFunc(end.Kinds, func(kind string) bool { return !slices.Contains(kinds, kind) })
 		ends = append(ends, end)
 	}
-	// History has no events below their feature level, and may have dropped them.
+	// Fall back on the channel's record. History has no events at low feature levels, and may have been pruned.
 	last := &channel.Rollout
-	retreated := last.State == config.RolloutWithdrawn || last.State == config.RolloutUndone
-	if retreated && len(ends) == 0 {
+	reversed := last.State == config.RolloutWithdrawn || last.State == config.RolloutUndone
+	if reversed && len(ends) == 0 {
 		ends = append(ends, config.Event{Kinds: []string{last.State.String()}, Release: last.Release.Name, Stable: channel.Stable.Name})
 	}
 	return ends

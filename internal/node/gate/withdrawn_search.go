@@ -13,9 +13,9 @@ import (
 // maxSearchBytes limits the text that one search splits. After that, it compares only whole values.
 const maxSearchBytes = 8 << 20
 
-// changeSearch finds a release's change in later versions of a key. Somebody may have edited
-// another part of the file since, so it follows pieces: lines, and the items within a line.
-// That works in every text format, also for a file that doesn't parse.
+// changeSearch finds a release's change in later versions of a key. Another part of the file may have been
+// edited since, so it compares tokens: lines, and the items within a line. That works in every text format, even
+// for a file that doesn't parse.
 type changeSearch struct {
 	namespace string
 	bytes     int
@@ -28,17 +28,17 @@ func (s *changeSearch) entry(release *config.View, key string) *config.Entry {
 	return entry
 }
 
-// returns reports whether a difference from the stable release brings back a change of a retreat.
-func (s *changeSearch) returns(r retreat, d config.Difference) bool {
+// reintroduces reports whether a difference from the stable release brings back a change that r reversed.
+func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 	good, bad := s.entry(r.good, d.Key), s.entry(r.bad, d.Key)
 	if sameEntry(good, bad) {
 		return false
 	}
-	proved := []*config.Entry{d.Before}
-	for _, release := range r.provedSince {
-		proved = append(proved, s.entry(release, d.Key))
+	knownGood := []*config.Entry{d.Before}
+	for _, release := range r.completedSince {
+		knownGood = append(knownGood, s.entry(release, d.Key))
 	}
-	for _, entry := range proved {
+	for _, entry := range knownGood {
 		if sameEntry(entry, bad) {
 			return false
 		}
@@ -51,30 +51,30 @@ func (s *changeSearch) returns(r retreat, d config.Difference) bool {
 	}
 	change := s.changeOf(good, bad)
 	if len(change) == 0 {
-		return s.keepsOrder(bad, d.After, append(proved, good))
+		return s.keepsOrder(bad, d.After, append(knownGood, good))
 	}
-	returning := s.partIn(change, d.After)
-	for _, entry := range proved {
-		for piece := range s.partIn(returning, entry) {
-			delete(returning, piece)
+	returning := s.presentIn(change, d.After)
+	for _, entry := range knownGood {
+		for token := range s.presentIn(returning, entry) {
+			delete(returning, token)
 		}
 	}
 	return len(returning) > 0
 }
 
-// keepsOrder follows a change that only moved pieces, such as two swapped values. It reports
-// whether next has a pair of neighbours that bad has, and no harmless version.
+// keepsOrder detects a change that only moved tokens, such as two swapped values. It reports whether next has a
+// pair of adjacent tokens that occurs in bad, but in no harmless version.
 func (s *changeSearch) keepsOrder(bad, next *config.Entry, harmless []*config.Entry) bool {
 	suspect := map[[2]string]bool{}
-	for pair := range s.neighbours(bad) {
+	for pair := range s.adjacentPairs(bad) {
 		suspect[pair] = true
 	}
 	for _, entry := range harmless {
-		for pair := range s.neighbours(entry) {
+		for pair := range s.adjacentPairs(entry) {
 			delete(suspect, pair)
 		}
 	}
-	for pair := range s.neighbours(next) {
+	for pair := range s.adjacentPairs(next) {
 		if suspect[pair] {
 			return true
 		}
@@ -82,68 +82,68 @@ func (s *changeSearch) keepsOrder(bad, next *config.Entry, harmless []*config.En
 	return false
 }
 
-// neighbours yields each piece with the one before it.
-func (s *changeSearch) neighbours(entry *config.Entry) iter.Seq[[2]string] {
+// adjacentPairs yields each token together with its predecessor.
+func (s *changeSearch) adjacentPairs(entry *config.Entry) iter.Seq[[2]string] {
 	return func(yield func([2]string) bool) {
 		previous := ""
-		for piece := range s.pieces(entry) {
-			if !yield([2]string{previous, piece}) {
+		for token := range s.tokens(entry) {
+			if !yield([2]string{previous, token}) {
 				return
 			}
-			previous = piece
+			previous = token
 		}
 	}
 }
 
-// pieceChange says how often a piece occurred before and after a change.
-type pieceChange struct{ before, after int }
+// tokenCounts says how often a token occurred before and after a change.
+type tokenCounts struct{ before, after int }
 
-// changeOf returns the pieces that a change added, and those that it removed without a replacement.
+// changeOf returns the tokens that a change added, and those that it removed without a replacement.
 // The old side of an edited line doesn't count, because a correction lacks it too.
-func (s *changeSearch) changeOf(good, bad *config.Entry) map[string]pieceChange {
-	change := map[string]pieceChange{}
-	for piece := range s.pieces(good) {
-		change[piece] = pieceChange{before: change[piece].before + 1}
+func (s *changeSearch) changeOf(good, bad *config.Entry) map[string]tokenCounts {
+	change := map[string]tokenCounts{}
+	for token := range s.tokens(good) {
+		change[token] = tokenCounts{before: change[token].before + 1}
 	}
-	for piece := range s.pieces(bad) {
-		change[piece] = pieceChange{change[piece].before, change[piece].after + 1}
+	for token := range s.tokens(bad) {
+		change[token] = tokenCounts{change[token].before, change[token].after + 1}
 	}
-	maps.DeleteFunc(change, func(_ string, c pieceChange) bool { return c.before == c.after })
+	maps.DeleteFunc(change, func(_ string, c tokenCounts) bool { return c.before == c.after })
 	added := map[string]bool{}
-	for piece, c := range change {
+	for token, c := range change {
 		if c.after > c.before {
-			added[fieldName(piece)] = true
+			added[fieldName(token)] = true
 		}
 	}
-	maps.DeleteFunc(change, func(piece string, c pieceChange) bool { return c.after < c.before && added[fieldName(piece)] })
+	maps.DeleteFunc(change, func(token string, c tokenCounts) bool { return c.after < c.before && added[fieldName(token)] })
 	return change
 }
 
-// partIn returns the part of a change that an entry has.
-func (s *changeSearch) partIn(change map[string]pieceChange, entry *config.Entry) map[string]pieceChange {
+// presentIn returns the additions and removals of a change that are still in effect in an entry.
+func (s *changeSearch) presentIn(change map[string]tokenCounts, entry *config.Entry) map[string]tokenCounts {
 	if len(change) == 0 || entry == nil {
 		return nil
 	}
 	// A removed field is back if its name is, whatever its value.
 	counts, names := map[string]int{}, map[string]bool{}
-	for piece := range s.pieces(entry) {
-		counts[piece]++
-		names[fieldName(piece)] = true
+	for token := range s.tokens(entry) {
+		counts[token]++
+		names[fieldName(token)] = true
 	}
-	part := map[string]pieceChange{}
-	for piece, c := range change {
-		name := fieldName(piece)
-		stillAdded := c.after > c.before && counts[piece] > c.before
-		stillRemoved := c.after < c.before && counts[piece] < c.before && (name == "" || !names[name])
+	part := map[string]tokenCounts{}
+	for token, c := range change {
+		name := fieldName(token)
+		stillAdded := c.after > c.before && counts[token] > c.before
+		stillRemoved := c.after < c.before && counts[token] < c.before && (name == "" || !names[name])
 		if stillAdded || stillRemoved {
-			part[piece] = c
+			part[token] = c
 		}
 	}
 	return part
 }
 
-// pieces splits a text at line ends, commas and brackets. Indentation stays, because it may be the change.
-func (s *changeSearch) pieces(entry *config.Entry) iter.Seq[string] {
+// tokens splits a text at line ends, commas and brackets. Indentation stays, because it may be the change.
+func (s *changeSearch) tokens(entry *config.Entry) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if entry == nil {
 			return
@@ -151,21 +151,21 @@ func (s *changeSearch) pieces(entry *config.Entry) iter.Seq[string] {
 		s.bytes += len(entry.Value)
 		text, _ := textfile.Comparable(entry.Value)
 		isSeparator := func(r rune) bool { return strings.ContainsRune("\r\n,[]{}", r) }
-		for piece := range strings.FieldsFuncSeq(string(text), isSeparator) {
-			if strings.TrimSpace(piece) != "" && !yield(piece) {
+		for token := range strings.FieldsFuncSeq(string(text), isSeparator) {
+			if strings.TrimSpace(token) != "" && !yield(token) {
 				return
 			}
 		}
 	}
 }
 
-// fieldName returns the name in "pool: 8" or "POOL=8", or "" for a piece without one.
-func fieldName(piece string) string {
-	end := strings.IndexAny(piece, ":=")
+// fieldName returns the name in "pool: 8" or "POOL=8", or "" if the token has no name.
+func fieldName(token string) string {
+	end := strings.IndexAny(token, ":=")
 	if end < 0 {
 		return ""
 	}
-	return strings.TrimSpace(piece[:end])
+	return strings.TrimSpace(token[:end])
 }
 
 func isText(entry *config.Entry) bool {

@@ -18,24 +18,25 @@ func (c *Call) StartWrite(ctx context.Context) (context.Context, context.CancelF
 	return context.WithTimeout(ctx, c.gate.options.WriteTimeout)
 }
 
-// authorize returns the context of a write. The store checks the call against the rules
-// under which each proposal will be applied. also is an optional further check.
-func (c *Call) authorize(ctx context.Context, also func(*config.View) error) (context.Context, context.CancelFunc) {
+// authorize returns the context for a write. It makes the store check the call against the rules under which
+// each proposal will be applied. extraCheck may be nil.
+func (c *Call) authorize(ctx context.Context, extraCheck func(*config.View) error) (context.Context, context.CancelFunc) {
 	author := c.author()
 	return c.StartWrite(config.WithAuthority(ctx, config.Authority{Author: author, Reason: c.request.Reason, Allow: func(view *config.View) error {
-		if err := c.check(view); err != nil {
+		if err := c.checkAccess(view); err != nil {
 			return err
 		}
 		if now := c.author(); now != "" && now != author {
 			return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
 		}
-		if also != nil {
-			return also(view)
+		if extraCheck != nil {
+			return extraCheck(view)
 		}
 		return nil
 	}}))
 }
 
+// author returns the name that history records for the caller's writes, or "" for anonymous.
 func (c *Call) author() string {
 	if c.caller.Name == access.Anonymous {
 		return ""
@@ -43,14 +44,15 @@ func (c *Call) author() string {
 	return cmp.Or(c.caller.Resource, c.caller.Name)
 }
 
-// write passes a change to a method of the store, under the call's authority and timeout.
+// write passes a change to a method of the store, with the call's authorization and timeout. After a change of
+// keys, it adds the headers about ConfigSets and pending channels.
 func write[T any](ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error)) (config.Result, error) {
 	ctx, cancel := c.authorize(ctx, nil)
 	defer cancel()
 	result, err := method(ctx, change)
 	if err == nil && result.Changes > 0 {
 		c.warnOfOwner(result.Revision)
-		c.nameChannels(result.Revision)
+		c.addPendingHeaders(result.Revision)
 	}
 	return result, problem.Refused(result, err)
 }
@@ -141,7 +143,7 @@ func (c *Call) MergePatch(ctx context.Context, base *config.Entry, patch []byte)
 	return c.gate.store.MergePatch(base.Value, base.MediaType, patch)
 }
 
-// TryPut returns the result that Put would have now, and warns of what Inspect would find.
+// TryPut returns the result that Put would have now, and warns of Inspect's findings.
 func (c *Call) TryPut(ctx context.Context, change config.Put) (config.Result, error) {
 	ctx, cancel := c.authorize(ctx, nil)
 	defer cancel()
@@ -154,6 +156,6 @@ func (c *Call) TryPut(ctx context.Context, change config.Put) (config.Result, er
 func (c *Call) TryRollback(ctx context.Context, change config.Rollback) (*config.View, config.Standing, error) {
 	ctx, cancel := c.authorize(ctx, nil)
 	defer cancel()
-	view, standing, _, err := c.gate.store.TryRollback(ctx, change)
-	return view, standing, problem.Harmless(err)
+	view, meta, _, err := c.gate.store.TryRollback(ctx, change)
+	return view, meta, problem.Harmless(err)
 }

@@ -13,18 +13,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// maxNamed bounds each list in a refusal.
-const maxNamed = 10
+// maxListedItems limits each list in a denial's message.
+const maxListedItems = 10
 
-// refusal explains a denial from the request and the rules alone.
-func (c *Call) refusal() error {
-	switch cause := c.cause(); {
+// denialError returns the error for a denied call. It uses only the request and the rules, so it reveals no
+// stored key.
+func (c *Call) denialError() error {
+	switch cause := c.authFailureCause(); {
 	case cause == identity.UnknownKey:
-		return &problem.Error{Kind: problem.UnknownSigningKey, Cause: string(cause), Detail: c.invalid.Error()}
+		return &problem.Error{Kind: problem.UnknownSigningKey, Cause: string(cause), Detail: c.authErr.Error()}
 	case cause != "" && cause != identity.Overload:
-		return &problem.Error{Kind: problem.Unauthenticated, Cause: string(cause), Detail: c.invalid.Error()}
-	case c.invalid != nil:
-		return fmt.Errorf("%w: %w", config.ErrOverloaded, c.invalid)
+		return &problem.Error{Kind: problem.Unauthenticated, Cause: string(cause), Detail: c.authErr.Error()}
+	case c.authErr != nil:
+		return fmt.Errorf("%w: %w", config.ErrOverloaded, c.authErr)
 	}
 	detail := "the request has no credentials"
 	if unmet := slices.DeleteFunc(slices.Clone(c.needs), c.May); len(unmet) > 0 {
@@ -36,18 +37,18 @@ func (c *Call) refusal() error {
 	return problem.Forbidden.Because("%s", detail)
 }
 
-// DescribeLack names unmet needs. It also lists the keys on which the caller has the first need's
-// right, and says why a rule that seems to name the caller doesn't.
+// DescribeMissing names the permissions that a caller lacks. It also lists the keys on which the caller does
+// have the first of them, and explains why a rule that seems to match the caller doesn't.
 func DescribeLack(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
-	text := caller.Name + " lacks " + nameSome(unmet, access.Need.String)
-	var held []string
+	text := caller.Name + " lacks " + joinTruncated(unmet, access.Need.String)
+	var grantedKeys []string
 	for _, grant := range policy.GrantsFor(caller, unmet[0].Namespace) {
 		if slices.Contains(grant.May, unmet[0].Right) {
-			held = append(held, grant.Keys...)
+			grantedKeys = append(grantedKeys, grant.Keys...)
 		}
 	}
-	if len(held) > 0 {
-		text += fmt.Sprintf("; it has %s on %s", unmet[0].Right, nameSome(held, strconv.Quote))
+	if len(grantedKeys) > 0 {
+		text += fmt.Sprintf("; it has %s on %s", unmet[0].Right, joinTruncated(grantedKeys, strconv.Quote))
 	}
 	if subject := policy.Misspelled(caller, unmet[0]); subject != "" {
 		text += fmt.Sprintf("; the rules name %q, which differs in letter case; an admin must spell it as conclave whoami does", subject)
@@ -58,13 +59,14 @@ func DescribeLack(policy *access.Policy, caller access.Caller, unmet ...access.N
 	return text
 }
 
-func nameSome[T any](list []T, name func(T) string) string {
+// joinTruncated joins the names of up to maxListedItems items, and counts the rest.
+func joinTruncated[T any](list []T, name func(T) string) string {
 	var names []string
-	for _, item := range list[:min(len(list), maxNamed)] {
+	for _, item := range list[:min(len(list), maxListedItems)] {
 		names = append(names, name(item))
 	}
-	if len(list) > maxNamed {
-		names = append(names, fmt.Sprintf("and %d more", len(list)-maxNamed))
+	if len(list) > maxListedItems {
+		names = append(names, fmt.Sprintf("and %d more", len(list)-maxListedItems))
 	}
 	return strings.Join(names, ", ")
 }

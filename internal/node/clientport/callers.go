@@ -16,8 +16,8 @@ const (
 	auditFlushTimeout = 2 * time.Second
 )
 
-// prepareCallers makes the parts that identify and audit clients.
-func (p *Ports) prepareCallers() {
+// setUpAuth creates the authenticator and the audit log.
+func (p *Ports) setUpAuth() {
 	o, c := &p.options, &p.certificates
 	p.Callers = identity.New(identity.Options{
 		File: o.IdentityFile, AdminTokenFile: o.AdminTokenFile, OperatorTokenFile: o.OperatorTokenFile,

@@ -23,57 +23,57 @@ type certificates struct {
 
 // certificate is one port's certificate.
 type certificate struct {
-	// port is its name in metrics and errors.
+	// port is the port's name in metrics and errors.
 	port string
 	*pki.Store
 }
 
-// ownName in a directory's path is replaced by the node's name, so all nodes can share their settings.
-const ownName = "{name}"
+// namePlaceholder in a directory's path is replaced by the node's name, so all nodes can share their settings.
+const namePlaceholder = "{name}"
 
 // openCertificates reads the certificates that the options name.
 func openCertificates(o *Options) (certificates, error) {
 	var all certificates
 	serving, both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}, []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	self := pki.Identity{Cluster: o.ClusterID, Role: pki.RoleNode, Name: o.Name}
-	for _, one := range []struct {
+	for _, cert := range []struct {
 		certificate *certificate
 		port, dir   string
 		options     pki.Options
 	}{
 		{&all.peer, "peer", o.PeerTLS, pki.Options{Authorities: true, Usages: both, Check: pki.CheckNames(self)}},
-		{&all.client, "client", o.ClientTLS, pki.Options{AuthoritiesUnused: true, Usages: serving, Check: servesHosts}},
-		{&all.ops, "ops", o.OpsTLS, pki.Options{Usages: serving, Check: servesHosts}},
+		{&all.client, "client", o.ClientTLS, pki.Options{AuthoritiesUnused: true, Usages: serving, Check: checkHasHosts}},
+		{&all.ops, "ops", o.OpsTLS, pki.Options{Usages: serving, Check: checkHasHosts}},
 	} {
-		one.certificate.port = one.port
-		if one.dir == "" {
+		cert.certificate.port = cert.port
+		if cert.dir == "" {
 			continue
 		}
-		one.options.Dir = strings.ReplaceAll(one.dir, ownName, o.Name)
-		one.options.Logger = o.Logger.With("port", one.port)
+		cert.options.Dir = strings.ReplaceAll(cert.dir, namePlaceholder, o.Name)
+		cert.options.Logger = o.Logger.With("port", cert.port)
 		var err error
-		if one.certificate.Store, err = pki.Open(one.options); err != nil {
-			return certificates{}, fmt.Errorf("%s-tls: %w", one.port, err)
+		if cert.certificate.Store, err = pki.Open(cert.options); err != nil {
+			return certificates{}, fmt.Errorf("%s-tls: %w", cert.port, err)
 		}
 	}
 	all.server = newServerCertificate(o)
 	return all, nil
 }
 
-// servesHosts refuses a certificate that no client could check.
-func servesHosts(c *x509.Certificate) error {
+// checkHasHosts refuses a certificate without a DNS name or IP address, which no client could verify.
+func checkHasHosts(c *x509.Certificate) error {
 	if len(c.DNSNames) == 0 && len(c.IPAddresses) == 0 {
 		return fmt.Errorf("the certificate of %q has neither a DNS name nor an IP address; reissue it with the names that clients use", c.Subject)
 	}
 	return nil
 }
 
-// present returns the certificates of the ports that use TLS.
-func (c *certificates) present() []certificate {
+// inUse returns the certificates of the ports that use TLS.
+func (c *certificates) inUse() []certificate {
 	var found []certificate
-	for _, one := range []certificate{c.peer, c.client, c.ops} {
-		if one.Store != nil {
-			found = append(found, one)
+	for _, cert := range []certificate{c.peer, c.client, c.ops} {
+		if cert.Store != nil {
+			found = append(found, cert)
 		}
 	}
 	return found
@@ -86,8 +86,8 @@ func (p *Ports) SecurePeers(o *transport.Options) {
 		return
 	}
 	o.ServerTLS, o.ClientTLS = c.peer.PeerServerConfig(cluster), c.peer.PeerClientConfig()
-	o.Authenticate = func(shown *x509.Certificate, name string) error {
-		return pki.Names(shown, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
+	o.Authenticate = func(presented *x509.Certificate, name string) error {
+		return pki.Names(presented, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
 	}
 }
 
@@ -118,7 +118,7 @@ var (
 
 // collect reports each certificate's expiry and state.
 func (c *certificates) collect(ch chan<- prometheus.Metric) {
-	inUse := c.present()
+	inUse := c.inUse()
 	if c.server != nil {
 		if store := c.server.store.Load(); store != nil {
 			inUse = append(inUse, certificate{serverLabel, store})
@@ -126,8 +126,8 @@ func (c *certificates) collect(ch chan<- prometheus.Metric) {
 			failingSample.Emit(ch, 1, serverLabel)
 		}
 	}
-	for _, one := range inUse {
-		expirySample.Emit(ch, float64(one.Current().NotAfter().UnixMilli())/float64(time.Second.Milliseconds()), one.port)
-		failingSample.Emit(ch, metric.Bool(one.Failing()), one.port)
+	for _, cert := range inUse {
+		expirySample.Emit(ch, float64(cert.Current().NotAfter().UnixMilli())/float64(time.Second.Milliseconds()), cert.port)
+		failingSample.Emit(ch, metric.Bool(cert.Failing()), cert.port)
 	}
 }

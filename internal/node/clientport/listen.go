@@ -25,23 +25,23 @@ type listeners struct {
 
 func (p *Ports) listen() error {
 	o, all := p.options.Listen, &p.listeners
-	for _, one := range []struct {
+	for _, port := range []struct {
 		flag, address string
 		listener      *net.Listener
 	}{{"http", o.HTTP, &all.http}, {"https", o.HTTPS, &all.https}, {"peer", o.Peer, &all.peer}, {"ops", o.Ops, &all.ops}} {
-		if one.address == "" {
+		if port.address == "" {
 			continue
 		}
-		l, err := net.Listen("tcp", one.address)
+		l, err := net.Listen("tcp", port.address)
 		if err != nil {
 			p.Close()
 			hint := ""
 			if errors.Is(err, syscall.EADDRINUSE) {
 				hint = " (stop the process that uses the port, or choose another port)"
 			}
-			return fmt.Errorf("%s: can't listen at %s: %w%s", one.flag, one.address, errors.Unwrap(err), hint)
+			return fmt.Errorf("%s: can't listen at %s: %w%s", port.flag, port.address, errors.Unwrap(err), hint)
 		}
-		*one.listener = l
+		*port.listener = l
 	}
 	return nil
 }

@@ -35,8 +35,8 @@ func (p *Ports) Collect(ch chan<- prometheus.Metric) {
 	p.requests.Collect(ch)
 	p.certificates.collect(ch)
 	p.collectCallers(ch)
-	for port, bounds := range map[string]*httpserver.Connections{"client": p.Connections, "ops": p.opsConnections} {
-		open, displaced := bounds.Open()
+	for port, connections := range map[string]*httpserver.Connections{"client": p.Connections, "ops": p.opsConnections} {
+		open, displaced := connections.Open()
 		connectionsSample.Emit(ch, float64(open), port)
 		displacedSample.Emit(ch, float64(displaced), port)
 	}
@@ -86,13 +86,13 @@ func newRequestHistogram() *prometheus.HistogramVec {
 	}, []string{"route", "method", "status"})
 }
 
-// measured observes how long each request of a client takes.
-func (p *Ports) measured(next http.Handler) http.Handler {
+// withMetrics wraps a handler to record the duration of each request.
+func (p *Ports) withMetrics(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		seen := &statusWriter{ResponseWriter: w, status: http.StatusOK, timing: timing{p.requests, routeOf(r), methodOf(r), time.Now()}}
-		next.ServeHTTP(seen, r)
-		if !seen.parked {
-			seen.observe(seen.status)
+		recorder := &statusWriter{ResponseWriter: w, status: http.StatusOK, timing: timing{p.requests, routeOf(r), methodOf(r), time.Now()}}
+		next.ServeHTTP(recorder, r)
+		if !recorder.detached {
+			recorder.observe(recorder.status)
 		}
 	})
 }
@@ -101,11 +101,11 @@ func (p *Ports) measured(next http.Handler) http.Handler {
 type timing struct {
 	requests      *prometheus.HistogramVec
 	route, method string
-	begun         time.Time
+	start         time.Time
 }
 
 func (t timing) observe(status int) {
-	t.requests.WithLabelValues(t.route, t.method, strconv.Itoa(status)).Observe(time.Since(t.begun).Seconds())
+	t.requests.WithLabelValues(t.route, t.method, strconv.Itoa(status)).Observe(time.Since(t.start).Seconds())
 }
 
 // routes are the values of the route label: the path segment after "/v1/".
@@ -136,27 +136,27 @@ func methodOf(r *http.Request) string {
 	}
 }
 
-// statusWriter notes the status of a reply.
+// statusWriter records a response's status.
 type statusWriter struct {
 	http.ResponseWriter
-	status          int
-	written, parked bool
+	status            int
+	written, detached bool
 	timing
 }
 
 // ObserveLater implements httpserver.Observer.
 func (w *statusWriter) ObserveLater() func(status int) {
-	w.parked = true
+	w.detached = true
 	return w.timing.observe //nolint:staticcheck // a copy of timing, so that w and the server's buffers are freed
 }
 
 // WriteHeader implements http.ResponseWriter.
 func (w *statusWriter) WriteHeader(status int) {
-	if !w.written && status >= http.StatusOK { // not an informational one
+	if !w.written && status >= http.StatusOK { // Ignore 1xx responses.
 		w.status, w.written = status, true
 	}
 	w.ResponseWriter.WriteHeader(status)
 }
 
-// Unwrap lets http.ResponseController reach the writer behind.
+// Unwrap lets http.ResponseController reach the wrapped writer.
 func (w *statusWriter) Unwrap() http.ResponseWriter { return w.ResponseWriter }

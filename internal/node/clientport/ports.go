@@ -51,7 +51,7 @@ type Ports struct {
 // New reads the certificates. It opens no port yet.
 func New(o Options) (_ *Ports, err error) {
 	served := cmp.Or(sizing.BudgetsFor(o.MemoryLimit).Connections, httpserver.DefaultMaxConnections)
-	clients := min(maxClients(openFiles()), served*httpserver.ParkedPerServed)
+	clients := min(maxClients(openFileLimit()), served*httpserver.ParkedPerServed)
 	p := &Ports{
 		options: o, maxClients: clients, requests: newRequestHistogram(),
 		Connections: httpserver.NewConnectionsWithin(clients, served), opsConnections: httpserver.NewConnections(MaxOpsConnections),
@@ -62,7 +62,7 @@ func New(o Options) (_ *Ports, err error) {
 
 // Open builds the client API, with this package's authenticator and audit log, and starts to listen.
 func (p *Ports) Open(api httpapi.Options, ops http.Handler) (err error) {
-	p.prepareCallers()
+	p.setUpAuth()
 	p.ops, api.Identity, api.Audit = ops, p.Callers, p.Audit
 	if p.API, err = httpapi.New(api); err != nil {
 		return err
@@ -73,8 +73,8 @@ func (p *Ports) Open(api httpapi.Options, ops http.Handler) (err error) {
 // Reload follows changes of the certificate, identity and token files until ctx ends.
 func (p *Ports) Reload(ctx context.Context) {
 	var watching sync.WaitGroup
-	for _, one := range p.certificates.present() {
-		watching.Go(func() { one.Watch(ctx) })
+	for _, cert := range p.certificates.inUse() {
+		watching.Go(func() { cert.Watch(ctx) })
 	}
 	if server := p.certificates.server; server != nil {
 		watching.Go(func() { server.watch(ctx) })

@@ -15,45 +15,45 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/identity"
 )
 
-// serveTimeout is the grace period of requests and watches at a stop.
-const serveTimeout = 5 * time.Second
+// shutdownGrace is the grace period of requests and watches at a stop.
+const shutdownGrace = 5 * time.Second
 
 // Serve serves the HTTP ports until ctx ends. Running requests then get five seconds to finish.
 func (p *Ports) Serve(ctx context.Context) error {
 	g, serving := errgroup.WithContext(ctx)
-	ending, cutOff := context.WithCancel(context.WithoutCancel(ctx))
-	defer cutOff()
+	graceCtx, endGrace := context.WithCancel(context.WithoutCancel(ctx))
+	defer endGrace()
 	defer context.AfterFunc(serving, func() {
 		p.API.Drain()
-		time.AfterFunc(serveTimeout, cutOff)
+		time.AfterFunc(shutdownGrace, endGrace)
 	})()
-	serve := func(l net.Listener, bounds *httpserver.Connections, h http.Handler, secured *tls.Config) {
+	serve := func(l net.Listener, connections *httpserver.Connections, h http.Handler, tlsConfig *tls.Config) {
 		if l != nil {
-			g.Go(func() error { return p.serveListener(serving, ending, l, bounds, h, secured) })
+			g.Go(func() error { return p.serveListener(serving, graceCtx, l, connections, h, tlsConfig) })
 		}
 	}
-	clients := p.measured(p.API)
+	clients := p.withMetrics(p.API)
 	serve(p.listeners.http, p.Connections, clients, nil)
 	serve(p.listeners.https, p.Connections, clients, p.certificates.clientTLS())
 	serve(p.listeners.ops, p.opsConnections, p.ops, p.certificates.ops.serverTLS(tls.VerifyClientCertIfGiven))
 	err := g.Wait()
-	p.API.End(ending)
+	p.API.End(graceCtx)
 	return err
 }
 
-// serveListener serves one port until ctx ends, over TLS if secured is not nil.
-// Running requests may continue until ending ends.
+// serveListener serves one port until ctx ends, over TLS if tlsConfig is not nil. Running requests may continue
+// until graceCtx ends.
 func (p *Ports) serveListener(
-	ctx, ending context.Context, l net.Listener, bounds *httpserver.Connections, h http.Handler, secured *tls.Config,
+	ctx, graceCtx context.Context, l net.Listener, connections *httpserver.Connections, h http.Handler, tlsConfig *tls.Config,
 ) error {
 	server := httpserver.New(h, p.options.Logger)
-	server.TLSConfig, server.ConnContext = secured, identity.ConnContext
+	server.TLSConfig, server.ConnContext = tlsConfig, identity.ConnContext
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	failed := make(chan error, 1)
-	bounded := bounds.Listen(server, l)
+	bounded := connections.Listen(server, l)
 	go func() {
-		if secured == nil {
+		if tlsConfig == nil {
 			failed <- server.Serve(bounded)
 		} else {
 			failed <- server.ServeTLS(bounded, "", "")
@@ -64,7 +64,7 @@ func (p *Ports) serveListener(
 		return fmt.Errorf("serving %s: %w", l.Addr(), err)
 	case <-ctx.Done():
 	}
-	if err := server.Shutdown(ending); err != nil {
+	if err := server.Shutdown(graceCtx); err != nil {
 		_ = server.Close() // The grace period is over.
 	}
 	if err := <-failed; !errors.Is(err, http.ErrServerClosed) {

@@ -28,16 +28,16 @@ type serverCertificate struct {
 	loggedError string
 }
 
-// newServerCertificate returns nil if the options name no server certificate.
+// newServerCertificate tries to load the server certificate. It returns nil if the options name none.
 func newServerCertificate(o *Options) *serverCertificate {
 	if o.ServerTLS == "" {
 		return nil
 	}
 	s := &serverCertificate{nodeName: o.Name, options: pki.Options{
-		Dir:               strings.ReplaceAll(o.ServerTLS, ownName, o.Name),
+		Dir:               strings.ReplaceAll(o.ServerTLS, namePlaceholder, o.Name),
 		AuthoritiesUnused: true,
 		Usages:            []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		Check:             servesHosts,
+		Check:             checkHasHosts,
 		Logger:            o.Logger.With("port", serverLabel),
 	}}
 	s.open()

@@ -27,24 +27,24 @@ func (k *Kind) Because(detail string, args ...any) error {
 	return &Error{Kind: k, Detail: fmt.Sprintf(detail, args...)}
 }
 
-type harmlessError struct{ error }
+type notAppliedError struct{ error }
 
-func (e *harmlessError) Unwrap() error { return e.error }
+func (e *notAppliedError) Unwrap() error { return e.error }
 
-// Harmless marks the error of a request that changed nothing, such as a dry run.
-// Its outcome is "rejected" even if its kind is Unknown. Harmless(nil) is nil.
+// NotApplied marks the error of a request that certainly changed nothing, such as a dry run. The response's
+// outcome is then "rejected", even if the error's kind has MayBeApplied. NotApplied(nil) is nil.
 func Harmless(err error) error {
 	if err == nil {
 		return nil
 	}
-	return &harmlessError{err}
+	return &notAppliedError{err}
 }
 
-// IsHarmless reports whether Harmless marked the error.
-func IsHarmless(err error) bool { return errors.As(err, new(*harmlessError)) }
+// IsNotApplied reports whether NotApplied marked the error.
+func IsHarmless(err error) bool { return errors.As(err, new(*notAppliedError)) }
 
-// RefusedError is the failure of a write that the cluster applied as a refusal. The reply
-// carries the result's revision, so a retry with the same idempotency key gets the same reply.
+// RefusedError is the failure of a write that was committed to the log, and then rejected by the state machine.
+// The response carries the result's revision, so a retry with the same idempotency key gets the same response.
 type RefusedError struct {
 	Err    error
 	Result config.Result

@@ -12,11 +12,11 @@ type Kind struct {
 	Status int
 	// Code is for programs and never changes. Title is for people.
 	Code, Title string
-	// Unknown means that a write may have been applied despite the error.
+	// MayBeApplied means that a write may have been applied despite the error.
 	Unknown bool
 	// Retryable means that the same request may succeed a little later.
 	Retryable bool
-	// Elsewhere means that another member may serve the request at once.
+	// TryOtherMember means that another member may serve the request at once.
 	Elsewhere bool
 }
 
@@ -63,8 +63,7 @@ var (
 	NotReady             = declare(Kind{Status: 503, Code: "not_ready", Title: "This member has not caught up since its start", Retryable: true, Elsewhere: true})
 	TooStale             = declare(Kind{Status: 503, Code: "too_stale", Title: "This member's state is too stale", Retryable: true, Elsewhere: true})
 	SchemaRace           = declare(Kind{Status: 503, Code: "schema_race", Title: "Schemas or values changed during validation", Retryable: true})
-	// A write whose outcome is unknown isn't called Retryable: sent again, it
-	// could undo what somebody wrote in between.
+	// OutcomeUnknown isn't Retryable, because a repeated write could overwrite a newer value.
 	OutcomeUnknown     = declare(Kind{Status: 504, Code: "outcome_unknown", Title: "The outcome of the write is unknown", Unknown: true})
 	RevisionNotReached = declare(Kind{Status: 504, Code: "revision_not_reached", Title: "The store hasn't reached that revision", Retryable: true})
 	NotCaughtUp        = declare(Kind{Status: 504, Code: "not_caught_up", Title: "This member did not catch up in time", Retryable: true})
@@ -90,8 +89,8 @@ var storeErrors = []struct {
 	kind *Kind
 }{
 	{config.ErrOutcomeUnknown, OutcomeUnknown},
-	{config.ErrTooStale, TooStale},      // whatever the reason
-	{config.ErrSchema, SchemaViolation}, // also one that this member can't read
+	{config.ErrTooStale, TooStale},      // It takes precedence over the cause that it wraps.
+	{config.ErrSchema, SchemaViolation}, // This includes a schema that this member can't read.
 	{config.ErrSchemaRace, SchemaRace},
 	{config.ErrTooMany, TooMany},
 	{config.ErrFeatureLevel, FeatureLevel},
@@ -120,10 +119,10 @@ var storeErrors = []struct {
 	{config.ErrStopping, Stopping},
 }
 
-// KindOf classifies an error. One that it doesn't know is Internal.
+// KindOf classifies an error. An unknown error is Internal.
 func KindOf(err error) *Kind {
-	if own, ok := errors.AsType[*Error](err); ok {
-		return own.Kind
+	if problemErr, ok := errors.AsType[*Error](err); ok {
+		return problemErr.Kind
 	}
 	for _, k := range storeErrors {
 		if errors.Is(err, k.err) {

@@ -18,7 +18,7 @@ func (c *cache) get(sum [32]byte) *access.Caller {
 	return c.callers[sum]
 }
 
-// put replaces an arbitrary entry at the limit. That keeps get free of writes.
+// put adds a token. At the limit it evicts an arbitrary entry, so that get needn't track usage.
 func (c *cache) put(sum [32]byte, caller *access.Caller, limit int) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -13,8 +13,8 @@ import (
 const (
 	// maxChain limits the certificates that a client presents.
 	maxChain = 8
-	// refusalLifetime is how long a connection keeps a refusal. The certificate may become valid.
-	refusalLifetime = time.Second
+	// failureTTL is how long a connection caches a failed verification. The certificate may become valid later.
+	failureTTL = time.Second
 )
 
 // certificateResult is the result for a connection's certificate under two sets of CAs.
@@ -22,29 +22,31 @@ type certificateResult struct {
 	userCAs, adminCAs *x509.CertPool
 	caller            access.Caller
 	err               *Error
-	// until is zero for a result that time doesn't change.
-	until time.Time
+	// validUntil is zero if the result never expires.
+	validUntil time.Time
 }
 
-func (a *Authenticator) certified(t *trust, c *connection, chain []*x509.Certificate, now time.Time) (access.Caller, *Error) {
+// identifyCertificate returns the holder of a client certificate. It caches the result in the connection, which
+// may be nil.
+func (a *Authenticator) identifyCertificate(t *trust, c *connection, chain []*x509.Certificate, now time.Time) (access.Caller, *Error) {
 	if c == nil {
 		return a.verifyCertificate(t, chain, now)
 	}
 	v := c.certificate.Load()
-	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || !v.until.IsZero() && !now.Before(v.until) {
+	if v == nil || v.userCAs != t.userCAs || v.adminCAs != t.adminCAs || !v.validUntil.IsZero() && !now.Before(v.validUntil) {
 		v = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
 		v.caller, v.err = a.verifyCertificate(t, chain, now)
-		v.until = v.caller.Expires
+		v.validUntil = v.caller.Expires
 		if v.err != nil {
-			v.until = now.Add(refusalLifetime)
+			v.validUntil = now.Add(failureTTL)
 		}
 		c.certificate.Store(v)
 	}
 	return v.caller, v.err
 }
 
-// verifyCertificate ignores a certificate that names no user or admin of this
-// cluster, such as a service mesh's.
+// verifyCertificate verifies a chain and returns its holder. A certificate that names no user or admin of this
+// cluster, such as a service mesh's, counts as anonymous.
 func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, now time.Time) (access.Caller, *Error) {
 	leaf := chain[0]
 	id, ok := pki.Holder(leaf, a.options.ClusterID, pki.RoleAdmin, pki.RoleUser)
@@ -79,7 +81,7 @@ func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, n
 	return anonymous, fail(Issuer, "the certificate of %s is not trusted: %.200s; issue it for clientAuth from a CA in ca.crt of %s", caller.Name, err, flag)
 }
 
-// verifyChain returns when the first certificate of a verified chain expires.
+// verifyChain verifies a client's chain, and returns the earliest expiry of its certificates.
 func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, now time.Time) (time.Time, error) {
 	intermediates := x509.NewCertPool()
 	for _, c := range chain[1:] {

@@ -54,7 +54,7 @@ func TestCertificateRolesAndCAs(t *testing.T) {
 	f.refuses(users.connect("ours", pki.RoleUser, "-ci"), Malformed)
 	r := foreign.connect("ours", pki.RoleUser, "ci")
 	f.refuses(r, Issuer)
-	r.Header = bearing(f.issuer.Token(account)).Header
+	r.Header = withBearer(f.issuer.Token(account)).Header
 	f.accepts(r, checkout)
 }
 

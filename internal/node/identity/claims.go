@@ -32,6 +32,7 @@ func claimAt(claims map[string]any, path string) any {
 	return nil
 }
 
+// personName returns the caller's name from a claim of an ID token. The claim email must be verified.
 func personName(claims map[string]any, claim string) (string, *Error) {
 	value := claimAt(claims, claim)
 	if value == nil {
@@ -53,7 +54,8 @@ func personName(claims map[string]any, claim string) (string, *Error) {
 	return "", fail(UnverifiedEmail, "the provider hasn't verified the address %s; verify it there, or change nameClaim", name)
 }
 
-// teamsOf omits the groups that no rule can name. Rules only allow, so that gives nobody a right.
+// teamsOf returns the groups in a claim as teams. It omits groups that no rule can name. That is safe, because
+// rules can only grant permissions.
 func teamsOf(claims map[string]any, claim string) (access.Teams, *Error) {
 	sources, _ := claims["_claim_names"].(map[string]any)
 	value := claimAt(claims, claim)
@@ -76,8 +78,8 @@ func teamsOf(claims map[string]any, claim string) (access.Teams, *Error) {
 	return access.NewTeams(names...), nil
 }
 
-// Warning says why a person has no teams, or is "". It is no error, because
-// some providers omit the claim for a person who is in no group.
+// Warning says why a person has no teams, or returns "". A missing groups claim isn't an error, because some
+// providers omit it for a person who is in no group.
 func Warning(caller access.Caller) string {
 	if caller.MissingClaim == "" {
 		return ""

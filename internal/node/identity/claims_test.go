@@ -21,7 +21,7 @@ func TestAClaimIsANameOrAPath(t *testing.T) {
 		p.Config.GroupsClaim = path
 		f.publish(p.Trust)
 		f.tick(0)
-		caller := f.accepts(bearing(token), "person:al")
+		caller := f.accepts(withBearer(token), "person:al")
 		if warning := Warning(caller); caller.Teams != access.NewTeams(team) || strings.Contains(warning, "lacks the claim "+path+";") != (team == "") {
 			t.Errorf("%s: teams %q, warning %q", path, caller.Teams.Names(), warning)
 		}
@@ -32,12 +32,12 @@ func TestAMissingClaimIsNamedWithItsSetting(t *testing.T) {
 	f, p := withProvider(t)
 	f.tick(0)
 	for name, cause := range map[string]Cause{"email": Name, "email_verified": UnverifiedEmail} {
-		detail := f.refuses(bearing(p.Token(email, nil, claim(name, nil))), cause).Detail
+		detail := f.refuses(withBearer(p.Token(email, nil, claim(name, nil))), cause).Detail
 		if !strings.Contains(detail, "lacks the claim "+name+";") || !strings.Contains(detail, "conformIdTokenClaims") {
 			t.Errorf("without %s: %s", name, detail)
 		}
 	}
-	if warning := Warning(f.accepts(bearing(p.Token(email, []string{})), alice)); warning != "" {
+	if warning := Warning(f.accepts(withBearer(p.Token(email, []string{})), alice)); warning != "" {
 		t.Errorf("an empty list of groups: %s", warning)
 	}
 }

@@ -8,18 +8,18 @@ import (
 	"sync/atomic"
 )
 
-// maxKeptHeaderBytes limits the memory that a connection's last token holds.
-const maxKeptHeaderBytes = 2 << 10
+// maxCachedHeaderBytes limits the memory that a connection's last token holds.
+const maxCachedHeaderBytes = 2 << 10
 
-// connection holds the work that the requests of one connection share.
+// connection caches authentication results for the requests of one connection.
 type connection struct {
 	certificate atomic.Pointer[certificateResult]
 	lastToken   atomic.Pointer[hashedToken]
 }
 
 type hashedToken struct {
-	// tag is compared before token. Callers may share a proxy's connection, and the
-	// time of a string comparison would reveal a common prefix.
+	// tag is a seeded hash that is compared before token. Callers may share a proxy's connection, and the
+	// duration of a string comparison would reveal a common prefix.
 	tag   uint64
 	token string
 	sum   [32]byte
@@ -38,7 +38,7 @@ func ConnContext(ctx context.Context, _ net.Conn) context.Context {
 
 // hash returns the SHA-256 of the token in a header.
 func (c *connection) hash(header, token string) [32]byte {
-	if c == nil || len(header) > maxKeptHeaderBytes {
+	if c == nil || len(header) > maxCachedHeaderBytes {
 		return sha256.Sum256([]byte(token))
 	}
 	tag, last := maphash.String(tagSeed, token), c.lastToken.Load()

@@ -40,7 +40,7 @@ func CredentialsOf(r *http.Request) Credentials {
 // Asserts reports whether the request claims to act for a Kubernetes resource.
 func (c *Credentials) Asserts() bool { return c.assertion != nil }
 
-// HasStoreToken reports whether the token has the form of one that the store issues.
+// HasStoreToken reports whether the token looks like a token issued by the store.
 func (c *Credentials) HasStoreToken() bool {
 	return strings.Contains(c.authorization, access.TokenPrefix)
 }

@@ -15,6 +15,6 @@
 //	certificate.go     client certificates
 //	assertion.go       the operator acting for a ConfigSet or ConfigExport
 //	connection.go      work that the requests of one connection share
-//	trust.go           reloading the node's files; mistakes.go names those in the identity file
+//	trust.go           reloading the node's files; mistakes.go describes errors in the identity file
 //	error.go           why a credential is refused
 package identity

@@ -55,17 +55,17 @@ func fail(cause Cause, format string, args ...any) *Error {
 	return &Error{Cause: cause, Detail: fmt.Sprintf(format, args...)}
 }
 
-func (e *Error) heldBy(caller *access.Caller) *Error {
+func (e *Error) withCaller(caller *access.Caller) *Error {
 	e.Caller = *caller
 	return e
 }
 
 func expired(end, now time.Time) *Error {
-	return fail(Expired, "the credential expired at %s and the node's time is %s; reread its file or get a new one", stamp(end), stamp(now))
+	return fail(Expired, "the credential expired at %s and the node's time is %s; reread its file or get a new one", formatTime(end), formatTime(now))
 }
 
 func notYetValid(start, now time.Time) *Error {
-	return fail(NotYetValid, "the credential is valid from %s and the node's time is %s; check the clocks", stamp(start), stamp(now))
+	return fail(NotYetValid, "the credential is valid from %s and the node's time is %s; check the clocks", formatTime(start), formatTime(now))
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }

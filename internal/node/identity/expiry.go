@@ -10,7 +10,7 @@ import (
 const (
 	// maxExpiryNotice is the longest time for which a store token counts as expiring.
 	maxExpiryNotice = 14 * 24 * time.Hour
-	// temporaryLifetime is the longest lifetime of a token that is meant to expire.
+	// temporaryLifetime is the longest lifetime of a temporary token, whose expiry needs no alert.
 	temporaryLifetime = 24 * time.Hour
 )
 

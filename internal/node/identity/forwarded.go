@@ -17,8 +17,8 @@ type ForwardedCredentials struct {
 	Certificates [][]byte
 }
 
-// NeedTLS reports whether the credentials may travel only over peer TLS. The peer must then take
-// the sender's word about the client's connection.
+// NeedTLS reports whether the credentials may travel only over peer TLS, because the peer must trust the
+// sender's description of the client's connection.
 func (f *ForwardedCredentials) NeedTLS() bool { return f.Secure || len(f.Certificates) > 0 }
 
 // Forwarded returns credentials in the form for a peer. The authenticator may be nil.

@@ -33,10 +33,11 @@ type Options struct {
 	// UserCAs may issue users' certificates. AdminCAs may issue admins' too. Either
 	// may be nil or return nil. A changed set of CAs must be a new pool.
 	UserCAs, AdminCAs func() *x509.CertPool
-	// PlaintextTokens, in either case, overrides the field of File. Without both,
-	// tokens need TLS or loopback if the node serves HTTPS.
+	// PlaintextTokens overrides the identity file's field of that name, and ignores letter case. If neither is
+	// set, and HTTPS is true, tokens need TLS or loopback.
 	PlaintextTokens string
-	HTTPS           bool
+	// HTTPS is set if the node serves HTTPS.
+	HTTPS bool
 	// CachedTokens limits the cache of verified ServiceAccount tokens.
 	CachedTokens int
 	Now          func() time.Time
@@ -45,26 +46,27 @@ type Options struct {
 
 // Authenticator identifies callers. It is safe for concurrent use.
 type Authenticator struct {
-	options   Options
-	trust     atomic.Pointer[trust]
-	reloading sync.Mutex
+	options  Options
+	trust    atomic.Pointer[trust]
+	reloadMu sync.Mutex
 
-	// verifying has a slot for each core. pending counts its holders and waiters.
-	verifying     chan struct{}
-	pending       atomic.Int64
-	verifications atomic.Uint64
-	unknownKey    atomic.Pointer[time.Time]
+	// verifySlots is a semaphore with a slot for each CPU.
+	verifySlots chan struct{}
+	// pending counts the JWT verifications that are running or waiting.
+	pending            atomic.Int64
+	verifications      atomic.Uint64
+	lastUnknownKeyTime atomic.Pointer[time.Time]
 }
 
-// New reads the files once. An unusable file is logged and is no error, so that
-// other credentials keep working.
+// New returns an Authenticator that has read its files once. An unusable file is only logged, so that other
+// credentials keep working.
 func New(o Options) *Authenticator {
 	o.Logger = cmp.Or(o.Logger, slog.Default())
 	o.CachedTokens = min(cmp.Or(o.CachedTokens, MaxCachedTokens), MaxCachedTokens)
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	a := &Authenticator{options: o, verifying: make(chan struct{}, runtime.GOMAXPROCS(0))}
+	a := &Authenticator{options: o, verifySlots: make(chan struct{}, runtime.GOMAXPROCS(0))}
 	a.trust.Store(&trust{keys: new(keySet), changed: make(chan struct{})})
 	a.Reload()
 	return a
@@ -86,17 +88,17 @@ func (a *Authenticator) Identify(c Credentials, policy *access.Policy) (access.C
 	var err *Error
 	switch {
 	case c.Asserts():
-		caller, err = t.asserted(&c)
+		caller, err = t.identifyAssertion(&c)
 	case c.authorization != "":
-		caller, err = a.bearer(t, c.connection, c.authorization, policy, now)
+		caller, err = a.identifyBearer(t, c.connection, c.authorization, policy, now)
 	default:
-		caller, err = a.certified(t, c.connection, c.certificates, now)
+		caller, err = a.identifyCertificate(t, c.connection, c.certificates, now)
 	}
 	switch {
 	case err != nil:
 		return anonymous, err
 	case !caller.Expires.IsZero() && !now.Before(caller.Expires):
-		return anonymous, expired(caller.Expires, now).heldBy(&caller)
+		return anonymous, expired(caller.Expires, now).withCaller(&caller)
 	case policy.Revoked(caller):
 		remedy := "ask an admin for a new one"
 		if strings.HasPrefix(caller.Name, "serviceaccount:") {
@@ -104,15 +106,16 @@ func (a *Authenticator) Identify(c Credentials, policy *access.Policy) (access.C
 		} else if strings.HasPrefix(caller.Name, access.PersonPrefix) {
 			remedy = signInAgain
 		}
-		return anonymous, fail(Revoked, "this credential of %s is revoked; %s", caller.Name, remedy).heldBy(&caller)
+		return anonymous, fail(Revoked, "this credential of %s is revoked; %s", caller.Name, remedy).withCaller(&caller)
 	case !c.tls && a.refusesPlaintext(t) && !c.fromLoopback():
-		return caller, fail(Plaintext, "the token was sent without TLS; use the HTTPS port").heldBy(&caller)
+		return caller, fail(Plaintext, "the token was sent without TLS; use the HTTPS port").withCaller(&caller)
 	}
 	return caller, nil
 }
 
-// bearer looks tokens up by SHA-256, so the time taken reveals nothing about a valid one.
-func (a *Authenticator) bearer(t *trust, c *connection, header string, policy *access.Policy, now time.Time) (access.Caller, *Error) {
+// identifyBearer returns the holder of a bearer token. It looks tokens up by SHA-256, so its timing reveals
+// nothing about a valid token.
+func (a *Authenticator) identifyBearer(t *trust, c *connection, header string, policy *access.Policy, now time.Time) (access.Caller, *Error) {
 	scheme, token, _ := strings.Cut(header, " ")
 	token = strings.TrimSpace(token)
 	if !strings.EqualFold(scheme, "Bearer") || token == "" {
@@ -133,9 +136,10 @@ func (a *Authenticator) bearer(t *trust, c *connection, header string, policy *a
 	if t.admins[sum] {
 		return access.Caller{Name: access.Admin}, nil
 	}
-	// Before the store's tokens: a record there must not rename a pod's token.
+	// Check JWTs before the store's tokens, so that a record in the store can't give a pod's token another
+	// identity.
 	if strings.Count(token, ".") == 2 {
-		return a.signed(t, token, sum, now)
+		return a.identifyJWT(t, token, sum, now)
 	}
 	if caller, ok := policy.Token(sum); ok {
 		return caller, nil

@@ -59,7 +59,7 @@ func (f *fixture) publish(edit func(*admin.IdentityFile)) {
 	f.Reload()
 }
 
-func bearing(token string) *http.Request {
+func withBearer(token string) *http.Request {
 	r := &http.Request{Header: http.Header{"Authorization": {"Bearer " + token}}, RemoteAddr: "192.0.2.1:4000"}
 	return r.WithContext(ConnContext(context.Background(), nil))
 }
@@ -76,16 +76,16 @@ func (f *fixture) accepts(r *http.Request, name string) access.Caller {
 func (f *fixture) refuses(r *http.Request, cause Cause) *Error {
 	f.t.Helper()
 	caller, err := f.Identify(CredentialsOf(r), f.policy)
-	refusal, ok := errors.AsType[*Error](err)
-	if !ok || refusal.Cause != cause || (caller == anonymous) == (cause == Plaintext) {
+	authErr, ok := errors.AsType[*Error](err)
+	if !ok || authErr.Cause != cause || (caller == anonymous) == (cause == Plaintext) {
 		f.t.Fatalf("Identify = %+v, %#v; want the cause %s", caller, err, cause)
 	}
 	for part := range strings.SplitSeq(strings.TrimPrefix(r.Header.Get("Authorization"), "Bearer "), ".") {
-		if len(part) > 8 && strings.Contains(refusal.Detail, part) {
-			f.t.Errorf("the error quotes the token: %s", refusal.Detail)
+		if len(part) > 8 && strings.Contains(authErr.Detail, part) {
+			f.t.Errorf("the error quotes the token: %s", authErr.Detail)
 		}
 	}
-	return refusal
+	return authErr
 }
 
 func TestOnlyACredentialGivesAnIdentity(t *testing.T) {
@@ -100,18 +100,18 @@ func TestOnlyACredentialGivesAnIdentity(t *testing.T) {
 }
 
 func TestCallersOnOneConnectionStayApart(t *testing.T) {
-	f, r := newFixture(t), bearing(adminToken)
+	f, r := newFixture(t), withBearer(adminToken)
 	f.accepts(r, access.Admin)
-	f.refuses(bearing(adminToken+"0").WithContext(r.Context()), UnknownToken)
-	f.accepts(bearing(f.issuer.Token(account)).WithContext(r.Context()), checkout)
+	f.refuses(withBearer(adminToken+"0").WithContext(r.Context()), UnknownToken)
+	f.accepts(withBearer(f.issuer.Token(account)).WithContext(r.Context()), checkout)
 	f.accepts(new(http.Request).WithContext(r.Context()), access.Anonymous)
 	f.accepts(r, access.Admin)
 }
 
 func TestThereIsNoDefaultCredential(t *testing.T) {
 	f := newFixture(t, func(o *Options) { *o = Options{} })
-	f.refuses(bearing(adminToken), UnknownToken)
-	f.refuses(bearing(f.issuer.Token(account)), NoKeys)
+	f.refuses(withBearer(adminToken), UnknownToken)
+	f.refuses(withBearer(f.issuer.Token(account)), NoKeys)
 }
 
 func TestAdminTokensFollowTheirFileAndNoDocument(t *testing.T) {
@@ -119,28 +119,28 @@ func TestAdminTokensFollowTheirFileAndNoDocument(t *testing.T) {
 	f := newFixture(t)
 	f.policy = f.policy.With("", &access.Document{Tokens: []access.Token{{Name: "x", SHA256: access.HashToken(adminToken), Expires: f.now}}})
 	f.write(f.options.AdminTokenFile, next)
-	f.accepts(bearing(adminToken), access.Admin) // A request reads no file.
+	f.accepts(withBearer(adminToken), access.Admin) // A request reads no file.
 	f.policy = new(access.Policy)
 	f.Reload()
-	f.accepts(bearing(next), access.Admin)
-	f.refuses(bearing(adminToken), UnknownToken)
+	f.accepts(withBearer(next), access.Admin)
+	f.refuses(withBearer(adminToken), UnknownToken)
 	check(t, os.Remove(f.options.AdminTokenFile))
 	f.Reload()
-	f.refuses(bearing(next), NoKeys)
+	f.refuses(withBearer(next), NoKeys)
 }
 
 func TestStoreTokensEndByRemovalOrExpiry(t *testing.T) {
 	f := newFixture(t)
 	secret, record := access.NewToken("ci", f.now, f.now.Add(time.Hour))
 	f.policy = f.policy.With("", &access.Document{Tokens: []access.Token{record}})
-	f.accepts(bearing(secret), "token:ci")
-	f.refuses(bearing(record.SHA256), UnknownToken)
+	f.accepts(withBearer(secret), "token:ci")
+	f.refuses(withBearer(record.SHA256), UnknownToken)
 	f.now = record.Expires
-	if err := f.refuses(bearing(secret), Expired); err.Caller.TokenID != record.ID() {
+	if err := f.refuses(withBearer(secret), Expired); err.Caller.TokenID != record.ID() {
 		t.Errorf("the error names %+v", err.Caller)
 	}
 	f.policy = new(access.Policy)
-	f.refuses(bearing(secret), UnknownToken)
+	f.refuses(withBearer(secret), UnknownToken)
 }
 
 func TestPlaintextTokens(t *testing.T) {
@@ -157,7 +157,7 @@ func TestPlaintextTokens(t *testing.T) {
 	} {
 		f := newFixture(t, func(o *Options) { o.PlaintextTokens, o.HTTPS = c.flag, c.https })
 		f.publish(func(file *admin.IdentityFile) { file.PlaintextTokens = c.file })
-		r := bearing(adminToken)
+		r := withBearer(adminToken)
 		r.Header.Set("X-Forwarded-For", "127.0.0.1")
 		if c.refused {
 			f.refuses(r, Plaintext)
@@ -173,7 +173,7 @@ func TestPlaintextTokens(t *testing.T) {
 
 func BenchmarkKnownToken(b *testing.B) {
 	f := newFixture(b, func(o *Options) { o.Now = nil })
-	r := bearing(f.issuer.Token(account))
+	r := withBearer(f.issuer.Token(account))
 	b.ReportAllocs()
 	for b.Loop() {
 		if _, err := f.Identify(CredentialsOf(r), f.policy); err != nil {

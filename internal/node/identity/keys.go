@@ -41,7 +41,7 @@ type keySet struct {
 
 type publicKey interface{ Equal(crypto.PublicKey) bool }
 
-// readKeys returns current if there is no path or the file is unchanged.
+// readKeys loads the identity file. It returns current if there is no path or the file is unchanged.
 func readKeys(path string, current *keySet) (*keySet, error) {
 	if path == "" {
 		return current, nil
@@ -66,11 +66,11 @@ func readKeys(path string, current *keySet) (*keySet, error) {
 	return parseKeys(raw)
 }
 
-// parseKeys accepts a list without a usable key, which withdraws all keys.
+// parseKeys parses and validates an identity file. A file without a usable key is valid, and removes all keys.
 func parseKeys(raw []byte) (*keySet, error) {
 	s := &keySet{raw: raw}
 	if err := json.Unmarshal(raw, &s.file); err != nil {
-		return nil, notAnIdentityFile(raw, err)
+		return nil, describeDecodeError(raw, err)
 	}
 	s.unknown = unknownFields(raw)
 	if err := checkFile(&s.file); err != nil && len(s.unknown) > 0 {
@@ -90,7 +90,7 @@ func parseKeys(raw []byte) (*keySet, error) {
 func indexKeys(keys []json.RawMessage) (byID map[string]publicKey, skipped []string, _ error) {
 	byID = make(map[string]publicKey)
 	for i, encoded := range keys {
-		id, key, err := signingKey(encoded)
+		id, key, err := parseSigningKey(encoded)
 		if err != nil {
 			skipped = append(skipped, fmt.Sprintf("keys[%d]: %v", i, err))
 			continue
@@ -152,8 +152,9 @@ func checkFile(f *admin.IdentityFile) error {
 	return nil
 }
 
-// signingKey accepts a public RSA or ECDSA key for signatures. RFC 7517 makes "use" optional.
-func signingKey(encoded []byte) (string, publicKey, error) {
+// parseSigningKey returns the ID and public key of a JWK, which must be an RSA or ECDSA key for signatures. RFC
+// 7517 makes "use" optional.
+func parseSigningKey(encoded []byte) (string, publicKey, error) {
 	var jwk jose.JSONWebKey
 	var allowed struct {
 		Operations []string `json:"key_ops"`

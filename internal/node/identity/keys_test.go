@@ -22,7 +22,7 @@ func TestKeyWithoutUseCountsAndSkippedKeysAreExplained(t *testing.T) {
 	f.publish(func(file *admin.IdentityFile) {
 		file.Keys = []json.RawMessage{with(`"use"`, `"note"`), with(`"sig"`, `"enc"`), with(`"kid"`, `"note"`), with(`"use"`, `"key_ops":["encrypt"],"note"`)}
 	})
-	f.accepts(bearing(f.issuer.Token(account)), checkout)
+	f.accepts(withBearer(f.issuer.Token(account)), checkout)
 	for _, want := range []string{"keys[1]: use is", "keys[2]: kid is missing", "keys[3]: key_ops"} {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, &log)

@@ -17,13 +17,13 @@ import (
 // maxUnknownFields limits the unknown fields that are named.
 const maxUnknownFields = 10
 
-// notAnIdentityFile adds the line to an error of the JSON decoder.
-func notAnIdentityFile(raw []byte, err error) error {
+// describeDecodeError adds the line number and the expected form to an error of the JSON decoder.
+func describeDecodeError(raw []byte, err error) error {
 	line := func(offset int64) int { return 1 + bytes.Count(raw[:min(offset, int64(len(raw)))], []byte("\n")) }
 	if syntax, ok := errors.AsType[*json.SyntaxError](err); ok {
 		err = fmt.Errorf("line %d: %w", line(max(syntax.Offset-1, 0)), err)
-	} else if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
-		return fmt.Errorf("line %d: %s has the JSON type %s; expected %s", line(wrong.Offset), wrong.Field, wrong.Value, jsonType(wrong.Type))
+	} else if typeErr, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && typeErr.Field != "" {
+		return fmt.Errorf("line %d: %s has the JSON type %s; expected %s", line(typeErr.Offset), typeErr.Field, typeErr.Value, jsonType(typeErr.Type))
 	}
 	return fmt.Errorf("expected a JSON object with oidc, or with audience, issuers and keys: %w", err)
 }
@@ -33,21 +33,22 @@ func jsonType(t reflect.Type) string {
 }
 
 // unknownFields describes the fields of a valid JSON text that an identity file doesn't have.
-// They are no error, because a newer operator may write them.
+// They are tolerated, because a newer operator may write them.
 func unknownFields(raw []byte) []string {
 	var file any
 	_ = json.Unmarshal(raw, &file) // The caller has decoded it.
-	found := unknownIn(file, reflect.TypeFor[admin.IdentityFile](), "")
+	found := findUnknownFields(file, reflect.TypeFor[admin.IdentityFile](), "")
 	return found[:min(len(found), maxUnknownFields)]
 }
 
-func unknownIn(value any, t reflect.Type, path string) (found []string) {
+// findUnknownFields recursively describes the fields of a decoded JSON value that type t lacks.
+func findUnknownFields(value any, t reflect.Type, path string) (found []string) {
 	if t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
 	if list, ok := value.([]any); ok && t.Kind() == reflect.Slice {
 		for i, item := range list[:min(len(list), maxIssuers)] {
-			found = append(found, unknownIn(item, t.Elem(), fmt.Sprintf("%s[%d].", strings.TrimSuffix(path, "."), i))...)
+			found = append(found, findUnknownFields(item, t.Elem(), fmt.Sprintf("%s[%d].", strings.TrimSuffix(path, "."), i))...)
 		}
 	}
 	object, ok := value.(map[string]any)
@@ -61,7 +62,7 @@ func unknownIn(value any, t reflect.Type, path string) (found []string) {
 	for _, name := range slices.Sorted(maps.Keys(object)) {
 		// The decoder ignores letter case too.
 		if i := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, name) }); i >= 0 {
-			found = append(found, unknownIn(object[name], t.Field(i).Type, path+known[i]+".")...)
+			found = append(found, findUnknownFields(object[name], t.Field(i).Type, path+known[i]+".")...)
 		} else if len(found) < maxUnknownFields {
 			found = append(found, fmt.Sprintf("%.80q is none of %s", path+name, strings.Join(known, ", ")))
 		}

@@ -14,22 +14,23 @@ import (
 )
 
 const (
-	// maxIDTokenSeconds admits the ID tokens of providers that issue them for a day.
+	// maxIDTokenSeconds limits an ID token's lifetime. It is 25 hours, because some providers issue tokens for a
+	// day.
 	maxIDTokenSeconds = 90_000
-	// personWeight is how many ServiceAccounts take the memory of one cached person with teams.
+	// personWeight is the memory of a cached person with teams, as a multiple of a cached ServiceAccount's.
 	personWeight = 16
 	signInAgain  = "sign in again with conclave login"
 )
 
-// person verifies and caches an ID token. The costly steps come last.
-func (a *Authenticator) person(p *provider, token *signedToken, now time.Time) (access.Caller, *Error) {
-	caller, refusal := checkIDToken(token, &p.config, now)
-	if refusal != nil {
-		return anonymous, refusal
+// identifyPerson verifies and caches an ID token. The costly steps come last.
+func (a *Authenticator) identifyPerson(p *provider, token *signedToken, now time.Time) (access.Caller, *Error) {
+	caller, authErr := checkIDToken(token, &p.config, now)
+	if authErr != nil {
+		return anonymous, authErr
 	}
 	state, id := p.state.Load(), token.keyID()
 	if state.keys.byID[id] == nil {
-		state = p.demand(now)
+		state = p.fetchOnDemand(now)
 	}
 	key := state.keys.byID[id]
 	switch {
@@ -38,8 +39,8 @@ func (a *Authenticator) person(p *provider, token *signedToken, now time.Time) (
 	case key == nil:
 		return anonymous, fail(UnknownKey, "this node lacks the provider's signing key %.80q; retry if the key is new, or %s", id, signInAgain)
 	}
-	if refusal := a.verify(token, key); refusal != nil {
-		return anonymous, refusal
+	if authErr := a.verify(token, key); authErr != nil {
+		return anonymous, authErr
 	}
 	state.keys.cache.put(token.sum, &caller, max(a.options.CachedTokens/personWeight, 1))
 	return caller, nil
@@ -69,7 +70,7 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 	case now.Add(leeway).Before(start):
 		return anonymous, notYetValid(start, now)
 	case !now.Before(expires):
-		return anonymous, fail(Expired, "the ID token expired at %s and the node's time is %s; %s", stamp(expires), stamp(now), signInAgain)
+		return anonymous, fail(Expired, "the ID token expired at %s and the node's time is %s; %s", formatTime(expires), formatTime(now), signInAgain)
 	}
 	name, badName := personName(all, cmp.Or(config.NameClaim, "email"))
 	groupsClaim := cmp.Or(config.GroupsClaim, "groups")

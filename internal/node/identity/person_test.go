@@ -51,7 +51,7 @@ func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
 	signers := map[string]*identitytest.Issuer{identitytest.Name: f.issuer, "other": other, "plain": spare, "provider": p.Signer.Load()}
 	for _, issuer := range []string{identitytest.Name, "other", "plain"} {
 		for owner, signer := range signers {
-			if r := bearing(signer.Token(account, claim("iss", issuer))); owner == issuer {
+			if r := withBearer(signer.Token(account, claim("iss", issuer))); owner == issuer {
 				f.accepts(r, checkout)
 			} else {
 				f.refuses(r, Issuer)
@@ -59,8 +59,8 @@ func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
 		}
 	}
 	asProvider := func(c map[string]any) { c["iss"], c["aud"] = p.Config.Issuer, identitytest.ClientID }
-	f.refuses(bearing(p.Signer.Load().Token(account, asProvider)), Name)
-	f.refuses(bearing(f.issuer.Token(account, asProvider, claim("email", email), claim("email_verified", true))), UnknownKey)
+	f.refuses(withBearer(p.Signer.Load().Token(account, asProvider)), Name)
+	f.refuses(withBearer(f.issuer.Token(account, asProvider, claim("email", email), claim("email_verified", true))), UnknownKey)
 	if at := f.Status().UnknownKeyTime; !at.IsZero() {
 		t.Error("a person's token makes the operator fetch the API server's keys")
 	}
@@ -69,12 +69,12 @@ func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
 func TestClaimsOfIDTokens(t *testing.T) {
 	f, p := withProvider(t)
 	f.tick(0)
-	caller := f.accepts(bearing(p.Token(email, []string{"pay", "/eng/on call", "x\nteam:admins"})), alice)
+	caller := f.accepts(withBearer(p.Token(email, []string{"pay", "/eng/on call", "x\nteam:admins"})), alice)
 	if !slices.Equal(caller.Teams.Names(), []string{"/eng/on call", "pay"}) {
 		t.Errorf("teams: %q", caller.Teams.Names())
 	}
 	both := claim("aud", []string{"api", identitytest.ClientID})
-	if !f.accepts(bearing(p.Token(email, nil, both, claim("azp", identitytest.ClientID), claim("email_verified", "true"), claim("groups", "pay"))), alice).Teams.Has("pay") {
+	if !f.accepts(withBearer(p.Token(email, nil, both, claim("azp", identitytest.ClientID), claim("email_verified", "true"), claim("groups", "pay"))), alice).Teams.Has("pay") {
 		t.Error("a single group is lost")
 	}
 	for cause, edits := range map[Cause][]func(map[string]any){
@@ -89,20 +89,20 @@ func TestClaimsOfIDTokens(t *testing.T) {
 		Groups:          {claim("groups", []int{1}), claim("groups", slices.Repeat([]string{"a"}, 201)), claim("_claim_names", map[string]string{"groups": "src1"})},
 	} {
 		for _, edit := range edits {
-			f.refuses(bearing(p.Token(email, nil, edit)), cause)
+			f.refuses(withBearer(p.Token(email, nil, edit)), cause)
 		}
 	}
 	parts := strings.Split(p.Token(email, nil), ".")
 	parts[1] = strings.Split(p.Token("bob@example.com", nil), ".")[1]
-	f.refuses(bearing(strings.Join(parts, ".")), Signature)
+	f.refuses(withBearer(strings.Join(parts, ".")), Signature)
 
-	cached := bearing(p.Token(email, nil, f.valid(0, 300)))
+	cached := withBearer(p.Token(email, nil, f.valid(0, 300)))
 	f.accepts(cached, alice)
 	f.policy = access.NewPolicy(map[string]*access.Document{"": {Revocations: []access.Revocation{{Who: alice, IssuedBefore: f.now.Add(time.Second)}}}})
 	f.refuses(cached, Revoked)
 	f.now = f.now.Add(300 * time.Second)
 	f.refuses(cached, Expired)
-	f.accepts(bearing(p.Token(email, nil, f.valid(0, 300))), alice)
+	f.accepts(withBearer(p.Token(email, nil, f.valid(0, 300))), alice)
 }
 
 func TestFileWithOnlyAProvider(t *testing.T) {
@@ -110,14 +110,14 @@ func TestFileWithOnlyAProvider(t *testing.T) {
 	p.Config.NameClaim, p.Config.GroupsClaim, p.Config.Scopes = "sub", "roles", []string{"roles"}
 	f.publish(func(file *admin.IdentityFile) { *file = admin.IdentityFile{OIDC: &p.Config} })
 	f.tick(0)
-	token := bearing(p.Token(email, []string{"pay"}, claim("email_verified", false), claim("roles", []string{"ops"})))
+	token := withBearer(p.Token(email, []string{"pay"}, claim("email_verified", false), claim("roles", []string{"ops"})))
 	if caller := f.accepts(token, "person:id-"+email); caller.Teams != access.NewTeams("ops") {
 		t.Errorf("teams: %q", caller.Teams.Names())
 	}
 	if login := f.Login(); !slices.Equal(login.Scopes, []string{"openid", "roles"}) || login.TokenEndpoint != p.Config.Issuer+"/token" || f.TokenOrigin() != p.Config.Issuer {
 		t.Errorf("Login = %+v", login)
 	}
-	f.refuses(bearing(f.issuer.Token(account)), NoKeys)
+	f.refuses(withBearer(f.issuer.Token(account)), NoKeys)
 	for want, config := range map[string]admin.OIDC{
 		"must use https":    {Issuer: "http://login.example.com", ClientID: "c"},
 		"expected a URL":    {Issuer: "https://a;script-src", ClientID: "c"},
@@ -143,19 +143,19 @@ func TestFileWithOnlyAProvider(t *testing.T) {
 func TestProviderKeysRotate(t *testing.T) {
 	f, p := withProvider(t)
 	f.tick(0)
-	old := bearing(p.Token(email, nil, f.valid(0, 9000)))
+	old := withBearer(p.Token(email, nil, f.valid(0, 9000)))
 	f.accepts(old, alice)
 	changed := f.Changed()
 	p.Signer.Store(identitytest.New(t))
 	var requests sync.WaitGroup
 	for range 20 {
-		r := bearing(p.Token(email, nil))
+		r := withBearer(p.Token(email, nil))
 		requests.Go(func() { _, _ = f.Identify(CredentialsOf(r), f.policy) })
 	}
 	requests.Wait()
 	f.tick(0)
 	<-changed
-	f.accepts(bearing(p.Token(email, nil)), alice)
+	f.accepts(withBearer(p.Token(email, nil)), alice)
 	f.refuses(old, UnknownKey)
 	// A change of the API server's keys keeps the provider's.
 	f.publish(func(file *admin.IdentityFile) {
@@ -178,10 +178,10 @@ func TestBrokenProvider(t *testing.T) {
 	document := func(keysURL, rest string) http.HandlerFunc {
 		return reply(fmt.Sprintf(`{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q,"jwks_uri":%q%s}`, p.Config.Issuer, keysURL, rest))
 	}
-	token := func() *http.Request { return bearing(p.Token(email, nil, f.valid(0, 600))) }
+	token := func() *http.Request { return withBearer(p.Token(email, nil, f.valid(0, 600))) }
 	p.Broken.Store(new(http.HandlerFunc(http.NotFound)))
 	f.refuses(token(), NoKeys)
-	f.accepts(bearing(f.issuer.Token(account)), checkout)
+	f.accepts(withBearer(f.issuer.Token(account)), checkout)
 	f.tick(0)
 	for want, handler := range map[string]http.HandlerFunc{
 		"status 302":     func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/keys", http.StatusFound) },

@@ -22,9 +22,9 @@ const (
 	// fails. Requests cause at most one more fetch per retryInterval.
 	keysInterval  = time.Hour
 	retryInterval = 10 * time.Second
-	// At most maxFetchWaiters requests wait for a fetch, each for at most fetchPatience.
-	maxFetchWaiters = 64
-	fetchPatience   = 3 * time.Second
+	// At most maxFetchWaiters requests wait for a fetch, each for at most fetchWaitTimeout.
+	maxFetchWaiters  = 64
+	fetchWaitTimeout = 3 * time.Second
 )
 
 // provider is the OpenID Connect provider of an identity file. Its keys never verify another issuer's tokens.
@@ -32,10 +32,10 @@ type provider struct {
 	config admin.OIDC
 	client *http.Client
 	logger *slog.Logger
-	// announce tells long requests that the keys changed.
-	announce func()
-	// life ends the running fetch when stop is called.
-	life context.Context // fetches belong to no request
+	// notifyChanged notifies long requests that the keys changed.
+	notifyChanged func()
+	// ctx is canceled by stop, which ends the running fetch.
+	ctx  context.Context // Fetches belong to no request.
 	stop context.CancelFunc
 
 	state   atomic.Pointer[providerState]
@@ -43,8 +43,8 @@ type provider struct {
 
 	mu sync.Mutex
 	// fetching is closed when the running fetch ends. It is nil if none runs.
-	fetching        chan struct{}
-	tried, demanded time.Time
+	fetching                     chan struct{}
+	lastFetch, lastOnDemandFetch time.Time
 }
 
 // providerState is the result of the last good fetch, and the error of a later one.
@@ -55,7 +55,8 @@ type providerState struct {
 	err       string
 }
 
-// providerKeys owns the cache for the same reason as keySet.
+// providerKeys holds the provider's signing keys. It owns the token cache, so a verification that overlaps a
+// fetch can't add a removed key's token to the new cache.
 type providerKeys struct {
 	raw   []json.RawMessage
 	byID  map[string]publicKey
@@ -63,8 +64,8 @@ type providerKeys struct {
 }
 
 func (a *Authenticator) newProvider(config *admin.OIDC) *provider {
-	p := &provider{config: *config, client: oidc.NewClient(config.CA), logger: a.options.Logger, announce: a.announce}
-	p.life, p.stop = context.WithCancel(context.Background())
+	p := &provider{config: *config, client: oidc.NewClient(config.CA), logger: a.options.Logger, notifyChanged: a.notifyChanged}
+	p.ctx, p.stop = context.WithCancel(context.Background())
 	p.state.Store(&providerState{keys: new(providerKeys)})
 	return p
 }
@@ -77,16 +78,17 @@ func (p *provider) refreshIfDue(now time.Time) {
 	if p.state.Load().err != "" {
 		interval = retryInterval
 	}
-	if p.fetching == nil && now.Sub(p.tried) >= interval {
+	if p.fetching == nil && now.Sub(p.lastFetch) >= interval {
 		p.startFetch(now)
 	}
 }
 
-// demand fetches for a request if the rate allows it, and returns the newest state.
-func (p *provider) demand(now time.Time) *providerState {
+// fetchOnDemand starts a fetch for a request, if the rate limit allows it. It waits briefly for a running fetch,
+// and returns the newest state.
+func (p *provider) fetchOnDemand(now time.Time) *providerState {
 	p.mu.Lock()
-	if p.fetching == nil && now.Sub(p.demanded) >= retryInterval {
-		p.demanded = now
+	if p.fetching == nil && now.Sub(p.lastOnDemandFetch) >= retryInterval {
+		p.lastOnDemandFetch = now
 		p.startFetch(now)
 	}
 	fetching := p.fetching
@@ -95,16 +97,16 @@ func (p *provider) demand(now time.Time) *providerState {
 	if p.waiters.Add(1) <= maxFetchWaiters && fetching != nil {
 		select {
 		case <-fetching:
-		case <-time.After(fetchPatience):
+		case <-time.After(fetchWaitTimeout):
 		}
 	}
 	return p.state.Load()
 }
 
-// startFetch needs mu.
+// startFetch runs refresh in the background. The caller must hold mu.
 func (p *provider) startFetch(now time.Time) {
 	done := make(chan struct{})
-	p.fetching, p.tried = done, now
+	p.fetching, p.lastFetch = done, now
 	go func() {
 		p.refresh()
 		p.mu.Lock()
@@ -114,12 +116,12 @@ func (p *provider) startFetch(now time.Time) {
 	}()
 }
 
-// refresh keeps the current keys if the fetch fails.
+// refresh fetches the provider's keys and publishes the new state. It keeps the current keys if the fetch fails.
 func (p *provider) refresh() {
 	old := p.state.Load()
 	next, err := p.fetch(old.keys)
 	switch {
-	case p.life.Err() != nil:
+	case p.ctx.Err() != nil:
 		return
 	case err != nil:
 		next = &providerState{discovery: old.discovery, keys: old.keys, err: fmt.Sprintf("%.500v", err)}
@@ -131,17 +133,18 @@ func (p *provider) refresh() {
 		p.logger.Info("fetched the sign-in provider's keys", "issuer", p.config.Issuer, "keys", len(next.keys.byID))
 	}
 	if next.keys != old.keys {
-		p.announce()
+		p.notifyChanged()
 	}
 }
 
-// fetch accepts a list without a usable key, which withdraws all keys.
+// fetch downloads the discovery document and the keys. It reuses current, with its cache, if the keys are
+// unchanged. A list without a usable key is accepted, and removes all keys.
 func (p *provider) fetch(current *providerKeys) (*providerState, error) {
-	discovery, err := oidc.Discover(p.life, p.client, p.config.Issuer)
+	discovery, err := oidc.Discover(p.ctx, p.client, p.config.Issuer)
 	if err != nil {
 		return nil, err
 	}
-	raw, err := discovery.FetchKeys(p.life, p.client)
+	raw, err := discovery.FetchKeys(p.ctx, p.client)
 	if err != nil {
 		return nil, err
 	}
@@ -179,7 +182,7 @@ func (a *Authenticator) Login() Login {
 	}
 	d := p.state.Load().discovery
 	if d == nil {
-		d = p.demand(a.options.Now()).discovery
+		d = p.fetchOnDemand(a.options.Now()).discovery
 	}
 	if d == nil {
 		d = new(oidc.Discovery)

@@ -30,25 +30,25 @@ type object struct {
 	UID  string `json:"uid"`
 }
 
-// serviceAccount verifies and caches a token. The costly signature check comes last.
-func (a *Authenticator) serviceAccount(keys *keySet, token *signedToken, now time.Time) (access.Caller, *Error) {
+// identifyServiceAccount verifies and caches a token. The costly signature check comes last.
+func (a *Authenticator) identifyServiceAccount(keys *keySet, token *signedToken, now time.Time) (access.Caller, *Error) {
 	if len(keys.byID) == 0 {
 		return anonymous, noAccountKeys()
 	}
-	caller, refusal := token.claims.check(&keys.file, now)
-	if refusal != nil {
-		return anonymous, refusal
+	caller, authErr := token.claims.check(&keys.file, now)
+	if authErr != nil {
+		return anonymous, authErr
 	}
 	key := keys.byID[token.keyID()]
 	if key == nil {
-		a.unknownKey.Store(&now)
+		a.lastUnknownKeyTime.Store(&now)
 		return anonymous, fail(UnknownKey, "this node lacks the signing key %.80q; retry if the key is new, or get a new token", token.keyID())
 	}
 	if !keys.signsFor(token.keyID(), token.claims.Issuer) {
-		return anonymous, foreignKey(token)
+		return anonymous, wrongIssuerKeyError(token)
 	}
-	if refusal := a.verify(token, key); refusal != nil {
-		return anonymous, refusal
+	if authErr := a.verify(token, key); authErr != nil {
+		return anonymous, authErr
 	}
 	caller.TokenID = cmp.Or(caller.TokenID, hex.EncodeToString(token.sum[:6]))
 	keys.cache.put(token.sum, &caller, a.options.CachedTokens)

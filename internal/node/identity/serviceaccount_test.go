@@ -47,12 +47,12 @@ func TestEveryAlgorithmOfTheAPIServer(t *testing.T) {
 		issuer := identitytest.WithKey(t, name, key)
 		f := newFixture(t, func(o *Options) { o.File = issuer.File })
 		token := issuer.Token(account, claim("jti", "id"), f.valid(0, 600))
-		if c := f.accepts(bearing(token), checkout); c.TokenID != "id" || c.Pod != "checkout-0" || !c.Issued.Equal(f.now) {
+		if c := f.accepts(withBearer(token), checkout); c.TokenID != "id" || c.Pod != "checkout-0" || !c.Issued.Equal(f.now) {
 			t.Errorf("%s: the caller is %+v", name, c)
 		}
 		parts := strings.Split(token, ".")
 		parts[1] = strings.Split(issuer.Token("shop/other"), ".")[1]
-		f.refuses(bearing(strings.Join(parts, ".")), Signature)
+		f.refuses(withBearer(strings.Join(parts, ".")), Signature)
 	}
 }
 
@@ -69,30 +69,30 @@ func TestBadTokensCostNoSignatureCheckAndAreNotCached(t *testing.T) {
 		},
 	} {
 		for _, edit := range edits {
-			f.refuses(bearing(f.issuer.Token(account, edit)), cause)
+			f.refuses(withBearer(f.issuer.Token(account, edit)), cause)
 		}
 	}
 	_, rest, _ := strings.Cut(f.issuer.Token(account), ".")
 	for _, algorithm := range []string{"none", "HS256"} {
 		header := fmt.Appendf(nil, `{"alg":%q,"kid":%q}`, algorithm, f.issuer.KeyID)
-		f.refuses(bearing(base64.RawURLEncoding.EncodeToString(header)+"."+rest), Malformed)
+		f.refuses(withBearer(base64.RawURLEncoding.EncodeToString(header)+"."+rest), Malformed)
 	}
-	f.refuses(bearing(f.issuer.Token("shop/a/b")), Malformed)
-	f.refuses(bearing(".."), Malformed)
+	f.refuses(withBearer(f.issuer.Token("shop/a/b")), Malformed)
+	f.refuses(withBearer(".."), Malformed)
 	if s := f.Status(); s.Verifications != 0 || s.CachedTokens != 0 {
 		t.Errorf("status %+v", s)
 	}
-	f.accepts(bearing(f.issuer.Token(account, f.valid(0, 90_000))), checkout)
+	f.accepts(withBearer(f.issuer.Token(account, f.valid(0, 90_000))), checkout)
 }
 
 func TestClocksMayDifferByAMinute(t *testing.T) {
 	f := newFixture(t)
-	f.accepts(bearing(f.issuer.Token(account, f.valid(60, 660))), checkout)
-	err := f.refuses(bearing(f.issuer.Token(account, f.valid(61, 661))), NotYetValid)
-	if !strings.Contains(err.Detail, stamp(f.now)) || !strings.Contains(err.Detail, stamp(f.now.Add(61*time.Second))) {
+	f.accepts(withBearer(f.issuer.Token(account, f.valid(60, 660))), checkout)
+	err := f.refuses(withBearer(f.issuer.Token(account, f.valid(61, 661))), NotYetValid)
+	if !strings.Contains(err.Detail, formatTime(f.now)) || !strings.Contains(err.Detail, formatTime(f.now.Add(61*time.Second))) {
 		t.Errorf("the error lacks a time: %v", err)
 	}
-	late := bearing(f.issuer.Token(account, f.valid(-659, -59)))
+	late := withBearer(f.issuer.Token(account, f.valid(-659, -59)))
 	f.accepts(late, checkout)
 	f.now = f.now.Add(time.Second)
 	f.refuses(late, Expired)
@@ -100,7 +100,7 @@ func TestClocksMayDifferByAMinute(t *testing.T) {
 
 func TestRecreatedAccountKeepsItsName(t *testing.T) {
 	f := newFixture(t)
-	before, after := f.accepts(bearing(f.issuer.Token(account)), checkout), f.accepts(bearing(f.issuer.Token(account)), checkout)
+	before, after := f.accepts(withBearer(f.issuer.Token(account)), checkout), f.accepts(withBearer(f.issuer.Token(account)), checkout)
 	if before.UID == after.UID {
 		t.Errorf("both have the UID %q", before.UID)
 	}
@@ -108,7 +108,7 @@ func TestRecreatedAccountKeepsItsName(t *testing.T) {
 
 func TestRevocationReachesCachedTokens(t *testing.T) {
 	f := newFixture(t)
-	older, newer := bearing(f.issuer.Token(account, f.valid(-10, 600))), bearing(f.issuer.Token(account))
+	older, newer := withBearer(f.issuer.Token(account, f.valid(-10, 600))), withBearer(f.issuer.Token(account))
 	for _, r := range []access.Revocation{{PodUID: f.accepts(older, checkout).PodUID}, {Who: checkout, IssuedBefore: f.now}} {
 		f.policy = f.policy.With("", &access.Document{Revocations: []access.Revocation{r}})
 		f.refuses(older, Revoked)
@@ -119,13 +119,13 @@ func TestRevocationReachesCachedTokens(t *testing.T) {
 func TestKeyRotationAndWithdrawal(t *testing.T) {
 	f, next := newFixture(t), identitytest.New(t)
 	older, newer := f.issuer.Token(account), next.Token(account)
-	f.refuses(bearing(newer), UnknownKey)
+	f.refuses(withBearer(newer), UnknownKey)
 	if at := f.Status().UnknownKeyTime; !at.Equal(f.now) {
 		t.Errorf("UnknownKeyTime = %v", at)
 	}
 	f.publish(func(file *admin.IdentityFile) { file.Keys = append(file.Keys, next.Key) })
-	f.accepts(bearing(older), checkout)
-	f.accepts(bearing(newer), checkout)
+	f.accepts(withBearer(older), checkout)
+	f.accepts(withBearer(newer), checkout)
 
 	changed, before := f.Changed(), f.trust.Load().keys
 	f.publish(func(file *admin.IdentityFile) { file.Keys[0] = next.Key })
@@ -134,13 +134,13 @@ func TestKeyRotationAndWithdrawal(t *testing.T) {
 	default:
 		t.Error("Changed stays open")
 	}
-	if _, err := f.signed(&trust{keys: before}, older, sha256.Sum256([]byte(older)), f.now); err != nil {
+	if _, err := f.identifyJWT(&trust{keys: before}, older, sha256.Sum256([]byte(older)), f.now); err != nil {
 		t.Fatalf("a verification that overlaps the reload: %v", err)
 	}
-	f.refuses(bearing(older), UnknownKey)
-	f.accepts(bearing(newer), checkout)
+	f.refuses(withBearer(older), UnknownKey)
+	f.accepts(withBearer(newer), checkout)
 	f.publish(func(file *admin.IdentityFile) { file.Keys = nil })
-	f.refuses(bearing(newer), NoKeys)
+	f.refuses(withBearer(newer), NoKeys)
 }
 
 func TestFormerIssuerCountsUntilItsEnd(t *testing.T) {
@@ -149,13 +149,13 @@ func TestFormerIssuerCountsUntilItsEnd(t *testing.T) {
 	f.publish(func(file *admin.IdentityFile) {
 		file.Issuers = []admin.Issuer{{Name: "renamed"}, {Name: identitytest.Name, Until: end}}
 	})
-	former := bearing(f.issuer.Token(account))
+	former := withBearer(f.issuer.Token(account))
 	if c := f.accepts(former, checkout); !c.Expires.Equal(end) {
 		t.Errorf("Expires = %v, want %v", c.Expires, end)
 	}
 	f.now = end
 	f.refuses(former, Issuer)
-	f.accepts(bearing(f.issuer.Token(account, claim("iss", "renamed"))), checkout)
+	f.accepts(withBearer(f.issuer.Token(account, claim("iss", "renamed"))), checkout)
 }
 
 func TestOnlySigningKeysCount(t *testing.T) {
@@ -164,7 +164,7 @@ func TestOnlySigningKeysCount(t *testing.T) {
 		file.Keys = append(file.Keys, f.issuer.Key, bytes.Replace(other.Key, []byte(`"sig"`), []byte(`"x509-svid"`), 1),
 			json.RawMessage(`{"kty":"future","use":"sig","kid":"a"}`), json.RawMessage(`{"kty":"oct","use":"sig","kid":"b","k":"AAAA"}`))
 	})
-	f.refuses(bearing(other.Token(account)), UnknownKey)
+	f.refuses(withBearer(other.Token(account)), UnknownKey)
 	if s := f.Status(); s.FileError != "" || !slices.Equal(s.KeyIDs, []string{f.issuer.KeyID}) {
 		t.Errorf("status %+v", s)
 	}
@@ -187,21 +187,21 @@ func TestBrokenFileKeepsTheLastGoodKeys(t *testing.T) {
 		if got := f.Status().FileError; !strings.Contains(got, want) || !strings.Contains(got, f.issuer.File) {
 			t.Errorf("FileError = %q, want the path and %q", got, want)
 		}
-		f.accepts(bearing(f.issuer.Token(account)), checkout)
+		f.accepts(withBearer(f.issuer.Token(account)), checkout)
 	}
 	check(t, os.Remove(f.issuer.File))
 	f.Reload()
 	f.now = f.now.Add(23 * time.Hour)
-	f.accepts(bearing(f.issuer.Token(account, f.valid(-23*3600, 3600))), checkout)
+	f.accepts(withBearer(f.issuer.Token(account, f.valid(-23*3600, 3600))), checkout)
 }
 
 func TestMissingFileIsTheNodesFaultAndIsReadLater(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFixture(t, func(o *Options) { check(t, os.Remove(o.File)) })
 		go f.Run(t.Context())
-		r := bearing(f.issuer.Token(account))
+		r := withBearer(f.issuer.Token(account))
 		f.refuses(r, NoKeys)
-		f.accepts(bearing(adminToken), access.Admin)
+		f.accepts(withBearer(adminToken), access.Admin)
 		changed := f.Changed()
 		f.issuer.Publish()
 		<-changed
@@ -215,7 +215,7 @@ func TestMissingFileIsTheNodesFaultAndIsReadLater(t *testing.T) {
 func TestCacheIsBoundedAndAHitAllocatesNothing(t *testing.T) {
 	f := newFixture(t, func(o *Options) { o.CachedTokens = 4 })
 	for range 10 {
-		r := bearing(f.issuer.Token(account))
+		r := withBearer(f.issuer.Token(account))
 		f.accepts(r, checkout)
 		f.Reload()
 		if n := testing.AllocsPerRun(20, func() { _, _ = f.Identify(CredentialsOf(r), f.policy) }); n != 0 {
@@ -230,19 +230,19 @@ func TestCacheIsBoundedAndAHitAllocatesNothing(t *testing.T) {
 func TestOverloadSparesKnownTokens(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		f := newFixture(t)
-		known, fresh := bearing(f.issuer.Token(account)), bearing(f.issuer.Token(account))
+		known, fresh := withBearer(f.issuer.Token(account)), withBearer(f.issuer.Token(account))
 		f.accepts(known, checkout)
-		for range cap(f.verifying) {
-			f.verifying <- struct{}{}
+		for range cap(f.verifySlots) {
+			f.verifySlots <- struct{}{}
 		}
 		for range maxPending {
-			go func() { _, _ = f.Identify(CredentialsOf(bearing("a.b.c")), f.policy) }()
+			go func() { _, _ = f.Identify(CredentialsOf(withBearer("a.b.c")), f.policy) }()
 		}
 		synctest.Wait()
 		f.refuses(fresh, Overload)
 		f.accepts(known, checkout)
-		f.accepts(bearing(adminToken), access.Admin)
-		<-f.verifying
+		f.accepts(withBearer(adminToken), access.Admin)
+		<-f.verifySlots
 		synctest.Wait()
 		f.accepts(fresh, checkout)
 	})

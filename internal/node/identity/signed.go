@@ -16,7 +16,7 @@ const (
 	maxPending = 1024
 )
 
-// algorithms are those that the API server signs with. Every OpenID Connect provider offers RS256.
+// algorithms lists the Kubernetes API server's signature algorithms. Every OpenID Connect provider offers RS256.
 var algorithms = []jose.SignatureAlgorithm{jose.RS256, jose.ES256, jose.ES384, jose.ES512}
 
 // signedToken is a parsed JWT whose signature is not verified yet.
@@ -28,8 +28,8 @@ type signedToken struct {
 
 func (t *signedToken) keyID() string { return t.parsed.Headers[0].KeyID }
 
-// signed passes a JWT to the verifier of its issuer.
-func (a *Authenticator) signed(t *trust, text string, sum [32]byte, now time.Time) (access.Caller, *Error) {
+// identifyJWT passes a JWT to the verifier of its issuer.
+func (a *Authenticator) identifyJWT(t *trust, text string, sum [32]byte, now time.Time) (access.Caller, *Error) {
 	if len(t.keys.byID) == 0 && t.provider == nil {
 		return anonymous, noAccountKeys()
 	}
@@ -39,29 +39,29 @@ func (a *Authenticator) signed(t *trust, text string, sum [32]byte, now time.Tim
 	}
 	token := &signedToken{sum: sum}
 	var err error
-	a.verifying <- struct{}{}
+	a.verifySlots <- struct{}{}
 	if token.parsed, err = jwt.ParseSigned(text, algorithms); err == nil {
 		err = token.parsed.UnsafeClaimsWithoutVerification(&token.claims)
 	}
-	<-a.verifying
+	<-a.verifySlots
 	switch p := t.provider; {
 	case err != nil: // The library's errors can quote the token.
 		return anonymous, fail(Malformed, "the token is not a JWT signed with RS256, ES256, ES384 or ES512; send a projected ServiceAccount token or an ID token")
 	case p == nil:
 	case token.claims.Issuer == p.config.Issuer:
-		return a.person(p, token, now)
+		return a.identifyPerson(p, token, now)
 	case token.claims.Kubernetes.Namespace == "":
 		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; sign in at %s with conclave login", token.claims.Issuer, p.config.Issuer)
 	case t.keys.byID[token.keyID()] == nil && p.state.Load().keys.byID[token.keyID()] != nil:
-		return anonymous, foreignKey(token)
+		return anonymous, wrongIssuerKeyError(token)
 	}
-	return a.serviceAccount(t.keys, token, now)
+	return a.identifyServiceAccount(t.keys, token, now)
 }
 
 // verify checks the signature.
 func (a *Authenticator) verify(token *signedToken, key publicKey) *Error {
-	a.verifying <- struct{}{}
-	defer func() { <-a.verifying }()
+	a.verifySlots <- struct{}{}
+	defer func() { <-a.verifySlots }()
 	a.verifications.Add(1)
 	if token.parsed.Claims(key) != nil {
 		return fail(Signature, "the token's signature is invalid; check that the token is complete")
@@ -69,6 +69,6 @@ func (a *Authenticator) verify(token *signedToken, key publicKey) *Error {
 	return nil
 }
 
-func foreignKey(token *signedToken) *Error {
+func wrongIssuerKeyError(token *signedToken) *Error {
 	return fail(Issuer, "the key %.80q doesn't sign for the issuer %.200q; get a new token from that issuer", token.keyID(), token.claims.Issuer)
 }

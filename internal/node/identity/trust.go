@@ -15,15 +15,17 @@ import (
 
 const reloadInterval = time.Second
 
-// trust is one reading of the node's files. Only the cache in keys and the provider's state change.
+// trust is a snapshot of the keys, tokens and CAs that the node trusts. It is immutable, except for the cache in
+// keys and the provider's state.
 type trust struct {
 	// provider is nil unless keys.file names one.
-	provider              *provider
-	keys                  *keySet
+	provider *provider
+	keys     *keySet
+	// admins and operators hold the SHA-256 of each accepted token.
 	admins, operators     map[[32]byte]bool
 	keysError, adminError string
 	userCAs, adminCAs     *x509.CertPool
-	// changed is closed when another reading replaces this one.
+	// changed is closed when another snapshot replaces this one.
 	changed chan struct{}
 }
 
@@ -52,11 +54,11 @@ func (a *Authenticator) Run(ctx context.Context) {
 // or CAs. A long request must then call Identify again.
 func (a *Authenticator) Changed() <-chan struct{} { return a.trust.Load().changed }
 
-// Reload reads the files. An unusable identity file leaves the last good one in
-// use. An unusable admin token file admits nobody, as on the operations port.
+// Reload reads the files. If the identity file is unusable, its last good version stays in use. If the admin
+// token file is unusable, all admin tokens are refused, as on the operations port.
 func (a *Authenticator) Reload() {
-	a.reloading.Lock()
-	defer a.reloading.Unlock()
+	a.reloadMu.Lock()
+	defer a.reloadMu.Unlock()
 	o, old := &a.options, a.trust.Load()
 	next := &trust{keys: old.keys, provider: old.provider, userCAs: pool(o.UserCAs), adminCAs: pool(o.AdminCAs), changed: make(chan struct{})}
 	if keys, err := readKeys(o.File, old.keys); err != nil {
@@ -82,7 +84,8 @@ func (a *Authenticator) Reload() {
 	}
 }
 
-// providerFor keeps the current provider, with its keys, if the configuration is the same.
+// providerFor returns the provider for a configuration, or nil without one. It reuses current, with its keys, if
+// the configuration is unchanged, and otherwise stops it.
 func (a *Authenticator) providerFor(config *admin.OIDC, current *provider) *provider {
 	if current != nil {
 		if reflect.DeepEqual(config, &current.config) {
@@ -96,10 +99,10 @@ func (a *Authenticator) providerFor(config *admin.OIDC, current *provider) *prov
 	return a.newProvider(config)
 }
 
-// announce closes the channel of Changed.
-func (a *Authenticator) announce() {
-	a.reloading.Lock()
-	defer a.reloading.Unlock()
+// notifyChanged closes the channel of Changed.
+func (a *Authenticator) notifyChanged() {
+	a.reloadMu.Lock()
+	defer a.reloadMu.Unlock()
 	old := a.trust.Load()
 	next := *old
 	next.changed = make(chan struct{})
@@ -119,6 +122,7 @@ func pool(current func() *x509.CertPool) *x509.CertPool {
 	return current()
 }
 
+// readTokens returns the SHA-256 of each token in a file.
 func readTokens(file string) (map[[32]byte]bool, error) {
 	sums := make(map[[32]byte]bool)
 	if file == "" {
@@ -158,7 +162,7 @@ func (a *Authenticator) Status() Status {
 		s.SignIn = &admin.SignInStatus{Issuer: p.config.Issuer, Digest: p.config.Digest(), Keys: len(state.keys.byID), Error: state.err}
 		s.CachedTokens += state.keys.cache.len()
 	}
-	if at := a.unknownKey.Load(); at != nil {
+	if at := a.lastUnknownKeyTime.Load(); at != nil {
 		s.UnknownKeyTime = *at
 	}
 	return s

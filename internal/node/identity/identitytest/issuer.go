@@ -55,7 +55,7 @@ func WithKey(t testing.TB, algorithm string, key crypto.Signer) *Issuer {
 	return i
 }
 
-// Publish replaces File with the original content after edits.
+// Publish rewrites File. It applies the edits to the default content, so earlier edits are lost.
 func (i *Issuer) Publish(edits ...func(*admin.IdentityFile)) {
 	file := admin.IdentityFile{Audience: Audience, Issuers: []admin.Issuer{{Name: Name}}, Keys: []json.RawMessage{i.Key}}
 	for _, edit := range edits {

@@ -23,8 +23,9 @@ type reply struct {
 	status    int
 	mediaType string
 	body      []byte
-	// index is 0 unless the reply is of a read, which standing then describes.
-	index    uint64
+	// index is the X-Consul-Index of a read, and 0 in other replies.
+	index uint64
+	// standing holds a read's staleness, and whether a leader was known.
 	standing client.Standing
 }
 
@@ -43,7 +44,7 @@ func (a *Adapter) handle(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler) // Returning would send an empty 200.
 	}
 	if err != nil {
-		refused := explain(ctx, err)
+		refused := toHTTPError(ctx, err)
 		if refused.status >= http.StatusInternalServerError && refused.status != http.StatusNotImplemented {
 			a.warn("request failed", refused)
 		}
@@ -70,7 +71,7 @@ func (r *reply) send(w http.ResponseWriter) {
 	_, _ = w.Write(r.body) // The client may be gone.
 }
 
-// route doesn't use http.ServeMux, which would redirect pay//url to another key.
+// route dispatches a request. It doesn't use http.ServeMux, which would redirect pay//url to another key.
 func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*reply, error) {
 	if err := a.checkOrigin(r); err != nil {
 		return nil, err
@@ -81,7 +82,7 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 	}
 	path, isKey := strings.CutPrefix(r.URL.Path, "/v1/kv/")
 	if !isKey {
-		return a.describe(ctx, r, q)
+		return a.serveInfo(ctx, r, q)
 	}
 	if err := q.setPath(path); err != nil {
 		return nil, err
@@ -89,7 +90,7 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 	switch r.Method {
 	case http.MethodGet:
 		result, err := a.get(ctx, q)
-		if err == nil && q.unread {
+		if err == nil && q.firstReadFailed {
 			result.index = 1 // Spring ignores this reply's keys. Its next poll then finds them new, and refreshes.
 		}
 		return result, err
@@ -99,21 +100,21 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 	return nil, refuse(http.StatusMethodNotAllowed, "method %.20s not allowed; use GET, PUT or DELETE", r.Method)
 }
 
-// checkOrigin keeps web pages from using the adapter's rights, directly or by DNS rebinding.
+// checkOrigin keeps web pages from using the adapter's permissions, directly or by DNS rebinding.
 func (a *Adapter) checkOrigin(r *http.Request) error {
 	host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
 	isHost := func(name string) bool { return strings.EqualFold(strings.TrimSuffix(name, "."), host) }
 	if _, err := netip.ParseAddr(host); err != nil && !isHost("localhost") && !slices.ContainsFunc(a.options.Hosts, isHost) {
 		return refuse(http.StatusMisdirectedRequest, "unknown host %.100q; use an IP address, or add the name to --hosts", host)
 	}
-	if a.browsers.Check(r) != nil {
+	if a.originCheck.Check(r) != nil {
 		return refuse(http.StatusForbidden, "Permission denied: a web page of another origin sent the request")
 	}
 	return nil
 }
 
-// describe serves the routes that KV clients call before they read.
-func (a *Adapter) describe(ctx context.Context, r *http.Request, q *request) (*reply, error) {
+// serveInfo serves the agent, status and catalog routes that KV clients call before they read.
+func (a *Adapter) serveInfo(ctx context.Context, r *http.Request, q *request) (*reply, error) {
 	switch r.Method + " " + r.URL.Path {
 	case "GET /v1/agent/self":
 		return jsonReply(map[string]any{"Config": map[string]string{"Datacenter": a.options.Datacenter, "NodeName": "conclave"}}), nil
@@ -135,8 +136,8 @@ func (a *Adapter) describe(ctx context.Context, r *http.Request, q *request) (*r
 		"without sessions, locks, transactions or services", r.Method, r.URL.Path)
 }
 
-// cluster describes the store. Health checks send no token, and Consul needs none for them. An
-// enforced store refuses such a caller, but its refusal says whether the member knows a leader.
+// cluster returns the cluster's status. Health checks send no token, because Consul needs none for them. A store
+// in enforced mode refuses such a caller, but its 401 still says whether the member knows a leader.
 func (a *Adapter) cluster(ctx context.Context) (*client.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()

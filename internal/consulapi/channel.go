@@ -21,24 +21,24 @@ const (
 var errNoChannels = refuse(http.StatusServiceUnavailable, "--channel needs feature level %d; upgrade every member, "+
 	"and run conclave settings set --feature-level %[1]d", channelLevel)
 
-// getStable serves a read from the channel's stable release. Every index in the reply
-// is that of the last change of stable, so an undo is news too.
+// getStable serves a read from the channel's stable release. Every index in the reply comes from the revision at
+// which that release became stable, so clients also see an undo as a change.
 func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
-	var standing client.Standing
+	var meta client.Standing
 	find := func() (*client.Channel, error) {
 		if q.stale {
-			channel, err := a.findChannel(ctx, q, client.ReadOptions{Consistency: client.Local, Standing: &standing})
+			channel, err := a.findChannel(ctx, q, client.ReadOptions{Consistency: client.Local, Standing: &meta})
 			if err == nil && channel.StableSince+1 >= q.index {
 				return channel, nil
 			}
 		}
-		return a.findChannel(ctx, q, client.ReadOptions{Standing: &standing})
+		return a.findChannel(ctx, q, client.ReadOptions{Standing: &meta})
 	}
 	channel, err := find()
 	for err == nil && channel.StableSince+1 == q.index && time.Now().Before(q.deadline) {
-		ended := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitStable(ctx, q, channel) })
-		if _, refused := errors.AsType[*refusal](ended); refused {
-			return nil, ended
+		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitStable(ctx, q, channel) })
+		if _, refused := errors.AsType[*httpError](waitErr); refused {
+			return nil, waitErr
 		}
 		channel, err = find()
 	}
@@ -60,22 +60,22 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	if err != nil {
 		return nil, err
 	}
-	found.standing = standing
+	found.standing = meta
 	return found.reply(q, q.stableIndex), nil
 }
 
-// findChannel asks under each folder of the path, the deepest first. A caller's rights
-// may cover only the channel's prefix, which the adapter doesn't know.
-func (a *Adapter) findChannel(ctx context.Context, q *request, fresh client.ReadOptions) (*client.Channel, error) {
+// findChannel looks for the channel under each folder of the path, deepest first. The caller's permissions may
+// cover only the channel's prefix, which the adapter doesn't know.
+func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.ReadOptions) (*client.Channel, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
 	folder := q.key
-	if q.lists && !q.isFolder() && !strings.HasSuffix(folder, ".") {
+	if q.isList && !q.isFolder() && !strings.HasSuffix(folder, ".") {
 		folder += "/"
 	}
 	for mayRead := false; ; mayRead = true {
 		folder = folder[:strings.LastIndexByte(folder, '/')+1]
-		channel, err := a.readChannel(ctx, q, folder, fresh)
+		channel, err := a.readChannel(ctx, q, folder, readOpts)
 		switch {
 		case errors.Is(err, client.CodeNoEndpoint):
 			return nil, errNoChannels
@@ -94,9 +94,10 @@ func (a *Adapter) findChannel(ctx context.Context, q *request, fresh client.Read
 	}
 }
 
-// readChannel returns nil without such a channel. It lists them, because a read of one would ask the leader for its progress.
-func (a *Adapter) readChannel(ctx context.Context, q *request, prefix string, fresh client.ReadOptions) (*client.Channel, error) {
-	channels, err := a.store.Channels(ctx, q.namespace, client.ChannelOptions{ReadOptions: fresh, Prefix: prefix})
+// readChannel returns the adapter's channel if it lies under prefix, and otherwise nil. It lists the channels,
+// because reading a single channel would ask the leader for the rollout's progress.
+func (a *Adapter) readChannel(ctx context.Context, q *request, prefix string, readOpts client.ReadOptions) (*client.Channel, error) {
+	channels, err := a.store.Channels(ctx, q.namespace, client.ChannelOptions{ReadOptions: readOpts, Prefix: prefix})
 	if i := slices.IndexFunc(channels, func(c client.Channel) bool { return c.Name == a.options.Channel }); i >= 0 {
 		return &channels[i], nil
 	}
@@ -104,25 +105,25 @@ func (a *Adapter) readChannel(ctx context.Context, q *request, prefix string, fr
 }
 
 // awaitStable returns nil when the channel has another stable release, or is gone.
-func (a *Adapter) awaitStable(ctx context.Context, q *request, known *client.Channel) error {
-	return q.poll(ctx, known.Revision, func(ctx context.Context, o client.ReadOptions) error {
-		return a.pollStable(ctx, q, known, o)
+func (a *Adapter) awaitStable(ctx context.Context, q *request, lastSeen *client.Channel) error {
+	return q.poll(ctx, lastSeen.Revision, func(ctx context.Context, o client.ReadOptions) error {
+		return a.pollStable(ctx, q, lastSeen, o)
 	})
 }
 
-// pollStable is awaitStable at one consistency.
-func (a *Adapter) pollStable(ctx context.Context, q *request, known *client.Channel, o client.ReadOptions) error {
+// pollStable polls the channel with the given read options until its stable release changes or it is gone.
+func (a *Adapter) pollStable(ctx context.Context, q *request, lastSeen *client.Channel, o client.ReadOptions) error {
 	for {
 		select {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-time.After(channelPoll):
 		}
-		channel, err := a.readChannel(ctx, q, known.Policy.Prefix, o)
-		if err != nil || channel == nil || channel.StableSince != known.StableSince {
+		channel, err := a.readChannel(ctx, q, lastSeen.Policy.Prefix, o)
+		if err != nil || channel == nil || channel.StableSince != lastSeen.StableSince {
 			return err
 		}
-		if err := q.hold(0); err != nil {
+		if err := q.reserve(0); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@
 //   - A blocking query that times out returns the client's own index.
 //   - Waiting requests and buffered bytes are limited.
 //
-// What it never does: it stores nothing, judges no rights, and fakes no session or lock.
+// What it never does: it stores nothing, checks no permissions, and fakes no session or lock.
 // It reaches the store only through pkg/client.
 //
 //	serve.go      options, listeners and shutdown
@@ -17,7 +17,7 @@
 //	wait.go       blocking queries
 //	channel.go    reads of a channel's stable release
 //	write.go      PUT and DELETE
-//	refusal.go    errors as Consul's statuses
+//	errors.go     errors as Consul's statuses
 //	transport.go  forwarded tokens and the memory budget
 //	status.go     probes and metrics
 package consulapi

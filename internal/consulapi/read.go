@@ -28,8 +28,8 @@ type snapshot struct {
 	standing client.Standing
 	// newest is the highest revision of the keys, or 0 without any.
 	newest uint64
-	// fixed is set if no write can change the result.
-	fixed bool
+	// immutable is set if no write can change the result.
+	immutable bool
 	// body is nil if no key matches.
 	body []byte
 }
@@ -38,18 +38,18 @@ func (s *snapshot) reply(q *request, index uint64) *reply {
 	result := &reply{status: http.StatusOK, mediaType: "application/json", body: s.body, index: index, standing: s.standing}
 	if s.newest == 0 {
 		result.status = http.StatusNotFound
-	} else if !q.lists && q.query.Has("raw") {
+	} else if !q.isList && q.query.Has("raw") {
 		result.mediaType = "text/plain"
 	}
 	return result
 }
 
-// read reads what the request names.
+// read reads the request's key or prefix, and charges the result to the memory limit.
 func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
 	found, err := a.readKeys(ctx, q, o)
-	if q.narrow(err) {
+	if q.narrowToFolder(err) {
 		found, err = a.readKeys(ctx, q, o)
 	}
 	if err != nil {
@@ -58,21 +58,21 @@ func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*
 	if len(found.body) > replyBytesMax {
 		return nil, errReplyTooLarge
 	}
-	return found, q.hold(len(found.body))
+	return found, q.reserve(len(found.body))
 }
 
 func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions) (*snapshot, error) {
-	found := &snapshot{fixed: q.release != ""}
+	found := &snapshot{immutable: q.release != ""}
 	o.Release, o.Standing = q.release, &found.standing
 	switch {
 	case q.namesOnly:
 		return found, a.readNames(ctx, q, o, found)
-	case !q.lists && q.isFolder():
+	case !q.isList && q.isFolder():
 		cluster, err := a.cluster(ctx)
 		if err != nil {
 			return nil, err
 		}
-		return &snapshot{fixed: true, standing: client.Standing{Revision: cluster.Revision, LeaderKnown: cluster.Leader != ""}}, nil
+		return &snapshot{immutable: true, standing: client.Standing{Revision: cluster.Revision, LeaderKnown: cluster.Leader != ""}}, nil
 	}
 	entries, err := a.readEntries(ctx, q, o)
 	if err != nil || len(entries) == 0 {
@@ -89,7 +89,7 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 			pairs[i].Value = entry.Value
 		}
 	}
-	if !q.lists && q.query.Has("raw") {
+	if !q.isList && q.query.Has("raw") {
 		found.body = entries[0].Value
 		return found, nil
 	}
@@ -97,10 +97,11 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 	return found, err
 }
 
-// readEntries uses a batch, which also gives the store's revision for an absent key.
+// readEntries returns the entries of the request's key or prefix. It uses a batch, which reports the store's
+// revision even for an absent key.
 func (a *Adapter) readEntries(ctx context.Context, q *request, o client.ReadOptions) ([]client.Entry, error) {
 	item := client.BatchItem{Namespace: q.namespace, Key: q.key}
-	if q.lists {
+	if q.isList {
 		item = client.BatchItem{Namespace: q.namespace, Prefix: q.key}
 	}
 	batch, err := a.store.Batch(ctx, []client.BatchItem{item}, o)
@@ -132,7 +133,7 @@ func (a *Adapter) readNames(ctx context.Context, q *request, o client.ReadOption
 		if size > replyBytesMax {
 			return errReplyTooLarge
 		}
-		if err := q.hold(size); err != nil {
+		if err := q.reserve(size); err != nil {
 			return err
 		}
 	}

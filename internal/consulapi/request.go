@@ -33,30 +33,30 @@ type request struct {
 	query url.Values
 
 	root, path, segment, namespace, release string
-	// key is a prefix if lists is set.
+	// key is a prefix if isList is set.
 	key string
 
-	// lists is set by recurse or keys, and namesOnly by keys.
-	lists, namesOnly, stale bool
+	// isList is set by ?recurse or ?keys, namesOnly by ?keys, and stale by ?stale.
+	isList, namesOnly, stale bool
 	// index is 0 unless the request blocks, at most until deadline.
 	index    uint64
 	deadline time.Time
-	// unread is set by index=-1, which Spring sends after a failed first read.
-	unread bool
+	// firstReadFailed is set by index=-1, which Spring sends after a failed first read.
+	firstReadFailed bool
 	// stableIndex replaces the entries' indexes in a read of a channel.
 	stableIndex uint64
 	// failedPolls counts the linearizable polls that have failed; see poll.
 	failedPolls int
 }
 
-// parse reads the parameters. A switch counts by its presence, and unknown names are ignored.
+// parse reads the query parameters. A boolean parameter is true if it is present, and unknown names are ignored.
 func (a *Adapter) parse(r *http.Request, from *caller) (*request, error) {
 	query, err := url.ParseQuery(r.URL.RawQuery)
 	if err != nil { // Its text may quote a token.
 		return nil, invalid("the query is malformed; percent-encode its values")
 	}
 	q := &request{caller: from, query: query, root: a.options.Root, namesOnly: query.Has("keys"), stale: query.Has("stale")}
-	q.lists = q.namesOnly || query.Has("recurse")
+	q.isList = q.namesOnly || query.Has("recurse")
 	if query.Has("acquire") || query.Has("release") {
 		return nil, refuse(http.StatusNotImplemented, "locks are not implemented: Conclave has no sessions; use a Kubernetes Lease")
 	}
@@ -79,7 +79,7 @@ func (a *Adapter) parse(r *http.Request, from *caller) (*request, error) {
 	return q, q.setWait()
 }
 
-// readToken prefers the token's three places in Consul's order.
+// readToken returns the caller's token. Like Consul, it prefers ?token, then X-Consul-Token, then Authorization.
 func readToken(r *http.Request, query url.Values) (string, error) {
 	scheme, bearer, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if !strings.EqualFold(scheme, "Bearer") {
@@ -92,9 +92,10 @@ func readToken(r *http.Request, query url.Values) (string, error) {
 	return token, nil
 }
 
+// setWait parses a blocking query's parameters index and wait.
 func (q *request) setWait() (err error) {
-	q.unread = q.query.Get("index") == "-1"
-	if q.unread {
+	q.firstReadFailed = q.query.Get("index") == "-1"
+	if q.firstReadFailed {
 		return nil
 	}
 	if q.index, err = strconv.ParseUint(cmp.Or(q.query.Get("index"), "0"), 10, 64); err != nil {
@@ -113,22 +114,22 @@ func (q *request) setWait() (err error) {
 	return nil
 }
 
-// setPath takes the decoded path after /v1/kv/. The nodes check the remaining rules for names.
+// setPath parses the decoded path after /v1/kv/. The nodes check the remaining rules for names.
 func (q *request) setPath(path string) error {
 	q.path = path
 	q.segment, q.key, _ = strings.Cut(q.root+path, "/")
 	var dotted bool
 	q.namespace, q.release, dotted = strings.Cut(q.segment, ".")
 	// Clients test their connection with one segment, and expect 404.
-	probes := q.namespace != "" && q.root == "" && path == q.segment && !q.lists
-	if !probes && !namespaceName.MatchString(q.namespace) || dotted && q.release == "" {
+	isProbe := q.namespace != "" && q.root == "" && path == q.segment && !q.isList
+	if !isProbe && !namespaceName.MatchString(q.namespace) || dotted && q.release == "" {
 		return invalid("path %.100q doesn't start with a namespace, which is a DNS label in lower case; "+
 			"give the client a prefix, as in pay/db/url. %s", path, useRoot)
 	}
 	segments := strings.Split(q.key, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1
-		if segment == "" && !last || (segment == "." || segment == "..") && (!last || !q.lists) || !utf8.ValidString(segment) {
+		if segment == "" && !last || (segment == "." || segment == "..") && (!last || !q.isList) || !utf8.ValidString(segment) {
 			return invalid(`path %.100q: a key is UTF-8, and has no empty, "." or ".." segment`, path)
 		}
 	}
@@ -141,11 +142,12 @@ func (q *request) isFolder() bool { return q.key == "" || strings.HasSuffix(q.ke
 // nameOf returns a key as the caller names it.
 func (q *request) nameOf(key string) string { return strings.TrimPrefix(q.segment+"/"+key, q.root) }
 
-// narrow adds a slash to a prefix after a refusal, and reports whether it did. Clients list pay/db
-// without one, but a rule or release for db/ doesn't cover that, and a sensitive db-secrets/ overlaps it.
-func (q *request) narrow(err error) bool {
+// narrowToFolder appends a slash to the prefix if the store refused it with err, and reports whether it did.
+// Clients list pay/db without a slash. But a rule or release for db/ doesn't cover the prefix db, and a
+// sensitive db-secrets/ overlaps it.
+func (q *request) narrowToFolder(err error) bool {
 	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
-	if !q.lists || q.isFolder() || !denied && (q.release == "" || !errors.Is(err, client.CodeInvalid)) {
+	if !q.isList || q.isFolder() || !denied && (q.release == "" || !errors.Is(err, client.CodeInvalid)) {
 		return false
 	}
 	q.key += "/"

@@ -24,16 +24,16 @@ const (
 
 // Options are the flags of "conclave consul".
 type Options struct {
-	// Listen is the address of the Consul API. Status, if set, is that of probes and metrics.
+	// Listen is the address of the Consul API. Status, if set, is the address for probes and metrics.
 	Listen, Status string
 	// Hosts are the names that callers may use besides localhost and IP addresses.
 	Hosts      []string
 	Datacenter string
-	// Version is the adapter's, for its metrics.
+	// Version is the adapter's version, for its metrics.
 	Version string
 	// Channel, if set, makes reads get that channel's stable release, and refuses writes.
 	Channel string
-	// Root, if set, goes before every path: a namespace or release, and perhaps a folder.
+	// Root, if set, is prepended to every path. It is a namespace or release, optionally with a folder.
 	Root string
 	// ForwardTokens sends each caller's token to the store. The client must then have no identity.
 	ForwardTokens bool
@@ -54,7 +54,7 @@ type Adapter struct {
 	// stopping ends when the shutdown starts.
 	stopping    context.Context
 	certificate atomic.Pointer[tls.Certificate]
-	browsers    http.CrossOriginProtection
+	originCheck http.CrossOriginProtection
 	counters
 }
 

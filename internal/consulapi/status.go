@@ -13,10 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// warnInterval separates warnings, because an outage fails every request.
+// warnInterval is the minimum time between logged warnings, because an outage fails every request.
 const warnInterval = 10 * time.Second
 
-// statuses are all that the adapter sends.
+// statuses lists every HTTP status that the adapter sends.
 var statuses = [...]int{200, 400, 403, 404, 405, 413, 421, 429, 501, 503, 504, 507}
 
 type counters struct {
@@ -49,7 +49,7 @@ func (a *Adapter) statusRoutes() http.Handler {
 	return routes
 }
 
-// probe makes a linearizable read that needs no rights, and describes the member that served it.
+// probe makes a linearizable read that needs no permissions, and describes the member that served it.
 func (a *Adapter) probe(ctx context.Context) (*client.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
@@ -59,15 +59,15 @@ func (a *Adapter) probe(ctx context.Context) (*client.Cluster, error) {
 	return a.store.Cluster(ctx)
 }
 
-// ready checks that a member serves reads. An enforced store tells an adapter without
-// an identity only that a token is missing, which shows that the member is reachable.
+// ready serves /readyz, which checks that a member serves reads. If the adapter has no identity, a store in
+// enforced mode responds with 401. That counts as ready, because the member is reachable.
 func (a *Adapter) ready(w http.ResponseWriter, r *http.Request) {
 	cluster, err := a.probe(r.Context())
 	switch {
 	case a.options.ForwardTokens && errors.Is(err, client.CodeUnauthenticated):
 		fmt.Fprintln(w, "a member is reachable")
 	case err != nil:
-		http.Error(w, explain(r.Context(), err).text, http.StatusServiceUnavailable)
+		http.Error(w, toHTTPError(r.Context(), err).text, http.StatusServiceUnavailable)
 	case !cluster.Ready:
 		http.Error(w, "the member is not ready: "+cluster.NotReadyReason, http.StatusServiceUnavailable)
 	case a.options.Channel != "" && cluster.FeatureLevel < channelLevel:

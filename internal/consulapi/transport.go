@@ -12,35 +12,41 @@ const bufferedBytesMax = 64 << 20
 
 var errBusy = refuse(http.StatusServiceUnavailable, "the adapter is buffering %d MiB for other requests; retry", bufferedBytesMax>>20)
 
-// caller is the token and the memory of one request. Transport finds it in the context.
+// caller holds one request's token and memory accounting. Transport finds it in the context.
 type caller struct {
 	// token is empty unless the adapter forwards tokens.
 	token string
-	// held is this request's share of buffered.
-	held     atomic.Int64
+	// reserved is this request's share of buffered.
+	reserved atomic.Int64
+	// buffered counts the bytes of all requests.
 	buffered *atomic.Int64
 	cancel   context.CancelCauseFunc
-	// leaderKnown is what the last reply of a node said.
+	// leaderKnown is set if the last node to respond knew a leader.
 	leaderKnown atomic.Bool
 }
 
 type callerKey struct{}
 
-// hold sets the number of bytes that the request keeps. Beyond the budget, it cancels the request.
-func (c *caller) hold(bytes int) error { return c.charge(int64(bytes) - c.held.Swap(int64(bytes))) }
+// reserve sets the number of bytes that the request buffers. It cancels the request if that exceeds the limit
+// for all requests.
+func (c *caller) reserve(bytes int) error {
+	return c.charge(int64(bytes) - c.reserved.Swap(int64(bytes)))
+}
 
-func (c *caller) release() { c.buffered.Add(-c.held.Swap(0)) }
+func (c *caller) release() { c.buffered.Add(-c.reserved.Swap(0)) }
 
+// charge adds bytes, which may be negative, to the total. It cancels the request if an increase exceeds
+// bufferedBytesMax.
 func (c *caller) charge(bytes int64) error {
 	if c.buffered.Add(bytes) <= bufferedBytesMax || bytes <= 0 {
 		return nil
 	}
-	c.release() // at once, so that the other requests can finish
+	c.release() // Release at once, so that the other requests can finish.
 	c.cancel(errBusy)
 	return errBusy
 }
 
-// meteredBody charges what is read to a caller.
+// meteredBody counts the bytes read against a caller's reservation.
 type meteredBody struct {
 	io.ReadCloser
 	caller *caller
@@ -48,7 +54,7 @@ type meteredBody struct {
 
 func (b meteredBody) Read(p []byte) (int, error) {
 	n, err := b.ReadCloser.Read(p)
-	b.caller.held.Add(int64(n))
+	b.caller.reserved.Add(int64(n))
 	if busy := b.caller.charge(int64(n)); busy != nil {
 		return 0, busy
 	}

@@ -13,11 +13,11 @@ const (
 	waitingMax = 4096
 	// replayMax is the number of revisions that a blocking query searches for a deletion.
 	replayMax = 10_000
-	// unprovenWait limits a wait on an index that can't be checked. It keeps clients that
-	// resend an old index from polling without a pause.
-	unprovenWait = 5 * time.Second
-	// retryPause separates two waits of one request.
-	retryPause = 250 * time.Millisecond
+	// unverifiedWait limits a wait on an index that history can't verify. Waiting at all keeps clients that
+	// resend an old index from polling in a tight loop.
+	unverifiedWait = 5 * time.Second
+	// retryDelay is the delay after a failed wait.
+	retryDelay = 250 * time.Millisecond
 	// watchMax is how long a watch lasts before the prefix is read again.
 	watchMax = 30 * time.Second
 	// failedPollsMax is the number of failed polls after which a stale request assumes a lost quorum.
@@ -33,10 +33,10 @@ var (
 
 // get serves a read, which blocks if it has an index.
 func (a *Adapter) get(ctx context.Context, q *request) (*reply, error) {
-	if a.options.Channel != "" && q.release == "" && (q.lists || !q.isFolder()) {
+	if a.options.Channel != "" && q.release == "" && (q.isList || !q.isFolder()) {
 		return a.getStable(ctx, q)
 	}
-	found, err := a.readFrom(ctx, q, max(q.index, 1)-1)
+	found, err := a.readAtLeast(ctx, q, max(q.index, 1)-1)
 	if err != nil {
 		return nil, err
 	}
@@ -46,9 +46,9 @@ func (a *Adapter) get(ctx context.Context, q *request) (*reply, error) {
 	return a.block(ctx, q, found)
 }
 
-// readFrom reads at the request's consistency, but never from a member that lags behind a revision.
-// Only a linearizable read can tell that a release is missing.
-func (a *Adapter) readFrom(ctx context.Context, q *request, revision uint64) (*snapshot, error) {
+// readAtLeast reads at the request's consistency. It repeats a stale read as a linearizable read if the member
+// lags behind revision or lacks the release. Only a linearizable read proves that a release is missing.
+func (a *Adapter) readAtLeast(ctx context.Context, q *request, revision uint64) (*snapshot, error) {
 	if q.stale {
 		found, err := a.read(ctx, q, client.ReadOptions{Consistency: client.Local})
 		if lags := errors.Is(err, client.CodeNoRelease) || err == nil && found.standing.Revision < revision; !lags {
@@ -58,70 +58,71 @@ func (a *Adapter) readFrom(ctx context.Context, q *request, revision uint64) (*s
 	return a.read(ctx, q, client.ReadOptions{})
 }
 
-// index is a single key's own index if that is news to the client, and otherwise the store's.
+// index returns the reply's X-Consul-Index. That is a single key's own index if it is newer than the client's
+// index, and otherwise the store's index.
 func (s *snapshot) index(q *request) uint64 {
-	if !q.lists && s.newest != 0 && s.newest >= q.index {
+	if !q.isList && s.newest != 0 && s.newest >= q.index {
 		return s.newest + 1
 	}
 	return s.standing.Revision + 1
 }
 
-// block answers when the keys differ from those at revision seen, which the client's
-// index stands for. The first rule that applies decides:
+// block serves a blocking query. It responds when the keys differ from their state at revision seen, which is
+// the client's index minus one. The first rule that applies decides:
 //
 //  1. The store is behind seen, or a key is newer: answer now.
 //  2. The result can't change, or the single key was written at seen: wait from now.
 //  3. seen is recent: wait from seen, which also finds deletions.
 //  4. Otherwise, as after a restore: wait briefly, then answer with the store's index.
 func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*reply, error) {
-	seen, proven := q.index-1, true
+	seen, verified := q.index-1, true
 	for seen <= found.standing.Revision && found.newest <= seen {
 		before, since := found, seen
-		if found.fixed || !q.lists && found.newest == seen && seen != 0 {
+		if found.immutable || !q.isList && found.newest == seen && seen != 0 {
 			since = found.standing.Revision
-		} else if !proven || found.standing.Revision-seen > replayMax {
-			since, proven = found.standing.Revision, false
-			if soon := time.Now().Add(unprovenWait); soon.Before(q.deadline) {
+		} else if !verified || found.standing.Revision-seen > replayMax {
+			since, verified = found.standing.Revision, false
+			if soon := time.Now().Add(unverifiedWait); soon.Before(q.deadline) {
 				q.deadline = soon
 			}
 		}
 		before.body = nil
-		ended := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChange(ctx, q, before, since) })
-		if _, refused := errors.AsType[*refusal](ended); refused {
-			return nil, ended
+		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChange(ctx, q, before, since) })
+		if _, refused := errors.AsType[*httpError](waitErr); refused {
+			return nil, waitErr
 		}
 		// After a failure, this read moves to another member, loads a rotated token, or fails too.
 		var err error
-		if ended == nil {
+		if waitErr == nil {
 			found, err = a.read(ctx, q, client.ReadOptions{})
 		} else {
-			found, err = a.readFrom(ctx, q, before.standing.Revision)
+			found, err = a.readAtLeast(ctx, q, before.standing.Revision)
 		}
 		if err != nil {
 			return nil, err
 		}
-		timedOut := errors.Is(ended, errTimeout)
-		if timedOut && proven && found.newest <= seen && seen <= found.standing.Revision {
+		timedOut := errors.Is(waitErr, errTimeout)
+		if timedOut && verified && found.newest <= seen && seen <= found.standing.Revision {
 			return found.reply(q, q.index), nil
 		}
-		if timedOut || ended == nil {
+		if timedOut || waitErr == nil {
 			break
 		}
 		// After any other failure, the next wait covers the same revisions.
-		proven = proven && !errors.Is(ended, client.CodePruned)
+		verified = verified && !errors.Is(waitErr, client.CodePruned)
 	}
 	return found.reply(q, found.index(q)), nil
 }
 
 // wait runs await until the request's deadline, within the limit of waiting requests.
-// It returns nil after a change, and errTimeout at the deadline. A *refusal ends the
+// It returns nil after a change, and errTimeout at the deadline. An *httpError ends the
 // request. After any other error, the caller may wait again.
 func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Context) error) error {
 	defer a.waiting.Add(-1)
 	if a.waiting.Add(1) > waitingMax {
 		return errTooManyWaiting
 	}
-	if err := q.hold(0); err != nil {
+	if err := q.reserve(0); err != nil {
 		return err
 	}
 	waiting, cancel := context.WithDeadline(ctx, q.deadline)
@@ -131,16 +132,16 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 	if failure, ok := errors.AsType[*client.Error](err); ok && waiting.Err() == nil {
 		recovers := failure.Retryable || failure.Code == client.CodePruned || failure.Code == client.CodeForbidden
 		if !recovers || failure.Code == client.CodeTooManyWatchers {
-			return explain(ctx, err)
+			return toHTTPError(ctx, err)
 		}
 		select {
-		case <-time.After(retryPause):
+		case <-time.After(retryDelay):
 		case <-waiting.Done():
 		}
 	}
 	switch {
 	case ctx.Err() != nil:
-		return explain(ctx, ctx.Err())
+		return toHTTPError(ctx, ctx.Err())
 	case err == nil:
 		return nil
 	case a.stopping.Err() != nil:
@@ -151,13 +152,14 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 	return err
 }
 
-// awaitChange returns nil when the keys have changed after a revision. No key of found is newer.
+// awaitChange returns nil when the keys have changed after the revision since. No key in found may be newer than
+// since.
 func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, since uint64) error {
 	switch {
-	case found.fixed:
+	case found.immutable:
 		<-ctx.Done()
 		return ctx.Err()
-	case q.lists:
+	case q.isList:
 		return a.awaitPrefix(ctx, q, since)
 	case found.newest == 0 && since != 0 && since < found.standing.Revision:
 		// The key is absent. It was deleted if it existed at the client's revision.
@@ -165,7 +167,7 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 			return err
 		}
 	}
-	// A watch would need the right to read a whole prefix.
+	// Use a long poll, because a watch would need the read permission on a whole prefix.
 	return q.poll(ctx, found.standing.Revision, func(ctx context.Context, o client.ReadOptions) error {
 		return a.store.WaitKey(ctx, q.namespace, q.key, found.newest, o)
 	})
@@ -184,17 +186,17 @@ func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) err
 		if err != nil || event.Kind == client.EventChange {
 			return err
 		}
-		if err := q.hold(0); err != nil {
+		if err := q.reserve(0); err != nil {
 			return err
 		}
 	}
 	return errWatchEnded
 }
 
-// poll runs await with linearizable reads, because a member that is cut off would never end a
-// weaker wait. A stale request needs no quorum: it survives a failed poll by a local read. After
-// repeated failures it waits for watchMax at any member that has the revision, which costs a
-// cluster without a quorum less.
+// poll runs await with linearizable reads, because a partitioned member would never end a wait with weaker
+// consistency. A request with ?stale needs no quorum, and falls back to a local read after a failed poll. After
+// repeated failures, it waits for watchMax at any member that has the revision, which puts less load on a
+// cluster without a quorum.
 func (q *request) poll(
 	ctx context.Context, revision uint64, await func(context.Context, client.ReadOptions) error,
 ) error {

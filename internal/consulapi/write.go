@@ -15,13 +15,13 @@ import (
 
 const (
 	valueBytesMax = 2 << 20
-	// deleteKeysMax is the size of a transaction.
+	// deleteKeysMax limits a recursive delete to the keys that fit one transaction.
 	deleteKeysMax = 1000
 	// deleteRetries is how often a recursive delete starts again after a conflict.
 	deleteRetries = 3
 )
 
-// write serves PUT and DELETE. A failed condition is the reply 200 with false.
+// write serves PUT and DELETE. If the cas condition fails, it responds with 200 and the body false.
 func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*reply, error) {
 	cas, err := strconv.ParseUint(q.query.Get("cas"), 10, 64)
 	recursive := r.Method == http.MethodDelete && q.query.Has("recurse")
@@ -66,8 +66,8 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 	return jsonReply(err == nil), nil
 }
 
-// put keeps a key's media type, and guesses that of a new key, as "conclave import" does.
-// An equal value takes no revision, because Terraform rewrites a whole prefix for one change.
+// put writes a key. It keeps an existing key's media type, and guesses a new key's type as "conclave import"
+// does. An unchanged value creates no revision, because Terraform rewrites a whole prefix for one change.
 func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64) error {
 	o := client.PutOptions{Type: exchange.GuessType(q.key, value), IdempotencyKey: client.NewIdempotencyKey()}
 	switch {
@@ -82,7 +82,7 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 	if err == nil {
 		o.Type = old.Type
 		if bytes.Equal(old.Value, value) && (o.IfRevision == 0 || o.IfRevision == old.Revision) {
-			o.DryRun, o.IdempotencyKey = true, "" // The nodes still check the caller's rights and cas.
+			o.DryRun, o.IdempotencyKey = true, "" // The nodes still check the caller's permissions and cas.
 		}
 	} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
 		return err
@@ -91,7 +91,7 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 	return err
 }
 
-// deleteKey succeeds for a missing key, even with cas.
+// deleteKey deletes one key. It succeeds for a missing key, even with cas.
 func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
 	if !q.query.Has("cas") || cas > 1 {
 		o := client.DeleteOptions{IfRevision: max(cas, 1) - 1, IdempotencyKey: client.NewIdempotencyKey()}
@@ -103,12 +103,14 @@ func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
 			return err
 		}
 	}
-	// The index is not the key's. This transaction changes nothing, and fails if the key exists.
+	// cas doesn't match, which is a failure only if the key exists. This transaction tests that, and changes
+	// nothing.
 	_, err := a.store.Txn(ctx, client.Txn{
 		Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey(),
 		If: []client.Condition{{Key: q.key, Exists: new(false)}}, Then: []client.Operation{{Op: client.OpDelete, Key: q.key}},
 	})
-	if cas > 1 && errors.Is(err, client.CodeForbidden) { // A writer without read learns only that cas failed.
+	// A caller without the read permission learns only that cas failed.
+	if cas > 1 && errors.Is(err, client.CodeForbidden) {
 		return client.ErrChanged
 	}
 	return err
@@ -119,7 +121,7 @@ func (a *Adapter) deletePrefix(ctx context.Context, q *request) error {
 	for range 1 + deleteRetries {
 		txn := client.Txn{Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey()}
 		for entry, err := range a.store.Entries(ctx, q.namespace, client.ListOptions{Prefix: q.key}) {
-			if q.narrow(err) {
+			if q.narrowToFolder(err) {
 				return a.deletePrefix(ctx, q)
 			}
 			if err != nil {

@@ -13,44 +13,44 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// refusal is an error reply. Its text is never empty, because Spring takes an empty body for "no keys".
-type refusal struct {
+// httpError is an error reply. Its text is never empty, because Spring takes an empty body for "no keys".
+type httpError struct {
 	status int
 	text   string
 }
 
-func (r *refusal) Error() string { return r.text }
+func (r *httpError) Error() string { return r.text }
 
 func refuse(status int, format string, args ...any) error {
-	return &refusal{status, fmt.Sprintf(format, args...)}
+	return &httpError{status, fmt.Sprintf(format, args...)}
 }
 
 func invalid(format string, args ...any) error { return refuse(http.StatusBadRequest, format, args...) }
 
-// explain turns a request's error into a reply. Whatever may pass is 503: a 404 would empty
-// a configuration, and a 400 ends a Node.js watch for good.
-func explain(ctx context.Context, err error) *refusal {
+// toHTTPError turns a request's error into a reply. Every error that may be temporary and has no status of its
+// own becomes 503: a 404 would empty a client's configuration, and a 400 ends a Node.js watch permanently.
+func toHTTPError(ctx context.Context, err error) *httpError {
 	if errors.Is(err, client.ErrOutcomeUnknown) {
-		return &refusal{http.StatusGatewayTimeout, "the write may have been applied or may still be; read the key before you retry: " + err.Error()}
+		return &httpError{http.StatusGatewayTimeout, "the write may have been applied or may still be; read the key before you retry: " + err.Error()}
 	}
-	if refused, ok := errors.AsType[*refusal](errors.Join(context.Cause(ctx), err)); ok {
+	if refused, ok := errors.AsType[*httpError](errors.Join(context.Cause(ctx), err)); ok {
 		return refused
 	}
-	// Without a code, the reply came from a proxy or from nobody.
+	// Without a code, the response came from a proxy, or there was no response.
 	if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code != "" {
 		detail := detailOf(failure)
 		switch {
 		case failure.Code == client.CodeUnauthenticated, failure.Code == client.CodeForbidden:
-			return &refusal{http.StatusForbidden, "Permission denied: " + detail}
+			return &httpError{http.StatusForbidden, "Permission denied: " + detail}
 		case failure.Code == client.CodeSchema:
-			return &refusal{http.StatusBadRequest, detail + violations(failure)}
+			return &httpError{http.StatusBadRequest, detail + violations(failure)}
 		case failure.Status == http.StatusBadRequest, failure.Code == client.CodeNoRelease:
-			return &refusal{http.StatusBadRequest, detail}
+			return &httpError{http.StatusBadRequest, detail}
 		case failure.Status == http.StatusRequestEntityTooLarge, failure.Status == http.StatusTooManyRequests, failure.Status == http.StatusInsufficientStorage:
-			return &refusal{failure.Status, detail}
+			return &httpError{failure.Status, detail}
 		}
 	}
-	return &refusal{http.StatusServiceUnavailable, "the store is unavailable: " + err.Error()}
+	return &httpError{http.StatusServiceUnavailable, "the store is unavailable: " + err.Error()}
 }
 
 // springAgents are the HTTP libraries that Spring's RestClient chooses from.
@@ -58,7 +58,7 @@ var springAgents = regexp.MustCompile(`^(Java-http-client/|Java/|Apache-HttpClie
 
 // statusFor turns 503 into 429 for a read that may come from Spring Cloud Consul 5. That client takes
 // every 5xx for "no keys", and would start or refresh without its configuration. A 4xx with a text is an error to it.
-func (r *refusal) statusFor(request *http.Request) int {
+func (r *httpError) statusFor(request *http.Request) int {
 	readsKeys := request.Method == http.MethodGet && strings.HasPrefix(request.URL.Path, "/v1/kv/")
 	if r.status == http.StatusServiceUnavailable && readsKeys && springAgents.MatchString(request.UserAgent()) {
 		return http.StatusTooManyRequests
@@ -66,8 +66,8 @@ func (r *refusal) statusFor(request *http.Request) int {
 	return r.status
 }
 
-// ownRemedies replace those of the nodes, whose routes and headers a caller of the adapter can't use.
-var ownRemedies = map[client.Code]string{
+// adapterRemedies replaces the nodes' remedies, which name routes and headers that a Consul client can't use.
+var adapterRemedies = map[client.Code]string{
 	client.CodeUnauthenticated: "Start the adapter with --client-token-file, or with --forward-tokens and send X-Consul-Token.",
 	client.CodeForbidden:       "Ask an admin to add a rule with conclave access.",
 	client.CodeNoRelease:       "List the releases with conclave release list. A dot in a path's first segment names a release. " + useRoot,
@@ -76,7 +76,7 @@ var ownRemedies = map[client.Code]string{
 
 func detailOf(failure *client.Error) string {
 	detail := cmp.Or(failure.Detail, failure.Title, string(failure.Code))
-	if own, ok := ownRemedies[failure.Code]; ok {
+	if own, ok := adapterRemedies[failure.Code]; ok {
 		return strings.Replace(detail, remedy.ByCode[string(failure.Code)], own, 1)
 	}
 	return detail

@@ -5,9 +5,8 @@ import (
 	"errors"
 	"math/rand/v2"
 	"testing"
+	"testing/synctest"
 	"time"
-
-	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 func TestLoadCountsFailuresSeparately(t *testing.T) {
@@ -31,7 +30,7 @@ func TestLoadCountsFailuresSeparately(t *testing.T) {
 }
 
 func TestLoadCountsLateOperations(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
 		stalled := false
 		l := load{clients: make([]client, 1), duration: time.Second, rate: 10, do: func(context.Context, client, *rand.Rand) error {
 			if !stalled {

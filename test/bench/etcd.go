@@ -7,6 +7,7 @@ import (
 	"os/exec"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
@@ -41,6 +42,8 @@ type etcdCluster struct {
 	*cluster
 	endpoints      []string
 	workersPerConn int
+	// mu guards shared and the counters of all connections. Workers reconnect concurrently in a failover.
+	mu sync.Mutex
 	// shared holds each member's newest connection, which further workers may join.
 	shared []*sharedConnection
 }
@@ -146,6 +149,8 @@ func (d *etcdCluster) leader(ctx context.Context) (int, error) {
 }
 
 func (d *etcdCluster) connect(member int) (client, error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
 	at := d.shared[member]
 	if at == nil || at.freeSlots == 0 {
 		c, err := d.dial(member)
@@ -168,6 +173,8 @@ type etcdClient struct {
 }
 
 func (c *etcdClient) close() {
+	c.d.mu.Lock()
+	defer c.d.mu.Unlock()
 	if c.d.shared[c.member] == c.conn {
 		c.d.shared[c.member] = nil // No new worker may join a connection that a worker has left.
 	}

@@ -93,7 +93,7 @@ type Options struct {
 	Hosts []string
 
 	// AdminTokenFile and OperatorTokenFile hold the bearer tokens for the admin
-	// endpoints. Without any, those endpoints refuse everyone.
+	// endpoints. Without any, those endpoints admit only client certificates.
 	AdminTokenFile    string
 	OperatorTokenFile string
 	// BackupTokenFile and RestoreTokenFile hold tokens that are valid only for the backup route and the restore

@@ -13,18 +13,16 @@ import (
 )
 
 const (
-	// asidePrefix begins the names of logs that were set aside; a number
-	// follows, the higher the later.
+	// asidePrefix starts the directory name of a corrupt log that was set aside. A sequence number follows.
 	asidePrefix = logDirectory + ".damaged-"
-	// asideKept is how many of them are kept.
-	asideKept = 2
+	// maxAsideLogs is the number of set-aside logs to keep.
+	maxAsideLogs = 2
 )
 
-// setAside puts a log of which nothing can be used out of the way, for people
-// to look at, so that an empty one can take its place. The watermark remains:
-// by it the member knows what it has lost.
+// setAside renames the directory of an unusable log, so that an operator can inspect it and an empty log can
+// replace it. The watermark file stays, because it records which entries the member has lost.
 func (l *Log) setAside(reason error) error {
-	numbers, err := l.aside()
+	numbers, err := l.asideNumbers()
 	if err != nil {
 		return err
 	}
@@ -37,24 +35,24 @@ func (l *Log) setAside(reason error) error {
 		return fmt.Errorf("set the damaged log aside: %w", err)
 	}
 	l.options.Logger.Error("the log is unusable; it was set aside and replaced by an empty one", "directory", to, "error", reason)
-	for numbers = append(numbers, number); len(numbers) > asideKept; numbers = numbers[1:] {
+	for numbers = append(numbers, number); len(numbers) > maxAsideLogs; numbers = numbers[1:] {
 		err = errors.Join(err, os.RemoveAll(l.asidePath(numbers[0])))
 	}
 	if err != nil {
 		l.options.Logger.Warn("an older log that was set aside can't be removed", "error", err)
 	}
-	// What Badger printed about that log is not about the next.
+	// Reset all state from the old log, including any error that Badger logged about it.
 	l.failure = newFailure()
-	l.head, l.base, l.promised = head{}, base{}, position{}
+	l.head, l.base, l.recordedEnd = head{}, base{}, position{}
 	l.segment, l.segments = nil, nil
 	l.view.Store(nil)
 	l.state = raft.State{}
 	return nil
 }
 
-// SetAside lists the directories of damaged logs that Open moved away, oldest first.
+// SetAside lists the directories of corrupt logs that Open moved away, oldest first.
 func (l *Log) SetAside() []string {
-	numbers, err := l.aside()
+	numbers, err := l.asideNumbers()
 	if err != nil {
 		l.options.Logger.Warn("the data directory can't be read", "error", err)
 	}
@@ -69,8 +67,8 @@ func (l *Log) asidePath(number int) string {
 	return filepath.Join(l.dir, asidePrefix+strconv.Itoa(number))
 }
 
-// aside returns the numbers of the logs that were set aside, ascending.
-func (l *Log) aside() ([]int, error) {
+// asideNumbers returns the sequence numbers of the set-aside logs, in ascending order.
+func (l *Log) asideNumbers() ([]int, error) {
 	entries, err := os.ReadDir(l.dir)
 	if err != nil {
 		return nil, err

@@ -7,18 +7,18 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// recordCost is what Badger adds to a record's key and value when it counts
-// against the limit of a transaction: its two flag bytes and the version.
-const recordCost = 12
+// recordOverhead is the number of bytes that Badger adds to each record's key and value when it checks a
+// transaction's size limit: two flag bytes and the version.
+const recordOverhead = 12
 
-// batch is one transaction that is being put together. It keeps Badger's
-// account of the limits itself, to know how much room deletions may take.
+// batch builds one Badger transaction. It mirrors Badger's size accounting, so that callers know in advance
+// whether more records or deletions fit.
 type batch struct {
 	txn    *badger.Txn
 	sealer *sealer
 	bytes  int64
 	count  int64
-	// maxBytes and maxCount are exclusive.
+	// maxBytes and maxCount are Badger's limits for a transaction. Both are exclusive.
 	maxBytes int64
 	maxCount int64
 }
@@ -27,7 +27,7 @@ func (l *Log) newBatch() *batch {
 	return &batch{
 		txn:    l.db.NewTransaction(true),
 		sealer: l.sealer,
-		// What Badger counts for the record that ends a transaction.
+		// Start with the size that Badger reserves for its end-of-transaction record.
 		bytes:    32,
 		count:    1,
 		maxBytes: l.db.MaxBatchSize(),
@@ -35,15 +35,15 @@ func (l *Log) newBatch() *batch {
 	}
 }
 
-// fits tells whether n more records with the given sum of keys and values do.
+// fits reports whether the transaction can take n more records whose keys and values total the given bytes.
 func (b *batch) fits(n int, bytes int) bool {
-	return b.count+int64(n) < b.maxCount && b.bytes+int64(bytes+n*(recordCost+b.sealer.overhead())) < b.maxBytes
+	return b.count+int64(n) < b.maxCount && b.bytes+int64(bytes+n*(recordOverhead+b.sealer.overhead())) < b.maxBytes
 }
 
-// discard gives up what was not committed, in whichever transaction that is.
+// discard drops the uncommitted changes. Defer it instead of txn.Discard if commitPartial may replace txn.
 func (b *batch) discard() { b.txn.Discard() }
 
-// put sets a record, or deletes one that has no value.
+// put sets a record, or deletes its key if the value is nil.
 func (b *batch) put(r record) error {
 	if r.value == nil {
 		return b.delete(r.key)
@@ -51,22 +51,24 @@ func (b *batch) put(r record) error {
 	return b.set(r.key, r.value)
 }
 
+// set stores a value, encrypted if the segment is. It panics if the value would go to Badger's value log, whose
+// sync errors Badger doesn't return.
 func (b *batch) set(key, value []byte) error {
 	value = b.sealer.seal(nil, value, key)
 	if len(value) >= valueThresholdBytes {
 		panic(fmt.Sprintf("badgerlog: a record of %d bytes would go to the value log", len(value)))
 	}
-	return b.add(len(key)+len(value), b.txn.Set(key, value))
+	return b.account(len(key)+len(value), b.txn.Set(key, value))
 }
 
 func (b *batch) delete(key []byte) error {
-	return b.add(len(key), b.txn.Delete(key))
+	return b.account(len(key), b.txn.Delete(key))
 }
 
-// add counts a record that was put into the transaction with the given result.
-func (b *batch) add(bytes int, err error) error {
+// account adds one record to the batch's totals. It wraps err, the result of the record's Set or Delete.
+func (b *batch) account(bytes int, err error) error {
 	b.count++
-	b.bytes += int64(bytes) + recordCost
+	b.bytes += int64(bytes) + recordOverhead
 	if err != nil {
 		return fmt.Errorf("a write of more than %d bytes in %d records, where one transaction holds fewer than %d bytes in %d: %w",
 			b.bytes, b.count, b.maxBytes, b.maxCount, err)
@@ -74,15 +76,15 @@ func (b *batch) add(bytes int, err error) error {
 	return nil
 }
 
-// sweepMin is how many dead records a batch deletes at least, if there are so
-// many. It also deletes up to twice as many as it adds, so that the dead can't
-// outgrow the living.
-const sweepMin = 256
+// minSweepRecords is the least number of obsolete records that a batch tries to delete. A large batch deletes up
+// to twice as many records as it adds, so that obsolete records can't outgrow live ones.
+const minSweepRecords = 256
 
-// sweep adds deletions of dead records, for a batch that adds so many records.
-func (b *batch) sweep(g *graves, added int) error {
-	for budget := max(2*added, sweepMin); budget > 0; {
-		i, parts, ok := g.next()
+// sweep adds deletions of obsolete records to the batch, as far as they fit. added is the number of records that
+// the batch writes.
+func (b *batch) sweep(obsolete *obsoleteRanges, added int) error {
+	for budget := max(2*added, minSweepRecords); budget > 0; {
+		i, parts, ok := obsolete.peek()
 		if !ok || !b.fits(parts, parts*entryKeyBytes) {
 			return nil
 		}
@@ -91,13 +93,14 @@ func (b *batch) sweep(g *graves, added int) error {
 				return err
 			}
 		}
-		g.drop()
+		obsolete.pop()
 		budget -= parts
 	}
 	return nil
 }
 
-// commit makes the batch durable. An error is a failure of the log.
+// commit commits and syncs the batch, and returns how long that took. After an error, the caller must stop the
+// log.
 func (l *Log) commit(b *batch) (time.Duration, error) {
 	start := time.Now()
 	done := make(chan error, 1)
@@ -108,7 +111,7 @@ func (l *Log) commit(b *batch) (time.Duration, error) {
 			return 0, fmt.Errorf("commit: %w", err)
 		}
 	case <-l.failure.done:
-		// Badger waits forever for a flush that fails, and prints it.
+		// If a memtable flush fails, Badger only logs the error, and the commit never returns.
 	}
 	if err := l.failure.get(); err != nil {
 		return 0, err

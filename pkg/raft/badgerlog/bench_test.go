@@ -41,8 +41,7 @@ func payload(first raft.Index, n int) []raft.Entry {
 	return entries
 }
 
-// BenchmarkSave tells what a write costs by the number of its entries, each of
-// 256 bytes, on the disk of the temporary directory.
+// BenchmarkSave measures a write by its number of entries, of 256 bytes each, on the temporary directory's disk.
 func BenchmarkSave(b *testing.B) {
 	for _, n := range []int{1, 16, 128, 1024} {
 		b.Run(fmt.Sprintf("entries=%d", n), func(b *testing.B) {
@@ -59,9 +58,8 @@ func BenchmarkSave(b *testing.B) {
 	}
 }
 
-// BenchmarkSaveBesideSnapshots saves one entry after the other while snapshots of 128 MiB
-// replace one another, and tells how long the slowest save took and how fast snapshots were
-// written.
+// BenchmarkSaveBesideSnapshots saves single entries while snapshots of 128 MiB are taken concurrently. It
+// reports the slowest save and the snapshots' throughput.
 func BenchmarkSaveBesideSnapshots(b *testing.B) {
 	l := openLog(b, formatted(b))
 	state := make([]byte, 128<<20)
@@ -135,10 +133,8 @@ func BenchmarkEntries(b *testing.B) {
 	}
 }
 
-// BenchmarkMemory writes 512 MiB at full speed, in writes of 128 entries of 1 KiB,
-// with a snapshot of 8 MiB each 64 MiB. It tells the most memory that the process
-// held meanwhile: its own, and pages of its files, which the kernel takes back
-// when it needs to.
+// BenchmarkMemory writes 512 MiB at full speed, in writes of 128 entries of 1 KiB, with a snapshot of 8 MiB each
+// 64 MiB. It reports the process's peak memory: anonymous pages, and reclaimable file pages.
 func BenchmarkMemory(b *testing.B) {
 	for b.Loop() {
 		l := openLog(b, formatted(b))
@@ -173,7 +169,7 @@ func BenchmarkMemory(b *testing.B) {
 	b.ReportMetric(float64(b.N<<9)/b.Elapsed().Seconds(), "MiB/s")
 }
 
-// memory returns a line of the kernel's account of this process, in KiB.
+// memory returns one of the kernel's memory counters for this process, in KiB.
 func memory(b *testing.B, name string) int {
 	b.Helper()
 	data, err := os.ReadFile("/proc/self/status")

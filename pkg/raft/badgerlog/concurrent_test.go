@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Readers run beside a writer that appends, truncates, compacts and installs.
-// They ask for what is stable: entries after the base that no write will touch.
+// Readers run concurrently with a writer that appends, truncates, compacts and installs. They read only entries
+// after the base that no write will touch.
 func TestReadersAreNotDisturbedByWrites(t *testing.T) {
 	l := openSmall(t, Options{})
 	var stable atomic.Uint64 // The last index that is never truncated.
@@ -41,8 +41,8 @@ func TestReadersAreNotDisturbedByWrites(t *testing.T) {
 	readers.Wait()
 }
 
-// readStable reads a random stretch. Only when the base has moved meanwhile may
-// it fail, and never as if something were damaged.
+// readStable reads a random range. The read may fail only if the base has moved meanwhile, and never with
+// ErrDamaged.
 func readStable(t *testing.T, l *Log, random *rand.Rand, last raft.Index) {
 	base := l.view.Load().base
 	if last <= base {
@@ -102,7 +102,7 @@ func (w *concurrentWriter) step() {
 	}
 }
 
-func TestStatsTellWhatWasDone(t *testing.T) {
+func TestStatsCountSavesAndSnapshots(t *testing.T) {
 	var reports []SaveReport
 	l := openSmall(t, Options{OnSave: func(r SaveReport) { reports = append(reports, r) }})
 	save(t, l, raft.Write{HardStateChanged: true, HardState: raft.HardState{Term: 1}})
@@ -134,10 +134,10 @@ func TestStatsTellWhatWasDone(t *testing.T) {
 		t.Errorf("the writes are counted as %+v", s)
 	}
 	if s.First != 31 || s.Last != 100 || s.Dead != 0 || s.LogBytes < 100_000 {
-		t.Errorf("the log is told as %+v", s)
+		t.Errorf("wrong log statistics: %+v", s)
 	}
 	if s.SnapshotIndex != 60 || s.Snapshots != 2 || s.Received != 1 || s.SnapshotBytes < 400_000 ||
 		s.SnapshotsBytes < 800_000 || s.SnapshotTime <= 0 {
-		t.Errorf("the snapshots are told as %+v", s)
+		t.Errorf("wrong snapshot statistics: %+v", s)
 	}
 }

@@ -33,8 +33,8 @@ func markedLog(t *testing.T) string {
 	return dir
 }
 
-// flip changes one bit of the first place in dir's files with the given suffix
-// that holds what. Files are changed in place, as a failing disk does.
+// flip flips one bit in the first occurrence of what, among dir's files with the given suffix. It changes the
+// file in place, as a failing disk does.
 func flip(t *testing.T, dir, suffix string, what []byte) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(dir, "*"+suffix))
@@ -68,7 +68,7 @@ func TestAFlippedBitInAnEntryIsFoundWhenItIsRead(t *testing.T) {
 	l := openLog(t, dir)
 	flip(t, filepath.Join(dir, "log", "00000001"), ".sst", mark)
 	if entries, err := l.Entries(1, 50, 1<<20); err != nil || len(entries) != 49 {
-		t.Fatalf("%d sound entries came, error %v", len(entries), err)
+		t.Fatalf("Entries returned %d intact entries, error %v", len(entries), err)
 	}
 	_, err := l.Entries(50, 51, 1<<20)
 	if !errors.Is(err, badgerlog.ErrDamaged) || !strings.Contains(err.Error(), "entry 50") {
@@ -85,7 +85,7 @@ func TestAFlippedBitInATableMakesAFaultyMember(t *testing.T) {
 	if _, err := os.Stat(filepath.Join(dir, "log.damaged-1", "00000001", "MANIFEST")); err != nil {
 		t.Errorf("the damaged log is not there: %v", err)
 	}
-	// The rest of the log comes back, and the member is whole.
+	// The rest of the log comes back, and the member is no longer faulty.
 	if err := l.Save(&raft.Write{HardState: raft.HardState{Term: 1}, Entries: payload(1, 100)}); err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func TestAFlippedBitInATableMakesAFaultyMember(t *testing.T) {
 
 // A process that dies while Badger writes a table leaves a part of it, which no
 // manifest names.
-func TestATableThatWasBeingWrittenIsNoDamage(t *testing.T) {
+func TestOpenIgnoresPartialTable(t *testing.T) {
 	dir := markedLog(t)
 	names, err := filepath.Glob(filepath.Join(dir, "log", "00000001", "*.sst"))
 	if err != nil || len(names) == 0 {
@@ -118,8 +118,8 @@ func TestATableThatWasBeingWrittenIsNoDamage(t *testing.T) {
 	}
 }
 
-// A process that is killed while Badger makes a file leaves one of no length.
-func TestAFileThatWasBeingMadeIsNoDamage(t *testing.T) {
+// A process that is killed while Badger creates a file leaves an empty file.
+func TestOpenIgnoresEmptyFile(t *testing.T) {
 	for _, name := range []string{"00001.mem", "00999.mem", "000999.vlog"} {
 		t.Run(name, func(t *testing.T) {
 			dir := markedLog(t)
@@ -139,9 +139,8 @@ func TestAFileThatWasBeingMadeIsNoDamage(t *testing.T) {
 	}
 }
 
-// The value of a dead entry is never read, but what damaged it may have hit
-// anything beside it.
-func TestAFlippedBitInADeadEntryMakesAFaultyMember(t *testing.T) {
+// An obsolete entry's value is never read, but the same corruption may have hit its neighbors.
+func TestCorruptObsoleteEntryMakesMemberFaulty(t *testing.T) {
 	dir := markedLog(t)
 	l := openLog(t, dir)
 	if err := l.Save(&raft.Write{HardState: raft.HardState{Term: 1}, TruncateFrom: 40}); err != nil {
@@ -154,7 +153,7 @@ func TestAFlippedBitInADeadEntryMakesAFaultyMember(t *testing.T) {
 	expectLost(t, openLog(t, dir), 0, 39)
 }
 
-func TestLogsThatWereSetAsideAreKeptInNumber(t *testing.T) {
+func TestSetAsideLogsAreLimited(t *testing.T) {
 	dir := markedLog(t)
 	for range 4 {
 		flip(t, filepath.Join(dir, "log", "00000001"), ".sst", mark)
@@ -173,12 +172,11 @@ func TestLogsThatWereSetAsideAreKeptInNumber(t *testing.T) {
 		t.Errorf("there are %q, error %v", names, err)
 	}
 	if told := openLog(t, dir).SetAside(); !slices.Equal(told, []string{"log.damaged-3", "log.damaged-4"}) {
-		t.Errorf("the log tells of %q", told)
+		t.Errorf("SetAside() = %q", told)
 	}
 }
 
-// expectLost expects a faulty member whose log ends with an entry and had ended
-// with a later one, of term 1.
+// expectLost expects a faulty member whose log ends at last, and whose watermark is at index had of term 1.
 func expectLost(t *testing.T, l *badgerlog.Log, last, had raft.Index) {
 	t.Helper()
 	state := l.State()
@@ -265,8 +263,8 @@ func TestACompleteLogDoesWithoutASnapshot(t *testing.T) {
 	}
 }
 
-// What is left when the log can't be used begins at a snapshot that the member
-// is known to have had; one that it only received doesn't count.
+// The replacement of an unusable log begins at a snapshot that the member had acknowledged. A snapshot that was
+// only received is ignored.
 func TestALogThatCannotBeUsedBeginsAgainAtASnapshot(t *testing.T) {
 	dir := snapshotLog(t)
 	foreign := filepath.Join(dir, "snapshots", "00000000000000000001-00000000000000000200.snap")
@@ -294,7 +292,7 @@ func TestALogThatCannotBeUsedBeginsAgainAtASnapshot(t *testing.T) {
 	}
 }
 
-func TestASnapshotThatIsDamagedAfterOpeningIsNotGivenOut(t *testing.T) {
+func TestSnapshotReadDetectsLaterCorruption(t *testing.T) {
 	dir := snapshotLog(t)
 	l := openLog(t, dir)
 	flip(t, filepath.Join(dir, "snapshots"), ".snap", []byte(contents[80]))

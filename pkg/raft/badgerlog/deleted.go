@@ -16,7 +16,7 @@ import (
 func (l *Log) CheckDirectory() error {
 	watermark := filepath.Join(l.dir, watermarkName)
 	info, err := os.Stat(watermark)
-	isReplaced := err == nil && !os.SameFile(info, l.mark.opened)
+	isReplaced := err == nil && !os.SameFile(info, l.watermark.opened)
 	if isReplaced || errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s was deleted or replaced", watermark)
 	}

@@ -11,8 +11,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// syncData makes the data of a file durable whose length hasn't changed. It
-// spares the journal the time of the last change, which fsync would write.
+// syncData calls fdatasync. Unlike fsync, that doesn't write the modification time to the file system's journal.
 func syncData(f *os.File) error {
 	for {
 		if err := unix.Fdatasync(int(f.Fd())); err != unix.EINTR {
@@ -21,13 +20,13 @@ func syncData(f *os.File) error {
 	}
 }
 
-// syncsMapped tells that syncData also writes what was changed through a mapping of the
-// file: msync is nothing else here.
-const syncsMapped = true
+// syncCoversMmap is true because on Linux, syncData also flushes changes made through a memory mapping of the
+// file. No msync is needed.
+const syncCoversMmap = true
 
-// adviseRandom tells the kernel that a file which this process has mapped isn't read from one end to
-// the other. Else the kernel may hold it in pieces of up to 2 MiB, and a sync writes the whole
-// piece in which a byte was changed. Where the advice can't be given, more is written.
+// adviseRandom sets MADV_RANDOM on this process's mappings of f. Without it, the kernel may cache the file in
+// folios of up to 2 MiB, and a sync writes a whole folio for one changed byte. Errors are ignored, because they
+// only cause larger writes.
 func adviseRandom(f *os.File) {
 	info, err := f.Stat()
 	if err != nil {
@@ -37,7 +36,7 @@ func adviseRandom(f *os.File) {
 	if !ok {
 		return
 	}
-	// On some file systems, a mapping's device isn't that of stat.
+	// Match by inode and name. On some file systems, a mapping's device number differs from the one in stat.
 	advise(unix.MADV_RANDOM, func(inode, path string) bool {
 		return inode == strconv.FormatUint(stat.Ino, 10) && filepath.Base(path) == info.Name()
 	})
@@ -59,7 +58,7 @@ func advise(advice uintptr, match func(inode, path string) bool) {
 		return
 	}
 	for line := range strings.Lines(string(maps)) {
-		// Addresses, rights, offset, device, inode and path: proc_pid_maps(5).
+		// The fields are address range, permissions, offset, device, inode and path; see proc_pid_maps(5).
 		fields := strings.Fields(line)
 		if len(fields) < 6 || !match(fields[4], strings.Join(fields[5:], " ")) {
 			continue
@@ -71,9 +70,9 @@ func advise(advice uintptr, match func(inode, path string) bool) {
 	}
 }
 
-// takeRoom makes sure that the first bytes of a file can be written whatever becomes of
-// the disk. What they hold stays. A file system that can't promise that is left alone.
-func takeRoom(f *os.File, bytes int64) error {
+// preallocate reserves disk blocks for the first bytes of f, so that they stay writable on a full disk. It
+// doesn't change the content. It does nothing if the file system lacks fallocate.
+func preallocate(f *os.File, bytes int64) error {
 	for {
 		switch err := unix.Fallocate(int(f.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, bytes); err {
 		case unix.EINTR:

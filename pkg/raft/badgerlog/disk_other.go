@@ -4,19 +4,18 @@ package badgerlog
 
 import "os"
 
-// syncData makes the data of a file durable whose length hasn't changed. On macOS,
-// Sync uses F_FULLFSYNC, which also flushes the drive's cache.
+// syncData makes a file's data durable. On macOS, Sync uses F_FULLFSYNC, which also flushes the drive's cache.
 func syncData(f *os.File) error { return f.Sync() }
 
-// syncsMapped is false where POSIX is all that is known: there only msync promises to
-// write what was changed through a mapping.
-const syncsMapped = false
+// syncCoversMmap is false because POSIX only guarantees that msync flushes changes made through a memory
+// mapping.
+const syncCoversMmap = false
 
-// adviseRandom does nothing: how files are held in memory isn't known.
+// adviseRandom does nothing: the advice is specific to Linux's page cache.
 func adviseRandom(*os.File) {}
 
 // pageOutTables does nothing: there is no portable way.
 func pageOutTables(string) {}
 
-// takeRoom does nothing: there is no portable way.
-func takeRoom(*os.File, int64) error { return nil }
+// preallocate does nothing: there is no portable way.
+func preallocate(*os.File, int64) error { return nil }

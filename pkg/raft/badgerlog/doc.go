@@ -1,5 +1,6 @@
-// Package badgerlog keeps a member's part of the replicated log on disk: the
-// entries, term and vote in Badger, and snapshots as files beside it.
+// Package badgerlog stores a member's copy of the Raft log on disk. The entries, term and vote are in Badger,
+// and the snapshots are separate files. Two records bound the log: the base says where it begins and lists the
+// snapshots, and the head holds its end and the hard state.
 //
 // # The directory
 //
@@ -9,11 +10,11 @@
 //	LOCK                held while a process uses the directory
 //	log/<n>/            a segment of the log, which is a Badger database
 //	log/<n>/label       the key fingerprint and salt of an encrypted segment
-//	log/<n>.tmp/        one that is being removed
+//	log/<n>.tmp/        a segment that is being removed
 //	log.damaged-<n>/    an unusable log; the last two are kept
 //	fork-*.fork         the state of a forked member; the last three are kept
 //	snapshots/          <term>-<index>.snap      an installed snapshot
-//	                    <term>-<index>.received  whole and verified, not installed
+//	                    <term>-<index>.received  complete and verified, not installed
 //	                    *.tmp                    being written, or removed
 //
 // # Guarantees
@@ -24,14 +25,14 @@
 // a log that comes back shorter.
 //
 // Every record has a checksum, and every entry has a hash of all earlier entries. Open
-// verifies the whole log, and each later read is verified again. Damage therefore gives an
+// verifies the whole log, and each later read is verified again. Corruption therefore gives an
 // error, never wrong data. The first disk error stops the log: OnFailure gets it once, and
 // every later Save returns it. Nothing is retried, because the disk's content is unknown
 // after a failed sync.
 //
 // A snapshot takes effect when the base record names it. Its file is complete and durable
 // before that, and Open removes files that no record names. The log keeps the newest two
-// snapshots and all entries after the older one, so it survives damage to the newest. An
+// snapshots and all entries after the older one, so it survives corruption of the newest. An
 // adopted snapshot (Write.KeepLog) replaces all others, because their state was wrong. The
 // entries after it stay.
 //
@@ -43,22 +44,22 @@
 //
 // # Segments
 //
-// The log is split into segments. Writes go to the newest, which also has the current head
-// and base records. A new segment starts in the background when the newest is long, and after
-// a snapshot. A segment whose entries all precede the base is removed as a whole. This spares
-// Badger nearly all deletes and compactions, whose bursts would slow a busy machine.
-// With Options.LowMemory, a large write may have to wait for a new segment; see small.go.
+// The log is split into segments. Writes go to the newest, which also has the current head and base records. A
+// new segment starts in the background when the newest reaches a size limit, which is lower after a snapshot. A
+// segment whose entries all precede the base is removed as a whole. This avoids nearly all deletes and
+// compactions in Badger, whose bursts would slow a busy machine. With Options.LowMemory, a large write may have
+// to wait for a new segment; see small.go.
 //
-// Each segment records the first index that it is responsible for. A truncation below that
-// index lowers it. The entries from there on in older segments are then dead.
+// Each segment records the first index that it covers. A truncation below that index lowers it. The entries from
+// there on in older segments are then obsolete.
 //
 // # The watermark and faulty members
 //
-// A flipped byte in Badger's write-ahead log ends Badger's replay there, without an error.
-// The shorter log looks intact. To detect that, a small watermark file records the last
-// entry, its chain hash, the term, the vote and the parked mark. Save writes it after the
-// batch is durable. Save syncs it if the term, vote or mark changed; otherwise it is synced
-// every 100 ms. Before a truncation, it is lowered to the remaining log and synced.
+// A flipped byte in Badger's write-ahead log ends Badger's replay there, without an error. The shorter log looks
+// intact. To detect that, a small watermark file records the last entry, its chain hash, the term, the vote and
+// the parked (quarantined) flag. Save writes the watermark after the batch is durable. Save syncs it if the
+// term, vote or flag changed; otherwise it is synced every 100 ms. Before a truncation, it is lowered to the
+// remaining log and synced.
 //
 // Open compares the log with the watermark. It takes the hard state with the higher term. In
 // equal terms, a vote wins over no vote. The member is parked if either says so.
@@ -67,13 +68,13 @@
 // two have different votes in one term. A faulty member votes for no candidate that lacks
 // what it had acknowledged, and fetches those entries from its peers. It recovers once its
 // log is at least as up to date as the watermark. Until then the watermark keeps its entry,
-// while its term, vote and mark are still updated.
+// while its term, vote and parked flag are still updated.
 //
-// If an entry is damaged, Open keeps the intact entries before it. If those end before the
+// If an entry is corrupt, Open keeps the intact entries before it. If those end before the
 // newest snapshot, it keeps the snapshot and the intact entries after that.
 //
-// Nothing is usable if Badger fails to open or skips a damaged table, or if the head, the
-// base or the snapshots are damaged. Open then moves the log aside and starts an empty one
+// Nothing is usable if Badger fails to open or skips a corrupt table, or if the head, the
+// base or the snapshots are corrupt. Open then moves the log aside and starts an empty one
 // at the newest intact snapshot file at or below the watermark. That is safe because a
 // snapshot holds only committed entries, and this one was part of the log. Without the
 // watermark and the identity, Open fails with ErrDamaged.
@@ -87,7 +88,7 @@
 // checksummed label with its key's fingerprint and a salt.
 //
 // Open reads all labels before it writes anything, and fails with ErrKeyMissing if it lacks
-// a key. Only a value that fails with the key that its label names is damaged.
+// a key. Only a value that fails with the key that its label names is corrupt.
 //
 // A segment or snapshot keeps its key. When the first key changes, the log reseals the
 // watermark and begins a segment. A rewrite then removes the older files, and KeyUse

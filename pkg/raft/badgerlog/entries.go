@@ -13,15 +13,14 @@ import (
 // one. It verifies each entry's checksum, index and term. The error wraps raft.ErrCompacted
 // if lo has been compacted.
 func (l *Log) Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return nil, err
 	}
-	defer l.leave()
+	defer l.endCall()
 	entries, err := l.read(lo, hi, maxBytes)
 	if err != nil && !errors.Is(err, raft.ErrCompacted) {
-		// A compaction or a truncation may have taken the entries away between
-		// looking at the bounds and reading. With nothing under way the second
-		// answer is the truth.
+		// The first read took no lock, so a compaction or truncation may have removed the entries after the
+		// bounds check. Retry with writers locked out. An error is then real.
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		entries, err = l.read(lo, hi, maxBytes)
@@ -32,8 +31,9 @@ func (l *Log) Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	return entries, nil
 }
 
+// read makes one attempt of Entries, on the current view.
 func (l *Log) read(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
-	v, release := l.hold()
+	v, release := l.pinView()
 	defer release()
 	if lo <= v.base && lo <= hi && hi <= v.last+1 {
 		return nil, fmt.Errorf("the log holds entries after %d: %w", v.base, raft.ErrCompacted)
@@ -41,9 +41,9 @@ func (l *Log) read(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	if lo > hi || hi > v.last+1 {
 		return nil, fmt.Errorf("the log holds entries after %d up to %d", v.base, v.last)
 	}
-	r := stretch{view: v, next: lo, room: maxBytes}
+	r := rangeReader{view: v, next: lo, bytesLeft: maxBytes}
 	for r.next < hi && !r.full {
-		p, last := v.piece(r.next)
+		p, last := v.rangeAt(r.next)
 		if err := p.viewRecords(func(txn *badger.Txn) error { return r.read(txn, p.sealer, min(hi, last+1)) }); err != nil {
 			return r.entries, err
 		}
@@ -51,20 +51,21 @@ func (l *Log) read(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	return r.entries, nil
 }
 
-// stretch is a part of the log that is being read, one segment after the other.
-type stretch struct {
+// rangeReader reads a range of entries that may span several segments.
+type rangeReader struct {
 	view    *view
 	reader  entryReader
 	entries []raft.Entry
-	// next is the index that must come next, room what is left for entries. Full tells
-	// that the next one has none.
+	// next is the index of the next entry to read.
 	next raft.Index
-	room int
+	// bytesLeft is the remainder of the size limit.
+	bytesLeft int
+	// full is set once an entry didn't fit into bytesLeft.
 	full bool
 }
 
-// read reads the entries up to, not including, hi.
-func (r *stretch) read(txn *badger.Txn, s *sealer, hi raft.Index) error {
+// read appends the entries in [r.next, hi) from one segment. It stops early at the size limit.
+func (r *rangeReader) read(txn *badger.Txn, s *sealer, hi raft.Index) error {
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{entryKeyPrefix}})
 	defer it.Close()
 	for it.Seek(entryKey(r.next, 0)); r.next < hi && it.Valid(); it.Next() {
@@ -75,8 +76,8 @@ func (r *stretch) read(txn *badger.Txn, s *sealer, hi raft.Index) error {
 		if !complete {
 			continue
 		}
-		r.room -= r.reader.entry.SizeBytes()
-		if len(r.entries) > 0 && r.room < 0 {
+		r.bytesLeft -= r.reader.entry.SizeBytes()
+		if len(r.entries) > 0 && r.bytesLeft < 0 {
 			r.full = true
 			return nil
 		}
@@ -84,21 +85,21 @@ func (r *stretch) read(txn *badger.Txn, s *sealer, hi raft.Index) error {
 		r.next++
 	}
 	if r.next < hi {
-		return damaged("entry %d is missing", r.next)
+		return corruptf("entry %d is missing", r.next)
 	}
 	return nil
 }
 
-// readItem adds one record of entry i to the reader, and verifies the entry's
-// term against that of the view.
+// readItem passes one record of entry i to the reader, and reports whether the entry is complete. It checks a
+// complete entry's term against the view.
 func (v *view) readItem(reader *entryReader, s *sealer, i raft.Index, item *badger.Item) (complete bool, err error) {
 	at, part, _ := parseEntryKey(item.Key())
 	if at != i {
-		return false, damaged("entry %d is missing", i)
+		return false, corruptf("entry %d is missing", i)
 	}
 	complete, err = reader.addItem(s, i, part, item)
 	if err == nil && complete && reader.entry.Term != v.term(i) {
-		err = damaged("entry %d is of term %d and was written in term %d", i, reader.entry.Term, v.term(i))
+		err = corruptf("entry %d is of term %d and was written in term %d", i, reader.entry.Term, v.term(i))
 	}
 	return complete, err
 }

@@ -10,20 +10,20 @@ import (
 	"github.com/dgraph-io/badger/v4"
 )
 
-// ErrDamaged means that the disk doesn't hold what was written to it. Every error caused by
-// damage wraps it. A new member must replace this one. Don't restore an older copy of the
-// directory: it lacks votes and acknowledgements that the member has given.
+// ErrDamaged means that data on disk is corrupt. Every error caused by corruption wraps it. A new member must
+// replace this one. Don't restore an older copy of the directory: it lacks votes and acknowledgements that the
+// member has given.
 var ErrDamaged = errors.New("the data on disk is damaged")
 
 // ErrClosed is the error of every call after Close.
 var ErrClosed = errors.New("the log is closed")
 
-// damaged says what is damaged, as an ErrDamaged.
-func damaged(format string, args ...any) error {
+// corruptf returns a formatted error that wraps ErrDamaged.
+func corruptf(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrDamaged, fmt.Sprintf(format, args...))
 }
 
-// failure keeps the first error, after which a log takes no more writes.
+// failure holds the log's first fatal error. Once it is set, the log accepts no more writes.
 type failure struct {
 	// done is closed by the first error.
 	done chan struct{}
@@ -35,7 +35,7 @@ type failure struct {
 
 func newFailure() *failure { return &failure{done: make(chan struct{})} }
 
-// set records err if it is the first, and returns the first.
+// set records err unless an error is already recorded. It returns the recorded error.
 func (f *failure) set(err error) error {
 	f.mu.Lock()
 	if f.err != nil {
@@ -58,18 +58,18 @@ func (f *failure) get() error {
 	return f.err
 }
 
-// arm has notify called with the first error from now on. An error that came
-// before is returned instead.
-func (f *failure) arm(notify func(error)) error {
+// setCallback registers notify to receive the first error. If an error is already recorded, setCallback returns
+// it, and notify is never called.
+func (f *failure) setCallback(notify func(error)) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.notify = notify
 	return f.err
 }
 
-// badgerLogger receives what Badger prints. Badger prints some errors that it
-// doesn't return: a failed flush of a table, a failed sync of the value log, a
-// damaged table that it leaves out while opening. Each is a failure of the log.
+// badgerLogger forwards Badger's log output, and stops the log at any error message. Badger logs some errors
+// without returning them: a failed memtable flush, a failed sync of the value log, and a corrupt table that it
+// skips while opening.
 type badgerLogger struct {
 	logger  *slog.Logger
 	failure *failure
@@ -78,20 +78,19 @@ type badgerLogger struct {
 var _ badger.Logger = badgerLogger{}
 
 func (l badgerLogger) Errorf(format string, args ...any) {
-	text := text(format, args)
+	text := formatMessage(format, args)
 	l.logger.Error("badger", "message", text)
 	_ = l.failure.set(errors.New("badger: " + text))
 }
 
 func (l badgerLogger) Warningf(format string, args ...any) {
-	l.logger.Warn("badger", "message", text(format, args))
+	l.logger.Warn("badger", "message", formatMessage(format, args))
 }
 
-// Infof and Debugf say nothing: their lines are about Badger's inner life and
-// several come with each memory table.
+// Infof and Debugf discard their messages. These describe Badger's internals, several times for each memtable.
 func (l badgerLogger) Infof(string, ...any)  {}
 func (l badgerLogger) Debugf(string, ...any) {}
 
-func text(format string, args []any) string {
+func formatMessage(format string, args []any) string {
 	return strings.TrimSpace(fmt.Sprintf(format, args...))
 }

@@ -54,7 +54,7 @@ func save(t *testing.T, l *Log, w raft.Write) {
 	}
 }
 
-// failingLog returns a log and what OnFailure was told.
+// failingLog returns a log and the call count and the argument of its OnFailure.
 func failingLog(t *testing.T) (*Log, *atomic.Int32, *atomic.Value) {
 	t.Helper()
 	var calls atomic.Int32

@@ -14,14 +14,13 @@ import (
 )
 
 const (
-	// temporary ends the name of a file that is being written and counts for
-	// nothing until it is renamed.
-	temporary = ".tmp"
-	lockFile  = "LOCK"
+	// tempSuffix marks a file or directory that is being written or removed. Its content is never relied on.
+	tempSuffix = ".tmp"
+	lockFile   = "LOCK"
 )
 
-// lockDirectory makes this process the only user of dir until the returned
-// file is closed. A lock of a process that died is gone with it.
+// lockDirectory takes an exclusive lock on dir. The lock is released when the returned file is closed or the
+// process dies.
 func lockDirectory(dir string) (*os.File, error) {
 	path := filepath.Join(dir, lockFile)
 	f, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE, 0o600)
@@ -39,18 +38,16 @@ func lockDirectory(dir string) (*os.File, error) {
 		}
 		return nil, fmt.Errorf("data directory %s is in use by %s", dir, holder)
 	}
-	// The number is a courtesy to whoever reads the error above; the lock does
-	// not depend on it.
+	// The PID only serves the error message above. The lock doesn't depend on it, so errors are ignored.
 	if err := f.Truncate(0); err == nil {
 		_, _ = f.WriteAt(strconv.AppendInt(nil, int64(os.Getpid()), 10), 0)
 	}
 	return f, nil
 }
 
-// replaceFile makes path hold data, durably and in one step: a crash leaves
-// either what was there before or all of data.
+// replaceFile writes data to path atomically and durably. A crash leaves either the old content or all of data.
 func replaceFile(path string, data []byte) error {
-	f, err := os.OpenFile(path+temporary, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
+	f, err := os.OpenFile(path+tempSuffix, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o600)
 	if err != nil {
 		return err
 	}
@@ -58,7 +55,7 @@ func replaceFile(path string, data []byte) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	return moveFile(path+temporary, path)
+	return moveFile(path+tempSuffix, path)
 }
 
 // moveFile renames a synced file within its directory, durably.
@@ -69,17 +66,17 @@ func moveFile(from, to string) error {
 	return syncDirectory(filepath.Dir(to))
 }
 
-// shrinkBytes is how much a file loses at a time. The kernel frees that in 4 ms.
-const shrinkBytes = 8 << 20
+// truncateStepBytes is the size of each step of truncateGradually. The kernel frees that much in 4 ms.
+const truncateStepBytes = 8 << 20
 
-// shrink takes a large file's content away, bit by bit. While the kernel frees what a file
-// holds, no other file on the disk can be synced.
-func shrink(path string) error {
+// truncateGradually shrinks a large file in steps, before its removal. Freeing all blocks at once would stall
+// the log, because no other file on the disk can be synced meanwhile.
+func truncateGradually(path string) error {
 	info, err := os.Stat(path)
 	if err != nil {
 		return err
 	}
-	for size := info.Size() - shrinkBytes; size > 0; size -= shrinkBytes {
+	for size := info.Size() - truncateStepBytes; size > 0; size -= truncateStepBytes {
 		if err := os.Truncate(path, size); err != nil {
 			return err
 		}
@@ -96,7 +93,7 @@ func syncDirectory(dir string) error {
 	return errors.Join(d.Sync(), d.Close())
 }
 
-// makeDirectory creates a directory in an existing one, durably.
+// makeDirectory creates a directory unless it exists, and then syncs its parent. The parent must exist.
 func makeDirectory(path string) error {
 	err := os.Mkdir(path, 0o700)
 	if errors.Is(err, os.ErrExist) {
@@ -122,12 +119,11 @@ func readAtMost(path string, limit int64) ([]byte, error) {
 	return data, err
 }
 
-// namesIn returns the names in dir that match a pattern, sorted. Unlike
-// filepath.Glob it takes no part of dir's own name for a pattern.
-func namesIn(dir, pattern string) ([]string, error) { return fs.Glob(os.DirFS(dir), pattern) }
+// globNames returns the sorted names in dir that match pattern. Unlike filepath.Glob, it doesn't interpret
+// wildcards in dir itself.
+func globNames(dir, pattern string) ([]string, error) { return fs.Glob(os.DirFS(dir), pattern) }
 
-// diskBytes returns what the files in dir occupy, which is less than their
-// length where they have holes.
+// diskBytes returns the disk space that the files in dir occupy. Holes in sparse files don't count.
 func diskBytes(dir string) (int64, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {

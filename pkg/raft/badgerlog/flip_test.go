@@ -117,9 +117,8 @@ func inMemory(t *testing.T) string {
 	return dir
 }
 
-// A byte that flips anywhere in the log of a process that was killed leads to a
-// faulty member with the right watermark, or to nothing lost; never to a shorter
-// log that is taken for whole, nor to a forgotten vote.
+// After a flipped byte anywhere in a killed process's log, Open must lose nothing, or report a faulty member
+// with the right watermark. It must never silently shorten the log or forget a vote.
 func TestOneFlippedByteNeverShortensALogUnseen(t *testing.T) {
 	tier.Long(t)
 	dir, end := killed(t)
@@ -161,7 +160,7 @@ func flipEach(t *testing.T, dir string, end position, step int) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			outcomes[name+": "+openHarmed(t, harmed, fmt.Sprintf("%s byte %d", name, at), end)]++
+			outcomes[name+": "+openCorrupted(t, harmed, fmt.Sprintf("%s byte %d", name, at), end)]++
 			if err := os.RemoveAll(harmed); err != nil {
 				t.Fatal(err)
 			}
@@ -175,22 +174,22 @@ func flipEach(t *testing.T, dir string, end position, step int) {
 	t.Log(strings.Join(lines, "\n"))
 }
 
-// openHarmed opens a log with one flipped byte and tells what came of it.
-func openHarmed(t *testing.T, dir, what string, end position) string {
-	l, said := reopenSmall(t, dir)
+// openCorrupted opens a log with one flipped byte, and describes the outcome.
+func openCorrupted(t *testing.T, dir, what string, end position) string {
+	l, logged := reopenSmall(t, dir)
 	defer l.Close()
 	state := l.State()
 	if hard := state.HardState; hard.Term != 5 || hard.Vote != 9 {
-		t.Errorf("%s: the hard state is %+v: %s", what, hard, said)
+		t.Errorf("%s: the hard state is %+v: %s", what, hard, logged)
 	}
 	if state.Faulty {
-		if state.Watermark != end.seen() || state.Last >= end.index {
-			t.Errorf("%s: the log ends with entry %d, the watermark is %+v: %s", what, state.Last, state.Watermark, said)
+		if state.Watermark != end.logPosition() || state.Last >= end.index {
+			t.Errorf("%s: the log ends with entry %d, the watermark is %+v: %s", what, state.Last, state.Watermark, logged)
 		}
 	} else if l.head.end != end {
-		t.Errorf("%s: the log ends with %+v, it had ended with %+v: %s", what, l.head.end, end, said)
+		t.Errorf("%s: the log ends with %+v, it had ended with %+v: %s", what, l.head.end, end, logged)
 	}
-	expectWhole(t, l)
+	expectConsistent(t, l)
 	entries, _ := l.Entries(state.Base+1, state.Last+1, 1<<20)
 	for i := range entries {
 		e := &entries[i]

@@ -14,8 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// A fork backup holds the state of a forked member (see raft.ParkForked). It has the layout of a
-// snapshot file with an empty description, so it is checksummed and encrypted like one.
+// A fork backup holds the state of a forked member: a member whose committed log differs from the cluster's (see
+// raft.ParkForked). The file has the layout of a snapshot with empty metadata, so it is checksummed and
+// encrypted in the same way.
 
 const (
 	// A fork backup is named fork-<time>-<tag>.fork, and lies in the data directory.
@@ -23,7 +24,7 @@ const (
 	forkSuffix     = ".fork"
 	forkTimeLayout = "20060102T150405.000Z"
 	forkPattern    = forkPrefix + "*-*" + forkSuffix
-	// maxForkBackups is how many are kept. A further one replaces the oldest.
+	// maxForkBackups is the number of fork backups to keep. A further backup replaces the oldest.
 	maxForkBackups = 3
 )
 
@@ -37,7 +38,7 @@ type ForkBackup struct {
 
 // ForkBackups lists the fork backups, oldest first.
 func (l *Log) ForkBackups() []ForkBackup {
-	names, _ := namesIn(l.dir, forkPattern) // Only a malformed pattern gives an error.
+	names, _ := globNames(l.dir, forkPattern) // Only a malformed pattern gives an error.
 	var backups []ForkBackup
 	for _, name := range names {
 		_, rest, _ := strings.Cut(strings.TrimPrefix(name, forkPrefix), "-")
@@ -50,10 +51,10 @@ func (l *Log) ForkBackups() []ForkBackup {
 // the state, and becomes part of the file's name. A state is saved only once, so a member that keeps
 // restarting doesn't push out other backups.
 func (l *Log) SaveForkBackup(tag string, write func(io.Writer) error) (path string, err error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return "", err
 	}
-	defer l.leave()
+	defer l.endCall()
 	l.forkMu.Lock()
 	defer l.forkMu.Unlock()
 	older := l.ForkBackups()
@@ -66,7 +67,7 @@ func (l *Log) SaveForkBackup(tag string, write func(io.Writer) error) (path stri
 	}
 	surplus := max(len(older)+1-maxForkBackups, 0)
 	for _, backup := range older[:surplus] {
-		l.warnOfRemoval(os.Remove(backup.Path))
+		l.logRemovalError(os.Remove(backup.Path))
 	}
 	return path, nil
 }
@@ -74,8 +75,8 @@ func (l *Log) SaveForkBackup(tag string, write func(io.Writer) error) (path stri
 // writeForkBackup creates or replaces a fork backup in one step. The caller holds forkMu.
 func (l *Log) writeForkBackup(path string, write func(io.Writer) error) error {
 	// Open removes temporary files from the snapshots' directory, so a crash leaves nothing behind.
-	unfinished := filepath.Join(l.dir, snapshotDirectory, "fork"+temporary)
-	w, err := createSnapshot(unfinished, l.identity.ClusterID, l.keyring(), raft.SnapshotMeta{}, l.mayGoOn)
+	unfinished := filepath.Join(l.dir, snapshotDirectory, "fork"+tempSuffix)
+	w, err := createSnapshot(unfinished, l.identity.ClusterID, l.keyring(), raft.SnapshotMeta{}, l.checkSnapshotAbort)
 	if err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (l *Log) writeForkBackup(path string, write func(io.Writer) error) error {
 	return moveFile(unfinished, path)
 }
 
-// RemoveForkBackup removes a fork backup durably. A file that is already gone is no error.
+// RemoveForkBackup removes a fork backup durably. A file that is already gone is not an error.
 func (l *Log) RemoveForkBackup(backup ForkBackup) error {
 	l.forkMu.Lock()
 	defer l.forkMu.Unlock()
@@ -101,10 +102,10 @@ func (l *Log) RemoveForkBackup(backup ForkBackup) error {
 
 // ResealForkBackups encrypts every fork backup with the first key, unless it already is.
 func (l *Log) ResealForkBackups() error {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return err
 	}
-	defer l.leave()
+	defer l.endCall()
 	if len(l.keyring()) == 0 {
 		return nil
 	}

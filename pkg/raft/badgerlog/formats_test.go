@@ -76,13 +76,13 @@ func exampleBytes(t *testing.T) map[string][]byte {
 		"entry record": records[0].value,
 		"head":         head{hard: raft.HardState{Term: 3, Vote: 0xa1, Commit: 5}, end: end}.encode(),
 		"base":         encoded,
-		"first":        encodeFirst(6),
+		"first":        encodeFirstIndex(6),
 		"watermark":    bytes.TrimRight(encodeSlot(owner, 9, watermark{end: end, term: 3, vote: 0xa1}), "\x00"),
 		"snapshot":     snapshot,
 		"frame":        frame.Bytes(),
-		"identity":     owner.render(),
+		"identity":     owner.encode(),
 		"label":        encodeLabel(label{0x66, 0x68, 0x7a, 0xad, 0xf8, 0x62, 0xbd, 0x77, 23: 1}),
-		"starts":       renderStarts(7),
+		"starts":       encodeStarts(7),
 	}
 }
 

@@ -28,10 +28,9 @@ func smallDisk(t *testing.T, size string) string {
 	return dir
 }
 
-// A disk fills up to the marks, in the log and beside it. The log writes what
-// was let through, flushes and merges behind the gate, serves reads, takes votes,
-// survives being closed and opened, and goes on when there is room again.
-func TestAFullDiskIsNotTheEnd(t *testing.T) {
+// The disk fills up to the thresholds, through the log and through other files. The log must still write
+// accepted entries, flush and compact, serve reads, save votes and restart. It resumes once space is free.
+func TestLogSurvivesFullDisk(t *testing.T) {
 	tier.Long(t)
 	disk := smallDisk(t, "192m")
 	dir := filepath.Join(disk, "data")
@@ -95,8 +94,8 @@ func TestAFullDiskIsNotTheEnd(t *testing.T) {
 	}
 }
 
-// What an election writes must not end the program when others have taken the last
-// byte: the file that Badger maps into memory has its room before.
+// Saving a term or vote must not crash the program after other programs have filled the disk, because Badger's
+// mapped file is preallocated.
 func TestTermsAndVotesAreWrittenOnADiskWithoutAByte(t *testing.T) {
 	tier.Long(t)
 	disk := smallDisk(t, "192m")
@@ -118,9 +117,9 @@ func TestTermsAndVotesAreWrittenOnADiskWithoutAByte(t *testing.T) {
 			t.Fatalf("the space is %s", space)
 		}
 	}
-	// A table that is being flushed needs room that nobody can take before.
+	// A memtable flush needs space that can't be preallocated.
 	for tables := []string(nil); len(tables) != 1; time.Sleep(time.Millisecond) {
-		if tables, err = namesIn(filepath.Join(dir, logDirectory), "*/*.mem"); err != nil || t.Context().Err() != nil {
+		if tables, err = globNames(filepath.Join(dir, logDirectory), "*/*.mem"); err != nil || t.Context().Err() != nil {
 			t.Fatalf("tables in memory %v, error %v", tables, err)
 		}
 	}

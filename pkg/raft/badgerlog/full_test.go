@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// The marks are at 1000 bytes, and at 1500 bytes and the size of a snapshot.
-func TestSpaceFollowsTheMarks(t *testing.T) {
+// The full threshold is 1000 bytes. The low threshold is 1500 bytes plus the size of a snapshot.
+func TestSpaceThresholds(t *testing.T) {
 	var free int64
 	var failed error
 	l := openSmall(t, Options{SpaceReserveBytes: 1000, SpaceMarginBytes: 500,
@@ -21,7 +21,7 @@ func TestSpaceFollowsTheMarks(t *testing.T) {
 		want raft.Space
 	}{
 		{1500, raft.SpacePlenty}, {1499, raft.SpaceLow},
-		// What was stopped goes on a little above the mark only.
+		// The level only recovers somewhat above the threshold.
 		{1500, raft.SpaceLow}, {1593, raft.SpacePlenty}, {1500, raft.SpacePlenty},
 		{999, raft.SpaceFull}, {1000, raft.SpaceFull}, {1061, raft.SpaceFull}, {1062, raft.SpaceLow},
 		{0, raft.SpaceFull}, {1 << 40, raft.SpacePlenty},
@@ -41,7 +41,7 @@ func TestSpaceFollowsTheMarks(t *testing.T) {
 	}
 }
 
-func TestASnapshotRaisesTheUpperMark(t *testing.T) {
+func TestSnapshotRaisesLowThreshold(t *testing.T) {
 	free := int64(1 << 40)
 	l := openSmall(t, Options{SpaceReserveBytes: 1000, SpaceMarginBytes: 500,
 		freeBytes: func(string) (int64, error) { return free, nil }})

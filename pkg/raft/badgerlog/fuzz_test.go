@@ -30,7 +30,7 @@ func FuzzRecords(f *testing.F) {
 	f.Fuzz(func(t *testing.T, value []byte) {
 		if len(value) >= 4 {
 			// Otherwise hardly any input would get past the checksum.
-			value = checksummed(bytes.Clone(value))
+			value = putChecksum(bytes.Clone(value))
 		}
 		if h, err := decodeHead(value); err == nil {
 			if again, err := decodeHead(h.encode()); err != nil || again != h {
@@ -58,9 +58,9 @@ func FuzzRecords(f *testing.F) {
 }
 
 func FuzzIdentity(f *testing.F) {
-	f.Add(string(Identity{Member: 1, ClusterID: "cluster", Name: "node-0"}.render()))
+	f.Add(string(Identity{Member: 1, ClusterID: "cluster", Name: "node-0"}.encode()))
 	f.Fuzz(func(t *testing.T, text string) {
-		if id, err := parseIdentity(text); err == nil && string(id.render()) != text && string(id.renderAs(sealedIdentityFormat)) != text {
+		if id, err := parseIdentity(text); err == nil && string(id.encode()) != text && string(id.encodeAs(sealedIdentityFormat)) != text {
 			t.Errorf("%q was read as %+v", text, id)
 		}
 	})
@@ -108,7 +108,7 @@ func FuzzWatermark(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		slot := make([]byte, slotBytes)
 		copy(slot, data)
-		checksummed(slot)
+		putChecksum(slot)
 		sequence, w, err := decodeSlot(slot, owner)
 		if err != nil {
 			return
@@ -121,13 +121,13 @@ func FuzzWatermark(f *testing.F) {
 }
 
 func FuzzStarts(f *testing.F) {
-	f.Add(renderStarts(7))
+	f.Add(encodeStarts(7))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		path := filepath.Join(t.TempDir(), "starts")
 		if err := os.WriteFile(path, data, 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if starts, err := readStarts(path); err == nil && !bytes.Equal(renderStarts(starts), data) {
+		if starts, err := readStarts(path); err == nil && !bytes.Equal(encodeStarts(starts), data) {
 			t.Errorf("%q was read as %d", data, starts)
 		}
 	})

@@ -14,57 +14,56 @@ import (
 var (
 	headKey = []byte{'h'}
 	baseKey = []byte{'b'}
-	// firstKey is where a segment says which entry it speaks for first.
+	// firstKey is the key of the record that holds the first index that a segment covers.
 	firstKey = []byte{'f'}
 )
 
 const (
-	// recordFormat is the version of the head and the base.
+	// recordFormat is the format version of the head, base and first-index records, and of a segment's label.
 	recordFormat = 1
 	headBytes    = 56
 	baseHeader   = 8
-	// headParked is the head's flag of a parked member.
+	// headParked is the head's flag for a parked (quarantined) member.
 	headParked = 1
-	// headProof is the flag of a head that ends with the proof of a parked member: index,
-	// version and sum.
+	// headProof is set if the head ends with a parked member's raft.HardState.Proof: index, version and sum.
 	headProof  = 2
 	proofBytes = 44
 	firstBytes = 16
-	// headRecordMax is what key and value of a head take at most.
-	headRecordMax = 1 + headBytes + proofBytes
+	// maxHeadRecordBytes is the maximum size of a head record's key and value.
+	maxHeadRecordBytes = 1 + headBytes + proofBytes
 )
 
-// encodeFirst returns the record of the first entry that a segment speaks for.
-func encodeFirst(i raft.Index) []byte {
+// encodeFirstIndex encodes the record that holds the first index that a segment covers.
+func encodeFirstIndex(i raft.Index) []byte {
 	v := make([]byte, 4, firstBytes)
 	v = binary.BigEndian.AppendUint16(v, recordFormat)
 	v = binary.BigEndian.AppendUint16(v, 0)
-	return checksummed(binary.BigEndian.AppendUint64(v, uint64(i)))
+	return putChecksum(binary.BigEndian.AppendUint64(v, uint64(i)))
 }
 
-// readFirst reads what encodeFirst wrote into a segment. The first of all
-// is begun without such a record.
-func readFirst(txn *badger.Txn, s *segment) (raft.Index, error) {
+// readFirstIndex returns the first index that a segment covers. Segment 1 is created without that record, and
+// then starts at index 1.
+func readFirstIndex(txn *badger.Txn, s *segment) (raft.Index, error) {
 	v, err := s.sealer.readRecord(txn, firstKey)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		if s.number == 1 {
 			return 1, nil
 		}
-		return 0, damaged("there is no record of the first entry")
+		return 0, corruptf("there is no record of the first entry")
 	}
 	if err != nil {
 		return 0, err
 	}
-	if len(v) != firstBytes || !intact(v, firstBytes) {
-		return 0, damaged("the record of the first entry has a wrong checksum")
+	if len(v) != firstBytes || !isIntact(v, firstBytes) {
+		return 0, corruptf("the record of the first entry has a wrong checksum")
 	}
 	if format := binary.BigEndian.Uint16(v[4:]); format != recordFormat {
-		return 0, newerFormat("record of the first entry", format, recordFormat)
+		return 0, newerFormatError("record of the first entry", format, recordFormat)
 	}
 	return raft.Index(binary.BigEndian.Uint64(v[8:])), nil
 }
 
-// head is what every Write leaves: the hard state and the end of the log.
+// head is the record that every write updates. It holds the hard state and the end of the log.
 type head struct {
 	hard raft.HardState
 	end  position
@@ -93,15 +92,15 @@ func (h head) encode() []byte {
 		v = binary.BigEndian.AppendUint32(v, proof.Version)
 		v = append(v, proof.Sum[:]...)
 	}
-	return checksummed(v)
+	return putChecksum(v)
 }
 
 func decodeHead(v []byte) (head, error) {
-	if !intact(v, headBytes) {
-		return head{}, damaged("the head record has a wrong checksum")
+	if !isIntact(v, headBytes) {
+		return head{}, corruptf("the head record has a wrong checksum")
 	}
 	if format := binary.BigEndian.Uint16(v[4:]); format != recordFormat {
-		return head{}, newerFormat("head record", format, recordFormat)
+		return head{}, newerFormatError("head record", format, recordFormat)
 	}
 	flags := binary.BigEndian.Uint16(v[6:])
 	if known := uint16(headParked | headProof); flags&^known != 0 {
@@ -127,14 +126,14 @@ func decodeHead(v []byte) (head, error) {
 	}, nil
 }
 
-// decodeProof reads what follows the fixed part of a head.
+// decodeProof decodes the optional proof after the fixed part of a head record.
 func decodeProof(v []byte, flags uint16) (proof raft.StateHash, err error) {
 	length := 0
 	if flags&headProof != 0 {
 		length = proofBytes
 	}
 	if len(v) != length {
-		return proof, damaged("the head record has %d bytes behind its end, expected %d", len(v), length)
+		return proof, corruptf("the head record has %d bytes behind its end, expected %d", len(v), length)
 	}
 	if length > 0 {
 		proof = raft.StateHash{Index: raft.Index(binary.BigEndian.Uint64(v)), Version: binary.BigEndian.Uint32(v[8:]), Sum: [32]byte(v[12:])}
@@ -142,19 +141,18 @@ func decodeProof(v []byte, flags uint16) (proof raft.StateHash, err error) {
 	return proof, nil
 }
 
-// newerFormat refuses a sound record that a later version has written. It is no
-// damage, so nothing is set aside for it.
-func newerFormat(what string, format, known uint16) error {
+// newerFormatError returns the error for an intact record that a later version wrote. It doesn't wrap
+// ErrDamaged, so Open doesn't discard the log because of it.
+func newerFormatError(what string, format, known uint16) error {
 	return fmt.Errorf("the %s has format %d and this program knows format %d: run a newer version", what, format, known)
 }
 
-// base is where the log begins, and the snapshots that count.
+// base is the record that says where the log begins and which snapshots are in effect.
 type base struct {
-	// at describes the state before the first entry: index, term and chain
-	// hash of the last entry that was compacted away, and the configuration
-	// that was active there. Its index is 0 while the log is complete.
+	// at describes the last compacted entry: its index, term and chain hash, and the membership at that point.
+	// Its index is 0 if the log was never compacted.
 	at raft.SnapshotMeta
-	// snapshots are at most two, the oldest first.
+	// snapshots lists at most two snapshots, oldest first.
 	snapshots []raft.SnapshotMeta
 }
 
@@ -183,27 +181,27 @@ func (b base) encode() ([]byte, error) {
 		v = binary.BigEndian.AppendUint32(v, uint32(len(data)))
 		v = append(v, data...)
 	}
-	return checksummed(v), nil
+	return putChecksum(v), nil
 }
 
 func decodeBase(v []byte) (base, error) {
-	if !intact(v, baseHeader) {
-		return base{}, damaged("the base record has a wrong checksum")
+	if !isIntact(v, baseHeader) {
+		return base{}, corruptf("the base record has a wrong checksum")
 	}
 	if format := binary.BigEndian.Uint16(v[4:]); format != recordFormat {
-		return base{}, newerFormat("base record", format, recordFormat)
+		return base{}, newerFormatError("base record", format, recordFormat)
 	}
 	count := int(binary.BigEndian.Uint16(v[6:]))
 	v = v[baseHeader:]
 	var metas []raft.SnapshotMeta
 	for range count + 1 {
 		if len(v) < 4 || uint64(len(v)-4) < uint64(binary.BigEndian.Uint32(v)) {
-			return base{}, damaged("the base record ends early")
+			return base{}, corruptf("the base record ends early")
 		}
 		n := int(binary.BigEndian.Uint32(v))
 		meta, err := wire.DecodeSnapshotMeta(v[4 : 4+n])
 		if err != nil {
-			return base{}, damaged("the base record: %v", err)
+			return base{}, corruptf("the base record: %v", err)
 		}
 		metas = append(metas, meta)
 		v = v[4+n:]

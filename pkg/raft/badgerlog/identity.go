@@ -21,7 +21,7 @@ var ErrNotFormatted = errors.New("the data directory is not formatted")
 
 // Identity identifies a member for the lifetime of its data directory.
 type Identity struct {
-	// Member is the ID that was drawn when the directory was formatted.
+	// Member is the random ID that was chosen when the directory was formatted.
 	Member raft.MemberID
 	// ClusterID names the cluster that the directory belongs to: 1 to 128
 	// bytes.
@@ -37,7 +37,7 @@ const (
 	identityFormat       = 3
 	sealedIdentityFormat = 4
 	identityTitle        = "conclave data directory, format "
-	// identityBytesMax bounds what is read of a file that claims to be one.
+	// identityBytesMax limits how much of an identity file is read.
 	identityBytesMax = 4 << 10
 
 	clusterIDBytesMax = 128
@@ -62,7 +62,7 @@ func (id Identity) Validate() error {
 func NewMemberID() raft.MemberID {
 	for {
 		var b [8]byte
-		rand.Read(b[:]) // Never fails; the program would have been stopped.
+		rand.Read(b[:]) // Never returns an error.
 		if id := raft.MemberID(binary.BigEndian.Uint64(b[:])); id != raft.NoMember {
 			return id
 		}
@@ -95,10 +95,10 @@ func Format(dir string, id Identity) error {
 	}
 	// The identity comes last: a directory that has one is complete.
 	err = errors.Join(
-		replaceFile(filepath.Join(dir, startsFile), renderStarts(0)),
+		replaceFile(filepath.Join(dir, startsFile), encodeStarts(0)),
 		formatWatermark(dir, id))
 	if err == nil {
-		err = replaceFile(filepath.Join(dir, identityFile), id.render())
+		err = replaceFile(filepath.Join(dir, identityFile), id.encode())
 	}
 	if err != nil {
 		return fmt.Errorf("format data directory %s: %w", dir, err)
@@ -112,7 +112,7 @@ func ReadIdentity(dir string) (Identity, error) {
 	path := filepath.Join(dir, identityFile)
 	data, err := readAtMost(path, identityBytesMax)
 	if errors.Is(err, os.ErrNotExist) {
-		return Identity{}, withoutIdentity(dir)
+		return Identity{}, missingIdentityError(dir)
 	}
 	if err != nil {
 		return Identity{}, fmt.Errorf("read identity of data directory %s: %w", dir, err)
@@ -131,8 +131,9 @@ var volumeEntries = []string{
 	"aquota.user", "aquota.group", ".DS_Store", ".fseventsd", ".Spotlight-V100", ".Trashes", ".TemporaryItems",
 }
 
-// withoutIdentity says what a directory without an identity file is.
-func withoutIdentity(dir string) error {
+// missingIdentityError returns the error for a directory without an identity file. It wraps ErrNotFormatted only
+// if the directory is safe to format.
+func missingIdentityError(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("read data directory: %w", err)
@@ -145,7 +146,8 @@ func withoutIdentity(dir string) error {
 			continue
 		}
 		switch e.Name() {
-		case lockFile, startsFile, startsFile + temporary, watermarkName, watermarkName + temporary, identityFile + temporary: // A Format that didn't finish.
+		// Left by an interrupted Format.
+		case lockFile, startsFile, startsFile + tempSuffix, watermarkName, watermarkName + tempSuffix, identityFile + tempSuffix:
 		default:
 			return fmt.Errorf("directory %s holds %q but no identity file, so it is not a data directory: "+
 				"name an empty directory, or restore the identity file", dir, e.Name())
@@ -154,17 +156,16 @@ func withoutIdentity(dir string) error {
 	return fmt.Errorf("%s: %w", dir, ErrNotFormatted)
 }
 
-// render returns the identity file: lines that a person can read, and the
-// checksum of all lines before it as the last.
-func (id Identity) render() []byte { return id.renderAs(identityFormat) }
+// encode returns the content of the identity file: lines of text, followed by a line with their checksum.
+func (id Identity) encode() []byte { return id.encodeAs(identityFormat) }
 
-func (id Identity) renderAs(format int) []byte {
+func (id Identity) encodeAs(format int) []byte {
 	text := fmt.Sprintf("%s%d\nmember %s\ncluster %q\nname %q\n",
 		identityTitle, format, id.Member, id.ClusterID, id.Name)
 	return fmt.Appendf(nil, "%scrc %08x\n", text, crc32.Checksum([]byte(text), castagnoli))
 }
 
-// parseIdentity reads what render wrote, and nothing else.
+// parseIdentity parses an identity file. It accepts only the exact output of encodeAs.
 func parseIdentity(text string) (Identity, error) {
 	var lines []string
 	for scanner := bufio.NewScanner(strings.NewReader(text)); scanner.Scan(); {
@@ -181,7 +182,7 @@ func parseIdentity(text string) (Identity, error) {
 	}
 	if err == nil && format < identityFormat {
 		return Identity{}, fmt.Errorf("the directory has format %d, of a version before the first release, and this program knows format %d and later: "+
-			"empty the directory to begin anew", format, identityFormat)
+			"empty the directory to start over", format, identityFormat)
 	}
 	var id Identity
 	var member string
@@ -191,9 +192,8 @@ func parseIdentity(text string) (Identity, error) {
 	if err == nil {
 		id.Member, err = raft.ParseMemberID(member)
 	}
-	// Comparing with the only bytes that render could have written verifies
-	// the checksum and everything that scanning was lenient about.
-	if err != nil || text != string(id.renderAs(format)) {
+	// Encoding again and comparing verifies the checksum, and rejects any deviation that Sscanf tolerated.
+	if err != nil || text != string(id.encodeAs(format)) {
 		return Identity{}, fmt.Errorf("%w: restore the file from a copy, or replace the member", ErrDamaged)
 	}
 	return id, nil

@@ -12,7 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-func TestAFormattedDirectoryTellsWhoseItIs(t *testing.T) {
+func TestFormatStoresIdentity(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "not", "there", "yet")
 	want := badgerlog.Identity{Member: badgerlog.NewMemberID(), ClusterID: "a \"cluster\"\n", Name: "node 0 ü"}
 	if _, err := badgerlog.ReadIdentity(dir); !errors.Is(err, badgerlog.ErrNotFormatted) {
@@ -34,7 +34,7 @@ func TestMemberIDsDiffer(t *testing.T) {
 	for range 1000 {
 		id := badgerlog.NewMemberID()
 		if seen[id] {
-			t.Fatalf("%s was drawn before, or is nobody", id)
+			t.Fatalf("%s was drawn before, or is NoMember", id)
 		}
 		seen[id] = true
 	}
@@ -142,7 +142,7 @@ func TestDirectoriesThatCannotBeFormatted(t *testing.T) {
 	if err := badgerlog.Format(foreign, identity); err == nil || !strings.Contains(err.Error(), `holds "notes"`) {
 		t.Errorf("formatting a foreign directory gave %v", err)
 	}
-	// What an interrupted Format leaves is no obstacle.
+	// Format accepts the files of an interrupted Format.
 	torn := t.TempDir()
 	if err := os.WriteFile(filepath.Join(torn, "identity.tmp"), []byte("concl"), 0o600); err != nil {
 		t.Fatal(err)
@@ -156,7 +156,7 @@ func TestDirectoriesThatCannotBeFormatted(t *testing.T) {
 	openLog(t, torn)
 }
 
-func TestOfSeveralThatFormatADirectoryAtOnceOneDoes(t *testing.T) {
+func TestConcurrentFormatSucceedsOnce(t *testing.T) {
 	for range 30 {
 		dir := filepath.Join(t.TempDir(), "data")
 		made := make(chan raft.MemberID, 8)

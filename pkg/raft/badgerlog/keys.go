@@ -22,10 +22,10 @@ func (l *Log) keyring() keyring {
 // SetKeys replaces the keys of an encrypted log. The first key seals what is written from
 // now on. The log keeps former keys until it is closed, so its files stay readable.
 func (l *Log) SetKeys(keys []diskkey.Key) error {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return err
 	}
-	defer l.leave()
+	defer l.endCall()
 	if len(keys) == 0 || len(l.keyring()) == 0 {
 		return errors.New("set keys: encryption can't be turned on or off in an open log")
 	}
@@ -51,17 +51,17 @@ func (l *Log) useFirstKey() error {
 	if err := l.failure.get(); err != nil {
 		return err
 	}
-	if err := l.mark.reseal(keys); err != nil {
+	if err := l.watermark.reseal(keys); err != nil {
 		return l.failure.set(err)
 	}
 	l.mu.Lock()
 	stale := l.sealer.fingerprint() != keys[0].Fingerprint()
-	l.long = l.long || stale
+	l.needsRotation = l.needsRotation || stale
 	l.mu.Unlock()
 	if !stale {
 		return nil
 	}
-	if err := l.tendSegments(); err != nil {
+	if err := l.maintainSegments(); err != nil {
 		l.options.Logger.Warn("can't begin a log segment with the first encryption key yet", "error", err)
 	}
 	return l.failure.get()
@@ -70,8 +70,8 @@ func (l *Log) useFirstKey() error {
 // checkKeys returns ErrKeyMissing unless the keys open the directory. It writes nothing.
 // It ignores files that it can't read, because opening the log reports those.
 func checkKeys(dir string, id Identity, keys []diskkey.Key) error {
-	found := survey{neededOnly: true}
-	found.dataDirectory(dir)
+	found := keyScan{neededOnly: true}
+	found.scanDataDirectory(dir)
 	have := diskkey.Fingerprints(keys)
 	missing := slices.DeleteFunc(found.sorted(), func(f string) bool {
 		return f == Plain || f == Unknown || slices.Contains(have, f)
@@ -90,16 +90,18 @@ func checkKeys(dir string, id Identity, keys []diskkey.Key) error {
 	return nil
 }
 
+// hasSealedFormat reports whether the identity file marks the directory as encrypted.
 func hasSealedFormat(dir string, id Identity) bool {
 	data, err := readAtMost(filepath.Join(dir, identityFile), identityBytesMax)
-	return err == nil && bytes.Equal(data, id.renderAs(sealedIdentityFormat))
+	return err == nil && bytes.Equal(data, id.encodeAs(sealedIdentityFormat))
 }
 
-// raiseFormat makes older releases refuse the directory. It precedes the first sealed
-// byte, which they would take for damage.
-func (l *Log) raiseFormat() error {
+// markEncrypted raises the format version in the identity file if the log has keys, so that older releases
+// refuse the directory. It must run before anything is encrypted, because they would mistake encrypted data for
+// corruption.
+func (l *Log) markEncrypted() error {
 	if len(l.keyring()) == 0 || hasSealedFormat(l.dir, l.identity) {
 		return nil
 	}
-	return replaceFile(filepath.Join(l.dir, identityFile), l.identity.renderAs(sealedIdentityFormat))
+	return replaceFile(filepath.Join(l.dir, identityFile), l.identity.encodeAs(sealedIdentityFormat))
 }

@@ -14,13 +14,13 @@ import (
 const (
 	// Plain means that a file is not encrypted.
 	Plain = "none"
-	// Unknown means that the part of a file that names its key is damaged.
+	// Unknown means that the part of a file that names its key is corrupt.
 	Unknown = "unknown"
 )
 
 // KeyUse says which keys the files in the data directory are sealed with.
 type KeyUse struct {
-	// Fingerprints are those of the log, the snapshots, the fork backups and the watermark, sorted.
+	// Fingerprints lists the keys that the log, the snapshots, the fork backups and the watermark use, sorted.
 	Fingerprints []string
 	// Leftovers names the set-aside directories that hold files which are not sealed
 	// with the first key. No rewrite changes them, and Open needs none of their keys.
@@ -29,30 +29,31 @@ type KeyUse struct {
 
 // KeyUse reads the label of every file, including files that are being written or removed.
 func (l *Log) KeyUse() (KeyUse, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return KeyUse{}, err
 	}
-	defer l.leave()
-	l.tending.Lock()
-	defer l.tending.Unlock()
-	var own survey
-	// A file that is renamed during a survey is missed, so that survey doesn't count.
+	defer l.endCall()
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	var own keyScan
+	// A scan misses a file that is renamed meanwhile, so retry if a file has vanished.
 	for range 5 {
-		own = survey{}
-		own.dataDirectory(l.dir)
+		own = keyScan{}
+		own.scanDataDirectory(l.dir)
 		for _, backup := range l.ForkBackups() {
-			own.snapshot(backup.Path)
+			own.scanSnapshot(backup.Path)
 		}
 		if !errors.Is(own.err, os.ErrNotExist) {
 			break
 		}
 	}
 	use := KeyUse{Fingerprints: own.sorted()}
-	// A power cut must not bring back a file whose key the user was told to drop.
-	if own.err == nil && !slices.Equal(use.Fingerprints, l.durableUse) {
+	// The user may discard any key that isn't reported. Sync the removals first, so that a power cut can't bring
+	// back a file that needs such a key.
+	if own.err == nil && !slices.Equal(use.Fingerprints, l.syncedFingerprints) {
 		own.err = l.syncRemovals()
 		if own.err == nil {
-			l.durableUse = slices.Clone(use.Fingerprints)
+			l.syncedFingerprints = slices.Clone(use.Fingerprints)
 		}
 	}
 	first := Plain
@@ -60,16 +61,16 @@ func (l *Log) KeyUse() (KeyUse, error) {
 		first = keys[0].Fingerprint()
 	}
 	for _, name := range own.list(l.dir) {
-		var aside survey
+		var aside keyScan
 		path := filepath.Join(l.dir, name)
 		switch {
 		case strings.HasPrefix(name, asidePrefix):
-			aside.log(path)
-		case strings.HasPrefix(name, beforePrefix):
-			aside.dataDirectory(path)
+			aside.scanSegments(path)
+		case strings.HasPrefix(name, preRecoveryPrefix):
+			aside.scanDataDirectory(path)
 			for _, inner := range aside.list(path) {
 				if strings.HasPrefix(inner, asidePrefix) {
-					aside.log(filepath.Join(path, inner))
+					aside.scanSegments(filepath.Join(path, inner))
 				}
 			}
 		}
@@ -84,17 +85,18 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	return use, nil
 }
 
-// survey collects the fingerprints of files. It continues after an error.
-type survey struct {
+// keyScan lists files and collects the fingerprints of their keys. It accumulates errors in err and continues.
+type keyScan struct {
 	// neededOnly skips the files that Open removes unread.
 	neededOnly bool
 	found      map[string]bool
 	err        error
 }
 
-func (s *survey) sorted() []string { return slices.Sorted(maps.Keys(s.found)) }
+func (s *keyScan) sorted() []string { return slices.Sorted(maps.Keys(s.found)) }
 
-func (s *survey) add(fingerprint string, err error) {
+// add records the result of reading one label. A corrupt label counts as Unknown.
+func (s *keyScan) add(fingerprint string, err error) {
 	if errors.Is(err, ErrDamaged) {
 		fingerprint = Unknown
 	} else if err != nil {
@@ -108,57 +110,58 @@ func (s *survey) add(fingerprint string, err error) {
 }
 
 // list returns the names in a directory.
-func (s *survey) list(dir string) (names []string) {
+func (s *keyScan) list(dir string) (names []string) {
 	entries, err := os.ReadDir(dir)
 	s.err = errors.Join(s.err, err)
 	for _, e := range entries {
-		if !s.neededOnly || filepath.Ext(e.Name()) != temporary && filepath.Ext(e.Name()) != receivedSuffix {
+		if !s.neededOnly || filepath.Ext(e.Name()) != tempSuffix && filepath.Ext(e.Name()) != receivedSuffix {
 			names = append(names, e.Name())
 		}
 	}
 	return names
 }
 
-func (s *survey) dataDirectory(dir string) {
-	s.watermark(filepath.Join(dir, watermarkName))
-	s.log(filepath.Join(dir, logDirectory))
+func (s *keyScan) scanDataDirectory(dir string) {
+	s.scanWatermark(filepath.Join(dir, watermarkName))
+	s.scanSegments(filepath.Join(dir, logDirectory))
 	for _, name := range s.list(filepath.Join(dir, snapshotDirectory)) {
-		if ext := filepath.Ext(name); ext == snapshotSuffix || ext == receivedSuffix || ext == temporary {
-			s.snapshot(filepath.Join(dir, snapshotDirectory, name))
+		if ext := filepath.Ext(name); ext == snapshotSuffix || ext == receivedSuffix || ext == tempSuffix {
+			s.scanSnapshot(filepath.Join(dir, snapshotDirectory, name))
 		}
 	}
 }
 
-// watermark skips a slot that is damaged, or torn by a concurrent write. The next
-// write replaces it.
-func (s *survey) watermark(path string) {
+// scanWatermark records the keys of both watermark slots. It skips a slot that is corrupt, or torn by a
+// concurrent write, because the next write replaces that slot.
+func (s *keyScan) scanWatermark(path string) {
 	data, err := os.ReadFile(path)
 	s.err = errors.Join(s.err, err)
 	for at := 0; at <= slotSpacing && at+slotBytes <= len(data); at += slotSpacing {
 		slot := data[at : at+slotBytes]
 		if l, ok := labelOfSlot(slot); ok {
 			s.add(l.fingerprint(), nil)
-		} else if intact(slot, slotBytes) {
+		} else if isIntact(slot, slotBytes) {
 			s.add(Plain, nil)
 		}
 	}
 }
 
-func (s *survey) log(dir string) {
+// scanSegments records the key of each segment in dir. A segment with data but no label counts as Plain.
+func (s *keyScan) scanSegments(dir string) {
 	for _, name := range s.list(dir) {
-		if _, ok := leadingNumber(name); !ok {
+		if _, ok := parseSegmentNumber(name); !ok {
 			continue
 		}
 		l, err := readLabel(filepath.Join(dir, name))
 		if !errors.Is(err, os.ErrNotExist) {
 			s.add(l.fingerprint(), err)
-		} else if slices.ContainsFunc(s.list(filepath.Join(dir, name)), func(f string) bool { return f != labelFile+temporary }) {
+		} else if slices.ContainsFunc(s.list(filepath.Join(dir, name)), func(f string) bool { return f != labelFile+tempSuffix }) {
 			s.add(Plain, nil)
 		}
 	}
 }
 
-func (s *survey) snapshot(path string) {
+func (s *keyScan) scanSnapshot(path string) {
 	f, err := os.Open(path)
 	if err != nil {
 		s.add("", err)
@@ -166,7 +169,7 @@ func (s *survey) snapshot(path string) {
 	}
 	defer f.Close()
 	switch h, err := readSnapshotHeader(f); {
-	case errors.Is(err, ErrDamaged) && filepath.Ext(path) == temporary: // Its header is being written.
+	case errors.Is(err, ErrDamaged) && filepath.Ext(path) == tempSuffix: // Its header is being written.
 	case h.label == nil:
 		s.add(Plain, err)
 	default:

@@ -36,7 +36,7 @@ func writerOptions() badgerlog.Options {
 	return options
 }
 
-func TestWhatWasSavedOutlivesKillWhileALargeWriteBeginsASegment(t *testing.T) {
+func TestSaveSurvivesKillDuringRotation(t *testing.T) {
 	for _, mode := range []string{"plain", "encrypted"} {
 		t.Run(mode, func(t *testing.T) {
 			t.Setenv(writerSmall, mode)
@@ -45,11 +45,11 @@ func TestWhatWasSavedOutlivesKillWhileALargeWriteBeginsASegment(t *testing.T) {
 	}
 }
 
-func TestWhatWasSavedOutlivesKill(t *testing.T) {
+func TestSaveSurvivesKill(t *testing.T) {
 	outlivesKill(t, 10)
 }
 
-func TestWhatWasSavedInManySegmentsOutlivesKill(t *testing.T) {
+func TestSaveSurvivesKillWithManySegments(t *testing.T) {
 	tier.Long(t)
 	t.Setenv(writerSegments, "1")
 	outlivesKill(t, 10)
@@ -106,8 +106,8 @@ func killWriter(t *testing.T, dir string) progress {
 	defer cancel()
 	cmd := exec.CommandContext(ctx, os.Args[0])
 	cmd.Env = append(os.Environ(), writerDirectory+"="+dir)
-	var complaints bytes.Buffer
-	cmd.Stderr = &complaints
+	var stderr bytes.Buffer
+	cmd.Stderr = &stderr
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -143,8 +143,8 @@ func killWriter(t *testing.T, dir string) progress {
 		}
 	}
 	_ = cmd.Wait()
-	if complaints.Len() > 0 {
-		t.Fatalf("the writer failed: %s", complaints.String())
+	if stderr.Len() > 0 {
+		t.Fatalf("the writer failed: %s", stderr.String())
 	}
 	if p.term == 0 {
 		t.Fatal("the writer reported nothing")

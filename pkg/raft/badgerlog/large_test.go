@@ -74,16 +74,16 @@ func TestAKillWithinALargeWriteLeavesItsFirstEntries(t *testing.T) {
 	}
 	last := raft.Index(10)
 	for n, dir := range append(copies, dir) {
-		t.Run(fmt.Sprint("copy ", n), func(t *testing.T) { last = goOn(t, dir, old, last) })
+		t.Run(fmt.Sprint("copy ", n), func(t *testing.T) { last = resumeAfterKill(t, dir, old, last) })
 	}
 	if last != 18 {
 		t.Errorf("the last one ended with entry %d, expected 18", last)
 	}
 }
 
-// goOn opens what a kill has left, which must go as far as what the one before it
-// left, and completes it. It returns the entry with which the log ended.
-func goOn(t *testing.T, dir string, old []raft.Entry, least raft.Index) raft.Index {
+// resumeAfterKill opens the directory that a kill left, checks that its log reaches at least index least, and
+// completes the write. It returns the last index that it found.
+func resumeAfterKill(t *testing.T, dir string, old []raft.Entry, least raft.Index) raft.Index {
 	l, err := open(dir, Options{Logger: slog.New(slog.DiscardHandler)}, smallTables)
 	if err != nil {
 		t.Fatal(err)

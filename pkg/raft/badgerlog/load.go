@@ -8,13 +8,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// load reads the records and the snapshot files, verifies them against each
-// other and against the watermark, and decides what this member holds. An
-// ErrDamaged means that nothing of these records can be used.
+// load reads the records and snapshot files, verifies them against each other and against the watermark, and
+// fills in l.state. ErrDamaged means that the whole log is unusable.
 func (l *Log) load() error {
-	found, err := l.readNewest()
+	found, err := l.readNewestBounds()
 	if err == nil && found {
-		err = l.scanSound()
+		err = l.scanValidPrefix()
 	}
 	if err != nil {
 		return err
@@ -27,11 +26,11 @@ func (l *Log) load() error {
 	if err := l.loadSnapshots(); err != nil {
 		return err
 	}
-	skipped, err := l.skipDamage()
+	skipped, err := l.skipCorruptPrefix()
 	if err != nil {
 		return err
 	}
-	if err := l.settle(found, skipped); err != nil {
+	if err := l.recoverState(found, skipped); err != nil {
 		return err
 	}
 	v := l.view.Load()
@@ -41,9 +40,10 @@ func (l *Log) load() error {
 	return nil
 }
 
-// readNewest reads the head and the base from the newest segment. The process may have
-// ended when it had made one and not written to it: then it is removed.
-func (l *Log) readNewest() (found bool, err error) {
+// readNewestBounds loads the head and base records from the newest segment, and reports whether they exist. A
+// crash during rotation can leave the newest segment empty. It is then removed, and the previous segment is
+// read.
+func (l *Log) readNewestBounds() (found bool, err error) {
 	for {
 		err = l.db.View(func(txn *badger.Txn) error {
 			found, err = l.readBounds(txn)
@@ -61,8 +61,8 @@ func (l *Log) readNewest() (found bool, err error) {
 	}
 }
 
-// readBounds reads the head and the base. There are none in a log that was
-// never written to, which holds no other record either.
+// readBounds loads the head and base records. found is false if the segment is empty. A segment with records but
+// no head is corrupt.
 func (l *Log) readBounds(txn *badger.Txn) (found bool, err error) {
 	h, b, err := readHeadAndBase(txn, l.sealer)
 	if errors.Is(err, badger.ErrKeyNotFound) {
@@ -70,14 +70,14 @@ func (l *Log) readBounds(txn *badger.Txn) (found bool, err error) {
 		defer it.Close()
 		it.Rewind()
 		if it.Valid() {
-			return false, damaged("there are records but no head record")
+			return false, corruptf("there are records but no head record")
 		}
 		return false, nil
 	}
 	if err == nil && h.end.index < b.at.Index {
-		err = damaged("the log ends with entry %d and begins after entry %d", h.end.index, b.at.Index)
+		err = corruptf("the log ends with entry %d and begins after entry %d", h.end.index, b.at.Index)
 	}
-	l.head, l.base, l.promised = h, b, h.end
+	l.head, l.base, l.recordedEnd = h, b, h.end
 	return true, err
 }
 
@@ -89,88 +89,87 @@ func readRecord(txn *badger.Txn, key []byte) ([]byte, error) {
 	return item.ValueCopy(nil)
 }
 
-// scanSound reads the log up to its end, or up to the entry before the first
-// damaged one.
-func (l *Log) scanSound() error {
-	sound, err := l.scan(l.promised.index)
+// scanValidPrefix loads the log. If it finds corruption, it loads only the verified entries before it.
+func (l *Log) scanValidPrefix() error {
+	lastVerified, err := l.scan(l.recordedEnd.index)
 	if errors.Is(err, ErrDamaged) {
-		l.options.Logger.Error("the log is damaged; keeping the entries before the damage", "kept", sound, "error", err)
-		_, err = l.scan(sound)
+		l.options.Logger.Error("the log is damaged; keeping the entries before the damage", "kept", lastVerified, "error", err)
+		_, err = l.scan(lastVerified)
 	}
 	return err
 }
 
-// skipDamage begins the log anew at its newest snapshot if it is damaged before that:
-// the snapshot holds what is missing, and the entries after it may be sound.
-func (l *Log) skipDamage() (skipped bool, err error) {
+// skipCorruptPrefix moves the log's base to the newest snapshot if the log is corrupt before that snapshot, and
+// reports whether it did. The snapshot replaces the lost entries, and the entries after it may be intact.
+func (l *Log) skipCorruptPrefix() (skipped bool, err error) {
 	newest, last := l.base.newest(), l.view.Load().last
-	if newest.Index <= last || l.promised.index <= last {
+	if newest.Index <= last || l.recordedEnd.index <= last {
 		return false, nil
 	}
 	l.base = base{at: newest, snapshots: []raft.SnapshotMeta{newest}}
-	return true, l.scanSound()
+	return true, l.scanValidPrefix()
 }
 
-// scan reads every entry from first to last and verifies it: checksum, index,
-// chain hash, and that terms never fall. What lies outside is dead; only its
-// keys are looked at. With an error it returns the last entry that is sound: the
-// one right before the damage may itself be wrong, since no hash follows it.
-func (l *Log) scan(last raft.Index) (sound raft.Index, err error) {
-	pieces, err := l.readPieces()
+// scan verifies the entries from the base to last, and publishes them as the log's view. It checks checksums,
+// indexes and chain hashes, and that terms never decrease. It marks records outside that range as obsolete
+// without reading their values. It returns the last verified index, also with an error.
+func (l *Log) scan(last raft.Index) (lastVerified raft.Index, err error) {
+	ranges, err := l.readRanges()
 	if err != nil {
 		return 0, err
 	}
 	at := l.base.at
-	s := scanner{log: l, reader: entryReader{passing: true}, next: at.Index + 1, end: l.base.position()}
+	s := scanner{log: l, reader: entryReader{reuseBuffer: true}, next: at.Index + 1, end: l.base.position()}
 	s.view = view{base: at.Index, last: at.Index, snapshots: l.base.snapshots, chains: []uint64{at.ChainHash},
 		terms: []raft.TermRun{{Term: at.Term, First: at.Index}}}
 	l.state.Memberships = nil
 	if at.Index > 0 {
 		l.state.Memberships = []raft.MembershipAt{{Index: at.MembershipIndex, Membership: at.Membership}}
 	}
-	for n, p := range pieces {
-		p.graves, s.sealer = newGraves(), p.sealer
-		s.graves, s.first, s.until = p.graves, max(p.first, at.Index+1), last
-		if n+1 < len(pieces) {
-			s.until = min(last, pieces[n+1].first-1)
+	for n, p := range ranges {
+		p.obsolete, s.sealer = newObsoleteRanges(), p.sealer
+		s.obsolete, s.first, s.until = p.obsolete, max(p.first, at.Index+1), last
+		if n+1 < len(ranges) {
+			s.until = min(last, ranges[n+1].first-1)
 		}
 		if err := p.db.View(s.read); err != nil {
-			return s.sound(), err
+			return s.lastVerified(), err
 		}
 	}
 	// Badger's iterator ends early, without an error, where it can't read.
 	if s.next != last+1 {
-		return s.sound(), damaged("entry %d is missing; the log should end with entry %d", s.next, last)
+		return s.lastVerified(), corruptf("entry %d is missing; the log should end with entry %d", s.next, last)
 	}
-	if s.end != l.promised && last == l.promised.index {
-		return s.sound(), damaged("the log up to entry %d is not the one that was written: its chain hash or its term differs", last)
+	if s.end != l.recordedEnd && last == l.recordedEnd.index {
+		return s.lastVerified(), corruptf("the log up to entry %d is not the one that was written: its chain hash or its term differs", last)
 	}
 	l.head.end = s.end
-	s.view.pieces = speakingFrom(last+1, pieces, at.Index)
+	s.view.ranges = liveRangesFrom(last+1, ranges, at.Index)
 	l.publish(&s.view)
 	return last, nil
 }
 
-// scanner is where scan stands.
+// scanner holds the progress of Log.scan.
 type scanner struct {
 	log    *Log
 	reader entryReader
-	// next is the index that must come next, and end the log before it.
+	// next is the index of the next expected entry.
 	next raft.Index
+	// end is the position of the entry before next.
 	end  position
 	view view
-	// The segment that is being read speaks for the entries from first to until, and has
-	// these graves.
-	first  raft.Index
-	until  raft.Index
-	graves *graves
-	sealer *sealer
+	// The remaining fields describe the current segment, which covers the entries from first to until.
+	first    raft.Index
+	until    raft.Index
+	obsolete *obsoleteRanges
+	sealer   *sealer
 }
 
-// sound returns the last entry that the hash in the next one has confirmed.
-func (s *scanner) sound() raft.Index { return max(s.next, s.view.base+2) - 2 }
+// lastVerified returns the last index whose chain hash the following entry has confirmed, or the base. That is
+// next-2: entry next-1 was read, but no later hash proves that it belongs to this log.
+func (s *scanner) lastVerified() raft.Index { return max(s.next, s.view.base+2) - 2 }
 
-// read reads a segment.
+// read scans all entry records of one segment.
 func (s *scanner) read(txn *badger.Txn) error {
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{entryKeyPrefix}})
 	defer it.Close()
@@ -182,46 +181,47 @@ func (s *scanner) read(txn *badger.Txn) error {
 	return nil
 }
 
+// add processes one record. A record outside the segment's range is only noted as obsolete.
 func (s *scanner) add(item *badger.Item) error {
 	i, part, ok := parseEntryKey(item.Key())
 	if !ok {
-		return damaged("there is a record with the unknown key %x", item.Key())
+		return corruptf("there is a record with the unknown key %x", item.Key())
 	}
 	if i < s.first || i > s.until {
 		if part == 0 {
-			s.graves.bury(i, i)
+			s.obsolete.markObsolete(i, i)
 		} else {
-			s.graves.parts[i] = max(part+1, s.graves.parts[i])
+			s.obsolete.parts[i] = max(part+1, s.obsolete.parts[i])
 		}
 		return nil
 	}
 	if i != s.next {
-		return damaged("entry %d is missing: the next record is of entry %d", s.next, i)
+		return corruptf("entry %d is missing: the next record is of entry %d", s.next, i)
 	}
 	complete, err := s.reader.addItem(s.sealer, i, part, item)
 	if err != nil || !complete {
 		return err
 	}
-	return s.entry()
+	return s.finishEntry()
 }
 
-// entry takes a complete entry.
-func (s *scanner) entry() error {
+// finishEntry checks that the entry just read continues the log, and appends it to the view.
+func (s *scanner) finishEntry() error {
 	e := s.reader.entry
 	if s.reader.chain != s.end.chain {
-		return damaged("entry %d follows another log: the chain hash before it differs", e.Index)
+		return corruptf("entry %d follows another log: the chain hash before it differs", e.Index)
 	}
 	if e.Term < s.end.term {
-		return damaged("entry %d of term %d follows one of term %d", e.Index, e.Term, s.end.term)
+		return corruptf("entry %d of term %d follows one of term %d", e.Index, e.Term, s.end.term)
 	}
 	if s.reader.parts > 1 {
-		s.graves.parts[e.Index] = s.reader.parts
+		s.obsolete.parts[e.Index] = s.reader.parts
 	}
 	if e.Membership != nil {
 		s.log.state.Memberships = append(s.log.state.Memberships, raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
 	}
-	s.end = position{index: e.Index, term: e.Term, chain: s.log.chain.extend(s.end.chain, &e, s.reader.data)}
-	s.view = *s.view.appended(s.view.last, []raft.Entry{e}, []uint64{s.end.chain})
+	s.end = position{index: e.Index, term: e.Term, chain: s.log.hasher.extend(s.end.chain, &e, s.reader.data)}
+	s.view = *s.view.withEntries(s.view.last, []raft.Entry{e}, []uint64{s.end.chain})
 	s.next++
 	return nil
 }

@@ -16,24 +16,24 @@ import (
 // Log is a member's durable storage. It implements replica.Storage. Only one goroutine may
 // call Save; all other methods are safe for concurrent use.
 type Log struct {
-	dir      string
-	identity Identity
-	options  Options
-	failure  *failure
-	lock     *os.File
-	mark     *watermarkFile
+	dir       string
+	identity  Identity
+	options   Options
+	failure   *failure
+	lock      *os.File
+	watermark *watermarkFile
 	// badgerOptions makes the options of each segment.
 	badgerOptions func(dir string, logger badger.Logger) badger.Options
 	// keys is replaced while mu is held.
 	keys atomic.Pointer[keyring]
 	// boot is the number of this start.
 	boot uint64
-	// state is what was found at open.
+	// state is the state that Open loaded.
 	state raft.State
 
-	// gate is held for reading by every call that uses db or files, and for
-	// writing by Close, which thereby waits for them.
-	gate      sync.RWMutex
+	// closeMu is read-locked by every call that uses Badger or files. Close write-locks it to wait for those
+	// calls.
+	closeMu   sync.RWMutex
 	closed    bool
 	closing   chan struct{}
 	closeOnce sync.Once
@@ -44,56 +44,58 @@ type Log struct {
 	// forkMu serializes changes to the fork backups.
 	forkMu sync.Mutex
 
-	// mu serializes what changes Badger; it guards the fields below.
+	// mu serializes writes to Badger. It guards the fields from segment to recordedEnd.
 	mu sync.Mutex
-	// The newest segment, to which all is written.
+	// The embedded segment is the newest, which receives all writes.
 	*segment
-	// segments are all that are open, the newest last; some may be left behind, and wait
-	// to be removed. long tells that it is time for another one.
+	// segments lists the open segments, newest last. It includes obsolete segments that await removal.
 	segments []*segment
-	long     bool
-	head     head
-	base     base
-	chain    *chainer
-	// installs counts the logs that Save replaced by a snapshot.
+	// needsRotation is set when a new segment is due.
+	needsRotation bool
+	head          head
+	base          base
+	hasher        *chainHasher
+	// installs counts the received snapshots that Save has installed or adopted. SaveSnapshot uses it to detect
+	// that its own snapshot was superseded.
 	installs uint64
-	// faulty tells that the log ends before the watermark, which is frozen
-	// until the log has caught up with it.
+	// faulty is set if the log has lost acknowledged data. The watermark's log position then stays fixed until
+	// the log has caught up with it.
 	faulty bool
-	// promised is the end of the log as the head record tells it at open.
-	promised position
+	// recordedEnd is the end of the log according to the head record at Open. A corrupt log may end earlier.
+	recordedEnd position
 
-	// view and dead are replaced while mu is held, after the batch is durable;
-	// dead is the number of entries in all graves.
+	// view is the log as readers see it. It is replaced under mu, after a batch is durable.
 	view atomic.Pointer[view]
-	dead atomic.Uint64
-	// tend tells the keeper of segments that there is something to do.
-	tend chan struct{}
-	// afterReads calls tendSoon once reads have ended, so that an idle log pages their tables out.
+	// obsoleteCount is the number of obsolete entries in the view's segments. It is updated with view.
+	obsoleteCount atomic.Uint64
+	// maintenanceDue wakes runMaintenance.
+	maintenanceDue chan struct{}
+	// afterReads calls scheduleMaintenance once reads have ended, so that an idle log pages their tables out.
 	afterReads *time.Timer
-	// tending is held while segments are added, reopened or removed.
-	tending sync.Mutex
-	// durableUse holds the fingerprints in use when KeyUse last synced. tending guards it.
-	durableUse []string
+	// maintenanceMu is held while segments are added, reopened or removed. Lock it before mu.
+	maintenanceMu sync.Mutex
+	// syncedFingerprints holds the fingerprints in use when KeyUse last synced. maintenanceMu guards it.
+	syncedFingerprints []string
 
-	// space is what Space told last, snapshotBytes the size of the newest
-	// snapshot.
-	space         atomic.Uint32
+	// space is the last result of Space.
+	space atomic.Uint32
+	// snapshotBytes is the size of the newest snapshot.
 	snapshotBytes atomic.Int64
 	// olderBytes is the size of the snapshot before the newest, 0 if unknown.
 	olderBytes atomic.Int64
-	// writtenBytes counts the unfinished snapshot files. For headroom, see Headroom.
+	// writtenBytes is the amount of data in unfinished snapshot files.
 	writtenBytes atomic.Int64
-	headroom     atomic.Int64
+	// headroom is the byte count that Headroom returns.
+	headroom atomic.Int64
 
-	// snapshotting and receiving are held while a snapshot file is written.
+	// snapshotting is held by SaveSnapshot and Trim.
 	snapshotting sync.Mutex
-	receiving    sync.Mutex
-	// readers counts the snapshots that are open.
-	readers atomic.Int64
-	// arrived holds the files of received snapshots in the order in which they came,
-	// guarded by receiving.
-	arrived []string
+	// receiving is held by ReceiveSnapshot.
+	receiving sync.Mutex
+	// snapshotReaders counts the open snapshot readers.
+	snapshotReaders atomic.Int64
+	// receivedPaths lists the files of received snapshots in order of arrival. receiving guards it.
+	receivedPaths []string
 
 	stats counters
 }
@@ -109,42 +111,42 @@ func (l *Log) Identity() Identity { return l.identity }
 // start's, and Open has made it durable.
 func (l *Log) Boot() uint64 { return l.boot }
 
-// publish makes a batch that became durable visible to readers.
+// publish makes v visible to readers, and schedules maintenance if a segment must be added or removed.
 func (l *Log) publish(v *view) {
 	l.view.Store(v)
-	var dead uint64
-	for _, p := range v.pieces {
-		dead += p.graves.count()
+	var obsolete uint64
+	for _, p := range v.ranges {
+		obsolete += p.obsolete.count()
 	}
-	l.dead.Store(dead)
-	if l.long || len(v.pieces) < len(l.segments) {
-		l.tendSoon()
+	l.obsoleteCount.Store(obsolete)
+	if l.needsRotation || len(v.ranges) < len(l.segments) {
+		l.scheduleMaintenance()
 	}
 }
 
-// tendSoon wakes the goroutine that tends the segments.
-func (l *Log) tendSoon() {
+// scheduleMaintenance wakes runMaintenance without blocking.
+func (l *Log) scheduleMaintenance() {
 	select {
-	case l.tend <- struct{}{}:
+	case l.maintenanceDue <- struct{}{}:
 	default:
 	}
 }
 
-// enter begins a call; leave must follow unless it returns an error.
-func (l *Log) enter() error {
-	l.gate.RLock()
+// beginCall holds off Close until endCall, or returns ErrClosed. Calls must not nest.
+func (l *Log) beginCall() error {
+	l.closeMu.RLock()
 	if l.closed {
-		l.gate.RUnlock()
+		l.closeMu.RUnlock()
 		return ErrClosed
 	}
 	return nil
 }
 
-func (l *Log) leave() { l.gate.RUnlock() }
+func (l *Log) endCall() { l.closeMu.RUnlock() }
 
-// closeAfterFailure bounds how long Close waits for Badger once it has failed:
-// Badger tries to flush its tables forever on a disk that refuses.
-const closeAfterFailure = 5 * time.Second
+// failedCloseTimeout limits how long Close waits for Badger after a failure. On a failing disk, Badger retries
+// its memtable flush forever.
+const failedCloseTimeout = 5 * time.Second
 
 // errStillOpen says that Badger may still write into its directory.
 var errStillOpen = errors.New("badger did not close")
@@ -156,17 +158,17 @@ func (l *Log) Close() error {
 	l.closeOnce.Do(func() {
 		close(l.closing)
 		l.background.Wait()
-		l.gate.Lock()
-		defer l.gate.Unlock()
+		l.closeMu.Lock()
+		defer l.closeMu.Unlock()
 		l.closed = true
 		l.afterReads.Stop()
 		err := l.closeBadger()
 		if failed := l.failure.get(); failed != nil {
 			err = failed
 		} else if err == nil {
-			err = l.mark.sync()
+			err = l.watermark.sync()
 		}
-		closeErr := l.mark.close()
+		closeErr := l.watermark.close()
 		if err == nil {
 			err = closeErr
 		}
@@ -181,7 +183,7 @@ func (l *Log) Close() error {
 	return l.closeErr
 }
 
-// closeBadger closes all segments, or gives up on a Badger that failed.
+// closeBadger closes all segments. If the log has failed, it returns errStillOpen after failedCloseTimeout.
 func (l *Log) closeBadger() error {
 	done := make(chan error, 1)
 	go func() {
@@ -199,7 +201,7 @@ func (l *Log) closeBadger() error {
 	select {
 	case err := <-done:
 		return err
-	case <-time.After(closeAfterFailure):
-		return fmt.Errorf("%w within %v", errStillOpen, closeAfterFailure)
+	case <-time.After(failedCloseTimeout):
+		return fmt.Errorf("%w within %v", errStillOpen, failedCloseTimeout)
 	}
 }

@@ -30,8 +30,7 @@ func Open(dir string, options Options) (*Log, error) {
 	return open(dir, options, badgerOptions)
 }
 
-// open is Open with another way to make Badger's options, for tests that want
-// small tables.
+// open implements Open. Tests pass their own badgerOptions to get small tables.
 func open(dir string, options Options, badgerOptions func(string, badger.Logger) badger.Options) (*Log, error) {
 	if err := options.Validate(); err != nil {
 		return nil, err
@@ -53,18 +52,19 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 		return nil, err
 	}
 	l := &Log{
-		dir:      dir,
-		identity: identity,
-		options:  options,
-		lock:     lock,
-		failure:  newFailure(),
-		closing:  make(chan struct{}),
-		tend:     make(chan struct{}, 1),
-		chain:    newChainer(),
+		dir:            dir,
+		identity:       identity,
+		options:        options,
+		lock:           lock,
+		failure:        newFailure(),
+		closing:        make(chan struct{}),
+		maintenanceDue: make(chan struct{}, 1),
+		hasher:         newChainHasher(),
 
 		badgerOptions: badgerOptions,
 	}
-	l.afterReads = time.AfterFunc(math.MaxInt64, l.tendSoon)
+	// The timer never fires until a read resets it.
+	l.afterReads = time.AfterFunc(math.MaxInt64, l.scheduleMaintenance)
 	l.headroom.Store(math.MaxInt64)
 	l.keys.Store(new(keyring(slices.Clone(options.Keys))))
 	l.boot, err = countStart(dir, options.StartTime)
@@ -72,7 +72,7 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 		err = l.removeRecovery()
 	}
 	if err == nil {
-		err = l.raiseFormat()
+		err = l.markEncrypted()
 	}
 	if err == nil {
 		err = l.start()
@@ -87,39 +87,40 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	return l, nil
 }
 
-// start opens the watermark and the log, and sets the log aside when nothing of
-// it can be used.
+// start opens the watermark and the log, and starts the background goroutines. It replaces an unusable log with
+// an empty one.
 func (l *Log) start() (err error) {
 	if err := makeDirectory(filepath.Join(l.dir, snapshotDirectory)); err != nil {
 		return err
 	}
 	var warning error
-	if l.mark, warning, err = openWatermark(l.dir, l.identity, l.keyring()); err != nil {
+	if l.watermark, warning, err = openWatermark(l.dir, l.identity, l.keyring()); err != nil {
 		return err
 	}
 	if warning != nil {
 		l.options.Logger.Error("one watermark slot is unusable; using the other", "error", warning)
 	}
 	err = l.openBadger()
+	// Don't move the directory while a Badger that failed to close may still write there.
 	if errors.Is(err, ErrDamaged) && !errors.Is(err, errStillOpen) {
 		if err = l.setAside(err); err == nil {
 			err = l.openBadger()
 		}
 	}
 	if err != nil {
-		return errors.Join(err, l.mark.close())
+		return errors.Join(err, l.watermark.close())
 	}
 	if err := l.useFirstKey(); err != nil {
-		return errors.Join(err, l.closeBadger(), l.mark.close())
+		return errors.Join(err, l.closeBadger(), l.watermark.close())
 	}
-	l.background.Go(l.keepWatermark)
-	l.background.Go(l.keepSegments)
-	l.afterReads.Reset(2 * readQuiet) // Every table was read.
+	l.background.Go(l.runWatermarkSync)
+	l.background.Go(l.runMaintenance)
+	l.afterReads.Reset(2 * readIdleTime) // Loading has paged in every table.
 	return nil
 }
 
-// openBadger opens all segments and reads everything. An ErrDamaged means that nothing
-// of the log can be used; what ails the machine is another error.
+// openBadger opens all segments and loads the log. ErrDamaged means that the whole log is unusable. System
+// errors, such as a full disk, don't wrap ErrDamaged.
 func (l *Log) openBadger() error {
 	dir := filepath.Join(l.dir, logDirectory)
 	if err := makeDirectory(dir); err != nil {
@@ -135,15 +136,15 @@ func (l *Log) openBadger() error {
 		}
 	}
 	if err == nil {
-		// Badger may print that it leaves a damaged table out, and go on.
+		// Badger may skip a corrupt table and only log the error.
 		if err = l.failure.get(); err != nil {
-			err = damaged("%v", err)
+			err = corruptf("%v", err)
 		} else {
 			err = l.load()
 		}
 	}
 	if err == nil {
-		err = l.failure.arm(l.options.OnFailure)
+		err = l.failure.setCallback(l.options.OnFailure)
 	}
 	if err != nil {
 		return errors.Join(err, l.closeBadger())
@@ -151,9 +152,9 @@ func (l *Log) openBadger() error {
 	return nil
 }
 
-// openOrPanic opens Badger, which trusts some of what it reads: a panic means
-// that the files hold what it never wrote.
-func openOrPanic(options badger.Options) (db *badger.DB, err error) {
+// openDB calls badger.Open and turns a panic into an error. Badger doesn't validate all that it reads, so
+// corrupt files can make it panic.
+func openDB(options badger.Options) (db *badger.DB, err error) {
 	defer func() {
 		if cause := recover(); cause != nil {
 			err = fmt.Errorf("panic: %v", cause)
@@ -162,28 +163,27 @@ func openOrPanic(options badger.Options) (db *badger.DB, err error) {
 	return badger.Open(options)
 }
 
-// withoutManifest refuses a directory whose manifest is gone: Badger would take
-// it for a new one and remove its tables.
-func withoutManifest(dir string) error {
+// checkManifest returns ErrDamaged if dir has data files but no manifest. Badger would treat the directory as
+// new and remove its tables.
+func checkManifest(dir string) error {
 	if _, err := os.Stat(filepath.Join(dir, badger.ManifestFilename)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	for _, pattern := range []string{"*.sst", "*.mem"} {
-		// The pattern is sound, so there is no error.
-		if names, _ := namesIn(dir, pattern); len(names) > 0 {
-			return damaged("badger: there is %s but no manifest", names[0])
+		// Only a malformed pattern gives an error.
+		if names, _ := globNames(dir, pattern); len(names) > 0 {
+			return corruptf("badger: there is %s but no manifest", names[0])
 		}
 	}
 	return nil
 }
 
-// removeUnborn removes write-ahead and value logs of no length. Badger makes each with
-// no length and then gives it its full one; a process that ended in between leaves one
-// that Badger refuses to open, and the whole directory with it, though nothing was
-// ever in it. Should such a file have held something, the watermark tells.
-func removeUnborn(dir string) error {
+// removeEmptyLogFiles removes Badger's zero-length write-ahead and value log files. Badger creates each file
+// empty and then extends it. A crash in between leaves an empty file, and Badger then refuses to open the
+// directory. If such a file did once hold entries, the watermark reveals the loss.
+func removeEmptyLogFiles(dir string) error {
 	for _, pattern := range []string{"*.mem", "*.vlog"} {
-		names, _ := namesIn(dir, pattern) // the pattern is sound, so there is no error
+		names, _ := globNames(dir, pattern) // Only a malformed pattern gives an error.
 		for _, name := range names {
 			path := filepath.Join(dir, name)
 			info, err := os.Stat(path)
@@ -198,20 +198,19 @@ func removeUnborn(dir string) error {
 	return nil
 }
 
-// errDirectoryTaken has Badger's words for a directory that another process holds.
-var errDirectoryTaken = errors.New("Cannot acquire directory lock") //nolint:staticcheck // not ours to spell
+// errDirectoryLocked has the text of Badger's error for a directory that another process has locked.
+var errDirectoryLocked = errors.New("Cannot acquire directory lock") //nolint:staticcheck // the capital letter is Badger's
 
-// machineErrors are failures of the machine, or of how it is set up. They say
-// nothing about what lies on the disk.
-var machineErrors = []error{
+// systemErrors lists failures of the machine or its configuration. They are not evidence of corruption.
+var systemErrors = []error{
 	unix.EACCES, unix.EPERM, unix.EROFS, unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE,
-	unix.ENOMEM, unix.EAGAIN, unix.EIO, errDirectoryTaken,
+	unix.ENOMEM, unix.EAGAIN, unix.EIO, errDirectoryLocked,
 }
 
-// ofMachine tells whether an error of Badger is one of them. Badger passes on
-// the text of an error, not the error itself.
-func ofMachine(err error) bool {
-	return slices.ContainsFunc(machineErrors, func(known error) bool {
+// isSystemError reports whether an error from Badger is one of systemErrors. It compares texts, because Badger
+// doesn't wrap errors.
+func isSystemError(err error) bool {
+	return slices.ContainsFunc(systemErrors, func(known error) bool {
 		return strings.Contains(err.Error(), known.Error())
 	})
 }

@@ -16,8 +16,7 @@ import (
 type Options struct {
 	// Logger receives events for operators. The default is slog.Default().
 	Logger *slog.Logger
-	// ClusterID, unless empty, is the cluster that the directory must belong
-	// to; another one is an error.
+	// ClusterID, unless empty, makes Open fail if the directory belongs to a different cluster.
 	ClusterID string
 	// OnFailure is called at most once, with the error that stopped the log's writes. It
 	// runs inside the failing call, so it must return at once and must not call the log.
@@ -35,17 +34,17 @@ type Options struct {
 	// segments are reopened read-only, and unread tables are paged out. Memtables are smaller
 	// while writes are small. By default, each segment keeps a memtable.
 	LowMemory bool
-	// Keys, unless empty, turn encryption on for good. The first key encrypts, and all
+	// Keys, unless empty, turn encryption on permanently. The first key encrypts, and all
 	// decrypt. Older files keep their key, or stay plain, until a rewrite: see BeginRewrite.
 	Keys []diskkey.Key
 
-	// segmentBytes, in tests, is what a segment holds before another one is begun.
+	// segmentBytes lets tests override the size at which a segment is rotated.
 	segmentBytes int64
-	// freeBytes, in tests, tells how much of a directory's disk is free.
+	// freeBytes lets tests override how free disk space is measured.
 	freeBytes func(dir string) (int64, error)
-	// watermarkTicks, in tests, tell when the watermark is to be synced.
+	// watermarkTicks lets tests trigger the background syncs of the watermark.
 	watermarkTicks <-chan time.Time
-	// StartTime, if set, raises the boot number to a floor that grows with time. A directory that is
+	// StartTime, if set, raises the boot number to a minimum that grows with time. A directory that is
 	// restored from an old copy then still gets a greater number than at any start since the copy.
 	StartTime time.Time
 	// ForRecovery opens a log that no member will run on, and so accepts a corrupt start counter.
@@ -57,10 +56,10 @@ type Options struct {
 type SaveReport struct {
 	// Sync is the time from handing the batch to Badger to its being durable.
 	Sync time.Duration
-	// Entries and Bytes count what was appended; Bytes are those of the
-	// records, without Badger's own overhead.
+	// Entries is the number of appended entries.
 	Entries int
-	Bytes   int
+	// Bytes is the size of their records, without Badger's own overhead.
+	Bytes int
 }
 
 // Validate returns an error if an option is invalid.
@@ -100,30 +99,26 @@ func (o Options) withDefaults() Options {
 	return o
 }
 
-// memTableBytes is the least size of a table in memory, and that of a table on the disk.
-// Badger copies a whole table into a file that it maps, which Go can't interrupt: the
-// longer that takes, the longer the process stands still when it collects garbage. It
-// bounds a transaction to 15 % of the size, which must hold more than a record's value.
-// Up to three tables lie in memory while the log is written to at full speed.
+// memTableBytes is the base size of a memtable, and the size of a table on disk. It is small because Badger
+// copies a whole table into a mapped file in one step that Go can't preempt, which lengthens garbage collection
+// pauses. It can't be much smaller, because Badger limits a transaction to 15 % of it, and a transaction must
+// hold the largest record. Under full write load, up to three memtables are in memory.
 const memTableBytes = 4 << 20
 
-// memTableBytesOf returns the size of a member's tables: from size to half as much
-// more. Members write the same, so with tables of one size they would all flush and
-// merge in the same second, and their cluster would stand still for it. A member's ID
-// was drawn at random.
-func memTableBytesOf(member raft.MemberID, size int64) int64 {
+// jitteredMemTableBytes returns 1 to 1.5 times size, depending on the member's random ID. All members write the
+// same entries. With equal memtables, they would all flush and compact at once, and stall the cluster.
+func jitteredMemTableBytes(member raft.MemberID, size int64) int64 {
 	return size + int64(uint64(member)%uint64(size/2))
 }
 
-// badgerOptions returns how Badger is opened in dir. Whatever isn't set here
-// has Badger's default, which is also named where it matters.
+// badgerOptions returns the Badger options for the segment in dir. Important options are set even if they equal
+// Badger's default.
 func badgerOptions(dir string, logger badger.Logger) badger.Options {
 	o := badger.DefaultOptions(dir).WithLogger(logger)
 
-	// Durability. Badger leaves syncing to wal where that can do it.
-	o = o.WithSyncWrites(!syncsMapped)
-	// There is one writer, so conflicts can't be, and looking for them costs
-	// memory for each key written.
+	// Where a file sync covers mapped writes, wal.sync provides durability more cheaply than Badger does.
+	o = o.WithSyncWrites(!syncCoversMmap)
+	// A single writer can't conflict, and conflict detection costs memory for each written key.
 	o = o.WithDetectConflicts(false)
 	// Only the newest version of a record is ever read. The head gets a new
 	// version with each Write; this lets compaction drop the others.
@@ -131,39 +126,34 @@ func badgerOptions(dir string, logger badger.Logger) badger.Options {
 	// Values stay below this threshold, so nothing is
 	// written to the value log.
 	o = o.WithValueThreshold(valueThresholdBytes)
-	// The value log stays empty, and yet a file of twice this size, all hole,
-	// is mapped and synced. This is the smallest allowed.
+	// The value log stays empty, but Badger still maps and syncs a sparse file of twice this size. Use the
+	// minimum.
 	o = o.WithValueLogFileSize(1 << 20)
-	// Verifies each table when it is opened and when it was written: a damaged
-	// one is found before it can hide a record. Blocks aren't verified again
-	// at each read since the records carry checksums of their own.
+	// Verify each table when it is opened or has been written, so that a corrupt table can't hide a record.
+	// Blocks aren't verified on each read, because records have their own checksums.
 	o = o.WithChecksumVerificationMode(options.OnTableRead)
 
-	// A table is built in memory whose pieces grow with the block that is being
-	// filled: with the default of 4 KiB, large records leave several hundred MiB
-	// of it behind. Records are read in their order, to which large blocks do
-	// no harm.
+	// The table builder reallocates a block's buffer as the block grows. With the default of 4 KiB, large
+	// records waste several hundred MiB that way. Reads are sequential, so large blocks don't slow them.
 	o = o.WithBlockSize(64 << 10)
-	// Memory, most of which an idle node never touches. Two tables wait to be
-	// flushed at most, instead of five; the free space that must be kept on
-	// the disk for them follows from this number.
+	// Let at most two memtables wait for a flush, instead of five. That saves memory, though an idle node
+	// touches little of it. spaceReserveBytes depends on this number.
 	o = o.WithMemTableSize(memTableBytes).WithNumMemtables(2)
 	// Commands are often compressed or small; without compression blocks are
 	// read from the page cache in place, and no block cache is needed.
 	o = o.WithCompression(options.None).WithBlockCacheSize(0)
 	// 0 keeps the index of each table in memory. There are few tables.
 	o = o.WithIndexCacheSize(0)
-	// Process-wide expvar counters, which nobody reads.
+	// Badger's process-wide expvar counters are unused.
 	o = o.WithMetricsEnabled(false)
 
-	// A segment has fewer tables than this when the next is begun, so none are merged,
-	// unless a member that is restarted often leaves many small ones, or no segment can
-	// be begun. Writes wait before more than 32 of them lie around.
+	// A segment is normally rotated before it has 24 level-0 tables, so Badger never compacts it. The exceptions
+	// are frequent restarts, which leave many small tables, and failed rotations. Writes stall at 32 tables.
 	o = o.WithNumLevelZeroTables(24).WithNumLevelZeroTablesStall(32)
-	// Two is the smallest number Badger accepts; a log has one busy place.
+	// Two is the fewest that Badger accepts. That is enough, because a log is only written at its end.
 	o = o.WithNumCompactors(2)
-	// The first level would be merged with all of the second, so a small one keeps merges
-	// short, though Badger merges a record once more for each level.
+	// A level-0 compaction rewrites the whole base level, so a small base level keeps compactions short. The
+	// cost is more levels, and Badger rewrites a record once for each level.
 	o = o.WithBaseTableSize(memTableBytes).WithBaseLevelSize(4 * memTableBytes)
 	return o
 }

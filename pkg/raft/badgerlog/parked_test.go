@@ -10,7 +10,7 @@ import (
 
 // A snapshot of the wrong state may be all that is left of a log, so the member must
 // know that it is parked.
-func TestTheMarkOfAParkedMemberOutlivesItsLog(t *testing.T) {
+func TestParkedFlagSurvivesLostLog(t *testing.T) {
 	dir := survivor(t)
 	l := reopened(t, dir)
 	save(t, l, raft.Write{HardState: raft.HardState{Term: 4, Vote: 2, Commit: 25, Parked: true}, HardStateChanged: true})
@@ -36,7 +36,7 @@ func TestTheMarkOfAParkedMemberOutlivesItsLog(t *testing.T) {
 func TestAWatermarkWithAnUnknownFlagIsRefused(t *testing.T) {
 	slot := encodeSlot(lostIdentity, 1, watermark{parked: true})
 	slot[slotFlags+1] |= 2
-	_, _, err := decodeSlot(checksummed(slot), lostIdentity)
+	_, _, err := decodeSlot(putChecksum(slot), lostIdentity)
 	if err == nil {
 		t.Fatal("it is read")
 	}

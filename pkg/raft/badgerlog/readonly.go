@@ -12,9 +12,9 @@ import (
 // holds only its table indexes. With Options.LowMemory, older segments are therefore
 // reopened read-only.
 
-// readQuiet is how long a segment must go unread before it is reopened or paged out. Reopening
-// blocks readers, and the Raft loop is one while a follower catches up.
-const readQuiet = 250 * time.Millisecond
+// readIdleTime is how long a segment must go unread before it is reopened or paged out. Reopening blocks
+// readers, and the Raft loop reads old segments while a follower catches up.
+const readIdleTime = 250 * time.Millisecond
 
 // viewRecords runs read in a read-only transaction.
 func (s *segment) viewRecords(read func(*badger.Txn) error) error {
@@ -25,14 +25,14 @@ func (s *segment) viewRecords(read func(*badger.Txn) error) error {
 	return s.db.View(read)
 }
 
-// busy reports whether the segment was read within readQuiet.
-func (s *segment) busy() bool {
+// wasReadRecently reports whether the segment was read within readIdleTime.
+func (s *segment) wasReadRecently() bool {
 	last := s.lastRead.Load()
-	return last != nil && time.Since(*last) < readQuiet
+	return last != nil && time.Since(*last) < readIdleTime
 }
 
-// reopen changes the mode of a segment that nobody is using. After an error, the
-// segment can only be closed.
+// reopen switches a segment between read-only and writable. The segment must not be in use. After an error, it
+// can only be closed.
 func (s *segment) reopen(readOnly bool) error {
 	if s.readOnly == readOnly {
 		return nil
@@ -46,7 +46,7 @@ func (s *segment) reopen(readOnly bool) error {
 		// This process has already verified the tables.
 		o = o.WithChecksumVerificationMode(options.NoVerification)
 	}
-	db, err := openOrPanic(o)
+	db, err := openDB(o)
 	if err != nil {
 		return err
 	}
@@ -61,15 +61,16 @@ func (s *segment) reopen(readOnly bool) error {
 	return err
 }
 
-// releaseMemtables reopens the older segments read-only. It leaves those that are
-// being read for the next call. The caller holds tending.
+// releaseMemtables reopens the older segments read-only. It skips segments that are being read, until the next
+// call. The caller holds maintenanceMu.
 func (l *Log) releaseMemtables() error {
 	if !l.options.LowMemory {
 		return nil
 	}
-	pieces := l.view.Load().pieces
-	for _, p := range pieces[:len(pieces)-1] {
-		if p.readOnly || p.busy() || l.checkFloor() != nil || !p.reopening.TryLock() {
+	ranges := l.view.Load().ranges
+	for _, p := range ranges[:len(ranges)-1] {
+		// Closing a writable Badger flushes its memtable, which needs disk space.
+		if p.readOnly || p.wasReadRecently() || l.checkReserve() != nil || !p.reopening.TryLock() {
 			continue
 		}
 		err := p.reopen(true)
@@ -81,14 +82,14 @@ func (l *Log) releaseMemtables() error {
 	return nil
 }
 
-// releaseTables frees the memory of tables that nobody is reading. Badger writes a table
-// through a mapping and keeps it, though only a lagging follower reads it again.
+// releaseTables pages out the tables of idle segments. Badger keeps a table mapped after writing it, though only
+// a lagging follower needs it again.
 func (l *Log) releaseTables() error {
 	if !l.options.LowMemory {
 		return nil
 	}
-	for _, p := range l.view.Load().pieces {
-		if !p.busy() {
+	for _, p := range l.view.Load().ranges {
+		if !p.wasReadRecently() {
 			pageOutTables(p.dir)
 		}
 	}

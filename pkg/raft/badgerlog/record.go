@@ -16,14 +16,13 @@ import (
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 const (
-	// EntryBytesMax is the largest data of one entry.
+	// EntryBytesMax is the maximum size of an entry's data.
 	EntryBytesMax = 4<<20 + 4<<10
 
 	// valueThresholdBytes is the size from which Badger would move a value to
 	// its value log. It must be less than a transaction may hold.
 	valueThresholdBytes = 600 << 10
-	// partBytesMax is the most data one record holds. It divides a full entry into nine
-	// records.
+	// partBytesMax is the maximum data in one record. A larger entry is split into parts, up to nine.
 	partBytesMax = 512 << 10
 	partsMax     = (EntryBytesMax + partBytesMax - 1) / partBytesMax
 
@@ -43,7 +42,7 @@ func entryKey(i raft.Index, part int) []byte {
 	return binary.BigEndian.AppendUint16(key, uint16(part))
 }
 
-// parseEntryKey reads what entryKey made.
+// parseEntryKey is the inverse of entryKey.
 func parseEntryKey(key []byte) (i raft.Index, part int, ok bool) {
 	if len(key) != entryKeyBytes || key[0] != entryKeyPrefix {
 		return 0, 0, false
@@ -72,12 +71,12 @@ func entryData(e *raft.Entry) ([]byte, error) {
 	return data, nil
 }
 
-// appendRecords appends the records of an entry, whose data is given apart and
-// whose chain is the hash of the log before it.
+// appendRecords encodes e as one record for each part, and appends them to records. data is the result of
+// entryData, and chain is the chain hash of the log before e.
 func appendRecords(records []record, e *raft.Entry, data []byte, chain uint64) []record {
 	parts := max(1, (len(data)+partBytesMax-1)/partBytesMax)
-	piece := data[:min(len(data), partBytesMax)]
-	v := make([]byte, 4, firstPartHeader+len(piece))
+	partData := data[:min(len(data), partBytesMax)]
+	v := make([]byte, 4, firstPartHeader+len(partData))
 	v = append(v, byte(e.Kind), 0)
 	v = binary.BigEndian.AppendUint16(v, uint16(parts))
 	v = binary.BigEndian.AppendUint64(v, uint64(e.Index))
@@ -85,24 +84,24 @@ func appendRecords(records []record, e *raft.Entry, data []byte, chain uint64) [
 	v = binary.BigEndian.AppendUint64(v, chain)
 	v = binary.BigEndian.AppendUint32(v, uint32(len(data)))
 	v = appendEnvelope(v, e)
-	records = append(records, record{entryKey(e.Index, 0), checksummed(append(v, piece...))})
+	records = append(records, record{entryKey(e.Index, 0), putChecksum(append(v, partData...))})
 	for part := 1; part < parts; part++ {
 		data = data[partBytesMax:]
-		piece = data[:min(len(data), partBytesMax)]
-		v := make([]byte, 4, nextPartHeader+len(piece))
+		partData = data[:min(len(data), partBytesMax)]
+		v := make([]byte, 4, nextPartHeader+len(partData))
 		v = binary.BigEndian.AppendUint16(v, nextPartMark)
 		v = binary.BigEndian.AppendUint16(v, uint16(part))
 		v = binary.BigEndian.AppendUint64(v, uint64(e.Index))
 		v = binary.BigEndian.AppendUint64(v, uint64(e.Term))
-		records = append(records, record{entryKey(e.Index, part), checksummed(append(v, piece...))})
+		records = append(records, record{entryKey(e.Index, part), putChecksum(append(v, partData...))})
 	}
 	return records
 }
 
-// envelopeBytes is the length of what appendEnvelope writes.
+// envelopeBytes is the size of an encoded envelope.
 const envelopeBytes = 48
 
-// appendEnvelope writes an entry's stamp and origin.
+// appendEnvelope appends an entry's envelope, which is its timestamps and origin, to v.
 func appendEnvelope(v []byte, e *raft.Entry) []byte {
 	v = binary.BigEndian.AppendUint64(v, e.TimeMillis)
 	v = binary.BigEndian.AppendUint64(v, e.ElapsedMillis)
@@ -112,7 +111,7 @@ func appendEnvelope(v []byte, e *raft.Entry) []byte {
 	return binary.BigEndian.AppendUint64(v, e.Origin.Answered)
 }
 
-// readEnvelope reads what appendEnvelope wrote.
+// readEnvelope decodes the envelope in v into e.
 func readEnvelope(e *raft.Entry, v []byte) {
 	e.TimeMillis = binary.BigEndian.Uint64(v)
 	e.ElapsedMillis = binary.BigEndian.Uint64(v[8:])
@@ -124,32 +123,32 @@ func readEnvelope(e *raft.Entry, v []byte) {
 	}
 }
 
-// checksummed fills in the checksum at the beginning of a record.
-func checksummed(value []byte) []byte {
+// putChecksum stores the CRC-32C of value[4:] in the first four bytes, and returns value.
+func putChecksum(value []byte) []byte {
 	binary.BigEndian.PutUint32(value, crc32.Checksum(value[4:], castagnoli))
 	return value
 }
 
-// intact tells whether a record is long enough and has the right checksum.
-func intact(value []byte, length int) bool {
+// isIntact reports whether value has at least length bytes and a correct checksum.
+func isIntact(value []byte, length int) bool {
 	return len(value) >= length && binary.BigEndian.Uint32(value) == crc32.Checksum(value[4:], castagnoli)
 }
 
-// entryReader puts entries together from their records, which it is given in
-// the order of their keys. It verifies each record by its checksum, index and
-// place, and all parts of an entry against the first.
+// entryReader reassembles entries from their records, which must arrive in key order. It verifies each record's
+// checksum, index and part number, and checks later parts against the first.
 type entryReader struct {
 	entry raft.Entry
-	// chain is the hash of the log before the entry, length that of its data.
-	chain  uint64
+	// chain is the chain hash of the log before the entry.
+	chain uint64
+	// length is the size of the entry's data, according to its first part.
 	length int
 	parts  int
-	// next is the number of the part that must come next; data is what the
-	// parts before it held.
+	// next is the number of the next expected part.
 	next int
+	// data accumulates the data of the parts read so far.
 	data []byte
-	// passing is set by who keeps no entry, so that the next one may take its memory.
-	passing bool
+	// reuseBuffer lets each entry overwrite the previous entry's data. Set it only if entries aren't retained.
+	reuseBuffer bool
 	// plain is the buffer for decrypted records.
 	plain []byte
 }
@@ -159,9 +158,9 @@ func (r *entryReader) addItem(s *sealer, i raft.Index, part int, item *badger.It
 	err = item.Value(func(stored []byte) (err error) {
 		value, ok := s.open(r.plain, stored, item.Key())
 		if !ok {
-			return damaged("entry %d, part %d: it fails authentication", i, part)
+			return corruptf("entry %d, part %d: it fails authentication", i, part)
 		}
-		if s != nil { // Otherwise value is Badger's memory.
+		if s != nil { // Without encryption, value is Badger's memory and must not be reused.
 			r.plain = value
 		}
 		complete, err = r.add(i, part, value)
@@ -174,12 +173,12 @@ func (r *entryReader) addItem(s *sealer, i raft.Index, part int, item *badger.It
 // entry, chain and data are valid until the next call.
 func (r *entryReader) add(i raft.Index, part int, value []byte) (complete bool, err error) {
 	if part != r.next || part > 0 && i != r.entry.Index {
-		return false, damaged("entry %d: part %d in the place of part %d", i, part, r.next)
+		return false, corruptf("entry %d: part %d in the place of part %d", i, part, r.next)
 	}
 	if part == 0 {
-		err = r.first(i, value)
+		err = r.addFirstPart(i, value)
 	} else {
-		err = r.further(i, part, value)
+		err = r.addLaterPart(i, part, value)
 	}
 	if err != nil {
 		return false, err
@@ -190,14 +189,14 @@ func (r *entryReader) add(i raft.Index, part int, value []byte) (complete bool, 
 	}
 	r.next = 0
 	if len(r.data) != r.length {
-		return false, damaged("entry %d: it holds %d bytes and says %d", i, len(r.data), r.length)
+		return false, corruptf("entry %d: it holds %d bytes, but its header says %d", i, len(r.data), r.length)
 	}
 	return true, r.finish()
 }
 
-func (r *entryReader) first(i raft.Index, value []byte) error {
-	if !intact(value, firstPartHeader) {
-		return damaged("entry %d: wrong checksum", i)
+func (r *entryReader) addFirstPart(i raft.Index, value []byte) error {
+	if !isIntact(value, firstPartHeader) {
+		return corruptf("entry %d: wrong checksum", i)
 	}
 	r.entry = raft.Entry{
 		Index: raft.Index(binary.BigEndian.Uint64(value[8:])),
@@ -209,35 +208,35 @@ func (r *entryReader) first(i raft.Index, value []byte) error {
 	r.length = int(binary.BigEndian.Uint32(value[32:]))
 	readEnvelope(&r.entry, value[36:])
 	if r.entry.Index != i {
-		return damaged("entry %d is stored in the place of entry %d", r.entry.Index, i)
+		return corruptf("entry %d is stored in the place of entry %d", r.entry.Index, i)
 	}
 	if r.length > EntryBytesMax || r.parts != max(1, (r.length+partBytesMax-1)/partBytesMax) {
-		return damaged("entry %d: %d bytes in %d parts", i, r.length, r.parts)
+		return corruptf("entry %d: %d bytes in %d parts", i, r.length, r.parts)
 	}
-	if r.passing {
+	if r.reuseBuffer {
 		r.data = r.data[:0]
 	} else {
-		r.data = make([]byte, 0, r.length) // exactly one, which the finished entry keeps
+		r.data = make([]byte, 0, r.length) // Allocate once. The finished entry owns this buffer.
 	}
 	r.data = append(r.data, value[firstPartHeader:]...)
 	return nil
 }
 
-func (r *entryReader) further(i raft.Index, part int, value []byte) error {
-	if !intact(value, nextPartHeader) {
-		return damaged("entry %d, part %d: wrong checksum", i, part)
+func (r *entryReader) addLaterPart(i raft.Index, part int, value []byte) error {
+	if !isIntact(value, nextPartHeader) {
+		return corruptf("entry %d, part %d: wrong checksum", i, part)
 	}
 	if binary.BigEndian.Uint16(value[4:]) != nextPartMark ||
 		int(binary.BigEndian.Uint16(value[6:])) != part ||
 		raft.Index(binary.BigEndian.Uint64(value[8:])) != i ||
 		raft.Term(binary.BigEndian.Uint64(value[16:])) != r.entry.Term {
-		return damaged("entry %d, part %d: it belongs to another entry", i, part)
+		return corruptf("entry %d, part %d: it belongs to another entry", i, part)
 	}
 	r.data = append(r.data, value[nextPartHeader:]...)
 	return nil
 }
 
-// finish gives the entry its data in the form in which the core knows it.
+// finish sets the entry's Data, or decodes its Membership.
 func (r *entryReader) finish() error {
 	if r.entry.Kind != raft.EntryMembership {
 		if r.length > 0 {
@@ -247,29 +246,30 @@ func (r *entryReader) finish() error {
 	}
 	m, err := wire.DecodeMembership(r.data)
 	if err != nil {
-		return damaged("entry %d: membership: %v", r.entry.Index, err)
+		return corruptf("entry %d: membership: %v", r.entry.Index, err)
 	}
 	r.entry.Membership = &m
 	return nil
 }
 
-// chainer computes the chain hash of a log: the first eight bytes of SHA-256
+// chainHasher computes the chain hash of a log: the first eight bytes of SHA-256
 // over the hash before the entry, its index, term, kind, envelope and data. Two
 // logs with the same chain hash at an index hold the same entries up to there.
-type chainer struct {
+type chainHasher struct {
 	hash hash.Hash
 }
 
-func newChainer() *chainer { return &chainer{hash: sha256.New()} }
+func newChainHasher() *chainHasher { return &chainHasher{hash: sha256.New()} }
 
-// extend returns the hash of the log after e, whose data is given apart.
-func (c *chainer) extend(chain uint64, e *raft.Entry, data []byte) uint64 {
+// extend returns the chain hash after e, given the hash before e and the result of entryData.
+func (c *chainHasher) extend(chain uint64, e *raft.Entry, data []byte) uint64 {
 	var b [25 + envelopeBytes]byte
 	binary.BigEndian.PutUint64(b[0:], chain)
 	binary.BigEndian.PutUint64(b[8:], uint64(e.Index))
 	binary.BigEndian.PutUint64(b[16:], uint64(e.Term))
 	b[24] = byte(e.Kind)
 	c.hash.Reset()
+	// This appends in place, and so fills the rest of b.
 	appendEnvelope(b[:25], e)
 	c.hash.Write(b[:])
 	c.hash.Write(data)

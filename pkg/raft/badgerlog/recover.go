@@ -12,15 +12,14 @@ import (
 )
 
 const (
-	// recoveryBuilding is a directory in which Recover builds the new one, and
-	// recoveryReady its name once it is whole.
+	// recoveryBuilding is the subdirectory in which Recover builds the new data directory.
 	recoveryBuilding = "recovery.building"
-	recoveryReady    = "recovery.ready"
-	// beforePrefix begins the name of the directory that keeps what was there
-	// before; the old cluster's ID follows. beforeMoving ends it until all is
-	// there.
-	beforePrefix = "before-recovery-"
-	beforeMoving = ".moving"
+	// recoveryReady is that subdirectory's name once it is complete.
+	recoveryReady = "recovery.ready"
+	// preRecoveryPrefix, followed by the old cluster's ID, names the subdirectory that keeps the old files.
+	preRecoveryPrefix = "before-recovery-"
+	// movingSuffix ends that name until all old files have been moved.
+	movingSuffix = ".moving"
 	// recoverBatchBytes is how much of the log is copied at a time.
 	recoverBatchBytes = 4 << 20
 )
@@ -40,18 +39,18 @@ func Recover(ctx context.Context, dir string, to Identity, options Options, fina
 	}
 	old, err := ReadIdentity(dir)
 	if err != nil {
-		// Only the swap takes the identity away, and only when all is ready.
+		// An interrupted swap leaves no identity, but a complete new directory. In that case, finish the swap.
 		ready, readyErr := ReadIdentity(filepath.Join(dir, recoveryReady))
 		if readyErr != nil || ready.ClusterID != to.ClusterID || ready.Name != to.Name {
 			return err
 		}
-		return swapLocked(dir, Identity{}, 0)
+		return lockAndSwap(dir, Identity{}, 0)
 	}
 	if old.ClusterID == to.ClusterID || old.Member == to.Member {
 		return fmt.Errorf("data directory %s is of member %s of cluster %s: a recovery makes another member of another cluster", dir, old.Member, old.ClusterID)
 	}
-	// The swap ends with this name, and could neither go on nor back.
-	before := filepath.Join(dir, beforePrefix+old.ClusterID)
+	// The swap renames a directory to this name. Check it now, because a swap that fails there can't be undone.
+	before := filepath.Join(dir, preRecoveryPrefix+old.ClusterID)
 	if _, err := os.Lstat(before); err == nil {
 		return fmt.Errorf("%s is in the way: it is from an earlier recovery; move it elsewhere", before)
 	}
@@ -66,10 +65,11 @@ func Recover(ctx context.Context, dir string, to Identity, options Options, fina
 	if err := from.Close(); err != nil {
 		return err
 	}
-	return swapLocked(dir, old, from.boot>>32)
+	// The upper half of the boot number is the start count.
+	return lockAndSwap(dir, old, from.boot>>32)
 }
 
-// rebuild writes the new directory beside the old one.
+// rebuild builds the new data directory in recoveryBuilding, and renames it to recoveryReady.
 func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.State, raft.Term) []raft.Entry) error {
 	building, ready := filepath.Join(l.dir, recoveryBuilding), filepath.Join(l.dir, recoveryReady)
 	if err := errors.Join(os.RemoveAll(building), os.RemoveAll(ready)); err != nil {
@@ -79,7 +79,7 @@ func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.St
 		return err
 	}
 	options := l.options
-	options.ClusterID, options.OnFailure, options.OnSave = "", nil, nil // those are of the old one
+	options.ClusterID, options.OnFailure, options.OnSave = "", nil, nil // These apply only to the old log.
 	to, err := Open(building, options)
 	if err != nil {
 		return err
@@ -99,7 +99,7 @@ func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.St
 
 // copyFrom copies the newest snapshot of another log, and all entries after it.
 func (l *Log) copyFrom(ctx context.Context, from *Log) error {
-	// The vote was another member's.
+	// Don't copy the vote: the old member cast it.
 	hard := raft.HardState{Term: from.state.HardState.Term}
 	next := from.state.Base + 1
 	meta, snapshot, err := from.OpenSnapshot()
@@ -121,7 +121,7 @@ func (l *Log) copyFrom(ctx context.Context, from *Log) error {
 		if err := context.Cause(ctx); err != nil {
 			return err
 		}
-		if l.Space() == raft.SpaceFull { // Badger would die of it.
+		if l.Space() == raft.SpaceFull { // Badger crashes on a full disk.
 			return fmt.Errorf("copy the entries from %d on: %w", next, ErrDiskFull)
 		}
 		entries, err := from.Entries(next, from.state.Last+1, recoverBatchBytes)
@@ -136,21 +136,21 @@ func (l *Log) copyFrom(ctx context.Context, from *Log) error {
 	return nil
 }
 
-// swapLocked puts the new directory in the place of the old one, provided that
-// the old one is still what it was, at the given number of starts; no identity
-// means that the swap was begun before.
-func swapLocked(dir string, old Identity, starts uint64) error {
+// lockAndSwap locks dir and replaces the old files with the recovered ones. It fails if the start count differs
+// from starts, because another process has then opened the log since it was copied. A zero old identity resumes
+// an interrupted swap, without that check.
+func lockAndSwap(dir string, old Identity, starts uint64) error {
 	lock, err := lockDirectory(dir)
 	if err != nil {
 		return err
 	}
 	defer lock.Close()
 	if old != (Identity{}) {
-		now, err := readStarts(filepath.Join(dir, startsFile))
+		current, err := readStarts(filepath.Join(dir, startsFile))
 		if err != nil && !errors.Is(err, ErrDamaged) { // A corrupt counter reads as 0, and lets no member start.
 			return err
 		}
-		if now != starts {
+		if current != starts {
 			return fmt.Errorf("data directory %s was used by another process meanwhile: recover it again", dir)
 		}
 	}
@@ -160,16 +160,17 @@ func swapLocked(dir string, old Identity, starts uint64) error {
 	return nil
 }
 
-// swap moves the old files aside, the identity first, and the new ones in, the
-// identity last. Each step may find itself done.
+// swap moves the old files out and the new files in. The old identity leaves first and the new identity arrives
+// last, so a mix of files can never be opened. With an empty oldCluster, swap resumes an interrupted call and
+// skips the finished steps.
 func swap(dir, oldCluster string) error {
 	ready := filepath.Join(dir, recoveryReady)
-	moving, err := namesIn(dir, beforePrefix+"*"+beforeMoving)
+	moving, err := globNames(dir, preRecoveryPrefix+"*"+movingSuffix)
 	if err != nil {
 		return err
 	}
 	if oldCluster != "" {
-		name := beforePrefix + oldCluster + beforeMoving
+		name := preRecoveryPrefix + oldCluster + movingSuffix
 		if len(moving) > 1 || len(moving) == 1 && moving[0] != name {
 			return fmt.Errorf("%s is in the way: it is from another recovery", moving[0])
 		}
@@ -184,14 +185,14 @@ func swap(dir, oldCluster string) error {
 	}
 	for _, name := range moving {
 		aside := filepath.Join(dir, name)
-		if err := moveOurs(dir, aside, ""); err != nil {
+		if err := moveDataFiles(dir, aside, ""); err != nil {
 			return err
 		}
-		if err := moveFile(aside, strings.TrimSuffix(aside, beforeMoving)); err != nil {
+		if err := moveFile(aside, strings.TrimSuffix(aside, movingSuffix)); err != nil {
 			return err
 		}
 	}
-	if err := moveOurs(ready, dir, identityFile); err != nil {
+	if err := moveDataFiles(ready, dir, identityFile); err != nil {
 		return err
 	}
 	if err := moveAcross(ready, dir, identityFile); err != nil {
@@ -200,20 +201,18 @@ func swap(dir, oldCluster string) error {
 	return errors.Join(os.RemoveAll(ready), syncDirectory(dir))
 }
 
-// removeRecovery removes what is left of a recovery that ended before its swap
-// began, or when only this was left to do. A directory with an identity needs
-// nothing of it.
+// removeRecovery removes the working directories of a recovery that was interrupted before or after its swap. A
+// data directory that has an identity doesn't need them.
 func (l *Log) removeRecovery() error {
-	// Until the directory was locked, another process may have begun the swap.
-	if now, err := ReadIdentity(l.dir); err != nil || now != l.identity {
+	// Open read the identity before it took the lock, so another process may have begun a swap in between.
+	if current, err := ReadIdentity(l.dir); err != nil || current != l.identity {
 		return errors.Join(errors.New("the directory was recovered meanwhile: start again"), err)
 	}
 	return errors.Join(os.RemoveAll(filepath.Join(l.dir, recoveryBuilding)), os.RemoveAll(filepath.Join(l.dir, recoveryReady)))
 }
 
-// moveOurs moves the files of a data directory to another one on the same disk,
-// but for one that stays.
-func moveOurs(from, to, stays string) error {
+// moveDataFiles moves a data directory's own files, apart from except, to another directory on the same disk.
+func moveDataFiles(from, to, except string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
 		return err
@@ -221,7 +220,7 @@ func moveOurs(from, to, stays string) error {
 	for _, e := range entries {
 		name := e.Name()
 		switch {
-		case name == stays:
+		case name == except:
 			continue
 		case name == identityFile, name == startsFile, name == watermarkName, name == logDirectory, name == snapshotDirectory,
 			strings.HasPrefix(name, asidePrefix):

@@ -70,8 +70,8 @@ func finalEntries(state raft.State, term raft.Term) []raft.Entry {
 	return []raft.Entry{{Index: state.Last + 1, Term: term, Kind: raft.EntryMembership, Membership: &alone}}
 }
 
-// demandRecovered checks that a directory holds the new member's log.
-func demandRecovered(t *testing.T, dir string) {
+// requireRecovered checks that a directory holds the new member's log.
+func requireRecovered(t *testing.T, dir string) {
 	t.Helper()
 	l := reopened(t, dir)
 	state := l.State()
@@ -92,7 +92,7 @@ func demandRecovered(t *testing.T, dir string) {
 	if err := l.Close(); err != nil {
 		t.Error(err)
 	}
-	if left, err := namesIn(dir, "recovery*"); err != nil || len(left) > 0 {
+	if left, err := globNames(dir, "recovery*"); err != nil || len(left) > 0 {
 		t.Errorf("there is still %v (%v)", left, err)
 	}
 }
@@ -102,9 +102,9 @@ func TestARecoveryKeepsTheLogAndSetsTheOldFilesAside(t *testing.T) {
 	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err != nil {
 		t.Fatal(err)
 	}
-	demandRecovered(t, dir)
+	requireRecovered(t, dir)
 
-	// The old directory is whole, should somebody need it.
+	// The old directory is still usable.
 	l := reopened(t, filepath.Join(dir, "before-recovery-old"))
 	if state := l.State(); l.Identity() != lostIdentity || state.Last != 30 || state.Faulty {
 		t.Errorf("aside is %v with %+v", l.Identity(), state)
@@ -145,7 +145,7 @@ func swapSteps(t *testing.T, dir string) []func() error {
 	for _, name := range names {
 		steps = append(steps, func() error { return moveAcross(dir, aside, name) })
 	}
-	steps = append(steps, func() error { return moveFile(aside, strings.TrimSuffix(aside, beforeMoving)) })
+	steps = append(steps, func() error { return moveFile(aside, strings.TrimSuffix(aside, movingSuffix)) })
 	for _, name := range append(slices.Clone(names), identityFile) {
 		steps = append(steps, func() error { return moveAcross(ready, dir, name) })
 	}
@@ -188,7 +188,7 @@ func TestARecoveryThatWasInterruptedIsFinishedByTheSameCommand(t *testing.T) {
 			t.Errorf("after %d steps: %v", made, err)
 			continue
 		}
-		demandRecovered(t, dir)
+		requireRecovered(t, dir)
 	}
 }
 
@@ -202,7 +202,7 @@ func TestTheNextStartRemovesWhatAnInterruptedRecoveryLeft(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	demandRecovered(t, dir)
+	requireRecovered(t, dir)
 }
 
 func TestADataDirectoryMayHaveAnyName(t *testing.T) {
@@ -237,7 +237,7 @@ func TestARecoveryWithoutRoomChangesNothing(t *testing.T) {
 	}
 }
 
-func TestARecoveryIsNotBegunThatCouldNotEnd(t *testing.T) {
+func TestRecoverRefusesEarlierRecoveryFiles(t *testing.T) {
 	dir := survivor(t)
 	if err := os.MkdirAll(filepath.Join(dir, "before-recovery-old", "log"), 0o700); err != nil {
 		t.Fatal(err)

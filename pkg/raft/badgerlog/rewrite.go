@@ -20,15 +20,15 @@ type Rewrite struct {
 // that includes it, and has Trim called. That removes all earlier segments and snapshots.
 // Each step is an ordinary operation of the log, so a crash between them loses nothing.
 func (l *Log) BeginRewrite() (Rewrite, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return Rewrite{}, err
 	}
-	defer l.leave()
+	defer l.endCall()
 	l.mu.Lock()
 	r := Rewrite{segment: l.number + 1}
-	l.long = true
+	l.needsRotation = true
 	l.mu.Unlock()
-	if err := l.tendSegments(); err != nil {
+	if err := l.maintainSegments(); err != nil {
 		return Rewrite{}, fmt.Errorf("begin a segment: %w", err)
 	}
 	return r, nil
@@ -37,9 +37,9 @@ func (l *Log) BeginRewrite() (Rewrite, error) {
 // Rewritten returns nil if the disk holds no segment from before the rewrite, and no
 // snapshot file from before the given index. Otherwise it names a file that remains.
 func (l *Log) Rewritten(r Rewrite, snapshot raft.Index) error {
-	var s survey
+	var s keyScan
 	for _, name := range s.list(filepath.Join(l.dir, logDirectory)) {
-		if number, ok := leadingNumber(name); ok && number < r.segment {
+		if number, ok := parseSegmentNumber(name); ok && number < r.segment {
 			return errors.New(filepath.Join(logDirectory, name) + " remains")
 		}
 	}
@@ -52,15 +52,16 @@ func (l *Log) Rewritten(r Rewrite, snapshot raft.Index) error {
 	return errors.Join(s.err, l.syncRemovals())
 }
 
-// Forgot returns nil if no segment may hold an entry up to index, and no snapshot file is
-// from before it. Otherwise it names a file that a rewrite would remove. It needs no record
-// of earlier rewrites, because each segment knows the lowest index that it ever took.
+// Forgot checks that the data up to index is gone from the disk. It returns nil if no segment may hold an entry
+// up to index, and no snapshot file is older than index. Otherwise the error names a file that a rewrite would
+// remove. It needs no record of earlier rewrites, because each segment stores the lowest index that it ever
+// covered.
 func (l *Log) Forgot(index raft.Index) error {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return err
 	}
-	defer l.leave()
-	oldest := l.view.Load().pieces[0]
+	defer l.endCall()
+	oldest := l.view.Load().ranges[0]
 	r := Rewrite{segment: oldest.number}
 	if oldest.first <= index {
 		r.segment++
@@ -68,12 +69,12 @@ func (l *Log) Forgot(index raft.Index) error {
 	return l.Rewritten(r, index)
 }
 
-// Leftovers lists the directories that hold earlier logs: damaged ones, and those from
+// Leftovers lists the directories that hold earlier logs: corrupt ones, and those from
 // before a recovery. It also lists the fork backups. No rewrite removes their values.
 func (l *Log) Leftovers() (names []string, err error) {
-	var s survey
+	var s keyScan
 	for _, name := range s.list(l.dir) {
-		if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, beforePrefix) || IsForkBackup(name) {
+		if strings.HasPrefix(name, asidePrefix) || strings.HasPrefix(name, preRecoveryPrefix) || IsForkBackup(name) {
 			names = append(names, name)
 		}
 	}
@@ -83,20 +84,20 @@ func (l *Log) Leftovers() (names []string, err error) {
 // removeAbandoned removes the segments and snapshots whose removal failed earlier. The
 // caller holds l.snapshotting.
 func (l *Log) removeAbandoned() error {
-	l.tending.Lock()
-	defer l.tending.Unlock()
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
 	l.mu.Lock()
 	oldest := l.segments[0].number
 	l.mu.Unlock()
-	var s survey
+	var s keyScan
 	var err error
 	for _, name := range s.list(filepath.Join(l.dir, logDirectory)) {
-		if number, ok := leadingNumber(name); ok && number < oldest {
+		if number, ok := parseSegmentNumber(name); ok && number < oldest {
 			err = errors.Join(err, removeSegmentFiles(filepath.Join(l.dir, logDirectory, name)))
 		}
 	}
 	for _, name := range s.list(filepath.Join(l.dir, snapshotDirectory)) {
-		if strings.HasSuffix(name, snapshotSuffix+temporary) {
+		if strings.HasSuffix(name, snapshotSuffix+tempSuffix) {
 			err = errors.Join(err, os.RemoveAll(filepath.Join(l.dir, snapshotDirectory, name)))
 		}
 	}
@@ -108,8 +109,8 @@ func (l *Log) syncRemovals() error {
 	return errors.Join(syncDirectory(filepath.Join(l.dir, logDirectory)), syncDirectory(filepath.Join(l.dir, snapshotDirectory)))
 }
 
-// leadingNumber returns the number of a segment, also of one that is being removed.
-func leadingNumber(name string) (number int, ok bool) {
+// parseSegmentNumber returns the number in a segment's directory name, which may end with tempSuffix.
+func parseSegmentNumber(name string) (number int, ok bool) {
 	n, _ := fmt.Sscanf(name, "%d", &number)
 	return number, n == 1
 }

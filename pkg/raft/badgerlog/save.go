@@ -12,10 +12,10 @@ import (
 // crash may leave a prefix of its entries. A write with nothing to store does no I/O. After
 // the first error, every call returns that error.
 func (l *Log) Save(w *raft.Write) error {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return err
 	}
-	defer l.leave()
+	defer l.endCall()
 	if err := l.failure.get(); err != nil {
 		return err
 	}
@@ -26,7 +26,7 @@ func (l *Log) Save(w *raft.Write) error {
 	defer l.mu.Unlock()
 	err := l.makeRoomFor(w.Entries)
 	if err == nil {
-		err = l.head.accepts(w.HardState)
+		err = l.head.checkHardState(w.HardState)
 	}
 	switch {
 	case err != nil:
@@ -46,16 +46,18 @@ func (l *Log) Save(w *raft.Write) error {
 // append saves a write without a snapshot.
 func (l *Log) append(w *raft.Write) error {
 	v := l.view.Load()
+	// keep is the last entry that survives the truncation, if there is one.
 	keep := position{index: v.last}
 	if w.TruncateFrom != 0 {
 		keep.index = w.TruncateFrom - 1
 	}
-	err := v.accepts(keep.index, w.Entries)
+	err := v.checkAppend(keep.index, w.Entries)
 	if err != nil {
 		return err
 	}
 	keep.term = v.term(keep.index)
 	keep.chain = v.chain(keep.index)
+	// Lower the watermark first. Otherwise a crash right after the truncation would look like lost entries.
 	if err := l.lowerWatermark(keep); err != nil {
 		return err
 	}
@@ -63,27 +65,29 @@ func (l *Log) append(w *raft.Write) error {
 	defer b.discard()
 	first := v.newest().first
 	if keep.index+1 < first {
-		// From here on the newest segment speaks for entries that older ones hold.
-		if err := b.set(firstKey, encodeFirst(keep.index+1)); err != nil {
+		// The truncation reaches into older segments, which are never written. Extend the newest segment's range
+		// downwards instead, so that it overrides their entries.
+		if err := b.set(firstKey, encodeFirstIndex(keep.index+1)); err != nil {
 			return err
 		}
-		v.bury(keep.index+1, first-1)
+		v.markObsolete(keep.index+1, first-1)
 	}
 	report, chains, err := l.addEntries(b, head{hard: w.HardState, end: keep}, w.Entries)
 	if err != nil {
 		return err
 	}
-	next := v.appended(keep.index, w.Entries, chains)
+	next := v.withEntries(keep.index, w.Entries, chains)
 	if keep.index+1 < first {
-		next.pieces = speakingFrom(keep.index+1, v.pieces, v.base)
+		next.ranges = liveRangesFrom(keep.index+1, v.ranges, v.base)
 	}
-	l.graves.bury(max(next.last+1, first), v.last)
+	// Truncated entries that no new entry has overwritten still have records.
+	l.obsolete.markObsolete(max(next.last+1, first), v.last)
 	end := position{index: next.last, term: next.term(next.last), chain: next.chain(next.last)}
 	l.head = head{hard: w.HardState, end: end}
 	if err := b.set(headKey, l.head.encode()); err != nil {
 		return err
 	}
-	if err := b.sweep(l.graves, int(b.count)); err != nil {
+	if err := b.sweep(l.obsolete, int(b.count)); err != nil {
 		return err
 	}
 	sync, err := l.commit(b)
@@ -91,23 +95,24 @@ func (l *Log) append(w *raft.Write) error {
 		return err
 	}
 	report.Sync += sync
+	// Raise the watermark only after the sync, so that it never gets ahead of the durable log.
 	if err := l.raiseWatermark(); err != nil {
 		return err
 	}
 	l.bytes += int64(report.Bytes)
-	l.long = l.long || l.bytes >= l.options.segmentBytes || l.small && l.bytes >= smallSegmentBytes
+	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes || l.small && l.bytes >= smallSegmentBytes
 	l.publish(next)
 	if l.bytes%l.dbOptions.BaseTableSize < int64(report.Bytes) { // Badger writes a table about this often.
-		l.tendSoon()
+		l.scheduleMaintenance()
 	}
-	l.stats.saved(report)
+	l.stats.recordSave(report)
 	l.options.OnSave(report)
 	return nil
 }
 
-// accepts tells whether a hard state may follow: terms only grow, and a vote is
-// given once in each (section 5.2).
-func (h head) accepts(next raft.HardState) error {
+// checkHardState returns an error if next lowers the term, or changes a vote within a term (section 5.2 of the
+// Raft paper).
+func (h head) checkHardState(next raft.HardState) error {
 	old := h.hard
 	if next.Term < old.Term || next.Term == old.Term && old.Vote != raft.NoMember && next.Vote != old.Vote {
 		return fmt.Errorf("term %d with vote %s can't follow term %d with vote %s", next.Term, next.Vote, old.Term, old.Vote)
@@ -115,11 +120,11 @@ func (h head) accepts(next raft.HardState) error {
 	return nil
 }
 
-// accepts tells whether entries may follow what remains of the log when it is
-// cut behind keep.
-func (v *view) accepts(keep raft.Index, entries []raft.Entry) error {
+// checkAppend returns an error unless keep is within the log and entries continue from it, with consecutive
+// indexes and terms that never decrease.
+func (v *view) checkAppend(keep raft.Index, entries []raft.Entry) error {
 	if keep < v.base || keep > v.last {
-		return fmt.Errorf("truncation behind entry %d of a log that holds entries after %d up to %d", keep, v.base, v.last)
+		return fmt.Errorf("truncation after entry %d of a log that holds entries after %d up to %d", keep, v.base, v.last)
 	}
 	last, term := keep, v.term(keep)
 	for i := range entries {
@@ -132,10 +137,9 @@ func (v *view) accepts(keep raft.Index, entries []raft.Entry) error {
 	return nil
 }
 
-// addEntries puts the records of entries into the batch, and returns the chain hash
-// of each. What the batch has no room for goes into another one: then the
-// first becomes durable with the given head, moved to the last entry that is whole. The
-// rest of an entry that isn't is dead until its last record has come.
+// addEntries adds the entries' records to the batch, and returns each entry's chain hash. Whenever the batch is
+// full, addEntries commits it with h advanced to the last complete entry, and continues in a new transaction. A
+// partly written entry lies past that head, so Open ignores it after a crash.
 func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveReport, chains []uint64, err error) {
 	report.Entries = len(entries)
 	chains = make([]uint64, 0, len(entries))
@@ -147,17 +151,18 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 			return report, nil, err
 		}
 		if len(data) > EntryBytesMax {
-			return report, nil, fmt.Errorf("entry %d has %d bytes, the most is %d", e.Index, len(data), EntryBytesMax)
+			return report, nil, fmt.Errorf("entry %d has %d bytes; the limit is %d", e.Index, len(data), EntryBytesMax)
 		}
 		records = appendRecords(records[:0], e, data, h.end.chain)
-		// What this entry replaces may have had more parts.
-		old := l.graves.replace(e.Index, len(records))
+		// If the overwritten entry had more parts, delete the surplus. A record without a value is a deletion.
+		old := l.obsolete.replace(e.Index, len(records))
 		for part := len(records); part < old; part++ {
 			records = append(records, record{key: entryKey(e.Index, part)})
 		}
 		for _, r := range records {
-			if !b.fits(2, len(r.key)+len(r.value)+headRecordMax) {
-				sync, err := l.turnOver(b, h)
+			// Always leave room for the head record, which every transaction includes.
+			if !b.fits(2, len(r.key)+len(r.value)+maxHeadRecordBytes) {
+				sync, err := l.commitPartial(b, h)
 				if err != nil {
 					return report, nil, err
 				}
@@ -168,14 +173,15 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 			}
 			report.Bytes += len(r.key) + len(r.value)
 		}
-		h.end = position{index: e.Index, term: e.Term, chain: l.chain.extend(h.end.chain, e, data)}
+		h.end = position{index: e.Index, term: e.Term, chain: l.hasher.extend(h.end.chain, e, data)}
 		chains = append(chains, h.end.chain)
 	}
 	return report, chains, nil
 }
 
-// turnOver makes a batch durable with a head, and begins another.
-func (l *Log) turnOver(b *batch, h head) (sync time.Duration, err error) {
+// commitPartial commits the batch with h as its head, and resets b to a new transaction.
+func (l *Log) commitPartial(b *batch, h head) (sync time.Duration, err error) {
+	// The commit index must not point to entries that a later transaction has yet to write.
 	h.hard.Commit = min(h.hard.Commit, h.end.index)
 	if err := b.set(headKey, h.encode()); err != nil {
 		return 0, err

@@ -33,6 +33,7 @@ const (
 	labelFileBytes = 8 + labelBytes
 )
 
+// label is stored unencrypted with each sealed (encrypted) file. It identifies the key and holds the salt.
 type label [labelBytes]byte
 
 func (l label) fingerprint() string { return hex.EncodeToString(l[:fingerprintBytes]) }
@@ -49,11 +50,12 @@ func (k keyring) newSealer() (*sealer, error) {
 	if _, err := hex.Decode(l[:], []byte(k[0].Fingerprint())); err != nil {
 		return nil, err
 	}
-	rand.Read(l[fingerprintBytes:]) // Never fails; the program would have been stopped.
+	rand.Read(l[fingerprintBytes:]) // Never returns an error.
 	return k.sealer(l)
 }
 
-// sealer returns the sealer of an intact label.
+// sealer derives a file's sealer from the key and salt in its label. The caller has verified the label's
+// checksum, so an unknown fingerprint means ErrKeyMissing.
 func (k keyring) sealer(l label) (*sealer, error) {
 	for _, key := range k {
 		if key.Fingerprint() != l.fingerprint() {
@@ -94,21 +96,21 @@ func (s *sealer) overhead() int {
 	return sealOverhead
 }
 
-// seal returns the bytes to store for a value. They open only with the same place.
-// It uses buffer if that has room.
-func (s *sealer) seal(buffer, value, place []byte) []byte {
+// seal encrypts value, into buffer if that is large enough. aad is the additional authenticated data, such as
+// the record's key. open needs the same aad, so a value can't be moved elsewhere.
+func (s *sealer) seal(buffer, value, aad []byte) []byte {
 	if s == nil {
 		return value
 	}
-	return s.aead.Seal(buffer[:0], nil, value, place)
+	return s.aead.Seal(buffer[:0], nil, value, aad)
 }
 
-// open reverses seal. The label has identified the key, so a failure is damage.
-func (s *sealer) open(buffer, stored, place []byte) (value []byte, ok bool) {
+// open decrypts the output of seal. The label has identified the key, so a failure means corruption.
+func (s *sealer) open(buffer, stored, aad []byte) (value []byte, ok bool) {
 	if s == nil {
 		return stored, true
 	}
-	value, err := s.aead.Open(buffer[:0], nil, stored, place)
+	value, err := s.aead.Open(buffer[:0], nil, stored, aad)
 	return value, err == nil
 }
 
@@ -120,7 +122,7 @@ func (s *sealer) readRecord(txn *badger.Txn, key []byte) ([]byte, error) {
 	}
 	value, ok := s.open(nil, stored, key)
 	if !ok {
-		return nil, damaged("the record with the key %x fails authentication", key)
+		return nil, corruptf("the record with the key %x fails authentication", key)
 	}
 	return value, nil
 }
@@ -147,7 +149,7 @@ func (k keyring) segmentSealer(dir string) (*sealer, error) {
 
 func encodeLabel(l label) []byte {
 	v := binary.BigEndian.AppendUint16(make([]byte, 4, labelFileBytes), recordFormat)
-	return checksummed(append(append(v, 0, 0), l[:]...))
+	return putChecksum(append(append(v, 0, 0), l[:]...))
 }
 
 // readLabel reads a segment's label without opening Badger, which would change its files.
@@ -157,11 +159,11 @@ func readLabel(dir string) (label, error) {
 	if err != nil {
 		return label{}, err
 	}
-	if !intact(v, labelFileBytes) {
-		return label{}, damaged("%s has a wrong checksum", path)
+	if !isIntact(v, labelFileBytes) {
+		return label{}, corruptf("%s has a wrong checksum", path)
 	}
 	if format := binary.BigEndian.Uint16(v[4:]); format != recordFormat {
-		return label{}, newerFormat("segment's label", format, recordFormat)
+		return label{}, newerFormatError("segment's label", format, recordFormat)
 	}
 	return label(v[8:]), nil
 }
@@ -169,12 +171,13 @@ func readLabel(dir string) (label, error) {
 const (
 	// sealedWatermarkFormat is the format of a slot whose chain hash is sealed.
 	sealedWatermarkFormat = 2
-	// The chain hash lies at slotChain in a plain slot. A sealed slot has zeros there,
-	// and its label and sealed hash behind the longest cluster ID.
+	// These are offsets in a watermark slot. A plain slot has its chain hash at slotChain. A sealed slot has
+	// zeros there, and stores its label and encrypted hash after the space for the cluster ID.
 	slotChain  = 40
-	slotLabel  = slotFixed + clusterIDBytesMax
+	slotLabel  = slotFixedBytes + clusterIDBytesMax
 	slotSealed = slotLabel + labelBytes
-	// slotsPerSalt keeps the random nonces of one derived key far below 2^32.
+	// slotsPerSalt is the number of slot writes between changes of salt. It keeps each derived key far below
+	// GCM's limit of 2^32 random nonces.
 	slotsPerSalt = 1 << 24
 )
 
@@ -188,18 +191,18 @@ func (s *sealer) sealSlot(v []byte) []byte {
 	binary.BigEndian.PutUint16(v[4:], sealedWatermarkFormat)
 	copy(v[slotLabel:], s.label[:])
 	copy(v[slotSealed:], s.seal(nil, chain[:], v[4:slotLabel]))
-	return checksummed(v)
+	return putChecksum(v)
 }
 
 // labelOfSlot returns the label of a slot that is intact and sealed.
 func labelOfSlot(v []byte) (l label, ok bool) {
-	if !intact(v, slotBytes) || binary.BigEndian.Uint16(v[4:]) != sealedWatermarkFormat {
+	if !isIntact(v, slotBytes) || binary.BigEndian.Uint16(v[4:]) != sealedWatermarkFormat {
 		return l, false
 	}
 	return label(v[slotLabel:]), true
 }
 
-// openSlot turns a sealed slot into a plain one, in place. It leaves any other to decodeSlot.
+// openSlot decrypts a sealed slot in place. It leaves a plain or corrupt slot unchanged, for decodeSlot.
 func (k keyring) openSlot(v []byte) error {
 	l, ok := labelOfSlot(v)
 	if !ok {
@@ -211,10 +214,10 @@ func (k keyring) openSlot(v []byte) error {
 	}
 	chain, ok := s.open(nil, v[slotSealed:slotSealed+8+sealOverhead], v[4:slotLabel])
 	if !ok {
-		return damaged("it fails authentication")
+		return corruptf("it fails authentication")
 	}
 	copy(v[slotChain:], chain)
 	binary.BigEndian.PutUint16(v[4:], watermarkFormat)
-	checksummed(v)
+	putChecksum(v)
 	return nil
 }

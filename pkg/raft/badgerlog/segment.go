@@ -17,10 +17,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// segment is a part of the log: a Badger of its own, in a directory that is named by a
-// number. All writes go to the newest. The others only lose what they hold, each all at
-// once, when the base of the log has left them behind: removing a directory costs next to
-// nothing, while deletions make Badger merge what it keeps, over and over.
+// segment is a part of the log, stored as a separate Badger database in a numbered directory. All writes go to
+// the newest segment. An older segment is removed as a whole once the log's base has passed it. Removing a
+// directory is cheap, whereas deleting keys makes Badger compact the remaining data repeatedly.
 type segment struct {
 	number int
 	dir    string
@@ -28,15 +27,15 @@ type segment struct {
 	wal    *wal
 	// sealer is nil in a plain segment.
 	sealer *sealer
-	// graves are the entries whose records are there though they count no more, bytes
-	// what it holds. Both are guarded by the log's mu.
-	graves *graves
-	bytes  int64
-	// small is set if its memtables are; see small.go. hadLargeWrite, which mu guards, keeps
-	// its successor from being small.
+	// obsolete tracks the entries that still have records here but are no longer in the log. Log.mu guards it.
+	obsolete *obsoleteRanges
+	// bytes is the approximate size of the segment's records. Log.mu guards it.
+	bytes int64
+	// small is set if the segment has small memtables; see small.go. hadLargeWrite, which Log.mu guards, keeps
+	// the next segment from being small.
 	small, hadLargeWrite bool
-	// users hold it for reading, and who closes it for writing.
-	users sync.RWMutex
+	// inUse is read-locked by readers. close write-locks it to wait for them.
+	inUse sync.RWMutex
 	// reopening guards db against reopen, which uses dbOptions and sets readOnly.
 	reopening sync.RWMutex
 	dbOptions badger.Options
@@ -44,24 +43,24 @@ type segment struct {
 	lastRead  atomic.Pointer[time.Time]
 }
 
-// piece says for which entries a segment speaks: from first up to that of the next piece.
-// What it holds beyond is dead.
-type piece struct {
+// segmentRange is a segment with the indexes that it covers: from first until the next segmentRange begins. The
+// segment's records outside that range are obsolete.
+type segmentRange struct {
 	first raft.Index
 	*segment
 }
 
 const (
-	// segmentBytes is what a segment holds before another one is begun. Its tables are
-	// too few then for Badger to merge them.
+	// segmentBytes is the size at which a segment is rotated. It then still has too few tables for Badger to
+	// compact.
 	segmentBytes = 16 * memTableBytes
-	// snapshotShare divides it: so much is enough after a snapshot. What is before will be
-	// dead with the next but one, and what comes after had better not lie beside it.
-	snapshotShare = 4
+	// snapshotRotationDivisor divides segmentBytes to give the rotation size right after a snapshot. The entries
+	// up to a snapshot become obsolete together, so later entries should go to a different segment.
+	snapshotRotationDivisor = 4
 )
 
-// segmentNumbers returns the numbers of the segments in a directory, ascending. It removes
-// what is left of those that were being removed.
+// segmentNumbers returns the numbers of the segments in dir, in ascending order. It also finishes interrupted
+// removals of segments.
 func segmentNumbers(dir string) ([]int, error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -69,7 +68,7 @@ func segmentNumbers(dir string) ([]int, error) {
 	}
 	var numbers []int
 	for _, e := range entries {
-		if filepath.Ext(e.Name()) == temporary {
+		if filepath.Ext(e.Name()) == tempSuffix {
 			if err := os.RemoveAll(filepath.Join(dir, e.Name())); err != nil {
 				return nil, err
 			}
@@ -81,17 +80,17 @@ func segmentNumbers(dir string) ([]int, error) {
 	return numbers, nil
 }
 
-// openSegment opens a segment, or makes it. An ErrDamaged means that it can't be used; what
-// ails the machine is another error. Only a new segment can be small.
+// openSegment opens or creates a segment. small applies only to a new segment, with Options.LowMemory.
+// ErrDamaged means that the segment is corrupt. System errors, such as a full disk, don't wrap ErrDamaged.
 func (l *Log) openSegment(number int, small bool) (*segment, error) {
-	s := &segment{number: number, dir: filepath.Join(l.dir, logDirectory, fmt.Sprintf("%08d", number)), graves: newGraves()}
-	_, absent := os.Stat(s.dir)
-	s.small = small && l.options.LowMemory && errors.Is(absent, os.ErrNotExist)
+	s := &segment{number: number, dir: filepath.Join(l.dir, logDirectory, fmt.Sprintf("%08d", number)), obsolete: newObsoleteRanges()}
+	_, statErr := os.Stat(s.dir)
+	s.small = small && l.options.LowMemory && errors.Is(statErr, os.ErrNotExist)
 	if err := makeDirectory(s.dir); err != nil {
 		return nil, err
 	}
 	options := l.badgerOptions(s.dir, badgerLogger{logger: l.options.Logger, failure: l.failure})
-	options.MemTableSize = memTableBytesOf(l.identity.Member, options.MemTableSize)
+	options.MemTableSize = jitteredMemTableBytes(l.identity.Member, options.MemTableSize)
 	if l.options.LowMemory {
 		options.NumMemtables = 1
 		// Badger's table builder keeps every copy of a block that outgrows its size. With
@@ -102,15 +101,15 @@ func (l *Log) openSegment(number int, small bool) (*segment, error) {
 		options = withSmallTables(options, l.identity.Member)
 	}
 	s.dbOptions = options
-	if err := errors.Join(withoutManifest(s.dir), removeUnborn(s.dir), verifyTables(options)); err != nil {
+	if err := errors.Join(checkManifest(s.dir), removeEmptyLogFiles(s.dir), verifyTables(options)); err != nil {
 		return nil, err
 	}
 	var err error
 	if s.sealer, err = l.keyring().segmentSealer(s.dir); err != nil {
 		return nil, err
 	}
-	if s.db, err = openOrPanic(options); err != nil && !ofMachine(err) {
-		return nil, damaged("badger: %v", err)
+	if s.db, err = openDB(options); err != nil && !isSystemError(err) {
+		return nil, corruptf("badger: %v", err)
 	}
 	if err != nil {
 		return nil, err
@@ -124,14 +123,14 @@ func (l *Log) openSegment(number int, small bool) (*segment, error) {
 	return s, nil
 }
 
-// close waits for those who read, and closes Badger.
+// close waits for the segment's readers, and closes Badger.
 func (s *segment) close() error {
-	s.users.Lock() // for good: nobody may use it any more
+	s.inUse.Lock() // Never unlocked, so that pinView can't pin a closed segment.
 	s.wal.close()
 	return s.db.Close()
 }
 
-// remove closes a segment and removes it. What a crash leaves of it has no number.
+// remove closes a segment and deletes its files.
 func (s *segment) remove() error {
 	if err := s.close(); err != nil {
 		return err
@@ -141,98 +140,101 @@ func (s *segment) remove() error {
 
 // removeSegmentFiles removes a closed segment, or what remains of one.
 func removeSegmentFiles(dir string) error {
-	if filepath.Ext(dir) == temporary {
+	if filepath.Ext(dir) == tempSuffix {
 		return os.RemoveAll(dir)
 	}
-	if err := moveFile(dir, dir+temporary); err != nil {
+	// Rename first, so that Open can't mistake a half-removed directory for a segment after a crash.
+	if err := moveFile(dir, dir+tempSuffix); err != nil {
 		return err
 	}
-	return os.RemoveAll(dir + temporary)
+	return os.RemoveAll(dir + tempSuffix)
 }
 
-// hold returns what readers may rely on, and keeps its segments open until release is
-// called.
-func (l *Log) hold() (v *view, release func()) {
+// pinView returns the current view, and keeps its segments open until release is called.
+func (l *Log) pinView() (v *view, release func()) {
 	for {
 		v := l.view.Load()
-		held := 0
-		for held < len(v.pieces) && v.pieces[held].users.TryRLock() {
-			held++
+		pinned := 0
+		for pinned < len(v.ranges) && v.ranges[pinned].inUse.TryRLock() {
+			pinned++
 		}
 		release := func() {
-			for _, p := range v.pieces[:held] {
-				p.users.RUnlock()
+			for _, p := range v.ranges[:pinned] {
+				p.inUse.RUnlock()
 			}
-			l.afterReads.Reset(2 * readQuiet)
+			l.afterReads.Reset(2 * readIdleTime)
 		}
-		if held == len(v.pieces) {
+		if pinned == len(v.ranges) {
 			return v, release
 		}
-		// Somebody closes one. There was a view without it before that.
+		// A segment is being closed. A view without it was published before that, so retry with the newer view.
 		release()
 	}
 }
 
-// piece returns the piece that speaks for an entry, and the last entry for which it does.
-func (v *view) piece(i raft.Index) (p piece, last raft.Index) {
-	n := len(v.pieces) - 1
+// rangeAt returns the segment range that covers index i, and the last index of that range.
+func (v *view) rangeAt(i raft.Index) (p segmentRange, last raft.Index) {
+	n := len(v.ranges) - 1
 	last = v.last
-	for ; n > 0 && v.pieces[n].first > i; n-- {
-		last = v.pieces[n].first - 1
+	for ; n > 0 && v.ranges[n].first > i; n-- {
+		last = v.ranges[n].first - 1
 	}
-	return v.pieces[n], last
+	return v.ranges[n], last
 }
 
-// bury notes that the entries from first to last, none of which is dead yet, are dead.
-func (v *view) bury(first, last raft.Index) {
-	for n, p := range v.pieces {
+// markObsolete marks the entries from first to last as obsolete in the segments that cover them. None of them
+// may be obsolete already.
+func (v *view) markObsolete(first, last raft.Index) {
+	for n, p := range v.ranges {
 		end := last
-		if n+1 < len(v.pieces) {
-			end = min(last, v.pieces[n+1].first-1)
+		if n+1 < len(v.ranges) {
+			end = min(last, v.ranges[n+1].first-1)
 		}
-		p.graves.bury(max(first, p.first), end)
+		p.obsolete.markObsolete(max(first, p.first), end)
 	}
 }
 
-// speaking returns the pieces that have something to say of a log after base. Each speaks up
-// to where one that is newer begins; the newest always has a say.
-func speaking(pieces []piece, base raft.Index) []piece {
-	var some []piece
+// liveRanges returns the ranges that cover at least one index after base, and always the newest range. A range
+// ends where any newer range begins. For example, if ranges begin at 1, 100 and (after a truncation) 80, the
+// second covers nothing.
+func liveRanges(ranges []segmentRange, base raft.Index) []segmentRange {
+	var live []segmentRange
 	end := raft.Index(math.MaxUint64)
-	for _, p := range slices.Backward(pieces) {
-		if len(some) == 0 || max(p.first, base+1) < end {
-			some = append(some, p)
+	for _, p := range slices.Backward(ranges) {
+		if len(live) == 0 || max(p.first, base+1) < end {
+			live = append(live, p)
 		}
 		end = min(end, p.first)
 	}
-	slices.Reverse(some)
-	return some
+	slices.Reverse(live)
+	return live
 }
 
-// speakingFrom returns the same once the newest speaks for all entries from i on.
-func speakingFrom(i raft.Index, pieces []piece, base raft.Index) []piece {
-	pieces = slices.Clone(pieces)
-	newest := &pieces[len(pieces)-1]
+// liveRangesFrom is like liveRanges, but first extends the newest range to cover all indexes from i on.
+func liveRangesFrom(i raft.Index, ranges []segmentRange, base raft.Index) []segmentRange {
+	ranges = slices.Clone(ranges)
+	newest := &ranges[len(ranges)-1]
 	newest.first = min(newest.first, i)
-	return speaking(pieces, base)
+	return liveRanges(ranges, base)
 }
 
-// readPieces finds out for which entries the segments speak.
-func (l *Log) readPieces() ([]piece, error) {
-	pieces := make([]piece, len(l.segments))
+// readRanges reads each segment's first index, and returns the live ranges.
+func (l *Log) readRanges() ([]segmentRange, error) {
+	ranges := make([]segmentRange, len(l.segments))
 	for n, s := range l.segments {
-		pieces[n].segment = s
+		ranges[n].segment = s
 		if err := s.db.View(func(txn *badger.Txn) (err error) {
-			pieces[n].first, err = readFirst(txn, s)
+			ranges[n].first, err = readFirstIndex(txn, s)
 			return err
 		}); err != nil {
 			return nil, fmt.Errorf("segment %d: %w", s.number, err)
 		}
 	}
-	return speaking(pieces, l.base.at.Index), nil
+	return liveRanges(ranges, l.base.at.Index), nil
 }
 
-// addSegment opens a segment to which all is written from now on.
+// addSegment opens a segment during Open, and makes it the newest. With Options.LowMemory, it first reopens the
+// previous segment read-only.
 func (l *Log) addSegment(number int) error {
 	if l.segment != nil {
 		if err := l.reopen(l.options.LowMemory); err != nil {
@@ -246,20 +248,20 @@ func (l *Log) addSegment(number int) error {
 	return err
 }
 
-// retryInterval is the pause after a segment could not be begun or removed.
+// retryInterval is the delay after segment maintenance has failed.
 const retryInterval = 10 * time.Second
 
-// keepSegments begins and removes segments until the log is closed or has failed.
-func (l *Log) keepSegments() {
+// runMaintenance calls maintainSegments on request, until the log is closed or has failed.
+func (l *Log) runMaintenance() {
 	for {
 		select {
 		case <-l.closing:
 			return
 		case <-l.failure.done:
 			return
-		case <-l.tend:
+		case <-l.maintenanceDue:
 		}
-		err := l.tendSegments()
+		err := l.maintainSegments()
 		if err == nil {
 			continue
 		}
@@ -272,12 +274,12 @@ func (l *Log) keepSegments() {
 	}
 }
 
-// tendSegments removes, adds, reopens and pages out segments as needed. A new segment may leave
+// maintainSegments removes, adds, reopens and pages out segments as needed. A new segment may leave
 // its predecessor without live entries, so removal runs twice.
-func (l *Log) tendSegments() error {
-	l.tending.Lock()
-	defer l.tending.Unlock()
-	for _, step := range []func() error{l.removeSilent, l.extend, l.removeSilent, l.releaseMemtables, l.releaseTables} {
+func (l *Log) maintainSegments() error {
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	for _, step := range []func() error{l.removeObsoleteSegments, l.rotateIfNeeded, l.removeObsoleteSegments, l.releaseMemtables, l.releaseTables} {
 		if err := step(); err != nil {
 			return err
 		}
@@ -285,51 +287,51 @@ func (l *Log) tendSegments() error {
 	return nil
 }
 
-// removeSilent removes the segments that have nothing more to say.
-func (l *Log) removeSilent() error {
+// removeObsoleteSegments removes the segments that the current view no longer uses.
+func (l *Log) removeObsoleteSegments() error {
 	l.mu.Lock()
-	pieces := l.view.Load().pieces
-	var silent []*segment
+	ranges := l.view.Load().ranges
+	var obsolete []*segment
 	l.segments = slices.DeleteFunc(l.segments, func(s *segment) bool {
-		speaks := slices.ContainsFunc(pieces, func(p piece) bool { return p.segment == s })
-		if !speaks {
-			silent = append(silent, s)
+		isLive := slices.ContainsFunc(ranges, func(p segmentRange) bool { return p.segment == s })
+		if !isLive {
+			obsolete = append(obsolete, s)
 		}
-		return !speaks
+		return !isLive
 	})
 	l.mu.Unlock()
 	var err error
-	for _, s := range silent {
+	for _, s := range obsolete {
 		err = errors.Join(err, s.remove())
 	}
 	return err
 }
 
-// extend begins another segment if it is time.
-func (l *Log) extend() error {
+// rotateIfNeeded begins a new segment if needsRotation is set.
+func (l *Log) rotateIfNeeded() error {
 	l.mu.Lock()
-	long := l.long
+	needsRotation := l.needsRotation
 	l.mu.Unlock()
-	if !long {
+	if !needsRotation {
 		return nil
 	}
-	if err := l.checkFloor(); err != nil {
+	if err := l.checkReserve(); err != nil {
 		return err
 	}
 	return l.beginSegment()
 }
 
-// beginSegment makes a segment, to which all is written from then on. The caller holds tending.
+// beginSegment creates a segment and directs all further writes to it. The caller holds maintenanceMu.
 func (l *Log) beginSegment() error {
 	l.mu.Lock()
 	number, small := l.number+1, !l.hadLargeWrite && len(l.segments) < smallSegmentsMax
 	l.mu.Unlock()
-	// Small writes go on meanwhile.
+	// Open Badger without holding mu, so that writes to the current segment can continue.
 	s, err := l.openSegment(number, small)
 	if err != nil {
 		return err
 	}
-	if err := s.wal.takeRoom(); err != nil {
+	if err := s.wal.preallocate(); err != nil {
 		return errors.Join(err, s.close())
 	}
 	l.mu.Lock()
@@ -338,9 +340,10 @@ func (l *Log) beginSegment() error {
 		return errors.Join(err, s.close())
 	}
 	v := *l.view.Load()
-	v.pieces = append(slices.Clip(v.pieces), piece{first: v.last + 1, segment: s})
-	l.segment, l.segments, l.long = s, append(l.segments, s), false
-	if err := l.rewrite(&v, l.base, l.head); err != nil {
+	v.ranges = append(slices.Clip(v.ranges), segmentRange{first: v.last + 1, segment: s})
+	l.segment, l.segments, l.needsRotation = s, append(l.segments, s), false
+	// Open reads the head and base only from the newest segment, so copy them there.
+	if err := l.writeBounds(&v, l.base, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("begin a segment: %w", err))
 	}
 	return nil

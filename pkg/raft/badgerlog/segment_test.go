@@ -19,13 +19,13 @@ func beginSegment(t *testing.T, l *Log) {
 	t.Helper()
 	l.mu.Lock()
 	number := l.number
-	l.long = true
+	l.needsRotation = true
 	l.mu.Unlock()
-	l.tend <- struct{}{}
+	l.maintenanceDue <- struct{}{}
 	awaitSegments(t, l, func() bool { return l.number > number })
 }
 
-// awaitSegments waits for the keeper of segments.
+// awaitSegments waits until background maintenance has made done true.
 func awaitSegments(t *testing.T, l *Log, done func() bool) {
 	t.Helper()
 	for end := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
@@ -44,7 +44,7 @@ func awaitSegments(t *testing.T, l *Log, done func() bool) {
 // segmentsOf names the directories of a log's segments.
 func segmentsOf(t *testing.T, l *Log) string {
 	t.Helper()
-	names, err := namesIn(filepath.Join(l.dir, logDirectory), "*")
+	names, err := globNames(filepath.Join(l.dir, logDirectory), "*")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -101,7 +101,7 @@ func TestALogIsReadAcrossItsSegments(t *testing.T) {
 	expectLog(t, l, commands(1, 1, 30, 50))
 }
 
-// The newest segment then speaks for entries that older ones hold as well.
+// After the truncation, the newest segment covers indexes for which older segments still have records.
 func TestALogIsCutBeforeItsNewestSegment(t *testing.T) {
 	for _, c := range []struct {
 		from     raft.Index
@@ -117,7 +117,7 @@ func TestALogIsCutBeforeItsNewestSegment(t *testing.T) {
 	}
 }
 
-func TestASegmentGoesWhenTheLogBeginsAfterIt(t *testing.T) {
+func TestCompactedSegmentIsRemoved(t *testing.T) {
 	l := segmented(t)
 	for _, c := range []struct {
 		snapshot raft.Index
@@ -163,15 +163,15 @@ func TestSegmentsThatWereBeingMadeOrRemovedAreNoDamage(t *testing.T) {
 			return os.CopyFS(filepath.Join(log, "00000004"), os.DirFS(filepath.Join(other.dir, logDirectory, "00000001")))
 		},
 		"some files of one that was removed": func() error {
-			return os.CopyFS(filepath.Join(log, "00000002"+temporary), os.DirFS(filepath.Join(log, "00000002")))
+			return os.CopyFS(filepath.Join(log, "00000002"+tempSuffix), os.DirFS(filepath.Join(log, "00000002")))
 		},
 	} {
 		if err := make(); err != nil {
 			t.Fatal(err)
 		}
-		l, said := reopenSmall(t, l.dir)
+		l, logged := reopenSmall(t, l.dir)
 		if state := l.State(); state.Faulty || state.Last != 30 || len(l.SetAside()) > 0 {
-			t.Errorf("beside %s the log ends with entry %d, faulty %t: %s", what, state.Last, state.Faulty, said)
+			t.Errorf("beside %s the log ends with entry %d, faulty %t: %s", what, state.Last, state.Faulty, logged)
 		}
 		if got := segmentsOf(t, l); got != "1 2 3" {
 			t.Errorf("beside %s there were the segments %s", what, got)
@@ -182,7 +182,7 @@ func TestSegmentsThatWereBeingMadeOrRemovedAreNoDamage(t *testing.T) {
 
 // Badger makes its files one after the other, the manifest first, and each with no length
 // and then full of zeros.
-func TestASegmentOfWhichSomeFilesWereMadeIsNoDamage(t *testing.T) {
+func TestOpenToleratesPartlyCreatedSegment(t *testing.T) {
 	other := openSmall(t, Options{})
 	made := filepath.Join(t.TempDir(), "made")
 	copyFiles(t, filepath.Join(other.dir, logDirectory, "00000001"), made)
@@ -205,9 +205,9 @@ func TestASegmentOfWhichSomeFilesWereMadeIsNoDamage(t *testing.T) {
 			if err := os.WriteFile(filepath.Join(begun, last), make([]byte, zeros), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			l, said := reopenSmall(t, l.dir)
+			l, logged := reopenSmall(t, l.dir)
 			if state := l.State(); state.Faulty || state.Last != 30 || len(l.SetAside()) > 0 {
-				t.Errorf("beside a segment that ends with %d zeros of %s the log ends with entry %d, faulty %t: %s", zeros, last, state.Last, state.Faulty, said)
+				t.Errorf("beside a segment that ends with %d zeros of %s the log ends with entry %d, faulty %t: %s", zeros, last, state.Last, state.Faulty, logged)
 			}
 			if err := l.Close(); err != nil {
 				t.Fatal(err)
@@ -226,11 +226,11 @@ func TestALostSegmentMakesAFaultyMember(t *testing.T) {
 		if err := os.RemoveAll(filepath.Join(l.dir, logDirectory, lost)); err != nil {
 			t.Fatal(err)
 		}
-		l, said := reopenSmall(t, l.dir)
+		l, logged := reopenSmall(t, l.dir)
 		state := l.State()
 		if !state.Faulty || state.Last != last || state.Watermark != (raft.LogPosition{Index: 30, Term: 1}) {
 			t.Errorf("without segment %s the log ends with entry %d, expected %d; faulty %t, watermark %+v: %s",
-				lost, state.Last, last, state.Faulty, state.Watermark, said)
+				lost, state.Last, last, state.Faulty, state.Watermark, logged)
 		}
 		save(t, l, raft.Write{HardState: raft.HardState{Term: 1}, Entries: commands(1, last+1, 30, 50)})
 		expectLog(t, l, commands(1, 1, 30, 50))
@@ -261,7 +261,7 @@ func TestOneFlippedByteNeverShortensALogOfSegmentsUnseen(t *testing.T) {
 }
 
 // The directory holds what the log needs and little more, though nothing is merged.
-func TestALogThatIsWrittenToForLongTakesLittleMoreThanItHolds(t *testing.T) {
+func TestDiskUsageStaysBounded(t *testing.T) {
 	tier.Long(t)
 	const cycle = 4 << 20
 	l := openSmall(t, Options{segmentBytes: 6 << 20})
@@ -278,7 +278,7 @@ func TestALogThatIsWrittenToForLongTakesLittleMoreThanItHolds(t *testing.T) {
 		}
 		l.mu.Unlock()
 	}
-	awaitSegments(t, l, func() bool { return !l.long && len(l.segments) == len(l.view.Load().pieces) })
+	awaitSegments(t, l, func() bool { return !l.needsRotation && len(l.segments) == len(l.view.Load().ranges) })
 	s, err := l.Stats()
 	if err != nil {
 		t.Fatal(err)
@@ -298,7 +298,7 @@ func saveSnapshot(t *testing.T, l *Log, at raft.Index) {
 	}
 }
 
-func TestANewerSegmentSpeaksForWhatOlderOnesHold(t *testing.T) {
+func TestNewerSegmentOverridesOlder(t *testing.T) {
 	for _, c := range []struct {
 		firsts []raft.Index
 		base   raft.Index
@@ -315,12 +315,12 @@ func TestANewerSegmentSpeaksForWhatOlderOnesHold(t *testing.T) {
 		{[]raft.Index{1, 11, 11}, 0, "1 11"},
 		{[]raft.Index{5, 1}, 0, "1"},
 	} {
-		var pieces []piece
+		var ranges []segmentRange
 		for _, first := range c.firsts {
-			pieces = append(pieces, piece{first: first})
+			ranges = append(ranges, segmentRange{first: first})
 		}
 		var got []string
-		for _, p := range speaking(pieces, c.base) {
+		for _, p := range liveRanges(ranges, c.base) {
 			got = append(got, fmt.Sprint(p.first))
 		}
 		if got := strings.Join(got, " "); got != c.want {

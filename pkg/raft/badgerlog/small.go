@@ -15,18 +15,22 @@ import (
 // treats every segment that it finds as normal. Nothing on disk tells the two kinds apart.
 const (
 	smallTableBytes = memTableBytes / 4
-	// smallSegmentBytes gives as many tables as a normal segment has.
+	// smallSegmentBytes is the rotation size of a small segment. It gives as many tables as a normal segment
+	// has.
 	smallSegmentBytes = segmentBytes / 4
-	// smallEntryBytes fits a transaction, which takes 15 % of a memtable, beside a head record.
+	// smallEntryBytes is the largest entry for a small segment. Together with a head record, it fits into one
+	// transaction, which is limited to 15 % of a memtable.
 	smallEntryBytes = smallTableBytes / 8
-	// smallWriteBytes takes at most four transactions, each with a sync.
+	// smallWriteBytes is the largest write for a small segment. It takes at most four transactions, each with a
+	// sync.
 	smallWriteBytes = smallTableBytes / 2
-	// smallSegmentsMax ends small segments in a long log, because each table is an open file.
+	// smallSegmentsMax is the segment count from which new segments are normal, because each table is an open
+	// file.
 	smallSegmentsMax = 16
 )
 
 func withSmallTables(o badger.Options, member raft.MemberID) badger.Options {
-	return o.WithMemTableSize(memTableBytesOf(member, smallTableBytes)).WithBaseTableSize(smallTableBytes).
+	return o.WithMemTableSize(jitteredMemTableBytes(member, smallTableBytes)).WithBaseTableSize(smallTableBytes).
 		WithBlockSize(2 * smallEntryBytes).WithValueThreshold(smallTableBytes * 15 / 100)
 }
 
@@ -48,6 +52,8 @@ func (l *Log) makeRoomFor(entries []raft.Entry) error {
 	if fitSmallSegment(entries) {
 		return nil
 	}
+	// A concurrent rotation may add another small segment while mu is released. So flag whichever segment is the
+	// newest, and check again.
 	for l.hadLargeWrite = true; l.small; l.hadLargeWrite = true {
 		l.mu.Unlock()
 		err := l.leaveSmallSegment()
@@ -59,12 +65,13 @@ func (l *Log) makeRoomFor(entries []raft.Entry) error {
 	return nil
 }
 
+// leaveSmallSegment begins a new segment if the newest is still small.
 func (l *Log) leaveSmallSegment() error {
-	l.tending.Lock()
-	defer l.tending.Unlock()
-	if !l.small { // Only a holder of tending replaces the newest segment.
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	if !l.small { // Safe without mu: replacing the newest segment requires maintenanceMu.
 		return nil
 	}
-	defer l.tendSoon()
+	defer l.scheduleMaintenance()
 	return l.beginSegment()
 }

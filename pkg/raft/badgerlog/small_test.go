@@ -82,7 +82,7 @@ func TestALargeWriteWithoutASegmentStopsTheLogAndLosesNothing(t *testing.T) {
 	expectLog(t, l, entries)
 }
 
-func TestLargeWritesTruncateSmallSegmentsBesideReadersAndTending(t *testing.T) {
+func TestLargeWritesTruncateDuringReadsAndMaintenance(t *testing.T) {
 	l := openSmall(t, Options{LowMemory: true})
 	entries := commands(0, 1, 1, 100)
 	save(t, l, raft.Write{Entries: entries})

@@ -36,10 +36,10 @@ func (l *Log) snapshotPath(meta raft.SnapshotMeta, suffix string) string {
 // has installed a newer snapshot meanwhile, this one is dropped without an error. A failure
 // to write the file leaves the log unchanged. A failure to compact stops the log.
 func (l *Log) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (first raft.Index, err error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return 0, err
 	}
-	defer l.leave()
+	defer l.endCall()
 	if !l.snapshotting.TryLock() {
 		return 0, ErrSnapshotRunning
 	}
@@ -59,12 +59,12 @@ func (l *Log) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) 
 	}
 	l.removeReplaced()
 	l.snapshotBytes.Store(size)
-	l.stats.snapshot(time.Since(start), size)
+	l.stats.recordSnapshot(time.Since(start), size)
 	return l.view.Load().base + 1, nil
 }
 
-// beginSnapshot returns the chain hash of the log at a snapshot that is about
-// to be taken, and how many were installed before.
+// beginSnapshot checks meta against the log. It returns the chain hash at meta.Index, and the current value of
+// l.installs for compact.
 func (l *Log) beginSnapshot(meta raft.SnapshotMeta) (chain, installs uint64, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -82,10 +82,10 @@ func (l *Log) beginSnapshot(meta raft.SnapshotMeta) (chain, installs uint64, err
 	return v.chain(meta.Index), l.installs, nil
 }
 
-// writeSnapshot makes a whole and durable snapshot file.
+// writeSnapshot writes a snapshot file atomically and durably, and returns its size.
 func (l *Log) writeSnapshot(meta raft.SnapshotMeta, suffix string, write func(io.Writer) error) (size int64, err error) {
 	path := l.snapshotPath(meta, suffix)
-	w, err := createSnapshot(path+temporary, l.identity.ClusterID, l.keyring(), meta, l.mayGoOn)
+	w, err := createSnapshot(path+tempSuffix, l.identity.ClusterID, l.keyring(), meta, l.checkSnapshotAbort)
 	if err != nil {
 		return 0, err
 	}
@@ -96,7 +96,7 @@ func (l *Log) writeSnapshot(meta raft.SnapshotMeta, suffix string, write func(io
 		}
 		l.writtenBytes.Add(-int64(w.bytes))
 	}()
-	w.wrote = func(bytes int) bool {
+	w.onChunk = func(bytes int) bool {
 		l.writtenBytes.Add(int64(bytes))
 		_, tight := l.Headroom()
 		return tight
@@ -109,17 +109,17 @@ func (l *Log) writeSnapshot(meta raft.SnapshotMeta, suffix string, write func(io
 		return 0, err
 	}
 	if suffix == receivedSuffix {
-		// What came over the network is read back before it may count.
-		if _, _, err := verifySnapshot(path+temporary, l.identity.ClusterID, l.keyring()); err != nil {
+		// Read a received snapshot back and verify it before it can be installed.
+		if _, _, err := verifySnapshot(path+tempSuffix, l.identity.ClusterID, l.keyring()); err != nil {
 			return 0, err
 		}
 	}
-	return size, moveFile(path+temporary, path)
+	return size, moveFile(path+tempSuffix, path)
 }
 
-// compact makes a snapshot whose file is durable count, and moves the base of
-// the log to the snapshot before it. If another log was installed since the
-// snapshot was begun, it is no state of this log and is dropped.
+// compact adds a snapshot, whose file is durable, to the base record, and moves the log's base to the previous
+// snapshot. It does nothing if Save has installed or adopted a snapshot since beginSnapshot, because the new
+// snapshot then describes a replaced state.
 func (l *Log) compact(meta raft.SnapshotMeta, installs uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -134,9 +134,9 @@ func (l *Log) compact(meta raft.SnapshotMeta, installs uint64) error {
 		next.at = older
 		next.snapshots = []raft.SnapshotMeta{older, meta}
 	}
-	l.view.Load().bury(l.base.at.Index+1, next.at.Index)
-	l.long = l.long || l.bytes >= l.options.segmentBytes/snapshotShare
-	if err := l.rewrite(l.view.Load(), next, l.head); err != nil {
+	l.view.Load().markObsolete(l.base.at.Index+1, next.at.Index)
+	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes/snapshotRotationDivisor
+	if err := l.writeBounds(l.view.Load(), next, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("compact to %d: %w", next.at.Index, err))
 	}
 	return nil
@@ -153,27 +153,28 @@ func (l *Log) install(w *raft.Write) error {
 	}
 	next := base{at: meta, snapshots: []raft.SnapshotMeta{meta}}
 	if meta.Index <= max(l.base.at.Index, l.head.hard.Commit) {
-		// Only a forked log loses committed entries. It may share none with the new log.
+		// Committed entries are only replaced if this log has forked from the cluster's. The old and new logs
+		// may then share no entry, so reset the watermark's position.
 		if err := l.lowerWatermark(position{}); err != nil {
 			return err
 		}
 	}
-	if !next.position().covers(l.head.end) {
-		// A crash must find the watermark in both logs, the old and the new.
+	if !next.position().isUpToDate(l.head.end) {
+		// The new log is less up to date than the old one. A crash may leave either log, so lower the watermark
+		// to a position that both have reached.
 		if err := l.lowerWatermark(l.base.position()); err != nil {
 			return err
 		}
 	}
 	l.installs++
-	l.view.Load().bury(l.base.at.Index+1, l.head.end.index)
+	l.view.Load().markObsolete(l.base.at.Index+1, l.head.end.index)
 	if err := l.rebase(next, head{hard: w.HardState, end: next.position()}); err != nil {
 		return err
 	}
 	return l.raiseWatermark()
 }
 
-// adopt saves a write that puts a received snapshot in the place of all others and
-// leaves the log after it.
+// adopt saves a write that replaces all snapshots with a received snapshot, and keeps the entries after it.
 func (l *Log) adopt(w *raft.Write) error {
 	meta, err := l.receivedSnapshot(w)
 	if err != nil {
@@ -184,13 +185,13 @@ func (l *Log) adopt(w *raft.Write) error {
 		return fmt.Errorf("a snapshot at %d of term %d can't be adopted by a log from %d to %d", meta.Index, meta.Term, v.base, v.last)
 	}
 	if v.chain(meta.Index) != meta.ChainHash {
-		return damaged("the snapshot at %d is of another log: the chain hash differs", meta.Index)
+		return corruptf("the snapshot at %d is of another log: the chain hash differs", meta.Index)
 	}
 	if err := l.moveReceived(meta); err != nil {
 		return err
 	}
 	l.installs++
-	l.view.Load().bury(l.base.at.Index+1, meta.Index)
+	l.view.Load().markObsolete(l.base.at.Index+1, meta.Index)
 	next := base{at: meta, snapshots: []raft.SnapshotMeta{meta}}
 	if err := l.rebase(next, head{hard: w.HardState, end: l.head.end}); err != nil {
 		return err
@@ -198,7 +199,7 @@ func (l *Log) adopt(w *raft.Write) error {
 	return l.raiseWatermark()
 }
 
-// receivedSnapshot returns what the file of a received snapshot says of itself.
+// receivedSnapshot returns the metadata from the file of w's received snapshot, and records the file's size.
 func (l *Log) receivedSnapshot(w *raft.Write) (raft.SnapshotMeta, error) {
 	if w.TruncateFrom != 0 || len(w.Entries) > 0 {
 		return raft.SnapshotMeta{}, errors.New("a write with a snapshot and entries")
@@ -216,40 +217,41 @@ func (l *Log) receivedSnapshot(w *raft.Write) (raft.SnapshotMeta, error) {
 	return r.meta, nil
 }
 
-// moveReceived gives a received snapshot the name of one that counts.
+// moveReceived renames a received snapshot's file to the name of an installed snapshot.
 func (l *Log) moveReceived(meta raft.SnapshotMeta) error {
 	return moveFile(l.snapshotPath(meta, receivedSuffix), l.snapshotPath(meta, snapshotSuffix))
 }
 
-// rebase moves the base and the head in one batch, then removes the snapshot
-// files that don't count any more.
+// rebase writes the base and the head in one batch, then removes the snapshot files that the base no longer
+// lists.
 func (l *Log) rebase(next base, h head) error {
-	if err := l.rewrite(l.view.Load(), next, h); err != nil {
+	if err := l.writeBounds(l.view.Load(), next, h); err != nil {
 		return err
 	}
 	l.removeSnapshots(snapshotSuffix)
 	return nil
 }
 
-// rewrite writes the base and the head to the newest segment of a view.
-func (l *Log) rewrite(v *view, next base, h head) error {
+// writeBounds commits the base, first-index and head records to the newest segment in one batch. It then
+// publishes v with the new bounds.
+func (l *Log) writeBounds(v *view, next base, h head) error {
 	value, err := next.encode()
 	if err != nil {
 		return err
 	}
-	v = v.rebased(next, h.end.index)
+	v = v.withBase(next, h.end.index)
 	b := l.newBatch()
 	defer b.txn.Discard()
 	if err := b.set(baseKey, value); err != nil {
 		return err
 	}
-	if err := b.set(firstKey, encodeFirst(v.newest().first)); err != nil {
+	if err := b.set(firstKey, encodeFirstIndex(v.newest().first)); err != nil {
 		return err
 	}
 	if err := b.set(headKey, h.encode()); err != nil {
 		return err
 	}
-	if err := b.sweep(l.graves, int(b.count)); err != nil {
+	if err := b.sweep(l.obsolete, int(b.count)); err != nil {
 		return err
 	}
 	if _, err := l.commit(b); err != nil {
@@ -263,41 +265,41 @@ func (l *Log) rewrite(v *view, next base, h head) error {
 // OpenSnapshot opens the newest snapshot, or returns ErrNoSnapshot. The reader verifies the
 // data, and stays usable until it is closed, whatever happens to the log.
 func (l *Log) OpenSnapshot() (raft.SnapshotMeta, io.ReadCloser, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return raft.SnapshotMeta{}, nil, err
 	}
-	defer l.leave()
+	defer l.endCall()
 	return l.openNewest()
 }
 
-// openNewest is OpenSnapshot for those who have entered already: who enters twice
-// waits for a Close that waits for him.
+// openNewest is OpenSnapshot for callers that have already called beginCall. A nested beginCall would deadlock
+// with a waiting Close.
 func (l *Log) openNewest() (raft.SnapshotMeta, io.ReadCloser, error) {
-	l.readers.Add(1)
-	release := sync.OnceFunc(func() { l.readers.Add(-1) })
+	// Count the reader before opening the file, so that removeReplaced can't truncate it in between.
+	l.snapshotReaders.Add(1)
+	release := sync.OnceFunc(func() { l.snapshotReaders.Add(-1) })
 	r, err := l.findNewest()
 	if err != nil {
 		release()
 		return raft.SnapshotMeta{}, nil, err
 	}
-	return r.meta, heldSnapshot{r, release}, nil
+	return r.meta, pinnedSnapshot{r, release}, nil
 }
 
-// heldSnapshot is a snapshot whose file stays whole until it is closed.
-type heldSnapshot struct {
+// pinnedSnapshot is a snapshot reader that keeps removeReplaced from truncating its file until Close.
+type pinnedSnapshot struct {
 	*snapshotReader
 	release func()
 }
 
 // Close releases the file.
-func (s heldSnapshot) Close() error {
+func (s pinnedSnapshot) Close() error {
 	defer s.release()
 	return s.snapshotReader.Close()
 }
 
 func (l *Log) findNewest() (r *snapshotReader, err error) {
-	// A snapshot that is replaced right now may be gone from the disk before
-	// it is opened; the next look finds the newer one.
+	// A concurrent snapshot may replace the file before it is opened. A retry finds the newer file.
 	for range 3 {
 		snapshots := l.view.Load().snapshots
 		if len(snapshots) == 0 {
@@ -319,10 +321,10 @@ func (l *Log) findNewest() (r *snapshotReader, err error) {
 // log keeps the last maxReceived snapshots, so a new one doesn't evict one that is about to
 // be installed. Close waits for a running Read of r.
 func (l *Log) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotMeta, r io.Reader) error {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return err
 	}
-	defer l.leave()
+	defer l.endCall()
 	if !l.receiving.TryLock() {
 		return ErrSnapshotRunning
 	}
@@ -338,29 +340,28 @@ func (l *Log) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotMeta, r io.
 		return fmt.Errorf("receive snapshot at %d: %w", meta.Index, err)
 	}
 	l.pruneReceived(l.snapshotPath(meta, receivedSuffix))
-	l.stats.received()
+	l.stats.recordReceived()
 	return nil
 }
 
-// maxReceived is how many received snapshots wait to be installed at a time. Most
-// of them never are, because they came too late to say anything new.
+// maxReceived is the number of received snapshots that may await installation. Most are never installed, because
+// they were outdated on arrival.
 const maxReceived = 4
 
-// pruneReceived notes that a received snapshot has arrived, and removes all but the
-// last ones. What counts is when they came: the leader of a later term may send an
-// older snapshot than the one before it did.
-func (l *Log) pruneReceived(arrived string) {
-	l.arrived = slices.DeleteFunc(l.arrived, func(name string) bool { return name == arrived })
-	l.arrived = append(l.arrived, arrived)
-	for len(l.arrived) > maxReceived {
-		if err := os.Remove(l.arrived[0]); !errors.Is(err, os.ErrNotExist) { // it may be installed
-			l.warnOfRemoval(err)
+// pruneReceived records a received snapshot's path, and removes all but the last maxReceived files. It goes by
+// arrival instead of index, because a new leader may send an older snapshot than its predecessor did.
+func (l *Log) pruneReceived(path string) {
+	l.receivedPaths = slices.DeleteFunc(l.receivedPaths, func(name string) bool { return name == path })
+	l.receivedPaths = append(l.receivedPaths, path)
+	for len(l.receivedPaths) > maxReceived {
+		if err := os.Remove(l.receivedPaths[0]); !errors.Is(err, os.ErrNotExist) { // An installed snapshot was renamed.
+			l.logRemovalError(err)
 		}
-		l.arrived = l.arrived[1:]
+		l.receivedPaths = l.receivedPaths[1:]
 	}
 }
 
-// contextReader ends a stream when nobody waits for it any more.
+// contextReader is a reader that fails once its context is done.
 type contextReader struct {
 	ctx context.Context
 	r   io.Reader
@@ -373,16 +374,15 @@ func (c contextReader) Read(p []byte) (int, error) {
 	return c.r.Read(p)
 }
 
-// loadSnapshots looks at the snapshot files once the records are known. The
-// newest must be whole. If it isn't, the one before it takes its place: the log
-// still holds everything after that one.
+// loadSnapshots verifies the newest snapshot in the base record, and removes unreferenced files. If that
+// snapshot is corrupt or missing, it falls back to the previous one, after which the log still has all entries.
 func (l *Log) loadSnapshots() error {
 	for len(l.base.snapshots) > 0 {
 		newest := l.base.newest()
 		meta, size, err := verifySnapshot(l.snapshotPath(newest, snapshotSuffix), l.identity.ClusterID, l.keyring())
 		l.snapshotBytes.Store(size)
 		if err == nil && meta.ChainHash != newest.ChainHash {
-			err = damaged("it is not the one that was written")
+			err = corruptf("it is not the one that was written")
 		}
 		if err == nil {
 			break
@@ -391,9 +391,9 @@ func (l *Log) loadSnapshots() error {
 			return err
 		}
 		l.base.snapshots = l.base.snapshots[:len(l.base.snapshots)-1]
-		// Without an older one, only a complete log can make up for it.
+		// Without any snapshot, the state can only be rebuilt from a log that was never compacted.
 		if len(l.base.snapshots) == 0 && l.base.at.Index > 0 {
-			return damaged("the only snapshot can't be used: %v", err)
+			return corruptf("the only snapshot can't be used: %v", err)
 		}
 		l.options.Logger.Error("the newest snapshot is unusable; using the previous one",
 			"index", newest.Index, "error", err)
@@ -401,22 +401,22 @@ func (l *Log) loadSnapshots() error {
 	v := *l.view.Load()
 	v.snapshots = l.base.snapshots
 	l.publish(&v)
-	l.removeSnapshots(snapshotSuffix, receivedSuffix, temporary)
+	l.removeSnapshots(snapshotSuffix, receivedSuffix, tempSuffix)
 	return nil
 }
 
-// removeSnapshots removes the files with the given suffixes that no record
-// names.
+// removeSnapshots removes the files that unreferencedSnapshots returns.
 func (l *Log) removeSnapshots(suffixes ...string) {
-	paths, err := l.unnamedSnapshots(suffixes...)
+	paths, err := l.unreferencedSnapshots(suffixes...)
 	for _, path := range paths {
 		err = errors.Join(err, os.Remove(path))
 	}
-	l.warnOfRemoval(err)
+	l.logRemovalError(err)
 }
 
-// unnamedSnapshots returns the paths of those files.
-func (l *Log) unnamedSnapshots(suffixes ...string) (paths []string, err error) {
+// unreferencedSnapshots returns the paths of the snapshot files that have one of the suffixes and aren't in the
+// current view.
+func (l *Log) unreferencedSnapshots(suffixes ...string) (paths []string, err error) {
 	dir := filepath.Join(l.dir, snapshotDirectory)
 	var keep []string
 	for _, meta := range l.view.Load().snapshots {
@@ -424,38 +424,37 @@ func (l *Log) unnamedSnapshots(suffixes ...string) (paths []string, err error) {
 	}
 	files, err := os.ReadDir(dir)
 	for _, f := range files {
-		named := slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(f.Name(), s) })
-		if named && !slices.Contains(keep, f.Name()) {
+		hasSuffix := slices.ContainsFunc(suffixes, func(s string) bool { return strings.HasSuffix(f.Name(), s) })
+		if hasSuffix && !slices.Contains(keep, f.Name()) {
 			paths = append(paths, filepath.Join(dir, f.Name()))
 		}
 	}
 	return paths, err
 }
 
-// removeReplaced removes the snapshots that others have replaced. The kernel takes 60 ms to
-// free 128 MiB, for which the log had better not wait. So it only waits until they have
-// names under which nobody looks for them.
+// removeReplaced removes superseded snapshots. It only renames them under mu, and deletes them afterwards. The
+// kernel takes 60 ms to free 128 MiB, and writes shouldn't wait for that.
 func (l *Log) removeReplaced() {
 	l.mu.Lock()
-	paths, err := l.unnamedSnapshots(snapshotSuffix)
+	paths, err := l.unreferencedSnapshots(snapshotSuffix)
 	for n, path := range paths {
-		paths[n] += temporary
+		paths[n] += tempSuffix
 		err = errors.Join(err, os.Rename(path, paths[n]))
 	}
 	l.mu.Unlock()
 	for _, path := range paths {
-		// Only who opened it before it lost its name can still read it.
-		if l.readers.Load() == 0 {
-			err = errors.Join(err, shrink(path))
+		// Truncation would break a reader that opened the file before the rename. No new reader can find it.
+		if l.snapshotReaders.Load() == 0 {
+			err = errors.Join(err, truncateGradually(path))
 		}
 		err = errors.Join(err, os.Remove(path))
 	}
-	l.warnOfRemoval(errors.Join(err, l.removeOutdated()))
+	l.logRemovalError(errors.Join(err, l.removeOutdated()))
 }
 
-// warnOfRemoval tells of files that can't be removed. They stay until the next
-// time; they cost space and are never read.
-func (l *Log) warnOfRemoval(err error) {
+// logRemovalError logs err unless it is nil. A file that couldn't be removed only wastes space until the next
+// attempt.
+func (l *Log) logRemovalError(err error) {
 	if err != nil {
 		l.options.Logger.Warn("old snapshots can't be removed", "error", err)
 	}

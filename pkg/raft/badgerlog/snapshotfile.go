@@ -14,38 +14,38 @@ import (
 )
 
 const (
-	// maxChunkBytes is the most data that a chunk may hold, chunkBytes how much is put into
-	// one. Each is made durable when it is written: the log waits for that if it wants the
-	// disk meanwhile, which should be short.
+	// maxChunkBytes is the largest chunk that a reader accepts.
 	maxChunkBytes = 256 << 10
+	// chunkBytes is the amount of data that a writer puts into a chunk. It is small because chunks are synced
+	// one by one, and a concurrent sync of the log has to wait for that.
 	chunkBytes    = 128 << 10
 	chunkHeader   = 8
 	trailerBytes  = 20
 	trailerFields = 12
 )
 
-// snapshotWriter writes a snapshot file from what is written to it.
+// snapshotWriter is an io.Writer that stores its input in a snapshot file, as checksummed chunks.
 type snapshotWriter struct {
 	file *os.File
 	// sealer is nil for a plain file. sealed is its buffer.
 	sealer *sealer
 	sealed []byte
-	// chunk begins with room for the chunk's header.
+	// chunk buffers the current chunk. Its first chunkHeader bytes are reserved for the header.
 	chunk  []byte
 	chunks uint32
 	bytes  uint64
-	// mayGoOn is asked before each chunk, with the number of those before it.
-	mayGoOn func(chunks uint32) error
-	// wrote, unless nil, is called after each chunk. If it reports a hurry, only every
-	// hurriedSyncChunks-th chunk is synced.
-	wrote func(bytes int) (hurry bool)
+	// checkAbort is called before each chunk, with the number of chunks written. An error aborts the snapshot.
+	checkAbort func(chunks uint32) error
+	// onChunk, unless nil, is called after each chunk. While it returns true, the writer saves time by syncing
+	// only once in hurriedSyncChunks chunks.
+	onChunk func(bytes int) (hurry bool)
 }
 
 // hurriedSyncChunks bounds a snapshot's dirty pages to 4 MiB.
 const hurriedSyncChunks = 32
 
 // createSnapshot begins a snapshot file at path, replacing what is there.
-func createSnapshot(path, clusterID string, keys keyring, meta raft.SnapshotMeta, mayGoOn func(uint32) error) (*snapshotWriter, error) {
+func createSnapshot(path, clusterID string, keys keyring, meta raft.SnapshotMeta, checkAbort func(uint32) error) (*snapshotWriter, error) {
 	s, err := keys.newSealer()
 	if err != nil {
 		return nil, err
@@ -61,7 +61,7 @@ func createSnapshot(path, clusterID string, keys keyring, meta raft.SnapshotMeta
 	if _, err := f.Write(h); err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(path))
 	}
-	return &snapshotWriter{file: f, sealer: s, chunk: make([]byte, chunkHeader, chunkHeader+chunkBytes), mayGoOn: mayGoOn}, nil
+	return &snapshotWriter{file: f, sealer: s, chunk: make([]byte, chunkHeader, chunkHeader+chunkBytes), checkAbort: checkAbort}, nil
 }
 
 // Write adds data to the snapshot.
@@ -79,9 +79,9 @@ func (w *snapshotWriter) Write(p []byte) (n int, err error) {
 	return n, nil
 }
 
-// flush writes the chunk and makes it durable, unless it is empty.
+// flush writes the buffered chunk, if it has data. It syncs the file unless onChunk asks to hurry.
 func (w *snapshotWriter) flush() error {
-	if err := w.mayGoOn(w.chunks); err != nil {
+	if err := w.checkAbort(w.chunks); err != nil {
 		return err
 	}
 	data := w.chunk[chunkHeader:]
@@ -94,7 +94,7 @@ func (w *snapshotWriter) flush() error {
 			w.sealed = make([]byte, cap(w.chunk)+sealOverhead)
 		}
 		stored = w.sealed[:len(w.chunk)+sealOverhead]
-		w.sealer.seal(stored[chunkHeader:], data, chunkPlace(w.chunks))
+		w.sealer.seal(stored[chunkHeader:], data, chunkAAD(w.chunks))
 	}
 	binary.BigEndian.PutUint32(stored[0:], uint32(len(stored)-chunkHeader))
 	binary.BigEndian.PutUint32(stored[4:], chunkSum(w.chunks, stored[chunkHeader:]))
@@ -104,7 +104,7 @@ func (w *snapshotWriter) flush() error {
 	w.chunks++
 	w.bytes += uint64(len(data))
 	w.chunk = w.chunk[:chunkHeader]
-	if w.wrote != nil && w.wrote(len(data)) && w.chunks%hurriedSyncChunks != 0 {
+	if w.onChunk != nil && w.onChunk(len(data)) && w.chunks%hurriedSyncChunks != 0 {
 		return nil
 	}
 	return syncData(w.file)
@@ -140,8 +140,8 @@ func (w *snapshotWriter) abandon() {
 	_ = os.Remove(w.file.Name())
 }
 
-// chunkPlace binds a sealed chunk to its number.
-func chunkPlace(number uint32) []byte { return binary.BigEndian.AppendUint32(nil, number) }
+// chunkAAD returns the additional authenticated data that binds an encrypted chunk to its number.
+func chunkAAD(number uint32) []byte { return binary.BigEndian.AppendUint32(nil, number) }
 
 // chunkSum is the checksum of a chunk, which covers its number.
 func chunkSum(number uint32, data []byte) uint32 {
@@ -150,8 +150,8 @@ func chunkSum(number uint32, data []byte) uint32 {
 	return crc32.Update(crc32.Checksum(n[:], castagnoli), castagnoli, data)
 }
 
-// snapshotReader reads the data of a snapshot file. It gives out nothing that
-// it hasn't verified, and io.EOF only after the trailer.
+// snapshotReader reads the data of a snapshot file. It returns only verified data, and returns io.EOF only after
+// a valid trailer.
 type snapshotReader struct {
 	meta raft.SnapshotMeta
 
@@ -193,25 +193,25 @@ func (r *snapshotReader) readHeader(clusterID string, keys keyring) error {
 			return err
 		}
 	}
-	description, ok := r.sealer.open(nil, h.description, descriptionPlace)
+	description, ok := r.sealer.open(nil, h.description, descriptionAAD)
 	if !ok {
-		return damaged("the description fails authentication")
+		return corruptf("the description fails authentication")
 	}
 	if r.meta, err = wire.DecodeSnapshotMeta(description); err != nil {
-		return damaged("the description: %v", err)
+		return corruptf("the description: %v", err)
 	}
 	return nil
 }
 
-// shortRead turns the end of a file that should go on into damage.
-func shortRead(where string, err error) error {
+// eofAsCorruption turns an EOF in the named part of a file into ErrDamaged. It returns other errors unchanged.
+func eofAsCorruption(where string, err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return damaged("the file ends in the %s", where)
+		return corruptf("the file ends in the %s", where)
 	}
 	return err
 }
 
-// Read gives out verified data.
+// Read implements io.Reader. After an error, every call returns that error.
 func (r *snapshotReader) Read(p []byte) (int, error) {
 	for len(r.rest) == 0 && r.err == nil {
 		if err := r.next(); err != nil && err != io.EOF {
@@ -232,28 +232,28 @@ func (r *snapshotReader) Read(p []byte) (int, error) {
 func (r *snapshotReader) next() error {
 	var h [chunkHeader]byte
 	if _, err := io.ReadFull(r.buffer, h[:]); err != nil {
-		return shortRead("middle", err)
+		return eofAsCorruption("middle", err)
 	}
 	length, sum := binary.BigEndian.Uint32(h[:]), binary.BigEndian.Uint32(h[4:])
 	if length == 0 {
 		return r.readTrailer(sum)
 	}
 	if length > maxChunkBytes {
-		return damaged("chunk %d is %d bytes long", r.chunks, length)
+		return corruptf("chunk %d is %d bytes long", r.chunks, length)
 	}
 	if r.chunk == nil {
 		r.chunk = make([]byte, maxChunkBytes)
 	}
 	data := r.chunk[:length]
 	if _, err := io.ReadFull(r.buffer, data); err != nil {
-		return shortRead("middle", err)
+		return eofAsCorruption("middle", err)
 	}
 	if chunkSum(r.chunks, data) != sum {
-		return damaged("chunk %d has a wrong checksum", r.chunks)
+		return corruptf("chunk %d has a wrong checksum", r.chunks)
 	}
-	data, ok := r.sealer.open(data, data, chunkPlace(r.chunks))
+	data, ok := r.sealer.open(data, data, chunkAAD(r.chunks))
 	if !ok {
-		return damaged("chunk %d fails authentication", r.chunks)
+		return corruptf("chunk %d fails authentication", r.chunks)
 	}
 	r.chunks++
 	r.bytes += uint64(len(data))
@@ -261,18 +261,18 @@ func (r *snapshotReader) next() error {
 	return nil
 }
 
-// readTrailer returns io.EOF when the file ends as it should.
+// readTrailer verifies the trailer. It returns io.EOF if the trailer matches the chunks and ends the file.
 func (r *snapshotReader) readTrailer(sum uint32) error {
 	var t [trailerFields]byte
 	if _, err := io.ReadFull(r.buffer, t[:]); err != nil {
-		return shortRead("trailer", err)
+		return eofAsCorruption("trailer", err)
 	}
 	if crc32.Checksum(t[:], castagnoli) != sum ||
 		binary.BigEndian.Uint32(t[:]) != r.chunks || binary.BigEndian.Uint64(t[4:]) != r.bytes {
-		return damaged("the trailer doesn't fit what comes before it")
+		return corruptf("the trailer doesn't fit what comes before it")
 	}
 	if _, err := r.buffer.ReadByte(); err == nil {
-		return damaged("there is something behind the trailer")
+		return corruptf("there is data after the trailer")
 	}
 	return io.EOF
 }

@@ -14,14 +14,15 @@ const (
 	snapshotFormat = 1
 	// sealedSnapshotFormat has a label, a sealed description and sealed chunks.
 	sealedSnapshotFormat = 2
-	// snapshotFixed is what comes before the cluster ID.
-	snapshotFixed = 16
-	// snapshotHeaderMax bounds the part of the header whose length it tells.
+	// snapshotFixedBytes is the size of the header's fixed part, which precedes the cluster ID.
+	snapshotFixedBytes = 16
+	// snapshotHeaderMax limits the size of the header's variable part.
 	snapshotHeaderMax = 1 << 20
 )
 
-// descriptionPlace binds a sealed description, which holds a chain hash.
-var descriptionPlace = []byte("description")
+// descriptionAAD is the additional authenticated data of a snapshot's description, which is its encoded
+// raft.SnapshotMeta. The description is encrypted because it holds a chain hash.
+var descriptionAAD = []byte("description")
 
 // snapshotHeader is the part of a snapshot file that can be read without a key.
 type snapshotHeader struct {
@@ -40,7 +41,7 @@ func encodeSnapshotHeader(clusterID string, meta raft.SnapshotMeta, s *sealer) (
 	if s != nil {
 		format, body = sealedSnapshotFormat, append(body, s.label[:]...)
 	}
-	body = append(body, s.seal(nil, description, descriptionPlace)...)
+	body = append(body, s.seal(nil, description, descriptionAAD)...)
 	h := binary.BigEndian.AppendUint16([]byte(snapshotMagic), format)
 	h = binary.BigEndian.AppendUint16(h, 0)
 	h = append(binary.BigEndian.AppendUint32(h, uint32(len(body))), body...)
@@ -48,30 +49,30 @@ func encodeSnapshotHeader(clusterID string, meta raft.SnapshotMeta, s *sealer) (
 }
 
 func readSnapshotHeader(r io.Reader) (header snapshotHeader, err error) {
-	var fixed [snapshotFixed]byte
+	var fixed [snapshotFixedBytes]byte
 	if _, err := io.ReadFull(r, fixed[:]); err != nil {
-		return header, shortRead("header", err)
+		return header, eofAsCorruption("header", err)
 	}
 	length := binary.BigEndian.Uint32(fixed[12:])
 	if string(fixed[:8]) != snapshotMagic || length < 1 || length > snapshotHeaderMax {
-		return header, damaged("it doesn't begin as a snapshot does")
+		return header, corruptf("it doesn't begin as a snapshot does")
 	}
 	h := make([]byte, length+4)
 	if _, err := io.ReadFull(r, h); err != nil {
-		return header, shortRead("header", err)
+		return header, eofAsCorruption("header", err)
 	}
 	h, sum := h[:length], binary.BigEndian.Uint32(h[length:])
 	if crc32.Update(crc32.Checksum(fixed[:], castagnoli), castagnoli, h) != sum || int(h[0]) >= len(h) {
-		return header, damaged("the header has a wrong checksum")
+		return header, corruptf("the header has a wrong checksum")
 	}
 	end := 1 + int(h[0])
 	header.clusterID, header.description = string(h[1:end]), h[end:]
 	switch format := binary.BigEndian.Uint16(fixed[8:]); {
 	case format == snapshotFormat:
 	case format != sealedSnapshotFormat:
-		return header, newerFormat("snapshot", format, sealedSnapshotFormat)
+		return header, newerFormatError("snapshot", format, sealedSnapshotFormat)
 	case len(header.description) < labelBytes:
-		return header, damaged("the header ends in the label")
+		return header, corruptf("the header ends in the label")
 	default:
 		header.label, header.description = new(label(header.description)), header.description[labelBytes:]
 	}

@@ -18,9 +18,9 @@ import (
 // that a reader of all versions would meet.
 func keysOf(t *testing.T, l *Log) (records, headVersions int) {
 	t.Helper()
-	v, release := l.hold()
+	v, release := l.pinView()
 	defer release()
-	for _, p := range v.pieces {
+	for _, p := range v.ranges {
 		err := p.db.View(func(txn *badger.Txn) error {
 			it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{entryKeyPrefix}})
 			for it.Rewind(); it.Valid(); it.Next() {
@@ -41,7 +41,7 @@ func keysOf(t *testing.T, l *Log) (records, headVersions int) {
 	return records, headVersions
 }
 
-func TestDeadRecordsAreDeletedAndTheDirectoryStaysSmall(t *testing.T) {
+func TestObsoleteRecordsAreDeleted(t *testing.T) {
 	tier.Long(t)
 	l := openSmall(t, Options{})
 	const (
@@ -83,8 +83,8 @@ func TestDeadRecordsAreDeletedAndTheDirectoryStaysSmall(t *testing.T) {
 	if records != living+int(s.Dead) {
 		t.Errorf("%d records lie in Badger, of %d living and %d dead entries", records, living, s.Dead)
 	}
-	// Of 320 MiB, two cycles of 4 MiB are living. The rest is dead, in segments that
-	// still hold something that lives, or are about to be removed.
+	// Of 320 MiB, two cycles of 4 MiB are live. The rest is obsolete, in segments that still have live entries
+	// or await removal.
 	if peak > 160<<20 {
 		t.Errorf("the log took up to %d bytes", peak)
 	}
@@ -93,7 +93,7 @@ func TestDeadRecordsAreDeletedAndTheDirectoryStaysSmall(t *testing.T) {
 	}
 }
 
-func TestTheDeadOfATruncationAndOfAnInstallationAreDeleted(t *testing.T) {
+func TestSweepAfterTruncationAndInstall(t *testing.T) {
 	l := openSmall(t, Options{})
 	save(t, l, raft.Write{Entries: commands(0, 1, 500, 100)})
 	save(t, l, raft.Write{Entries: commands(0, 501, 501, partBytesMax+1)})
@@ -118,7 +118,7 @@ func (zeros) Read(p []byte) (int, error) {
 	return len(p), nil
 }
 
-func TestTheDeadAreFoundWhenTheLogIsOpened(t *testing.T) {
+func TestOpenFindsObsoleteEntries(t *testing.T) {
 	l := openSmall(t, Options{})
 	save(t, l, raft.Write{Entries: commands(0, 1, 1000, 100)})
 	for _, at := range []raft.Index{600, 900} {
@@ -126,7 +126,7 @@ func TestTheDeadAreFoundWhenTheLogIsOpened(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dead := l.graves.count()
+	dead := l.obsolete.count()
 	if dead < 300 {
 		t.Fatalf("%d entries are dead", dead)
 	}
@@ -138,12 +138,12 @@ func TestTheDeadAreFoundWhenTheLogIsOpened(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if got := l.graves.count(); got != dead {
+	if got := l.obsolete.count(); got != dead {
 		t.Errorf("%d dead entries are known, expected %d", got, dead)
 	}
 	save(t, l, raft.Write{Entries: commands(0, 1001, 1200, 10)})
-	if records, _ := keysOf(t, l); records != 600 || l.graves.count() != 0 {
-		t.Errorf("%d records lie in Badger, %d entries are dead; expected 600 and none", records, l.graves.count())
+	if records, _ := keysOf(t, l); records != 600 || l.obsolete.count() != 0 {
+		t.Errorf("%d records lie in Badger, %d entries are dead; expected 600 and none", records, l.obsolete.count())
 	}
 }
 
@@ -169,7 +169,7 @@ func TestTheLargestWritesFit(t *testing.T) {
 	last := raft.Index(0)
 	write := func(entries []raft.Entry) {
 		t.Helper()
-		// The second one comes upon the dead of the first.
+		// The second write meets the obsolete records of the first.
 		for range 2 {
 			save(t, l, raft.Write{TruncateFrom: 1, Entries: entries})
 		}
@@ -202,12 +202,11 @@ func memberships() []raft.Entry {
 	return entries
 }
 
-// Graves are compared with a set, under random burials, replacements and
-// deletions.
-func TestGravesKnowEveryDeadEntry(t *testing.T) {
+// The test compares obsoleteRanges with a plain set, under random additions, replacements and deletions.
+func TestObsoleteRangesMatchModel(t *testing.T) {
 	for seed := range uint64(20) {
 		random := rand.New(rand.NewPCG(seed, 0))
-		g, set := newGraves(), map[raft.Index]bool{}
+		g, set := newObsoleteRanges(), map[raft.Index]bool{}
 		for range 300 {
 			first := raft.Index(1 + random.IntN(60))
 			last := first + raft.Index(random.IntN(6))
@@ -215,10 +214,10 @@ func TestGravesKnowEveryDeadEntry(t *testing.T) {
 			case 0:
 				for i := first; i <= last; i++ {
 					if set[i] {
-						first = i + 1 // Only entries that aren't dead are buried.
+						first = i + 1 // markObsolete accepts only live entries.
 					}
 				}
-				g.bury(first, last)
+				g.markObsolete(first, last)
 				for i := first; i <= last; i++ {
 					set[i] = true
 				}
@@ -226,25 +225,25 @@ func TestGravesKnowEveryDeadEntry(t *testing.T) {
 				g.replace(first, 1)
 				delete(set, first)
 			case 2:
-				if i, _, ok := g.next(); ok {
+				if i, _, ok := g.peek(); ok {
 					for other := range set {
 						if other < i {
 							t.Fatalf("seed %d: %d came before %d", seed, i, other)
 						}
 					}
-					g.drop()
+					g.pop()
 					delete(set, i)
 				}
 			}
 			if g.count() != uint64(len(set)) {
-				t.Fatalf("seed %d: %d entries are dead, expected %d: %v", seed, g.count(), len(set), g.spans)
+				t.Fatalf("seed %d: %d entries are dead, expected %d: %v", seed, g.count(), len(set), g.ranges)
 			}
 		}
-		for i, _, ok := g.next(); ok; i, _, ok = g.next() {
+		for i, _, ok := g.peek(); ok; i, _, ok = g.peek() {
 			if !set[i] {
 				t.Fatalf("seed %d: %d is dead", seed, i)
 			}
-			g.drop()
+			g.pop()
 		}
 	}
 }

@@ -19,19 +19,19 @@ type Stats struct {
 	// First and Last bound the log; it is empty when Last is First - 1.
 	First raft.Index
 	Last  raft.Index
-	// Dead is the number of entries outside these bounds whose records are
-	// still there.
+	// Dead is the number of obsolete entries: entries outside these bounds whose records aren't deleted yet.
 	Dead uint64
-	// LogBytes is what Badger occupies on the disk.
+	// LogBytes is the disk space that the segments occupy.
 	LogBytes int64
 	// SnapshotIndex is the index of the newest snapshot, 0 for none.
 	SnapshotIndex raft.Index
-	// SnapshotsBytes is what all snapshot files occupy on the disk.
+	// SnapshotsBytes is the disk space that all snapshot files occupy.
 	SnapshotsBytes int64
-	// Snapshots counts those that were taken here, SnapshotTime is how long
-	// the last of them took, and SnapshotBytes the size of its file.
-	Snapshots     uint64
-	SnapshotTime  time.Duration
+	// Snapshots counts the snapshots that this member took.
+	Snapshots uint64
+	// SnapshotTime is how long the last of them took.
+	SnapshotTime time.Duration
+	// SnapshotBytes is the size of its file.
 	SnapshotBytes int64
 	// Received counts the snapshots that came from a leader.
 	Received uint64
@@ -39,19 +39,19 @@ type Stats struct {
 
 // Stats reads the counters and the sizes of the files.
 func (l *Log) Stats() (Stats, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return Stats{}, err
 	}
-	defer l.leave()
+	defer l.endCall()
 	s := l.stats.read()
-	v, release := l.hold()
+	v, release := l.pinView()
 	defer release()
 	s.First, s.Last = v.base+1, v.last
 	if n := len(v.snapshots); n > 0 {
 		s.SnapshotIndex = v.snapshots[n-1].Index
 	}
-	s.Dead = l.dead.Load()
-	for _, p := range v.pieces {
+	s.Dead = l.obsoleteCount.Load()
+	for _, p := range v.ranges {
 		bytes, err := diskBytes(p.dir)
 		if err != nil {
 			return s, err
@@ -63,7 +63,7 @@ func (l *Log) Stats() (Stats, error) {
 	return s, err
 }
 
-// counters are the part of Stats that is counted.
+// counters accumulates the fields of Stats that record saves and snapshots.
 type counters struct {
 	mu sync.Mutex
 	s  Stats
@@ -75,7 +75,7 @@ func (c *counters) read() Stats {
 	return c.s
 }
 
-func (c *counters) saved(r SaveReport) {
+func (c *counters) recordSave(r SaveReport) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.s.Saves++
@@ -84,7 +84,7 @@ func (c *counters) saved(r SaveReport) {
 	c.s.SyncTime += r.Sync
 }
 
-func (c *counters) snapshot(took time.Duration, bytes int64) {
+func (c *counters) recordSnapshot(took time.Duration, bytes int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.s.Snapshots++
@@ -92,7 +92,7 @@ func (c *counters) snapshot(took time.Duration, bytes int64) {
 	c.s.SnapshotBytes = bytes
 }
 
-func (c *counters) received() {
+func (c *counters) recordReceived() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.s.Received++

@@ -15,10 +15,9 @@ import (
 	"github.com/dgraph-io/badger/v4/table"
 )
 
-// verifyTables verifies every table that counts before Badger opens it. Badger
-// verifies them too, but it trusts the lengths in them until then, and a wrong one
-// ends the process. A table that the manifest doesn't name was being written when
-// the process died; Badger removes it.
+// verifyTables verifies every table (SST file) in the manifest before Badger opens it. Badger verifies tables
+// too, but it first uses their length fields unchecked, and a corrupt length crashes the process. A table that
+// isn't in the manifest is left from a crash, and Badger removes it.
 func verifyTables(options badger.Options) error {
 	manifest, err := os.Open(filepath.Join(options.Dir, badger.ManifestFilename))
 	if errors.Is(err, os.ErrNotExist) {
@@ -29,12 +28,12 @@ func verifyTables(options badger.Options) error {
 	}
 	replayed, _, err := badger.ReplayManifestFile(manifest, options.ExternalMagicVersion, options)
 	if closeErr := manifest.Close(); err != nil || closeErr != nil {
-		return closeErr // Badger says itself what ails its manifest.
+		return closeErr // badger.Open reports a corrupt manifest.
 	}
 	for id := range replayed.Tables {
 		f, err := os.Open(table.NewFilename(id, options.Dir))
 		if errors.Is(err, os.ErrNotExist) {
-			continue // Badger finds out.
+			continue // badger.Open reports a missing table.
 		}
 		if err != nil {
 			return err
@@ -50,9 +49,8 @@ func verifyTables(options badger.Options) error {
 	return nil
 }
 
-// verifyTable verifies the index of a table, which lies at its end, and by the
-// index every block. The checksum of a block lies at its end likewise. Size is
-// the length of all.
+// verifyTable verifies the checksums of a table's index and of every block that the index lists. size is the
+// file's length. Each block ends with a checksum and its length, as the file does:
 //
 //	+--------+-------+--------+----------+--------+
 //	| blocks | index | length | checksum | length |
@@ -67,11 +65,11 @@ func verifyTable(f io.ReaderAt, size int64) error {
 	if err != nil {
 		return err
 	}
-	if !fits(checksum, encoded) {
-		return damaged("the index has a wrong checksum")
+	if !checksumMatches(checksum, encoded) {
+		return corruptf("the index has a wrong checksum")
 	}
-	if len(encoded) == 0 { // which has a checksum too
-		return damaged("there is no index")
+	if len(encoded) == 0 { // An empty index can have a valid checksum.
+		return corruptf("there is no index")
 	}
 	index := fb.GetRootAsTableIndex(encoded, 0)
 	var block fb.BlockOffset
@@ -87,38 +85,38 @@ func verifyTable(f io.ReaderAt, size int64) error {
 		if _, err := f.ReadAt(data, begin); err != nil {
 			return err
 		}
-		if !fits(checksum, data) {
-			return damaged("block %d has a wrong checksum", n)
+		if !checksumMatches(checksum, data) {
+			return corruptf("block %d has a wrong checksum", n)
 		}
 	}
 	return nil
 }
 
-// readTail reads a piece that ends, with its length, at an offset. It returns
-// where the piece begins, which must not be before the given offset.
-func readTail(f io.ReaderAt, from, end int64) (piece []byte, begin int64, err error) {
+// readTail reads the last field in the byte range [from, end), which ends with the field's 4-byte length. It
+// returns the field and its offset.
+func readTail(f io.ReaderAt, from, end int64) (field []byte, begin int64, err error) {
 	var length [4]byte
 	end -= int64(len(length))
 	if end < from {
-		return nil, 0, damaged("it is too short")
+		return nil, 0, corruptf("it is too short")
 	}
 	if _, err := f.ReadAt(length[:], end); errors.Is(err, io.EOF) {
-		return nil, 0, damaged("it is too short")
+		return nil, 0, corruptf("it is too short")
 	} else if err != nil {
 		return nil, 0, err
 	}
 	begin = end - int64(binary.BigEndian.Uint32(length[:]))
 	if begin < from {
-		return nil, 0, damaged("it holds a wrong length")
+		return nil, 0, corruptf("it holds a wrong length")
 	}
-	piece = make([]byte, end-begin)
-	_, err = f.ReadAt(piece, begin)
-	return piece, begin, err
+	field = make([]byte, end-begin)
+	_, err = f.ReadAt(field, begin)
+	return field, begin, err
 }
 
-// fits tells whether a checksum is that of data. It is a message of one field:
-// the field's number and type, then a CRC-32C as a varint.
-func fits(checksum, data []byte) bool {
+// checksumMatches reports whether checksum is correct for data. Badger encodes a checksum as a protobuf message
+// with one field: the tag 0x10, then a CRC-32C as a varint.
+func checksumMatches(checksum, data []byte) bool {
 	if len(checksum) == 0 || checksum[0] != 0x10 {
 		return false
 	}

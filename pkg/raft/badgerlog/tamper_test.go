@@ -14,9 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// tampering leaves records that are sound by themselves, as when Badger loses
-// some or brings old ones back, in a log of ten entries of term 3, each in one
-// record.
+// tampering changes a log so that its records are valid individually but inconsistent together, as when Badger
+// loses some or restores old ones. The log has ten entries of term 3, each in one record.
 type tampering struct {
 	what string
 	do   func(l *Log, txn *badger.Txn) error
@@ -93,9 +92,9 @@ func TestRecordsThatDoNotFitTogetherMakeAFaultyMember(t *testing.T) {
 			if err := errors.Join(err, l.Close()); err != nil {
 				t.Fatal(err)
 			}
-			l, said := reopenSmall(t, l.dir)
-			if !strings.Contains(said, c.says) {
-				t.Errorf("opening said %s", said)
+			l, logged := reopenSmall(t, l.dir)
+			if !strings.Contains(logged, c.says) {
+				t.Errorf("opening said %s", logged)
 			}
 			if _, err := os.Stat(l.asidePath(1)); (err == nil) != c.aside {
 				t.Errorf("looking for a log that was set aside gave %v", err)
@@ -116,13 +115,13 @@ func TestRecordsThatDoNotFitTogetherMakeAFaultyMember(t *testing.T) {
 	}
 }
 
-// A record of a later version is sound, so nothing may be set aside for it.
+// A record from a later version isn't corrupt, so Open must not set the log aside.
 func TestRecordsOfALaterVersionAreNoDamage(t *testing.T) {
 	l := openSmall(t, Options{})
 	save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 10, 50)})
 	later := l.head.encode()
 	binary.BigEndian.PutUint16(later[4:], recordFormat+1)
-	err := l.db.Update(func(txn *badger.Txn) error { return txn.Set(headKey, checksummed(later)) })
+	err := l.db.Update(func(txn *badger.Txn) error { return txn.Set(headKey, putChecksum(later)) })
 	if err := errors.Join(err, l.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -135,16 +134,16 @@ func TestRecordsOfALaterVersionAreNoDamage(t *testing.T) {
 	}
 }
 
-// reopenSmall opens a log once more and returns what it said.
+// reopenSmall opens a log again, and also returns its log output.
 func reopenSmall(t *testing.T, dir string) (*Log, string) {
 	t.Helper()
-	var said bytes.Buffer
-	l, err := open(dir, Options{Logger: slog.New(slog.NewTextHandler(&said, nil))}, smallTables)
+	var logged bytes.Buffer
+	l, err := open(dir, Options{Logger: slog.New(slog.NewTextHandler(&logged, nil))}, smallTables)
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = l.Close() })
-	return l, said.String()
+	return l, logged.String()
 }
 
 // expectFaulty expects a faulty member whose log ends with an entry and whose
@@ -152,9 +151,9 @@ func reopenSmall(t *testing.T, dir string) (*Log, string) {
 func expectFaulty(t *testing.T, l *Log, last raft.Index, mark position) {
 	t.Helper()
 	state := l.State()
-	if !state.Faulty || state.Last != last || state.Watermark != mark.seen() {
+	if !state.Faulty || state.Last != last || state.Watermark != mark.logPosition() {
 		t.Errorf("faulty %t, the log ends with entry %d, the watermark is %+v; expected entry %d and %+v",
-			state.Faulty, state.Last, state.Watermark, last, mark.seen())
+			state.Faulty, state.Last, state.Watermark, last, mark.logPosition())
 	}
 	if commit := state.HardState.Commit; commit > state.Last {
 		t.Errorf("entry %d is committed and the log ends with %d", commit, state.Last)
@@ -197,16 +196,16 @@ func TestDamageBeforeTheNewestSnapshotIsPassedOver(t *testing.T) {
 				t.Fatal(err)
 			}
 			for _, again := range []bool{false, true} {
-				var said string
-				l, said = reopenSmall(t, l.dir)
+				var logged string
+				l, logged = reopenSmall(t, l.dir)
 				state := l.State()
 				if state.Snapshot.Index != c.snapshot || state.Last != c.last || state.Faulty != (c.last < 40) || state.HardState.Vote != 9 {
 					t.Errorf("opened again: %t: the newest snapshot is at %d, the log is (%d,%d], faulty %t: %s",
-						again, state.Snapshot.Index, state.Base, state.Last, state.Faulty, said)
+						again, state.Snapshot.Index, state.Base, state.Last, state.Faulty, logged)
 				}
-				expectWhole(t, l)
-				if again && strings.Contains(said, "is missing") {
-					t.Errorf("opened again it said %s", said)
+				expectConsistent(t, l)
+				if again && strings.Contains(logged, "is missing") {
+					t.Errorf("opened again it said %s", logged)
 				}
 				if err := l.Close(); err != nil {
 					t.Fatal(err)
@@ -216,9 +215,9 @@ func TestDamageBeforeTheNewestSnapshotIsPassedOver(t *testing.T) {
 	}
 }
 
-// expectWhole expects what every log must be, whatever was lost: the newest snapshot
-// lies in it, and all its entries can be read.
-func expectWhole(t *testing.T, l *Log) {
+// expectConsistent checks the invariants of any opened log: its newest snapshot lies within it, and all its
+// entries are readable.
+func expectConsistent(t *testing.T, l *Log) {
 	t.Helper()
 	state := l.State()
 	if state.Snapshot.Index < state.Base || state.Snapshot.Index > state.Last {
@@ -242,7 +241,7 @@ func replaceEntry(txn *badger.Txn, e raft.Entry, chain uint64) error {
 	return txn.Set(entryKey(e.Index, 0), appendRecords(nil, &e, e.Data, chain)[0].value)
 }
 
-func TestAnEntryThatIsBackFromATruncationIsNotGivenOut(t *testing.T) {
+func TestEntriesRejectsResurrectedEntry(t *testing.T) {
 	l := openSmall(t, Options{})
 	save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 10, 50)})
 	if err := l.db.Update(func(txn *badger.Txn) error {

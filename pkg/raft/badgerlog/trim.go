@@ -10,7 +10,7 @@ import (
 )
 
 // Trim frees disk space without writing a snapshot. It removes the older snapshot and
-// the log up to the newest one, which then has no fallback if it is damaged later.
+// the log up to the newest one, which then has no fallback if it is corrupt later.
 // The files are gone when Trim returns. The log begins after the returned index,
 // also if there is an error.
 func (l *Log) Trim() (raft.Index, error) {
@@ -20,16 +20,16 @@ func (l *Log) Trim() (raft.Index, error) {
 }
 
 func (l *Log) trim() error {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return err
 	}
-	defer l.leave()
+	defer l.endCall()
 	if !l.snapshotting.TryLock() {
 		return ErrSnapshotRunning
 	}
 	defer l.snapshotting.Unlock()
 	// Badger writes a table when it closes a segment.
-	if err := l.checkFloor(); err != nil {
+	if err := l.checkReserve(); err != nil {
 		return err
 	}
 	v := l.view.Load()
@@ -49,7 +49,7 @@ func (l *Log) trim() error {
 	if err := l.removeAbandoned(); err != nil {
 		l.options.Logger.Warn("old files can't be removed", "error", err)
 	}
-	return l.tendSegments()
+	return l.maintainSegments()
 }
 
 // trimTo moves the base to the newest snapshot, unless Save has installed another.
@@ -61,9 +61,9 @@ func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 	}
 	v := l.view.Load()
 	// The newest segment can only be removed once it has a successor.
-	l.long = l.long || v.newest().first <= newest.Index && l.bytes >= memTableBytes
-	v.bury(l.base.at.Index+1, newest.Index)
-	if err := l.rewrite(v, base{at: newest, snapshots: []raft.SnapshotMeta{newest}}, l.head); err != nil {
+	l.needsRotation = l.needsRotation || v.newest().first <= newest.Index && l.bytes >= memTableBytes
+	v.markObsolete(l.base.at.Index+1, newest.Index)
+	if err := l.writeBounds(v, base{at: newest, snapshots: []raft.SnapshotMeta{newest}}, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("trim to %d: %w", newest.Index, err))
 	}
 	return nil
@@ -73,7 +73,7 @@ func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 // no longer be installed or adopted.
 func (l *Log) removeOutdated() error {
 	dir := filepath.Join(l.dir, snapshotDirectory)
-	names, err := namesIn(dir, "*"+receivedSuffix)
+	names, err := globNames(dir, "*"+receivedSuffix)
 	for _, name := range names {
 		var meta raft.SnapshotMeta
 		if n, _ := fmt.Sscanf(name, "%d-%d", &meta.Term, &meta.Index); n == 2 && meta.Index < l.view.Load().base {

@@ -45,8 +45,8 @@ func TestTrimFreesAFullDisk(t *testing.T) {
 	if base, err := l.Trim(); base != 10 || err != nil {
 		t.Fatalf("Trim = %d, %v; want 10", base, err)
 	}
-	snapshots, _ := namesIn(l.dir, "snapshots/*")
-	segments, _ := namesIn(l.dir, "log/*")
+	snapshots, _ := globNames(l.dir, "snapshots/*")
+	segments, _ := globNames(l.dir, "log/*")
 	if len(snapshots) != 1 || len(segments) != 1 || segments[0] != "log/00000002" {
 		t.Errorf("%v and %v remain, want one snapshot and a new segment", snapshots, segments)
 	}
@@ -98,13 +98,13 @@ func TestLowMemoryKeepsMemtablesOnlyInTheNewestSegment(t *testing.T) {
 	l := openSmall(t, Options{LowMemory: true, segmentBytes: 1000})
 	for i := raft.Index(1); i <= 4; i++ {
 		save(t, l, raft.Write{Entries: commands(0, i, i, 2000)})
-		if err := l.tendSegments(); err != nil {
+		if err := l.maintainSegments(); err != nil {
 			t.Fatal(err)
 		}
 	}
 	check := func(want int) {
 		t.Helper()
-		if older, _ := namesIn(l.dir, "log/0000000[1-4]/*.mem"); len(older) != 0 {
+		if older, _ := globNames(l.dir, "log/0000000[1-4]/*.mem"); len(older) != 0 {
 			t.Errorf("older segments have memtables: %v", older)
 		}
 		if entries, err := l.Entries(1, raft.Index(want+1), 1<<20); err != nil || len(entries) != want {

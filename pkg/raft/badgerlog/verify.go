@@ -14,38 +14,39 @@ import (
 
 // Verification describes the data that Verify found intact.
 type Verification struct {
-	// First and Last bound the log, Bytes is what its entries' records hold.
+	// First and Last are the log's first and last indexes.
 	First raft.Index
 	Last  raft.Index
+	// Bytes is the size of the entries' records.
 	Bytes int64
-	// SnapshotIndex is the index of the newest snapshot, 0 when there is none,
-	// and SnapshotBytes the size of its data.
+	// SnapshotIndex is the index of the newest snapshot, or 0 if there is none.
 	SnapshotIndex raft.Index
+	// SnapshotBytes is the size of that snapshot's data.
 	SnapshotBytes int64
 }
 
 // Verify reads a consistent view of the whole log and the newest snapshot from disk. It
 // makes the same checks as Open: checksums, indexes, non-decreasing terms and the hash chain
 // from base to head. It changes nothing and may run concurrently with other calls. The error
-// wraps ErrDamaged if data is damaged, ErrClosed if the log was closed, or ctx's error.
+// wraps ErrDamaged if data is corrupt, ErrClosed if the log was closed, or ctx's error.
 func (l *Log) Verify(ctx context.Context) (Verification, error) {
-	if err := l.enter(); err != nil {
+	if err := l.beginCall(); err != nil {
 		return Verification{}, err
 	}
-	defer l.leave()
-	ctx, end := context.WithCancelCause(ctx)
-	defer end(nil)
+	defer l.endCall()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 	go func() {
 		select {
 		case <-l.closing:
-			end(ErrClosed)
+			cancel(ErrClosed)
 		case <-ctx.Done():
 		}
 	}()
-	held, release := l.hold()
+	pinned, release := l.pinView()
 	defer release()
-	v := Verification{Last: held.last}
-	if err := held.newest().viewRecords(func(txn *badger.Txn) error { return held.verify(ctx, txn, &v) }); err != nil {
+	v := Verification{Last: pinned.last}
+	if err := pinned.newest().viewRecords(func(txn *badger.Txn) error { return pinned.verify(ctx, txn, &v) }); err != nil {
 		return v, fmt.Errorf("verify the log: %w", err)
 	}
 	meta, snapshot, err := l.openNewest()
@@ -63,52 +64,52 @@ func (l *Log) Verify(ctx context.Context) (Verification, error) {
 	return v, nil
 }
 
-// verify reads the log as one transaction of the newest segment sees it. The others don't
-// change.
-func (v *view) verify(ctx context.Context, txn *badger.Txn, found *Verification) error {
+// verify checks all entries and fills in result. It takes the log's bounds from txn, a transaction on the newest
+// segment. That gives a consistent picture, because older segments never change.
+func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification) error {
 	h, b, err := readHeadAndBase(txn, v.newest().sealer)
 	if errors.Is(err, badger.ErrKeyNotFound) {
-		if found.Last > 0 {
-			return damaged("there is no head record")
+		if result.Last > 0 {
+			return corruptf("there is no head record")
 		}
-		found.First = 1
+		result.First = 1
 		return nil // Nothing was ever written.
 	}
 	if err != nil {
 		return err
 	}
-	pieces := slices.Clone(v.pieces)
-	newest := &pieces[len(pieces)-1]
-	if newest.first, err = readFirst(txn, newest.segment); err != nil {
+	ranges := slices.Clone(v.ranges)
+	newest := &ranges[len(ranges)-1]
+	if newest.first, err = readFirstIndex(txn, newest.segment); err != nil {
 		return err
 	}
-	pieces = speaking(pieces, b.at.Index)
-	found.First, found.Last = b.at.Index+1, h.end.index
-	c := checker{reader: entryReader{passing: true}, next: found.First, term: b.at.Term, chain: b.at.ChainHash, chainer: newChainer()}
-	for n, p := range pieces {
+	ranges = liveRanges(ranges, b.at.Index)
+	result.First, result.Last = b.at.Index+1, h.end.index
+	c := verifier{reader: entryReader{reuseBuffer: true}, next: result.First, term: b.at.Term, chain: b.at.ChainHash, hasher: newChainHasher()}
+	for n, p := range ranges {
 		c.sealer = p.sealer
-		if n == len(pieces)-1 {
+		if n == len(ranges)-1 {
 			err = c.read(ctx, txn, h.end.index)
 		} else {
-			until := min(h.end.index, pieces[n+1].first-1)
+			until := min(h.end.index, ranges[n+1].first-1)
 			err = p.viewRecords(func(txn *badger.Txn) error { return c.read(ctx, txn, until) })
 		}
 		if err != nil {
 			return err
 		}
 	}
-	found.Bytes = c.bytes
+	result.Bytes = c.bytes
 	switch {
 	case c.next != h.end.index+1:
-		return damaged("entry %d is missing; the log should end with entry %d", c.next, h.end.index)
+		return corruptf("entry %d is missing; the log should end with entry %d", c.next, h.end.index)
 	case c.chain != h.end.chain:
-		return damaged("the log up to entry %d is not the one that was written: its chain hash differs", h.end.index)
+		return corruptf("the log up to entry %d is not the one that was written: its chain hash differs", h.end.index)
 	}
 	return nil
 }
 
-// readHeadAndBase reads what says where the log begins and ends. The error is Badger's
-// ErrKeyNotFound when there is no head; there need not be a base.
+// readHeadAndBase reads the records that hold the log's end and start. It returns badger.ErrKeyNotFound if the
+// head is missing. A missing base is not an error.
 func readHeadAndBase(txn *badger.Txn, s *sealer) (h head, b base, err error) {
 	value, err := s.readRecord(txn, headKey)
 	if err != nil {
@@ -127,21 +128,20 @@ func readHeadAndBase(txn *badger.Txn, s *sealer) (h head, b base, err error) {
 	return h, b, err
 }
 
-// checker is where verify stands: the entry that must come next, and the term
-// and the hash of the log before it.
-type checker struct {
-	reader  entryReader
-	next    raft.Index
-	term    raft.Term
-	chain   uint64
-	bytes   int64
-	chainer *chainer
-	// sealer is that of the segment that is being read.
+// verifier holds the progress of view.verify: the next expected index, and the term and chain hash before it.
+type verifier struct {
+	reader entryReader
+	next   raft.Index
+	term   raft.Term
+	chain  uint64
+	bytes  int64
+	hasher *chainHasher
+	// sealer decrypts the current segment.
 	sealer *sealer
 }
 
-// read reads the entries of one segment up to the last that it speaks for.
-func (c *checker) read(ctx context.Context, txn *badger.Txn, last raft.Index) error {
+// read verifies one segment's entries from c.next to last.
+func (c *verifier) read(ctx context.Context, txn *badger.Txn, last raft.Index) error {
 	it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{entryKeyPrefix}})
 	defer it.Close()
 	for it.Seek(entryKey(c.next, 0)); c.next <= last && it.Valid(); it.Next() {
@@ -155,11 +155,11 @@ func (c *checker) read(ctx context.Context, txn *badger.Txn, last raft.Index) er
 	return nil
 }
 
-// add takes the next record.
-func (c *checker) add(item *badger.Item) error {
+// add verifies the next record. If that completes an entry, add checks that the entry continues the log.
+func (c *verifier) add(item *badger.Item) error {
 	i, part, ok := parseEntryKey(item.Key())
 	if !ok || i != c.next {
-		return damaged("entry %d is missing: the next record has the key %x", c.next, item.Key())
+		return corruptf("entry %d is missing: the next record has the key %x", c.next, item.Key())
 	}
 	c.bytes += item.ValueSize()
 	complete, err := c.reader.addItem(c.sealer, i, part, item)
@@ -169,11 +169,11 @@ func (c *checker) add(item *badger.Item) error {
 	e := &c.reader.entry
 	switch {
 	case c.reader.chain != c.chain:
-		return damaged("entry %d follows another log: the chain hash before it differs", e.Index)
+		return corruptf("entry %d follows another log: the chain hash before it differs", e.Index)
 	case e.Term < c.term:
-		return damaged("entry %d of term %d follows one of term %d", e.Index, e.Term, c.term)
+		return corruptf("entry %d of term %d follows one of term %d", e.Index, e.Term, c.term)
 	}
-	c.chain = c.chainer.extend(c.chain, e, c.reader.data)
+	c.chain = c.hasher.extend(c.chain, e, c.reader.data)
 	c.term = e.Term
 	c.next++
 	return nil

@@ -37,7 +37,7 @@ func TestVerifyReadsTheLogAndItsSnapshot(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := l.Verify(ctx); !errors.Is(err, context.Canceled) {
-		t.Errorf("Verify that nobody waits for = %v", err)
+		t.Errorf("Verify with a canceled context = %v", err)
 	}
 
 	path := l.snapshotPath(raft.SnapshotMeta{Index: 20, Term: 3}, snapshotSuffix)
@@ -88,7 +88,7 @@ func TestVerifyFindsRecordsThatAreNotWhatWasWritten(t *testing.T) {
 	}
 }
 
-func TestVerifyEndsWhenTheLogIsClosedBesideIt(t *testing.T) {
+func TestCloseCancelsVerify(t *testing.T) {
 	for range 20 {
 		l := openSmall(t, Options{})
 		save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 30, 50)})
@@ -113,7 +113,7 @@ func TestVerifyEndsWhenTheLogIsClosedBesideIt(t *testing.T) {
 	}
 }
 
-func TestASnapshotIsReadWhateverItsChunksHoldUpToTheirMost(t *testing.T) {
+func TestSnapshotReaderChunkSizes(t *testing.T) {
 	for bytes, sound := range map[int]bool{1: true, maxChunkBytes: true, maxChunkBytes + 1: false} {
 		path := filepath.Join(t.TempDir(), "snapshot")
 		w, err := createSnapshot(path, "c", nil, raft.SnapshotMeta{Index: 1, Term: 1}, func(uint32) error { return nil })

@@ -6,10 +6,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// view is what readers may rely on: the bounds of the durable log, its terms
-// and its snapshots. A view never changes; each batch that became durable
-// publishes a new one.
+// view is an immutable description of the durable log: its bounds, terms, snapshots and segments. Readers use it
+// without holding Log.mu. Each write publishes a new view once it is durable.
 type view struct {
+	// base is the index before the first entry.
 	base raft.Index
 	last raft.Index
 	// terms covers base to last, both included; the first run begins at base.
@@ -17,13 +17,13 @@ type view struct {
 	// chains holds the chain hash of each index from base to last. They are in memory because the
 	// Raft loop asks for them, and a read from Badger would wait for a sync that hangs.
 	chains []uint64
-	// snapshots are those that count, the oldest first.
+	// snapshots lists the snapshots in effect, oldest first.
 	snapshots []raft.SnapshotMeta
-	// pieces are the segments that have something to say of the log, the newest last.
-	pieces []piece
+	// ranges lists the live segments with the indexes that they cover, newest last.
+	ranges []segmentRange
 }
 
-func (v *view) newest() piece { return v.pieces[len(v.pieces)-1] }
+func (v *view) newest() segmentRange { return v.ranges[len(v.ranges)-1] }
 
 // term returns the term of an entry from base to last.
 func (v *view) term(i raft.Index) raft.Term {
@@ -55,9 +55,9 @@ func (l *Log) ChainHash(index raft.Index) (uint64, bool) {
 	return v.chain(index), true
 }
 
-// appended returns the view after a Write that keeps the log up to keep and
+// withEntries returns the view after a Write that keeps the log up to keep and
 // appends entries there. chains holds their chain hashes.
-func (v *view) appended(keep raft.Index, entries []raft.Entry, chains []uint64) *view {
+func (v *view) withEntries(keep raft.Index, entries []raft.Entry, chains []uint64) *view {
 	next := *v
 	if keep < v.last {
 		// Clipped, so that appending leaves the hashes of older views alone.
@@ -81,11 +81,11 @@ func (v *view) appended(keep raft.Index, entries []raft.Entry, chains []uint64) 
 	return &next
 }
 
-// rebased returns the view after a change of the base. The log is compacted to
-// it, or replaced by it when it holds nothing after it.
-func (v *view) rebased(b base, last raft.Index) *view {
+// withBase returns a view that starts at b and ends at last. If last is b's index, the view has no entries.
+// Otherwise it keeps v's entries after b.
+func (v *view) withBase(b base, last raft.Index) *view {
 	next := &view{
-		pieces:    speakingFrom(last+1, v.pieces, b.at.Index),
+		ranges:    liveRangesFrom(last+1, v.ranges, b.at.Index),
 		base:      b.at.Index,
 		last:      last,
 		terms:     []raft.TermRun{{Term: b.at.Term, First: b.at.Index}},

@@ -10,34 +10,31 @@ import (
 	"sync"
 )
 
-// wal is Badger's write-ahead log: a file for each table in memory, which Badger maps and
-// writes each transaction to.
+// wal syncs and preallocates Badger's write-ahead log. That log has one memory-mapped file for each memtable.
 //
-// Badger could sync it by itself. But then it syncs its value log too, with each
-// transaction, and though nothing is ever written there, that makes the disk flush its
-// cache once more, which is half the time of a small write. So the newest file is synced
-// here, where the kernel takes the sync of a file for that of its mapping as well
-// (syncsMapped).
+// Badger could sync the file itself, but it would also sync its unused value log with each transaction. That
+// second flush of the disk's cache takes half the time of a small write. So Badger's syncing is off wherever a
+// file sync also covers the file's mapping (see syncCoversMmap).
 //
-// Such a file also begins as a hole, and on a disk without a byte the kernel kills whoever
-// touches the next page of a hole, be it for a vote of some bytes. So the room of the file
-// is taken as soon as the disk has enough: then others who fill the disk can't end this
-// process.
+// Badger creates each file sparse. On a full disk, writing to an unallocated page of a mapping kills the process
+// with SIGBUS, even for a vote of a few bytes. So the file is preallocated as soon as the disk has enough space.
+// Writes to it then survive another program filling the disk.
 type wal struct {
 	dir string
 
 	mu sync.Mutex
-	// file is the newest one, next the number of the one that Badger makes after it.
+	// file is the newest write-ahead log file.
 	file *os.File
+	// next is the number of the file that Badger will create next.
 	next uint64
-	// roomTaken tells that the room of the newest one is taken.
-	roomTaken bool
+	// preallocated is set once preallocate has run for file.
+	preallocated bool
 }
 
-// openWAL finds the files of a Badger that was just opened. What they hold is made durable:
-// a process that died may not have come to it, and this one relies on all that it reads.
+// openWAL finds and syncs the write-ahead log files of a Badger that was just opened. The previous process may
+// have crashed before its sync, and this process treats all that it reads as durable.
 func openWAL(dir string) (*wal, error) {
-	names, err := namesIn(dir, "*.mem")
+	names, err := globNames(dir, "*.mem")
 	if err != nil {
 		return nil, err
 	}
@@ -51,10 +48,10 @@ func openWAL(dir string) (*wal, error) {
 	slices.Sort(numbers)
 	w := &wal{dir: dir}
 	for _, w.next = range numbers {
-		found, err := w.follow()
+		found, err := w.advance()
 		if found && err == nil {
 			err = syncData(w.file)
-		} // Else Badger has made a table of it, and synced that.
+		} // If the file is gone, Badger has flushed it to a table and synced that.
 		if err != nil {
 			w.close()
 			return nil, err
@@ -63,8 +60,8 @@ func openWAL(dir string) (*wal, error) {
 	return w, nil
 }
 
-// follow goes on to the next file, if there is one.
-func (w *wal) follow() (found bool, err error) {
+// advance switches to the next file if that exists, and reports whether it did.
+func (w *wal) advance() (found bool, err error) {
 	f, err := os.OpenFile(filepath.Join(w.dir, fmt.Sprintf("%05d.mem", w.next)), os.O_RDWR, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return false, nil
@@ -75,43 +72,43 @@ func (w *wal) follow() (found bool, err error) {
 	if w.file != nil {
 		_ = w.file.Close()
 	}
-	w.file, w.next, w.roomTaken = f, w.next+1, false
+	w.file, w.next, w.preallocated = f, w.next+1, false
 	adviseRandom(f)
 	return true, syncDirectory(w.dir)
 }
 
-// sync makes the last transaction durable, all before it being so. It lies in one file:
-// when it doesn't fit into the newest, Badger makes another before it writes any of it.
+// sync makes the last transaction durable. All earlier transactions must be durable already. Syncing the newest
+// file is enough, because Badger never splits a transaction across files.
 func (w *wal) sync() error {
 	w.mu.Lock()
-	_, err := w.follow()
+	_, err := w.advance()
 	f := w.file
 	w.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	// Also after Badger's own msync, which leaves the data in the drive's cache on macOS.
+	// This is needed even after Badger's own msync, which leaves the data in the drive's cache on macOS.
 	return syncData(f)
 }
 
-// takeRoom takes the room of the newest file that was synced, once.
-func (w *wal) takeRoom() error {
+// preallocate reserves the disk space of the current file. It tries once for each file.
+func (w *wal) preallocate() error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.roomTaken || w.file == nil {
+	if w.preallocated || w.file == nil {
 		return nil
 	}
 	info, err := w.file.Stat()
 	if err != nil {
 		return err
 	}
-	// Badger maps twice of what a table holds, and a table ends with the transaction
-	// that fills it, which has at most 15 % of that.
-	w.roomTaken = true
-	return takeRoom(w.file, info.Size()/2+info.Size()/8)
+	// The file is twice as long as a memtable. Badger uses the first half, plus at most one transaction of 15 %
+	// of a memtable, so 5/8 of the file is enough.
+	w.preallocated = true
+	return preallocate(w.file, info.Size()/2+info.Size()/8)
 }
 
-// close lets go of the newest file. All that matters of it is synced.
+// close closes the current file. It ignores errors, because every successful commit has been synced.
 func (w *wal) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

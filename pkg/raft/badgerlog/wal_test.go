@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-func TestWhatIsSyncedHoldsWhatWasSavedWhicheverFileBadgerPutItIn(t *testing.T) {
+func TestWALSyncFollowsNewFiles(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := Format(dir, Identity{Member: 1, ClusterID: "cluster", Name: "node-0"}); err != nil {
 		t.Fatal(err)

@@ -15,18 +15,16 @@ type position struct {
 	chain uint64
 }
 
-// seen returns the part of a position that the core knows.
-func (p position) seen() raft.LogPosition {
+// logPosition returns p without its chain hash.
+func (p position) logPosition() raft.LogPosition {
 	return raft.LogPosition{Index: p.index, Term: p.term}
 }
 
-// covers tells whether a log that ends at p is at least as up to date as one
-// that ends at q.
-func (p position) covers(q position) bool { return p.seen().UpToDate(q.seen()) }
+// isUpToDate reports whether a log that ends at p is at least as up to date as a log that ends at q.
+func (p position) isUpToDate(q position) bool { return p.logPosition().UpToDate(q.logPosition()) }
 
-// watermark is what this member has acknowledged to others: how far its log
-// went, its term and vote, and whether it is parked. The log is compared with it when
-// it is opened.
+// watermark records what this member has acknowledged to its peers: the end of its log, its term and vote, and
+// whether it is parked (quarantined). Open compares the log with the watermark to detect lost writes.
 type watermark struct {
 	end    position
 	term   raft.Term
@@ -36,23 +34,21 @@ type watermark struct {
 
 const (
 	watermarkFormat = 1
-	// slotBytes is the length of a slot. It lies within one sector, so that
-	// writing it is one step of the disk.
+	// slotBytes is the size of a slot, which holds one copy of the watermark. A slot fits into one sector, so
+	// the disk writes it atomically.
 	slotBytes = 256
-	// slotSpacing keeps the two slots in blocks of their own: a write that goes
-	// wrong harms one of them at most.
+	// slotSpacing puts the two slots into separate blocks, so that a torn write corrupts at most one.
 	slotSpacing = 4 << 10
-	// slotFixed is what comes before the cluster ID.
-	slotFixed = 64
-	// slotFlags is where the flags lie, behind the longest cluster ID. Slots that were
-	// written before there were flags hold zero there.
+	// slotFixedBytes is the size of the fields before the cluster ID.
+	slotFixedBytes = 64
+	// slotFlags is the offset of the flags, after the space for the cluster ID. Slots from versions without
+	// flags have zeros there.
 	slotFlags = slotBytes - 2
 	// slotParked is the flag of a parked member.
 	slotParked = 1
 )
 
-// encodeSlot returns the slot of a watermark. Of two slots the one with the
-// higher sequence number is the later one.
+// encodeSlot encodes a watermark as a slot. The sequence number shows which of the two slots is newer.
 func encodeSlot(id Identity, sequence uint64, w watermark) []byte {
 	v := make([]byte, 4, slotBytes)
 	v = binary.BigEndian.AppendUint16(v, watermarkFormat)
@@ -68,28 +64,28 @@ func encodeSlot(id Identity, sequence uint64, w watermark) []byte {
 	if w.parked {
 		binary.BigEndian.PutUint16(v[slotFlags:], slotParked)
 	}
-	return checksummed(v)
+	return putChecksum(v)
 }
 
-// decodeSlot reads what encodeSlot wrote. A slot of another member is an error
-// that isn't damage, and so is one of a later version.
+// decodeSlot is the inverse of encodeSlot. It rejects a slot from another member or a later version, with an
+// error that doesn't wrap ErrDamaged.
 func decodeSlot(v []byte, id Identity) (sequence uint64, w watermark, err error) {
-	if len(v) != slotBytes || !intact(v, slotBytes) {
-		return 0, w, damaged("wrong checksum")
+	if len(v) != slotBytes || !isIntact(v, slotBytes) {
+		return 0, w, corruptf("wrong checksum")
 	}
 	if format := binary.BigEndian.Uint16(v[4:]); format != watermarkFormat {
 		return 0, w, fmt.Errorf("it has format %d and this program knows format %d: run a newer version", format, sealedWatermarkFormat)
 	}
 	length := int(binary.BigEndian.Uint16(v[6:]))
 	if length > clusterIDBytesMax {
-		return 0, w, damaged("a cluster ID of %d bytes", length)
+		return 0, w, corruptf("a cluster ID of %d bytes", length)
 	}
 	flags := binary.BigEndian.Uint16(v[slotFlags:])
 	if flags&^slotParked != 0 {
 		return 0, w, fmt.Errorf("it has the flags %#x and this program knows %#x: run a newer version", flags, slotParked)
 	}
 	number := func(at int) uint64 { return binary.BigEndian.Uint64(v[at:]) }
-	owner := Identity{Member: raft.MemberID(number(16)), ClusterID: string(v[slotFixed : slotFixed+length])}
+	owner := Identity{Member: raft.MemberID(number(16)), ClusterID: string(v[slotFixedBytes : slotFixedBytes+length])}
 	if owner.Member != id.Member || owner.ClusterID != id.ClusterID {
 		return 0, w, fmt.Errorf("it belongs to member %s of cluster %q, the directory to member %s of cluster %q",
 			owner.Member, owner.ClusterID, id.Member, id.ClusterID)

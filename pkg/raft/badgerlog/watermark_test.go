@@ -47,7 +47,7 @@ func memoryWatermark() (*watermarkFile, *memorySlots) {
 	copy(m.data, encodeSlot(owner, 1, watermark{}))
 	copy(m.data[slotSpacing:], encodeSlot(owner, 2, watermark{}))
 	m.durable = bytes.Clone(m.data)
-	return &watermarkFile{owner: owner, slots: m, sequence: 2, synced: 1}, m
+	return &watermarkFile{owner: owner, slots: m, sequence: 2, syncedSlot: 1}, m
 }
 
 // markAt is a watermark that is easy to tell from others.
@@ -88,9 +88,9 @@ func TestAPowerCutLeavesTheLastSyncedWatermark(t *testing.T) {
 		if _, err := again.read(bytes.NewReader(left)); err != nil {
 			t.Fatalf("after %d writes, %d of them synced: %v", written, synced, err)
 		}
-		found := uint64(again.now.end.index)
-		if found < synced || found > written || found > 0 && again.now != markAt(found) {
-			t.Fatalf("after %d writes, %d of them synced, the watermark is %+v", written, synced, again.now)
+		found := uint64(again.current.end.index)
+		if found < synced || found > written || found > 0 && again.current != markAt(found) {
+			t.Fatalf("after %d writes, %d of them synced, the watermark is %+v", written, synced, again.current)
 		}
 	}
 }
@@ -121,8 +121,8 @@ func TestAFlippedBitInASlotIsPassedOver(t *testing.T) {
 			harmed[n*slotSpacing+at] ^= 16
 			again := &watermarkFile{owner: owner}
 			warning, err := again.read(bytes.NewReader(harmed))
-			if err != nil || !errors.Is(warning, ErrDamaged) || again.now != markAt(left) {
-				t.Fatalf("byte %d of slot %d: the watermark is %+v, warning %v, error %v", at, n, again.now, warning, err)
+			if err != nil || !errors.Is(warning, ErrDamaged) || again.current != markAt(left) {
+				t.Fatalf("byte %d of slot %d: the watermark is %+v, warning %v, error %v", at, n, again.current, warning, err)
 			}
 			// The next write must not go to the slot that is left.
 			again.slots = &memorySlots{data: harmed}
@@ -143,16 +143,16 @@ func withTicks(t *testing.T, options Options) (*Log, chan<- time.Time, *watchedS
 	ticks := make(chan time.Time)
 	options.watermarkTicks = ticks
 	l := openSmall(t, options)
-	watched := &watchedSlots{slots: l.mark.slots, synced: make(chan error, 100)}
-	l.mark.mu.Lock()
-	l.mark.slots = watched
-	l.mark.mu.Unlock()
+	watched := &watchedSlots{slotStorage: l.watermark.slots, synced: make(chan error, 100)}
+	l.watermark.mu.Lock()
+	l.watermark.slots = watched
+	l.watermark.mu.Unlock()
 	return l, ticks, watched
 }
 
-// watchedSlots tells of syncs, and can make them fail.
+// watchedSlots records syncs, and can make them fail.
 type watchedSlots struct {
-	slots
+	slotStorage
 	fail   error
 	synced chan error
 }
@@ -160,13 +160,13 @@ type watchedSlots struct {
 func (w *watchedSlots) Sync() error {
 	err := w.fail
 	if err == nil {
-		err = w.slots.Sync()
+		err = w.slotStorage.Sync()
 	}
 	w.synced <- err
 	return err
 }
 
-// wasSynced tells whether there was a sync since it was asked last.
+// wasSynced reports whether there was a sync since the last call.
 func (w *watchedSlots) wasSynced() bool {
 	n := len(w.synced)
 	for range n {
@@ -192,7 +192,7 @@ func TestTheWatermarkIsSyncedWithTermAndVoteAndElseInTheBackground(t *testing.T)
 		if got := disk.wasSynced(); got != step.want {
 			t.Errorf("%s: the watermark was synced: %t", step.what, got)
 		}
-		if now := l.mark.get(); now.end != l.head.end || now.term != l.head.hard.Term || now.vote != l.head.hard.Vote {
+		if now := l.watermark.get(); now.end != l.head.end || now.term != l.head.hard.Term || now.vote != l.head.hard.Vote {
 			t.Errorf("%s: the watermark is %+v, the head %+v", step.what, now, l.head)
 		}
 	}
@@ -216,7 +216,7 @@ func TestAWatermarkThatCannotBeSyncedEndsTheLog(t *testing.T) {
 	disk.fail = failed
 	ticks <- time.Time{}
 	if err := <-told; !errors.Is(err, failed) || !strings.Contains(err.Error(), "sync watermark") {
-		t.Errorf("OnFailure was told %v", err)
+		t.Errorf("OnFailure got %v", err)
 	}
 	if err := l.Save(&raft.Write{Entries: commands(0, 6, 6, 10)}); !errors.Is(err, failed) {
 		t.Errorf("the next write gave %v", err)
@@ -245,7 +245,7 @@ func rewind(t *testing.T, dir string, w watermark) {
 	}
 }
 
-// owner1 is whose logs openSmall opens.
+// owner1 is the identity of the logs that openSmall opens.
 var owner1 = Identity{Member: 1, ClusterID: "cluster", Name: "node-0"}
 
 // The log of each case ends with entry 10 of term 3, in term 5, with a vote for
@@ -255,7 +255,7 @@ func TestTheLogIsComparedWithTheWatermark(t *testing.T) {
 	for _, c := range []struct {
 		what string
 		mark func(chain uint64) watermark
-		// hard is what must come of both.
+		// hard is the expected merged hard state.
 		hard   raft.HardState
 		faulty bool
 		aside  bool
@@ -296,7 +296,7 @@ func TestTheLogIsComparedWithTheWatermark(t *testing.T) {
 				t.Fatal(err)
 			}
 			rewind(t, l.dir, mark)
-			// What was settled at the first opening is found by the second one.
+			// The second Open must find the state that the first one recovered.
 			for range 2 {
 				l, _ = reopenSmall(t, l.dir)
 				state := l.State()
@@ -306,7 +306,7 @@ func TestTheLogIsComparedWithTheWatermark(t *testing.T) {
 				if state.Faulty != c.faulty {
 					t.Errorf("faulty: %t", state.Faulty)
 				}
-				if c.faulty && !state.Watermark.UpToDate(mark.end.seen()) {
+				if c.faulty && !state.Watermark.UpToDate(mark.end.logPosition()) {
 					t.Errorf("the watermark is %+v", state.Watermark)
 				}
 				if _, err := os.Stat(l.asidePath(1)); (err == nil) != c.aside {
@@ -339,7 +339,7 @@ func TestTheWatermarkOfAFaultyMemberIsFrozen(t *testing.T) {
 		}
 		l, _ = reopenSmall(t, l.dir)
 		expectFaulty(t, l, last, mark)
-		if now := l.mark.get(); now.end != mark || now.term != hard.Term || now.vote != hard.Vote {
+		if now := l.watermark.get(); now.end != mark || now.term != hard.Term || now.vote != hard.Vote {
 			t.Fatalf("the watermark is %+v, the hard state %+v", now, hard)
 		}
 	}
@@ -361,8 +361,8 @@ func TestTheWatermarkOfAFaultyMemberIsFrozen(t *testing.T) {
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}
-	if l, _ = reopenSmall(t, l.dir); l.State().Faulty || l.mark.get().end != l.head.end {
-		t.Errorf("faulty %t; the watermark is %+v, the head %+v", l.State().Faulty, l.mark.get(), l.head)
+	if l, _ = reopenSmall(t, l.dir); l.State().Faulty || l.watermark.get().end != l.head.end {
+		t.Errorf("faulty %t; the watermark is %+v, the head %+v", l.State().Faulty, l.watermark.get(), l.head)
 	}
 }
 
@@ -395,9 +395,9 @@ func TestALogThatIsReplacedByAShorterOneIsNoLoss(t *testing.T) {
 		if crash == "after the batch" {
 			rewind(t, l.dir, watermark{term: 1})
 		}
-		l, said := reopenSmall(t, l.dir)
+		l, logged := reopenSmall(t, l.dir)
 		if state := l.State(); state.Faulty {
-			t.Errorf("a crash %s: the log ends with entry %d and is faulty: %s", crash, state.Last, said)
+			t.Errorf("a crash %s: the log ends with entry %d and is faulty: %s", crash, state.Last, logged)
 		}
 	}
 }
@@ -423,7 +423,7 @@ func TestAWatermarkOfALaterVersionIsNoDamage(t *testing.T) {
 		t.Fatal(err)
 	}
 	data[5] = sealedWatermarkFormat + 1
-	checksummed(data[:slotBytes])
+	putChecksum(data[:slotBytes])
 	if err := os.WriteFile(path, data, 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -12,21 +12,19 @@ import (
 
 const (
 	watermarkName = "watermark"
-	// watermarkSyncInterval is how old the durable watermark may be, while
-	// neither the term nor the vote changes.
+	// watermarkSyncInterval is the delay before a written watermark is synced in the background.
 	watermarkSyncInterval = 100 * time.Millisecond
 )
 
-// slots is where a watermark lies: a file, except in tests of failures.
-type slots interface {
+// slotStorage stores the watermark's slots. It is a file, except in tests that inject failures.
+type slotStorage interface {
 	io.WriterAt
 	Sync() error
 	Close() error
 }
 
-// watermarkFile keeps the watermark in two slots. A write goes to the slot that
-// was not synced last, so whatever a power cut tears, the other slot holds what
-// was synced. Its methods may be called at any time.
+// watermarkFile stores the watermark in two alternating slots. A write never goes to the slot that was synced
+// last, so that slot survives if a power cut tears the write. It is safe for concurrent use.
 type watermarkFile struct {
 	owner Identity
 	// opened identifies the open file, for os.SameFile.
@@ -35,21 +33,23 @@ type watermarkFile struct {
 	written chan struct{}
 
 	mu    sync.Mutex
-	slots slots
-	// keys open the slots. sealer seals new ones, and is made at the first write.
-	keys   keyring
+	slots slotStorage
+	// keys decrypt the slots.
+	keys keyring
+	// sealer encrypts new slots. The first write creates it.
 	sealer *sealer
-	// now is what was written last, with this sequence number.
-	now      watermark
+	// current is the last watermark written.
+	current watermark
+	// sequence is the sequence number of current.
 	sequence uint64
-	// synced is the slot that was synced last; dirty tells whether the other
-	// one has been written since.
-	synced int
-	dirty  bool
+	// syncedSlot is the slot that was synced last: 0 or 1.
+	syncedSlot int
+	// dirty is set if the other slot has been written since.
+	dirty bool
 }
 
-// formatWatermark makes the watermark file of a member that has acknowledged
-// nothing. Both slots are written, so that one may be lost from the start.
+// formatWatermark creates the watermark file of a new member. It writes both slots, so that even a new file
+// survives the loss of one.
 func formatWatermark(dir string, owner Identity) error {
 	data := make([]byte, 2*slotSpacing)
 	for n := range 2 {
@@ -58,15 +58,14 @@ func formatWatermark(dir string, owner Identity) error {
 	return replaceFile(filepath.Join(dir, watermarkName), data)
 }
 
-// openWatermark reads the watermark of the directory's owner and makes it
-// durable: what a process wrote and did not sync outlives the process, and must
-// outlive the machine before it is relied on. A slot that can't be read is
-// passed over; the warning says why, nil when both are sound.
+// openWatermark reads the watermark and syncs it. The previous process may have left it only in the page cache,
+// and it must be durable before the log relies on it. If one slot is corrupt, openWatermark uses the other and
+// returns the reason as warning.
 func openWatermark(dir string, owner Identity, keys keyring) (w *watermarkFile, warning, err error) {
 	path := filepath.Join(dir, watermarkName)
 	f, err := os.OpenFile(path, os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, nil, damaged("the watermark file is missing")
+		return nil, nil, corruptf("the watermark file is missing")
 	}
 	if err != nil {
 		return nil, nil, err
@@ -86,7 +85,7 @@ func openWatermark(dir string, owner Identity, keys keyring) (w *watermarkFile, 
 	return w, warning, nil
 }
 
-// read takes the later of the sound slots.
+// read loads the newest valid slot. One corrupt slot gives a warning, and two give an error.
 func (f *watermarkFile) read(from io.ReaderAt) (warning, err error) {
 	var unusable []error
 	for n := range 2 {
@@ -103,8 +102,8 @@ func (f *watermarkFile) read(from io.ReaderAt) (warning, err error) {
 		case err != nil:
 			return nil, err
 		case sequence > f.sequence:
-			// Read as not synced: sync makes this the slot synced last.
-			f.now, f.sequence, f.synced = w, sequence, 1-n
+			// Treat slot n as not yet synced. The sync in openWatermark then flips syncedSlot to n.
+			f.current, f.sequence, f.syncedSlot = w, sequence, 1-n
 		}
 	}
 	warning = errors.Join(unusable...)
@@ -121,19 +120,19 @@ func (f *watermarkFile) decode(slot []byte) (sequence uint64, w watermark, err e
 	return decodeSlot(slot, f.owner)
 }
 
-// get returns what was written last.
+// get returns the last watermark written, which may not be synced yet.
 func (f *watermarkFile) get() watermark {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.now
+	return f.current
 }
 
-// write stores a watermark, unless it is there already. It outlives the process
-// at once, and the machine after the next sync.
+// write stores w unless it is unchanged. It survives a process crash at once, and a power cut after the next
+// sync.
 func (f *watermarkFile) write(w watermark) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if w == f.now {
+	if w == f.current {
 		return nil
 	}
 	return f.writeSlot(w)
@@ -146,11 +145,11 @@ func (f *watermarkFile) writeSlot(w watermark) (err error) {
 			return fmt.Errorf("write watermark: %w", err)
 		}
 	}
-	at := int64(1-f.synced) * slotSpacing
+	at := int64(1-f.syncedSlot) * slotSpacing
 	if _, err := f.slots.WriteAt(f.sealer.sealSlot(encodeSlot(f.owner, f.sequence+1, w)), at); err != nil {
 		return fmt.Errorf("write watermark: %w", err)
 	}
-	f.now, f.sequence, f.dirty = w, f.sequence+1, true
+	f.current, f.sequence, f.dirty = w, f.sequence+1, true
 	select {
 	case f.written <- struct{}{}:
 	default:
@@ -158,8 +157,8 @@ func (f *watermarkFile) writeSlot(w watermark) (err error) {
 	return nil
 }
 
-// sync makes what was written durable. Writes wait meanwhile, because the slot
-// that is being synced must not change and the other one must stay.
+// sync makes the last write durable. It blocks writes meanwhile, because neither slot may change: one is being
+// synced, and the other is the only durable copy.
 func (f *watermarkFile) sync() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -172,7 +171,7 @@ func (f *watermarkFile) reseal(keys keyring) error {
 	defer f.mu.Unlock()
 	f.keys, f.sealer = keys, nil
 	for range 2 {
-		if err := f.writeSlot(f.now); err != nil {
+		if err := f.writeSlot(f.current); err != nil {
 			return err
 		}
 		if err := f.syncSlots(); err != nil {
@@ -189,7 +188,7 @@ func (f *watermarkFile) syncSlots() error {
 	if err := f.slots.Sync(); err != nil {
 		return fmt.Errorf("sync watermark: %w", err)
 	}
-	f.synced, f.dirty = 1-f.synced, false
+	f.syncedSlot, f.dirty = 1-f.syncedSlot, false
 	return nil
 }
 

@@ -1,0 +1,192 @@
+package badgerlog
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/conclave-dev/conclave/pkg/raft"
+)
+
+// recoverState runs during Open. It compares the log with the watermark, determines the hard state and whether
+// the member is faulty (has lost acknowledged data), and makes the result durable. found says that the log had
+// records. skipped says that skipCorruptPrefix moved the base.
+func (l *Log) recoverState(found, skipped bool) error {
+	w := l.watermark.get()
+	if err := l.verifyWatermark(w.end); err != nil {
+		return err
+	}
+	hard, conflictingVotes := l.mergeHardState(w)
+	// The watermark is synced in the background, so after a power cut the head record may be ahead of it. The
+	// member may have acknowledged entries up to the later of the two.
+	acknowledged := w.end
+	if found && l.recordedEnd.isUpToDate(acknowledged) {
+		acknowledged = l.recordedEnd
+	}
+	end := l.head.end
+	l.faulty = conflictingVotes || !end.isUpToDate(acknowledged)
+	next := watermark{end: end, term: hard.Term, vote: hard.Vote, parked: hard.Parked}
+	if l.faulty {
+		next.end = acknowledged
+		l.state.Faulty = true
+		l.state.Watermark = acknowledged.logPosition()
+		l.options.Logger.Error("the log lost acknowledged entries; the member is faulty until a leader resends them",
+			"last", end.index, "last_term", end.term, "watermark", acknowledged.index, "watermark_term", acknowledged.term)
+	}
+	// Persist the watermark before the head is rewritten below. The old head may be the only evidence of lost
+	// entries.
+	if err := l.watermark.write(next); err != nil {
+		return err
+	}
+	if err := l.watermark.sync(); err != nil {
+		return err
+	}
+	recovered := head{hard: hard, end: end}
+	// There is nothing to write if the stored records are still right, or if the member is new.
+	if found && !skipped && recovered == l.head && end == l.recordedEnd || !found && next == (watermark{}) {
+		return nil
+	}
+	return l.rebase(l.base, recovered)
+}
+
+// verifyWatermark returns ErrDamaged if the log has the watermark's index and term with a different chain hash.
+// Raft's Log Matching property rules that out, so no entry can be trusted. A different term at that index is no
+// error: the member had this log at another time, and recoverState checks whether it is recent enough.
+func (l *Log) verifyWatermark(mark position) error {
+	v := l.view.Load()
+	if mark.index < v.base || mark.index > v.last || v.term(mark.index) != mark.term {
+		return nil
+	}
+	if v.chain(mark.index) == mark.chain {
+		return nil
+	}
+	return corruptf("entry %d is not the one that was acknowledged: the chain hash differs", mark.index)
+}
+
+// mergeHardState combines the hard states of the head and the watermark. The higher term wins, and in equal
+// terms a vote wins over no vote. conflictingVotes reports two different votes in one term.
+func (l *Log) mergeHardState(w watermark) (hard raft.HardState, conflictingVotes bool) {
+	hard = l.head.hard
+	switch {
+	case w.term > hard.Term:
+		hard.Term, hard.Vote = w.term, w.vote
+	case w.term < hard.Term || w.vote == raft.NoMember || w.vote == hard.Vote:
+	case hard.Vote == raft.NoMember:
+		hard.Vote = w.vote
+	default:
+		// The real vote is unknown. A vote for itself keeps the member from granting another in this term.
+		hard.Vote, conflictingVotes = l.identity.Member, true
+	}
+	// The member is parked (quarantined) if either source says so, because the head may be stale or missing. At
+	// worst, the member is repaired twice.
+	hard.Parked = hard.Parked || w.parked
+	hard.Commit = min(hard.Commit, l.head.end.index)
+	return hard, conflictingVotes
+}
+
+// beginEmpty initializes a log that has no records, because it is new or was lost. The log starts at the newest
+// intact snapshot file at or below the watermark, if there is one. That is safe because a snapshot holds only
+// committed entries, and the member had acknowledged these. A snapshot above the watermark was received but
+// perhaps never installed, so it is ignored.
+func (l *Log) beginEmpty() error {
+	dir := filepath.Join(l.dir, snapshotDirectory)
+	names, err := globNames(dir, "*"+snapshotSuffix)
+	if err != nil {
+		return err
+	}
+	// The names consist of zero-padded numbers, so this visits the newest snapshot first.
+	for _, name := range slices.Backward(names) {
+		path := filepath.Join(dir, name)
+		meta, _, err := verifySnapshot(path, l.identity.ClusterID, l.keyring())
+		if errors.Is(err, ErrKeyMissing) {
+			return err
+		}
+		if err != nil || path != l.snapshotPath(meta, snapshotSuffix) || !l.watermark.get().acknowledges(meta) {
+			l.options.Logger.Warn("skipping a snapshot as the start of the log", "file", path, "error", err)
+			continue
+		}
+		l.base = base{at: meta, snapshots: []raft.SnapshotMeta{meta}}
+		l.state.Memberships = []raft.MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
+		break
+	}
+	at := l.base.position()
+	l.head = head{hard: raft.HardState{Commit: at.index}, end: at}
+	l.publish(&view{base: at.index, last: at.index, snapshots: l.base.snapshots, chains: []uint64{at.chain},
+		terms: []raft.TermRun{{Term: at.term, First: at.index}}, ranges: []segmentRange{{first: 1, segment: l.segment}}})
+	return nil
+}
+
+// acknowledges reports whether the member had acknowledged a snapshot's last entry.
+func (w watermark) acknowledges(meta raft.SnapshotMeta) bool {
+	at := position{index: meta.Index, term: meta.Term, chain: meta.ChainHash}
+	if at.index == w.end.index {
+		return at == w.end
+	}
+	return at.index < w.end.index && at.term <= w.end.term
+}
+
+// lowerWatermark durably lowers the watermark to keep, before the log is truncated there. A faulty member's
+// watermark stays, because the truncated entries need not be the entries that it lost.
+func (l *Log) lowerWatermark(keep position) error {
+	w := l.watermark.get()
+	if l.faulty || keep.index >= w.end.index {
+		return nil
+	}
+	w.end = keep
+	if err := l.watermark.write(w); err != nil {
+		return err
+	}
+	return l.watermark.sync()
+}
+
+// raiseWatermark copies the head, which must be durable, to the watermark. A faulty member's watermark keeps its
+// log position until the log has caught up. A change of term, vote or parked flag is synced at once, and any
+// other change in the background.
+func (l *Log) raiseWatermark() error {
+	old := l.watermark.get()
+	hard := l.head.hard
+	next := watermark{end: l.head.end, term: hard.Term, vote: hard.Vote, parked: hard.Parked}
+	if l.faulty && !next.end.isUpToDate(old.end) {
+		next.end = old.end
+	} else if l.faulty {
+		l.faulty = false
+		l.options.Logger.Info("the log has all acknowledged entries again; the member is no longer faulty", "last", next.end.index)
+	}
+	if err := l.watermark.write(next); err != nil {
+		return err
+	}
+	if next.term == old.term && next.vote == old.vote && next.parked == old.parked {
+		return nil
+	}
+	return l.watermark.sync()
+}
+
+// runWatermarkSync syncs the watermark shortly after writes, until the log is closed or has failed.
+func (l *Log) runWatermarkSync() {
+	// syncDue is nil while nothing is written, so an idle log doesn't wake.
+	syncDue := l.options.watermarkTicks
+	written := l.watermark.written
+	for {
+		select {
+		case <-l.closing:
+			return
+		case <-l.failure.done:
+			return
+		case <-written:
+			written = nil // The pending sync covers further writes.
+			if syncDue == nil {
+				syncDue = time.After(watermarkSyncInterval)
+			}
+			continue
+		case <-syncDue:
+			syncDue = l.options.watermarkTicks
+			written = l.watermark.written
+		}
+		if err := l.watermark.sync(); err != nil {
+			_ = l.failure.set(fmt.Errorf("save: %w", err))
+			return
+		}
+	}
+}

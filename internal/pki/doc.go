@@ -13,7 +13,7 @@
 //	conclave://CLUSTER/operator    the operator, on the operations port
 //
 // CLUSTER is the cluster ID, so clusters can share a CA. A certificate may name two
-// clusters, which lets a recovery change the ID. DNS names identify nobody.
+// clusters, which lets a recovery change the ID. DNS names play no part in an identity.
 //
 // # Loading
 //

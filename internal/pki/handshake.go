@@ -7,42 +7,42 @@ import (
 	"fmt"
 )
 
-// protocol is what is spoken within TLS on the HTTP ports (RFC 7301). HTTP/2 isn't
-// offered: it lets one connection ask for much at once, and limits are on connections.
-const protocol = "http/1.1"
+// alpnProtocol is the only protocol that the HTTP ports offer in ALPN (RFC 7301). HTTP/2 would let one
+// connection run many requests at once, and so bypass the limits on connections.
+const alpnProtocol = "http/1.1"
 
-// ServerConfig returns the configuration of an HTTP server that shows the store's
-// certificate. With tls.VerifyClientCertIfGiven, clients that show one are held to
-// the store's authorities; without authorities none is asked for.
+// ServerConfig returns the TLS configuration of an HTTP server that presents the store's certificate. With
+// tls.VerifyClientCertIfGiven, client certificates are verified against the store's CAs. If the store has no
+// CAs, none is requested.
 func (s *Store) ServerConfig(clients tls.ClientAuthType) *tls.Config {
 	// Small first records would cost a system call each, and help no client that needs the whole reply.
-	return s.follow(&tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: clients, NextProtos: []string{protocol}, DynamicRecordSizingDisabled: true})
+	return s.withCurrentMaterial(&tls.Config{MinVersion: tls.VersionTLS12, ClientAuth: clients, NextProtos: []string{alpnProtocol}, DynamicRecordSizingDisabled: true})
 }
 
-// PeerServerConfig returns the configuration of a server that only speaks to nodes of
-// the cluster: the store's authorities know them, and they are made out to it.
+// PeerServerConfig returns the TLS configuration of the peer port. It accepts only clients whose certificate was
+// signed by one of the store's CAs and issued to a node of the cluster.
 func (s *Store) PeerServerConfig(cluster string) *tls.Config {
-	return s.follow(&tls.Config{
+	return s.withCurrentMaterial(&tls.Config{
 		MinVersion: tls.VersionTLS13, ClientAuth: tls.RequireAndVerifyClientCert,
 		VerifyConnection: func(state tls.ConnectionState) error {
 			if _, ok := Holder(state.PeerCertificates[0], cluster, RoleNode); !ok {
-				return fmt.Errorf("certificate %s is not of a node of cluster %s", describe(state.PeerCertificates[0]), cluster)
+				return fmt.Errorf("certificate %s is not of a node of cluster %s", describeHolder(state.PeerCertificates[0]), cluster)
 			}
 			return nil
 		},
 	})
 }
 
-// follow completes a server's configuration, so that each handshake uses what is
-// current then. No session is resumed, since that would skip the look at a
-// certificate that has expired or whose authority is trusted no more.
-func (s *Store) follow(base *tls.Config) *tls.Config {
+// withCurrentMaterial returns a server configuration whose every handshake uses the store's current certificate
+// and CAs. It disables session resumption, which would skip the check for a certificate that has expired or
+// whose CA is no longer trusted.
+func (s *Store) withCurrentMaterial(base *tls.Config) *tls.Config {
 	base.Time, base.SessionTicketsDisabled = s.options.Now, true
 	outer := base.Clone()
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
 		m, config := s.Current(), base.Clone()
 		config.Certificates, config.ClientCAs = []tls.Certificate{m.Certificate}, m.Authorities
-		if m.Authorities == nil { // which would mean those of the system
+		if m.Authorities == nil { // A nil pool would trust the system's CAs.
 			config.ClientCAs = x509.NewCertPool()
 			if config.ClientAuth == tls.VerifyClientCertIfGiven {
 				config.ClientAuth = tls.NoClientCert
@@ -53,10 +53,9 @@ func (s *Store) follow(base *tls.Config) *tls.Config {
 	return outer
 }
 
-// PeerClientConfig returns the configuration of one who dials such a server, and
-// shows the store's certificate too. It holds the server to the store's authorities
-// but to no host name: who the server is has to be asked of its certificate
-// afterwards, with Names.
+// PeerClientConfig returns the TLS configuration for dialing a peer port. It presents the store's certificate,
+// and verifies the server against the store's CAs. It checks no host name, so the caller must check the server's
+// identity with CheckIdentity.
 func (s *Store) PeerClientConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -64,12 +63,12 @@ func (s *Store) PeerClientConfig() *tls.Config {
 			return &s.Current().Certificate, nil
 		},
 		Time:               s.options.Now,
-		InsecureSkipVerify: true, // VerifyConnection does it, with the authorities of the moment.
+		InsecureSkipVerify: true, // VerifyConnection verifies instead, against the current CAs.
 		VerifyConnection:   s.verifyServer,
 	}
 }
 
-// verifyServer holds a server's certificate to the store's authorities.
+// verifyServer verifies a server's certificate chain against the store's current CAs.
 func (s *Store) verifyServer(state tls.ConnectionState) error {
 	if len(state.PeerCertificates) == 0 {
 		return errors.New("the peer shows no certificate")
@@ -84,7 +83,7 @@ func (s *Store) verifyServer(state tls.ConnectionState) error {
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	})
 	if err != nil {
-		return fmt.Errorf("certificate %s: %w", describe(leaf), err)
+		return fmt.Errorf("certificate %s: %w", describeHolder(leaf), err)
 	}
 	return nil
 }

@@ -7,33 +7,33 @@ import (
 	"strings"
 )
 
-// scheme is that of the URIs that name who holds a certificate.
+// scheme is the URI scheme of identities.
 const scheme = "conclave"
 
-// Role is what the holder of a certificate is to a cluster.
+// Role is the kind of a certificate's holder.
 type Role string
 
 const (
-	// RoleNode is a node, named.
+	// RoleNode is a node. Its identity includes the node's name.
 	RoleNode Role = "node"
-	// RoleAdmin is a person, named.
+	// RoleAdmin is a human administrator. Its identity includes the person's name.
 	RoleAdmin Role = "admin"
-	// RoleUser is a named client, with the rights that access rules give it.
+	// RoleUser is a named client, with the permissions that access rules give it.
 	RoleUser Role = "user"
 	// RoleOperator is the operator that runs the cluster; it has no name.
 	RoleOperator Role = "operator"
 )
 
-// Identity is who a certificate is made out to.
+// Identity names the holder of a certificate.
 type Identity struct {
 	// Cluster is the ID of the cluster.
 	Cluster string
 	Role    Role
-	// Name is the node's or the person's.
+	// Name is the name of the node, admin or user. It is empty for RoleOperator.
 	Name string
 }
 
-// URI returns the identity as it stands in certificates.
+// URI returns the identity as it appears in a certificate.
 func (id Identity) URI() *url.URL {
 	u := &url.URL{Scheme: scheme, Host: id.Cluster, Path: "/" + string(id.Role)}
 	if id.Name != "" {
@@ -45,29 +45,28 @@ func (id Identity) URI() *url.URL {
 // String returns the URI.
 func (id Identity) String() string { return id.URI().String() }
 
-// Identities returns all that a certificate is made out to. URIs that are none
-// of ours, or not formed as ours are, are left out.
+// Identities returns the identities that a certificate was issued to. It skips malformed URIs and other schemes.
 func Identities(certificate *x509.Certificate) []Identity {
 	var found []Identity
 	for _, u := range certificate.URIs {
-		if id, ok := parse(u); ok {
+		if id, ok := parseIdentity(u); ok {
 			found = append(found, id)
 		}
 	}
 	return found
 }
 
-// parse reads a URI, and takes only the form in which it would be written. Clusters
-// and names are made of characters that need no escape, so there is one form.
-func parse(u *url.URL) (Identity, bool) {
-	if u.Scheme != scheme || !isWord(u.Host) {
+// parseIdentity is the inverse of Identity.URI. It accepts only the exact form that URI produces. Cluster IDs
+// and names need no escaping, so each identity has one form.
+func parseIdentity(u *url.URL) (Identity, bool) {
+	if u.Scheme != scheme || !isValidName(u.Host) {
 		return Identity{}, false
 	}
 	role, name, named := strings.Cut(strings.TrimPrefix(u.Path, "/"), "/")
 	id := Identity{Cluster: u.Host, Role: Role(role), Name: name}
 	switch id.Role {
 	case RoleNode, RoleAdmin, RoleUser:
-		if !named || !isWord(name) {
+		if !named || !isValidName(name) {
 			return Identity{}, false
 		}
 	case RoleOperator:
@@ -80,36 +79,34 @@ func parse(u *url.URL) (Identity, bool) {
 	return id, id.String() == u.String()
 }
 
-// isWord tells whether s may stand for a cluster or a name.
-func isWord(s string) bool {
-	const marks = "-._"
+// isValidName reports whether s is valid as the cluster ID or name in an identity.
+func isValidName(s string) bool {
+	const punctuation = "-._"
 	for _, c := range s {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(marks, c) {
+		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(punctuation, c) {
 			return false
 		}
 	}
 	return s != ""
 }
 
-// Names returns an error unless the certificate is made out to id. The error
-// tells whom it is made out to instead.
+// CheckIdentity returns an error unless the certificate was issued to id. The error names the actual holder.
 func Names(certificate *x509.Certificate, id Identity) error {
-	for _, one := range Identities(certificate) {
-		if one == id {
+	for _, actual := range Identities(certificate) {
+		if actual == id {
 			return nil
 		}
 	}
-	return fmt.Errorf("the certificate is made out to %s, and has to be to %s", describe(certificate), id)
+	return fmt.Errorf("the certificate is issued to %s, but must be issued to %s", describeHolder(certificate), id)
 }
 
-// CheckNames returns a check for Options: that a certificate is made out to id.
+// RequireIdentity returns a function for Options.Check that accepts only certificates issued to id.
 func CheckNames(id Identity) func(*x509.Certificate) error {
 	return func(certificate *x509.Certificate) error { return Names(certificate, id) }
 }
 
-// describe tells whom a certificate is made out to: its identities here, or what else
-// it says of its subject.
-func describe(certificate *x509.Certificate) string {
+// describeHolder formats a certificate's identities for an error message, or its subject if it has none.
+func describeHolder(certificate *x509.Certificate) string {
 	var names []string
 	for _, id := range Identities(certificate) {
 		names = append(names, id.String())
@@ -120,8 +117,7 @@ func describe(certificate *x509.Certificate) string {
 	return strings.Join(names, " and ")
 }
 
-// Holder returns who holds a certificate in a cluster: the first of its identities
-// there that has one of the roles.
+// Holder returns the certificate's first identity that belongs to the cluster and has one of the roles.
 func Holder(certificate *x509.Certificate, cluster string, roles ...Role) (Identity, bool) {
 	for _, id := range Identities(certificate) {
 		for _, role := range roles {

@@ -68,7 +68,7 @@ func TestACertificateNamesEachIdentityItWasIssuedFor(t *testing.T) {
 	}
 }
 
-func TestNobodyIsIssuedANameThatWouldNotBeRead(t *testing.T) {
+func TestIssueRejectsInvalidIdentity(t *testing.T) {
 	a := newAuthority(t)
 	for _, id := range []Identity{
 		{}, {"c1", RoleNode, ""}, {"", RoleNode, "a"}, {"c1", "root", "a"}, {"c1", RoleOperator, "x"}, {"c1", RoleNode, "a/b"}, {"c 1", RoleNode, "a"},
@@ -79,7 +79,7 @@ func TestNobodyIsIssuedANameThatWouldNotBeRead(t *testing.T) {
 	}
 }
 
-func TestACertificateEndsWithItsAuthority(t *testing.T) {
+func TestLeafExpiresWithCA(t *testing.T) {
 	a := newAuthority(t)
 	leaf := a.pair(t, Request{NotAfter: a.NotAfter().Add(time.Hour)}).Leaf
 	if !leaf.NotAfter.Equal(a.NotAfter()) {

@@ -15,10 +15,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 )
 
-// The files of a directory, by the names that Kubernetes gives them in a Secret of
-// type kubernetes.io/tls. All are PEM. FileCertificate begins with the certificate
-// itself; those that lead from it to an authority may follow. FileAuthorities holds
-// one or more certificates, of which any is trusted.
+// These are the PEM files of a certificate directory, named as in a Kubernetes Secret of type kubernetes.io/tls.
+// FileCertificate holds the leaf, optionally followed by intermediates. FileCABundle holds one or more trusted
+// CA certificates.
 const (
 	FileCertificate = "tls.crt"
 	FileKey         = "tls.key"
@@ -28,21 +27,22 @@ const (
 // fileBytesMax bounds each file.
 const fileBytesMax = 1 << 20
 
-// Material is what a directory holds, read and checked. It is never changed.
+// Material is the parsed and validated content of a certificate directory. It is immutable.
 type Material struct {
-	// Certificate is the pair, with its Leaf.
+	// Certificate is the certificate chain and key. Its Leaf is set.
 	Certificate tls.Certificate
-	// Authorities are those that are trusted, nil without a file of them.
+	// CAs holds the trusted CAs. It is nil if the directory has no CA bundle.
 	Authorities *x509.CertPool
-	// raw is what was read, by which changes are noticed.
+	// raw holds the bytes of the certificate, key and CA bundle, in that order. Reload compares them to detect
+	// changes.
 	raw [3][]byte
 }
 
 // NotAfter is when the certificate expires.
 func (m *Material) NotAfter() time.Time { return m.Certificate.Leaf.NotAfter }
 
-// same tells whether two hold the same files.
-func (m *Material) same(raw [3][]byte) bool {
+// hasContent reports whether m was parsed from exactly these bytes.
+func (m *Material) hasContent(raw [3][]byte) bool {
 	for i := range raw {
 		if !bytes.Equal(m.raw[i], raw[i]) {
 			return false
@@ -51,12 +51,12 @@ func (m *Material) same(raw [3][]byte) bool {
 	return true
 }
 
-// readFiles reads the three files of a directory. The authorities may be missing
-// when they aren't needed, and are nil then.
-func readFiles(dir string, authorities bool) (raw [3][]byte, err error) {
+// readFiles reads the certificate, key and CA bundle in dir. Unless requireCAs is set, the bundle may be
+// missing, and is then nil.
+func readFiles(dir string, requireCAs bool) (raw [3][]byte, err error) {
 	for i, name := range []string{FileCertificate, FileKey, FileAuthorities} {
 		raw[i], err = readFile(filepath.Join(dir, name))
-		if name == FileAuthorities && !authorities && errors.Is(err, os.ErrNotExist) {
+		if name == FileAuthorities && !requireCAs && errors.Is(err, os.ErrNotExist) {
 			err = nil
 		}
 		if err != nil {
@@ -67,15 +67,16 @@ func readFiles(dir string, authorities bool) (raw [3][]byte, err error) {
 }
 
 func readFile(path string) ([]byte, error) {
-	// To open a named pipe would wait until somebody writes to it.
+	// Opening a named pipe would block until it has a writer.
 	if info, err := os.Stat(path); err == nil && !info.Mode().IsRegular() {
 		return nil, fmt.Errorf("%s is not a regular file", path)
 	}
 	return bounded.ReadFile(path, fileBytesMax)
 }
 
-// parseMaterial reads what the files of dir hold, and checks that it fits together
-// and is good for the usages. What a private key looks like stands in no error.
+// parseMaterial parses the result of readFiles. It checks that the key matches the certificate, that the
+// certificate allows the usages, and that it chains to the CA bundle, if there is one. No error includes the
+// private key.
 func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtKeyUsage) (*Material, error) {
 	m := &Material{raw: raw}
 	var err error
@@ -83,7 +84,7 @@ func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtK
 		return nil, fmt.Errorf("%s and %s: %w", filepath.Join(dir, FileCertificate), FileKey, err)
 	}
 	for _, usage := range usages {
-		if err := mayBeUsed(m.Certificate.Leaf, usage); err != nil {
+		if err := checkUsage(m.Certificate.Leaf, usage); err != nil {
 			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileCertificate), err)
 		}
 	}
@@ -93,16 +94,15 @@ func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtK
 	if m.Authorities, err = ReadAuthorities(raw[2]); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileAuthorities), err)
 	}
-	if err := m.verifyOwn(now); err != nil {
+	if err := m.verifyChain(now); err != nil {
 		return nil, fmt.Errorf("%s: not issued by any of %s: %w", filepath.Join(dir, FileCertificate), FileAuthorities, err)
 	}
 	return m, nil
 }
 
-// mayBeUsed returns why a certificate isn't for servers, or for clients: it names what
-// it is for, and that isn't among it (RFC 5280, section 4.2.1.12). The other side of
-// a handshake would refuse it.
-func mayBeUsed(leaf *x509.Certificate, usage x509.ExtKeyUsage) error {
+// checkUsage returns an error if the certificate's extended key usage excludes usage (RFC 5280, section
+// 4.2.1.12). The other side of a handshake would refuse such a certificate.
+func checkUsage(leaf *x509.Certificate, usage x509.ExtKeyUsage) error {
 	named := len(leaf.ExtKeyUsage) + len(leaf.UnknownExtKeyUsage)
 	if named == 0 || slices.Contains(leaf.ExtKeyUsage, usage) || slices.Contains(leaf.ExtKeyUsage, x509.ExtKeyUsageAny) {
 		return nil
@@ -114,8 +114,8 @@ func mayBeUsed(leaf *x509.Certificate, usage x509.ExtKeyUsage) error {
 	return fmt.Errorf("by its extended key usage, the certificate may not be used by a %s", side)
 }
 
-// ReadAuthorities reads PEM certificates of authorities. Every block has to be
-// one, since an authority that is skipped in silence is missed much later.
+// ParseCABundle parses CA certificates in PEM. Every block must be a valid certificate, because a silently
+// skipped CA would only be noticed much later.
 func ReadAuthorities(text []byte) (*x509.CertPool, error) {
 	pool, found := x509.NewCertPool(), 0
 	for rest := text; ; found++ {
@@ -136,16 +136,16 @@ func ReadAuthorities(text []byte) (*x509.CertPool, error) {
 	if found == 0 {
 		return nil, errors.New("it holds no certificate in PEM")
 	}
-	// The decoder passes over blocks that are cut off or garbled.
+	// pem.Decode silently skips truncated or garbled blocks, so count their markers.
 	if begun, ended := bytes.Count(text, []byte("-----BEGIN ")), bytes.Count(text, []byte("-----END ")); begun != found || ended != found {
 		return nil, fmt.Errorf("%d blocks begin and %d end, and only %d can be read", begun, ended, found)
 	}
 	return pool, nil
 }
 
-// verifyOwn checks that the authorities know the certificate, now or at the moment
-// nearest to now at which it is valid: its own life is another question.
-func (m *Material) verifyOwn(now time.Time) error {
+// verifyChain checks that the certificate chains to one of m's CAs. It clamps now to the certificate's validity
+// period, because the Store checks expiry separately.
+func (m *Material) verifyChain(now time.Time) error {
 	leaf := m.Certificate.Leaf
 	if now.Before(leaf.NotBefore) {
 		now = leaf.NotBefore

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestAnAuthorityThatCanNotBeReadIsNeverSkipped(t *testing.T) {
+func TestParseCABundleRejectsBadBlock(t *testing.T) {
 	good, bad := newAuthority(t).Pair.Certificate, newAuthority(t).Pair.Certificate
 	garbled := bytes.Clone(bad)
 	garbled[len(garbled)/2] = '!'
@@ -44,7 +44,7 @@ func TestACertificateForTheWrongUseLeavesTheOldOneInUse(t *testing.T) {
 	before := s.Current()
 	serving, err := issue(&x509.Certificate{
 		URIs:      before.Certificate.Leaf.URIs,
-		NotBefore: dawn, NotAfter: dawn.Add(50 * time.Hour),
+		NotBefore: startTime, NotAfter: startTime.Add(50 * time.Hour),
 		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: both[:1],
 	}, a.certificate, a.signer)
 	if err != nil {

@@ -12,9 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// TestTheCertificatesOfThePageAreThoseThatNodesWant makes certificates as docs/operate/tls.md
+// TestDocumentedCertificatesWork makes certificates as docs/operate/tls.md
 // tells, with the real openssl and a real shell.
-func TestTheCertificatesOfThePageAreThoseThatNodesWant(t *testing.T) {
+func TestDocumentedCertificatesWork(t *testing.T) {
 	tier.CI(t)
 	tier.Program(t, "openssl", "Debian: openssl")
 	page, err := os.ReadFile(filepath.Join("..", "..", "docs", "operate", "tls.md"))
@@ -46,10 +46,10 @@ func TestTheCertificatesOfThePageAreThoseThatNodesWant(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if server, client := greet(t, stores["a"].PeerServerConfig(string(cluster)), stores["b"].PeerClientConfig()); server != nil || client != nil {
+	if server, client := handshake(t, stores["a"].PeerServerConfig(string(cluster)), stores["b"].PeerClientConfig()); server != nil || client != nil {
 		t.Errorf("b can't reach a: %v, %v", server, client)
 	}
-	if server, _ := greet(t, stores["a"].PeerServerConfig(string(cluster)), stores["ann"].PeerClientConfig()); server == nil {
+	if server, _ := handshake(t, stores["a"].PeerServerConfig(string(cluster)), stores["ann"].PeerClientConfig()); server == nil {
 		t.Error("a takes a person for a node")
 	}
 }

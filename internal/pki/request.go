@@ -23,15 +23,16 @@ func (s *Store) CAs() *x509.CertPool {
 // other, which may be nil, so that browsers don't offer unrelated certificates.
 // Without CAs there is no request.
 func (s *Store) RequestingConfig(other *Store) *tls.Config {
-	type built struct {
+	// The configuration is cached until either store reloads, because building it parses both bundles.
+	type cachedConfig struct {
 		own, other *Material
 		config     *tls.Config
 	}
-	var last atomic.Pointer[built]
+	var last atomic.Pointer[cachedConfig]
 	outer := s.ServerConfig(tls.NoClientCert)
 	plain := outer.GetConfigForClient
 	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		next := built{own: s.Current()}
+		next := cachedConfig{own: s.Current()}
 		next.other = next.own
 		if other != nil {
 			next.other = other.Current()

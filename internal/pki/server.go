@@ -22,5 +22,5 @@ func CheckServerPair(pair Pair, now time.Time) error {
 		return fmt.Errorf("the certificate is valid only from %s to %s",
 			leaf.NotBefore.Format(time.RFC3339), leaf.NotAfter.Format(time.RFC3339))
 	}
-	return mayBeUsed(leaf, x509.ExtKeyUsageServerAuth)
+	return checkUsage(leaf, x509.ExtKeyUsageServerAuth)
 }

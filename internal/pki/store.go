@@ -11,45 +11,42 @@ import (
 	"time"
 )
 
-// Options say where a Store reads, and what has to stand there. Dir is required.
+// Options configure a Store. Dir is required.
 type Options struct {
 	// Dir is the directory with the files.
 	Dir string
-	// Authorities tells whether the file of authorities has to be there. One that was
-	// there has to stay, unless the handshake checks nobody by it: AuthoritiesUnused.
+	// RequireCAs makes the CA bundle mandatory. Even without it, Reload refuses the removal of a bundle, unless
+	// CAsUnused says that no handshake verifies peers against the bundle.
 	Authorities, AuthoritiesUnused bool
-	// Usages are what the certificate has to allow, among those for servers and
-	// for clients.
+	// Usages lists the extended key usages that the certificate must allow: server or client authentication.
 	Usages []x509.ExtKeyUsage
-	// Check, if not nil, returns why a certificate can't be used here, such as that
-	// it is made out to another.
+	// Check, if not nil, can reject a certificate, for example because it was issued to another holder.
 	Check func(*x509.Certificate) error
 	// Interval is how often Watch looks at the files. Default 1 s.
 	Interval time.Duration
-	// Now tells the time. Default time.Now.
+	// Now returns the current time. Default time.Now.
 	Now func() time.Time
-	// Logger is told of changes, of files that can't be used, and of an end that
-	// comes near. Default slog.Default().
+	// Logger receives reloads, unusable files and warnings of expiry. Default slog.Default().
 	Logger *slog.Logger
 }
 
-// A Store holds the certificate, key and authorities of a directory, and follows
-// changes of the files. It is safe for concurrent use.
+// A Store holds the certificate, key and CAs from a directory, and reloads them when the files change. It is
+// safe for concurrent use.
 type Store struct {
 	options Options
 	current atomic.Pointer[Material]
-	// failing is set while what is on disk can't be used.
+	// failing is set while the files on disk are unusable.
 	failing atomic.Bool
 
-	mu sync.Mutex // of those below, and of Reload
-	// told is the failure that was logged last, age the nearness of the end.
-	told string
-	age  age
+	mu sync.Mutex // Serializes Reload, and guards the fields below.
+	// loggedError is the last reload error that was logged. It isn't logged again.
+	loggedError string
+	// loggedStage is the last expiry stage that was logged for the current certificate.
+	loggedStage expiryStage
 }
 
-// Open reads a directory. A certificate that has expired is taken, so that a
-// service starts and gets going when it is renewed; all else that is wrong is an
-// error.
+// Open loads a certificate directory. It accepts a certificate outside its validity period, so that a service
+// can start, and recovers once the certificate is renewed. Any other problem is an error.
 func Open(o Options) (*Store, error) {
 	o.Interval = cmp.Or(o.Interval, time.Second)
 	o.Logger = cmp.Or(o.Logger, slog.Default())
@@ -61,29 +58,28 @@ func Open(o Options) (*Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	m, err := s.accept(raw)
+	m, err := s.parseAndCheck(raw)
 	if err != nil {
 		return nil, err
 	}
 	s.current.Store(m)
-	s.watchAge(m)
+	s.logExpiry(m)
 	return s, nil
 }
 
-// Current returns what is in use.
+// Current returns the certificate, key and CAs in use.
 func (s *Store) Current() *Material { return s.current.Load() }
 
-// Failing tells whether the files hold something that can't be used, and what was
-// there before is still in use.
+// Failing reports whether the files on disk are unusable, so that the store still uses their previous content.
 func (s *Store) Failing() bool { return s.failing.Load() }
 
-// Watch reads the files again now and then, until ctx ends.
+// Watch calls Reload at every Options.Interval, until ctx ends.
 func (s *Store) Watch(ctx context.Context) {
-	beat := time.NewTicker(s.options.Interval)
-	defer beat.Stop()
+	ticker := time.NewTicker(s.options.Interval)
+	defer ticker.Stop()
 	for {
 		select {
-		case <-beat.C:
+		case <-ticker.C:
 			s.Reload()
 		case <-ctx.Done():
 			return
@@ -91,30 +87,31 @@ func (s *Store) Watch(ctx context.Context) {
 	}
 }
 
-// Reload reads the files again, and takes what they hold if it can be used.
+// Reload reads the files again, and switches to them if they are valid. Otherwise it logs the error and keeps
+// the current material.
 func (s *Store) Reload() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	defer func() { s.watchAge(s.Current()) }()
-	// Authorities that were there must not go by mistake: without them others are trusted.
-	missed := s.Current().Authorities != nil && !s.options.AuthoritiesUnused
-	raw, err := readFiles(s.options.Dir, s.options.Authorities || missed)
-	if err == nil && s.Current().same(raw) {
+	defer func() { s.logExpiry(s.Current()) }()
+	// Treat a vanished CA bundle as an error. Continuing without it would change which peers are trusted.
+	mustKeepCAs := s.Current().Authorities != nil && !s.options.AuthoritiesUnused
+	raw, err := readFiles(s.options.Dir, s.options.Authorities || mustKeepCAs)
+	if err == nil && s.Current().hasContent(raw) {
 		s.failing.Store(false)
-		s.told = ""
+		s.loggedError = ""
 		return
 	}
 	var next *Material
 	if err == nil {
-		next, err = s.accept(raw)
+		next, err = s.parseAndCheck(raw)
 	}
 	if err == nil {
-		err = s.lives(next)
+		err = s.checkValidityPeriod(next)
 	}
 	if err != nil {
 		s.failing.Store(true)
-		if s.told != err.Error() {
-			s.told = err.Error()
+		if s.loggedError != err.Error() {
+			s.loggedError = err.Error()
 			s.options.Logger.Error("the certificate on disk is unusable; keeping the previous one", "dir", s.options.Dir,
 				"error", err, "expires", s.Current().NotAfter())
 		}
@@ -122,12 +119,12 @@ func (s *Store) Reload() {
 	}
 	s.current.Store(next)
 	s.failing.Store(false)
-	s.told, s.age = "", young
+	s.loggedError, s.loggedStage = "", notExpiring
 	s.options.Logger.Info("reloaded the certificate; new connections use it", "dir", s.options.Dir, "expires", next.NotAfter())
 }
 
-// accept makes material of the files, if it is fit for use at some time.
-func (s *Store) accept(raw [3][]byte) (*Material, error) {
+// parseAndCheck parses the files and runs all checks except the check of the validity period.
+func (s *Store) parseAndCheck(raw [3][]byte) (*Material, error) {
 	m, err := parseMaterial(s.options.Dir, raw, s.options.Now(), s.options.Usages...)
 	if err != nil {
 		return nil, err
@@ -140,8 +137,8 @@ func (s *Store) accept(raw [3][]byte) (*Material, error) {
 	return m, nil
 }
 
-// lives returns why a certificate isn't valid at this moment.
-func (s *Store) lives(m *Material) error {
+// checkValidityPeriod returns an error if the certificate has expired or isn't valid yet.
+func (s *Store) checkValidityPeriod(m *Material) error {
 	leaf, now := m.Certificate.Leaf, s.options.Now()
 	if now.Before(leaf.NotBefore) || now.After(leaf.NotAfter) {
 		return fmt.Errorf("%s: it is valid from %s to %s, and now it is %s", s.options.Dir,
@@ -150,30 +147,30 @@ func (s *Store) lives(m *Material) error {
 	return nil
 }
 
-// age is how near the end of a certificate is.
-type age int
+// expiryStage says how close a certificate is to its expiry.
+type expiryStage int
 
 const (
-	young age = iota
-	// old: less than a tenth of its life is left.
-	old
+	notExpiring expiryStage = iota
+	// expiringSoon means that less than a tenth of the lifetime is left.
+	expiringSoon
 	expired
 )
 
-// watchAge logs when the end comes near and when it has come, once each.
-func (s *Store) watchAge(m *Material) {
+// logExpiry logs once when the certificate is about to expire, and once when it has expired.
+func (s *Store) logExpiry(m *Material) {
 	leaf, now := m.Certificate.Leaf, s.options.Now()
-	reached := young
+	reached := notExpiring
 	switch left := leaf.NotAfter.Sub(now); {
 	case left < 0:
 		reached = expired
 	case left < leaf.NotAfter.Sub(leaf.NotBefore)/10:
-		reached = old
+		reached = expiringSoon
 	}
-	if reached <= s.age {
+	if reached <= s.loggedStage {
 		return
 	}
-	s.age = reached
+	s.loggedStage = reached
 	if reached == expired {
 		s.options.Logger.Error("the certificate has expired; renew it", "dir", s.options.Dir, "expired", leaf.NotAfter)
 		return

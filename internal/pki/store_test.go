@@ -22,15 +22,15 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// dawn is when the certificates here begin; clocks stand an hour later.
-var dawn = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
+// startTime is when the tests' certificates become valid. The tests' clocks start an hour later.
+var startTime = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // clock is a time that a test sets.
 type clock struct{ nanos atomic.Int64 }
 
 func newClock() *clock {
 	c := new(clock)
-	c.set(dawn.Add(time.Hour))
+	c.set(startTime.Add(time.Hour))
 	return c
 }
 
@@ -42,7 +42,7 @@ type ca struct{ *Authority }
 
 func newAuthority(t *testing.T) ca {
 	t.Helper()
-	a, err := NewAuthority("test", dawn, dawn.Add(1000*time.Hour))
+	a, err := NewAuthority("test", startTime, startTime.Add(1000*time.Hour))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,10 +53,10 @@ func newAuthority(t *testing.T) ca {
 func (a ca) issue(t *testing.T, r Request) Pair {
 	t.Helper()
 	if r.NotAfter.IsZero() {
-		r.NotAfter = dawn.Add(100 * time.Hour)
+		r.NotAfter = startTime.Add(100 * time.Hour)
 	}
 	if r.NotBefore.IsZero() {
-		r.NotBefore = dawn
+		r.NotBefore = startTime
 	}
 	pair, err := a.Issue(r)
 	if err != nil {
@@ -80,7 +80,7 @@ func nodeOf(cluster, name string) Request {
 	return Request{Identities: []Identity{{cluster, RoleNode, name}}}
 }
 
-// put writes what a directory holds; authorities may be several.
+// put writes a certificate directory, with any number of CAs.
 func put(t *testing.T, dir string, pair Pair, authorities ...ca) {
 	t.Helper()
 	var bundle []byte
@@ -129,10 +129,10 @@ func TestBrokenFilesLeaveTheOldCertificateInUse(t *testing.T) {
 		"half a file":                {Pair{second.Certificate[:len(second.Certificate)/2], second.Key}, "tls.crt"},
 		"nothing":                    {Pair{}, "tls.crt"},
 		"another authority":          {stranger.issue(t, nodeOf("c1", "a")), "unknown authority"},
-		"another node":               {a.issue(t, nodeOf("c1", "b")), "made out to conclave://c1/node/b, and has to be to conclave://c1/node/a"},
+		"another node":               {a.issue(t, nodeOf("c1", "b")), "issued to conclave://c1/node/b, but must be issued to conclave://c1/node/a"},
 		"another cluster":            {a.issue(t, nodeOf("c2", "a")), "conclave://c2/node/a"},
 		"nobody":                     {a.issue(t, Request{DNSNames: []string{"a"}}), "CN=a"},
-		"expired": {a.issue(t, Request{Identities: []Identity{self}, NotAfter: dawn.Add(time.Minute)}),
+		"expired": {a.issue(t, Request{Identities: []Identity{self}, NotAfter: startTime.Add(time.Minute)}),
 			"valid from 2030-01-01T00:00:00Z to 2030-01-01T00:01:00Z"},
 		"too large": {Pair{bytes.Repeat([]byte("x"), fileBytesMax+1), second.Key}, "longer than"},
 	} {
@@ -162,7 +162,7 @@ func TestBrokenFilesLeaveTheOldCertificateInUse(t *testing.T) {
 	}
 }
 
-func TestNoStoreOpensOnWhatCannotBeUsed(t *testing.T) {
+func TestOpenRejectsUnusableFiles(t *testing.T) {
 	a := newAuthority(t)
 	good := a.issue(t, nodeOf("c1", "a"))
 	for name, spoil := range map[string]func(dir string) error{
@@ -190,34 +190,34 @@ func TestNoStoreOpensOnWhatCannotBeUsed(t *testing.T) {
 func TestAnExpiredCertificateOpensAndIsReplaced(t *testing.T) {
 	a := newAuthority(t)
 	dir := t.TempDir()
-	put(t, dir, a.issue(t, Request{NotAfter: dawn.Add(time.Minute)}), a)
+	put(t, dir, a.issue(t, Request{NotAfter: startTime.Add(time.Minute)}), a)
 	s := open(t, dir, nil)
 	if !strings.Contains(s.log.String(), "has expired") {
-		t.Errorf("the log doesn't tell: %s", &s.log)
+		t.Errorf("the expiry wasn't logged: %s", &s.log)
 	}
 	put(t, dir, a.issue(t, Request{}), a)
 	s.Reload()
-	if end := s.Current().NotAfter(); !end.Equal(dawn.Add(100 * time.Hour)) {
+	if end := s.Current().NotAfter(); !end.Equal(startTime.Add(100 * time.Hour)) {
 		t.Errorf("the certificate in use ends at %v", end)
 	}
 }
 
-func TestTheEndOfACertificateIsToldOnceBeforeAndOnceAfter(t *testing.T) {
+func TestExpiryStagesAreLoggedOnce(t *testing.T) {
 	a := newAuthority(t)
 	dir := t.TempDir()
 	put(t, dir, a.issue(t, Request{}), a)
 	s := open(t, dir, nil)
 	for hours := range 200 {
-		s.clock.set(dawn.Add(time.Duration(hours) * time.Hour))
+		s.clock.set(startTime.Add(time.Duration(hours) * time.Hour))
 		s.Reload()
 		soon, over := strings.Count(s.log.String(), "expires soon"), strings.Count(s.log.String(), "has expired")
 		if wantSoon, wantOver := min(hours/91, 1), min(hours/101, 1); soon != wantSoon || over != wantOver {
 			t.Fatalf("after %d of 100 hours, told %d times that it ends soon and %d times that it has:\n%s", hours, soon, over, &s.log)
 		}
 	}
-	put(t, dir, a.issue(t, Request{NotAfter: dawn.Add(900 * time.Hour)}), a)
+	put(t, dir, a.issue(t, Request{NotAfter: startTime.Add(900 * time.Hour)}), a)
 	s.Reload()
-	s.clock.set(dawn.Add(880 * time.Hour))
+	s.clock.set(startTime.Add(880 * time.Hour))
 	s.Reload()
 	if n := strings.Count(s.log.String(), "expires soon"); n != 2 {
 		t.Errorf("the end of the next one was told %d times, want once", n-1)
@@ -263,8 +263,8 @@ func TestADirectoryIsSwappedAsKubernetesDoes(t *testing.T) {
 	}
 }
 
-// greet connects two and sends one byte each way, and returns what either side says.
-func greet(t *testing.T, server, client *tls.Config) (serverErr, clientErr error) {
+// handshake connects a client to a server, sends one byte each way, and returns each side's error.
+func handshake(t *testing.T, server, client *tls.Config) (serverErr, clientErr error) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -304,7 +304,7 @@ func echo(conn *tls.Conn) error {
 	return err
 }
 
-func TestPeersMeetOnlyPeersOfTheirCluster(t *testing.T) {
+func TestPeerTLSAcceptsOnlyClusterNodes(t *testing.T) {
 	a, stranger := newAuthority(t), newAuthority(t)
 	store := func(pair Pair, authorities ...ca) *opened {
 		dir := t.TempDir()
@@ -312,7 +312,7 @@ func TestPeersMeetOnlyPeersOfTheirCluster(t *testing.T) {
 		return open(t, dir, nil)
 	}
 	server := store(a.issue(t, nodeOf("c1", "a")), a)
-	brief := func(r Request) Request { r.NotAfter = dawn.Add(2 * time.Hour); return r }
+	brief := func(r Request) Request { r.NotAfter = startTime.Add(2 * time.Hour); return r }
 	late := store(a.issue(t, brief(nodeOf("c1", "b"))), a)
 	for _, test := range []struct {
 		name           string
@@ -336,9 +336,9 @@ func TestPeersMeetOnlyPeersOfTheirCluster(t *testing.T) {
 	} {
 		t.Run(test.name, func(t *testing.T) {
 			for _, s := range []*opened{test.server, test.client} {
-				s.clock.set(dawn.Add(test.when))
+				s.clock.set(startTime.Add(test.when))
 			}
-			serverErr, clientErr := greet(t, test.server.PeerServerConfig("c1"), test.client.PeerClientConfig())
+			serverErr, clientErr := handshake(t, test.server.PeerServerConfig("c1"), test.client.PeerClientConfig())
 			for side, got := range map[string][2]string{"server": {fmt.Sprint(serverErr), test.server1}, "client": {fmt.Sprint(clientErr), test.client1}} {
 				if got[1] == "" && got[0] != "<nil>" || !strings.Contains(got[0], got[1]) {
 					t.Errorf("the %s says %q, want %q", side, got[0], got[1])
@@ -348,9 +348,9 @@ func TestPeersMeetOnlyPeersOfTheirCluster(t *testing.T) {
 	}
 }
 
-// TestAnAuthorityIsReplacedWithoutAnyPairBeingParted goes through the steps of a
-// replacement, one node after the other, and has all pairs meet after each.
-func TestAnAuthorityIsReplacedWithoutAnyPairBeingParted(t *testing.T) {
+// The test takes one node at a time through each step of a CA rotation, and connects all pairs after each
+// change.
+func TestCARotationKeepsPeersConnected(t *testing.T) {
 	before, after := newAuthority(t), newAuthority(t)
 	var nodes []*opened
 	for _, name := range []string{"a", "b", "c"} {
@@ -372,7 +372,7 @@ func TestAnAuthorityIsReplacedWithoutAnyPairBeingParted(t *testing.T) {
 			}
 			for from := range nodes {
 				for to := range nodes {
-					if server, client := greet(t, nodes[to].PeerServerConfig("c1"), nodes[from].PeerClientConfig()); server != nil || client != nil {
+					if server, client := handshake(t, nodes[to].PeerServerConfig("c1"), nodes[from].PeerClientConfig()); server != nil || client != nil {
 						t.Fatalf("step %d, after node %d changed: %d can't reach %d: %v, %v", step, i, from, to, client, server)
 					}
 				}
@@ -381,14 +381,14 @@ func TestAnAuthorityIsReplacedWithoutAnyPairBeingParted(t *testing.T) {
 	}
 	dir := t.TempDir()
 	put(t, dir, before.issue(t, nodeOf("c1", "d")), before, after)
-	if server, client := greet(t, nodes[0].PeerServerConfig("c1"), open(t, dir, nil).PeerClientConfig()); server == nil || client == nil {
+	if server, client := handshake(t, nodes[0].PeerServerConfig("c1"), open(t, dir, nil).PeerClientConfig()); server == nil || client == nil {
 		t.Error("a node with a certificate of the old authority still gets in")
 	}
 }
 
-// TestAuthoritiesThatWereThereStay where they need not be: without the file everybody
-// would be trusted whom the system trusts, or nobody be asked.
-func TestAuthoritiesThatWereThereStay(t *testing.T) {
+// Even an optional CA bundle must not vanish. Without it, the system's CAs would be trusted, or no certificate
+// would be requested.
+func TestReloadRefusesRemovedCABundle(t *testing.T) {
 	dir, a := t.TempDir(), newAuthority(t)
 	put(t, dir, a.issue(t, nodeOf("c1", "a")), a)
 	var log bytes.Buffer
@@ -407,11 +407,11 @@ func TestAuthoritiesThatWereThereStay(t *testing.T) {
 	}
 	put(t, dir, a.issue(t, nodeOf("c1", "a")), a)
 	if s.Reload(); s.Failing() || s.Current() == before {
-		t.Error("it doesn't get over it")
+		t.Error("the store didn't recover")
 	}
 }
 
-// TestANamedPipeIsNoCertificate and holds up nobody who reads it.
+// A named pipe must be refused without blocking.
 func TestANamedPipeIsNoCertificate(t *testing.T) {
 	dir, a := t.TempDir(), newAuthority(t)
 	put(t, dir, a.issue(t, nodeOf("c1", "a")), a)

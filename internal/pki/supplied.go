@@ -11,13 +11,13 @@ import (
 	"time"
 )
 
-// trustedMax limits a bundle whose CA changes again and again. The oldest CAs go first.
-const trustedMax = 8
+// maxTrustedCAs limits the size of a bundle whose CA keeps changing. The oldest CAs are dropped first.
+const maxTrustedCAs = 8
 
-// ErrAuthorityUnusable means that a supplied CA can't issue certificates.
+// ErrCAUnusable means that a supplied CA can't issue certificates.
 var ErrAuthorityUnusable = errors.New("the CA can't issue certificates")
 
-// Trust is the state of a cluster whose CA somebody else supplies and renews.
+// Trust is the rotation state of a cluster whose CA the user supplies and renews.
 type Trust struct {
 	// Bundle holds the trusted CA certificates as PEM, oldest first.
 	Bundle []byte
@@ -27,31 +27,32 @@ type Trust struct {
 
 // Follow is like Next, for a supplied CA. It never needs an earlier CA's key.
 //
-// A new CA joins the bundle at once. Certificates of an earlier CA stay in use for
-// Settle, or for half of their remaining life if that is shorter. Settle after their
-// replacement, the earlier CA leaves the bundle.
+// A new CA joins the bundle at once. Certificates of an earlier CA stay in use for Overlap, or for half of their
+// remaining lifetime if that is shorter. One more Overlap after their replacement, the earlier CA leaves the
+// bundle.
 //
 // The bundle holds the CA itself, even if it is an intermediate: its root may sign
 // for others. Certificates then carry the chain, for clients that trust only the root.
-func (p Policy) Follow(now time.Time, supplied Pair, kept Kept, wanted map[string]Request) (Kept, error) {
-	ca, chain, err := readSupplied(supplied, now)
+func (p Policy) Follow(now time.Time, supplied Pair, state Kept, wanted map[string]Request) (Kept, error) {
+	ca, chain, err := parseSuppliedCA(supplied, now)
 	if err != nil {
 		return Kept{}, fmt.Errorf("%w: %w", ErrAuthorityUnusable, err)
 	}
-	trusted := slices.DeleteFunc(parseBundle(kept.Trust.Bundle), func(c *x509.Certificate) bool { return now.After(c.NotAfter) })
-	next := Kept{Leaves: map[string]Pair{}, Trust: Trust{Since: kept.Trust.Since}}
+	trusted := slices.DeleteFunc(parseBundle(state.Trust.Bundle), func(c *x509.Certificate) bool { return now.After(c.NotAfter) })
+	next := Kept{Leaves: map[string]Pair{}, Trust: Trust{Since: state.Trust.Since}}
 	if known := slices.ContainsFunc(trusted, ca.certificate.Equal); !known {
-		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-trustedMax+1):], ca.certificate), time.Time{}
+		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-maxTrustedCAs+1):], ca.certificate), time.Time{}
 	}
 	if next.Trust.Since.IsZero() || next.Trust.Since.After(now.Add(p.Skew)) {
 		next.Trust.Since = now.UTC().Truncate(time.Second)
 	}
-	settled := now.Sub(next.Trust.Since) >= p.Settle
+	// Earlier CAs can be dropped once the current CA and every leaf have been in place for Overlap.
+	rotationDone := now.Sub(next.Trust.Since) >= p.Settle
 	for name, r := range wanted {
-		leaf := readLeaf(kept.Leaves[name])
-		if leaf != nil && says(leaf, r) && p.staysInUse(now, leaf, ca, trusted, next.Trust.Since) {
-			next.Leaves[name] = kept.Leaves[name]
-			settled = settled && now.Sub(p.begun(leaf)) >= p.Settle
+		leaf := parseLeaf(state.Leaves[name])
+		if leaf != nil && matchesRequest(leaf, r) && p.staysInUse(now, leaf, ca, trusted, next.Trust.Since) {
+			next.Leaves[name] = state.Leaves[name]
+			rotationDone = rotationDone && now.Sub(p.issuedAt(leaf)) >= p.Settle
 			continue
 		}
 		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLife)
@@ -63,25 +64,25 @@ func (p Policy) Follow(now time.Time, supplied Pair, kept Kept, wanted map[strin
 			return Kept{}, fmt.Errorf("%w: the certificate of %s would be invalid: %w", ErrAuthorityUnusable, name, err)
 		}
 		pair.Certificate = append(pair.Certificate, chain...)
-		next.Leaves[name], settled = pair, false
+		next.Leaves[name], rotationDone = pair, false
 	}
 	for _, c := range trusted {
-		if !settled || c.Equal(ca.certificate) {
+		if !rotationDone || c.Equal(ca.certificate) {
 			next.Trust.Bundle = append(next.Trust.Bundle, encodeCertificate(c.Raw)...)
 		}
 	}
 	return next, nil
 }
 
-// Resume returns from a supplied CA to one that the policy creates, in the steps of
-// Follow. Once the result's Trust is zero, Next takes over.
-func (p Policy) Resume(now time.Time, kept Kept, wanted map[string]Request) (Kept, error) {
-	own, err := p.Next(now, Kept{Authorities: kept.Authorities}, nil)
+// Resume switches from a supplied CA back to a CA that the policy creates, in the same steps as Follow. Once the
+// result's Trust is zero, the caller goes back to calling Next.
+func (p Policy) Resume(now time.Time, state Kept, wanted map[string]Request) (Kept, error) {
+	own, err := p.Next(now, Kept{Authorities: state.Authorities}, nil)
 	if err != nil {
 		return Kept{}, err
 	}
 	newest := own.Authorities[len(own.Authorities)-1]
-	next, err := p.Follow(now, newest, kept, wanted)
+	next, err := p.Follow(now, newest, state, wanted)
 	if err != nil {
 		return Kept{}, err
 	}
@@ -92,24 +93,25 @@ func (p Policy) Resume(now time.Time, kept Kept, wanted map[string]Request) (Kep
 	return next, nil
 }
 
-// staysInUse reports whether a certificate needs no replacement yet.
+// staysInUse reports whether a leaf needs no replacement yet. since is when the newest CA joined the bundle.
 func (p Policy) staysInUse(now time.Time, leaf *x509.Certificate, ca *Authority, trusted []*x509.Certificate, since time.Time) bool {
 	signedBy := func(c *x509.Certificate) bool {
 		return bytes.Equal(leaf.RawIssuer, c.RawSubject) && leaf.CheckSignatureFrom(c) == nil
 	}
 	switch {
-	case early(now, leaf, p.LeafLife), p.forcedBeforeValid(now, leaf, p.LeavesSince):
+	case isPostdated(now, leaf, p.LeafLife), p.isForcedBeforeValid(now, leaf, p.LeavesSince):
 		return false
 	case !signedBy(ca.certificate):
 		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Settle, leaf.NotAfter.Sub(since)/2)
 	case leaf.NotAfter.Equal(ca.NotAfter()): // A new certificate would last no longer.
-		return !p.forced(now, leaf, p.LeavesSince)
+		return !p.isRenewalForced(now, leaf, p.LeavesSince)
 	}
-	return !p.worn(now, leaf, p.LeavesSince)
+	return !p.needsRenewal(now, leaf, p.LeavesSince)
 }
 
-// readSupplied checks a CA. chain is what its certificates must carry, as PEM.
-func readSupplied(pair Pair, now time.Time) (ca *Authority, chain []byte, err error) {
+// parseSuppliedCA parses a supplied CA, and checks that it is valid now. chain holds the intermediates to append
+// to each leaf, as PEM.
+func parseSuppliedCA(pair Pair, now time.Time) (ca *Authority, chain []byte, err error) {
 	if ca, err = ReadAuthority(pair); err != nil {
 		return nil, nil, err
 	}
@@ -127,14 +129,14 @@ func readSupplied(pair Pair, now time.Time) (ca *Authority, chain []byte, err er
 // verify checks a new certificate as a peer would. A CA's name constraints or key
 // usage can rule it out.
 func (a *Authority) verify(pair Pair, now time.Time) error {
-	both, err := tls.X509KeyPair(pair.Certificate, pair.Key)
+	keyPair, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	if err != nil {
 		return err
 	}
 	roots := x509.NewCertPool()
 	roots.AddCert(a.certificate)
 	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
-		if _, err := both.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
+		if _, err := keyPair.Leaf.Verify(x509.VerifyOptions{Roots: roots, CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}}); err != nil {
 			return err
 		}
 	}
@@ -155,5 +157,5 @@ func encodeCertificate(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 }
 
-// Trusted counts the CAs of Bundle.
-func (k Kept) Trusted() int { return len(parseBundle(k.Bundle())) }
+// Trusted returns the number of CAs in Bundle.
+func (s Kept) Trusted() int { return len(parseBundle(s.Bundle())) }

@@ -38,22 +38,22 @@ func suppliedCA(t *testing.T, start time.Time, life time.Duration, parent *Autho
 	return a
 }
 
-func expectTrusted(t *testing.T, bundle []byte, kept Kept, now time.Time) {
+func expectTrusted(t *testing.T, bundle []byte, state Kept, now time.Time) {
 	t.Helper()
 	roots, err := ReadAuthorities(bundle)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name, pair := range kept.Leaves {
+	for name, pair := range state.Leaves {
 		both, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 		if err == nil && now.After(both.Leaf.NotAfter) {
 			err = errors.New("expired")
 		}
 		if err == nil {
-			err = (&Material{Certificate: both, Authorities: roots}).verifyOwn(now)
+			err = (&Material{Certificate: both, Authorities: roots}).verifyChain(now)
 		}
 		if err != nil {
-			t.Fatalf("%v after the start, certificate %s: %v", now.Sub(dawn), name, err)
+			t.Fatalf("%v after the start, certificate %s: %v", now.Sub(startTime), name, err)
 		}
 	}
 }
@@ -63,14 +63,14 @@ func expectTrusted(t *testing.T, bundle []byte, kept Kept, now time.Time) {
 func TestSuppliedCARotatesWithoutAGap(t *testing.T) {
 	for _, life := range []time.Duration{90 * oneDay, 6 * time.Hour} {
 		p, step, wanted := DefaultPolicy, min(life/18, 12*time.Hour), wantedNodes()
-		kept, err := p.Next(dawn, Kept{}, wanted)
+		state, err := p.Next(startTime, Kept{}, wanted)
 		if err != nil {
 			t.Fatal(err)
 		}
-		own, supplied := kept.Authorities, suppliedCA(t, dawn, life, nil)
-		kept.Trust.Bundle = kept.Bundle()
-		end := dawn.Add(life * 3 / 2)
-		for now := dawn; now.Before(end) || !kept.Trust.Since.IsZero(); now = now.Add(step) {
+		own, supplied := state.Authorities, suppliedCA(t, startTime, life, nil)
+		state.Trust.Bundle = state.Bundle()
+		end := startTime.Add(life * 3 / 2)
+		for now := startTime; now.Before(end) || !state.Trust.Since.IsZero(); now = now.Add(step) {
 			if now.Sub(supplied.certificate.NotBefore) > life*2/3 {
 				supplied = suppliedCA(t, now, life, nil)
 			}
@@ -81,38 +81,38 @@ func TestSuppliedCARotatesWithoutAGap(t *testing.T) {
 					next, err = p.Follow(now, supplied.Pair, from, wanted)
 				}
 				if err != nil || now.After(end.Add(3*oneDay)) {
-					t.Fatalf("%v after the start: %v, %d CAs", now.Sub(dawn), err, next.Trusted())
+					t.Fatalf("%v after the start: %v, %d CAs", now.Sub(startTime), err, next.Trusted())
 				}
 				return next
 			}
-			next := advance(kept)
-			expectTrusted(t, kept.Bundle(), next, now)
-			expectTrusted(t, next.Bundle(), kept, now)
+			next := advance(state)
+			expectTrusted(t, state.Bundle(), next, now)
+			expectTrusted(t, next.Bundle(), state, now)
 			if !next.Trust.Since.IsZero() && !reflect.DeepEqual(advance(next), next) {
-				t.Fatalf("%v after the start, a second call changes the result", now.Sub(dawn))
+				t.Fatalf("%v after the start, a second call changes the result", now.Sub(startTime))
 			}
-			kept = next
+			state = next
 		}
-		if !bytes.Equal(kept.Bundle(), own[0].Certificate) {
-			t.Errorf("with CAs of %v, %d CAs remain", life, kept.Trusted())
+		if !bytes.Equal(state.Bundle(), own[0].Certificate) {
+			t.Errorf("with CAs of %v, %d CAs remain", life, state.Trusted())
 		}
 	}
 }
 
 func TestSuppliedIntermediateIsTheTrustAnchor(t *testing.T) {
-	root := suppliedCA(t, dawn, 900*oneDay, nil)
-	intermediate := suppliedCA(t, dawn, 400*oneDay, root)
-	kept, err := DefaultPolicy.Follow(dawn, intermediate.Pair, Kept{}, wantedNodes())
-	if err != nil || !bytes.Equal(kept.Bundle(), encodeCertificate(intermediate.certificate.Raw)) {
-		t.Fatalf("the bundle has %d CAs, %v", kept.Trusted(), err)
+	root := suppliedCA(t, startTime, 900*oneDay, nil)
+	intermediate := suppliedCA(t, startTime, 400*oneDay, root)
+	state, err := DefaultPolicy.Follow(startTime, intermediate.Pair, Kept{}, wantedNodes())
+	if err != nil || !bytes.Equal(state.Bundle(), encodeCertificate(intermediate.certificate.Raw)) {
+		t.Fatalf("the bundle has %d CAs, %v", state.Trusted(), err)
 	}
-	expectTrusted(t, kept.Bundle(), kept, dawn)
-	expectTrusted(t, root.Pair.Certificate, kept, dawn)
+	expectTrusted(t, state.Bundle(), state, startTime)
+	expectTrusted(t, root.Pair.Certificate, state, startTime)
 }
 
 func TestUnusableSuppliedCAIsRefused(t *testing.T) {
-	good := suppliedCA(t, dawn, oneDay, nil)
-	leaf, err := good.Issue(Request{NotBefore: dawn, NotAfter: dawn.Add(oneDay)})
+	good := suppliedCA(t, startTime, oneDay, nil)
+	leaf, err := good.Issue(Request{NotBefore: startTime, NotAfter: startTime.Add(oneDay)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -120,10 +120,10 @@ func TestUnusableSuppliedCAIsRefused(t *testing.T) {
 		"PEM":                  {},
 		"does not match":       {good.Pair.Certificate, leaf.Key},
 		"not a CA certificate": leaf,
-		"valid only from":      suppliedCA(t, dawn.Add(-2*oneDay), oneDay, nil).Pair,
-		"not permitted":        suppliedCA(t, dawn, oneDay, nil, "other.test").Pair,
+		"valid only from":      suppliedCA(t, startTime.Add(-2*oneDay), oneDay, nil).Pair,
+		"not permitted":        suppliedCA(t, startTime, oneDay, nil, "other.test").Pair,
 	} {
-		_, err := DefaultPolicy.Follow(dawn, pair, Kept{}, map[string]Request{"a": {DNSNames: []string{"cfg.test"}}})
+		_, err := DefaultPolicy.Follow(startTime, pair, Kept{}, map[string]Request{"a": {DNSNames: []string{"cfg.test"}}})
 		if !errors.Is(err, ErrAuthorityUnusable) || !strings.Contains(err.Error(), cause) {
 			t.Errorf("got %v, want %q", err, cause)
 		}

@@ -21,28 +21,26 @@ type Pair struct {
 	Key         []byte
 }
 
-// Authority issues certificates. Its key signs and nothing else.
+// CA is a certificate authority. Its key is used only to sign certificates.
 type Authority struct {
-	// Pair is the authority's own; its certificate goes into the ca.crt of all
-	// who trust it.
+	// Pair is the CA's own certificate and key. To trust the CA, add the certificate to ca.crt.
 	Pair        Pair
 	certificate *x509.Certificate
 	signer      crypto.Signer
 }
 
-// Request says what a certificate is for.
+// Request describes a certificate to issue.
 type Request struct {
-	// Identities are whom it is made out to, for peers and the operations port.
+	// Identities name the certificate's holder. They become URIs in the subject alternative names.
 	Identities []Identity
-	// DNSNames and IPs are what clients call the holder by, when it serves.
+	// DNSNames and IPs are the addresses at which clients reach the holder, if it is a server.
 	DNSNames []string
 	IPs      []net.IP
-	// NotBefore and NotAfter bound its life. NotAfter is cut to that of the
-	// authority.
+	// NotBefore and NotAfter are the validity period. Issue caps NotAfter at the CA's expiry.
 	NotBefore, NotAfter time.Time
 }
 
-// NewAuthority makes an authority that signs itself.
+// NewCA creates a self-signed CA.
 func NewAuthority(name string, notBefore, notAfter time.Time) (*Authority, error) {
 	template := &x509.Certificate{
 		Subject:   pkix.Name{CommonName: name},
@@ -52,28 +50,28 @@ func NewAuthority(name string, notBefore, notAfter time.Time) (*Authority, error
 	}
 	pair, err := issue(template, nil, nil)
 	if err != nil {
-		return nil, fmt.Errorf("make an authority: %w", err)
+		return nil, fmt.Errorf("create a CA: %w", err)
 	}
 	return ReadAuthority(pair)
 }
 
-// ReadAuthority returns the authority whose pair is given.
+// ParseCA parses a CA's certificate and key.
 func ReadAuthority(pair Pair) (*Authority, error) {
-	both, err := tls.X509KeyPair(pair.Certificate, pair.Key)
+	keyPair, err := tls.X509KeyPair(pair.Certificate, pair.Key)
 	if err != nil {
-		return nil, fmt.Errorf("read an authority: %w", err)
+		return nil, fmt.Errorf("read a CA: %w", err)
 	}
-	signer, ok := both.PrivateKey.(crypto.Signer)
-	if !ok || !both.Leaf.IsCA {
-		return nil, errors.New("read an authority: the certificate is not a CA certificate")
+	signer, ok := keyPair.PrivateKey.(crypto.Signer)
+	if !ok || !keyPair.Leaf.IsCA {
+		return nil, errors.New("read a CA: the certificate is not a CA certificate")
 	}
-	return &Authority{Pair: pair, certificate: both.Leaf, signer: signer}, nil
+	return &Authority{Pair: pair, certificate: keyPair.Leaf, signer: signer}, nil
 }
 
-// NotAfter is when the authority, and all that it issued, ends.
+// NotAfter returns when the CA expires. No certificate that it issues lasts longer.
 func (a *Authority) NotAfter() time.Time { return a.certificate.NotAfter }
 
-// Issue makes a key and a certificate for it, for use by servers and clients.
+// Issue generates a key and a certificate that is valid for both server and client authentication.
 func (a *Authority) Issue(r Request) (Pair, error) {
 	template := &x509.Certificate{
 		NotBefore: r.NotBefore, NotAfter: r.NotAfter,
@@ -88,8 +86,8 @@ func (a *Authority) Issue(r Request) (Pair, error) {
 	template.Subject.CommonName = r.commonName()
 	for _, id := range r.Identities {
 		u := id.URI()
-		if _, ok := parse(u); !ok {
-			return Pair{}, fmt.Errorf("issue a certificate: %q is not the name of anybody", u)
+		if _, ok := parseIdentity(u); !ok {
+			return Pair{}, fmt.Errorf("issue a certificate: %q is not a valid identity", u)
 		}
 		template.URIs = append(template.URIs, u)
 	}
@@ -100,7 +98,7 @@ func (a *Authority) Issue(r Request) (Pair, error) {
 	return pair, nil
 }
 
-// commonName is for people alone; X.509 gives it 64 bytes.
+// commonName returns the subject's common name, cut to X.509's limit of 64 bytes. The name is only for display.
 func (r *Request) commonName() string {
 	name := "conclave"
 	switch {
@@ -114,8 +112,7 @@ func (r *Request) commonName() string {
 	return name[:min(len(name), 64)]
 }
 
-// issue makes a key and has its certificate signed, by itself if there is no
-// parent.
+// issue generates a key and a certificate signed by parent. With a nil parent, the certificate is self-signed.
 func issue(template, parent *x509.Certificate, signer crypto.Signer) (Pair, error) {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {

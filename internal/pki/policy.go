@@ -1,0 +1,240 @@
+package pki
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+)
+
+// ErrCALost means that the CA of existing certificates is missing or unreadable. A new CA would split the
+// cluster into members with old and with new certificates, so an administrator must decide.
+var ErrAuthorityLost = errors.New("the CA of the certificates is lost")
+
+// Policy decides when a cluster's CAs and leaf certificates are renewed.
+//
+// Both are renewed after two thirds of their lifetime. A CA is rotated in three steps, Overlap apart: the new CA
+// joins the bundle, then it issues all leaves, then the old CA leaves the bundle. Next derives the current step
+// from the certificates' timestamps.
+type Policy struct {
+	// CALifetime and LeafLifetime are the validity periods. LeafLifetime plus twice Overlap must be at most a
+	// third of CALifetime, so that a CA outlives its leaves. A third of LeafLifetime must be at least twice
+	// Overlap, which leaves time to renew a leaf and to reload it.
+	AuthorityLife, LeafLife time.Duration
+	// Overlap is the time between the steps of a CA rotation. All holders must reload their files within it.
+	Settle time.Duration
+	// Skew backdates each certificate's NotBefore, to tolerate clock skew. It must be less than a third of
+	// LeafLifetime.
+	Skew time.Duration
+	// RenewCAsBefore and RenewLeavesBefore force the renewal of CAs and leaves that were issued before that
+	// time. A future time has no effect yet.
+	AuthoritiesSince, LeavesSince time.Time
+}
+
+// DefaultPolicy renews certificates every two months and the CA after six
+// years and eight months.
+var DefaultPolicy = Policy{
+	AuthorityLife: 10 * 365 * 24 * time.Hour,
+	LeafLife:      90 * 24 * time.Hour,
+	Settle:        24 * time.Hour,
+	Skew:          time.Hour,
+}
+
+// Validate returns an error if the durations break the rules in the fields' comments.
+func (p Policy) Validate() error {
+	if p.AuthorityLife <= 0 || p.LeafLife <= 0 || p.Settle <= 0 || p.Skew < 0 {
+		return errors.New("certificate policy: lifetimes and overlap must be positive, and skew must not be negative")
+	}
+	if 3*(p.LeafLife+2*p.Settle) > p.AuthorityLife || 6*p.Settle > p.LeafLife || 3*p.Skew >= p.LeafLife {
+		return fmt.Errorf("certificate policy: CA lifetime %v is too short for leaf lifetime %v, or that is too short for overlap %v or skew %v",
+			p.AuthorityLife, p.LeafLife, p.Settle, p.Skew)
+	}
+	return nil
+}
+
+// State holds a cluster's CAs and certificates. The zero value means that none has been issued.
+type Kept struct {
+	// CAs lists the trusted CAs with their keys, oldest first.
+	Authorities []Pair
+	// Leaves are the certificates, by the names of their holders.
+	Leaves map[string]Pair
+	// Trust is used by Follow and Resume. Next ignores it and returns none.
+	Trust Trust
+}
+
+// Bundle returns the certificates of all trusted CAs, as the content of FileCABundle.
+func (s Kept) Bundle() []byte {
+	if !s.Trust.Since.IsZero() {
+		return s.Trust.Bundle
+	}
+	var all []byte
+	for _, a := range s.Authorities {
+		all = append(all, a.Certificate...)
+	}
+	return all
+}
+
+// Next returns the state after all renewals that are due at now. It doesn't modify its arguments. wanted lists
+// the required leaves by holder, and the policy overrides their validity periods. A leaf that is unreadable or
+// doesn't match its request is reissued.
+//
+// The caller must store the CAs before the leaves, because a leaf is useless without its CA.
+func (p Policy) Next(now time.Time, state Kept, wanted map[string]Request) (Kept, error) {
+	if err := p.Validate(); err != nil {
+		return Kept{}, err
+	}
+	cas, err := parseCAs(state)
+	if err != nil {
+		return Kept{}, err
+	}
+	trusted := slices.DeleteFunc(cas, func(a *Authority) bool {
+		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.AuthoritiesSince)
+	})
+	// A postdated CA stays in the bundle, but can't sign yet.
+	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *Authority) bool { return isPostdated(now, a.certificate, p.AuthorityLife) })
+	// Step 1 of a rotation: add a new CA to the bundle.
+	if len(usable) == 0 || p.needsRenewal(now, usable[len(usable)-1].certificate, p.AuthoritiesSince) {
+		newCA, err := NewAuthority("conclave", now.Add(-p.Skew), now.Add(p.AuthorityLife))
+		if err != nil {
+			return Kept{}, err
+		}
+		trusted, usable = sortByAge(append(trusted, newCA)), append(usable, newCA)
+	}
+	// Step 2: once the new CA has been trusted for Overlap, it becomes the signer, and the loop reissues all
+	// leaves.
+	signer := p.signer(now, usable)
+	leaves := map[string]Pair{}
+	lastIssued := now // When the newest leaf was issued.
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		leaf := parseLeaf(state.Leaves[name])
+		if leaf != nil && !isPostdated(now, leaf, p.LeafLife) && !p.needsRenewal(now, leaf, p.LeavesSince) && leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
+			leaves[name] = state.Leaves[name]
+			lastIssued = latest(lastIssued, p.issuedAt(leaf), len(leaves) == 1)
+			continue
+		}
+		r := wanted[name]
+		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLife)
+		if leaves[name], err = signer.Issue(r); err != nil {
+			return Kept{}, fmt.Errorf("certificate of %s: %w", name, err)
+		}
+		lastIssued = now
+	}
+	// Step 3: all holders have had time to load the signer's leaves, so drop the older CAs.
+	if now.Sub(lastIssued) >= p.Settle {
+		trusted = slices.DeleteFunc(trusted, func(a *Authority) bool { return a.certificate.NotBefore.Before(signer.certificate.NotBefore) })
+	}
+	next := Kept{Leaves: leaves}
+	for _, a := range trusted {
+		next.Authorities = append(next.Authorities, a.Pair)
+	}
+	return next, nil
+}
+
+// latest returns the later of two times. If first is set, it ignores previous and returns candidate.
+func latest(previous, candidate time.Time, first bool) time.Time {
+	if first || candidate.After(previous) {
+		return candidate
+	}
+	return previous
+}
+
+// needsRenewal reports whether two thirds of a certificate's lifetime have passed, or its renewal is forced.
+func (p Policy) needsRenewal(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
+	issuedAt := p.issuedAt(c)
+	return p.isRenewalForced(now, c, requestedAt) || now.After(issuedAt.Add(c.NotAfter.Sub(issuedAt)/3*2))
+}
+
+// isRenewalForced reports whether a renewal that was requested at requestedAt applies to c. It does if that time
+// has come and c was issued earlier, or if isForcedBeforeValid says so.
+func (p Policy) isRenewalForced(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
+	if p.isForcedBeforeValid(now, c, requestedAt) {
+		return true
+	}
+	return !requestedAt.After(now) && p.issuedAt(c).Before(requestedAt.Truncate(time.Second)) // Certificates hold whole seconds.
+}
+
+// isForcedBeforeValid reports whether c isn't valid yet, and a renewal was requested within the last Overlap.
+// Such a recent request confirms the local clock, so the issuer's clock must have been ahead.
+func (p Policy) isForcedBeforeValid(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
+	return now.Before(c.NotBefore) && !requestedAt.After(now) && now.Sub(requestedAt) < p.Settle
+}
+
+// isPostdated reports whether c should be replaced because it isn't valid yet, as happens if the issuer's clock
+// was ahead. The local clock might be behind instead. So isPostdated returns false if a replacement with the
+// given lifetime would expire before c begins: other machines would reject that replacement.
+func isPostdated(now time.Time, c *x509.Certificate, lifetime time.Duration) bool {
+	return now.Before(c.NotBefore) && c.NotBefore.Before(now.Add(lifetime))
+}
+
+// issuedAt returns when a certificate was issued, by undoing the backdating of NotBefore.
+func (p Policy) issuedAt(c *x509.Certificate) time.Time { return c.NotBefore.Add(p.Skew) }
+
+// signer returns the CA that should issue leaves: the newest CA that has been in the bundle for Overlap, or else
+// the oldest CA.
+func (p Policy) signer(now time.Time, cas []*Authority) *Authority {
+	for _, a := range slices.Backward(cas) {
+		if now.Sub(p.issuedAt(a.certificate)) >= p.Settle {
+			return a
+		}
+	}
+	return cas[0]
+}
+
+// parseCAs parses the state's CAs, and returns them oldest first. Every error wraps ErrCALost.
+func parseCAs(state Kept) ([]*Authority, error) {
+	if len(state.Authorities) == 0 && len(state.Leaves) > 0 {
+		return nil, ErrAuthorityLost
+	}
+	var found []*Authority
+	for _, pair := range state.Authorities {
+		a, err := ReadAuthority(pair)
+		if err != nil {
+			return nil, fmt.Errorf("%w: %w", ErrAuthorityLost, err)
+		}
+		found = append(found, a)
+	}
+	return sortByAge(found), nil
+}
+
+// sortByAge sorts CAs in place, oldest first, and returns them.
+func sortByAge(cas []*Authority) []*Authority {
+	slices.SortStableFunc(cas, func(a, b *Authority) int { return a.certificate.NotBefore.Compare(b.certificate.NotBefore) })
+	return cas
+}
+
+// parseLeaf returns a pair's certificate, or nil if the pair is malformed or its key doesn't match.
+func parseLeaf(pair Pair) *x509.Certificate {
+	keyPair, err := tls.X509KeyPair(pair.Certificate, pair.Key)
+	if err != nil {
+		return nil
+	}
+	return keyPair.Leaf
+}
+
+// matchesRequest reports whether leaf has exactly the identities, DNS names and IP addresses of r.
+func matchesRequest(leaf *x509.Certificate, r Request) bool {
+	byText := func(a, b Identity) int { return strings.Compare(a.String(), b.String()) }
+	return slices.Equal(slices.SortedFunc(slices.Values(Identities(leaf)), byText), slices.SortedFunc(slices.Values(r.Identities), byText)) &&
+		slices.Equal(slices.Sorted(slices.Values(leaf.DNSNames)), slices.Sorted(slices.Values(r.DNSNames))) &&
+		slices.EqualFunc(leaf.IPAddresses, r.IPs, net.IP.Equal)
+}
+
+// Expires returns the earliest expiry of the wanted leaves. ok is false if one is missing or unreadable, or if
+// none is wanted.
+func (s Kept) Expires(wanted map[string]Request) (first time.Time, ok bool) {
+	for name := range wanted {
+		leaf := parseLeaf(s.Leaves[name])
+		if leaf == nil {
+			return time.Time{}, false
+		}
+		if !ok || leaf.NotAfter.Before(first) {
+			first, ok = leaf.NotAfter, true
+		}
+	}
+	return first, ok
+}

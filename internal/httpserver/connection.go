@@ -9,58 +9,66 @@ import (
 	"time"
 )
 
-// limitedConnection gives its place back when it is closed.
+// limitedConnection is a connection that counts against the limits of Connections until it is closed.
 type limitedConnection struct {
 	net.Conn
 	connections *Connections
 	listener    *limitedListener
 	// ctx holds the values of the server's ConnContext.
-	ctx context.Context // it outlives each stay in the server
-	// greeting is set on a TLS connection until the server's first write, which follows the costly part of the handshake.
-	greeting atomic.Bool
-	// inTurn ends the turn that the connection holds, if any.
-	inTurn atomic.Pointer[func()]
-	// readNow starts the read of a parked connection, which then notices a Close or its deadline.
+	ctx context.Context // Reused when the connection returns to the server after Detach.
+	// handshaking is set on a TLS connection until the server's first write, which follows the costly part of
+	// the handshake.
+	handshaking atomic.Bool
+	// permit releases the semaphore permit that the connection holds, if any.
+	permit atomic.Pointer[func()]
+	// readNow starts the pending read of a detached connection, so that the read notices a Close or its
+	// deadline.
 	readNow       atomic.Pointer[func()]
 	reads, writes deadline
-	// busy is set while it has a request.
+	// busy is set while a request is in progress.
 	busy  atomic.Bool
 	reply replyProgress
 
-	// What follows is under Connections.mu. counted is set while it is among the open
-	// ones, since admitted.
-	counted  bool
+	// Connections.mu guards the remaining fields.
+	//
+	// counted is set while the connection is in Connections.open.
+	counted bool
+	// admitted is when the connection's firstRequestGrace began.
 	admitted time.Time
-	// parked is set while it is outside its server, and returned once it has come back.
-	parked, returned bool
+	// detached is set while the connection is outside its server (see Detach). returned is set once it has come
+	// back.
+	detached, returned bool
 	// arriving is set while Connections.arriving counts it.
 	arriving bool
-	// place is where it stands in a list of those without a request, nil if it is in
-	// none, and turn tells who of two lists has been there for longer.
-	list  *list.List
-	place *list.Element
-	turn  uint64
+	// list and element locate the connection in one of the idle lists. element is nil if it is in none.
+	list    *list.List
+	element *list.Element
+	// idleOrder orders connections across those lists. A lower value became idle earlier.
+	idleOrder uint64
 }
 
 // Close closes the connection; a second call does no harm.
 func (c *limitedConnection) Close() error {
 	err := c.Conn.Close()
-	c.endTurn()
+	c.releasePermit()
 	c.startRead()
-	c.connections.forget(c)
+	c.connections.release(c)
 	return err
 }
 
-// Read implements net.Conn. A server of net/http reads a single byte while it serves a request,
-// to notice that the client goes. Most requests end before that is worth a call to the system.
+// Read implements net.Conn.
 func (c *limitedConnection) Read(p []byte) (int, error) {
-	if c.greeting.Load() {
-		c.endTurn()
-		defer c.beginTurn(c.connections.greeting)
-		defer c.connections.arrive(c)
+	if c.handshaking.Load() {
+		// Hold a handshake permit only while computing, not while waiting for the client. So release it for the
+		// read, and acquire it again afterwards.
+		c.releasePermit()
+		defer c.acquirePermit(c.connections.handshakes)
+		defer c.connections.beginArrival(c)
 	}
 	if len(p) == 1 {
-		c.reads.hold()
+		// While a handler runs, net/http reads one byte in the background to notice a disconnect. Most requests
+		// end quickly, so delaying that read usually saves its system call.
+		c.reads.delay()
 	}
 	if err := c.reads.begin(); err != nil {
 		return 0, err
@@ -70,24 +78,24 @@ func (c *limitedConnection) Read(p []byte) (int, error) {
 }
 
 func (c *limitedConnection) startRead() {
-	if now := c.readNow.Load(); now != nil {
-		(*now)()
+	if start := c.readNow.Load(); start != nil {
+		(*start)()
 	}
 }
 
-func (c *limitedConnection) beginTurn(t turns) { c.inTurn.Store(new(t.take())) }
+func (c *limitedConnection) acquirePermit(s semaphore) { c.permit.Store(new(s.acquire())) }
 
-func (c *limitedConnection) endTurn() {
-	if end := c.inTurn.Swap(nil); end != nil {
-		(*end)()
+func (c *limitedConnection) releasePermit() {
+	if release := c.permit.Swap(nil); release != nil {
+		(*release)()
 	}
 }
 
 // Write implements net.Conn.
 func (c *limitedConnection) Write(p []byte) (int, error) {
-	if c.greeting.Load() {
-		c.greeting.Store(false)
-		c.endTurn()
+	if c.handshaking.Load() {
+		c.handshaking.Store(false)
+		c.releasePermit()
 	}
 	if err := c.writes.begin(); err != nil {
 		return 0, err
@@ -99,12 +107,12 @@ func (c *limitedConnection) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-// CloseWrite ends what the server has to say and leaves the client time to read it. A server of
-// net/http looks for it.
+// CloseWrite half-closes the connection, so that the client can still read the response. net/http calls this
+// method if it exists.
 func (c *limitedConnection) CloseWrite() error { return closeWrite(c.Conn) }
 
 func closeWrite(conn net.Conn) error {
-	if conn, can := conn.(interface{ CloseWrite() error }); can {
+	if conn, ok := conn.(interface{ CloseWrite() error }); ok {
 		return conn.CloseWrite()
 	}
 	return nil

@@ -9,69 +9,73 @@ import (
 	"time"
 )
 
-// DefaultMaxConnections is how many clients may be connected to a node: as many as
-// may wait for a change, with room for others.
+// DefaultMaxConnections is the default limit on a node's client connections. It covers the maximum number of
+// waiting requests, plus some other clients.
 const DefaultMaxConnections = 24_000
 
-// firstRequestTime is how long a new connection keeps its place without a request,
-// so that those who come while there is no room don't displace each other.
-const firstRequestTime = time.Second
+// firstRequestGrace is how long a new connection without a request is safe from eviction. Otherwise, new
+// connections would evict each other at the limit.
+const firstRequestGrace = time.Second
 
-// ParkedPerServed is how many parked connections take the memory of one that a server holds.
+// DetachedPerServed is the number of detached connections (see Detach) that use as much memory as one connection
+// in net/http.
 const ParkedPerServed = 3
 
-// Connections limits the open connections of one or more servers. At a limit, a new
-// connection replaces the longest-idle one, and parked ones go last. A new connection
-// has a second for its first request. If none can be replaced, one connection waits
-// here and the next ones wait in the kernel.
+// Connections limits the open connections of one or more servers. At a limit, a new connection evicts the
+// longest-idle one, and detached connections are evicted last. A new connection has a second for its first
+// request. If none can be evicted, one connection waits here and further connections wait in the kernel's
+// backlog.
 //
-// If only TLS handshakes have used up the budget, nobody is replaced. Their clients are
-// probably a fleet that is about to park, and replacing them would repeat the handshakes.
+// No connection is evicted if only TLS handshakes have used up the budget. Those clients are probably
+// reconnecting readers whose requests will soon be detached, and evicting them would repeat the handshakes.
 type Connections struct {
-	// limit is the number of connections. budget limits their weight: 1 for a parked one, else ParkedPerServed.
+	// limit is the maximum number of connections, and budget is their maximum total weight. A detached
+	// connection weighs 1, and any other weighs DetachedPerServed.
 	limit, budget int
-	// greeting, waking and resuming pace TLS handshakes, Parked.Wake and returns from parking.
-	greeting, waking, resuming turns
-	// sending counts the writes in progress, and sendingParked those of parked connections.
-	sending, sendingParked atomic.Int64
-	// shedding is held by the write that makes room for itself and others.
+	// These semaphores limit concurrent TLS handshakes, work after Detached.Wake, and returns to the server.
+	handshakes, waking, resuming semaphore
+	// sending counts all writes in progress. sendingDetached counts only the writes of detached connections.
+	sending, sendingDetached atomic.Int64
+	// shedding lets only one waiting write at a time call ShedSlow; see beginDetachedWrite.
 	shedding sync.Mutex
 
 	mu   sync.Mutex
 	open map[*limitedConnection]struct{}
-	// idle holds those without a request, the one that is so for longest first, and some
-	// that have got one since. Those that never had one, or came back from parking, are in fresh instead.
+	// idle and fresh list the connections without a request, longest idle first. fresh has the connections that
+	// are new or have returned after Detach, which get firstRequestGrace. A connection that becomes busy is
+	// removed lazily, by oldestIdle.
 	idle, fresh list.List
-	// resting holds the parked ones without a request, and parked counts all parked ones.
-	resting list.List
-	parked  int
+	// idleDetached lists the detached connections without a request.
+	idleDetached list.List
+	// detached counts all detached connections.
+	detached int
 	// arriving counts the TLS connections from their first byte to the end of their first request.
 	arriving int
-	// turns is how many were put into these.
-	turns uint64
-	// room is closed when a waiting connection may find a place. It is nil while
-	// none waits.
-	room   chan struct{}
-	closed uint64
+	// lastIdleOrder is the last idleOrder that was given to a connection.
+	lastIdleOrder uint64
+	// slotFreed is closed when a waiting connection should try admit again. It is nil while none waits.
+	slotFreed chan struct{}
+	// evicted counts the connections that were closed to admit others.
+	evicted uint64
 }
 
-// NewConnections allows limit connections.
+// NewConnections returns a limiter that allows limit connections.
 func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit, limit) }
 
-// NewConnectionsWithin allows limit connections, within the memory of served ones that aren't parked.
+// NewConnectionsWithin is like NewConnections, but also limits memory: all connections together may weigh as
+// much as served connections that aren't detached.
 func NewConnectionsWithin(limit, served int) *Connections {
 	return &Connections{
 		limit: limit, budget: served * ParkedPerServed, open: map[*limitedConnection]struct{}{},
-		greeting: make(turns, handshakeTurns()), waking: make(turns, burstTurns), resuming: make(turns, burstTurns),
+		handshakes: make(semaphore, handshakePermits()), waking: make(semaphore, burstPermits), resuming: make(semaphore, burstPermits),
 	}
 }
 
-// Open is how many connections are open, and Displaced how many had to make room
-// for others until now.
-func (c *Connections) Open() (open int, displaced uint64) {
+// Open returns the number of open connections, and the number evicted so far.
+func (c *Connections) Open() (open int, evicted uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return len(c.open), c.closed
+	return len(c.open), c.evicted
 }
 
 // Idle returns the number of connections without a request.
@@ -79,63 +83,64 @@ func (c *Connections) Idle() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	idle := 0
-	for one := range c.open {
+	for lc := range c.open {
 		// A connection stays in its list when a request begins.
-		if one.place != nil && !one.busy.Load() {
+		if lc.element != nil && !lc.busy.Load() {
 			idle++
 		}
 	}
 	return idle
 }
 
-// changed is told by a server what state a connection is in. It has a request from
-// when the head is here until the reply is on its way.
-func (c *Connections) changed(conn net.Conn, state http.ConnState) {
-	one := limitedOf(conn)
+// onConnState is the server's ConnState hook. A connection is busy from the arrival of a request's header until
+// the response is sent.
+func (c *Connections) onConnState(conn net.Conn, state http.ConnState) {
+	lc := limitedOf(conn)
 	switch state {
 	case http.StateActive:
-		one.busy.Store(true)
+		lc.busy.Store(true)
 	case http.StateIdle:
-		one.endTurn()
-		c.rest(one)
+		lc.releasePermit()
+		c.markIdle(lc)
 	}
 }
 
-// arrive notes that a connection's TLS handshake has begun.
-func (c *Connections) arrive(one *limitedConnection) {
+// beginArrival notes that a connection's TLS handshake has begun.
+func (c *Connections) beginArrival(lc *limitedConnection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one.counted && !one.arriving {
-		one.arriving = true
+	if lc.counted && !lc.arriving {
+		lc.arriving = true
 		c.arriving++
 	}
 }
 
-func (c *Connections) settle(one *limitedConnection) {
-	if one.arriving {
-		one.arriving = false
+// endArrival undoes beginArrival. The caller holds mu.
+func (c *Connections) endArrival(lc *limitedConnection) {
+	if lc.arriving {
+		lc.arriving = false
 		c.arriving--
 	}
 }
 
-// park lowers the weight of a connection that has left its server.
-func (c *Connections) park(one *limitedConnection) {
+// markDetached lowers the weight of a connection that has left its server.
+func (c *Connections) markDetached(lc *limitedConnection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one.counted {
-		one.unlist()
-		c.settle(one)
-		one.parked = true
-		c.parked++
-		c.makeRoom()
+	if lc.counted {
+		lc.removeFromList()
+		c.endArrival(lc)
+		lc.detached = true
+		c.detached++
+		c.wakeWaiters()
 	}
 }
 
-// restParked is rest for a parked connection. It reports false if the listener is closed.
-func (c *Connections) restParked(one *limitedConnection) bool {
-	c.rest(one)
+// markDetachedIdle is markIdle for a detached connection. It returns false if the listener is closed.
+func (c *Connections) markDetachedIdle(lc *limitedConnection) bool {
+	c.markIdle(lc)
 	select {
-	case <-one.listener.ended:
+	case <-lc.listener.closed:
 		return false
 	default:
 		return true
@@ -143,149 +148,152 @@ func (c *Connections) restParked(one *limitedConnection) bool {
 }
 
 // weight returns the weight of the open connections.
-func (c *Connections) weight() int { return c.parked + (len(c.open)-c.parked)*ParkedPerServed }
+func (c *Connections) weight() int { return c.detached + (len(c.open)-c.detached)*ParkedPerServed }
 
-// rest puts a connection at the end of those that may be displaced.
-func (c *Connections) rest(one *limitedConnection) {
+// markIdle records that a connection's request has ended, which makes it the newest candidate for eviction.
+func (c *Connections) markIdle(lc *limitedConnection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	one.busy.Store(false)
-	one.reply.reset()
-	c.settle(one)
+	lc.busy.Store(false)
+	lc.reply.reset()
+	c.endArrival(lc)
 	switch {
-	case one.parked:
-		c.enlist(one, &c.resting)
-	case one.counted && one.returned: // A reader between two polls gets the time of a first request.
-		one.admitted = time.Now()
-		c.enlist(one, &c.fresh)
-	case one.counted:
-		c.enlist(one, &c.idle)
+	case lc.detached:
+		c.moveToBack(lc, &c.idleDetached)
+	case lc.counted && lc.returned: // A long-polling client will ask again soon, so renew its grace period.
+		lc.admitted = time.Now()
+		c.moveToBack(lc, &c.fresh)
+	case lc.counted:
+		c.moveToBack(lc, &c.idle)
 	}
-	c.makeRoom()
+	c.wakeWaiters()
 }
 
-// displaceable returns the connection that has stood without a request for longest, and
-// nil when none may be displaced. In that case it returns how long until one may be, 0
-// when all have a request.
-func (c *Connections) displaceable() (one *limitedConnection, in time.Duration) {
-	idle, fresh := longest(&c.idle), longest(&c.fresh)
+// oldestEvictable returns the longest-idle connection that is neither detached nor in its grace period. If there
+// is none, it returns the time until a grace period ends, or 0 if all connections are busy.
+func (c *Connections) oldestEvictable() (lc *limitedConnection, retryAfter time.Duration) {
+	idle, fresh := oldestIdle(&c.idle), oldestIdle(&c.fresh)
 	if fresh != nil {
-		in = firstRequestTime - time.Since(fresh.admitted)
-		if in <= 0 && (idle == nil || fresh.turn < idle.turn) {
+		retryAfter = firstRequestGrace - time.Since(fresh.admitted)
+		if retryAfter <= 0 && (idle == nil || fresh.idleOrder < idle.idleOrder) {
 			return fresh, 0
 		}
 	}
 	if idle != nil {
 		return idle, 0
 	}
-	return nil, in
+	return nil, retryAfter
 }
 
-// longest returns the first of a list that has no request, nil if all have one. Those
-// that have got one since leave the list here.
-func longest(among *list.List) *limitedConnection {
+// oldestIdle returns the first connection of a list that isn't busy, or nil. It removes the busy connections
+// before it.
+func oldestIdle(among *list.List) *limitedConnection {
 	for front := among.Front(); front != nil; front = among.Front() {
-		one := front.Value.(*limitedConnection)
-		if !one.busy.Load() {
-			return one
+		lc := front.Value.(*limitedConnection)
+		if !lc.busy.Load() {
+			return lc
 		}
-		one.unlist()
+		lc.removeFromList()
 	}
 	return nil
 }
 
-// enlist puts a connection at the end of a list, and takes it out of the one it is in.
-func (c *Connections) enlist(one *limitedConnection, in *list.List) {
-	c.turns++
-	one.turn = c.turns
-	if one.place != nil && one.list == in {
-		in.MoveToBack(one.place)
+// moveToBack appends a connection to an idle list, and removes it from its current list.
+func (c *Connections) moveToBack(lc *limitedConnection, target *list.List) {
+	c.lastIdleOrder++
+	lc.idleOrder = c.lastIdleOrder
+	if lc.element != nil && lc.list == target {
+		target.MoveToBack(lc.element)
 		return
 	}
-	one.unlist()
-	one.list, one.place = in, in.PushBack(one)
+	lc.removeFromList()
+	lc.list, lc.element = target, target.PushBack(lc)
 }
 
-func (c *limitedConnection) unlist() {
-	if c.place != nil {
-		c.list.Remove(c.place)
-		c.place = nil
+func (c *limitedConnection) removeFromList() {
+	if c.element != nil {
+		c.list.Remove(c.element)
+		c.element = nil
 	}
 }
 
-func (c *Connections) makeRoom() {
-	if c.room != nil {
-		close(c.room)
-		c.room = nil
+// wakeWaiters makes the connections that wait for a slot try again. The caller holds mu.
+func (c *Connections) wakeWaiters() {
+	if c.slotFreed != nil {
+		close(c.slotFreed)
+		c.slotFreed = nil
 	}
 }
 
-// forget ends the count of a connection.
-func (c *Connections) forget(one *limitedConnection) {
+// release frees the slot of a closed connection. It may be called repeatedly.
+func (c *Connections) release(lc *limitedConnection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if one.counted {
-		c.leave(one)
-		c.makeRoom()
+	if lc.counted {
+		c.removeLocked(lc)
+		c.wakeWaiters()
 	}
 }
 
-// leave takes a connection out of the count.
-func (c *Connections) leave(one *limitedConnection) {
-	one.unlist()
-	c.settle(one)
-	if one.parked {
-		c.parked--
+// removeLocked removes a connection from all counts and lists. The caller holds mu.
+func (c *Connections) removeLocked(lc *limitedConnection) {
+	lc.removeFromList()
+	c.endArrival(lc)
+	if lc.detached {
+		c.detached--
 	}
-	one.counted, one.parked = false, false
-	delete(c.open, one)
+	lc.counted, lc.detached = false, false
+	delete(c.open, lc)
 }
 
-// admit gives a new or parked connection a place in its server. The caller closes the displaced ones.
-// Without a place, admit returns what to wait for, and the longest wait or 0.
-func (c *Connections) admit(one *limitedConnection) (displaced []*limitedConnection, wait <-chan struct{}, most time.Duration) {
+// admit gives a new or detached connection a slot in its server, and evicts others if needed. The caller must
+// close the evicted connections. If wait isn't nil, no slot was free: the caller should retry when wait is
+// closed, or after retryAfter if that is positive.
+func (c *Connections) admit(lc *limitedConnection) (evicted []*limitedConnection, wait <-chan struct{}, retryAfter time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !one.counted && !one.admitted.IsZero() {
-		return nil, nil, 0 // It was closed while it was parked, as its server will find.
+	if !lc.counted && !lc.admitted.IsZero() {
+		return nil, nil, 0 // It was closed while detached. The server's next read fails.
 	}
-	for !c.hasRoomFor(one, c.weight()) {
-		other, in := c.replacedBy(one)
-		if other == nil {
-			if c.room == nil {
-				c.room = make(chan struct{})
+	for !c.hasRoomFor(lc, c.weight()) {
+		victim, graceLeft := c.chooseVictim(lc)
+		if victim == nil {
+			if c.slotFreed == nil {
+				c.slotFreed = make(chan struct{})
 			}
-			return displaced, c.room, in
+			return evicted, c.slotFreed, graceLeft
 		}
-		c.leave(other)
-		c.closed++
-		displaced = append(displaced, other)
+		c.removeLocked(victim)
+		c.evicted++
+		evicted = append(evicted, victim)
 	}
-	one.returned = one.parked
-	c.leave(one)
-	one.counted, one.admitted = true, time.Now()
-	one.busy.Store(false)
-	c.open[one] = struct{}{}
-	c.enlist(one, &c.fresh)
-	return displaced, nil, 0
+	lc.returned = lc.detached
+	c.removeLocked(lc)
+	lc.counted, lc.admitted = true, time.Now()
+	lc.busy.Store(false)
+	c.open[lc] = struct{}{}
+	c.moveToBack(lc, &c.fresh)
+	return evicted, nil, 0
 }
 
-// replacedBy returns the connection that makes room for one, or nil and the longest wait as in displaceable.
-func (c *Connections) replacedBy(one *limitedConnection) (other *limitedConnection, in time.Duration) {
-	if c.hasRoomFor(one, c.weight()-c.arriving*(ParkedPerServed-1)) {
+// chooseVictim returns the connection to evict in favor of lc. Without one, retryAfter is as in oldestEvictable.
+func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnection, retryAfter time.Duration) {
+	// Evict nothing if lc would fit once the arriving connections are detached.
+	if c.hasRoomFor(lc, c.weight()-c.arriving*(ParkedPerServed-1)) {
 		return nil, 0
 	}
-	other, in = c.displaceable()
-	if other == nil && !one.parked { // A returning one waits instead: the others are about to return too.
-		other = longest(&c.resting)
+	victim, retryAfter = c.oldestEvictable()
+	if victim == nil && !lc.detached { // A returning connection waits instead: the others will return soon too.
+		victim = oldestIdle(&c.idleDetached)
 	}
-	return other, in
+	return victim, retryAfter
 }
 
-func (c *Connections) hasRoomFor(one *limitedConnection, weight int) bool {
-	if one.parked {
-		// A few may always return, or parked connections that all have a request would block each other.
-		return weight-1+ParkedPerServed <= c.budget || len(c.open)-c.parked < burstTurns
+// hasRoomFor reports whether lc can be admitted, given the total weight of the open connections.
+func (c *Connections) hasRoomFor(lc *limitedConnection, weight int) bool {
+	if lc.detached {
+		// A few may always return. Otherwise, detached connections that all have a request would deadlock.
+		return weight-1+ParkedPerServed <= c.budget || len(c.open)-c.detached < burstPermits
 	}
 	return len(c.open) < c.limit && weight+ParkedPerServed <= c.budget
 }

@@ -26,7 +26,7 @@ func (l *pipeListener) Close() error { return nil }
 
 func (l *pipeListener) Addr() net.Addr { return &net.TCPAddr{} }
 
-func TestAListenerIsClosedWhileAConnectionWaitsForAPlace(t *testing.T) {
+func TestListenerCloseEndsWaitForSlot(t *testing.T) {
 	pipes, server := &pipeListener{others: make(chan net.Conn, 2)}, &http.Server{}
 	bounds := httpserver.NewConnections(1)
 	limited := bounds.Listen(server, pipes)
@@ -50,29 +50,29 @@ func TestAListenerIsClosedWhileAConnectionWaitsForAPlace(t *testing.T) {
 		t.Errorf("the connection that waited reads %v", err)
 	}
 	first.Close()
-	first.Close() // which gives one place back, not two
+	first.Close() // This frees one slot, not two.
 	if open, _ := bounds.Open(); open != 0 {
 		t.Errorf("%d connections are open", open)
 	}
 }
 
-func TestNewConnectionsDoNotDisplaceEachOther(t *testing.T) {
+func TestNewConnectionsDoNotEvictEachOther(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		pipes, server := &pipeListener{others: make(chan net.Conn, 9)}, &http.Server{}
 		bounds := httpserver.NewConnections(2)
 		limited := bounds.Listen(server, pipes)
 		defer limited.Close()
 		begun := time.Now()
-		accept := func() (one net.Conn, after time.Duration) {
-			one, err := limited.Accept()
+		accept := func() (lc net.Conn, after time.Duration) {
+			lc, err := limited.Accept()
 			if err != nil {
 				t.Fatal(err)
 			}
-			return one, time.Since(begun)
+			return lc, time.Since(begun)
 		}
 		busy, _ := accept()
 		server.ConnState(busy, http.StateActive)
-		accept() // never says a word
+		accept() // This client never sends a request.
 		if _, after := accept(); after != time.Second {
 			t.Errorf("one that said nothing was displaced after %v, want a second", after)
 		}
@@ -84,8 +84,8 @@ func TestNewConnectionsDoNotDisplaceEachOther(t *testing.T) {
 		if _, after := accept(); after != 1750*time.Millisecond {
 			t.Errorf("one whose request had ended was displaced after %v, want at once", after)
 		}
-		if open, displaced := bounds.Open(); open != 2 || displaced != 2 {
-			t.Errorf("%d connections are open and %d were displaced, want 2 of each", open, displaced)
+		if open, evicted := bounds.Open(); open != 2 || evicted != 2 {
+			t.Errorf("%d connections are open and %d were displaced, want 2 of each", open, evicted)
 		}
 	})
 }
@@ -117,8 +117,8 @@ func TestSlowHandshakesAreAwaitedBelowTheLimit(t *testing.T) {
 				if _, err := limited.Accept(); err != nil {
 					t.Fatal(err)
 				}
-				if _, displaced := bounds.Open(); time.Since(begun) != c.after || displaced != c.displaced {
-					t.Errorf("admitted after %v with %d displaced, want %v and %d", time.Since(begun), displaced, c.after, c.displaced)
+				if _, evicted := bounds.Open(); time.Since(begun) != c.after || evicted != c.displaced {
+					t.Errorf("admitted after %v with %d displaced, want %v and %d", time.Since(begun), evicted, c.after, c.displaced)
 				}
 			})
 		})

@@ -7,74 +7,75 @@ import (
 	"time"
 )
 
-// holdLongest is how long an operation is held back at most.
-const holdLongest = 20 * time.Millisecond
+// maxDelay is the longest that delay blocks.
+const maxDelay = 20 * time.Millisecond
 
-// deadline is that of a connection's reads, or of its writes. A server of net/http sets seven of
-// them for each request, and replaces most before anybody waits. Together they cost as much as a
-// handler does. So one is set when there is something to wait for, and only if that makes a difference.
+// deadline sets a connection's read or write deadline lazily. net/http sets seven deadlines for each request,
+// and replaces most of them before any I/O. Together they cost as much as a handler. So a deadline is only
+// applied for an actual read or write, and only if it differs enough from the deadline in effect.
 type deadline struct {
 	conn net.Conn
-	// writes tells that it isn't that of the reads.
-	writes bool
+	// isWrite selects the write deadline instead of the read deadline.
+	isWrite bool
 
 	mu sync.Mutex
-	// wanted is what was asked for last, set what the connection has.
-	wanted, set time.Time
-	// waiting is how many operations are under way.
-	waiting int
-	// holding is set while an operation is held back, until something is sent to released.
-	holding  bool
+	// wanted is the last requested deadline, and applied is the deadline that conn has.
+	wanted, applied time.Time
+	// inFlight is the number of operations between begin and end.
+	inFlight int
+	// delaying is set while delay waits for a token on released.
+	delaying bool
 	released chan struct{}
 	timer    *time.Timer
 }
 
-// change takes another deadline, for those who wait too.
+// change records a new deadline and ends a delay. It applies the deadline at once only if an operation is in
+// flight.
 func (d *deadline) change(t time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.wanted = t
 	d.release()
-	if d.waiting == 0 {
+	if d.inFlight == 0 {
 		return nil
 	}
 	return d.apply()
 }
 
-// hold comes before an operation that has no deadline and is likely to be interrupted by one. It
-// returns when that has happened, or after holdLongest.
-func (d *deadline) hold() {
+// delay blocks until the deadline changes, or for maxDelay. Call it before an operation that a new deadline will
+// probably cancel. It returns at once if there is a deadline already.
+func (d *deadline) delay() {
 	d.mu.Lock()
-	if d.holding || !d.wanted.IsZero() {
+	if d.delaying || !d.wanted.IsZero() {
 		d.mu.Unlock()
 		return
 	}
-	d.holding = true
+	d.delaying = true
 	if d.timer == nil {
 		d.released = make(chan struct{}, 1)
-		d.timer = time.AfterFunc(holdLongest, func() {
+		d.timer = time.AfterFunc(maxDelay, func() {
 			d.mu.Lock()
 			defer d.mu.Unlock()
 			d.release()
 		})
 	} else {
-		d.timer.Reset(holdLongest)
+		d.timer.Reset(maxDelay)
 	}
 	d.mu.Unlock()
 	<-d.released
 }
 
-// release lets the operation go on that is held back, if there is one.
+// release ends the current delay, if any. The caller holds mu.
 func (d *deadline) release() {
-	if d.holding {
-		d.holding = false
+	if d.delaying {
+		d.delaying = false
 		d.timer.Stop()
 		d.released <- struct{}{}
 	}
 }
 
-// begin comes before an operation, which it leaves at least seven eighths of its time.
-// Without an error, end must follow.
+// begin prepares the deadline for a read or write. It keeps the applied deadline if that leaves the operation at
+// least seven eighths of its time. Unless begin fails, the caller must call end.
 func (d *deadline) begin() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -85,32 +86,33 @@ func (d *deadline) begin() error {
 			return os.ErrDeadlineExceeded
 		}
 	}
-	// No deadline is the zero time, and so further from any other than a Duration can say.
-	if early := d.wanted.Sub(d.set); early < 0 || early > left/8 {
+	// "No deadline" is the zero time. Sub saturates if only one side is zero, so such a change is always
+	// applied.
+	if early := d.wanted.Sub(d.applied); early < 0 || early > left/8 {
 		if err := d.apply(); err != nil {
 			return err
 		}
 	}
-	d.waiting++
+	d.inFlight++
 	return nil
 }
 
 func (d *deadline) end() {
 	d.mu.Lock()
-	d.waiting--
+	d.inFlight--
 	d.mu.Unlock()
 }
 
-// underWay reports whether an operation has begun and not ended.
-func (d *deadline) underWay() bool {
+// isInFlight reports whether an operation has begun and not ended.
+func (d *deadline) isInFlight() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.waiting > 0
+	return d.inFlight > 0
 }
 
 func (d *deadline) apply() error {
-	d.set = d.wanted
-	if d.writes {
+	d.applied = d.wanted
+	if d.isWrite {
 		return d.conn.SetWriteDeadline(d.wanted)
 	}
 	return d.conn.SetReadDeadline(d.wanted)

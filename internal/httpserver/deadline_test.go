@@ -31,27 +31,27 @@ func connect(t testing.TB) (server, client net.Conn) {
 	return server, client
 }
 
-func TestAConnectionDoesWhatAConnectionMust(t *testing.T) {
+func TestConnectionImplementsNetConn(t *testing.T) {
 	nettest.TestConn(t, func() (server, client net.Conn, stop func(), err error) {
 		server, client = connect(t)
 		return server, client, func() { _, _ = server.Close(), client.Close() }, nil
 	})
 }
 
-// counted is a connection that only counts how often its read deadline is set.
-type counted struct {
+// countingConn is a connection that only counts how often its read deadline is set.
+type countingConn struct {
 	net.Conn
 	times int
 }
 
-func (c *counted) SetReadDeadline(time.Time) error {
+func (c *countingConn) SetReadDeadline(time.Time) error {
 	c.times++
 	return nil
 }
 
 func TestADeadlineIsSetOnceForManyRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		seen := &counted{}
+		seen := &countingConn{}
 		reads := deadline{conn: seen}
 		for range 1000 { // in ten seconds
 			for _, d := range []time.Duration{10 * time.Second, 30 * time.Second, 0, 2 * time.Minute} {
@@ -66,24 +66,24 @@ func TestADeadlineIsSetOnceForManyRequests(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 		}
 		if seen.times != 1 {
-			t.Errorf("it was set %d times", seen.times)
+			t.Errorf("the deadline was set %d times", seen.times)
 		}
 	})
 }
 
 func TestAnOperationIsHeldBackUntilItsDeadlineChanges(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		reads := deadline{conn: &counted{}}
+		reads := deadline{conn: &countingConn{}}
 		for _, step := range []struct {
 			name string
 			// before is the deadline's time at the start; after changing passes, a change comes.
 			before         time.Time
 			changing, held time.Duration
 		}{
-			{name: "nothing changes", held: holdLongest},
+			{name: "nothing changes", held: maxDelay},
 			{name: "it is interrupted", changing: time.Millisecond, held: time.Millisecond},
 			{name: "it has a deadline", before: time.Now().Add(time.Hour), held: 0},
-			{name: "nothing changes again", held: holdLongest},
+			{name: "nothing changes again", held: maxDelay},
 		} {
 			if err := reads.change(step.before); err != nil {
 				t.Fatal(err)
@@ -92,7 +92,7 @@ func TestAnOperationIsHeldBackUntilItsDeadlineChanges(t *testing.T) {
 				time.AfterFunc(step.changing, func() { _ = reads.change(time.Unix(1, 0)) }) // counted has no errors
 			}
 			began := time.Now()
-			reads.hold()
+			reads.delay()
 			if held := time.Since(began); held != step.held {
 				t.Errorf("%s: it was held back for %v, want %v", step.name, held, step.held)
 			}
@@ -102,7 +102,7 @@ func TestAnOperationIsHeldBackUntilItsDeadlineChanges(t *testing.T) {
 
 func TestAnOperationHasNearlyAllOfItsTime(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		seen := &counted{}
+		seen := &countingConn{}
 		reads := deadline{conn: seen}
 		for _, step := range []struct {
 			after, timeout time.Duration
@@ -118,7 +118,7 @@ func TestAnOperationHasNearlyAllOfItsTime(t *testing.T) {
 				t.Fatal(err)
 			}
 			if reads.end(); seen.times != step.times {
-				t.Errorf("%+v: it was set %d times", step, seen.times)
+				t.Errorf("%+v: the deadline was set %d times", step, seen.times)
 			}
 		}
 		if err := reads.change(time.Unix(1, 0)); err != nil {

@@ -4,7 +4,7 @@
 //   - Headers, request times, idle times and the number of connections are limited.
 //   - At the limit, a new connection replaces the longest-idle one. A connection
 //     with a request in progress is closed only by ShedSlow or ShedAny.
-//   - A request that waits can be parked, where it needs a third of the memory.
+//   - A request that waits can be detached from net/http, after which it needs a third of the memory.
 //   - TLS handshakes use at most half of the CPUs, so a reconnecting fleet can't starve Raft.
 //
 // What it never does: it parses no request and knows no route.
@@ -16,9 +16,9 @@
 //	listener     accepting within those limits
 //	connection   one connection; deadline, unsent_*: its system calls
 //	park, reply  a request outside net/http, and its reply
-//	readable_*   noticing input on a parked connection
-//	resume       returning a parked connection to its server
-//	turns        pacing of handshakes and of bursts
+//	readable_*   noticing input on a detached connection
+//	resume       returning a detached connection to its server
+//	semaphore    pacing of handshakes and of bursts
 //	shed         closing connections when memory is short
 //
 // internal/node serves internal/node/httpapi and internal/node/opsapi through it.

@@ -8,27 +8,27 @@ import (
 	"time"
 )
 
-// connectionKey finds a request's limitedConnection in its context.
+// connectionKey is the context key for a request's limitedConnection.
 type connectionKey struct{}
 
 // Listen returns a listener that accepts from l within the limits. It must be the
 // server's only listener, and the server must be configured. The server may add TLS.
 func (c *Connections) Listen(server *http.Server, l net.Listener) net.Listener {
-	server.ConnState = c.changed
+	server.ConnState = c.onConnState
 	addValues := server.ConnContext
 	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		one := limitedOf(conn)
-		if one.ctx == nil { // A connection that was parked keeps its values.
-			one.ctx = context.WithValue(ctx, connectionKey{}, one)
+		lc := limitedOf(conn)
+		if lc.ctx == nil { // A connection that returns after Detach keeps its values.
+			lc.ctx = context.WithValue(ctx, connectionKey{}, lc)
 			if addValues != nil {
-				one.ctx = addValues(one.ctx, conn)
+				lc.ctx = addValues(lc.ctx, conn)
 			}
 		}
-		return one.ctx
+		return lc.ctx
 	}
 	return &limitedListener{
 		Listener: l, connections: c, server: server, secure: server.TLSConfig != nil,
-		resumed: make(chan *resumedConn), ended: make(chan struct{}),
+		resumed: make(chan *resumedConn), closed: make(chan struct{}),
 	}
 }
 
@@ -40,71 +40,74 @@ func limitedOf(conn net.Conn) *limitedConnection {
 	return conn.(*limitedConnection) // the server has no other listener
 }
 
+// limitedListener accepts connections within the limits of Connections.
 type limitedListener struct {
 	net.Listener
 	connections *Connections
 	server      *http.Server
 	secure      bool
 
+	// resumed passes returning detached connections to resumeListener.
 	resumed      chan *resumedConn
 	serveResumed sync.Once
 
-	ended   chan struct{}
-	endOnce sync.Once
+	closed    chan struct{}
+	closeOnce sync.Once
 }
 
-// Accept accepts a connection and waits until it has a place.
+// Accept accepts a connection and waits until it has a slot.
 func (l *limitedListener) Accept() (net.Conn, error) {
 	if l.secure {
-		// While handshakes queue, further clients wait in the kernel, where they cost less.
-		l.connections.greeting.take()()
+		// Acquire and release a permit: while handshakes queue, further clients stay in the kernel's backlog,
+		// where they cost less.
+		l.connections.handshakes.acquire()()
 	}
 	conn, err := l.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
 	limitUnsent(conn)
-	one := &limitedConnection{
-		Conn: conn, connections: l.connections, listener: l, reads: deadline{conn: conn}, writes: deadline{conn: conn, writes: true},
+	lc := &limitedConnection{
+		Conn: conn, connections: l.connections, listener: l, reads: deadline{conn: conn}, writes: deadline{conn: conn, isWrite: true},
 	}
-	one.greeting.Store(l.secure)
-	if err := l.awaitPlace(one); err != nil {
+	lc.handshaking.Store(l.secure)
+	if err := l.awaitSlot(lc); err != nil {
 		return nil, err
 	}
-	return one, nil
+	return lc, nil
 }
 
-// awaitPlace waits until the server may serve a connection. If the listener closes first, it closes the connection.
-func (l *limitedListener) awaitPlace(one *limitedConnection) error {
+// awaitSlot waits until the server may serve a connection. If the listener closes first, it closes the connection.
+func (l *limitedListener) awaitSlot(lc *limitedConnection) error {
 	for {
-		displaced, wait, most := l.connections.admit(one)
-		for _, other := range displaced {
-			_ = other.Close() // Its reader finds it closed.
+		evicted, wait, retryAfter := l.connections.admit(lc)
+		for _, other := range evicted {
+			_ = other.Close() // The goroutine that reads from it gets an error and ends.
 		}
 		if wait == nil {
 			return nil
 		}
-		var late <-chan time.Time
-		if most > 0 {
-			late = time.After(most)
+		var retry <-chan time.Time
+		if retryAfter > 0 {
+			retry = time.After(retryAfter)
 		}
 		select {
 		case <-wait:
-		case <-late:
-		case <-l.ended:
-			_ = one.Close()
+		case <-retry:
+		case <-l.closed:
+			_ = lc.Close()
 			return net.ErrClosed
 		}
 	}
 }
 
-// Close closes the listener and its idle parked connections, which the server doesn't know.
+// Close closes the listener and its idle detached connections, which the server doesn't track.
 func (l *limitedListener) Close() (err error) {
-	l.endOnce.Do(func() {
-		close(l.ended)
+	l.closeOnce.Do(func() {
+		close(l.closed)
 		err = l.Listener.Close()
-		for _, one := range l.connections.oldestFirst(func(one *limitedConnection) bool { return one.listener == l && one.parked && !one.busy.Load() }) {
-			_ = one.Close()
+		for _, lc := range l.connections.oldestFirst(func(lc *limitedConnection) bool { return lc.listener == l && lc.detached && !lc.busy.Load() }) {
+			_ = lc.Close()
 		}
 	})
 	return err

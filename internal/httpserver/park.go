@@ -9,68 +9,70 @@ import (
 	"time"
 )
 
-// Parked is a request that waits for a long time, outside its server. net/http keeps two
-// deep stacks and three buffers for each request, which is more than a wait itself needs.
+// Detached is a long-waiting request whose connection was hijacked from its server, to save memory. net/http
+// keeps two deep stacks and three buffers for each request, and a waiting request needs none of them.
 //
-// Parked is the request's http.ResponseWriter. After Finish, the connection stays parked
-// until the client's next request arrives, and then returns to the server.
+// Detached is the request's http.ResponseWriter. After Finish, the connection stays detached until the client's
+// next request arrives, and then returns to the server.
 type Parked struct {
 	reply
-	one *limitedConnection
+	limited *limitedConnection
 	// unread holds the bytes of the next request that were read already.
 	unread []byte
 
-	ctx    context.Context // it replaces the request's
+	ctx    context.Context // Replaces the request's context, which ends when the handler returns.
 	cancel context.CancelFunc
-	// pending counts Finish and the arrival of input. The later of them resumes the connection.
-	pending atomic.Int32
-	idle    *time.Timer
+	// pending counts down two events: Finish, and the arrival of input. The later event resumes the connection.
+	pending   atomic.Int32
+	idleTimer *time.Timer
 }
 
-// Park takes a request without a body from its server. The handler must return at once,
-// and use neither w nor r again. Another goroutine then calls Finish or Abort.
-// Park returns nil if the request didn't come through [Connections.Listen].
+// Detach hijacks a request without a body from its server. The handler must return at once, and use neither w
+// nor r again. Another goroutine then calls Finish or Abort. Detach returns nil if the request didn't come
+// through [Connections.Listen], or can't be hijacked.
 func Park(w http.ResponseWriter, r *http.Request) *Parked {
-	one, _ := r.Context().Value(connectionKey{}).(*limitedConnection)
-	if one == nil {
+	lc, _ := r.Context().Value(connectionKey{}).(*limitedConnection)
+	if lc == nil {
 		return nil
 	}
 	conn, buffered, err := http.NewResponseController(w).Hijack()
 	if err != nil {
 		return nil
 	}
-	p := &Parked{one: one, reply: reply{
-		header: w.Header(), head: r.Method == http.MethodHead, http10: !r.ProtoAtLeast(1, 1), last: r.Close,
+	d := &Parked{limited: lc, reply: reply{
+		header: w.Header(), head: r.Method == http.MethodHead, http10: !r.ProtoAtLeast(1, 1), closeAfter: r.Close,
 	}}
-	p.observe = observerOf(w)
-	p.ctx, p.cancel = context.WithCancel(context.Background())
-	p.pending.Store(2)
-	early, _ := buffered.Peek(buffered.Reader.Buffered()) // It has that many.
-	p.unread = append(p.unread, early...)
-	if again, ok := conn.(interface{ unwrap() (net.Conn, []byte) }); ok {
-		conn, early = again.unwrap()
-		p.unread = append(p.unread, early...)
+	d.observe = observerOf(w)
+	d.ctx, d.cancel = context.WithCancel(context.Background())
+	d.pending.Store(2)
+	early, _ := buffered.Peek(buffered.Reader.Buffered()) // Peeking at buffered bytes can't fail.
+	d.unread = append(d.unread, early...)
+	// Unwrap a connection that was detached before, so that wrappers don't pile up.
+	if resumed, ok := conn.(interface{ unwrap() (net.Conn, []byte) }); ok {
+		conn, early = resumed.unwrap()
+		d.unread = append(d.unread, early...)
 	}
-	p.conn = conn
-	one.endTurn()
-	one.connections.park(one)
-	if _, secure := conn.(*tls.Conn); secure && len(p.unread) == 0 {
-		// TLS may hold input that the socket no longer shows.
+	d.conn = conn
+	lc.releasePermit()
+	lc.connections.markDetached(lc)
+	if _, secure := conn.(*tls.Conn); secure && len(d.unread) == 0 {
+		// The TLS layer may have buffered input, which polling the socket would miss. A read with an expired
+		// deadline returns that input without blocking.
 		_ = conn.SetReadDeadline(time.Unix(1, 0))
-		_ = p.read() // An error other than the timeout comes again.
+		_ = d.read() // The next read repeats any error other than the timeout.
 		_ = conn.SetReadDeadline(time.Time{})
 	}
-	if len(p.unread) > 0 {
-		p.pending.Add(-1)
+	if len(d.unread) > 0 {
+		d.pending.Add(-1)
 	} else {
-		one.readNow.Store(new(whenReadable(one.Conn, p.awaitInput)))
+		lc.readNow.Store(new(whenReadable(lc.Conn, d.awaitInput)))
 	}
-	return p
+	return d
 }
 
-// Observer is a ResponseWriter that wants the status of a parked request.
+// Observer is a ResponseWriter that wants the status of a detached request.
 type Observer interface {
-	// ObserveLater is called by Park. The function that it returns is called when the reply begins.
+	// ObserveLater is called by Detach. The function that it returns is called when the reply begins.
 	ObserveLater() func(status int)
 }
 
@@ -82,70 +84,71 @@ func observerOf(w http.ResponseWriter) func(int) {
 }
 
 // Context ends when the client has closed the connection, and after Finish or Abort.
-func (p *Parked) Context() context.Context { return p.ctx }
+func (d *Parked) Context() context.Context { return d.ctx }
 
-// Wake waits for a turn to work on the request, so that one change doesn't give every parked
-// request a deep stack at once. The caller calls end when it waits again or has replied.
-func (p *Parked) Wake() (end func()) { return p.one.connections.waking.take() }
+// Wake waits for a permit to work on the request, so that one change doesn't give every detached request a deep
+// stack at once. The caller calls release when it waits again or has replied.
+func (d *Parked) Wake() (release func()) { return d.limited.connections.waking.acquire() }
 
 // Write implements http.ResponseWriter.
-func (p *Parked) Write(data []byte) (int, error) {
-	p.one.connections.beginParkedWrite()
-	defer p.one.connections.sendingParked.Add(-1)
-	return p.reply.Write(data)
+func (d *Parked) Write(data []byte) (int, error) {
+	d.limited.connections.beginDetachedWrite()
+	defer d.limited.connections.sendingDetached.Add(-1)
+	return d.reply.Write(data)
 }
 
 // FlushError sends what was written. http.ResponseController calls it.
-func (p *Parked) FlushError() error {
-	p.one.connections.beginParkedWrite()
-	defer p.one.connections.sendingParked.Add(-1)
-	return p.flush()
+func (d *Parked) FlushError() error {
+	d.limited.connections.beginDetachedWrite()
+	defer d.limited.connections.sendingDetached.Add(-1)
+	return d.flush()
 }
 
 // Finish ends the reply. The connection stays open if the client may send another request.
-func (p *Parked) Finish() {
-	if p.end() != nil || p.last {
-		p.Abort()
+func (d *Parked) Finish() {
+	if d.end() != nil || d.closeAfter {
+		d.Abort()
 		return
 	}
-	p.cancel()
-	_ = p.conn.SetWriteDeadline(time.Time{})
-	_ = p.conn.SetReadDeadline(time.Now().Add(idleTimeout))
-	if !p.one.connections.restParked(p.one) {
-		p.Abort()
+	d.cancel()
+	_ = d.conn.SetWriteDeadline(time.Time{})
+	_ = d.conn.SetReadDeadline(time.Now().Add(idleTimeout))
+	if !d.limited.connections.markDetachedIdle(d.limited) {
+		d.Abort()
 		return
 	}
-	p.idle = time.AfterFunc(idleTimeout, p.one.startRead)
-	if p.pending.Add(-1) == 0 {
-		go p.resume()
+	d.idleTimer = time.AfterFunc(idleTimeout, d.limited.startRead)
+	if d.pending.Add(-1) == 0 {
+		go d.resume()
 	}
 }
 
-// Abort closes the connection. A reply that has begun doesn't look complete. Any goroutine may call it.
-func (p *Parked) Abort() {
-	p.cancel()
-	_ = p.conn.Close()
+// Abort closes the connection without completing the reply. Any goroutine may call it.
+func (d *Parked) Abort() {
+	d.cancel()
+	_ = d.conn.Close()
 }
 
 // awaitInput waits until the client sends its next request or closes the connection.
-func (p *Parked) awaitInput() {
-	if p.read() != nil {
-		p.cancel() // A client that has closed only its own direction still gets the reply.
+func (d *Parked) awaitInput() {
+	if d.read() != nil {
+		d.cancel() // Don't close: a client that has only half-closed still gets the reply.
 	}
-	if p.pending.Add(-1) == 0 {
-		p.resume()
+	if d.pending.Add(-1) == 0 {
+		d.resume()
 	}
 }
 
-func (p *Parked) resume() {
-	p.idle.Stop()
-	p.one.listener.resume(p.one, p.conn, p.unread)
+func (d *Parked) resume() {
+	d.idleTimer.Stop()
+	d.limited.listener.resume(d.limited, d.conn, d.unread)
 }
 
-func (p *Parked) read() error {
-	var some [16]byte
-	n, err := p.conn.Read(some[:])
-	p.unread = append(p.unread, some[:n]...)
+// read appends a few bytes of input to unread. It returns an error only if it got none.
+func (d *Parked) read() error {
+	var buffer [16]byte
+	n, err := d.conn.Read(buffer[:])
+	d.unread = append(d.unread, buffer[:n]...)
 	if n > 0 {
 		return nil
 	}

@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// whenReadable starts read in a goroutine when conn has input, or earlier when now is called.
-// It starts it once. Until then the connection needs no goroutine, which saves 3 KiB.
-func whenReadable(conn net.Conn, read func()) (now func()) {
+// whenReadable runs read once in a new goroutine, when conn has input or when startNow is called. Until then the
+// connection needs no goroutine, which saves 3 KiB.
+func whenReadable(conn net.Conn, read func()) (startNow func()) {
 	id := sockets.add(read)
 	if tcp, ok := conn.(*net.TCPConn); !ok || sockets.arm(tcp, id) != nil {
 		sockets.start(id)
@@ -18,7 +18,8 @@ func whenReadable(conn net.Conn, read func()) (now func()) {
 	return func() { sockets.start(id) }
 }
 
-// socketSet is an epoll instance, and a goroutine that runs while any read waits.
+// socketSet holds the pending reads of sockets that are registered with epoll. One goroutine polls while any
+// read is pending.
 type socketSet struct {
 	mu      sync.Mutex
 	reads   map[int32]func()
@@ -28,10 +29,11 @@ type socketSet struct {
 
 var (
 	sockets = socketSet{reads: map[int32]func(){}}
-	reading = make(turns, burstTurns)
+	reading = make(semaphore, burstPermits)
 	epoll   = sync.OnceValues(func() (int, error) { return unix.EpollCreate1(unix.EPOLL_CLOEXEC) })
 )
 
+// add registers a read under an unused ID, and returns the ID.
 func (s *socketSet) add(read func()) int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -42,7 +44,7 @@ func (s *socketSet) add(read func()) int32 {
 	return s.lastID
 }
 
-// take returns a read that has not started yet, or nil.
+// take removes and returns a pending read. It returns nil if the read has already started.
 func (s *socketSet) take(id int32) func() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +59,8 @@ func (s *socketSet) start(id int32) {
 	}
 }
 
-// arm asks for one event of a socket. The kernel forgets the socket when it is closed.
+// arm registers a socket with epoll for one input event, and starts the polling goroutine if needed. The kernel
+// unregisters the socket when it is closed.
 func (s *socketSet) arm(conn *net.TCPConn, id int32) error {
 	set, err := epoll()
 	if err != nil {
@@ -84,6 +87,7 @@ func (s *socketSet) arm(conn *net.TCPConn, id int32) error {
 	return errors.Join(err, armErr)
 }
 
+// run starts the read of each socket that becomes readable, until no read is pending.
 func (s *socketSet) run(set int) {
 	const checkMillis = 200
 	var events [64]unix.EpollEvent
@@ -91,10 +95,10 @@ func (s *socketSet) run(set int) {
 		n, _ := unix.EpollWait(set, events[:], checkMillis) // Only a signal makes it fail.
 		for _, event := range events[:max(n, 0)] {
 			if read := s.take(event.Fd); read != nil {
-				// A fleet's next requests wait in the kernel, where they need no goroutine.
-				end := reading.take()
+				// Limit concurrent reads. In a burst, further requests wait in the kernel and need no goroutine.
+				release := reading.acquire()
 				go func() {
-					defer end()
+					defer release()
 					read()
 				}()
 			}

@@ -11,19 +11,20 @@ import (
 	"time"
 )
 
-// reply writes the HTTP/1 reply to a parked request (RFC 9112). A body without a
+// reply writes the HTTP/1 reply to a detached request (RFC 9112). A body without a
 // Content-Length is chunked. Unlike net/http, reply never guesses a Content-Type.
 type reply struct {
 	conn   net.Conn
 	header http.Header
-	// out is borrowed from the first write to the next flush.
+	// out is taken from replyBuffers at the first write, and returned at the next flush.
 	out     *bufio.Writer
 	observe func(status int)
-	// left is the rest of Content-Length, or negative without one.
-	left int64
-	// head and http10 describe the request. last is set if the connection closes after the reply.
-	head, http10, last       bool
-	begun, bodiless, chunked bool
+	// remaining is the number of body bytes still to write, or negative without a Content-Length.
+	remaining int64
+	// head is set for a HEAD request, and http10 for HTTP/1.0. closeAfter is set if the connection closes after
+	// the reply.
+	head, http10, closeAfter       bool
+	wroteHeader, bodiless, chunked bool
 }
 
 // replyBuffers have the size of a TLS record, so that most replies take one write.
@@ -42,14 +43,14 @@ func (r *reply) Header() http.Header { return r.header }
 
 // WriteHeader implements http.ResponseWriter. The next flush reports a failed write.
 func (r *reply) WriteHeader(status int) {
-	if r.begun {
+	if r.wroteHeader {
 		return
 	}
-	r.begun = true
+	r.wroteHeader = true
 	if r.observe != nil {
 		r.observe(status)
 	}
-	r.frame(status)
+	r.chooseFraming(status)
 	version := "HTTP/1.1"
 	if r.http10 {
 		version = "HTTP/1.0"
@@ -58,26 +59,26 @@ func (r *reply) WriteHeader(status int) {
 	_, _ = fmt.Fprintf(out, "%s %d %s\r\nDate: %s\r\n", version, status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat))
 	_ = r.header.Write(out)
 	_, _ = out.WriteString("\r\n")
-	r.header, r.observe = nil, nil // A watch or an idle connection needs neither.
+	r.header, r.observe = nil, nil // Free both, because the connection may live long.
 }
 
-// frame decides how the client finds the end of the body.
-func (r *reply) frame(status int) {
+// chooseFraming decides how the client finds the end of the body.
+func (r *reply) chooseFraming(status int) {
 	r.bodiless = r.head || status == http.StatusNotModified || status == http.StatusNoContent
-	r.last = r.last || r.header.Get("Connection") == "close"
+	r.closeAfter = r.closeAfter || r.header.Get("Connection") == "close"
 	length, err := strconv.ParseInt(r.header.Get("Content-Length"), 10, 64)
-	r.left = -1
+	r.remaining = -1
 	switch {
 	case r.bodiless:
 	case err == nil:
-		r.left = length
+		r.remaining = length
 	case r.http10:
-		r.last = true
+		r.closeAfter = true
 	default:
 		r.chunked = true
 		r.header.Set("Transfer-Encoding", "chunked")
 	}
-	if r.last {
+	if r.closeAfter {
 		r.header.Set("Connection", "close")
 	} else if r.http10 {
 		r.header.Set("Connection", "keep-alive")
@@ -90,7 +91,7 @@ func (r *reply) Write(data []byte) (int, error) {
 	if r.bodiless || len(data) == 0 {
 		return len(data), nil
 	}
-	if r.left >= 0 && int64(len(data)) > r.left {
+	if r.remaining >= 0 && int64(len(data)) > r.remaining {
 		return 0, http.ErrContentLength
 	}
 	out := r.buffer()
@@ -100,8 +101,8 @@ func (r *reply) Write(data []byte) (int, error) {
 	n, err := out.Write(data)
 	if r.chunked {
 		_, err = out.WriteString("\r\n")
-	} else if r.left >= 0 {
-		r.left -= int64(n)
+	} else if r.remaining >= 0 {
+		r.remaining -= int64(n)
 	}
 	return n, err
 }
@@ -131,7 +132,7 @@ func (r *reply) end() error {
 	if r.chunked {
 		_, _ = r.buffer().WriteString("0\r\n\r\n")
 	}
-	if err := r.flush(); err != nil || r.left <= 0 {
+	if err := r.flush(); err != nil || r.remaining <= 0 {
 		return err
 	}
 	return errShortBody

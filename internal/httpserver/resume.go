@@ -6,50 +6,51 @@ import (
 	"time"
 )
 
-// resume returns a parked connection to its server, which reads unread first. Without
-// unread bytes the client is gone or idle for too long, and resume closes the connection.
-func (l *limitedListener) resume(one *limitedConnection, conn net.Conn, unread []byte) {
+// resume returns a detached connection to its server. unread is the start of the next request. If it is empty,
+// the client has disconnected or timed out, and resume closes the connection.
+func (l *limitedListener) resume(lc *limitedConnection, conn net.Conn, unread []byte) {
 	if len(unread) == 0 {
 		_ = conn.Close()
 		return
 	}
-	one.busy.Store(true)
+	lc.busy.Store(true)
 	_ = conn.SetReadDeadline(time.Time{})
+	// net/http only takes connections from a listener, so serve a second listener that yields them.
 	l.serveResumed.Do(func() {
 		go func() { _ = l.server.Serve(resumeListener{l}) }() // It ends with l.
 	})
 	select {
-	case l.resumed <- &resumedConn{conn, one, unread}:
-	case <-l.ended:
+	case l.resumed <- &resumedConn{conn, lc, unread}:
+	case <-l.closed:
 		_ = conn.Close()
 	}
 }
 
-// resumeListener accepts the connections that return from parking. They are past their TLS handshake.
+// resumeListener accepts the detached connections that return to the server. They are past their TLS handshake.
 type resumeListener struct{ *limitedListener }
 
-// Accept returns the next connection once it has a turn and a place.
+// Accept returns the next connection once it has a permit and a slot.
 func (l resumeListener) Accept() (net.Conn, error) {
 	select {
 	case conn := <-l.resumed:
-		conn.one.beginTurn(l.connections.resuming)
-		if err := l.awaitPlace(conn.one); err != nil {
+		conn.limited.acquirePermit(l.connections.resuming)
+		if err := l.awaitSlot(conn.limited); err != nil {
 			return nil, err
 		}
 		if secure, ok := conn.Conn.(*tls.Conn); ok {
 			return resumedTLS{conn, secure}, nil
 		}
 		return conn, nil
-	case <-l.ended:
+	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
 
-// resumedConn is a connection whose first bytes were read while it was parked.
+// resumedConn is a connection whose first bytes were read while it was detached.
 type resumedConn struct {
 	net.Conn
-	one    *limitedConnection
-	unread []byte
+	limited *limitedConnection
+	unread  []byte
 }
 
 // Read implements net.Conn.
@@ -62,11 +63,11 @@ func (c *resumedConn) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// CloseWrite ends the server's direction. net/http looks for the method.
+// CloseWrite half-closes the connection. net/http calls this method if it exists.
 func (c *resumedConn) CloseWrite() error { return closeWrite(c.Conn) }
 
 // NetConn returns the connection below TLS, as tls.Conn does.
-func (c *resumedConn) NetConn() net.Conn { return c.one }
+func (c *resumedConn) NetConn() net.Conn { return c.limited }
 
 func (c *resumedConn) unwrap() (net.Conn, []byte) { return c.Conn, c.unread }
 

@@ -7,24 +7,23 @@ import (
 )
 
 const (
-	// readHeaderTimeout is how long a client may take to send a request's head.
+	// readHeaderTimeout is how long a client may take to send a request's header.
 	readHeaderTimeout = 10 * time.Second
-	// readTimeout is how long it may take to send a request with its body. It
-	// stops running when the body is here, so a write or a wait may be longer.
+	// readTimeout is how long a client may take to send a request with its body. It doesn't limit the handler
+	// once the body has arrived.
 	readTimeout = 30 * time.Second
-	// writeTimeout is how long a request may take from its head to the end of
-	// its reply. One that waits for a change asks for more by itself.
+	// writeTimeout limits the time from a request's header to the end of its response. Handlers that wait for a
+	// change extend it.
 	writeTimeout = time.Minute
-	// idleTimeout is how long a connection may stand unused. It is longer than
-	// the minute that proxies commonly have, so that it is they who close.
+	// idleTimeout is how long a connection may stay unused. It exceeds the minute that is usual for proxies, so
+	// that the proxy closes first.
 	idleTimeout = 2 * time.Minute
-	// maxHeaderBytes bounds a request's head.
+	// maxHeaderBytes bounds a request's header.
 	maxHeaderBytes = 16 << 10
 )
 
-// New returns a server for the handler with bounds on time and size. Two
-// of them are the handler's only guard against clients that send or read too
-// slowly, so another server needs a ReadTimeout and a WriteTimeout too.
+// New returns a server for the handler, with timeouts and a limit on header size. ReadTimeout and WriteTimeout
+// are the handler's only protection against slow clients, so any other server for it must set them too.
 func New(handler http.Handler, logger *slog.Logger) *http.Server {
 	server := &http.Server{
 		Handler:           handler,
@@ -35,7 +34,7 @@ func New(handler http.Handler, logger *slog.Logger) *http.Server {
 		MaxHeaderBytes:    maxHeaderBytes,
 	}
 	if logger != nil {
-		// What net/http has to say is about clients' connections.
+		// net/http mostly logs problems of clients' connections, so use the debug level.
 		server.ErrorLog = slog.NewLogLogger(logger.Handler(), slog.LevelDebug)
 	}
 	return server

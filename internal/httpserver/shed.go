@@ -22,7 +22,7 @@ const (
 	slowAfter       = 250 * time.Millisecond
 )
 
-// replyProgress follows the reply that a connection is sending.
+// replyProgress tracks the size of a connection's current reply, and when it passed largeReplyBytes.
 type replyProgress struct {
 	bytes      atomic.Int64
 	largeSince atomic.Pointer[time.Time]
@@ -48,22 +48,23 @@ func (p *replyProgress) slow() bool {
 // ShedSlow resets the older half of the connections that wait for their client to
 // read, and returns their number. Their replies keep old values in memory.
 func (c *Connections) ShedSlow() int {
-	slow := c.oldestFirst(func(one *limitedConnection) bool { return one.reply.slow() && one.writes.underWay() })
+	slow := c.oldestFirst(func(lc *limitedConnection) bool { return lc.reply.slow() && lc.writes.isInFlight() })
 	return reset(slow[:(len(slow)+1)/2])
 }
 
-// beginParkedWrite delays a parked connection's write while too many others are blocked, and
-// resets slow ones meanwhile. All parked connections together have more send buffers than memory.
-func (c *Connections) beginParkedWrite() {
-	const pause = slowAfter / 5
-	for waited := time.Duration(0); c.sendingParked.Load() > int64(c.budget/ParkedPerServed/2) && waited < 8*slowAfter; waited += pause {
+// beginDetachedWrite delays a detached connection's write, for up to 2 s, while too many others are blocked.
+// Meanwhile it resets slow connections. If all detached connections filled their send buffers, they would exceed
+// the memory limit. The caller decrements sendingDetached after the write.
+func (c *Connections) beginDetachedWrite() {
+	const interval = slowAfter / 5
+	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/ParkedPerServed/2) && waited < 8*slowAfter; waited += interval {
 		if c.shedding.TryLock() {
 			c.ShedSlow()
-			time.AfterFunc(pause, c.shedding.Unlock)
+			time.AfterFunc(interval, c.shedding.Unlock)
 		}
-		time.Sleep(pause)
+		time.Sleep(interval)
 	}
-	c.sendingParked.Add(1)
+	c.sendingDetached.Add(1)
 }
 
 // ShedAny resets the oldest quarter of the connections, and returns their number.
@@ -78,24 +79,24 @@ func (c *Connections) ShedAny() int {
 func (c *Connections) oldestFirst(match func(*limitedConnection) bool) (found []*limitedConnection) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for one := range c.open {
-		if match(one) {
-			found = append(found, one)
+	for lc := range c.open {
+		if match(lc) {
+			found = append(found, lc)
 		}
 	}
-	slices.SortFunc(found, func(a, b *limitedConnection) int { return cmp.Compare(a.turn, b.turn) })
+	slices.SortFunc(found, func(a, b *limitedConnection) int { return cmp.Compare(a.idleOrder, b.idleOrder) })
 	return found
 }
 
 // reset closes connections and discards their unsent data. Their clients see an
 // error, never a reply that looks complete.
 func reset(connections []*limitedConnection) int {
-	for _, one := range connections {
+	for _, lc := range connections {
 		// Errors mean that the connection is closed already.
-		if tcp, ok := one.Conn.(*net.TCPConn); ok {
+		if tcp, ok := lc.Conn.(*net.TCPConn); ok {
 			_ = tcp.SetLinger(0)
 		}
-		_ = one.Close()
+		_ = lc.Close()
 	}
 	return len(connections)
 }

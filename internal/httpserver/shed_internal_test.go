@@ -19,11 +19,11 @@ func TestOnlyALargeReplyThatTakesLongIsShed(t *testing.T) {
 			server, _ := net.Pipe()
 			defer server.Close()
 			all := NewConnections(1)
-			one := &limitedConnection{Conn: server, connections: all, writes: deadline{conn: server, writes: true}}
-			all.admit(one)
-			one.reply.add(1 << 20) // An earlier reply doesn't count.
-			all.rest(one)
-			go one.Write(make([]byte, c.bytes))
+			lc := &limitedConnection{Conn: server, connections: all, writes: deadline{conn: server, isWrite: true}}
+			all.admit(lc)
+			lc.reply.add(1 << 20) // An earlier reply doesn't count.
+			all.markIdle(lc)
+			go lc.Write(make([]byte, c.bytes))
 			time.Sleep(c.wait)
 			if shed := all.ShedSlow(); shed != c.shed {
 				t.Errorf("%d bytes after %v: %d connections shed, want %d", c.bytes, c.wait, shed, c.shed)

@@ -1,0 +1,33 @@
+package httpserver
+
+import (
+	"runtime"
+	"time"
+)
+
+// permitLease is the time after which a permit is released automatically, so that a stalled client can't block
+// others.
+const permitLease = 100 * time.Millisecond
+
+// semaphore limits how many connections do one kind of work at a time. The others queue in order.
+type semaphore chan struct{}
+
+// acquire waits for a permit, which lasts until release is called or permitLease has passed. Calling release
+// more than once is harmless.
+func (s semaphore) acquire() (release func()) {
+	s <- struct{}{}
+	lease := time.AfterFunc(permitLease, func() { <-s })
+	return func() {
+		if lease.Stop() {
+			<-s
+		}
+	}
+}
+
+// handshakePermits returns the limit on concurrent TLS handshakes. It leaves half of the CPUs to Raft and to
+// connected clients.
+func handshakePermits() int { return max(runtime.GOMAXPROCS(0)/2, 1) }
+
+// burstPermits limits how many detached connections wake, are read, or return to the server at a time. Each of
+// those steps needs several times the memory of a waiting connection.
+const burstPermits = 64

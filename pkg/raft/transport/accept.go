@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// accept admits peers until the transport is closed.
-func (t *Transport) accept() {
+// acceptLoop accepts connections until the transport is closed.
+func (t *Transport) acceptLoop() {
 	stop := context.AfterFunc(t.ctx, func() { _ = t.listener.Close() })
 	defer stop()
 	for {
@@ -26,25 +26,23 @@ func (t *Transport) accept() {
 			return
 		}
 		if err != nil {
-			// Out of file descriptors, most likely: it passes, or nothing that
-			// could be done here helps.
+			// The likely cause is a lack of file descriptors, so wait and retry.
 			t.logger().Error("can't accept peers", "error", err)
 			_ = sleepUntil(t.ctx, time.Now().Add(t.options.BackoffMax))
 			continue
 		}
-		t.take(conn)
+		t.handleConn(conn)
 	}
 }
 
-// take serves a connection in a goroutine of its own, unless there are too
-// many. Those in their handshake have a limit of their own, so that strangers
-// can't take the places of peers.
-func (t *Transport) take(conn net.Conn) {
-	most := int64(t.options.MaxConnections)
-	if t.connections.Load() >= most || t.handshaking.Load() >= most/2 {
+// handleConn serves a connection in a new goroutine, or closes it if too many are open. Handshakes have a lower
+// limit, so that unauthenticated connections can't use up the slots of peers.
+func (t *Transport) handleConn(conn net.Conn) {
+	limit := int64(t.options.MaxConnections)
+	if t.connections.Load() >= limit || t.handshaking.Load() >= limit/2 {
 		t.turnedAway.Add(1)
 		_ = conn.Close()
-		if suppressed, ok := t.refusalLines.allow(); ok {
+		if suppressed, ok := t.refusalLog.allow(); ok {
 			t.logger().Warn("connection refused: too many peer connections", "from", conn.RemoteAddr(), "connections", t.connections.Load(),
 				"handshaking", t.handshaking.Load(), "suppressed", suppressed)
 		}
@@ -63,13 +61,13 @@ func (t *Transport) take(conn net.Conn) {
 	}
 }
 
-// serve does what a connection is for, until it ends.
+// serve runs the handshake of an inbound connection, and then the handler for its purpose.
 func (t *Transport) serve(conn net.Conn) {
-	s, hello, err := t.greet(conn)
+	s, hello, err := t.serverHandshake(conn)
 	t.handshaking.Add(-1)
 	if err != nil {
 		t.refused.Add(1)
-		if suppressed, ok := t.refusalLines.allow(); ok && t.ctx.Err() == nil {
+		if suppressed, ok := t.refusalLog.allow(); ok && t.ctx.Err() == nil {
 			t.logger().Warn("connection refused", "from", conn.RemoteAddr(), "error", err, "suppressed", suppressed)
 		}
 		return
@@ -102,21 +100,20 @@ func (t *Transport) serve(conn net.Conn) {
 	}
 }
 
-// greet does the accepting side's half of the handshake. It closes conn unless
-// it admits the peer. The whole of it has one deadline, which a peer can't put
-// off by sending slowly.
-func (t *Transport) greet(conn net.Conn) (*session, wire.Hello, error) {
+// serverHandshake runs the accepting side of the handshake, and closes conn if that fails. One deadline covers
+// the whole handshake, so a peer can't extend it by sending slowly.
+func (t *Transport) serverHandshake(conn net.Conn) (*session, wire.Hello, error) {
 	if err := conn.SetDeadline(time.Now().Add(t.options.HandshakeTimeout)); err != nil {
 		_ = conn.Close()
 		return nil, wire.Hello{}, err
 	}
-	var secured *tls.Conn
+	var tlsConn *tls.Conn
 	if t.options.ServerTLS != nil {
-		secured = tls.Server(conn, t.options.ServerTLS)
-		conn = secured
+		tlsConn = tls.Server(conn, t.options.ServerTLS)
+		conn = tlsConn
 	}
 	s := newSession(t.ctx, conn)
-	hello, err := t.answerHello(s, secured)
+	hello, err := t.answerHello(s, tlsConn)
 	if err != nil {
 		s.close()
 		return nil, wire.Hello{}, err
@@ -124,13 +121,14 @@ func (t *Transport) greet(conn net.Conn) (*session, wire.Hello, error) {
 	return s, hello, nil
 }
 
-func (t *Transport) answerHello(s *session, secured *tls.Conn) (wire.Hello, error) {
+// answerHello reads and checks the peer's Hello, and replies with a Welcome. tlsConn is nil without TLS.
+func (t *Transport) answerHello(s *session, tlsConn *tls.Conn) (wire.Hello, error) {
 	f, err := s.reader.Next()
 	if isClosedByPeer(err) || errors.Is(err, os.ErrDeadlineExceeded) {
 		return wire.Hello{}, fmt.Errorf("the handshake didn't finish: %w", err)
 	}
 	if err != nil {
-		if secured != nil {
+		if tlsConn != nil {
 			err = explainTLS(err)
 		}
 		return wire.Hello{}, fmt.Errorf("%w: %w", ErrProtocol, err)
@@ -139,16 +137,16 @@ func (t *Transport) answerHello(s *session, secured *tls.Conn) (wire.Hello, erro
 	if err != nil {
 		return wire.Hello{}, fmt.Errorf("%w: %w", ErrProtocol, err)
 	}
-	if secured != nil {
-		if err := t.authenticate(secured, hello.Name); err != nil {
+	if tlsConn != nil {
+		if err := t.authenticate(tlsConn, hello.Name); err != nil {
 			return wire.Hello{}, err
 		}
-		if err := t.judgeName(&hello); err != nil {
+		if err := t.checkMemberName(&hello); err != nil {
 			return wire.Hello{}, err
 		}
 	}
 	welcome := wire.Welcome{
-		Refusal:   t.judge(&hello),
+		Refusal:   t.checkHello(&hello),
 		ClusterID: t.options.ClusterID,
 		Member:    t.options.Member,
 		Boot:      t.options.Boot,
@@ -175,8 +173,8 @@ func (t *Transport) answerHello(s *session, secured *tls.Conn) (wire.Hello, erro
 	return hello, nil
 }
 
-// judge decides whether a peer is admitted.
-func (t *Transport) judge(h *wire.Hello) wire.Refusal {
+// checkHello returns the reason to refuse a connection, or wire.NotRefused.
+func (t *Transport) checkHello(h *wire.Hello) wire.Refusal {
 	switch {
 	case h.MinProtocol > wire.MaxProtocol || h.MaxProtocol < wire.MinProtocol:
 		return wire.RefusedVersion
@@ -210,9 +208,9 @@ func (t *Transport) judge(h *wire.Hello) wire.Refusal {
 	return wire.RefusedPurpose
 }
 
-// register files an admitted session under its member. A session of the same
-// member and purpose gives way: the member has opened a new one because the
-// old one is of no use, even if this side hasn't noticed yet.
+// register records an admitted session for its peer, and closes the session that it replaces. A peer only opens
+// a second connection for one purpose if the first is broken, even if this side hasn't noticed. Forwarding is
+// the exception: it uses several connections.
 func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 	t.mu.Lock()
 	p := t.peerLocked(h.From)
@@ -231,11 +229,11 @@ func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 		old.close()
 	}
 	if h.Address != "" && h.Name != "" {
-		p.introduced.Store(&raft.Member{ID: h.From, Name: h.Name, Address: h.Address})
+		p.advertised.Store(&raft.Member{ID: h.From, Name: h.Name, Address: h.Address})
 	}
-	p.control.nudge()
-	p.log.nudge()
-	if err := s.admit(&p.traffic, wire.MaxFrameBytes, 2*t.options.IdleTimeout, t.options.WriteTimeout); err != nil {
+	p.control.notePeerSeen()
+	p.log.notePeerSeen()
+	if err := s.finishHandshake(&p.traffic, wire.MaxFrameBytes, 2*t.options.IdleTimeout, t.options.WriteTimeout); err != nil {
 		t.unregister(s, p, h.Purpose)
 		return nil, err
 	}

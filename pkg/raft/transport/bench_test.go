@@ -43,7 +43,7 @@ func BenchmarkOneWay(b *testing.B) {
 	}
 }
 
-// BenchmarkAppends measures appends of which up to 16 are under way.
+// BenchmarkAppends measures appends of which up to 16 are in flight.
 func BenchmarkAppends(b *testing.B) {
 	for _, size := range []struct{ entries, bytes int }{{1, 256}, {64, 256}, {128, 4096}} {
 		b.Run(fmt.Sprintf("entries=%d/bytes=%d", size.entries, size.bytes), func(b *testing.B) {

@@ -18,11 +18,11 @@ import (
 //
 // Calls to one address run one at a time. A call waits for its turn until ctx ends.
 func (t *Transport) Announce(ctx context.Context, name, address string, b wire.Bootstrap) (wire.Bootstrap, error) {
-	answer, err := t.announce(ctx, destination{name: name, address: address}, b)
+	reply, err := t.announce(ctx, destination{name: name, address: address}, b)
 	if err != nil {
 		return wire.Bootstrap{}, fmt.Errorf("announce to %s: %w", address, err)
 	}
-	return answer, nil
+	return reply, nil
 }
 
 // lockAnnouncing waits until no other exchange with address is in progress. A peer
@@ -70,30 +70,30 @@ func (t *Transport) announce(ctx context.Context, to destination, b wire.Bootstr
 	if p == nil {
 		return wire.Bootstrap{}, fmt.Errorf("%w: the node calls itself member %v", ErrWrongMember, welcome.Member)
 	}
-	if err := s.admit(&p.traffic, wire.MaxBootstrapBytes, t.options.HandshakeTimeout, t.options.HandshakeTimeout); err != nil {
-		return wire.Bootstrap{}, explain(ctx, err)
+	if err := s.finishHandshake(&p.traffic, wire.MaxBootstrapBytes, t.options.HandshakeTimeout, t.options.HandshakeTimeout); err != nil {
+		return wire.Bootstrap{}, withContextCause(ctx, err)
 	}
 	if err := s.send(func(w *wire.Writer) error { return w.WriteBootstrap(&b) }); err != nil {
-		return wire.Bootstrap{}, explain(ctx, err)
+		return wire.Bootstrap{}, withContextCause(ctx, err)
 	}
 	f, err := s.reader.Next()
 	if err != nil {
-		return wire.Bootstrap{}, explain(ctx, err)
+		return wire.Bootstrap{}, withContextCause(ctx, err)
 	}
-	answer, err := f.Bootstrap()
+	reply, err := f.Bootstrap()
 	if err != nil {
 		return wire.Bootstrap{}, err
 	}
-	if answer.MemberID != welcome.Member {
-		return wire.Bootstrap{}, fmt.Errorf("%w: member %v speaks for %v", ErrProtocol, welcome.Member, answer.MemberID)
+	if reply.MemberID != welcome.Member {
+		return wire.Bootstrap{}, fmt.Errorf("%w: member %v claims to be %v", ErrProtocol, welcome.Member, reply.MemberID)
 	}
-	if err := t.judgeSpeaker(to.name, &answer); err != nil {
+	if err := t.checkBootstrapName(to.name, &reply); err != nil {
 		return wire.Bootstrap{}, err
 	}
-	return answer, nil
+	return reply, nil
 }
 
-// answerBootstrap serves one exchange with the node of that name.
+// answerBootstrap serves one Announce. name is the node's name from the handshake.
 func (t *Transport) answerBootstrap(s *session, p *peer, name string) error {
 	ctx, cancel := context.WithTimeout(t.ctx, t.options.HandshakeTimeout)
 	defer cancel()
@@ -111,11 +111,11 @@ func (t *Transport) answerBootstrap(s *session, p *peer, name string) error {
 		return err
 	}
 	if b.MemberID != p.id {
-		return fmt.Errorf("%w: member %v speaks for %v", ErrProtocol, p.id, b.MemberID)
+		return fmt.Errorf("%w: member %v claims to be %v", ErrProtocol, p.id, b.MemberID)
 	}
-	if err := t.judgeSpeaker(name, &b); err != nil {
+	if err := t.checkBootstrapName(name, &b); err != nil {
 		return err
 	}
-	answer := t.options.Bootstrap(ctx, b)
-	return s.send(func(w *wire.Writer) error { return w.WriteBootstrap(&answer) })
+	reply := t.options.Bootstrap(ctx, b)
+	return s.send(func(w *wire.Writer) error { return w.WriteBootstrap(&reply) })
 }

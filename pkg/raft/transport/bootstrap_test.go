@@ -46,7 +46,7 @@ func TestNodesIntroduceThemselves(t *testing.T) {
 	}
 }
 
-func TestAnnounceTellsWhyItFailed(t *testing.T) {
+func TestAnnounceErrors(t *testing.T) {
 	d := newDirectory()
 	answering := func(b wire.Bootstrap) func(*transport.Options) {
 		return func(o *transport.Options) {
@@ -90,12 +90,12 @@ func TestANodeCannotIntroduceAnother(t *testing.T) {
 	a := start(t, d, 1, nil)
 	b := start(t, d, 2, func(o *transport.Options) {
 		o.Bootstrap = func(context.Context, wire.Bootstrap) wire.Bootstrap {
-			t.Error("the introduction was handed on")
+			t.Error("the Bootstrap handler was called")
 			return introduction(2)
 		}
 	})
 	if _, err := a.Announce(context.Background(), "node-2", b.Address().String(), introduction(7)); err == nil {
-		t.Error("it was answered")
+		t.Error("Announce succeeded, want an error")
 	}
 }
 
@@ -157,9 +157,9 @@ func TestConcurrentAnnouncementsAreAllAnswered(t *testing.T) {
 func TestAStalledAnnouncementDelaysOnlyItsOwnAddress(t *testing.T) {
 	d := newDirectory()
 	stalled, resume := make(chan struct{}), make(chan struct{})
-	a := start(t, d, 1, func(o *transport.Options) { o.HandshakeTimeout = patience })
+	a := start(t, d, 1, func(o *transport.Options) { o.HandshakeTimeout = testTimeout })
 	slow := start(t, d, 2, func(o *transport.Options) {
-		o.HandshakeTimeout = patience
+		o.HandshakeTimeout = testTimeout
 		stall := sync.OnceFunc(func() { close(stalled); <-resume })
 		o.Bootstrap = func(context.Context, wire.Bootstrap) wire.Bootstrap { stall(); return introduction(2) }
 	})

@@ -6,8 +6,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// budget divides Options.SendBytes equally among the log connections in use, so
-// that a stalled peer can't take the room of the others.
+// budget divides Options.SendBytes equally among the log connections in use, so that a stalled peer can't use up
+// the others' shares.
 type budget struct {
 	// bytes is the total; 0 means no limit.
 	bytes int
@@ -41,7 +41,7 @@ func (l *link) leaveBudget() {
 
 // bulkBytes is the item's weight in the budget. Only messages with entries or
 // proposals count: dropping an acknowledgement would free almost nothing.
-func (item *queued) bulkBytes() int {
+func (item *queueItem) bulkBytes() int {
 	if len(item.message.Entries)+len(item.message.Proposals) == 0 {
 		return 0
 	}
@@ -50,7 +50,7 @@ func (item *queued) bulkBytes() int {
 
 // overBudget reports whether item exceeds the queue's share. One message may
 // always wait, whatever its size.
-func (q *queue) overBudget(item *queued) bool {
+func (q *queue) overBudget(item *queueItem) bool {
 	bulk := item.bulkBytes()
 	return bulk > 0 && q.bulkWaiting > 0 && !q.budget.allows(q.bulkWriting+q.bulkWaiting+bulk)
 }

@@ -15,7 +15,7 @@ func TestStalledPeersShareTheSendBudgetAndLeaveRoomForTheLargestMessage(t *testi
 	healthy, stalled := start(t, d, 2, nil), []*node{start(t, d, 3, nil), start(t, d, 4, nil)}
 	dialing := make(chan struct{}, 16)
 	a := start(t, d, 1, func(o *transport.Options) {
-		o.SendBytes, o.HandshakeTimeout = budget, 10*patience
+		o.SendBytes, o.HandshakeTimeout = budget, 10*testTimeout
 		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if address != healthy.Address().String() {
 				dialing <- struct{}{}

@@ -13,52 +13,52 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// destination is where a connection goes.
+// destination identifies the peer to dial.
 type destination struct {
-	// member is whom it must reach, or NoMember when only the address is known.
+	// member is the expected member, or NoMember if only the address is known.
 	member  raft.MemberID
 	address string
-	// name is the node's whose certificate it must show.
+	// name is the node name that the peer's certificate must have.
 	name string
 }
 
-// dialAddress connects to one address and introduces this node.
+// dialAddress connects to one address and runs the handshake.
 func (t *Transport) dialAddress(ctx context.Context, to destination, purpose wire.Purpose) (*session, wire.Welcome, error) {
 	deadline := time.Now().Add(t.options.HandshakeTimeout)
 	ctx, cancel := context.WithDeadlineCause(ctx, deadline, fmt.Errorf("no answer within %v", t.options.HandshakeTimeout))
 	defer cancel()
 	conn, err := t.options.Dial(ctx, "tcp", to.address)
 	if err != nil {
-		return nil, wire.Welcome{}, explain(ctx, err)
+		return nil, wire.Welcome{}, withContextCause(ctx, err)
 	}
-	// Until the handshake is over, the caller's patience bounds it too.
+	// Abort the handshake if ctx ends. After the handshake, the connection no longer depends on ctx.
 	release := context.AfterFunc(ctx, func() { _ = conn.Close() })
-	s, welcome, err := t.introduce(ctx, conn, to, purpose)
+	s, welcome, err := t.clientHandshake(ctx, conn, to, purpose)
 	if !release() && err == nil {
 		s.close()
 		err = context.Cause(ctx)
 	}
 	if err != nil {
 		_ = conn.Close()
-		return nil, wire.Welcome{}, fmt.Errorf("handshake with %s: %w", to.address, explain(ctx, err))
+		return nil, wire.Welcome{}, fmt.Errorf("handshake with %s: %w", to.address, withContextCause(ctx, err))
 	}
 	return s, welcome, nil
 }
 
-// introduce does the dialling side's half of the handshake.
-func (t *Transport) introduce(ctx context.Context, conn net.Conn, to destination, purpose wire.Purpose) (*session, wire.Welcome, error) {
+// clientHandshake runs the dialing side of the handshake: TLS, if configured, and then Hello and Welcome.
+func (t *Transport) clientHandshake(ctx context.Context, conn net.Conn, to destination, purpose wire.Purpose) (*session, wire.Welcome, error) {
 	if t.options.ClientTLS != nil {
-		secured := tls.Client(conn, t.options.ClientTLS)
-		if err := secured.HandshakeContext(ctx); err != nil {
+		tlsConn := tls.Client(conn, t.options.ClientTLS)
+		if err := tlsConn.HandshakeContext(ctx); err != nil {
 			if errors.Is(err, io.EOF) {
 				err = fmt.Errorf("the peer ended the handshake; does it speak TLS? %w", err)
 			}
 			return nil, wire.Welcome{}, explainTLS(err)
 		}
-		if err := t.authenticate(secured, to.name); err != nil {
+		if err := t.authenticate(tlsConn, to.name); err != nil {
 			return nil, wire.Welcome{}, err
 		}
-		conn = secured
+		conn = tlsConn
 	}
 	s := newSession(t.ctx, conn)
 	welcome, err := t.exchangeHello(s, to, purpose)
@@ -109,8 +109,7 @@ func (t *Transport) exchangeHello(s *session, to destination, purpose wire.Purpo
 	return welcome, nil
 }
 
-// refusalError says why hello was refused. The accepting side uses it as well,
-// so that both sides tell the same story.
+// refusalError returns the error for a refused handshake. Both sides use it, so they log the same text.
 func refusalError(hello *wire.Hello, welcome *wire.Welcome) error {
 	switch welcome.Refusal {
 	case wire.RefusedVersion:

@@ -15,10 +15,10 @@ import (
 
 // exchangeConn is a connection for exchanges with one peer.
 type exchangeConn struct {
-	// turn holds a token while a call uses session and used. It is nil in a forwardPool.
-	turn    chan struct{}
-	session *session
-	used    time.Time
+	// lock holds a token while a call uses session and lastUsed. It is nil in a forwardPool.
+	lock     chan struct{}
+	session  *session
+	lastUsed time.Time
 	// open is set while there is a session.
 	open atomic.Bool
 }
@@ -42,25 +42,26 @@ func (t *Transport) Exchange(ctx context.Context, to raft.MemberID, request []by
 		return nil, fmt.Errorf("exchange with %v: %w", to, ErrUnknownMember)
 	}
 	select {
-	case p.exchange.turn <- struct{}{}:
-		defer func() { <-p.exchange.turn }()
+	case p.exchange.lock <- struct{}{}:
+		defer func() { <-p.exchange.lock }()
 	case <-ctx.Done():
 		return nil, fmt.Errorf("exchange with %v: %w", to, context.Cause(ctx))
 	}
 	reply, err := t.exchange(ctx, p, &p.exchange, wire.PurposeExchange, request)
 	if err != nil {
 		p.exchange.close()
-		return nil, fmt.Errorf("exchange with %v: %w", to, explain(ctx, err))
+		return nil, fmt.Errorf("exchange with %v: %w", to, withContextCause(ctx, err))
 	}
 	return reply, nil
 }
 
+// exchange sends one request on c and reads the reply. It dials first if c is closed or has been idle too long.
 func (t *Transport) exchange(
 	ctx context.Context, p *peer, c *exchangeConn, purpose wire.Purpose, request []byte,
 ) ([]byte, error) {
 	// The deadline starts before the dial, so a request that was held up is never sent.
 	deadline := time.Now().Add(t.options.HandshakeTimeout)
-	if c.session == nil || time.Since(c.used) > t.options.IdleTimeout {
+	if c.session == nil || time.Since(c.lastUsed) > t.options.IdleTimeout {
 		c.close()
 		to, err := t.destination(p)
 		if err != nil {
@@ -70,12 +71,12 @@ func (t *Transport) exchange(
 			return nil, err
 		}
 		c.open.Store(true)
-		if err := c.session.admit(&p.traffic, wire.MaxExchangeBytes, 0, 0); err != nil {
+		if err := c.session.finishHandshake(&p.traffic, wire.MaxExchangeBytes, 0, 0); err != nil {
 			return nil, err
 		}
 	}
 	s := c.session
-	c.used = time.Now()
+	c.lastUsed = time.Now()
 	if err := s.stream.SetDeadline(deadline); err != nil {
 		return nil, err
 	}

@@ -51,8 +51,8 @@ func (f *forwardPool) remove(s *session) {
 	f.accepted = slices.DeleteFunc(f.accepted, func(other *session) bool { return other == s })
 }
 
-// unused reports whether the pool has no open connection.
-func (f *forwardPool) unused() bool {
+// isUnused reports whether the pool has no open connection.
+func (f *forwardPool) isUnused() bool {
 	for i := range f.conns {
 		if f.conns[i].open.Load() {
 			return false
@@ -85,7 +85,7 @@ func (t *Transport) Forward(ctx context.Context, to raft.MemberID, request []byt
 	}
 	if err != nil {
 		conn.close()
-		return nil, fmt.Errorf("forward to %v: %w", to, explain(ctx, err))
+		return nil, fmt.Errorf("forward to %v: %w", to, withContextCause(ctx, err))
 	}
 	return reply, nil
 }

@@ -54,8 +54,8 @@ var hello = wire.Hello{
 	MinProtocol: 1, MaxProtocol: 1, ClusterID: "cluster", Purpose: wire.PurposeLog, From: 1, To: 2, Name: "node-1", Address: "a:1",
 }
 
-// shake connects to n and sends h. It returns the answer.
-func shake(t *testing.T, n *node, h wire.Hello) (net.Conn, wire.Welcome) {
+// sendHello connects to n and sends h. It returns the answer.
+func sendHello(t *testing.T, n *node, h wire.Hello) (net.Conn, wire.Welcome) {
 	t.Helper()
 	conn := connect(t, n)
 	if err := wire.NewWriter(conn).WriteHello(&h); err != nil {
@@ -79,7 +79,7 @@ func connect(t *testing.T, n *node) net.Conn {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = conn.Close() })
-	if err := conn.SetDeadline(time.Now().Add(patience)); err != nil {
+	if err := conn.SetDeadline(time.Now().Add(testTimeout)); err != nil {
 		t.Fatal(err)
 	}
 	return conn
@@ -118,7 +118,7 @@ func TestEachRefusalHasItsReason(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			h := hello
 			test.change(&h)
-			conn, welcome := shake(t, b, h)
+			conn, welcome := sendHello(t, b, h)
 			if welcome.Refusal != test.want || welcome.Member != 2 || welcome.ClusterID != "cluster" || welcome.Name != "node-2" {
 				t.Errorf("got %+v, want refusal %d by member 2", welcome, test.want)
 			}
@@ -171,20 +171,20 @@ func written(t *testing.T, write func(*wire.Writer) error) []byte {
 	return b.Bytes()
 }
 
-func TestAPeerThatSendsItsHelloByDropsIsClosed(t *testing.T) {
+func TestSlowHelloTimesOut(t *testing.T) {
 	b := start(t, newDirectory(), 2, func(o *transport.Options) { o.HandshakeTimeout = 50 * time.Millisecond })
 	conn := connect(t, b)
 	data := written(t, func(w *wire.Writer) error { return w.WriteHello(&hello) })
 	for i := 0; i < len(data)-1; i++ {
 		if _, err := conn.Write(data[i : i+1]); err != nil {
-			return // closed while the drops still fell
+			return // The peer closed the connection before the Hello was complete.
 		}
 		time.Sleep(5 * time.Millisecond)
 	}
 	t.Error("every byte but one was taken, long after the deadline")
 }
 
-func TestStrangersCannotTakeThePlacesOfPeers(t *testing.T) {
+func TestHandshakesCannotUseAllSlots(t *testing.T) {
 	d := newDirectory()
 	a := start(t, d, 1, nil)
 	b := start(t, d, 2, func(o *transport.Options) { o.MaxConnections, o.HandshakeTimeout = 6, time.Minute })
@@ -207,7 +207,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	for i := range 4 {
 		h := hello
 		h.From = raft.MemberID(10 + i)
-		conn, welcome := shake(t, b, h)
+		conn, welcome := sendHello(t, b, h)
 		if welcome.Refusal != wire.NotRefused {
 			t.Fatalf("connection %d was refused: %+v", i, welcome)
 		}
@@ -218,7 +218,7 @@ func TestConnectionsAreLimited(t *testing.T) {
 	checkClosed(t, connect(t, b))
 	_ = first.Close()
 	eventually(t, "a place is free again", func() bool { return b.Stats().Connections == 3 })
-	if _, welcome := shake(t, b, hello); welcome.Refusal != wire.NotRefused {
+	if _, welcome := sendHello(t, b, hello); welcome.Refusal != wire.NotRefused {
 		t.Errorf("refused: %+v", welcome)
 	}
 }
@@ -232,14 +232,14 @@ func TestASecondConnectionOfAMemberReplacesTheFirst(t *testing.T) {
 		}
 		b.next(t)
 	}
-	first, _ := shake(t, b, hello)
+	first, _ := sendHello(t, b, hello)
 	send(first)
-	second, _ := shake(t, b, hello)
+	second, _ := sendHello(t, b, hello)
 	checkClosed(t, first)
 	send(second)
 }
 
-func TestAMemberCannotSpeakForAnother(t *testing.T) {
+func TestMessageWithWrongMemberIsRejected(t *testing.T) {
 	for name, m := range map[string]raft.Message{
 		"from another":         {Kind: raft.KindAppendEntries, From: 5, To: 2},
 		"to another":           {Kind: raft.KindAppendEntries, From: 1, To: 5},
@@ -247,7 +247,7 @@ func TestAMemberCannotSpeakForAnother(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			b := start(t, newDirectory(), 2, nil)
-			conn, _ := shake(t, b, hello)
+			conn, _ := sendHello(t, b, hello)
 			if err := wire.NewWriter(conn).WriteMessage(&m, nil); err != nil {
 				t.Fatal(err)
 			}
@@ -265,7 +265,7 @@ func TestCloseEndsConnectionsInEveryState(t *testing.T) {
 	a, b := start(t, d, 1, nil), start(t, d, 2, nil)
 	deliver(t, a, b)
 	connect(t, b)
-	startDeaf(t, d, 3)
+	startStalledPeer(t, d, 3)
 	a.Send([]raft.Message{{Kind: raft.KindHeartbeat, From: 1, To: 3}})
 	eventually(t, "the deaf peer is connected", func() bool { return a.peer(3).Connected })
 	a.Close()

@@ -21,9 +21,8 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// patience is how long a test waits for what must happen. It is a limit, not
-// an expectation.
-const patience = 20 * time.Second
+// testTimeout limits how long a test waits for an event that must happen.
+const testTimeout = 20 * time.Second
 
 // directory knows where members are, as a membership does.
 type directory struct {
@@ -107,7 +106,7 @@ func (n *node) next(t *testing.T) raft.Message {
 	select {
 	case m := <-n.inbox:
 		return m
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatalf("no message reached %v; its log:\n%s", n.id, n.log)
 		return raft.Message{}
 	}
@@ -130,7 +129,7 @@ var eventually = harness.Until
 // may be lost. It returns the one that did.
 func deliver(t *testing.T, a, b *node) raft.Message {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; {
+	for deadline := time.Now().Add(testTimeout); ; {
 		a.Send([]raft.Message{heartbeat(a, b, 0)})
 		select {
 		case m := <-b.inbox:

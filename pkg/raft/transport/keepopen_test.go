@@ -68,7 +68,7 @@ func TestKeepOpenTakesNoSendBudget(t *testing.T) {
 	dialing := make(chan struct{}, 16)
 	a := start(t, d, 1, func(o *transport.Options) {
 		o.SendBytes = budget
-		o.HandshakeTimeout = 10 * patience
+		o.HandshakeTimeout = 10 * testTimeout
 		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 			if address == stalled.Address().String() {
 				dialing <- struct{}{}

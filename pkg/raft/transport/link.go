@@ -13,29 +13,28 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// link carries messages to one peer over one connection. One goroutine owns
-// it while there is something to carry; it dials, writes and gives up.
+// link sends messages to one peer over one connection. While the link is in use, one goroutine (see run) owns
+// it, and does all dialing and writing.
 type link struct {
 	transport *Transport
 	peer      *peer
 	purpose   wire.Purpose
 	queue     *queue
 
-	// up tells whether the connection stands. roundTrip is in nanoseconds.
-	up        atomic.Bool
+	// up is set while the connection is open.
+	up atomic.Bool
+	// roundTrip is the last ping's round-trip time, in nanoseconds.
 	roundTrip atomic.Int64
 
 	// budgeted is set while the link has a share of the send budget.
 	budgeted atomic.Bool
 
-	// nudged holds a token when the peer was heard from otherwise, so that
-	// there is no point in waiting any longer before dialling it.
-	nudged chan struct{}
+	// peerSeen holds a token once the peer has connected to this node. The token ends the backoff before a dial.
+	peerSeen chan struct{}
 	// attempt is the latest attempt to connect.
 	attempt atomic.Pointer[dialAttempt]
-	// oversize keeps a message that is tried again and again from filling the
-	// log.
-	oversize occasional
+	// oversizeLog limits the log lines about an oversized message that Raft keeps retrying.
+	oversizeLog logLimiter
 
 	sent               atomic.Uint64
 	droppedFull        atomic.Uint64
@@ -43,12 +42,12 @@ type link struct {
 	droppedTooLarge    atomic.Uint64
 	connects           atomic.Uint64
 
-	// What follows belongs to the owning goroutine.
+	// Only the owning goroutine uses the remaining fields.
 	outbound *outbound
 	failures int
 	nextDial time.Time
-	// reported is the state that was last logged.
-	reported linkState
+	// loggedState is the state that was last logged.
+	loggedState linkState
 }
 
 type linkState int
@@ -59,18 +58,18 @@ const (
 	linkDown
 )
 
-func newLink(t *Transport, p *peer, purpose wire.Purpose, o overflow) *link {
+func newLink(t *Transport, p *peer, purpose wire.Purpose, o overflowPolicy) *link {
 	return &link{
 		transport: t,
 		peer:      p,
 		purpose:   purpose,
 		queue:     newQueue(t.options.QueueMessages, t.options.QueueBytes, o, &t.budget),
-		nudged:    make(chan struct{}, 1),
+		peerSeen:  make(chan struct{}, 1),
 	}
 }
 
-// push queues a message and sees to it that somebody carries it.
-func (l *link) push(item queued) {
+// push queues a message, and starts the link's goroutine if needed.
+func (l *link) push(item queueItem) {
 	l.joinBudget()
 	dropped, start := l.queue.push(item)
 	l.droppedFull.Add(uint64(dropped))
@@ -79,19 +78,18 @@ func (l *link) push(item queued) {
 	}
 }
 
-// keepOpen sees to it that the connection stands.
+// keepOpen opens the connection if needed, and resets its idle timeout.
 func (l *link) keepOpen() {
-	if l.queue.want() && !l.transport.start(l.run) {
+	if l.queue.requestConnection() && !l.transport.start(l.run) {
 		l.abandon()
 	}
 }
 
-// unused tells whether the link has neither a connection nor a message.
-func (l *link) unused() bool { return !l.queue.isOwned() }
+// isUnused reports whether the link has neither a connection nor a message.
+func (l *link) isUnused() bool { return !l.queue.isOwned() }
 
-// run carries messages until none has come for the idle time. What waits when
-// connecting fails is dropped: after a pause the peer is better served by what
-// is new.
+// run sends queued messages until the link has been idle for IdleTimeout. If a dial fails, run drops all queued
+// messages, because they would be stale after the backoff.
 func (l *link) run() {
 	ctx := l.transport.ctx
 	lastMessage := time.Now()
@@ -115,7 +113,7 @@ func (l *link) run() {
 		}
 		if err := l.connect(ctx); err != nil {
 			l.droppedUnreachable.Add(uint64(countMessages(batch) + l.queue.clear()))
-			l.report(linkDown, err)
+			l.logState(linkDown, err)
 		} else if written, err := l.write(batch); err != nil {
 			l.droppedUnreachable.Add(uint64(countMessages(batch) - written))
 			l.disconnect(err)
@@ -124,7 +122,7 @@ func (l *link) run() {
 	}
 }
 
-// abandon drops what waits, because the transport is closed.
+// abandon drops all queued messages and releases the queue, after the transport was closed.
 func (l *link) abandon() {
 	for {
 		l.droppedUnreachable.Add(uint64(l.queue.clear()))
@@ -134,8 +132,7 @@ func (l *link) abandon() {
 	}
 }
 
-// connect makes sure that there is a connection. It waits out the pause since
-// the last attempt.
+// connect dials the peer, after any backoff, unless the link has a working connection.
 func (l *link) connect(ctx context.Context) error {
 	if l.outbound != nil {
 		err := l.outbound.failure()
@@ -144,32 +141,31 @@ func (l *link) connect(ctx context.Context) error {
 		}
 		l.disconnect(err)
 	}
-	if err := l.awaitTurn(ctx); err != nil {
+	if err := l.awaitBackoff(ctx); err != nil {
 		return err
 	}
 	s, err := l.dial(ctx)
 	if err != nil {
 		l.failures++
-		l.nextDial = time.Now().Add(l.pause())
+		l.nextDial = time.Now().Add(l.backoff())
 		return err
 	}
 	l.failures = 0
-	l.nextDial = time.Now().Add(l.pause())
+	l.nextDial = time.Now().Add(l.backoff())
 	l.outbound = newOutbound(s, l)
-	if !l.transport.start(l.outbound.watch) {
+	if !l.transport.start(l.outbound.readPongs) {
 		l.disconnect(ErrClosed)
 		return ErrClosed
 	}
 	l.connects.Add(1)
 	l.up.Store(true)
-	l.report(linkUp, nil)
+	l.logState(linkUp, nil)
 	return nil
 }
 
-// awaitTurn waits out the pause since the last attempt. It ends early when the
-// peer was heard from: a member that is back is dialled at once, however long
-// it was away.
-func (l *link) awaitTurn(ctx context.Context) error {
+// awaitBackoff waits until the next dial is due. It returns early if the peer connects to this node, so a
+// returning member is dialed at once.
+func (l *link) awaitBackoff(ctx context.Context) error {
 	d := time.Until(l.nextDial)
 	if d <= 0 {
 		return nil
@@ -179,7 +175,7 @@ func (l *link) awaitTurn(ctx context.Context) error {
 	select {
 	case <-timer.C:
 		return nil
-	case <-l.nudged:
+	case <-l.peerSeen:
 		l.failures = 0
 		return nil
 	case <-ctx.Done():
@@ -187,11 +183,12 @@ func (l *link) awaitTurn(ctx context.Context) error {
 	}
 }
 
-// nudge tells that the peer was heard from.
-func (l *link) nudge() {
-	l.redirect()
+// notePeerSeen is called when the peer connects to this node. It ends the backoff, and cancels a dial to an
+// outdated location.
+func (l *link) notePeerSeen() {
+	l.cancelStaleDial()
 	select {
-	case l.nudged <- struct{}{}:
+	case l.peerSeen <- struct{}{}:
 	default:
 	}
 }
@@ -208,15 +205,15 @@ func (l *link) dial(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := s.admit(&l.peer.traffic, wire.MaxHelloBytes, 0, l.transport.options.WriteTimeout); err != nil {
+	if err := s.finishHandshake(&l.peer.traffic, wire.MaxHelloBytes, 0, l.transport.options.WriteTimeout); err != nil {
 		s.close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// pause returns how long to wait before the next attempt to connect.
-func (l *link) pause() time.Duration {
+// backoff returns the delay before the next dial. It grows exponentially with the failures, and has jitter.
+func (l *link) backoff() time.Duration {
 	o := &l.transport.options
 	d := o.BackoffMin
 	for range l.failures {
@@ -228,9 +225,8 @@ func (l *link) pause() time.Duration {
 	return d/2 + rand.N(d/2+1)
 }
 
-// write hands a batch to the connection, in one piece as far as it fits in the
-// buffer, and returns how many messages that were.
-func (l *link) write(batch []queued) (written int, err error) {
+// write encodes a batch into the connection's buffer and flushes it. It returns the number of messages written.
+func (l *link) write(batch []queueItem) (written int, err error) {
 	s := l.outbound.session
 	if err := l.outbound.ping(); err != nil {
 		return 0, err
@@ -242,7 +238,7 @@ func (l *link) write(batch []queued) (written int, err error) {
 		err := s.writer.WriteMessage(&batch[i].message, batch[i].entries)
 		if errors.Is(err, wire.ErrTooLarge) {
 			l.droppedTooLarge.Add(1)
-			if suppressed, ok := l.oversize.allow(); ok {
+			if suppressed, ok := l.oversizeLog.allow(); ok {
 				l.logger().Error("message dropped", "kind", batch[i].message.Kind, "error", err, "suppressed", suppressed)
 			}
 			continue
@@ -259,8 +255,7 @@ func (l *link) write(batch []queued) (written int, err error) {
 	return written, nil
 }
 
-// disconnect closes the connection, if there is one. A nil cause means that it
-// was in order.
+// disconnect closes the connection, if there is one. A nil cause means a clean close.
 func (l *link) disconnect(cause error) {
 	if l.outbound == nil {
 		return
@@ -272,16 +267,16 @@ func (l *link) disconnect(cause error) {
 	l.outbound = nil
 	l.up.Store(false)
 	if cause != nil {
-		l.report(linkDown, cause)
+		l.logState(linkDown, cause)
 	}
 }
 
-// report logs a change of state once.
-func (l *link) report(state linkState, cause error) {
-	if l.reported == state || l.transport.ctx.Err() != nil {
+// logState logs a change of state once.
+func (l *link) logState(state linkState, cause error) {
+	if l.loggedState == state || l.transport.ctx.Err() != nil {
 		return
 	}
-	l.reported = state
+	l.loggedState = state
 	if state == linkUp {
 		l.logger().Info("peer connected")
 		return
@@ -297,9 +292,9 @@ func (l *link) logger() *slog.Logger {
 	return l.transport.options.Logger.With("peer", name, "member", l.peer.id, "connection", l.purpose)
 }
 
-// share returns the entries of m in a form that is encoded once for all
-// messages that carry the same ones.
-func share(shared *[]*wire.Entries, m *raft.Message) *wire.Entries {
+// shareEntries returns m's entries as a wire.Entries. It reuses a matching element of shared, or adds one, so
+// that entries for several peers are encoded only once.
+func shareEntries(shared *[]*wire.Entries, m *raft.Message) *wire.Entries {
 	if len(m.Entries) == 0 {
 		return nil
 	}

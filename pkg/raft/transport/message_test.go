@@ -194,7 +194,7 @@ func TestOversizeMessageIsDroppedAndOthersGoOn(t *testing.T) {
 	}
 }
 
-func TestCountersTellWhatHappened(t *testing.T) {
+func TestStatsCountTraffic(t *testing.T) {
 	d := newDirectory()
 	a, b := start(t, d, 1, nil), start(t, d, 2, nil)
 	a.Send([]raft.Message{heartbeat(a, b, 1), appendTo(a, b, 1, make([]byte, 1000))})

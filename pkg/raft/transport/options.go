@@ -25,7 +25,7 @@ const maxTextBytes = 255
 type Options struct {
 	// Member is this node's own ID.
 	Member raft.MemberID
-	// ClusterID is the cluster's. Peers with another one are refused.
+	// ClusterID identifies this node's cluster. Peers with a different ID are refused.
 	ClusterID string
 	// Boot differs at each start, and is sent to peers.
 	Boot uint64
@@ -39,8 +39,7 @@ type Options struct {
 	Listener net.Listener
 	// ListenAddress is host:port to listen at when Listener is nil.
 	ListenAddress string
-	// Dial opens connections to peers. Default: net.Dialer, which resolves the
-	// address's name anew each time.
+	// Dial opens connections to peers. Default: net.Dialer, which resolves the host name at each dial.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 	// Resolve finds the name and address of a member. It is called before each
 	// attempt to connect, by several goroutines, and must return at once.
@@ -50,9 +49,10 @@ type Options struct {
 	// Locate returns ip:port to try before a member's address, or "". The attempt
 	// gets a third of HandshakeTimeout. Locate must return at once.
 	Locate func(address string) string
-	// Gossip returns what this node adds to a handshake, and ReceiveGossip takes
-	// what a verified peer added. Both run concurrently and must return at once.
-	Gossip        func() wire.Gossip
+	// Gossip returns the gossip that this node adds to a handshake. It runs concurrently and must return at
+	// once.
+	Gossip func() wire.Gossip
+	// ReceiveGossip handles the gossip from a verified peer. It runs concurrently and must return at once.
 	ReceiveGossip func(wire.Gossip)
 	// MayDial can delay or forbid each outbound connection except probes.
 	MayDial func(context.Context) error
@@ -88,8 +88,8 @@ type Options struct {
 	// such calls are refused.
 	Forward func(ctx context.Context, from raft.MemberID, request []byte) (reply []byte)
 
-	// QueueMessages and QueueBytes bound what waits for one connection beside
-	// the batch being written. Default 4,096 messages and 16 MiB.
+	// QueueMessages and QueueBytes limit each connection's send queue, not counting the batch being written.
+	// Default 4,096 messages and 16 MiB.
 	QueueMessages int
 	QueueBytes    int
 	// SendBytes bounds the entries and proposals that wait or are being written,
@@ -103,7 +103,7 @@ type Options struct {
 	// HandshakeTimeout bounds connecting and handshake together, on either
 	// side, and each Bootstrap or Exchange. Default 3 s.
 	HandshakeTimeout time.Duration
-	// WriteTimeout bounds each write of at most 64 KiB or one larger piece, and how
+	// WriteTimeout bounds each write of at most 64 KiB or one larger block, and how
 	// long the sender of a snapshot may be silent. Default 10 s.
 	WriteTimeout time.Duration
 	// PeerTimeout is how long a peer may leave a ping unanswered before its
@@ -113,13 +113,13 @@ type Options struct {
 	// IdleTimeout closes a connection that carried no message for so long; the
 	// accepting side waits twice as long. Default 1 min.
 	IdleTimeout time.Duration
-	// BackoffMin and BackoffMax bound the pause between two attempts to
+	// BackoffMin and BackoffMax bound the delay between two attempts to
 	// connect; it doubles with each failure and is shortened at random by up
 	// to a half. Default 50 ms and 1 s.
 	BackoffMin, BackoffMax time.Duration
 
-	// SnapshotBytesPerSecond bounds what all snapshots being sent take
-	// together. Default 64 MiB/s, at least 64 KiB/s.
+	// SnapshotBytesPerSecond limits the combined rate of all outgoing snapshots. Default 64 MiB/s, at least 64
+	// KiB/s.
 	SnapshotBytesPerSecond int
 	// MaxSnapshotBytes bounds a snapshot being received. Default 16 GiB.
 	MaxSnapshotBytes int64
@@ -135,26 +135,26 @@ type Options struct {
 // Validate reports every option that can't be used.
 func (o *Options) Validate() error {
 	var errs []error
-	bad := func(when bool, format string, args ...any) {
+	rejectIf := func(when bool, format string, args ...any) {
 		if when {
 			errs = append(errs, fmt.Errorf("transport option "+format, args...))
 		}
 	}
-	bad(o.Member == raft.NoMember, "Member is missing")
-	bad(o.ClusterID == "", "ClusterID is missing")
+	rejectIf(o.Member == raft.NoMember, "Member is missing")
+	rejectIf(o.ClusterID == "", "ClusterID is missing")
 	for _, text := range []struct{ name, value string }{
 		{"ClusterID", o.ClusterID}, {"Name", o.Name}, {"Address", o.Address},
 	} {
-		bad(len(text.value) > maxTextBytes, "%s has %d bytes, at most %d are allowed", text.name, len(text.value), maxTextBytes)
+		rejectIf(len(text.value) > maxTextBytes, "%s has %d bytes, at most %d are allowed", text.name, len(text.value), maxTextBytes)
 	}
-	bad(o.Receive == nil, "Receive is missing")
-	bad((o.Listener == nil) == (o.ListenAddress == ""), "Listener or ListenAddress: exactly one must be set")
-	bad((o.ServerTLS == nil) != (o.ClientTLS == nil), "ServerTLS and ClientTLS: only one is set")
-	bad(o.ServerTLS != nil && o.ServerTLS.ClientAuth != tls.RequireAndVerifyClientCert,
+	rejectIf(o.Receive == nil, "Receive is missing")
+	rejectIf((o.Listener == nil) == (o.ListenAddress == ""), "Listener or ListenAddress: exactly one must be set")
+	rejectIf((o.ServerTLS == nil) != (o.ClientTLS == nil), "ServerTLS and ClientTLS: only one is set")
+	rejectIf(o.ServerTLS != nil && o.ServerTLS.ClientAuth != tls.RequireAndVerifyClientCert,
 		"ServerTLS must require and verify client certificates")
-	bad(o.ClientTLS != nil && (!o.ClientTLS.InsecureSkipVerify || o.ClientTLS.VerifyConnection == nil),
+	rejectIf(o.ClientTLS != nil && (!o.ClientTLS.InsecureSkipVerify || o.ClientTLS.VerifyConnection == nil),
 		"ClientTLS must verify connections by itself, without host names")
-	bad((o.ServerTLS == nil) != (o.Authenticate == nil), "Authenticate goes with TLS, and TLS with it")
+	rejectIf((o.ServerTLS == nil) != (o.Authenticate == nil), "Authenticate and TLS must be set together")
 	for _, number := range []struct {
 		name         string
 		value, least int64
@@ -167,12 +167,12 @@ func (o *Options) Validate() error {
 		{"SnapshotBytesPerSecond", int64(o.SnapshotBytesPerSecond), 64 << 10},
 		{"MaxSnapshotBytes", o.MaxSnapshotBytes, 1}, {"SnapshotTimeout", int64(o.SnapshotTimeout), 1},
 	} {
-		bad(number.value != 0 && number.value < number.least, "%s is %d, the least is %d", number.name, number.value, number.least)
+		rejectIf(number.value != 0 && number.value < number.least, "%s is %d; the minimum is %d", number.name, number.value, number.least)
 	}
 	return errors.Join(errs...)
 }
 
-// withDefaults fills in what was left zero.
+// withDefaults returns o with defaults for its zero fields.
 func (o Options) withDefaults() Options {
 	o.QueueMessages = cmp.Or(o.QueueMessages, 4096)
 	o.QueueBytes = cmp.Or(o.QueueBytes, 16<<20)

@@ -13,19 +13,17 @@ import (
 // pingInterval is the least time between two pings on one connection.
 const pingInterval = time.Second
 
-// outbound is a connection that this side opened to send messages. The peer
-// says nothing on it but pongs. Watching for them, and for the connection's
-// end, means that the first message after a peer's restart isn't lost, and
-// that a peer whose machine vanished, so that nothing ever closes the
-// connection, is noticed within the peer timeout.
+// outbound is a connection that this node opened to send messages. The peer sends only pongs on it. Reading them
+// has two uses. A closed connection is noticed at once, so the first message after a peer's restart isn't lost.
+// And a vanished machine, which never closes the connection, is noticed within PeerTimeout.
 type outbound struct {
 	session *session
 	link    *link
 
-	mu     sync.Mutex
-	err    error
-	pinged time.Time // of the ping without answer, zero if there is none
-	next   time.Time // when the next ping is due
+	mu       sync.Mutex
+	err      error
+	pingSent time.Time // When the unanswered ping was sent, or zero.
+	nextPing time.Time // When the next ping is due.
 }
 
 func newOutbound(s *session, l *link) *outbound { return &outbound{session: s, link: l} }
@@ -35,25 +33,25 @@ func (o *outbound) ping() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	now := time.Now()
-	if !o.pinged.IsZero() || now.Before(o.next) {
+	if !o.pingSent.IsZero() || now.Before(o.nextPing) {
 		return nil
 	}
-	o.pinged, o.next = now, now.Add(pingInterval)
+	o.pingSent, o.nextPing = now, now.Add(pingInterval)
 	if err := o.session.stream.SetReadDeadline(now.Add(o.link.transport.options.PeerTimeout)); err != nil {
 		return err
 	}
 	return o.session.writer.WritePing()
 }
 
-// watch reads pongs until the connection ends.
-func (o *outbound) watch() {
+// readPongs reads pongs until the connection ends.
+func (o *outbound) readPongs() {
 	for {
 		f, err := o.session.reader.Next()
 		if err == nil && f.Kind != wire.KindPong {
 			err = fmt.Errorf("%w: frame of kind %d on a connection for sending", ErrProtocol, f.Kind)
 		}
 		if err == nil {
-			err = o.pong()
+			err = o.handlePong()
 		}
 		if errors.Is(err, os.ErrDeadlineExceeded) {
 			err = fmt.Errorf("%w: no answer to a ping within %v", ErrSilent, o.link.transport.options.PeerTimeout)
@@ -65,18 +63,19 @@ func (o *outbound) watch() {
 	}
 }
 
-func (o *outbound) pong() error {
+// handlePong records the round-trip time, and clears the deadline that ping set.
+func (o *outbound) handlePong() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.pinged.IsZero() {
+	if o.pingSent.IsZero() {
 		return fmt.Errorf("%w: a pong without a ping", ErrProtocol)
 	}
-	o.link.roundTrip.Store(int64(time.Since(o.pinged)))
-	o.pinged = time.Time{}
+	o.link.roundTrip.Store(int64(time.Since(o.pingSent)))
+	o.pingSent = time.Time{}
 	return o.session.stream.SetReadDeadline(time.Time{})
 }
 
-// fail closes the connection; the first reason given stays.
+// fail closes the connection and records err. Only the first call has an effect.
 func (o *outbound) fail(err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -87,7 +86,7 @@ func (o *outbound) fail(err error) {
 	}
 }
 
-// failure returns why the connection ended, nil while it stands.
+// failure returns why the connection ended, or nil while it is open.
 func (o *outbound) failure() error {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -8,7 +8,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// peer is what the transport knows of one other member.
+// peer holds the connections and counters for one other member.
 type peer struct {
 	id       raft.MemberID
 	control  *link
@@ -17,15 +17,14 @@ type peer struct {
 	exchange exchangeConn
 	forwards *forwardPool
 
-	// introduced is how the member introduced itself when it last connected.
-	introduced atomic.Pointer[raft.Member]
-	// wrongLocation is a string: a location that failed when the address worked.
-	// Dials skip it until the address fails.
+	// advertised holds the name and address from the member's last inbound handshake.
+	advertised atomic.Pointer[raft.Member]
+	// wrongLocation holds a string: a result of Options.Locate that failed while the member's address worked.
+	// Dials skip that location until the address fails.
 	wrongLocation atomic.Value
-	// sending is set while a snapshot goes to the member.
-	sending atomic.Bool
-	// accepted holds the member's connections to this node, one a purpose. It
-	// is guarded by the transport's mutex.
+	// sendingSnapshot is set while a snapshot goes to the member.
+	sendingSnapshot atomic.Bool
+	// accepted holds the member's inbound connections, one for each purpose. Transport.mu guards it.
 	accepted map[wire.Purpose]*session
 
 	received          atomic.Uint64
@@ -35,14 +34,14 @@ type peer struct {
 
 func newPeer(t *Transport, id raft.MemberID) *peer {
 	p := &peer{id: id, accepted: make(map[wire.Purpose]*session), forwards: newForwardPool()}
-	p.exchange.turn = make(chan struct{}, 1)
+	p.exchange.lock = make(chan struct{}, 1)
 	p.control = newLink(t, p, wire.PurposeControl, dropOldest)
 	p.log = newLink(t, p, wire.PurposeLog, dropNewest)
 	return p
 }
 
-// link returns the connection that a message of the given kind takes. Bulk
-// must not hold up what elections and reads depend on.
+// link returns the link for messages of the given kind. Entries and proposals have their own link, so that they
+// can't delay elections and reads.
 func (p *peer) link(k raft.MessageKind) *link {
 	switch k {
 	case raft.KindAppendEntries, raft.KindAppendEntriesReply, raft.KindPropose, raft.KindProposeReply:
@@ -52,28 +51,26 @@ func (p *peer) link(k raft.MessageKind) *link {
 	}
 }
 
-// unused tells whether nothing would be lost by forgetting the peer but its
-// counters.
-func (p *peer) unused() bool {
-	return len(p.accepted) == 0 && !p.sending.Load() && !p.exchange.open.Load() &&
-		p.control.unused() && p.log.unused() && p.forwards.unused()
+// isUnused reports whether the peer has no connections or queued messages, so that its record can be dropped.
+func (p *peer) isUnused() bool {
+	return len(p.accepted) == 0 && !p.sendingSnapshot.Load() && !p.exchange.open.Load() &&
+		p.control.isUnused() && p.log.isUnused() && p.forwards.isUnused()
 }
 
 // connected reports whether the control connection is open, and the log connection too if it is wanted.
 func (p *peer) connected() bool {
-	return p.control.up.Load() && (p.log.up.Load() || p.log.unused())
+	return p.control.up.Load() && (p.log.up.Load() || p.log.isUnused())
 }
 
-// destination finds the member's address: the membership's if there is one,
-// else what the member said of itself.
+// destination returns the member's name and address from Options.Resolve, or else from its last handshake.
 func (t *Transport) destination(p *peer) (destination, error) {
 	m, ok := t.options.Resolve(p.id)
 	if !ok {
-		introduced := p.introduced.Load()
-		if introduced == nil {
+		advertised := p.advertised.Load()
+		if advertised == nil {
 			return destination{}, ErrUnknownMember
 		}
-		m = *introduced
+		m = *advertised
 	}
 	return destination{member: p.id, address: m.Address, name: m.Name}, nil
 }
@@ -116,7 +113,7 @@ func (t *Transport) peerStats(p *peer) PeerStats {
 		RoundTrip:         time.Duration(p.control.roundTrip.Load()),
 	}
 	for _, l := range []*link{p.control, p.log} {
-		messages, bytes := l.queue.waiting()
+		messages, bytes := l.queue.size()
 		s.QueuedMessages += messages
 		s.QueuedBytes += bytes
 		s.Sent += l.sent.Load()

@@ -9,20 +9,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// queued is a message that waits for its connection. Without a kind it is none:
-// then the connection alone is wanted.
-type queued struct {
+// queueItem is a message in a send queue. The zero item carries no message, and only asks for the connection to
+// be opened.
+type queueItem struct {
 	message raft.Message
-	// entries are the message's, shared with messages to other peers. Nil when
-	// it has none.
+	// entries holds the message's entries, shared with messages to other peers. It is nil if there are none.
 	entries *wire.Entries
 	bytes   int
 }
 
-// messageOverheadBytes is what a message weighs beside its bulk.
+// messageOverheadBytes is the assumed size of a message without its payload.
 const messageOverheadBytes = 256
 
-// sizeBytes is a message's weight in the limits of queues.
+// sizeBytes estimates a message's size, for the queue limits.
 func sizeBytes(m *raft.Message) int {
 	size := messageOverheadBytes
 	for i := range m.Entries {
@@ -35,46 +34,46 @@ func sizeBytes(m *raft.Message) int {
 	return size + 32*len(m.Results) + 16*len(m.Reads)
 }
 
-// overflow says which message a full queue gives up.
-type overflow int
+// overflowPolicy says which message a full queue drops.
+type overflowPolicy int
 
 const (
-	// dropOldest suits heartbeats, votes and reads: each is a statement about
-	// now, and a newer one makes those before it pointless.
-	dropOldest overflow = iota
-	// dropNewest suits appends: each builds upon the one before, so whatever
-	// follows a gap would be refused. It suits proposals, too: those that were
-	// there first go first.
+	// dropOldest suits heartbeats, votes and reads, where a newer message supersedes older ones.
+	dropOldest overflowPolicy = iota
+	// dropNewest suits appends, because a follower rejects every append after a gap. It also serves proposals in
+	// order of arrival.
 	dropNewest
 )
 
-// queue holds what waits for one connection. Its owner is a goroutine that
-// runs only while there is something to do.
+// queue is the send queue of one link. Its owner is the goroutine that drains it (link.run), which runs only
+// while the link is in use.
 type queue struct {
 	maxMessages int
 	maxBytes    int
-	overflow    overflow
+	overflow    overflowPolicy
 	budget      *budget
 	// wake holds a token when something was pushed.
 	wake chan struct{}
 
 	mu    sync.Mutex
-	items []queued
-	spare []queued
+	items []queueItem
+	// spare is the previous batch's slice, kept for reuse.
+	spare []queueItem
 	bytes int
+	// owned is set while the queue has an owner.
 	owned bool
 	// bulkWaiting and bulkWriting are the budgeted bytes in items and in the
 	// batch being written.
 	bulkWaiting, bulkWriting int
 }
 
-func newQueue(maxMessages, maxBytes int, o overflow, b *budget) *queue {
+func newQueue(maxMessages, maxBytes int, o overflowPolicy, b *budget) *queue {
 	return &queue{maxMessages: maxMessages, maxBytes: maxBytes, overflow: o, budget: b, wake: make(chan struct{}, 1)}
 }
 
-// push adds item and reports how many messages, item perhaps among them, were
-// dropped for it, and whether an owner must be started.
-func (q *queue) push(item queued) (dropped int, start bool) {
+// push adds item, unless the limits forbid it. It returns the number of dropped messages, which may include
+// item. If start is true, the caller must start the owner.
+func (q *queue) push(item queueItem) (dropped int, start bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if q.full(item.bytes) && q.overflow == dropOldest {
@@ -82,7 +81,7 @@ func (q *queue) push(item queued) (dropped int, start bool) {
 			q.bytes -= q.items[0].bytes
 			q.bulkWaiting -= q.items[0].bulkBytes()
 			dropped += countMessages(q.items[:1])
-			q.items[0] = queued{}
+			q.items[0] = queueItem{}
 			q.items = q.items[1:]
 		}
 	}
@@ -100,21 +99,21 @@ func (q *queue) push(item queued) (dropped int, start bool) {
 	return dropped, start
 }
 
-// want asks for the connection without having a message, and reports whether an
-// owner must be started. What waits already asks for it, too.
-func (q *queue) want() (start bool) {
-	if messages, _ := q.waiting(); messages > 0 {
+// requestConnection pushes an empty item, unless a message is queued already. It reports whether the caller must
+// start the owner.
+func (q *queue) requestConnection() (start bool) {
+	if messages, _ := q.size(); messages > 0 {
 		return false
 	}
-	_, start = q.push(queued{})
+	_, start = q.push(queueItem{})
 	return start
 }
 
-// isMessage tells whether there is something to carry.
-func (item *queued) isMessage() bool { return item.message.Kind != 0 }
+// isMessage reports whether the item carries a message.
+func (item *queueItem) isMessage() bool { return item.message.Kind != 0 }
 
 // countMessages returns how many of items are messages.
-func countMessages(items []queued) (n int) {
+func countMessages(items []queueItem) (n int) {
 	for i := range items {
 		if items[i].isMessage() {
 			n++
@@ -123,16 +122,14 @@ func countMessages(items []queued) (n int) {
 	return n
 }
 
-// full tells whether a message of the given size would exceed a limit. One
-// message is always taken, however large.
+// full reports whether a message of the given size would exceed a limit. An empty queue accepts any size.
 func (q *queue) full(bytes int) bool {
 	return len(q.items) >= q.maxMessages || len(q.items) > 0 && q.bytes+bytes > q.maxBytes
 }
 
-// take waits for messages and returns all that wait. It returns nothing when
-// ctx ended or none came for as long as idle. The batch is valid until it is
-// recycled.
-func (q *queue) take(ctx context.Context, idle time.Duration) []queued {
+// take waits for items, and removes and returns all of them. It returns nil if ctx ends or the idle timeout
+// passes first. The batch is valid until it is passed to recycle.
+func (q *queue) take(ctx context.Context, idle time.Duration) []queueItem {
 	timer := time.NewTimer(idle)
 	defer timer.Stop()
 	for ctx.Err() == nil {
@@ -149,8 +146,8 @@ func (q *queue) take(ctx context.Context, idle time.Duration) []queued {
 	return nil
 }
 
-// swap returns what waits.
-func (q *queue) swap() []queued {
+// swap removes and returns all queued items, without waiting.
+func (q *queue) swap() []queueItem {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	if len(q.items) == 0 {
@@ -163,14 +160,15 @@ func (q *queue) swap() []queued {
 }
 
 // recycle gives a batch's memory back after use.
-func (q *queue) recycle(batch []queued) {
+func (q *queue) recycle(batch []queueItem) {
 	clear(batch)
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.spare, q.bulkWriting = batch[:0], 0
 }
 
-// release ends ownership, unless messages have come that the owner must carry.
+// release ends ownership if the queue is empty, and reports whether it did. Otherwise the owner must continue,
+// because push started no other owner for those items.
 func (q *queue) release() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -178,14 +176,14 @@ func (q *queue) release() bool {
 	return !q.owned
 }
 
-// isOwned tells whether somebody carries what is pushed.
+// isOwned reports whether a goroutine is draining the queue.
 func (q *queue) isOwned() bool {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return q.owned
 }
 
-// clear drops what waits and returns how many messages that were.
+// clear empties the queue, and returns the number of dropped messages.
 func (q *queue) clear() int {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -195,8 +193,8 @@ func (q *queue) clear() int {
 	return n
 }
 
-// waiting returns how much waits.
-func (q *queue) waiting() (messages, bytes int) {
+// size returns the number and total size of the queued messages.
+func (q *queue) size() (messages, bytes int) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	return countMessages(q.items), q.bytes

@@ -46,8 +46,7 @@ func (t *Transport) receiveMessage(f *wire.Frame, p *peer) error {
 	return nil
 }
 
-// decodeMessage returns a message that speaks of nobody but the connection's
-// two ends.
+// decodeMessage decodes a message, and checks that it is from the connection's peer and addressed to this node.
 func (t *Transport) decodeMessage(f *wire.Frame, p *peer) (raft.Message, error) {
 	m, err := f.Message()
 	if err != nil {

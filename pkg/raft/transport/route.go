@@ -47,9 +47,9 @@ type dialAttempt struct {
 	cancel            context.CancelCauseFunc
 }
 
-// redirect ends the current attempt if the peer has moved since it began. An unused
+// cancelStaleDial ends the current attempt if the peer has moved since it began. An unused
 // IP address drops packets, so the attempt would otherwise run into its timeout.
-func (l *link) redirect() {
+func (l *link) cancelStaleDial() {
 	if a := l.attempt.Load(); a != nil && l.transport.options.Locate(a.address) != a.location {
 		a.cancel(errMoved)
 	}

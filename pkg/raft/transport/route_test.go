@@ -22,7 +22,7 @@ func TestAMovedPeerIsReachedWithoutWaitingForTheDialToItsOldAddress(t *testing.T
 	location.Store("")
 	dialing := make(chan struct{}, 16)
 	a := start(t, d, 1, func(o *transport.Options) {
-		o.HandshakeTimeout = 10 * patience
+		o.HandshakeTimeout = 10 * testTimeout
 		o.ReceiveGossip = func(g wire.Gossip) { location.Store(net.JoinHostPort(g.Locations[0].IP, port)) }
 		o.Locate = func(string) string { return location.Load().(string) }
 		o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {

@@ -21,16 +21,15 @@ type traffic struct {
 	in, out atomic.Uint64
 }
 
-// stream is a connection whose reads and writes have a time limit each, and
-// are counted.
+// stream wraps a connection to count its bytes, and to apply a timeout to each read and write.
 type stream struct {
 	net.Conn
 	traffic *traffic
 	// readTimeout and writeTimeout are the limits; 0 leaves the deadline alone.
 	readTimeout  time.Duration
 	writeTimeout time.Duration
-	// clogged is set when something could not be written.
-	clogged atomic.Bool
+	// writeFailed is set once a write has failed.
+	writeFailed atomic.Bool
 }
 
 func (s *stream) Read(p []byte) (int, error) {
@@ -53,16 +52,16 @@ func (s *stream) Write(p []byte) (int, error) {
 	n, err := s.Conn.Write(p)
 	s.traffic.out.Add(uint64(n))
 	if err != nil {
-		s.clogged.Store(true)
+		s.writeFailed.Store(true)
 	}
 	return n, err
 }
 
-// Close closes the connection. Where nothing could be written any more, TLS would
-// try for seconds to say farewell, and hold up whoever wants to connect anew.
+// Close closes the connection. After a failed write it skips TLS's close_notify alert, which could block for
+// seconds and delay the next dial.
 func (s *stream) Close() error {
-	if secured, ok := s.Conn.(*tls.Conn); ok && s.clogged.Load() {
-		return secured.NetConn().Close()
+	if tlsConn, ok := s.Conn.(*tls.Conn); ok && s.writeFailed.Load() {
+		return tlsConn.NetConn().Close()
 	}
 	return s.Conn.Close()
 }
@@ -76,23 +75,23 @@ type session struct {
 	writer   *wire.Writer
 	// gossip is what the accepting side sent with its Welcome.
 	gossip wire.Gossip
-	// detach ends the tie between the connection and the transport's life.
-	detach func() bool
+	// stopAutoClose cancels the closing of the connection at the end of newSession's context.
+	stopAutoClose func() bool
 }
 
-// newSession wraps conn and closes it when ctx ends, which is what frees
-// goroutines that are reading or writing then.
+// newSession wraps conn. It closes conn when ctx ends, which unblocks pending reads and writes.
 func newSession(ctx context.Context, conn net.Conn) *session {
 	s := &session{stream: &stream{Conn: conn, traffic: new(traffic)}}
 	s.buffered = bufio.NewWriterSize(s.stream, bufferBytes)
 	s.writer = wire.NewWriter(s.buffered)
 	s.reader = wire.NewReader(bufio.NewReaderSize(s.stream, bufferBytes), wire.MaxHelloBytes)
-	s.detach = context.AfterFunc(ctx, func() { _ = s.stream.Close() })
+	s.stopAutoClose = context.AfterFunc(ctx, func() { _ = s.stream.Close() })
 	return s
 }
 
-// admit prepares a session for what follows the handshake.
-func (s *session) admit(t *traffic, limit int, readTimeout, writeTimeout time.Duration) error {
+// finishHandshake replaces the handshake's deadline and frame size limit with the given timeouts and limit. From
+// then on, t counts the session's bytes, including the handshake.
+func (s *session) finishHandshake(t *traffic, limit int, readTimeout, writeTimeout time.Duration) error {
 	t.in.Add(s.stream.traffic.in.Load())
 	t.out.Add(s.stream.traffic.out.Load())
 	s.stream.traffic = t
@@ -101,7 +100,7 @@ func (s *session) admit(t *traffic, limit int, readTimeout, writeTimeout time.Du
 	return s.stream.SetDeadline(time.Time{})
 }
 
-// send flushes what write wrote.
+// send calls write and flushes the connection's buffer.
 func (s *session) send(write func(*wire.Writer) error) error {
 	if err := write(s.writer); err != nil {
 		return err
@@ -110,13 +109,12 @@ func (s *session) send(write func(*wire.Writer) error) error {
 }
 
 func (s *session) close() {
-	s.detach()
+	s.stopAutoClose()
 	_ = s.stream.Close()
 }
 
-// explain adds why ctx ended to an error that is, in all likelihood, only the
-// consequence of that.
-func explain(ctx context.Context, err error) error {
+// withContextCause adds ctx's cause to err if ctx has ended, because err is then probably just a consequence.
+func withContextCause(ctx context.Context, err error) error {
 	cause := context.Cause(ctx)
 	if err == nil || cause == nil || errors.Is(err, cause) {
 		return err

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// receiveSnapshot serves one snapshot and tells the sender what became of it.
+// receiveSnapshot receives one snapshot, and sends the result to the peer.
 func (t *Transport) receiveSnapshot(s *session, p *peer) error {
 	s.stream.readTimeout = t.options.WriteTimeout
 	err := t.storeSnapshot(s, p)
@@ -25,8 +25,8 @@ func (t *Transport) receiveSnapshot(s *session, p *peer) error {
 	if sendErr := s.send(func(w *wire.Writer) error { return w.WriteSnapshotResult(result) }); sendErr != nil {
 		return errors.Join(err, sendErr)
 	}
-	// The sender closes the connection once it has the result. Closing it
-	// here, with chunks unread, would destroy the result on its way.
+	// Drain the connection until the sender closes it. Closing with unread chunks would send a TCP reset, which
+	// can discard the result before the sender reads it.
 	s.stream.readTimeout = 0
 	if err := s.stream.SetReadDeadline(time.Now().Add(time.Second)); err == nil {
 		_, _ = io.Copy(io.Discard, s.stream)
@@ -34,7 +34,8 @@ func (t *Transport) receiveSnapshot(s *session, p *peer) error {
 	return err
 }
 
-// storeSnapshot has the snapshot stored, then delivers its announcement.
+// storeSnapshot passes the snapshot to Options.ReceiveSnapshot, and then its InstallSnapshot message to
+// Options.Receive.
 func (t *Transport) storeSnapshot(s *session, p *peer) error {
 	f, err := s.reader.Next()
 	if err != nil {
@@ -47,14 +48,13 @@ func (t *Transport) storeSnapshot(s *session, p *peer) error {
 	if m.Kind != raft.KindInstallSnapshot || m.Snapshot == nil {
 		return fmt.Errorf("%w: message of kind %d before a snapshot", ErrProtocol, m.Kind)
 	}
-	// The member may have lost its connection and be back before the remains
-	// of its first attempt are cleared away.
-	patience, cancel := context.WithTimeout(t.ctx, t.options.HandshakeTimeout)
+	// Wait briefly for the slot. The sender may have reconnected before its previous attempt was cleaned up.
+	waitCtx, cancel := context.WithTimeout(t.ctx, t.options.HandshakeTimeout)
 	defer cancel()
 	select {
 	case t.receiveSlot <- struct{}{}:
 		defer func() { <-t.receiveSlot }()
-	case <-patience.Done():
+	case <-waitCtx.Done():
 		return fmt.Errorf("%w: another snapshot is being received", ErrBusy)
 	}
 	chunks := &chunkReader{session: s, limit: uint64(t.options.MaxSnapshotBytes)}
@@ -70,7 +70,7 @@ func (t *Transport) storeSnapshot(s *session, p *peer) error {
 }
 
 // chunkReader reads a snapshot's chunks as one stream. Only io.EOF means that
-// the snapshot is whole.
+// the snapshot is complete.
 type chunkReader struct {
 	session *session
 	limit   uint64
@@ -129,8 +129,8 @@ func (c *chunkReader) next() ([]byte, error) {
 	return data, nil
 }
 
-// expectEnd fails unless everything was read: storing less than the whole is
-// not storing it.
+// expectEnd returns an error unless the whole snapshot was read, so that a partial snapshot never counts as
+// stored.
 func (c *chunkReader) expectEnd() error {
 	if n, err := c.Read(make([]byte, 1)); err != io.EOF {
 		if err == nil {

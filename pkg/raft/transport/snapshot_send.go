@@ -11,23 +11,21 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// chunkBytes is the data of one chunk of a snapshot.
+// chunkBytes is the amount of snapshot data in one chunk.
 const chunkBytes = 256 << 10
 
-// errUnreadable marks an error of this side's storage, in which the receiver
-// has no part.
+// errUnreadable marks a failure to read the local snapshot. The receiver's result can't explain it.
 var errUnreadable = errors.New("can't read snapshot")
 
-// SendSnapshot streams the snapshot that open returns to m.To, then delivers m
-// there, with the description of that very snapshot in place of its own. It
-// returns at once. done is called exactly once, on another goroutine, with nil
-// when the receiver has stored the snapshot; it must return quickly. Only one
-// snapshot at a time goes to a member: another one is refused with ErrBusy.
+// SendSnapshot streams the snapshot that open returns to m.To. It then delivers m, with m.Snapshot replaced by
+// that snapshot's metadata. It returns at once. done is called exactly once, on another goroutine, with nil if
+// the receiver has stored the snapshot; it must return quickly. A second concurrent snapshot to the same member
+// fails with ErrBusy.
 func (t *Transport) SendSnapshot(m raft.Message, open func() (raft.SnapshotMeta, io.ReadCloser, error), done func(error)) {
 	started := t.start(func() { done(t.sendSnapshot(m, open)) })
 	if !started {
-		// Close is over or about to be, so nobody waits for this one; still the
-		// caller, which may be the one that done reports to, must not wait.
+		// The transport is closed, so Close can't wait for this goroutine. Use one anyway, because done may send
+		// to the caller, and a direct call would then block.
 		go done(ErrClosed)
 	}
 }
@@ -37,10 +35,10 @@ func (t *Transport) sendSnapshot(m raft.Message, open func() (raft.SnapshotMeta,
 	if p == nil {
 		return fmt.Errorf("send snapshot to %v: %w", m.To, ErrUnknownMember)
 	}
-	if !p.sending.CompareAndSwap(false, true) {
+	if !p.sendingSnapshot.CompareAndSwap(false, true) {
 		return fmt.Errorf("send snapshot to %v: %w: one is under way", m.To, ErrBusy)
 	}
-	defer p.sending.Store(false)
+	defer p.sendingSnapshot.Store(false)
 	select {
 	case t.sendSlots <- struct{}{}:
 		defer func() { <-t.sendSlots }()
@@ -51,7 +49,7 @@ func (t *Transport) sendSnapshot(m raft.Message, open func() (raft.SnapshotMeta,
 	logger := t.logger().With("member", p.id)
 	bytes, err := t.streamSnapshot(p, m, open)
 	if err != nil {
-		err = fmt.Errorf("send snapshot to %v: %w", m.To, explain(t.ctx, err))
+		err = fmt.Errorf("send snapshot to %v: %w", m.To, withContextCause(t.ctx, err))
 		logger.Warn("snapshot not sent", "bytes", bytes, "error", err)
 		return err
 	}
@@ -72,7 +70,7 @@ func (t *Transport) streamSnapshot(p *peer, m raft.Message, open func() (raft.Sn
 		return 0, err
 	}
 	defer s.close()
-	if err := s.admit(&p.traffic, wire.MaxHelloBytes, 0, t.options.SnapshotTimeout); err != nil {
+	if err := s.finishHandshake(&p.traffic, wire.MaxHelloBytes, 0, t.options.SnapshotTimeout); err != nil {
 		return 0, err
 	}
 	meta, r, err := open()
@@ -84,8 +82,8 @@ func (t *Transport) streamSnapshot(p *peer, m raft.Message, open func() (raft.Sn
 	if err := s.send(func(w *wire.Writer) error { return w.WriteMessage(&m, nil) }); err != nil {
 		return 0, err
 	}
-	// The receiver may give up before the end. Its reason is worth more than
-	// the broken connection that follows, so it is awaited from the start.
+	// The receiver may abort early. Read its result from the start, because its reason is more useful than the
+	// write error that follows.
 	result := make(chan error, 1)
 	if !t.start(func() { result <- readResult(s) }) {
 		return 0, ErrClosed
@@ -98,7 +96,7 @@ func (t *Transport) streamSnapshot(p *peer, m raft.Message, open func() (raft.Sn
 		return written, err
 	}
 	if err != nil {
-		if refused := lateResult(result); refused != nil {
+		if refused := awaitRejection(result); refused != nil {
 			err = refused
 		}
 		return written, err
@@ -115,7 +113,7 @@ func (t *Transport) streamChunks(s *session, r io.Reader, result chan error) (wr
 			return written, fmt.Errorf("%w: %w", errUnreadable, readErr)
 		}
 		if n > 0 {
-			if err := t.pace.wait(t.ctx, n); err != nil {
+			if err := t.snapshotRate.wait(t.ctx, n); err != nil {
 				return written, err
 			}
 			if err := s.send(func(w *wire.Writer) error { return w.WriteSnapshotChunk(written, buffer[:n]) }); err != nil {
@@ -148,9 +146,9 @@ func readResult(s *session) error {
 	return nil
 }
 
-// lateResult returns the receiver's refusal if there is one, giving it a
-// moment to arrive.
-func lateResult(result chan error) error {
+// awaitRejection waits up to a second for the receiver's result. It returns the result if that is
+// ErrSnapshotRefused, and otherwise nil.
+func awaitRejection(result chan error) error {
 	select {
 	case err := <-result:
 		if errors.Is(err, ErrSnapshotRefused) {

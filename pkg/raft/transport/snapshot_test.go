@@ -16,20 +16,20 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// warehouse is a receiver of snapshots.
-type warehouse struct {
+// snapshotSink receives and records snapshots.
+type snapshotSink struct {
 	stored  chan []byte
 	failed  chan error
 	refusal error
 }
 
-func newWarehouse() *warehouse {
-	return &warehouse{stored: make(chan []byte, 10), failed: make(chan error, 10)}
+func newSnapshotSink() *snapshotSink {
+	return &snapshotSink{stored: make(chan []byte, 10), failed: make(chan error, 10)}
 }
 
-func (w *warehouse) options(o *transport.Options) { o.ReceiveSnapshot = w.receive }
+func (w *snapshotSink) options(o *transport.Options) { o.ReceiveSnapshot = w.receive }
 
-func (w *warehouse) receive(_ context.Context, _ raft.SnapshotMeta, r io.Reader) error {
+func (w *snapshotSink) receive(_ context.Context, _ raft.SnapshotMeta, r io.Reader) error {
 	if w.refusal != nil {
 		return w.refusal
 	}
@@ -42,17 +42,17 @@ func (w *warehouse) receive(_ context.Context, _ raft.SnapshotMeta, r io.Reader)
 	return nil
 }
 
-// shipment is a snapshot on its way.
-type shipment struct {
+// transfer is a snapshot in flight.
+type transfer struct {
 	message raft.Message
 	meta    raft.SnapshotMeta
 	done    chan error
 	closed  atomic.Int64
 }
 
-// ship sends r from one node to another as the snapshot at index 70.
-func ship(from, to *node, r io.Reader) *shipment {
-	s := &shipment{done: make(chan error, 10)}
+// startTransfer sends r from one node to another as the snapshot at index 70.
+func startTransfer(from, to *node, r io.Reader) *transfer {
+	s := &transfer{done: make(chan error, 10)}
 	s.message = raft.Message{Kind: raft.KindInstallSnapshot, From: from.id, To: to.id, Term: 3, Snapshot: &raft.SnapshotMeta{Index: 50, Term: 2}}
 	s.meta = raft.SnapshotMeta{Index: 70, Term: 3, ChainHash: 99, Membership: raft.Membership{Voters: []raft.MemberID{1, 2}}}
 	from.SendSnapshot(s.message, func() (raft.SnapshotMeta, io.ReadCloser, error) {
@@ -61,14 +61,14 @@ func ship(from, to *node, r io.Reader) *shipment {
 	return s
 }
 
-// await returns what comes by a channel, within the patience of tests.
+// await receives from a channel, or fails after testTimeout.
 func await[T any](t *testing.T, c <-chan T) T {
 	t.Helper()
 	select {
 	case v := <-c:
 		return v
-	case <-time.After(patience):
-		t.Fatal("nothing came")
+	case <-time.After(testTimeout):
+		t.Fatal("timed out waiting for the channel")
 		panic("not reached")
 	}
 }
@@ -84,11 +84,11 @@ func content(n int) []byte {
 
 func TestSnapshotIsStoredThenAnnouncedThenReported(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	for _, size := range []int{0, 1, 256 << 10, 3<<20 + 17} {
 		data := content(size)
-		s := ship(a, b, bytes.NewReader(data))
+		s := startTransfer(a, b, bytes.NewReader(data))
 		if err := await(t, s.done); err != nil {
 			t.Fatal(err)
 		}
@@ -115,7 +115,7 @@ func TestSnapshotIsStoredThenAnnouncedThenReported(t *testing.T) {
 
 func TestDamagedChunkIsNoticed(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	var passed int
 	evil := startProxy(t, b.Address().String(), func(p []byte) []byte {
@@ -128,7 +128,7 @@ func TestDamagedChunkIsNoticed(t *testing.T) {
 		return p
 	})
 	d.set(2, evil.address())
-	s := ship(a, b, bytes.NewReader(content(1<<20)))
+	s := startTransfer(a, b, bytes.NewReader(content(1<<20)))
 	if err := await(t, s.done); !errors.Is(err, transport.ErrSnapshotRefused) {
 		t.Errorf("the sender was told %v, want ErrSnapshotRefused", err)
 	}
@@ -138,7 +138,7 @@ func TestDamagedChunkIsNoticed(t *testing.T) {
 	checkNothingArrived(t, b, w)
 }
 
-func checkNothingArrived(t *testing.T, b *node, w *warehouse) {
+func checkNothingArrived(t *testing.T, b *node, w *snapshotSink) {
 	t.Helper()
 	if len(b.inbox) > 0 || len(w.stored) > 0 {
 		t.Errorf("%d snapshots were announced and %d stored, want none", len(b.inbox), len(w.stored))
@@ -162,11 +162,11 @@ func TestSnapshotWithMissingOrRepeatedPiecesIsNotStored(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWarehouse()
+			w := newSnapshotSink()
 			b := start(t, newDirectory(), 2, w.options)
 			h := hello
 			h.Purpose = wire.PurposeSnapshot
-			conn, _ := shake(t, b, h)
+			conn, _ := sendHello(t, b, h)
 			m := raft.Message{Kind: raft.KindInstallSnapshot, From: 1, To: 2, Snapshot: &raft.SnapshotMeta{Index: 70}}
 			out := wire.NewWriter(conn)
 			if err := errors.Join(out.WriteMessage(&m, nil), write(out)); err != nil {
@@ -186,7 +186,7 @@ func TestSnapshotWithMissingOrRepeatedPiecesIsNotStored(t *testing.T) {
 
 func TestBrokenOffSnapshotIsNotStored(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	var passed int
 	fragile := startProxy(t, b.Address().String(), func(p []byte) []byte {
@@ -196,7 +196,7 @@ func TestBrokenOffSnapshotIsNotStored(t *testing.T) {
 		return p
 	})
 	d.set(2, fragile.address())
-	s := ship(a, b, bytes.NewReader(content(4<<20)))
+	s := startTransfer(a, b, bytes.NewReader(content(4<<20)))
 	if err := await(t, s.done); err == nil {
 		t.Error("the sender was told that it was stored")
 	}
@@ -208,10 +208,10 @@ func TestBrokenOffSnapshotIsNotStored(t *testing.T) {
 
 func TestSnapshotThatCannotBeReadIsNotSent(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	cause := errors.New("bad sector")
-	s := ship(a, b, io.MultiReader(bytes.NewReader(content(600<<10)), iotest.ErrReader(cause)))
+	s := startTransfer(a, b, io.MultiReader(bytes.NewReader(content(600<<10)), iotest.ErrReader(cause)))
 	if err := await(t, s.done); !errors.Is(err, cause) {
 		t.Errorf("got %v, want the reader's error", err)
 	}
@@ -228,10 +228,10 @@ func TestSnapshotThatCannotBeReadIsNotSent(t *testing.T) {
 
 func TestReceiversReasonReachesTheSender(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	w.refusal = errors.New("disk is full")
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
-	s := ship(a, b, bytes.NewReader(content(8<<20)))
+	s := startTransfer(a, b, bytes.NewReader(content(8<<20)))
 	err := await(t, s.done)
 	if !errors.Is(err, transport.ErrSnapshotRefused) || !bytes.Contains([]byte(err.Error()), []byte("disk is full")) {
 		t.Errorf("got %v, want ErrSnapshotRefused with the reason", err)
@@ -248,7 +248,7 @@ func TestAReceiverThatStopsEarlyHasNotStoredIt(t *testing.T) {
 			return err
 		}
 	})
-	s := ship(a, b, bytes.NewReader(content(1000)))
+	s := startTransfer(a, b, bytes.NewReader(content(1000)))
 	if err := await(t, s.done); !errors.Is(err, transport.ErrSnapshotRefused) {
 		t.Errorf("got %v, want ErrSnapshotRefused", err)
 	}
@@ -259,10 +259,10 @@ func TestAReceiverThatStopsEarlyHasNotStoredIt(t *testing.T) {
 
 func TestOversizeSnapshotIsRefused(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a := start(t, d, 1, nil)
 	b := start(t, d, 2, func(o *transport.Options) { w.options(o); o.MaxSnapshotBytes = 1 << 20 })
-	s := ship(a, b, bytes.NewReader(content(2<<20)))
+	s := startTransfer(a, b, bytes.NewReader(content(2<<20)))
 	if err := await(t, s.done); !errors.Is(err, transport.ErrSnapshotRefused) {
 		t.Errorf("got %v, want ErrSnapshotRefused", err)
 	}
@@ -287,12 +287,12 @@ func (g *gate) Read([]byte) (int, error) {
 
 func TestOneSnapshotAtATimeGoesToAMember(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	g := newGate()
-	first := ship(a, b, g)
+	first := startTransfer(a, b, g)
 	<-g.reached
-	second := ship(a, b, bytes.NewReader(nil))
+	second := startTransfer(a, b, bytes.NewReader(nil))
 	if err := await(t, second.done); !errors.Is(err, transport.ErrBusy) {
 		t.Errorf("got %v, want ErrBusy", err)
 	}
@@ -300,7 +300,7 @@ func TestOneSnapshotAtATimeGoesToAMember(t *testing.T) {
 	if err := await(t, first.done); err != nil {
 		t.Error(err)
 	}
-	third := ship(a, b, bytes.NewReader(nil))
+	third := startTransfer(a, b, bytes.NewReader(nil))
 	if err := await(t, third.done); err != nil {
 		t.Errorf("after the first one: %v", err)
 	}
@@ -308,10 +308,10 @@ func TestOneSnapshotAtATimeGoesToAMember(t *testing.T) {
 
 func TestSnapshotDoesNotHoldUpMessages(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	g := newGate()
-	s := ship(a, b, g)
+	s := startTransfer(a, b, g)
 	<-g.reached
 	deliver(t, a, b)
 	deliver(t, b, a)
@@ -323,19 +323,19 @@ func TestSnapshotDoesNotHoldUpMessages(t *testing.T) {
 
 func TestCloseEndsSnapshotsOnBothSides(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, b := start(t, d, 1, nil), start(t, d, 2, w.options)
 	endless := iotest.HalfReader(readerFunc(func(p []byte) (int, error) { return len(p), nil }))
-	s := ship(a, b, endless)
+	s := startTransfer(a, b, endless)
 	eventually(t, "it is under way", func() bool { return b.peer(1).BytesIn > 1<<20 })
 	a.Close()
 	if err := await(t, s.done); !errors.Is(err, transport.ErrClosed) {
 		t.Errorf("got %v, want ErrClosed", err)
 	}
 	if err := await(t, w.failed); err == io.EOF {
-		t.Error("the receiver took it for whole")
+		t.Error("the receiver accepted an incomplete snapshot")
 	}
-	late := ship(a, b, bytes.NewReader(nil))
+	late := startTransfer(a, b, bytes.NewReader(nil))
 	// Were done called by the caller, this unbuffered channel would be stuck.
 	same := make(chan error)
 	a.SendSnapshot(late.message, nil, func(err error) { same <- err })
@@ -358,7 +358,7 @@ func (f readerFunc) Read(p []byte) (int, error) { return f(p) }
 // snapshot, and the next one send its own.
 func TestASenderThatFallsSilentDoesNotKeepOthersOut(t *testing.T) {
 	d := newDirectory()
-	w := newWarehouse()
+	w := newSnapshotSink()
 	a, c := start(t, d, 1, nil), start(t, d, 3, nil)
 	b := start(t, d, 2, func(o *transport.Options) {
 		w.options(o)
@@ -370,12 +370,12 @@ func TestASenderThatFallsSilentDoesNotKeepOthersOut(t *testing.T) {
 		<-back
 		return 0, io.EOF
 	})
-	ship(a, b, io.MultiReader(bytes.NewReader(content(1<<20)), silent))
+	startTransfer(a, b, io.MultiReader(bytes.NewReader(content(1<<20)), silent))
 	if err := await(t, w.failed); err == io.EOF {
-		t.Error("the receiver took it for whole")
+		t.Error("the receiver accepted an incomplete snapshot")
 	}
 	eventually(t, "the next leader's is stored", func() bool {
-		return await(t, ship(c, b, bytes.NewReader(content(100))).done) == nil
+		return await(t, startTransfer(c, b, bytes.NewReader(content(100))).done) == nil
 	})
 }
 
@@ -383,7 +383,7 @@ func TestSnapshotToAnUnknownMemberFails(t *testing.T) {
 	d := newDirectory()
 	a := start(t, d, 1, nil)
 	for _, id := range []raft.MemberID{0, 1, 9} {
-		s := ship(a, &node{id: id}, bytes.NewReader(nil))
+		s := startTransfer(a, &node{id: id}, bytes.NewReader(nil))
 		if err := await(t, s.done); !errors.Is(err, transport.ErrUnknownMember) {
 			t.Errorf("to %v: %v, want ErrUnknownMember", id, err)
 		}

@@ -86,7 +86,7 @@ func TestQueuesAreLimitedByBytesToo(t *testing.T) {
 	}
 }
 
-func TestWhatWaitsForAnUnreachablePeerIsDropped(t *testing.T) {
+func TestQueueOfUnreachablePeerIsDropped(t *testing.T) {
 	d := newDirectory()
 	release := make(chan struct{})
 	var dials atomic.Int64
@@ -125,9 +125,9 @@ func checkNumbers(t *testing.T, what string, got []uint64, want ...uint64) {
 	}
 }
 
-// startDeaf starts a peer that completes each handshake and reads nothing
+// startStalledPeer starts a peer that completes each handshake and reads nothing
 // after it.
-func startDeaf(t *testing.T, d *directory, id raft.MemberID) *atomic.Int64 {
+func startStalledPeer(t *testing.T, d *directory, id raft.MemberID) *atomic.Int64 {
 	t.Helper()
 	l, address := listen(t)
 	d.set(id, address)
@@ -166,7 +166,7 @@ func TestStalledPeerDoesNotHoldUpOthers(t *testing.T) {
 	d := newDirectory()
 	a := start(t, d, 1, func(o *transport.Options) { o.QueueBytes = 4 << 20 })
 	b := start(t, d, 2, nil)
-	startDeaf(t, d, 3)
+	startStalledPeer(t, d, 3)
 	deaf := &node{id: 3}
 	data := make([]byte, 1<<20)
 	for i := uint64(1); i <= 64; i++ {
@@ -185,7 +185,7 @@ func TestStalledPeerDoesNotHoldUpOthers(t *testing.T) {
 func TestSilentPeerIsGivenUpAndDialledAgain(t *testing.T) {
 	d := newDirectory()
 	a := start(t, d, 1, func(o *transport.Options) { o.PeerTimeout = 30 * time.Millisecond })
-	accepted := startDeaf(t, d, 3)
+	accepted := startStalledPeer(t, d, 3)
 	deaf := &node{id: 3}
 	eventually(t, "a second connection", func() bool {
 		a.Send([]raft.Message{heartbeat(a, deaf, 1)})

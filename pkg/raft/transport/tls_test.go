@@ -69,7 +69,7 @@ func issue(t *testing.T, name string, by *authority) (*x509.Certificate, *ecdsa.
 	return certificate, key
 }
 
-// options gives a node a certificate made out to name.
+// options gives a node a certificate issued to name.
 func (a *authority) options(t *testing.T, name string) func(*transport.Options) {
 	t.Helper()
 	certificate, key := issue(t, name, a)
@@ -81,7 +81,7 @@ func (a *authority) options(t *testing.T, name string) func(*transport.Options) 
 	}
 }
 
-// verify holds a server to the authority.
+// verify verifies a server's certificate against the CA.
 func (a *authority) verify(s tls.ConnectionState) error {
 	_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: a.pool})
 	return err
@@ -95,13 +95,13 @@ func renamed(secured func(*transport.Options), name string) func(*transport.Opti
 func TestMessagesGoOverTLS(t *testing.T) {
 	d := newDirectory()
 	ca := newAuthority(t)
-	w := newWarehouse()
+	w := newSnapshotSink()
 	secured := ca.options(t, "node-2")
 	a := start(t, d, 1, ca.options(t, "node-1"))
 	b := start(t, d, 2, func(o *transport.Options) { secured(o); w.options(o) })
 	deliver(t, a, b)
 	deliver(t, b, a)
-	s := ship(a, b, readerOf(content(1<<20)))
+	s := startTransfer(a, b, readerOf(content(1<<20)))
 	if err := await(t, s.done); err != nil {
 		t.Error(err)
 	}
@@ -136,7 +136,7 @@ func TestTLSPeersMustBeWhoTheySay(t *testing.T) {
 	}
 }
 
-func TestANodeThatAnnouncesItselfMeetsTheOneItMeantOrNobody(t *testing.T) {
+func TestAnnounceVerifiesPeerName(t *testing.T) {
 	d := newDirectory()
 	ca := newAuthority(t)
 	secured := ca.options(t, "node-2")
@@ -153,15 +153,15 @@ func TestANodeThatAnnouncesItselfMeetsTheOneItMeantOrNobody(t *testing.T) {
 	}
 }
 
-// clogging is a connection on which writing fails from some time on.
-type clogging struct {
+// failingConn is a connection on which writing fails from some time on.
+type failingConn struct {
 	net.Conn
 	clogged *atomic.Bool
 	// failed counts the writes that have failed, closed the ends.
 	failed, closed *atomic.Int64
 }
 
-func (c clogging) Write(p []byte) (int, error) {
+func (c failingConn) Write(p []byte) (int, error) {
 	if c.clogged.Load() {
 		c.failed.Add(1)
 		return 0, os.ErrDeadlineExceeded
@@ -169,12 +169,12 @@ func (c clogging) Write(p []byte) (int, error) {
 	return c.Conn.Write(p)
 }
 
-func (c clogging) Close() error {
+func (c failingConn) Close() error {
 	c.closed.Add(1)
 	return c.Conn.Close()
 }
 
-func TestAConnectionThatTakesNothingIsClosedWithoutTheFarewellOfTLS(t *testing.T) {
+func TestFailedWriteSkipsTLSCloseNotify(t *testing.T) {
 	d := newDirectory()
 	ca := newAuthority(t)
 	secured := ca.options(t, "node-1")
@@ -186,7 +186,7 @@ func TestAConnectionThatTakesNothingIsClosedWithoutTheFarewellOfTLS(t *testing.T
 				return nil, errors.New("no route")
 			}
 			conn, err := new(net.Dialer).DialContext(ctx, network, address)
-			return clogging{conn, clogged, failed, closed}, err
+			return failingConn{conn, clogged, failed, closed}, err
 		}
 	})
 	b := start(t, d, 2, ca.options(t, "node-2"))
@@ -199,7 +199,7 @@ func TestAConnectionThatTakesNothingIsClosedWithoutTheFarewellOfTLS(t *testing.T
 	}
 }
 
-func TestOverTLSANodeSpeaksOnlyForTheNameInItsCertificate(t *testing.T) {
+func TestBootstrapNameMustMatchCertificate(t *testing.T) {
 	d := newDirectory()
 	ca := newAuthority(t)
 	secured := ca.options(t, "node-2")

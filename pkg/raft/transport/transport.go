@@ -15,33 +15,31 @@ import (
 )
 
 const (
-	// maxPeers bounds how many members are remembered. At the bound, those
-	// that nothing is going on with are forgotten.
+	// maxPeers limits the number of peer records. At the limit, unused records are dropped.
 	maxPeers = 256
-	// maxSnapshotsSending bounds the snapshots that are sent at a time; others
-	// wait for their turn.
+	// maxSnapshotsSending limits concurrent outgoing snapshots. Further snapshots wait.
 	maxSnapshotsSending = 2
 )
 
 // Transport carries messages between this node and its peers. It is safe for
 // concurrent use.
 type Transport struct {
-	options  Options
-	listener net.Listener
-	ctx      context.Context
-	cancel   context.CancelCauseFunc
-	pace     *pace
-	budget   budget
-	// sendSlots and receiveSlot hold a token for each snapshot under way.
+	options      Options
+	listener     net.Listener
+	ctx          context.Context
+	cancel       context.CancelCauseFunc
+	snapshotRate *rateLimiter
+	budget       budget
+	// sendSlots and receiveSlot are semaphores, with a token for each snapshot in flight.
 	sendSlots   chan struct{}
 	receiveSlot chan struct{}
 
-	connections  atomic.Int64
-	handshaking  atomic.Int64
-	refused      atomic.Uint64
-	turnedAway   atomic.Uint64
-	undelivered  atomic.Uint64
-	refusalLines occasional
+	connections atomic.Int64
+	handshaking atomic.Int64
+	refused     atomic.Uint64
+	turnedAway  atomic.Uint64
+	undelivered atomic.Uint64
+	refusalLog  logLimiter
 
 	mu     sync.Mutex
 	closed bool
@@ -66,25 +64,24 @@ func Listen(ctx context.Context, o Options) (*Transport, error) {
 		}
 	}
 	t := &Transport{
-		options:     o,
-		listener:    listener,
-		pace:        newPace(o.SnapshotBytesPerSecond),
-		budget:      budget{bytes: o.SendBytes},
-		sendSlots:   make(chan struct{}, maxSnapshotsSending),
-		receiveSlot: make(chan struct{}, 1),
-		peers:       make(map[raft.MemberID]*peer),
-		announcing:  make(map[string]chan struct{}),
+		options:      o,
+		listener:     listener,
+		snapshotRate: newRateLimiter(o.SnapshotBytesPerSecond),
+		budget:       budget{bytes: o.SendBytes},
+		sendSlots:    make(chan struct{}, maxSnapshotsSending),
+		receiveSlot:  make(chan struct{}, 1),
+		peers:        make(map[raft.MemberID]*peer),
+		announcing:   make(map[string]chan struct{}),
 	}
 	t.ctx, t.cancel = context.WithCancelCause(ctx)
-	t.start(t.accept)
+	t.start(t.acceptLoop)
 	return t, nil
 }
 
 // Address returns the address that the transport listens at.
 func (t *Transport) Address() net.Addr { return t.listener.Addr() }
 
-// Close ends all connections and waits until nothing runs any more. Messages
-// that wait are dropped.
+// Close closes all connections, drops queued messages, and waits for the transport's goroutines.
 func (t *Transport) Close() {
 	t.mu.Lock()
 	t.closed = true
@@ -117,7 +114,7 @@ func (t *Transport) Send(messages []raft.Message) {
 			t.undelivered.Add(1)
 			continue
 		}
-		p.link(m.Kind).push(queued{message: *m, entries: share(&shared, m), bytes: sizeBytes(m)})
+		p.link(m.Kind).push(queueItem{message: *m, entries: shareEntries(&shared, m), bytes: sizeBytes(m)})
 	}
 }
 
@@ -134,8 +131,8 @@ func (t *Transport) KeepOpen(members []raft.MemberID) {
 	}
 }
 
-// peer returns what is known of a member, or nil if it can't be a peer: it is
-// nobody, this node itself, or one too many.
+// peer returns a member's record, and creates it if needed. It returns nil for NoMember, for this node, and if
+// maxPeers records are in use.
 func (t *Transport) peer(id raft.MemberID) *peer {
 	if id == raft.NoMember || id == t.options.Member {
 		return nil
@@ -151,7 +148,7 @@ func (t *Transport) peerLocked(id raft.MemberID) *peer {
 	}
 	if len(t.peers) >= maxPeers {
 		for other, p := range t.peers {
-			if p.unused() {
+			if p.isUnused() {
 				delete(t.peers, other)
 			}
 		}
@@ -164,7 +161,7 @@ func (t *Transport) peerLocked(id raft.MemberID) *peer {
 	return p
 }
 
-// Stats are counters since the start and the state at this moment.
+// Stats holds the transport's current state, and its counters since Listen.
 type Stats struct {
 	// Peers lists every member with which there was contact, sorted by ID.
 	Peers []PeerStats

@@ -9,9 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
-func TestPaceKeepsTheRate(t *testing.T) {
+func TestRateLimiterKeepsRate(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		p := newPace(1000)
+		p := newRateLimiter(1000)
 		begin := time.Now()
 		for range 11 {
 			if err := p.wait(t.Context(), 500); err != nil {
@@ -26,9 +26,9 @@ func TestPaceKeepsTheRate(t *testing.T) {
 	})
 }
 
-func TestPaceDoesNotSaveUpWhatWasNotUsed(t *testing.T) {
+func TestRateLimiterAllowsNoBurst(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		p := newPace(1000)
+		p := newRateLimiter(1000)
 		time.Sleep(time.Hour)
 		begin := time.Now()
 		for range 3 {
@@ -42,9 +42,9 @@ func TestPaceDoesNotSaveUpWhatWasNotUsed(t *testing.T) {
 	})
 }
 
-func TestPaceEndsWithItsContext(t *testing.T) {
+func TestRateLimiterEndsWithContext(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		p := newPace(1)
+		p := newRateLimiter(1)
 		cause := errors.New("enough")
 		ctx, cancel := context.WithCancelCause(t.Context())
 		cancel(cause)
@@ -55,9 +55,9 @@ func TestPaceEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestOccasionalLetsOneThroughEachSecondAndCountsTheRest(t *testing.T) {
+func TestLogLimiterAllowsOnePerSecond(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
-		var o occasional
+		var o logLimiter
 		passed := 0
 		for range 25 {
 			if _, ok := o.allow(); ok {
@@ -75,20 +75,20 @@ func TestOccasionalLetsOneThroughEachSecondAndCountsTheRest(t *testing.T) {
 	})
 }
 
-func TestPausesGrowToTheirLimit(t *testing.T) {
+func TestBackoffGrowsToLimit(t *testing.T) {
 	o := Options{BackoffMin: 50 * time.Millisecond, BackoffMax: time.Second}
 	l := &link{transport: &Transport{options: o}}
 	for failures, most := range []time.Duration{50, 100, 200, 400, 800, 1000, 1000, 1000} {
 		most *= time.Millisecond
 		l.failures = failures
 		for range 100 {
-			if got := l.pause(); got < most/2 || got > most {
+			if got := l.backoff(); got < most/2 || got > most {
 				t.Fatalf("after %d failures: %v, want %v to %v", failures, got, most/2, most)
 			}
 		}
 	}
 	l.failures = 1 << 40
-	if got := l.pause(); got > time.Second {
+	if got := l.backoff(); got > time.Second {
 		t.Errorf("after many failures: %v", got)
 	}
 }

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	// MaxKeys is the most keys in a file.
+	// MaxKeys is the maximum number of keys in a file.
 	MaxKeys = 8
 	// maxFileBytes bounds a key file.
 	maxFileBytes = 4 << 10

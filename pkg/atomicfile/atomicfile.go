@@ -20,7 +20,7 @@ func Write(name string, data []byte) error {
 		_ = os.Remove(staged)
 		return err
 	}
-	_ = SyncDir(filepath.Dir(name)) // Without it, a power loss may bring back the old file, which is also whole.
+	_ = SyncDir(filepath.Dir(name)) // If this fails, a power loss may bring back the intact old file.
 	return nil
 }
 

@@ -23,7 +23,7 @@ type Assertion struct {
 	Namespace string
 	// Name is empty for a watch that several resources share.
 	Name string
-	// Local is set if Namespace is the RaftCluster's.
+	// Local is set if the resource is in the same Kubernetes namespace as the RaftCluster.
 	Local bool
 }
 
@@ -56,8 +56,8 @@ func (a Assertion) Caller() Caller {
 	return caller
 }
 
-// builtInRights returns what resources may do, without a rule, in the store
-// namespace that has the name of their Kubernetes namespace.
+// builtInRights returns the permissions that a Kubernetes resource has without any rule. It has them only in the
+// store namespace that is named like its Kubernetes namespace.
 func builtInRights(who, namespace string) []Right {
 	switch kind, own, _ := strings.Cut(who, ":"); {
 	case own != namespace || own == "":

@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// Admin has every right. No document can name or revoke it.
+	// Admin has every permission. No document can name or revoke it.
 	Admin = "admin"
 	// Anonymous is a caller without credentials. Its rules apply to every caller.
 	Anonymous = "anonymous"
@@ -25,13 +25,13 @@ type Caller struct {
 	MissingClaim string
 	// TokenID identifies the credential without revealing it.
 	TokenID string
-	// UID is the ServiceAccount's. Pod and PodUID are set for a token that is bound to a pod.
+	// UID identifies the ServiceAccount. Pod and PodUID are set for a token that is bound to a pod.
 	UID, Pod, PodUID string
 	// Issued and Expires are zero for a credential without them.
 	Issued, Expires time.Time
 	// Resource is the author of an Assertion's writes, such as "configset:pay/db".
 	Resource string
-	// Confined callers are judged as in mode Enforced, whatever the namespace's mode.
+	// Confined callers are authorized as in mode Enforced, whatever the namespace's mode.
 	Confined bool
 }
 
@@ -47,7 +47,7 @@ var (
 		`|serviceaccount:` + labelPattern + `/[a-z0-9][-a-z0-9.]{0,252})$`)
 )
 
-// CheckSubject returns an error unless a rule can name who.
+// CheckSubject returns an error unless who is a valid subject for Rule.Who.
 func CheckSubject(who string) error {
 	if who == Admin {
 		return fmt.Errorf("%q always has every right; remove it", who)
@@ -65,8 +65,9 @@ func CheckSubject(who string) error {
 	return nil
 }
 
-// names reports whether a subject is the caller, one of its teams, or all ServiceAccounts of its namespace.
-func names(subject string, caller *Caller) bool {
+// subjectMatches reports whether a subject names the caller, one of its teams, or all ServiceAccounts of its
+// namespace.
+func subjectMatches(subject string, caller *Caller) bool {
 	if subject == caller.Name {
 		return true
 	}

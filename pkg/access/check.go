@@ -26,8 +26,8 @@ const (
 	maxUIDBytes = 128
 )
 
-// Check returns the first fault of a namespace's document, or of the store's if
-// namespace is empty. The error names the field.
+// Check validates a namespace's document, or the store's document if namespace is empty. It returns the first
+// error, which names the field.
 func (d *Document) Check(namespace string) error {
 	if namespace != "" && (d.MinimumMode != "" || len(d.Groups)+len(d.Tokens)+len(d.Revocations) > 0) {
 		return errors.New("minimumMode, groups, tokens and revocations belong in the store's document, /v1/access")
@@ -145,7 +145,7 @@ func checkName(name string) error {
 	return nil
 }
 
-// checkHolder accepts the subjects that have credentials of their own.
+// checkHolder is like CheckSubject, but rejects Anonymous and groups, which have no credentials of their own.
 func checkHolder(who string) error {
 	if who == Anonymous || strings.HasPrefix(who, "group:") {
 		return fmt.Errorf("%.80q is only valid in a rule; name a token, user or ServiceAccount", who)

@@ -6,12 +6,12 @@ import (
 	"strings"
 )
 
-// Need is one right on one key or prefix.
+// Need is a permission that a request requires on one key or prefix.
 type Need struct {
 	Right Right
 	// Namespace is empty for the store itself.
 	Namespace string
-	// Name is a key or, with Prefix, any start of keys. The empty name is the whole namespace.
+	// Name is a key, or a key prefix if Prefix is set. The empty name means the whole namespace.
 	Name   string
 	Prefix bool
 }
@@ -29,6 +29,7 @@ func (n Need) String() string {
 	return fmt.Sprintf("%s on key %q of namespace %s", n.Right, n.Name, n.Namespace)
 }
 
+// coveredBy reports whether one element of Rule.Keys covers all keys of n.
 func (n Need) coveredBy(key string) bool {
 	if key == "" || strings.HasSuffix(key, "/") {
 		return strings.HasPrefix(n.Name, key)
@@ -36,15 +37,16 @@ func (n Need) coveredBy(key string) bool {
 	return !n.Prefix && n.Name == key
 }
 
-// Decision is the answer to a need.
+// Decision is the result of authorizing one Need.
 type Decision struct {
 	// Allowed says whether the rules allow the need, whatever the mode.
 	Allowed bool
-	// Mode says what follows if they don't.
+	// Mode determines whether the request is still served if Allowed is false.
 	Mode Mode
 
+	// namespace identifies the document that has the allowing rule.
 	namespace string
-	// rule counts from 1.
+	// rule is that rule's index plus 1, or 0 if there is no such rule.
 	rule int
 }
 
@@ -63,7 +65,7 @@ func (d Decision) Rule() string {
 // Decide is DecideFor with a caller that has no teams.
 func (p *Policy) Decide(who string, need Need) Decision { return p.DecideFor(Caller{Name: who}, need) }
 
-// DecideFor judges one need of a caller. The right Access, and a need that
+// DecideFor decides whether the caller has a required permission. The Access permission, and any Need that
 // overlaps a sensitive prefix, are enforced in every mode.
 func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	who := caller.Name
@@ -85,7 +87,7 @@ func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	return decision
 }
 
-// Grant is what one rule gives a caller.
+// Grant lists the permissions that one rule gives a caller, and the keys that they apply to.
 type Grant struct {
 	May  []Right  `json:"may"`
 	Keys []string `json:"keys"`
@@ -96,7 +98,8 @@ func (p *Policy) Grants(who, namespace string) []Grant {
 	return p.GrantsFor(Caller{Name: who}, namespace)
 }
 
-// GrantsFor returns what the rules give a caller in a namespace, or in all of them for "".
+// GrantsFor returns the caller's grants in a namespace. For "", it returns the grants that apply to all
+// namespaces.
 func (p *Policy) GrantsFor(caller Caller, namespace string) []Grant {
 	if caller.Name == Admin {
 		return []Grant{{May: Rights(), Keys: []string{""}}}
@@ -133,7 +136,7 @@ func (p *Policy) Matches(subjects []string, caller Caller) bool { return p.match
 
 func (p *Policy) matches(subjects []string, caller *Caller) bool {
 	for _, subject := range subjects {
-		if subject == Anonymous || names(subject, caller) {
+		if subject == Anonymous || subjectMatches(subject, caller) {
 			return true
 		}
 		if group, ok := strings.CutPrefix(subject, "group:"); ok && p.inGroup(group, caller) {

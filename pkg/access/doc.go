@@ -1,9 +1,8 @@
-// Package access holds the access documents of a store and decides by them.
+// Package access defines a store's access documents, and authorizes requests against them.
 //
-// The store has one [Document], and each namespace may have one. A [Policy] is
-// all of them at one revision. [Policy.DecideFor] says whether a [Caller] meets a
-// [Need]. Rules only allow, and their order doesn't matter. One rule must cover
-// the whole key or prefix of a need.
+// The store has one [Document], and each namespace may have one. A [Policy] is all of them at one revision.
+// [Policy.DecideFor] decides whether a [Caller] has a required permission, which is called a [Need]. Rules only
+// allow, and their order doesn't matter. One rule must cover the whole key or prefix of a Need.
 //
 // The package never reads a clock, a file or the network, and never verifies a
 // signature. A Policy is immutable, so any number of goroutines may use it.

@@ -35,10 +35,10 @@ func Stricter(a, b Mode) Mode {
 	return Open
 }
 
-// Right is a kind of operation. No right implies another.
+// Right is a permission for one kind of operation. No permission implies another.
 type Right string
 
-// The rights. Settings and Access cover a whole namespace, or the store.
+// The permissions. Settings and Access cover a whole namespace, or the store.
 const (
 	Read     Right = "read"
 	Write    Right = "write"
@@ -48,30 +48,31 @@ const (
 	Access   Right = "access"
 )
 
-// Rights returns all rights.
+// Rights returns all permissions.
 func Rights() []Right { return []Right{Read, Write, Rollback, Schemas, Settings, Access} }
 
 // Document is the access configuration of the store or of one namespace.
 type Document struct {
 	// Mode is the namespace's mode. In the store's document it is the default.
 	Mode Mode `json:"mode,omitempty"`
-	// MinimumMode is the floor of all modes. Store only.
+	// MinimumMode is the least strict mode that any namespace can have. Only the store's document may set it.
 	MinimumMode Mode `json:"minimumMode,omitempty"`
 	// AuditReads adds allowed reads to the audit log.
 	AuditReads bool `json:"auditReads,omitempty"`
 	// Rules of the store's document apply to every namespace and to the store.
 	Rules []Rule `json:"rules,omitempty"`
-	// Sensitive lists the starts of keys whose rules are enforced in every mode, and whose
-	// values clients hide. Namespaces only. [Document.Inherit] tells nil from empty.
+	// Sensitive lists key prefixes whose rules are enforced in every mode, and whose values clients hide. Only a
+	// namespace's document may set it. [Document.Inherit] distinguishes nil from empty.
 	Sensitive []string `json:"sensitive,omitzero"`
-	// Groups maps a group's name to its members. Groups don't nest. Store only.
+	// Groups maps a group's name to its members. Groups don't nest. Only the store's document may have them.
 	Groups map[string][]string `json:"groups,omitempty"`
-	// Tokens and Revocations are store only. [Document.Inherit] tells nil from empty.
+	// Only the store's document may have Tokens and Revocations. [Document.Inherit] distinguishes nil from
+	// empty.
 	Tokens      []Token      `json:"tokens,omitzero"`
 	Revocations []Revocation `json:"revocations,omitzero"`
 }
 
-// Rule gives each of Who each right of May on each of Keys.
+// Rule gives every subject in Who every permission in May on all of Keys.
 type Rule struct {
 	Who []string `json:"who"`
 	May []Right  `json:"may"`
@@ -103,16 +104,16 @@ func Parse(namespace string, data []byte) (*Document, error) {
 	if _, err := decoder.Token(); d == nil || !errors.Is(err, io.EOF) {
 		return nil, errors.New(`expected one JSON object, such as {"rules": []}`)
 	}
-	if err := cmp.Or(checkRepeats(json.NewDecoder(bytes.NewReader(data)), false), checkNullKeys(data), d.Check(namespace)); err != nil {
+	if err := cmp.Or(checkDuplicateFields(json.NewDecoder(bytes.NewReader(data)), false), checkNullKeys(data), d.Check(namespace)); err != nil {
 		return nil, err
 	}
 	return d, nil
 }
 
-// checkRepeats reads one value and refuses a repeated field. The decoder ignores letter
+// checkDuplicateFields reads one value and refuses a repeated field. The decoder ignores letter
 // case and keeps the last one, which would hide a rule from a reviewer. The names of
 // groups are not fields, so their case counts. The value must have decoded as a Document.
-func checkRepeats(decoder *json.Decoder, groups bool) error {
+func checkDuplicateFields(decoder *json.Decoder, groups bool) error {
 	open, err := decoder.Token()
 	if _, nested := open.(json.Delim); !nested {
 		return err
@@ -135,7 +136,7 @@ func checkRepeats(decoder *json.Decoder, groups bool) error {
 			}
 			seen[field] = name
 		}
-		if err := checkRepeats(decoder, field == "groups"); err != nil {
+		if err := checkDuplicateFields(decoder, field == "groups"); err != nil {
 			return err
 		}
 	}

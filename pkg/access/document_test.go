@@ -11,7 +11,7 @@ func ruleJSON(who, may, key string) string {
 	return fmt.Sprintf(`{"rules":[{"who":[%q],"may":[%q],"keys":[%q]}]}`, who, may, key)
 }
 
-func TestParseNamesTheFault(t *testing.T) {
+func TestParseErrors(t *testing.T) {
 	for _, c := range [][2]string{
 		{"", "a document looks like"},
 		{"null", "one JSON object"},

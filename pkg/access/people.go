@@ -9,7 +9,7 @@ import (
 	"unicode/utf8"
 )
 
-// The subjects that an OpenID Connect provider vouches for: its users and its groups.
+// These prefixes mark the subjects that come from an OpenID Connect provider: its users and its groups.
 const (
 	PersonPrefix = "person:"
 	TeamPrefix   = "team:"
@@ -26,7 +26,7 @@ type Teams struct {
 	lines string
 }
 
-// NewTeams returns a set of the names. It omits those that no rule can name.
+// NewTeams returns a set of the names. It omits names that would be invalid in a rule.
 func NewTeams(names ...string) Teams {
 	var lines strings.Builder
 	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
@@ -80,7 +80,8 @@ func (d *Document) NamesPeople() bool {
 		slices.ContainsFunc(d.Revocations, func(r Revocation) bool { return fromProvider(r.Who) })
 }
 
-// checkPerson is strict because the name becomes an author, and appears in logs and terminals.
+// checkPerson validates a person's name. It is strict because the name is recorded as the author of writes, and
+// appears in logs and terminals.
 func checkPerson(name string) error {
 	allowed := func(r rune) bool {
 		return unicode.In(r, unicode.L, unicode.M, unicode.N) || strings.ContainsRune(personPunctuation, r)

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// Policy is all access documents at one revision. The zero value has none, so
-// everything is open. Nobody may change a document that a Policy holds.
+// Policy holds all access documents at one revision. The zero value has none, so everything is open. Callers
+// must not modify a document that a Policy holds.
 type Policy struct {
 	documents map[string]*Document
 	// store is documents[""], or empty. The fields below are derived.
@@ -19,7 +19,8 @@ type Policy struct {
 	members   map[membership]bool
 }
 
-// NewPolicy takes ownership of checked documents, by namespace. The store's is at "".
+// NewPolicy returns a policy that takes ownership of the documents, which must have passed Check. They are keyed
+// by namespace, with "" for the store's document.
 func NewPolicy(documents map[string]*Document) *Policy {
 	p := &Policy{documents: documents}
 	if store := documents[""]; store != nil {
@@ -58,7 +59,7 @@ func (p *Policy) Namespaces() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p.documents)), func(name string) bool { return name == "" })
 }
 
-// MinimumMode returns the floor of all modes, or "" if none was set.
+// MinimumMode returns the least strict mode that any namespace can have, or "" if none was set.
 func (p *Policy) MinimumMode() Mode { return p.store.MinimumMode }
 
 // DefaultMode returns the mode of a namespace without one of its own.
@@ -95,7 +96,7 @@ func (p *Policy) Revoked(c Caller) bool {
 	person := strings.HasPrefix(c.Name, PersonPrefix)
 	for i := range p.store.Revocations {
 		r := &p.store.Revocations[i]
-		if (r.Who == "" || names(r.Who, &c) || person && namesInAnyCase(r.Who, &c)) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
+		if (r.Who == "" || subjectMatches(r.Who, &c) || person && subjectMatchesFold(r.Who, &c)) && (r.PodUID == "" || r.PodUID == c.PodUID) &&
 			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
 			return true
 		}

@@ -20,8 +20,8 @@ const AllSensitive = "*"
 // maxSensitiveHeaderBytes leaves room in the 4 KiB that nginx allows for a reply's headers.
 const maxSensitiveHeaderBytes = 2 << 10
 
-// Sensitive returns the sensitive prefixes that share a key with the need. The rights
-// Settings and Access concern no key.
+// Sensitive returns the sensitive prefixes that overlap the key or prefix of need. It returns none for the
+// Settings and Access permissions, which concern no key.
 func (p *Policy) Sensitive(need Need) (prefixes []string) {
 	d := p.documents[need.Namespace]
 	if d == nil || need.Right == Settings || need.Right == Access {
@@ -56,7 +56,7 @@ func (p *Policy) FormatSensitive(needs []Need) string {
 	return strings.Join(names, ", ")
 }
 
-// percentEncode keeps "/" and what RFC 3986 calls unreserved.
+// percentEncode escapes all bytes except "/" and the unreserved characters of RFC 3986.
 func percentEncode(text string) string {
 	var out []byte
 	for _, c := range []byte(text) {

@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// Misspelled explains a need that no rule allows. It returns a subject, of a rule or of one of
-// its groups, that would allow the need if letter case didn't count. Without one, it returns "".
+// Misspelled helps to explain a denied request. It returns a subject, from a rule or one of its groups, that
+// would give the caller the permission if letter case were ignored. It returns "" if there is none.
 func (p *Policy) Misspelled(caller Caller, need Need) string {
 	var subjects []string
 	expanded := map[string]bool{}
@@ -24,15 +24,15 @@ func (p *Policy) Misspelled(caller Caller, need Need) string {
 		}
 	}
 	for _, subject := range subjects {
-		if namesInAnyCase(subject, &caller) && !names(subject, &caller) {
+		if subjectMatchesFold(subject, &caller) && !subjectMatches(subject, &caller) {
 			return subject
 		}
 	}
 	return ""
 }
 
-// namesInAnyCase reports whether a subject is the caller or one of its teams, in any letter case.
-func namesInAnyCase(subject string, caller *Caller) bool {
+// subjectMatchesFold reports whether a subject is the caller or one of its teams, in any letter case.
+func subjectMatchesFold(subject string, caller *Caller) bool {
 	if strings.HasPrefix(subject, TeamPrefix) {
 		for team := range caller.Teams.subjects() {
 			if strings.EqualFold(subject, team) {

@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-// ErrTooLong reports an input that exceeds its limit. The limit follows its text.
+// ErrTooLong reports an input that exceeds its limit. Read appends the limit to the error's text.
 var ErrTooLong = errors.New("longer than")
 
 // Read returns all of r. If r has more than limit bytes, the error wraps ErrTooLong.

@@ -3,19 +3,19 @@ package sizing
 // memoryFor returns the memory that a member needs for a full store.
 func memoryFor(s Store) int64 { return 128*mib + 3*(s.QuotaBytes+s.HistoryBytes) }
 
-// KeptBytes is the room for kept answers of writes with an idempotency key. They
-// count in memory and in snapshots, beside quota and history.
+// IdempotencyBytes returns the space for the stored results of writes with an idempotency key. They take memory
+// and snapshot space in addition to quota and history.
 func (s Store) KeptBytes() int64 { return min(256*mib, (s.QuotaBytes+s.HistoryBytes)/8) }
 
-// Budgets are the shares of a memory limit. Zero means the part's own default.
+// Budgets divides a memory limit among a node's components. Zero means the component's own default.
 type Budgets struct {
 	// RuntimeBytes is the Go runtime's limit. The rest is for the program's code,
 	// the kernel and pages that wait for the disk.
 	RuntimeBytes int64
-	// StateBytes bounds keys, history, schemas and kept answers together. A store
-	// that fits never reaches it.
+	// StateBytes limits keys, history, schemas and idempotency records together. A store that fits never reaches
+	// it.
 	StateBytes int64
-	// KeptBytes bounds the kept answers of writes with an idempotency key.
+	// IdempotencyBytes limits the stored results of writes with an idempotency key.
 	KeptBytes int64
 	// BodyBytes bounds request bodies, and ReplyBytes replies to batches. Each
 	// holds at least one of the largest size.
@@ -35,7 +35,7 @@ func BudgetsFor(memoryBytes int64) Budgets {
 	if memoryBytes == 0 {
 		return Budgets{}
 	}
-	share := func(divisor, least, most int64) int64 { return min(max(memoryBytes/divisor, least), most) }
+	share := func(divisor, minimum, maximum int64) int64 { return min(max(memoryBytes/divisor, minimum), maximum) }
 	return Budgets{
 		RuntimeBytes: max(memoryBytes-max(memoryBytes/8, 48*mib), memoryBytes/4*3),
 		StateBytes:   max(memoryBytes/8*5-48*mib, memoryBytes/4),

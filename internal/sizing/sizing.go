@@ -19,7 +19,7 @@ type Store struct {
 	HistoryBytes int64
 }
 
-// Default is the size of a store whose members have room to spare.
+// Default is the size of a store whose members have enough memory and disk space.
 var Default = Store{QuotaBytes: 256 * mib, HistoryBytes: 256 * mib}
 
 // Needs returns the smallest limits that hold the store when it is full.
@@ -32,6 +32,7 @@ func (l Limits) Min(other Limits) Limits {
 	return Limits{minKnown(l.MemoryBytes, other.MemoryBytes), minKnown(l.VolumeBytes, other.VolumeBytes)}
 }
 
+// minKnown returns the smaller of two limits, where 0 means unknown.
 func minKnown(a, b int64) int64 {
 	if a == 0 || b == 0 {
 		return max(a, b)
@@ -56,8 +57,8 @@ func (l Limits) Holds(s Store) bool {
 	return l.Min(needs) == needs
 }
 
-// Check returns nil if the store fits. Otherwise the error names what the store
-// needs and the settings that would fit.
+// Check returns nil if the store fits. Otherwise the error names the required memory or volume, and the settings
+// that would fit.
 func (l Limits) Check(s Store) error {
 	needs := Needs(s)
 	var short []string

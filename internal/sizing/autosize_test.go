@@ -2,7 +2,7 @@ package sizing
 
 import "testing"
 
-func TestFittedSizesFitAndGrowToTheDefault(t *testing.T) {
+func TestAutoSizeFitsAndGrowsToDefault(t *testing.T) {
 	s := Limits{MemoryBytes: 1}.Fitted()
 	if s.QuotaBytes%mib != mib-331 {
 		t.Fatalf("the smallest fitted quota is %d; stores depend on its mark", s.QuotaBytes)
@@ -20,14 +20,14 @@ func TestFittedSizesFitAndGrowToTheDefault(t *testing.T) {
 
 func TestGrowthLeavesRoomForAChosenSize(t *testing.T) {
 	l := Needs(Store{100 * mib, 20 * mib})
-	if s := l.Grow(Store{100 * mib, mark(10 * mib)}); s.QuotaBytes != 100*mib || s.HistoryBytes < mark(20*mib) || !l.Holds(s) {
+	if s := l.Grow(Store{100 * mib, markAutoSized(10 * mib)}); s.QuotaBytes != 100*mib || s.HistoryBytes < markAutoSized(20*mib) || !l.Holds(s) {
 		t.Errorf("grown to %+v", s)
 	}
 }
 
 func TestResetAndOmittedSizesPruneNoOlderStore(t *testing.T) {
 	l := Needs(Store{40 * mib, 40 * mib})
-	fitted, larger := l.Fitted(), Store{mark(200 * mib), mark(200 * mib)}
+	fitted, larger := l.Fitted(), Store{markAutoSized(200 * mib), markAutoSized(200 * mib)}
 	full := Store{HistoryBytes: 200 * mib}
 	for name, c := range map[string]struct{ current, used, reset, omitted Store }{
 		"defaults":                 {Default, Store{}, Default, Default},

@@ -1,0 +1,79 @@
+package sizing
+
+// autoSizeOffset marks a size that the cluster chose from its members' limits: such a size is this many bytes
+// short of a whole MiB. Feature level 1 has no field for who chose a size, so the size itself records it. That
+// survives snapshots, older members and clients that write back what they read. Existing stores hold such sizes,
+// so the number must never change.
+const autoSizeOffset = 331
+
+// IsAutoSized reports whether the cluster chose a size, and may therefore raise it.
+func IsFitted(bytes int64) bool { return (bytes+autoSizeOffset)%mib == 0 }
+
+// AutoSize returns the result of Fit, with both sizes marked as auto-sized. Default stays unmarked, because
+// sizes don't grow beyond it.
+func (l Limits) Fitted() Store {
+	s := l.Fit()
+	if s == Default {
+		return s
+	}
+	return Store{QuotaBytes: markAutoSized(s.QuotaBytes), HistoryBytes: markAutoSized(s.HistoryBytes)}
+}
+
+// markAutoSized marks a whole number of MiB as auto-sized.
+func markAutoSized(bytes int64) int64 { return bytes - autoSizeOffset }
+
+// Grow raises the auto-sized values of s towards AutoSize, as far as the store still fits. It never lowers a
+// size, or changes a size that a user chose.
+func (l Limits) Grow(s Store) Store {
+	target := l.Fitted()
+	step := func(size, target int64) int64 {
+		if !IsFitted(size) || size >= target {
+			return size
+		}
+		return min(size+mib, target)
+	}
+	for {
+		next := Store{QuotaBytes: step(s.QuotaBytes, target.QuotaBytes), HistoryBytes: step(s.HistoryBytes, target.HistoryBytes)}
+		if next == s || !l.Holds(next) {
+			return s
+		}
+		s = next
+	}
+}
+
+// Reset returns the sizes after a reset of the settings, given the current settings and usage. An auto-sized
+// store gets AutoSize. Any other store may predate its limits, so it gets AutoSize only if its settings differ
+// from Default and its data fits. Otherwise it gets Default.
+func (l Limits) Reset(current, used Store) Store {
+	autoSized := l.Fitted()
+	if current.hasAutoSize() || current != Default && used.within(autoSized) {
+		return autoSized
+	}
+	return Default
+}
+
+// Omitted returns the sizes to use when a write of the settings omits them. An auto-sized value stays unchanged.
+// A store without such a value gets AutoSize only if its current settings and data fit, and its history limit
+// wouldn't fall. Otherwise it gets Default.
+func (l Limits) Omitted(current, used Store) Store {
+	needed := Store{QuotaBytes: used.QuotaBytes, HistoryBytes: current.HistoryBytes}
+	if !current.hasAutoSize() && (!l.Holds(current) || !needed.within(l.Fit())) {
+		return Default
+	}
+	s := l.Fitted()
+	if IsFitted(current.QuotaBytes) {
+		s.QuotaBytes = current.QuotaBytes
+	}
+	if IsFitted(current.HistoryBytes) {
+		s.HistoryBytes = current.HistoryBytes
+	} else if current.HistoryBytes == l.Fit().HistoryBytes {
+		s.HistoryBytes = current.HistoryBytes // Subtracting autoSizeOffset alone must not prune history.
+	}
+	return s
+}
+
+func (s Store) hasAutoSize() bool { return IsFitted(s.QuotaBytes) || IsFitted(s.HistoryBytes) }
+
+func (s Store) within(limit Store) bool {
+	return s.QuotaBytes <= limit.QuotaBytes && s.HistoryBytes <= limit.HistoryBytes
+}

@@ -76,7 +76,7 @@ func (a *AccessSpec) validate(path *field.Path) field.ErrorList {
 	}
 	return slices.Concat(
 		oneOfIfSet(path.Child("mode"), a.Mode, AccessOpen, AccessReport, AccessEnforced),
-		noLonger(path.Child("audience"), a.Audience, 253),
+		maxLength(path.Child("audience"), a.Audience, 253),
 		matches(path.Child("audience"), a.Audience, noWhiteSpace, "must not contain white space"),
 		withinIfSet(path.Child("tokenLifetimeMaxSeconds"), a.TokenLifetimeMaxSeconds, 600, 31536000),
 		oneOfIfSet(path.Child("plaintextTokens"), a.PlaintextTokens, PlaintextTokensRefused, PlaintextTokensAllowed),

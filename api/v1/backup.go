@@ -173,11 +173,11 @@ func (b *BackupSpec) validate(path *field.Path) field.ErrorList {
 		return nil
 	}
 	errs := slices.Concat(
-		noLonger(path.Child("schedule"), b.Schedule, 128),
+		maxLength(path.Child("schedule"), b.Schedule, 128),
 		matches(path.Child("schedule"), b.Schedule, cronSchedule, "must be five cron fields, or a macro such as @daily"),
 		b.To.validate(path.Child("to")),
 		withinIfSet(path.Child("keepDays"), b.KeepDays, 0, 36500),
-		noMore(path.Child("recipients"), len(b.Recipients), 16),
+		maxItems(path.Child("recipients"), len(b.Recipients), 16),
 	)
 	for i, recipient := range b.Recipients {
 		if len(recipient) > 2048 || !ageRecipient.MatchString(recipient) { // It may be a private key, so don't quote it.
@@ -193,8 +193,8 @@ func (r *RestoreSpec) validate(path *field.Path) field.ErrorList {
 	}
 	return slices.Concat(
 		r.From.validate(path.Child("from")),
-		noLonger(path.Child("name"), r.Name, 256),
-		noLonger(path.Child("identitySecretName"), r.IdentitySecretName, 253),
+		maxLength(path.Child("name"), r.Name, 256),
+		maxLength(path.Child("identitySecretName"), r.IdentitySecretName, 253),
 	)
 }
 
@@ -203,7 +203,7 @@ func (l *BackupLocation) validate(path *field.Path) field.ErrorList {
 		return field.ErrorList{field.Required(path, "set exactly one of s3 and claimName")}
 	}
 	if l.S3 == nil {
-		return noLonger(path.Child("claimName"), l.ClaimName, 253)
+		return maxLength(path.Child("claimName"), l.ClaimName, 253)
 	}
 	return l.S3.validate(path.Child("s3"))
 }
@@ -214,15 +214,15 @@ func (s *S3Location) validate(path *field.Path) field.ErrorList {
 		errs = append(errs, field.Required(path, "set secretName or serviceAccountName"))
 	}
 	return slices.Concat(errs,
-		noLonger(path.Child("endpoint"), s.Endpoint, 512),
+		maxLength(path.Child("endpoint"), s.Endpoint, 512),
 		matches(path.Child("endpoint"), s.Endpoint, s3Endpoint, "must be an http or https URL without a path"),
-		noLonger(path.Child("bucket"), s.Bucket, 63),
+		maxLength(path.Child("bucket"), s.Bucket, 63),
 		matches(path.Child("bucket"), s.Bucket, s3Bucket, "must be a bucket name; put a folder in prefix"),
-		noLonger(path.Child("prefix"), s.Prefix, 512),
-		noLonger(path.Child("region"), s.Region, 63),
+		maxLength(path.Child("prefix"), s.Prefix, 512),
+		maxLength(path.Child("region"), s.Region, 63),
 		oneOfIfSet(path.Child("addressing"), s.Addressing, S3Path, S3VirtualHost),
-		noLonger(path.Child("secretName"), s.SecretName, 253),
-		noLonger(path.Child("serviceAccountName"), s.ServiceAccountName, 253),
-		noLonger(path.Child("caConfigMapName"), s.CAConfigMapName, 253),
+		maxLength(path.Child("secretName"), s.SecretName, 253),
+		maxLength(path.Child("serviceAccountName"), s.ServiceAccountName, 253),
+		maxLength(path.Child("caConfigMapName"), s.CAConfigMapName, 253),
 	)
 }

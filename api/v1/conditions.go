@@ -1,7 +1,7 @@
 package v1
 
-// Condition types. The operator sets them in its first pass, and uses the status
-// Unknown if it lacks the facts.
+// Condition types. The operator sets them in its first reconcile, and uses the status Unknown if it can't
+// determine one.
 const (
 	// ConditionReady is the summary. It is True if Available, MembersReady, MembersUpdated,
 	// MembershipStable, StoreConfigured and, with TLS, TLSReady are True, and Stalled is
@@ -11,8 +11,8 @@ const (
 	// election timeout, so writes succeed. It is Unknown after the operator has been unable
 	// to reach the members for ten seconds.
 	ConditionAvailable = "Available"
-	// ConditionMembersReady is True while the pod of every replica is ready, and no member is
-	// stale or forked.
+	// ConditionMembersReady is True while the pod of every replica is ready, and no member is stale (unable to
+	// confirm that it is current) or forked (its history differs from the leader's).
 	ConditionMembersReady = "MembersReady"
 	// ConditionMembersUpdated is True once every pod matches the spec.
 	ConditionMembersUpdated = "MembersUpdated"
@@ -342,7 +342,8 @@ const (
 	ReasonEncryptionNotStarted = "EncryptionNotStarted"
 	// ReasonEncryptionPending: a member has files that are plain or have another key.
 	ReasonEncryptionPending = "EncryptionPending"
-	// ReasonLeftoversRemain: a set-aside directory is plain or has another key.
+	// ReasonLeftoversRemain: a directory of old data that a member moved aside is unencrypted or has another
+	// key.
 	ReasonLeftoversRemain = "LeftoversRemain"
 	// ReasonKeySecretUnusable: the Secret is missing or invalid.
 	ReasonKeySecretUnusable = "KeySecretUnusable"

@@ -7,7 +7,8 @@ import (
 // KindConfigChannel is the kind of ConfigChannel.
 const KindConfigChannel = "ConfigChannel"
 
-// FinalizerChannel holds a ConfigChannel with whenDeleted: Delete while the operator deletes its channel.
+// FinalizerChannel delays the deletion of a ConfigChannel with whenDeleted: Delete while the operator
+// deletes its channel.
 const FinalizerChannel = "conclave.dev/delete-channel"
 
 // ConfigChannel rolls out every change under a prefix in steps, through the store's
@@ -86,7 +87,7 @@ type ConfigChannelSpec struct {
 	// +kubebuilder:validation:XValidation:rule="self.all(a, self.exists_one(b, a.startsWith(b)))",message="must not overlap or repeat"
 	Layers []string `json:"layers,omitempty"`
 
-	// steps are "1" for one reader, and growing shares of the readers.
+	// steps lists how many readers get a change in each step: "1" for one reader, or a growing percentage.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:default={"1","10%","50%","100%"}
@@ -113,7 +114,7 @@ type ConfigChannelSpec struct {
 	Timeout *metav1.Duration `json:"timeout,omitempty"`
 
 	// silence is how long a reader may send nothing before it has failed, from 10s to 5m.
-	// A silent export or check only holds the rollout. Checks run five times as often.
+	// A silent export or check only delays the rollout. Checks run five times as often.
 	// +optional
 	// +kubebuilder:default="75s"
 	// +kubebuilder:validation:Type=string
@@ -192,7 +193,7 @@ const (
 	WhileRunningWait    WhileRunning = "Wait"
 )
 
-// ChannelCheck is a Prometheus query that judges the readers of a candidate.
+// ChannelCheck is a Prometheus query that checks the health of the readers that run a candidate.
 type ChannelCheck struct {
 	// name identifies the check in messages.
 	// +kubebuilder:validation:MaxLength=63
@@ -216,7 +217,8 @@ type ConfigChannelStatus struct {
 	// +kubebuilder:validation:MaxLength=32
 	ClusterID string `json:"clusterID,omitempty"`
 
-	// caughtUpClusterID is the last cluster whose channel had nothing left to repair after a restore.
+	// caughtUpClusterID is the last cluster in which the channel was up to date. A restored cluster's readers
+	// wait for it.
 	// +optional
 	// +kubebuilder:validation:MaxLength=32
 	CaughtUpClusterID string `json:"caughtUpClusterID,omitempty"`
@@ -226,7 +228,8 @@ type ConfigChannelStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	Digest string `json:"digest,omitempty"`
 
-	// stable is the release that the channel serves outside a rollout. It is empty while the channel is held.
+	// stable is the release that the channel serves outside a rollout. It is empty while the channel is held,
+	// and so serves nothing.
 	// +optional
 	Stable string `json:"stable,omitempty"`
 
@@ -239,7 +242,7 @@ type ConfigChannelStatus struct {
 	Readers *int32 `json:"readers,omitempty"`
 
 	// awaited is set if the ConfigSets under the prefix name this ConfigChannel in waitFor.
-	// Argo CD's health script then leaves the verdict on a change to them.
+	// Argo CD's health script then leaves it to those ConfigSets to report a change's outcome.
 	// +optional
 	Awaited bool `json:"awaited,omitempty"`
 
@@ -247,7 +250,8 @@ type ConfigChannelStatus struct {
 	// +optional
 	Rollout *ChannelRollout `json:"rollout,omitempty"`
 
-	// outages names the documents that have failed on the stable release since before that rollout.
+	// outages names the groups of readers (documents) that have been failing on the stable release since before
+	// the last rollout.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=64
@@ -258,7 +262,7 @@ type ConfigChannelStatus struct {
 	OutageRetries int32 `json:"outageRetries,omitempty"`
 }
 
-// ChannelRollout records a rollout, and the keys that it settled.
+// ChannelRollout records a rollout, and the keys that it covers.
 type ChannelRollout struct {
 	// id is the revision that started the rollout.
 	ID int64 `json:"id"`
@@ -293,7 +297,7 @@ type ChannelRollout struct {
 	// +optional
 	Guarded bool `json:"guarded,omitempty"`
 
-	// overrides is set if somebody chose a release that differs from those keys.
+	// overrides is set if a user chose a release that differs from the keys of digest.
 	// +optional
 	Overrides bool `json:"overrides,omitempty"`
 
@@ -301,12 +305,12 @@ type ChannelRollout struct {
 	// +optional
 	Replaced int32 `json:"replaced,omitempty"`
 
-	// cause is that of a withdrawal: never-worked, inconclusive, evidence or person. Without one,
-	// as below feature level 7, there is no retry.
+	// cause classifies a withdrawal: never-worked, inconclusive, evidence or person. A withdrawal without a
+	// cause, as below feature level 7, is not retried.
 	// +optional
 	Cause string `json:"cause,omitempty"`
 
-	// withdrawnTime is the time of that withdrawal, by the store's clock.
+	// withdrawnTime is the time of the withdrawal, by the store's clock.
 	// +optional
 	WithdrawnTime *metav1.Time `json:"withdrawnTime,omitempty"`
 
@@ -318,11 +322,11 @@ type ChannelRollout struct {
 	// +optional
 	Retry int32 `json:"retry,omitempty"`
 
-	// scheduledRetries is how many of those retries count towards spec.retries.
+	// scheduledRetries counts the release's retries that spec.retries limits.
 	// +optional
 	ScheduledRetries int32 `json:"scheduledRetries,omitempty"`
 
-	// earlierReason says why the try before this retry was withdrawn.
+	// earlierReason says why the previous attempt was withdrawn.
 	// +optional
 	EarlierReason string `json:"earlierReason,omitempty"`
 }

@@ -12,7 +12,8 @@ const (
 	// LabelAdopt holds a ConfigExport's name on a ConfigMap or Secret of that name without a controller.
 	// It is the owner's consent: that export takes the object over, and never deletes it.
 	LabelAdopt = "conclave.dev/adopt"
-	// LabelPrevious holds the ConfigExport's name on the object that keeps its old content while new content is untried.
+	// LabelPrevious holds the ConfigExport's name on the object that saves its old content until pods have
+	// tested the new content.
 	LabelPrevious = "conclave.dev/previous"
 	// AnnotationExportPrefix and a ConfigExport's name form the pod template
 	// annotation that restarts a workload.
@@ -20,7 +21,8 @@ const (
 	// LabelDigestPrefix and a ConfigExport's name form the label on a workload that
 	// records which content its pods run. The label is outside the pod template.
 	LabelDigestPrefix = "digest.conclave.dev/"
-	// LabelTrial holds the ConfigExport's name on the ReplicaSet, the pods and the copy of a trial.
+	// LabelTrial holds the ConfigExport's name on the ReplicaSet, the pods and the ConfigMap or Secret of a
+	// trial. A trial runs a change on extra (canary) pods.
 	LabelTrial = "conclave.dev/trial"
 	// LabelFailedTrial holds the ConfigExport's name on the failed trial pod that it keeps for its log.
 	LabelFailedTrial = "conclave.dev/failed-trial"
@@ -164,10 +166,10 @@ type ExportRetention struct {
 	OwnedByWorkloads bool `json:"ownedByWorkloads,omitempty"`
 }
 
-// ExportRollout makes a ConfigExport a reader of its channel, whose pods judge each change.
+// ExportRollout makes a ConfigExport a reader of its channel, whose pods test each change.
 // Exports that share a channel and a workload try each change together.
 type ExportRollout struct {
-	// trialPods is the number of extra pods of each Deployment that try a change first.
+	// trialPods is the number of extra (canary) pods of each Deployment that try a change first.
 	// With 0, the operator only watches the update.
 	// +optional
 	// +kubebuilder:default=1
@@ -207,7 +209,7 @@ type ExportSource struct {
 	Overlays []string `json:"overlays,omitempty"`
 
 	// keys are files, relative to each layer, whose content is exported. Later ones
-	// win. A missing one is skipped, unless the export has had it.
+	// win. A missing one is skipped, unless it was exported before.
 	// +optional
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
@@ -221,7 +223,7 @@ type ExportSource struct {
 	// +kubebuilder:validation:MaxLength=256
 	Profile string `json:"profile,omitempty"`
 
-	// separator stands between the levels of a variable's name. The default is "_".
+	// separator joins the levels of a variable's name. The default is "_".
 	// +optional
 	// +kubebuilder:validation:Pattern=`^[A-Za-z0-9_]{1,8}$`
 	Separator string `json:"separator,omitempty"`
@@ -281,7 +283,7 @@ type Workload struct {
 type ConfigExportStatus struct {
 	SyncStatus `json:",inline"`
 
-	// digest is a hash of the content. That of a Secret is keyed, so it can't confirm a guess.
+	// digest is a hash of the content. For a Secret the hash is keyed, so it can't be used to guess values.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	Digest string `json:"digest,omitempty"`
@@ -333,7 +335,8 @@ type ConfigExportStatus struct {
 	// +optional
 	Unused bool `json:"unused,omitempty"`
 
-	// untried is set while the export holds back stable content that no pod has run, as after an edit of its source.
+	// untried is set while the export withholds content of the stable release that no pod has tested, for
+	// example after an edit of spec.source.
 	// +optional
 	Untried *ExportUntried `json:"untried,omitempty"`
 

@@ -4,28 +4,29 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
-// ExportPhase says how far a candidate has come in one ConfigExport.
+// ExportPhase is the progress of a candidate (the release being rolled out) in one ConfigExport.
 type ExportPhase string
 
 // The phases of a candidate.
 const (
-	// ExportTrial means that only trial pods get the candidate.
+	// ExportTrial means that only trial (canary) pods get the candidate.
 	ExportTrial ExportPhase = "Trial"
-	// ExportUpdating means that the workloads are restarting with it.
+	// ExportUpdating means that the workloads are restarting with the candidate.
 	ExportUpdating ExportPhase = "Updating"
-	// ExportUpdated means that all their pods have been replaced.
+	// ExportUpdated means that all pods of the workloads have been replaced.
 	ExportUpdated ExportPhase = "Updated"
 	// ExportRejected means that the export has returned to the stable content.
 	ExportRejected ExportPhase = "Rejected"
 )
 
-// ExportRolloutStatus is what the operator remembers of a candidate across its restarts.
+// ExportRolloutStatus records a candidate's progress, so that a restarted operator can resume. The stable
+// content is the export's content from the channel's stable release.
 type ExportRolloutStatus struct {
 	// id is the revision that started the rollout, or ownTrial.id.
 	// +optional
 	ID int64 `json:"id,omitempty"`
 
-	// release is the candidate.
+	// release names the candidate: the release being rolled out.
 	// +optional
 	Release string `json:"release,omitempty"`
 
@@ -41,15 +42,16 @@ type ExportRolloutStatus struct {
 	// +optional
 	Failure string `json:"failure,omitempty"`
 
-	// reason is the kind of that failure: check, crash or probe.
+	// reason is the kind of the failure: check, crash or probe.
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// cause says what that failure proves, and so whether the change is tried again.
+	// cause classifies the failure, such as never-worked or inconclusive. It decides whether the change is
+	// retried.
 	// +optional
 	Cause string `json:"cause,omitempty"`
 
-	// failedInTrial is set if the failure was a trial pod's.
+	// failedInTrial is set if the failure occurred in a trial (canary) pod.
 	// +optional
 	FailedInTrial bool `json:"failedInTrial,omitempty"`
 
@@ -66,7 +68,7 @@ type ExportRolloutStatus struct {
 	// +optional
 	FailedPod string `json:"failedPod,omitempty"`
 
-	// failedContainer is the container of that pod which exited, if one did.
+	// failedContainer names the container of failedPod that exited, if any.
 	// +optional
 	FailedContainer string `json:"failedContainer,omitempty"`
 
@@ -74,15 +76,15 @@ type ExportRolloutStatus struct {
 	// +optional
 	FailingTime *metav1.Time `json:"failingTime,omitempty"`
 
-	// failsOnStable is set once that has lasted for 10 s, and until the workloads work again.
+	// failsOnStable is set from 10 s after failingTime until the workloads are healthy again.
 	// +optional
 	FailsOnStable bool `json:"failsOnStable,omitempty"`
 
-	// rescueFailed is set once the workloads have returned from a candidate during that outage.
+	// rescueFailed is set if the workloads got a candidate while failsOnStable was set, and were rolled back.
 	// +optional
 	RescueFailed bool `json:"rescueFailed,omitempty"`
 
-	// setAside is set if the rollout has gone on without the export since its rejection, as in a halt.
+	// setAside is set if the rollout has skipped this export since it rejected the candidate, as in a halt.
 	// +optional
 	SetAside bool `json:"setAside,omitempty"`
 
@@ -91,7 +93,8 @@ type ExportRolloutStatus struct {
 	// +optional
 	StartSeconds int64 `json:"startSeconds,omitempty"`
 
-	// excused lists the trials that failed while no pod of their template worked on the stable content.
+	// excused lists failed trials that don't count, because no pod of their template worked on the stable
+	// content either.
 	// +optional
 	// +listType=atomic
 	Excused []string `json:"excused,omitempty"`
@@ -100,12 +103,12 @@ type ExportRolloutStatus struct {
 	// +optional
 	Retries int32 `json:"retries,omitempty"`
 
-	// sharedTime is when the workloads were given a candidate. It stays until that is
-	// stable, or no pod runs it any more.
+	// sharedTime is when the workloads themselves got a candidate. It is cleared once the candidate is stable,
+	// or no pod runs it.
 	// +optional
 	SharedTime *metav1.Time `json:"sharedTime,omitempty"`
 
-	// progress is the last progress of the workloads' update.
+	// progress records when the workloads' update last advanced.
 	// +optional
 	Progress *ExportProgress `json:"progress,omitempty"`
 
@@ -113,11 +116,12 @@ type ExportRolloutStatus struct {
 	// +optional
 	Failures int32 `json:"failures,omitempty"`
 
-	// failureTime is when that count last rose.
+	// failureTime is when failures last increased.
 	// +optional
 	FailureTime *metav1.Time `json:"failureTime,omitempty"`
 
-	// returnTime is when workloads without a trial returned to the stable content, after they failed on both.
+	// returnTime is when workloads without a trial were rolled back, after failing on both the candidate and the
+	// stable content.
 	// +optional
 	ReturnTime *metav1.Time `json:"returnTime,omitempty"`
 
@@ -125,7 +129,8 @@ type ExportRolloutStatus struct {
 	// +optional
 	NoTrial bool `json:"noTrial,omitempty"`
 
-	// habits lists up to 32 exits from which pods recover on the stable content. They are no failures.
+	// habits lists up to 32 baseline exits: container exits that also occur on the stable content, and from
+	// which pods recover. They don't count as failures.
 	// +optional
 	// +listType=atomic
 	Habits []ExportHabit `json:"habits,omitempty"`
@@ -140,18 +145,20 @@ type ExportRolloutStatus struct {
 	// +listType=atomic
 	Shortages []ExportShortage `json:"shortages,omitempty"`
 
-	// stableHash identifies the stable content of the export's group. It is set with failure or ownTrial.
+	// stableHash identifies the stable content of the export's group: the exports that share a channel and a
+	// workload. It is set with failure or ownTrial.
 	// +optional
 	StableHash string `json:"stableHash,omitempty"`
 
-	// ownTrial is set while an export of the group has status.untried.
+	// ownTrial describes a trial outside the channel's rollouts. It is set while an export of the group has
+	// status.untried.
 	// +optional
 	OwnTrial *ExportOwnTrial `json:"ownTrial,omitempty"`
 }
 
-// ExportUntried describes stable content that no rollout has brought to the pods.
+// ExportUntried describes content of the stable release that no rollout has tested on the pods.
 type ExportUntried struct {
-	// digest is a hash of that content, like status.digest. It is empty while the content can't be exported.
+	// digest is a hash of the untried content, like status.digest. It is empty while the content can't be exported.
 	// +optional
 	Digest string `json:"digest,omitempty"`
 
@@ -170,14 +177,14 @@ type ExportOwnTrial struct {
 	// id is when the attempt began, in milliseconds since 1970.
 	ID int64 `json:"id"`
 
-	// release has the content.
+	// release names the release that has the untried content.
 	Release string `json:"release"`
 
 	// setup is a hash of the pod templates and spec.rollout. After a rejection, another setup gets another attempt.
 	// +optional
 	Setup string `json:"setup,omitempty"`
 
-	// retries counts the retries, except those for an outage. The schedule ends at 3.
+	// retries counts the retries, excluding outageRetries. Scheduled retries stop at 3.
 	// +optional
 	Retries int32 `json:"retries,omitempty"`
 
@@ -185,15 +192,15 @@ type ExportOwnTrial struct {
 	// +optional
 	TriedInOutage bool `json:"triedInOutage,omitempty"`
 
-	// outageRetries counts the retries that this outage has caused.
+	// outageRetries counts the retries made because the workloads are failing on the old content.
 	// +optional
 	OutageRetries int32 `json:"outageRetries,omitempty"`
 
-	// acceptedTime is when the last bake began.
+	// acceptedTime is when the updated workloads accepted the content. The final bake starts then.
 	// +optional
 	AcceptedTime *metav1.Time `json:"acceptedTime,omitempty"`
 
-	// passed is set once that bake has ended.
+	// passed is set once the final bake has ended.
 	// +optional
 	Passed bool `json:"passed,omitempty"`
 
@@ -205,16 +212,16 @@ type ExportOwnTrial struct {
 	// +optional
 	Failure string `json:"failure,omitempty"`
 
-	// cause says what that failure proves.
+	// cause classifies the failure, and decides whether the attempt is retried.
 	// +optional
 	Cause string `json:"cause,omitempty"`
 
-	// failedInTrial is set if the failure was a trial pod's.
+	// failedInTrial is set if the failure occurred in a trial pod.
 	// +optional
 	FailedInTrial bool `json:"failedInTrial,omitempty"`
 }
 
-// ExportHabit is an exit of a container on the stable content, from which its pod recovered.
+// ExportHabit is a baseline exit: a container exited on the stable content, and its pod recovered.
 type ExportHabit struct {
 	// workload is the kind and name of the pod's workload.
 	Workload string `json:"workload"`
@@ -222,16 +229,17 @@ type ExportHabit struct {
 	// container is the container's name.
 	Container string `json:"container"`
 
-	// exitCode is the code with which it exited, or -1 if the kubelet has forgotten it.
+	// exitCode is the container's exit code, or -1 if the kubelet no longer reports it.
 	ExitCode int32 `json:"exitCode"`
 
-	// runSeconds is how long it had run.
+	// runSeconds is how long the container ran before it exited.
 	RunSeconds int64 `json:"runSeconds"`
 
-	// exits is how often it has exited. Another pod may exit as often, up to three times.
+	// exits counts the container's exits. As many are tolerated in another pod, up to three.
 	Exits int32 `json:"exits"`
 
-	// recurs is set if the container keeps ending after that time. Another pod may then exit any number of times.
+	// recurs is set if the container regularly exits after runSeconds. Any number of such exits is then
+	// tolerated.
 	// +optional
 	Recurs bool `json:"recurs,omitempty"`
 }
@@ -248,23 +256,23 @@ type ExportPod struct {
 	// owner is the name of its trial, or the kind and name of its workload.
 	Owner string `json:"owner"`
 
-	// exits counts the exits of each container, habits included.
+	// exits counts the exits of each container, including baseline exits (habits).
 	// +optional
 	Exits map[string]int32 `json:"exits,omitempty"`
 
-	// failures counts each exit that is no habit, and each 30 s for which the pod kept failing.
+	// failures counts each exit that matches no entry of habits, and each 30 s for which the pod kept failing.
 	// +optional
 	Failures int32 `json:"failures,omitempty"`
 
-	// failure describes the last of them.
+	// failure describes the last failure.
 	// +optional
 	Failure string `json:"failure,omitempty"`
 
-	// reason is its kind: crash or probe.
+	// reason is the kind of the last failure: crash or probe.
 	// +optional
 	Reason string `json:"reason,omitempty"`
 
-	// countedTime is when it was counted. It is set while the pod keeps failing.
+	// countedTime is when the last failure was counted. It is set while the pod keeps failing.
 	// +optional
 	CountedTime *metav1.Time `json:"countedTime,omitempty"`
 
@@ -272,7 +280,8 @@ type ExportPod struct {
 	// +optional
 	Worked bool `json:"worked,omitempty"`
 
-	// lapses counts how often the pod has turned unready since it last worked for a bake.
+	// lapses counts how often the pod has turned unready. It resets once the pod stays healthy for the bake
+	// time.
 	// +optional
 	Lapses int32 `json:"lapses,omitempty"`
 
@@ -280,16 +289,16 @@ type ExportPod struct {
 	// +optional
 	Blocked bool `json:"blocked,omitempty"`
 
-	// startTime is when the pod's timeout began. It is set until the pod has worked for a bake.
+	// startTime is when the pod's timeout began. It is cleared once the pod stays healthy for the bake time.
 	// +optional
 	StartTime *metav1.Time `json:"startTime,omitempty"`
 
-	// workingTime is since when the pod has worked without a break.
+	// workingTime is when the pod's current healthy period began.
 	// +optional
 	WorkingTime *metav1.Time `json:"workingTime,omitempty"`
 }
 
-// ExportShortage records that a trial finds no room.
+// ExportShortage records that a trial lacks a node, quota or a volume.
 type ExportShortage struct {
 	// deployment is the Deployment's name.
 	Deployment string `json:"deployment"`
@@ -303,10 +312,10 @@ type ExportProgress struct {
 	// templates is a hash of the workloads' pod templates.
 	Templates string `json:"templates"`
 
-	// ready is the most pods of those templates that were ready together.
+	// ready is the highest number of pods with these templates that were ready at once.
 	Ready int32 `json:"ready"`
 
-	// time is when that number was reached.
+	// time is when ready reached its value.
 	Time metav1.Time `json:"time"`
 }
 

@@ -25,7 +25,7 @@ var namespaceOrAll = regexp.MustCompile(`^(\*|[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?
 
 func (c *ConfigFromSpec) validate(path *field.Path) field.ErrorList {
 	path = path.Child("namespaces")
-	errs := noMore(path, len(c.Namespaces), 1000)
+	errs := maxItems(path, len(c.Namespaces), 1000)
 	for i, name := range c.Namespaces {
 		if !namespaceOrAll.MatchString(name) {
 			errs = append(errs, field.Invalid(path.Index(i), name, `must be the name of a namespace, or "*"`))

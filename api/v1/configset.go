@@ -7,7 +7,7 @@ import (
 const (
 	// KindConfigSet is the kind of ConfigSet.
 	KindConfigSet = "ConfigSet"
-	// FinalizerKeys holds a ConfigSet with whenDeleted: Delete until its keys are deleted.
+	// FinalizerKeys delays the deletion of a ConfigSet with whenDeleted: Delete until its keys are deleted.
 	FinalizerKeys = "conclave.dev/delete-keys"
 	// LabelImport must be "true" on a Secret that spec.secretData names.
 	LabelImport = "conclave.dev/import"
@@ -219,7 +219,8 @@ type ConfigSetStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	AppliedDigest string `json:"appliedDigest,omitempty"`
 
-	// observedDigest is the same hash of the sources that the conditions describe. It is set with spec.waitFor.
+	// observedDigest is like appliedDigest, for the sources that the conditions describe. It is set with
+	// spec.waitFor.
 	// +optional
 	// +kubebuilder:validation:MaxLength=64
 	ObservedDigest string `json:"observedDigest,omitempty"`

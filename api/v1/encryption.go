@@ -25,7 +25,7 @@ func (e *EncryptionSpec) validate(path *field.Path) field.ErrorList {
 		return nil
 	}
 	return slices.Concat(
-		noLonger(path.Child("secretName"), e.SecretName, 253),
+		maxLength(path.Child("secretName"), e.SecretName, 253),
 		matches(path.Child("secretName"), e.SecretName, keySecretName, "must be the name of a Secret"),
 	)
 }

@@ -40,11 +40,11 @@ func oneOfIfSet[T ~string](path *field.Path, value *T, allowed ...T) field.Error
 	return oneOf(path, *value, allowed...)
 }
 
-// within requires a multiple of step from least to most.
-func within[T interface{ ~int32 | ~int64 }](path *field.Path, value, least, most, step T) field.ErrorList {
+// within requires a multiple of step from minimum to maximum.
+func within[T interface{ ~int32 | ~int64 }](path *field.Path, value, minimum, maximum, step T) field.ErrorList {
 	switch {
-	case value < least || value > most:
-		return field.ErrorList{field.Invalid(path, value, fmt.Sprintf("must be from %d to %d", least, most))}
+	case value < minimum || value > maximum:
+		return field.ErrorList{field.Invalid(path, value, fmt.Sprintf("must be from %d to %d", minimum, maximum))}
 	case value%step != 0:
 		return field.ErrorList{field.Invalid(path, value, fmt.Sprintf("must be a multiple of %d", step))}
 	}
@@ -52,39 +52,39 @@ func within[T interface{ ~int32 | ~int64 }](path *field.Path, value, least, most
 }
 
 // withinIfSet is within for an optional field.
-func withinIfSet(path *field.Path, value *int64, least, most int64) field.ErrorList {
+func withinIfSet(path *field.Path, value *int64, minimum, maximum int64) field.ErrorList {
 	if value == nil {
 		return nil
 	}
-	return within(path, *value, least, most, 1)
+	return within(path, *value, minimum, maximum, 1)
 }
 
-// noLonger limits the number of characters.
-func noLonger(path *field.Path, text string, most int) field.ErrorList {
-	if utf8.RuneCountInString(text) > most {
-		return field.ErrorList{field.TooLong(path, text, most)}
+// maxLength limits the number of characters.
+func maxLength(path *field.Path, text string, maximum int) field.ErrorList {
+	if utf8.RuneCountInString(text) > maximum {
+		return field.ErrorList{field.TooLong(path, text, maximum)}
 	}
 	return nil
 }
 
-// noMore limits the number of items or entries.
-func noMore(path *field.Path, count, most int) field.ErrorList {
-	if count > most {
-		return field.ErrorList{field.TooMany(path, count, most)}
+// maxItems limits the number of items or entries.
+func maxItems(path *field.Path, count, maximum int) field.ErrorList {
+	if count > maximum {
+		return field.ErrorList{field.TooMany(path, count, maximum)}
 	}
 	return nil
 }
 
-// matches requires a pattern. words is the error message.
-func matches(path *field.Path, text string, pattern *regexp.Regexp, words string) field.ErrorList {
+// matches requires text to match a pattern, and otherwise returns an error with the given message.
+func matches(path *field.Path, text string, pattern *regexp.Regexp, message string) field.ErrorList {
 	if !pattern.MatchString(text) {
-		return field.ErrorList{field.Invalid(path, text, words)}
+		return field.ErrorList{field.Invalid(path, text, message)}
 	}
 	return nil
 }
 
-// ownPrefixes refuses keys with a prefix that is reserved for the operator.
-func ownPrefixes(path *field.Path, entries map[string]string, prefixes ...string) field.ErrorList {
+// forbidPrefixes refuses keys with a prefix that is reserved for the operator.
+func forbidPrefixes(path *field.Path, entries map[string]string, prefixes ...string) field.ErrorList {
 	var errs field.ErrorList
 	for key := range entries {
 		for _, prefix := range prefixes {

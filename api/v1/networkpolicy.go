@@ -89,14 +89,14 @@ func (n *NetworkPolicySpec) validate(path *field.Path) field.ErrorList {
 }
 
 func validatePeers(path *field.Path, peers []NetworkPeer) field.ErrorList {
-	errs := noMore(path, len(peers), 32)
+	errs := maxItems(path, len(peers), 32)
 	for i := range peers {
 		errs = append(errs, peers[i].validate(path.Index(i))...)
 	}
 	return errs
 }
 
-// validate also checks the selectors. The schema doesn't, so the API server would
+// validate checks a peer, including its selectors. The schema doesn't check those, so the API server would
 // refuse them only in the NetworkPolicy.
 func (p *NetworkPeer) validate(path *field.Path) field.ErrorList {
 	var errs field.ErrorList
@@ -113,7 +113,7 @@ func (p *NetworkPeer) validate(path *field.Path) field.ErrorList {
 }
 
 func (b *IPBlock) validate(path *field.Path) field.ErrorList {
-	errs := slices.Concat(noLonger(path.Child("cidr"), b.CIDR, 64), noMore(path.Child("except"), len(b.Except), 16))
+	errs := slices.Concat(maxLength(path.Child("cidr"), b.CIDR, 64), maxItems(path.Child("except"), len(b.Except), 16))
 	block, ok := parseBlock(b.CIDR)
 	if !ok {
 		return append(errs, field.Invalid(path.Child("cidr"), b.CIDR, "must be a block of addresses, such as 10.0.0.0/8"))

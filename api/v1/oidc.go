@@ -21,7 +21,7 @@ type OIDCSpec struct {
 	// +kubebuilder:validation:Pattern=`^[!#-\[\]-~]+$`
 	ClientID string `json:"clientID"`
 
-	// scopes are requested beside openid. The default is email, profile, groups and
+	// scopes are requested in addition to openid. The default is email, profile, groups and
 	// offline_access, as far as the provider lists them.
 	// +optional
 	// +listType=atomic
@@ -61,14 +61,14 @@ func (o *OIDCSpec) validate(path *field.Path) field.ErrorList {
 		return nil
 	}
 	word := func(path *field.Path, text string) field.ErrorList {
-		return append(noLonger(path, text, 253), matches(path, text, oidcWord, "must be one word of ASCII characters, without quotes")...)
+		return append(maxLength(path, text, 253), matches(path, text, oidcWord, "must be one word of ASCII characters, without quotes")...)
 	}
 	errs := slices.Concat(
-		noLonger(path.Child("issuer"), o.Issuer, 2048),
+		maxLength(path.Child("issuer"), o.Issuer, 2048),
 		matches(path.Child("issuer"), o.Issuer, issuerURL, "must be an HTTPS URL without a query, such as https://login.example.com"),
 		word(path.Child("clientID"), o.ClientID),
-		noMore(path.Child("scopes"), len(o.Scopes), 32),
-		noLonger(path.Child("caConfigMap"), o.CAConfigMap, 253),
+		maxItems(path.Child("scopes"), len(o.Scopes), 32),
+		maxLength(path.Child("caConfigMap"), o.CAConfigMap, 253),
 		matches(path.Child("caConfigMap"), o.CAConfigMap, optionalConfigMap, "must be the name of a ConfigMap"),
 	)
 	for i, scope := range o.Scopes {

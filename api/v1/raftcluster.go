@@ -83,7 +83,7 @@ type RaftClusterSpec struct {
 	// +optional
 	RestartedTime *metav1.Time `json:"restartedTime,omitempty"`
 
-	// update sets the timeouts of a rollout.
+	// update sets the timeouts of a rolling update.
 	// +optional
 	// +kubebuilder:default={}
 	Update UpdateSpec `json:"update,omitzero"`

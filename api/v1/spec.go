@@ -88,7 +88,7 @@ const (
 	RetentionDelete RetentionPolicy = "Delete"
 )
 
-// UpdateSpec sets the timeouts of a rollout. After a timeout, MembersUpdated
+// UpdateSpec sets the timeouts of a rolling update. After a timeout, MembersUpdated
 // reports the cause and the other pods keep running.
 type UpdateSpec struct {
 	// leaderTransferTimeoutSeconds limits the leadership transfer before the
@@ -101,7 +101,7 @@ type UpdateSpec struct {
 	LeaderTransferTimeoutSeconds int32 `json:"leaderTransferTimeoutSeconds,omitempty"`
 
 	// memberReadyTimeoutSeconds is how long a replaced pod may take to rejoin.
-	// After it, MembersUpdated reports MemberNotReady and the rollout keeps
+	// After it, MembersUpdated reports MemberNotReady and the rolling update keeps
 	// waiting.
 	// +optional
 	// +kubebuilder:default=300

@@ -53,7 +53,7 @@ func (c *RaftCluster) Validate() field.ErrorList {
 
 func validateName(name string) field.ErrorList {
 	path := field.NewPath("metadata", "name")
-	errs := noLonger(path, name, MaxNameLength)
+	errs := maxLength(path, name, MaxNameLength)
 	for _, problem := range validation.IsDNS1035Label(name) {
 		errs = append(errs, field.Invalid(path, name, problem))
 	}
@@ -62,10 +62,10 @@ func validateName(name string) field.ErrorList {
 
 func (i *ImageSpec) validate(path *field.Path) field.ErrorList {
 	errs := slices.Concat(
-		noLonger(path.Child("reference"), i.Reference, 512),
+		maxLength(path.Child("reference"), i.Reference, 512),
 		matches(path.Child("reference"), i.Reference, noWhiteSpace, "must not contain white space"),
 		oneOf(path.Child("pullPolicy"), i.PullPolicy, corev1.PullAlways, corev1.PullIfNotPresent, corev1.PullNever),
-		noMore(path.Child("pullSecrets"), len(i.PullSecrets), 8),
+		maxItems(path.Child("pullSecrets"), len(i.PullSecrets), 8),
 	)
 	seen := map[string]bool{}
 	for n, secret := range i.PullSecrets {
@@ -73,7 +73,7 @@ func (i *ImageSpec) validate(path *field.Path) field.ErrorList {
 		if secret.Name == "" {
 			errs = append(errs, field.Required(path.Child("name"), "must name a Secret"))
 		}
-		errs = append(errs, noLonger(path.Child("name"), secret.Name, 253)...)
+		errs = append(errs, maxLength(path.Child("name"), secret.Name, 253)...)
 		if seen[secret.Name] {
 			errs = append(errs, field.Duplicate(path, secret.Name))
 		}
@@ -88,7 +88,7 @@ func (s *StorageSpec) validate(path *field.Path) field.ErrorList {
 		errs = append(errs, field.Invalid(path.Child("size"), s.Size.String(), "must be above zero"))
 	}
 	if s.StorageClassName != nil {
-		errs = append(errs, noLonger(path.Child("storageClassName"), *s.StorageClassName, 253)...)
+		errs = append(errs, maxLength(path.Child("storageClassName"), *s.StorageClassName, 253)...)
 	}
 	return slices.Concat(errs,
 		oneOf(path.Child("retention", "whenDeleted"), s.Retention.WhenDeleted, RetentionRetain, RetentionDelete),
@@ -113,9 +113,9 @@ func (m *MemberReplacementSpec) validate(path *field.Path) field.ErrorList {
 func (q *QuorumLossSpec) validate(path *field.Path) field.ErrorList {
 	return slices.Concat(
 		oneOf(path.Child("mode"), q.Mode, QuorumLossManual),
-		noLonger(path.Child("survivor"), q.Survivor, 63),
+		maxLength(path.Child("survivor"), q.Survivor, 63),
 		matches(path.Child("survivor"), q.Survivor, memberName, "must be the name of a member"),
-		noLonger(path.Child("confirmClusterID"), q.ConfirmClusterID, 32),
+		maxLength(path.Child("confirmClusterID"), q.ConfirmClusterID, 32),
 		matches(path.Child("confirmClusterID"), q.ConfirmClusterID, clusterID, "must be 32 hexadecimal digits"),
 	)
 }
@@ -148,9 +148,9 @@ func (s *RaftClusterSpec) validateAccess(path *field.Path) field.ErrorList {
 
 func (c *ClientSpec) validate(path *field.Path) field.ErrorList {
 	hosts := path.Child("hosts")
-	errs := noMore(hosts, len(c.Hosts), 32)
+	errs := maxItems(hosts, len(c.Hosts), 32)
 	for i, host := range c.Hosts {
-		errs = append(errs, noLonger(hosts.Index(i), host, 253)...)
+		errs = append(errs, maxLength(hosts.Index(i), host, 253)...)
 		errs = append(errs, matches(hosts.Index(i), host, hostName, "must be a name of lower case letters, digits, '-' and '.', whose last label may be '*'")...)
 		if slices.Contains(c.Hosts[:i], host) {
 			errs = append(errs, field.Duplicate(hosts.Index(i), host))
@@ -168,10 +168,10 @@ func (s *ServiceSpec) validate(path *field.Path) field.ErrorList {
 	errs := slices.Concat(
 		oneOf(path.Child("type"), s.Type,
 			corev1.ServiceTypeClusterIP, corev1.ServiceTypeNodePort, corev1.ServiceTypeLoadBalancer),
-		noMore(path.Child("annotations"), len(s.Annotations), 32),
-		ownPrefixes(path.Child("annotations"), s.Annotations, "conclave.dev/"),
-		noMore(ranges, len(s.LoadBalancerSourceRanges), 64),
-		noLonger(path.Child("loadBalancerClass"), s.LoadBalancerClass, 317),
+		maxItems(path.Child("annotations"), len(s.Annotations), 32),
+		forbidPrefixes(path.Child("annotations"), s.Annotations, "conclave.dev/"),
+		maxItems(ranges, len(s.LoadBalancerSourceRanges), 64),
+		maxLength(path.Child("loadBalancerClass"), s.LoadBalancerClass, 317),
 		oneOfIfSet(path.Child("trafficDistribution"), s.TrafficDistribution,
 			"PreferClose", "PreferSameZone", "PreferSameNode"),
 	)
@@ -191,8 +191,8 @@ func (s *ServiceSpec) validate(path *field.Path) field.ErrorList {
 func (t *TLSSpec) validate(path *field.Path) field.ErrorList {
 	errs := slices.Concat(
 		oneOf(path.Child("mode"), t.Mode, TLSOperator, TLSDisabled),
-		noLonger(path.Child("caSecretName"), t.CASecretName, 253),
-		noLonger(path.Child("serverSecretName"), t.ServerSecretName, 253),
+		maxLength(path.Child("caSecretName"), t.CASecretName, 253),
+		maxLength(path.Child("serverSecretName"), t.ServerSecretName, 253),
 	)
 	if t.ServerSecretName != "" && t.Mode == TLSDisabled {
 		errs = append(errs, field.Forbidden(path.Child("serverSecretName"), "needs mode Operator"))
@@ -205,10 +205,10 @@ func (t *TLSSpec) validate(path *field.Path) field.ErrorList {
 
 func validateMetadata(path *field.Path, labels, annotations map[string]string) field.ErrorList {
 	return slices.Concat(
-		noMore(path.Child("labels"), len(labels), 32),
-		ownPrefixes(path.Child("labels"), labels, "conclave.dev/", "app.kubernetes.io/"),
-		noMore(path.Child("annotations"), len(annotations), 32),
-		ownPrefixes(path.Child("annotations"), annotations, "conclave.dev/"),
+		maxItems(path.Child("labels"), len(labels), 32),
+		forbidPrefixes(path.Child("labels"), labels, "conclave.dev/", "app.kubernetes.io/"),
+		maxItems(path.Child("annotations"), len(annotations), 32),
+		forbidPrefixes(path.Child("annotations"), annotations, "conclave.dev/"),
 	)
 }
 
@@ -217,10 +217,10 @@ func (p *PodSpec) validate(path *field.Path) field.ErrorList {
 		validateMetadata(path, p.Labels, p.Annotations),
 		oneOfIfSet(path.Child("spreadAcross"), p.SpreadAcross, SpreadNodes, SpreadZones),
 		p.Resources.validate(path.Child("resources")),
-		noMore(path.Child("topologySpreadConstraints"), len(p.TopologySpreadConstraints), 8),
-		noMore(path.Child("tolerations"), len(p.Tolerations), 32),
-		noMore(path.Child("nodeSelector"), len(p.NodeSelector), 32),
-		noLonger(path.Child("priorityClassName"), p.PriorityClassName, 253),
+		maxItems(path.Child("topologySpreadConstraints"), len(p.TopologySpreadConstraints), 8),
+		maxItems(path.Child("tolerations"), len(p.Tolerations), 32),
+		maxItems(path.Child("nodeSelector"), len(p.NodeSelector), 32),
+		maxLength(path.Child("priorityClassName"), p.PriorityClassName, 253),
 		within(path.Child("terminationGracePeriodSeconds"), p.TerminationGracePeriodSeconds, 10, 600, 1),
 		p.SecurityContext.validate(path.Child("securityContext")),
 	)
@@ -231,8 +231,8 @@ func (r *PodResources) validate(path *field.Path) field.ErrorList {
 		return nil
 	}
 	return slices.Concat(
-		noMore(path.Child("requests"), len(r.Requests), 16),
-		noMore(path.Child("limits"), len(r.Limits), 16),
+		maxItems(path.Child("requests"), len(r.Requests), 16),
+		maxItems(path.Child("limits"), len(r.Limits), 16),
 	)
 }
 
